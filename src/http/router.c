@@ -453,6 +453,7 @@ static void run_route(struct exchange *exchange, const struct slice *segments, c
 static void reply_no_route(struct exchange *exchange, const char *path, struct buffer *allowed)
 {
 	if (allowed->size == 0) {
+		/* The SDKs tell this from a missing object by its first four words. */
 		reply_problem(exchange, 404, "not_found", "there is no route %.200s; /openapi.json lists the routes",
 		              path);
 		return;

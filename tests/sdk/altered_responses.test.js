@@ -24,7 +24,7 @@ before(async () => (node = await startNode()));
 after(() => node.stop());
 
 /** Returns a client, and the paths of altered responses: the first `times` with `part` in their request. */
-async function proxied(t, part, alter, times = Infinity) {
+async function proxied(t, part, alter, times = Infinity, status = undefined) {
   const [url, token] = ["http-endpoint", "token"].map((name) => readFileSync(`${node.dataDir}/${name}`, "utf8").trim());
   const altered = [];
   const server = http.createServer(async (request, { socket }) => {
@@ -37,7 +37,7 @@ async function proxied(t, part, alter, times = Infinity) {
         [headers, body] = await alter(headers, body);
       }
       const lines = Object.entries({ ...headers, connection: "close" }).map(([name, value]) => `${name}: ${value}\r\n`);
-      socket.write(`HTTP/1.1 ${response.statusCode} Status\r\n${lines.join("")}\r\n`);
+      socket.write(`HTTP/1.1 ${status ?? response.statusCode} Status\r\n${lines.join("")}\r\n`);
       socket.end(body);
     });
     forwarded.on("error", () => socket.destroy()).end(sent);
@@ -132,4 +132,17 @@ test("a worker leaves its runs to the cluster when told to", async (t) => {
   worker.workflow("Queues", (ctx) => ctx.run("look", () => assigned));
   await worker.declare();
   await serving(worker, async () => assert.equal(await node.client.run("Queues"), true));
+});
+
+test("only a node can say that a key is missing", async (t) => {
+  const [url, token] = ["http-endpoint", "token"].map((name) => readFileSync(`${node.dataDir}/${name}`, "utf8").trim());
+  assert.equal(await node.client.get("missing"), undefined);
+  await assert.rejects(new Client({ urls: [`${url}/v1`], token }).get("missing"), /no route/);
+  const [client] = await proxied(t, "/kv", page);
+  await assert.rejects(client.get("missing"), { status: 404 });
+});
+
+test("a redirect names its target", async (t) => {
+  const [client] = await proxied(t, "/kv", () => [{ location: "/login" }, ""], 1, 302);
+  await assert.rejects(client.get("missing"), /redirect to \/login/);
 });

@@ -46,7 +46,7 @@ def node():
 
 
 @contextlib.contextmanager
-def proxied(node, part, alter, times=float("inf")):
+def proxied(node, part, alter, times=float("inf"), status=None):
     """Yields a client, and the paths of the altered responses: the first `times` with `part` in their path."""
     address, altered = (node.directory / "http-endpoint").read_text().strip().removeprefix("http://"), []
 
@@ -61,7 +61,7 @@ def proxied(node, part, alter, times=float("inf")):
                 if part in self.path and len(altered) < times:
                     altered.append(self.path)
                     headers, body = alter(headers, body)
-                self.send_response_only(response.status)
+                self.send_response_only(status or response.status)
                 for name, value in headers.items():
                     self.send_header(name, value)
                 self.flush_headers()
@@ -173,3 +173,18 @@ def test_a_worker_leaves_its_runs_to_the_cluster_when_told_to(node):
         worker.register()
         with serving(worker):
             assert node.client.run("Queues") is True
+
+
+def test_only_a_node_can_say_that_a_key_is_missing(node):
+    url, token = ((node.directory / name).read_text().strip() for name in ("http-endpoint", "token"))
+    assert node.client.get("missing") is None
+    with clusterd.Client([url + "/v1"], token=token) as client, pytest.raises(clusterd.APIError, match="no route"):
+        client.get("missing")
+    with proxied(node, "/kv", page) as (client, _), pytest.raises(clusterd.APIError, match="404"):
+        client.get("missing")
+
+
+def test_a_redirect_names_its_target(node):
+    with proxied(node, "/kv", lambda *_: ({"location": "/login"}, b""), status=302) as (client, _):
+        with pytest.raises(clusterd.APIError, match="redirect to /login"):
+            client.get("missing")

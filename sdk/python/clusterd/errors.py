@@ -37,6 +37,15 @@ class APIError(Error):
         self.problem = problem
 
 
+def is_absent(error: APIError) -> bool:
+    """Whether a node has looked for the object and found none. A 404 from a proxy or for a wrong URL does not say so.
+
+    Only the text tells an unknown route apart, and it is the same in all releases.
+    """
+    detail = error.problem.get("detail")
+    return error.code == "not_found" and isinstance(detail, str) and not detail.startswith("there is no route ")
+
+
 class UnavailableError(Error):
     """No node served the request in time. A write may or may not have taken effect."""
 

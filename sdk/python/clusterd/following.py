@@ -147,7 +147,7 @@ class _Connection:
             body = b""
             while len(body) < READ_BYTES and (data := await self.read()):
                 body += data
-            raise refusal(self._response.status, body)
+            raise refusal(self._response, body)
         return self._response
 
     def _receive(self, _: int) -> bytes:

@@ -10,7 +10,7 @@ import threading
 import time
 from typing import Any, TypeVar
 
-from .errors import APIError, Error
+from .errors import APIError, Error, is_absent
 from .threads import in_thread, stop_if_cancelled
 from .transport import FAILURES, Transport, backoff, duration, encode, is_temporary, read_json, time_limit
 
@@ -47,7 +47,7 @@ class Grant:
             try:
                 self._transport.request("POST", f"/v1/leases/{self.id}/renew")
             except APIError as error:
-                if error.code != "not_found":
+                if not is_absent(error):
                     raise
                 return False
         return True

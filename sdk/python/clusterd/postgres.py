@@ -21,7 +21,7 @@ from .client import Client
 from .clients.base import as_text, once, pass_on_warning
 from .coding import Codec, Coder
 from .django_connections import keeping_callbacks
-from .errors import APIError, Error, NonRetryableError
+from .errors import APIError, Error, NonRetryableError, is_absent
 from .logs import log
 from .roundtrip import to_checked_tags
 from .targets import Instance, Key
@@ -454,7 +454,7 @@ def _has_started(client: Client, path: str) -> bool:
     try:
         return bool(client.instance(Key(query["key"])))
     except APIError as error:
-        if error.code != "not_found":
+        if not is_absent(error):
             raise
         return False
 
@@ -469,7 +469,8 @@ def _send(client: Client, path: str, body: str, key: str) -> tuple[str, str | No
             raise
         # An operator can widen the token, or deploy the workflow that a start needs.
         is_early = path.startswith("/v1/workflows/") and error.code in ("not_found", "type_mismatch")
-        return "pending" if is_early or error.code == "forbidden" else "refused", str(error), None
+        is_misrouted = error.code == "not_found" and not is_absent(error)
+        return "pending" if is_early or is_misrouted or error.code == "forbidden" else "refused", str(error), None
     return "delivered", None, str(response.get("id") or _target(path))
 
 

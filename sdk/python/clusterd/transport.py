@@ -187,7 +187,10 @@ def read_json(response: Response) -> Any:
         raise ConnectionError(f"the response is cut short or is not JSON (Content-Type: {kind:.100})") from None
 
 
-def refusal(status: int, body: bytes) -> APIError:
+def refusal(response: Response, body: bytes) -> APIError:
+    status = response.status
+    if 300 <= status < 400 and (target := response.getheader("Location")):
+        return APIError(status, {"detail": f"HTTP status {status}: a redirect to {target:.300}; check the URL"})
     with contextlib.suppress(ValueError):
         if isinstance(problem := json.loads(body), dict):
             return APIError(status, problem)
@@ -502,7 +505,7 @@ class Transport:
         with self._attempt(node, "GET", "/v1/health", None, None, timeout, any_status=True) as response:
             identity = response.getheader(NODE_HEADER, "")
             if not identity and response.status in (502, 504):
-                raise refusal(response.status, response.read())
+                raise refusal(response, response.read())
             if response.status == 200:
                 read_json(response)  # A proxy's own page lacks the header too.
             else:
@@ -529,7 +532,7 @@ class Transport:
             target = node.prefix + protect_path(path)
             response = exchange.response = exchange.connection.request(method, target, body, all_headers, timeout, end)
             if response.status != 200 and not any_status:
-                raise refusal(response.status, response.read())
+                raise refusal(response, response.read())
         except BaseException as error:
             exchange.__exit__(type(error))
             raise

@@ -16,7 +16,7 @@ from .client import Client
 from .context import optional_ms
 from .definitions import ATTRIBUTE, Definition, Schedule, derive_name, guarded
 from .digests import digest
-from .errors import APIError, Error, UnavailableError, UnreadableValueError
+from .errors import APIError, Error, UnavailableError, UnreadableValueError, is_absent
 from .execution import Blocked, replay
 from .failures import NO_RETRY_TIMES
 from .middleware import Middleware, checked
@@ -531,7 +531,7 @@ def _check(client: Client, definition: Definition, row: dict[str, Any]) -> str |
     except UnreadableValueError as error:
         return str(error)
     except APIError as error:
-        if error.status == 404:  # It has been deleted meanwhile.
+        if is_absent(error):  # It has been deleted meanwhile.
             return None
         raise
     execution, outcomes = replay(definition, instance, journal, answered)

@@ -7,7 +7,7 @@ import { Coder, type Codec } from "./coding.js";
 import { Coordination } from "./coordination.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
 import { findCluster, findTestNode } from "./discovery.js";
-import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.js";
+import { ApiError, ClusterdError, isAbsent, TimeoutError, WorkflowError } from "./errors.js";
 import { download, upload, type FileValue } from "./files.js";
 import { follow } from "./follow.js";
 import { Jobs, type JobChange } from "./jobs.js";
@@ -629,7 +629,7 @@ export class Client extends Coordination {
       const [first] = (await this.transport.request<{ items: StoredKey[] }>({ method: "GET", path })).items;
       return first?.key === key ? listedEntry(first) : undefined;
     } catch (error) {
-      if (error instanceof ApiError && error.status === 404) return undefined;
+      if (isAbsent(error)) return undefined;
       throw error;
     }
   }

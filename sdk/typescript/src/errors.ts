@@ -39,6 +39,15 @@ export class ApiError extends ClusterdError {
   }
 }
 
+/**
+ * Whether a node has looked for the object and found none. A 404 from a proxy or for a wrong URL does not say so.
+ * Only the text tells an unknown route apart, and it is the same in all releases.
+ */
+export function isAbsent(error: unknown): boolean {
+  const detail = error instanceof ApiError && error.code === "not_found" && error.problem.detail;
+  return typeof detail === "string" && !detail.startsWith("there is no route ");
+}
+
 /** No node served the request in time. A write may or may not have taken effect. */
 export class UnavailableError extends ClusterdError {}
 

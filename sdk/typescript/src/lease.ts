@@ -1,5 +1,5 @@
 // Leases that are renewed in the background. Locks and elections build on them in lock.ts.
-import { ApiError, ClusterdError } from "./errors.js";
+import { ClusterdError, isAbsent } from "./errors.js";
 import { clearTimeout, setTimeout, sleep, steadyNow } from "./timers.js";
 import { backoff, duration, isTemporary, readJson, route, type Request, type Transport } from "./transport.js";
 import { encode } from "./values.js";
@@ -52,7 +52,7 @@ export class Grant {
         }
         return new Grant(transport, id, ttlMs, sent + ttlMs);
       } catch (error) {
-        if (!(error instanceof ApiError && error.code === "not_found")) throw error;
+        if (!isAbsent(error)) throw error;
       }
     }
   }

@@ -6,7 +6,7 @@ import type { Attempt, Call } from "./calls.js";
 import { Client } from "./client.js";
 import { Coder, type Codec } from "./coding.js";
 import type { Arguments, NoInference, Workflow } from "./definitions.js";
-import { ApiError, ClusterdError, NonRetryableError } from "./errors.js";
+import { ApiError, ClusterdError, isAbsent, NonRetryableError } from "./errors.js";
 import { idempotency, type InstanceId, type SignalWithStartOptions, type StartOptions } from "./options.js";
 import { beginIn, kindOf, queryableOf } from "./orms.js";
 import type { Orm, OrmTransaction, Queryable, TransactionOf } from "./orms.js";
@@ -393,7 +393,7 @@ async function hasStarted(client: Client, path: string): Promise<boolean> {
   const key = query.get("key");
   if (route!.split("/")[4] !== "start" || !key || query.has("reuse_key") || query.has("debounce")) return false;
   return client.instance({ key }).then(Boolean, (error: unknown) => {
-    if (error instanceof ApiError && error.code === "not_found") return false;
+    if (isAbsent(error)) return false;
     throw error;
   });
 }
@@ -408,7 +408,8 @@ async function send(client: Client, { path = "", body, idempotency_key }: Row): 
     if (!(error instanceof ApiError && REFUSALS.test(error.code))) throw error;
     // An operator can widen the token, or deploy the workflow that a start needs.
     const isEarly = path.startsWith("/v1/workflows/") && ["not_found", "type_mismatch"].includes(error.code);
-    return [isEarly || error.code === "forbidden" ? "pending" : "refused", error.message, null];
+    const isMisrouted = error.code === "not_found" && !isAbsent(error);
+    return [isEarly || isMisrouted || error.code === "forbidden" ? "pending" : "refused", error.message, null];
   }
 }
 

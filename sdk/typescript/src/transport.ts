@@ -365,11 +365,13 @@ export class Transport {
       throw new ApiError(421, { code: "misdirected", detail: "the request reached another node at this address" });
     }
     const problem = await readJson<Record<string, unknown> | null>(response).catch(() => null);
-    const release =
-      request.isNew && [400, 404].includes(response.statusCode!) && (await this.#releaseOf(node, request));
+    const status = response.statusCode ?? 0;
+    const target = status >= 300 && status < 400 && String(response.headers.location ?? "").slice(0, 300);
+    if (target) throw new ApiError(status, { detail: `HTTP status ${status}: a redirect to ${target}; check the URL` });
+    const release = request.isNew && [400, 404].includes(status) && (await this.#releaseOf(node, request));
     if (problem && release && /^0\.[1-3]\./.test(release))
       problem.detail = `this needs release 0.4 or later, but the node runs ${release}; upgrade the cluster (${problem.detail})`;
-    throw new ApiError(response.statusCode ?? 0, problem ?? {});
+    throw new ApiError(status, problem ?? {});
   }
 
   /** The same as `open`, for a body that is large or endless. */

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Iterator, NamedTuple
 
 from ..connection import Response
-from ..errors import APIError, Error
+from ..errors import APIError, Error, is_absent
 from ..files import CHUNK_BYTES, File, store
 from ..lock import Lock
 from ..transport import Node, encode, quote, with_query
@@ -130,7 +130,7 @@ class Storage(Base):
             read = functools.partial(_read_entry, key)
             entry: Entry | None = self.transport.request("GET", f"/v1/kv/{quote(key)}", read=read)
         except APIError as error:
-            if error.status == 404:
+            if is_absent(error):
                 return None
             raise
         if entry is None:  # A proxy has changed the response. A list needs no headers, and shows if it is cut short.

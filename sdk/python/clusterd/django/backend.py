@@ -20,7 +20,7 @@ from django.utils import timezone
 from django.utils.json import normalize_json
 
 from ..calls import current_call
-from ..errors import APIError
+from ..errors import APIError, is_absent
 from ..values import from_tagged
 from .project import after_commit, discover, get_client, modules, name_of, setting
 from .tasks import Task, final, task
@@ -119,7 +119,7 @@ class Backend(BaseTaskBackend):
         try:
             row = client._coder.open(client._row(_known[result_id[:PREFIX]][1].AsyncResult(result_id).key))
         except APIError as error:
-            raise TaskResultDoesNotExist(result_id) if error.status == 404 else error from None
+            raise TaskResultDoesNotExist(result_id) if is_absent(error) else error from None
         call: Any = {} if client.transport.is_simulated else next(client.calls(row["id"]), {})
         arguments = from_tagged(row["args"], {})
         started = _time(call.get("started_ms"))

@@ -1,7 +1,7 @@
 // Replays the unfinished instances of a cluster against this program's workflow functions, without any effect.
 import type { Client } from "../client.js";
 import { describeIssues, type Schema } from "../definitions.js";
-import { ApiError, UnreadableValueError } from "../errors.js";
+import { isAbsent, UnreadableValueError } from "../errors.js";
 import type { Instance } from "../records.js";
 import { route, type Transport } from "../transport.js";
 import { unpack } from "../values.js";
@@ -26,7 +26,7 @@ async function mismatchOf(transport: Transport, execution: Execution): Promise<s
     const journal = await readJournal((request) => transport.request(request), transport.coder, path, {});
     return (await replay(execution, journal)).blocked?.message;
   } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return undefined; // It has ended and been deleted.
+    if (isAbsent(error)) return undefined; // It has ended and been deleted.
     if (error instanceof UnreadableValueError) return error.message;
     throw error;
   }
