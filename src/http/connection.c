@@ -24,7 +24,6 @@
 #define IDLE_MS 60000
 #define REQUEST_MS 10000 /* to send a request, plus one second for each BYTES_PER_SECOND received */
 #define BYTES_PER_SECOND (64 << 10)
-#define WRITE_MS 10000            /* without the client reading any of the response */
 #define BUFFERED_MAX (64u << 20)  /* of all requests together; the same for all responses */
 #define SMALL_REQUEST (32u << 10) /* accepted even beyond BUFFERED_MAX */
 #define HEADER_COST 128           /* bytes of memory */
@@ -49,7 +48,7 @@ struct http_connection {
 	struct exchange *exchange;
 	enum connection_state state;
 	msec since;
-	msec last_write;
+	struct http_progress progress;
 	size_t received; /* of the current request */
 	size_t overhead; /* an estimate of what evhttp has allocated for its headers */
 	size_t unsent;
@@ -404,7 +403,7 @@ static void on_output(struct evbuffer *buffer, const struct evbuffer_cb_info *ch
 	struct http_connection *connection = context;
 	size_t unsent = evbuffer_get_length(buffer);
 	if (change->n_deleted != 0 || connection->unsent == 0)
-		connection->last_write = loop_now(connection->listener->http->loop);
+		connection->progress.at = loop_now(connection->listener->http->loop);
 	connection->listener->unsent += unsent - connection->unsent;
 	connection->unsent = unsent;
 	if (change->n_added != 0 && connection->state == STATE_READING)
@@ -427,10 +426,20 @@ static void watch_for_close(struct http_connection *connection)
 	http_socket_resume(connection->socket);
 }
 
+static bool is_stalled(struct http_connection *connection, msec now)
+{
+	const struct http_listener *listener = connection->listener;
+	struct evhttp_request *request = connection->exchange != NULL ? connection->exchange->request : NULL;
+	bool is_crowded = listener->unsent > BUFFERED_MAX || listener->waiting >= listener->count_max ||
+	                  listener->count - listener->waiting >= listener->count_max;
+	http_progress_update(&connection->progress, connection->socket, connection->bufferevent, now);
+	return now - connection->progress.at > http_stall_limit(is_crowded, request);
+}
+
 static void check_times(struct http_connection *connection, msec now)
 {
 	msec age = now - connection->since;
-	bool unread = connection->unsent != 0 && now - connection->last_write > WRITE_MS;
+	bool unread = connection->unsent != 0 && is_stalled(connection, now);
 	if (unread || (connection->state == STATE_IDLE && age > IDLE_MS) ||
 	    (connection->state == STATE_LINGERING && age > LINGER_MS))
 		connection_abort(connection);

@@ -10,12 +10,18 @@
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/event.h>
-#include <stdbool.h>
+#include <event2/http.h>
+#include <linux/sockios.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define READ_SIZE 4096        /* A connection can exceed the memory limits by what evhttp makes of one read. */
 #define WRITE_SIZE (64 << 10) /* A large response must not hold up the other connections. */
+#define STALL_MS 120000
+#define STREAM_STALL_MS 20000
+#define CROWDED_STALL_MS 10000
 
 struct http_socket {
 	struct bufferevent *bufferevent;
@@ -118,4 +124,28 @@ void http_socket_destroy(struct http_socket *socket)
 	bufferevent_disable(socket->bufferevent, EV_READ | EV_WRITE);
 	bufferevent_setfd(socket->bufferevent, socket->descriptor);
 	mem_free(socket);
+}
+
+/* Writes alone would not show progress, because a full socket accepts more only after megabytes may have left it. */
+void http_progress_update(struct http_progress *progress, const struct http_socket *socket,
+                          struct bufferevent *bufferevent, msec now)
+{
+	int bytes = 0;
+	if (ioctl(socket != NULL ? socket->descriptor : bufferevent_getfd(bufferevent), SIOCOUTQ, &bytes) != 0)
+		return;
+	if (bytes < progress->unacknowledged)
+		progress->at = now;
+	progress->unacknowledged = bytes;
+}
+
+/* The client's kernel reopens its window in large steps, so a steady slow reader is silent for long periods. An event
+ * stream gets less time, because a node has few places for them, and their readers can resume. */
+msec http_stall_limit(bool is_crowded, struct evhttp_request *request)
+{
+	if (is_crowded)
+		return CROWDED_STALL_MS;
+	if (request == NULL)
+		return STALL_MS;
+	const char *type = evhttp_find_header(evhttp_request_get_output_headers(request), "Content-Type");
+	return type != NULL && strcmp(type, "text/event-stream") == 0 ? STREAM_STALL_MS : STALL_MS;
 }

@@ -11,6 +11,7 @@ foreach(script ${scripts})
 endforeach()
 # It requires that its floods cause no election, which only holds while the nodes have the processors to themselves.
 set_tests_properties(http/limits PROPERTIES LABELS long RUN_SERIAL ON)
+set_tests_properties(http/slow_readers PROPERTIES LABELS long) # It waits for the limit on stalled readers.
 set_tests_properties(http/cut_off_followers PROPERTIES LABELS long) # It waits for two keep-alive comments.
 add_test(NAME http/requests_failover_1000
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
