@@ -78,6 +78,8 @@ void csv_print_rows(const struct reply *reply, bool for_spreadsheet)
 	for (json_iterate(&rows, reply->payload); json_next(&rows, &key, &row);) {
 		json_iterate(&values, row);
 		for (size_t i = 0; json_next(&values, &key, &value); i++) {
+			if (header->n_columns == 1 && json_kind(value) == JSON_NULL)
+				fputs("\"\"", stdout); /* Readers skip a blank line. */
 			print_value(value, for_spreadsheet);
 			putchar(i + 1 < header->n_columns ? ',' : '\n');
 		}

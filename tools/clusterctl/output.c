@@ -382,7 +382,7 @@ static void rows_as_json(const Clusterd__Wire__Rows *rows, struct slice json, bo
 static void warn_when_cut(const struct reply *reply)
 {
 	if (reply->response->rows->truncated)
-		fprintf(stderr, "clusterctl: the result was truncated at its size limit; there are more rows\n");
+		fprintf(stderr, "clusterctl: the result was truncated at its limit of rows or bytes; there are more rows\n");
 }
 
 void output_rows(enum output_form form, const struct reply *reply, FILE *file)

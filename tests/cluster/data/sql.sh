@@ -34,6 +34,12 @@ same "a spreadsheet gets text and long integers as constants" "$(piped "$values"
 same "an empty result has a header" "$(piped 'SELECT 1 AS "=a", 2 AS b WHERE 0' --format spreadsheet)" \
 	$'\xef\xbb\xbf"\'=a","b"'
 has "truncated CSV has a warning" "$(piped 'VALUES (1), (2)' --format csv --limit 1)" "there are more rows"
+has "a row limit is named" "$(piped '' --tables --limit 2)" "limit of rows"
+same "a lone NULL is no blank line" "$(piped 'SELECT NULL AS a' --format csv)" $'"a"\n""'
+has "replaced bytes have a warning" "$(piped 'SELECT char(97, 0, 98)' -o json)" "may stand for NUL"
+for statement in .tables 'SHOW TABLES' 'SELECT * FROM absent'; do
+	has "$statement points to --tables" "$(piped "$statement")" "sql --tables"
+done
 
 flow() { printf %b "$1" >"$work/a.flow" && ctl "${@:2}" 2>&1 || echo "exit $?"; } # TEXT ARGUMENT...
 hidden='workflow A() -> Number { 1 }\r# the second\r\rworkflow B() -> Number { 2 }\r\n'

@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "queries/tables.h"
 
+#include <strings.h>
 #include <unistd.h>
 
 #define STATEMENT_MAX (1u << 20) /* the node's limit */
@@ -57,6 +58,18 @@ static int read_statement(struct context *context, const struct arguments *argum
 	return 0;
 }
 
+/* Other SQL shells list tables with commands such as .tables, \dt and SHOW TABLES. */
+static int report_with_hint(struct context *context, const char *sql)
+{
+	sql += strspn(sql, " \t\r\n");
+	bool seeks_tables = *sql == '.' || *sql == '\\' || strncasecmp(sql, "show", 4) == 0 ||
+	                    strncasecmp(sql, "desc", 4) == 0 || strstr(context->error.text, "no such table") != NULL;
+	int code = report(context);
+	if (seeks_tables)
+		fprintf(stderr, "`clusterctl sql --tables` lists the tables and their columns\n");
+	return code;
+}
+
 static int run_statement(struct context *context, char *sql, uint32_t limit, const char *format)
 {
 	struct reply reply;
@@ -68,15 +81,18 @@ static int run_statement(struct context *context, char *sql, uint32_t limit, con
 	end_comments_at_cr(sql);
 	if (try_ask(context, REQUEST(query, Query, .sql = sql, .row_limit = limit, .time_limit_ms = time_limit),
 	            &reply) != 0)
-		return report(context);
+		return report_with_hint(context, sql);
 	bool truncated = reply.response->rows->truncated;
 	if (format != NULL)
 		csv_print_rows(&reply, strcmp(format, "spreadsheet") == 0);
 	else
 		output_rows(context->form, &reply, stdout);
+	/* The node's JSON cannot hold these bytes, and its response does not say whether it has replaced any. */
+	if (memmem(reply.payload.data, reply.payload.size, "\xEF\xBF\xBD", 3) != NULL)
+		print_error("U+FFFD in the result may stand for NUL or invalid UTF-8; hex(COLUMN) shows the bytes");
 	reply_finish(&reply);
 	if (truncated && format != NULL)
-		print_error("the result was truncated at its size limit; there are more rows");
+		print_error("the result was truncated at its limit of rows or bytes; there are more rows");
 	if (!truncated || limit != 0)
 		return EXIT_DONE;
 	fprintf(stderr, "Raise the limit with --limit, or select fewer rows or columns\n");
