@@ -255,7 +255,8 @@
 	" coalesce(r.kind, 'start') = 'start' AND max(j.count, 1) <= (SELECT count(DISTINCT task) FROM allocation AS a" \
 	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN" \
 	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation" \
-	" WHERE job = j.id AND task = a.task)), " verdict \
+	" WHERE job = j.id AND task = a.task))," \
+	" (SELECT paused FROM schedule WHERE job = j.id), " verdict \
 	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" join \
 	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id"
 

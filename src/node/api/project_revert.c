@@ -77,6 +77,9 @@ void request_revert_applied(const struct request *request)
 	struct project project;
 	struct project_source source = {0};
 	struct error error = {0};
+	char *last_good = (char[]){PROJECT_LAST_GOOD};
+	change.services = &last_good;
+	change.n_services = change.revert_to == 0;
 	int code = catalog_project_read(request->node->catalog, slice_of(change.name), &project);
 	if (code != 0)
 		error_set(&error, code, "%s", catalog_error(request->node->catalog));

@@ -4,6 +4,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/owners.h"
 #include "coordinator/state/projects/projects.h"
 
 #include <inttypes.h>
@@ -80,8 +81,11 @@ static bool is_past_its_needs(const struct node *node, const struct job *job)
 {
 	const struct definition *placed = job_placed_definition(job);
 	struct project_service service;
-	if (placed->job->project.size == 0 || placed->job->need_count == 0)
+	if (placed->job->need_count == 0)
 		return false;
+	if (placed->job->project.size == 0)
+		return job_serving_definition(job) == placed && job_kind(job) != JOB_BATCH &&
+		       owner_of_name(node->machine, placed->name).kind == OWNED_BY_APPLY;
 	return job_serving_definition(job) == placed ||
 	       (catalog_project_service_read(node->catalog, placed->name, &service) == 0 &&
 	        service.job == (job_is_build(job) ? job->parent : job->id) && service.version == placed->version);

@@ -32,6 +32,7 @@ enum column {
 	REVISION,
 	AWAITS_PROMOTION,
 	HAS_STARTED,
+	IS_PAUSED,
 	VERDICT,
 	CAUSE,
 	VERDICT_REASON,
@@ -120,7 +121,7 @@ static enum outcome judge(const char *const *row, struct watched *watched, msec 
 		return say(out, is(row, TYPE, "batch") && is(row, STATE, "stopped") ? FAILED : READY,
 		           serves ? "exited" : row[STATE], "");
 	if (is(row, TYPE, "periodic"))
-		return say(out, READY, "scheduled", "");
+		return say(out, READY, is(row, IS_PAUSED, "1") ? "scheduled, but paused" : "scheduled", "");
 	if (is(row, TYPE, "batch"))
 		return say(out, WAITING, is(row, RUNNING, "0") ? "" : "running", "");
 	return read_verdict(row, watched, now, out);

@@ -10,6 +10,7 @@
 
 #include "catalog/tables/jobs/job_schedules.h"
 #include "coordinator/state/instances/starts.h"
+#include "workflow/owners.h"
 
 #include <inttypes.h>
 
@@ -368,6 +369,12 @@ void schedules_warn(const struct machine *machine, const struct registration *re
 		struct error error = {0};
 		if (workflow == NULL || (runs_jobs && find_registered(registration, job->definition->name) != NULL))
 			continue;
+		/* A project updates or prunes its own schedules together with its workflows. */
+		struct slice project = definition_owner(registry_find(machine->registry, job->definition->name, 0));
+		if (project.size != 0 && workflow->version > 1 &&
+		    slice_equal(project, definition_owner(registry_find(machine->registry, workflow->name,
+		                                                        workflow->version - 1))))
+			continue;
 		buffer_clear(&args);
 		if (workflow->kind != DEFINITION_WORKFLOW)
 			error_set(&error, ERR_TYPE, "it is no longer a workflow");
@@ -376,8 +383,9 @@ void schedules_warn(const struct machine *machine, const struct registration *re
 		buffer_format(
 			out,
 			"warning: the periodic job %.*s cannot start this version of %.*s (%s); its runs will fail"
-			" until you update it with `clusterctl job run`\n",
-			SLICE_ARGS(job->definition->name), SLICE_ARGS(workflow->name), error.text);
+			" until you update it with `clusterctl %s`\n",
+			SLICE_ARGS(job->definition->name), SLICE_ARGS(workflow->name), error.text,
+			project.size != 0 ? "apply" : "job run");
 	}
 	buffer_finish(&args);
 }

@@ -315,15 +315,6 @@ int plan_save_apply(struct plan *plan)
 
 /* --- the command --- */
 
-static int name_skipped_revisions(const struct plan *plan, struct buffer *warnings)
-{
-	size_t size = warnings->size;
-	uint64_t good = 0;
-	int code = project_way_back(plan->machine, plan->project, &good, warnings);
-	warnings->size = good == plan->reverted_to ? warnings->size : size;
-	return code;
-}
-
 int plan_apply(struct plan *plan, struct buffer *diagnostics)
 {
 	struct registration real = {0};
@@ -331,7 +322,9 @@ int plan_apply(struct plan *plan, struct buffer *diagnostics)
 	struct applying applying = {plan, plan->trial != NULL ? plan->trial : &real, .warnings = diagnostics};
 	plan->project->is_applied = true;
 	plan->reverted_to = plan->change->revert_to;
-	int code = plan->reverted_to != 0 && plan->trial != NULL ? name_skipped_revisions(plan, diagnostics) : 0;
+	int code = 0;
+	if (plan->trial != NULL && project_names_have(plan->change->services, SLICE(PROJECT_LAST_GOOD)))
+		code = project_way_back(plan->machine, plan->project, &(uint64_t){0}, diagnostics);
 	if (plan->trial == NULL)
 		code = register_unit(plan->machine, plan->command, &real, diagnostics, &answer);
 	if (code != 0)

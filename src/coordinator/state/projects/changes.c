@@ -273,13 +273,25 @@ static bool write_volume(const struct writer *writer, const struct definition *j
 	return true;
 }
 
+/* Whether the job gets another volume at the same path. It then misses this one, whoever else still mounts it. */
+static bool is_displaced(const struct job_volume *volume, const struct definition *after)
+{
+	for (uint32_t i = 0; after != NULL && after->kind == DEFINITION_JOB && i < after->job->volume_count; i++) {
+		const struct job_volume *other = &after->job->volumes[i];
+		if (slice_equal(other->path, volume->path))
+			return other->shared != volume->shared || !slice_equal(other->name, volume->name);
+	}
+	return false;
+}
+
 static void write_left_volumes(struct writer *writer, const struct planned *change, struct name_map *used)
 {
 	const struct definition *before = change->before;
 	for (uint32_t i = 0; next_key(writer, volume_key, before, i); i++) {
 		const struct job *job = job_named(writer->machine, before->name);
 		uint32_t end = job != NULL && job->count > 0 ? job->count : before->job->count;
-		if (!name_map_add(used, buffer_slice(&writer->key), before)) {
+		if (!name_map_add(used, buffer_slice(&writer->key), before) &&
+		    !is_displaced(&before->job->volumes[i], change->after)) {
 			if (job != NULL && change->after != NULL && !before->job->volumes[i].shared)
 				write_volume(writer, before, i, next_count(writer, change->after), job->count, true);
 		} else if (write_volume(writer, before, i, 0, end, true) && writer->changes->leaves_volume != NULL) {

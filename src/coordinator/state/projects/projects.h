@@ -16,6 +16,8 @@
 
 #define PROJECT_SERVICES_MAX 200U /* in one command of Compose */
 #define PROJECT_DEFINITIONS_MAX 1000U
+/* Among the `services` of an `apply`: the leader has chosen `revert_to`, so the response names the skipped revisions. */
+#define PROJECT_LAST_GOOD "(last good)"
 
 bool command_is_apply(const struct command *command);
 /* definitions.c: its sources as the table `unit` has them, without the texts of templates. */
