@@ -289,8 +289,8 @@ static void assignments_signals_settings_and_nodes_come_back(void **state)
 
 	command = command_of(COMMAND_PROJECT);
 	command.registering.project = &(struct project_change){
-		PROJECT_REVERT, SLICE("shop"), true, 4, 3, {&SLICE("a"), 1}, {&SLICE("b"), 1}, {&SLICE("c"), 1}, true, SLICE("[]"),
-		SLICE("{}"), &(struct project_item){SLICE("pw"), SLICE("new"), SLICE("old")}, 1};
+		PROJECT_REVERT, SLICE("shop"), true, 4, 3, {&SLICE("a"), 1}, {&SLICE("b"), 1}, {&SLICE("c"), 1}, true,
+		true, true, true, SLICE("[]"), SLICE("{}"), &(struct project_item){SLICE("pw"), SLICE("new"), SLICE("old")}, 1};
 	const struct project_change *change = there_and_back(&command, &arena).registering.project;
 	assert_true(change->action == PROJECT_REVERT && slice_is(change->name, "shop") && change->conditional &&
 	            change->expected == 4 && change->revert_to == 3 && change->remove_orphans && slice_is(change->volumes, "[]"));
