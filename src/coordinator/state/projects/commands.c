@@ -101,7 +101,7 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	if (code == 0 && project->revision > 0 && adopted.size == 0)
 		code = catalog_project_revision_read(plan->machine->catalog, project, project->revision, &newest);
 	struct slice crashing = {0};
-	int is_rolled_out = code != 0 || !slice_equal(newest, before)
+	int is_rolled_out = code != 0 || plan->trial != NULL || !slice_equal(newest, before)
 	                            ? code
 	                            : project_is_rolled_out(plan->machine, project, &crashing);
 	if (is_rolled_out < 0)
