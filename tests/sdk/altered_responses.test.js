@@ -146,3 +146,10 @@ test("a redirect names its target", async (t) => {
   const [client] = await proxied(t, "/kv", () => [{ location: "/login" }, ""], 1, 302);
   await assert.rejects(client.get("missing"), /redirect to \/login/);
 });
+
+test("a refusal of a proxy has its cause", async (t) => {
+  for (const [kind, text] of Object.entries({ html: "<html><title>Too\x1b large</title>", plain: "Too large\nmore" })) {
+    const [client] = await proxied(t, "/kv", () => [{ "content-type": `text/${kind}` }, text], 1, 400);
+    await assert.rejects(client.get("missing"), { message: "HTTP status 400: Too large" });
+  }
+});

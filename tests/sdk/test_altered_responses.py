@@ -188,3 +188,10 @@ def test_a_redirect_names_its_target(node):
     with proxied(node, "/kv", lambda *_: ({"location": "/login"}, b""), status=302) as (client, _):
         with pytest.raises(clusterd.APIError, match="redirect to /login"):
             client.get("missing")
+
+
+@pytest.mark.parametrize("kind, text", [("html", b"<html><title>Too\x1b large</title>"), ("plain", b"Too large\nmore")])
+def test_a_refusal_of_a_proxy_has_its_cause(node, kind, text):
+    with proxied(node, "/kv", lambda *_: ({"content-type": f"text/{kind}"}, text), status=400) as (client, _):
+        with pytest.raises(clusterd.APIError, match="^HTTP status 400: Too large$"):
+            client.get("missing")

@@ -13,6 +13,7 @@ import math
 import os
 import queue
 import random
+import re
 import socket
 import ssl
 import threading
@@ -194,7 +195,11 @@ def refusal(response: Response, body: bytes) -> APIError:
     with contextlib.suppress(ValueError):
         if isinstance(problem := json.loads(body), dict):
             return APIError(status, problem)
-    return APIError(status, {})
+    # A proxy explains a refusal in the title of a page, or in a line of text.
+    is_plain = response.getheader("Content-Type").startswith("text/plain")
+    found = re.search(rb"(.{1,200})" if is_plain else rb"(?i)<title>([^<]{1,200})", body)
+    cause = re.sub(rb"[^!-~]+", b" ", found[1]).strip().decode() if found else ""
+    return APIError(status, {"detail": f"HTTP status {status}: {cause}"} if cause else {})
 
 
 class Node:
@@ -601,7 +606,9 @@ class Outage:
         if time.monotonic() >= self._deadline and self._failures >= nodes:
             if isinstance(error, APIError):
                 raise UnavailableError(f"{error} (no node is available; the last one tried was {node.url})") from error
-            raise UnavailableError(f"no node is available; the last one tried was {node.url}: {error}") from error
+            may_need_tls = isinstance(error, ConnectionResetError) and node.url.startswith("http:")
+            hint = "; if it serves TLS, use https://" if may_need_tls else ""
+            raise UnavailableError(f"no node is available; the last one tried was {node.url}: {error}{hint}") from error
         return min(backoff(self._failures // nodes), max(left, 0))
 
 

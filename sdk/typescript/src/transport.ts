@@ -157,6 +157,21 @@ export async function readJson<T>(response: Response): Promise<T> {
   }
 }
 
+/** A node explains a refusal in JSON. A proxy does so in the title of a page, or in a line of text. */
+async function readProblem(response: Response): Promise<Record<string, unknown> | null> {
+  const text = (await readBytes(response).catch(() => "")).toString();
+  try {
+    return decode(text) as Record<string, unknown> | null;
+  } catch {
+    const pattern = response.headers["content-type"]?.startsWith("text/plain") ? /(.{1,200})/ : /<title>([^<]{1,200})/i;
+    const cause = pattern
+      .exec(text)?.[1]!
+      .replace(/[^!-~]+/g, " ")
+      .trim();
+    return cause ? { detail: `HTTP status ${response.statusCode}: ${cause}` } : null;
+  }
+}
+
 function createNode(address: string, tls: https.AgentOptions): Node {
   const url = new URL(address.includes("://") ? address : `http://${address}`);
   if (url.protocol !== "http:" && url.protocol !== "https:")
@@ -364,7 +379,7 @@ export class Transport {
       if ("destroy" in response) response.destroy(); // A new connection may lead to another node.
       throw new ApiError(421, { code: "misdirected", detail: "the request reached another node at this address" });
     }
-    const problem = await readJson<Record<string, unknown> | null>(response).catch(() => null);
+    const problem = await readProblem(response);
     const status = response.statusCode ?? 0;
     const target = status >= 300 && status < 400 && String(response.headers.location ?? "").slice(0, 300);
     if (target) throw new ApiError(status, { detail: `HTTP status ${status}: a redirect to ${target}; check the URL` });
@@ -450,7 +465,9 @@ export class Transport {
         patience ??= now + this.retryForMs;
         const isLate = now >= deadline + (triedAll ? 0 : GRACE_MS);
         if (isLate || (now >= patience && triedAll)) {
-          const last = `the last one tried was ${node.url.origin}: ${error.message}`;
+          const isReset = (error.cause as NodeJS.ErrnoException | undefined)?.code === "ECONNRESET";
+          const hint = isReset && node.url.protocol === "http:" ? "; if it serves TLS, use https://" : "";
+          const last = `the last one tried was ${node.url.origin}: ${error.message}${hint}`;
           const message =
             error instanceof ApiError
               ? `${error.message} (no node is available; the last one tried was ${node.url.origin})`
