@@ -90,7 +90,7 @@ function behavior(isDirect) {
 
   test("a failure has its class and its cause", async (t) => {
     for (const [respond, message, code] of [
-      [(socket) => socket.end(), /socket hang up/, "ECONNRESET"],
+      [(socket) => socket.end(), /socket hang up; if it serves TLS/, "ECONNRESET"],
       [(socket) => socket.resetAndDestroy(), /read ECONNRESET/, "ECONNRESET"],
       [(socket) => socket.end(reply().slice(0, -1)), /cut short \(aborted\)/, "ECONNRESET"],
       [(socket) => socket.write("another protocol"), /Parse Error/, "HPE_INVALID_CONSTANT"],
@@ -224,6 +224,7 @@ async function runProgram({ url }, { prelude = "", tls, env }) {
     const { Client } = await import("clusterd");
     const client = new Client(${JSON.stringify({ urls: url, token: "t", tls })});
     process.stdout.write([await client.start("A"), await client.start("A")].join());
+    await new Promise((resolve) => setTimeout(resolve)); // An agent frees its socket after the response has ended.
     process.stdout.write(process.getActiveResourcesInfo?.().filter((kind) => /TCP/.test(kind)).join() ?? "");`);
   return (await promisify(execFile)(command, args, { env: { ...process.env, ...env } })).stdout;
 }
@@ -232,6 +233,18 @@ test("a program trusts NODE_EXTRA_CA_CERTS or its option, and its idle connectio
   const server = await secure(t);
   assert.equal(await runProgram(server, { env: { NODE_EXTRA_CA_CERTS: "ca.pem" } }), "7,7");
   assert.equal(await runProgram(server, { tls: { ca, cert, key } }), "7,7");
+});
+
+test("an aborted request is not sent again, and lets its program end", async (t) => {
+  let count = 0;
+  const server = await scripted(t, (socket) => ++count !== 2 && socket.write(reply()));
+  const [command, ...args] = commandFor(`const { Client } = await import("clusterd");
+    const { transport } = new Client({ urls: "${server.url}", token: "t" });
+    await transport.request({ method: "GET", path: "/" });
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    await transport.request({ method: "GET", path: "/", signal: AbortSignal.timeout(100) }).catch(() => {});`);
+  await promisify(execFile)(command, args);
+  assert.equal(server.accepted.length, 1);
 });
 
 test("a library that wrapped node:http before the import can redirect the requests to a proxy", async (t) => {

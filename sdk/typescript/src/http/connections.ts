@@ -120,6 +120,7 @@ export class Connections {
     return (error) => {
       exchange.fail(error);
       if (!response?.complete) response?.destroy(error);
+      if (outgoing.reusedSocket) Reflect.set(outgoing, "reusedSocket", false); // Deno would send the request again.
       outgoing.destroy(error);
     };
   }
