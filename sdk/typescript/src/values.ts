@@ -17,7 +17,7 @@ export const VALUE_BYTES_MAX = 64 << 20; // For a value that goes into a stored 
 const UNSENDABLE = /\0|\p{Surrogate}/u;
 const MAYBE_UNSENDABLE = /[\0\ud800-\udfff]/;
 const SIXTEEN_DIGITS = new RegExp("\\d".repeat(16)); // V8 searches for this several times as fast as for \d{16}.
-const MAYBE_LARGE_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
+const MAYBE_LARGE_INTEGER = new RegExp(`[:,[\\s]-?${SIXTEEN_DIGITS.source}`);
 
 /** The type that a value of type `T` has after it has been sent as JSON. For example, a `Date` arrives as a string. */
 export type Json<T> = unknown extends T
@@ -335,7 +335,7 @@ function endOfString(text: string, start: number): number {
 export function decode(text: string): unknown {
   hasSeenClass ||= text.includes("$class");
   hasSeenEncoded ||= text.includes("$encoded");
-  if (!SIXTEEN_DIGITS.test(text) || !MAYBE_LARGE_INTEGER.test(text)) return JSON.parse(text);
+  if (!SIXTEEN_DIGITS.test(text) || !(MAYBE_LARGE_INTEGER.test(text) || /^-?\d/.test(text))) return JSON.parse(text);
   const marker = randomUUID();
   const token = /"|-?\d[\d.eE+-]*/g;
   let marked = "";
