@@ -270,6 +270,12 @@ static bool looks_like_number(const char *word)
 	return word[0] == '-' && (word[1] == '.' || (word[1] >= '0' && word[1] <= '9'));
 }
 
+/* The name of an option has no white space, so a word such as an SQL comment with its statement is an argument. */
+static bool looks_like_comment(const char *word)
+{
+	return word[1] == '-' && strcspn(word, " \t\r\n") < strcspn(word, "=") && strpbrk(word, "\r\n") != NULL;
+}
+
 static bool runs_program(const struct command_line *command)
 {
 	return command->command_follows || strstr(command->usage, "-- ") != NULL;
@@ -310,7 +316,7 @@ static int read_words(int argc, char **argv, struct typed *typed)
 		if (is_among(word, "--all,-a") && (typed->word_count == 0 ? global_value(typed, "--help") != NULL
 		                                                          : strcmp(typed->words[0], "help") == 0)) {
 			typed->all_help = true;
-		} else if (word[0] == '-' && word[1] != '\0' && !looks_like_number(word)) {
+		} else if (word[0] == '-' && word[1] != '\0' && !looks_like_number(word) && !looks_like_comment(word)) {
 			int code = take_flags(typed, argv, &at);
 			if (code != 0)
 				return code;

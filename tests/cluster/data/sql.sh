@@ -14,6 +14,8 @@ for end in '\n' '\r\n' '\r'; do
 done
 same "a literal keeps its CR" "$(piped "SELECT hex('--\r') AS n" - -o jsonl)" '{"n":"2D2D0D"}'
 same "an argument leaves the input unread" "$(echo rest | { ctl sql 'SELECT 1' >/dev/null && cat; })" rest
+same "an argument may begin with a comment" "$(ctl sql $'-- a=b\nSELECT 1 AS n' -o jsonl)" '{"n":1}'
+has "JSON warns of a repeated column" "$(piped 'SELECT 1 AS a, 2 AS b, 3 AS a' -o json)" 'columns 1 and 3 have the same name'
 has "empty input is a usage error" "$(piped ' \n')" "exit 2"
 has "UTF-16 is refused" "$(piped '\xff\xfeS\0')" "save the file as UTF-8"
 has "NUL does not cut a statement short" "$(piped 'SELECT 1\0 + 2')" "not UTF-8 text"

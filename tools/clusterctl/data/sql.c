@@ -3,6 +3,7 @@
 #include "csv.h"
 
 #include "base/json.h"
+#include "base/name_map.h"
 #include "base/utf8.h"
 #include "queries/tables.h"
 
@@ -70,6 +71,21 @@ static int report_with_hint(struct context *context, const char *sql)
 	return code;
 }
 
+static void warn_of_repeated_column(const Clusterd__Wire__Rows *rows)
+{
+	struct name_map names = {0};
+	size_t at = 0;
+	while (at < rows->n_columns && name_map_add(&names, slice_of(rows->columns[at]), &rows->columns[at]))
+		at++;
+	if (at < rows->n_columns) {
+		char *const *first = name_map_get(&names, slice_of(rows->columns[at]));
+		print_error("warning: columns %td and %zu have the same name, and readers of JSON keep only one; "
+		            "rename it with AS",
+		            first - rows->columns + 1, at + 1);
+	}
+	name_map_finish(&names);
+}
+
 static int run_statement(struct context *context, char *sql, uint32_t limit, const char *format)
 {
 	struct reply reply;
@@ -87,6 +103,8 @@ static int run_statement(struct context *context, char *sql, uint32_t limit, con
 		csv_print_rows(&reply, strcmp(format, "spreadsheet") == 0);
 	else
 		output_rows(context->form, &reply, stdout);
+	if (format == NULL && context->form != OUTPUT_TABLE)
+		warn_of_repeated_column(reply.response->rows);
 	/* The node's JSON cannot hold these bytes, and its response does not say whether it has replaced any. */
 	if (memmem(reply.payload.data, reply.payload.size, "\xEF\xBF\xBD", 3) != NULL)
 		print_error("U+FFFD in the result may stand for NUL or invalid UTF-8; hex(COLUMN) shows the bytes");
