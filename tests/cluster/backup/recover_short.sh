@@ -14,6 +14,7 @@ recover() { # OPTION...: the output is in recover.log
 	until_true "recover waits for the node" grep -q "^Waiting for" recover.log
 	start a
 	wait $recovery || fail "recover has failed"
+	! grep -E 'start it with:|until you run' recover.log || fail "recover asks for steps that it takes itself"
 }
 stop_with_task() { # WHAT
 	succeeds "$1" "have stopped" of a node stop

@@ -125,7 +125,10 @@ static int await_node(struct context *context, const char *const *argv, char **e
 	if (argv != NULL && start_node(argv, environment, &starter) != EXIT_DONE)
 		return EXIT_FAILED;
 	if (argv == NULL)
-		fputs("Waiting for that node. If you interrupt this, repeat it when the node runs.\n", stderr);
+		fprintf(stderr,
+		        "Start the node, for example with `clusterd --data-dir %s`.\n"
+		        "Waiting for that node. If you interrupt this, repeat it when the node runs.\n",
+		        context->data_dir);
 	options.timeout = ANSWER_MS;
 	do {
 		struct client *client = NULL;

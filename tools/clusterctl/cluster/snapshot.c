@@ -235,6 +235,8 @@ int run_snapshot_restore(struct context *context, const struct arguments *argume
 	printf("%s\n", restored.cluster_id);
 	fflush(stdout);
 	tell_revived(arguments->values[0]);
+	if (strcmp(context->arguments->command->words, "recover") == 0) /* It prints the steps that remain. */
+		return EXIT_DONE;
 	fprintf(stderr,
 	        "clusterctl: %s is node %" PRIu64 " of a new cluster, whose log starts after entry %" PRIu64
 	        "; start it with:\n",
