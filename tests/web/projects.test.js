@@ -96,6 +96,22 @@ it("shows the definitions of an applied project, and the plan of its revert", as
   await page.locator("h1", { hasText: "Report" }).waitFor();
 });
 
+it("reverts a project that leaves a volume behind, once the volume is named", async () => {
+  for (const volume of ["old", "new"]) {
+    cluster.write("kept.flow", `job kept { exec = ["true"]  volumes = {${volume}: "data"} }`);
+    await run("apply", "--project", "kept", "kept.flow");
+  }
+  await run("job", "dispatch", "kept", "--wait");
+  await open("Projects");
+  const kept = page.locator("section", { has: page.locator("h2", { hasText: "kept" }) });
+  await kept.getByRole("button", { name: "Revert" }).click();
+  await page.getByText("leaves its volume new behind").waitFor();
+  await page.getByLabel("Volumes to abandon").fill("new");
+  await page.getByRole("button", { name: "Revert project" }).click();
+  const reverted = "SELECT 1 FROM project WHERE name = 'kept' AND revision = 3";
+  await until("the revert", async () => (await cluster.json("a", "sql", reverted)).length === 1);
+});
+
 it("shows the members of a network", async () => {
   await open("Networks");
   const [{ address }] = await cluster.json("a", "sql", "SELECT address FROM network_service");

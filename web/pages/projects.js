@@ -59,6 +59,52 @@ function planText({ plan }) {
 }
 
 /**
+ * @param {View} view @param {Row} project @param {Row[]} earlier
+ * @param {(action: string, body: object, query: {}) => Promise<Row>} send
+ */
+function revertDialog(view, { name, revision, isApplied }, earlier, send) {
+  const options = earlier.map((row) =>
+    h("option", { value: row.revision }, `${row.revision}: ${row.action}, ${timestamp(row.time_ms)}`),
+  );
+  const select = h("select", {}, h("option", { value: "" }, "The last good one"), options);
+  const choice = () => (select.value ? { revision: Number(select.value) } : {});
+  const volumes = h("input", { type: "text" });
+  const abandoned = () => (volumes.value ? { abandon_volumes: volumes.value.replaceAll(" ", "") } : {});
+  const preview = h("pre", { role: "status", tabindex: 0 });
+  const showPlan = async () => {
+    const [asked, query] = [select.value, { dry_run: true, ...abandoned() }];
+    const text = await send("revert", choice(), query).then(planText, (error) => error.message);
+    if (select.value === asked) preview.textContent = text;
+  };
+  if (isApplied) {
+    select.addEventListener("change", showPlan);
+    showPlan();
+  }
+  const hint = `It is at revision ${revision} now. Secrets and volumes stay as they are.`;
+  confirmAction(view, {
+    title: `Revert ${name}`,
+    body: h(
+      "div",
+      {},
+      field("Revision", select, hint),
+      isApplied && preview,
+      isApplied &&
+        field(
+          "Volumes to abandon",
+          volumes,
+          "Those that jobs may leave behind, separated by commas. They keep their data.",
+        ),
+    ),
+    label: "Revert project",
+    success: `Reverting ${name}`,
+    action: async () => {
+      const { diagnostics } = await send("revert", choice(), abandoned());
+      return { warning: diagnostics.map((/** @type {Row} */ { message }) => message).join("; ") };
+    },
+  });
+}
+
+/**
  * Each request names the revision that was shown, so it cannot act on a later one.
  * @param {View} view @param {Row} project
  */
@@ -87,34 +133,7 @@ function projectActions(view, { name, kind, revision, revisions, services }) {
       action: () => send("start"),
     });
   const hasStopped = services.some((/** @type {Row} */ { state }) => state === "stopped");
-  const revert = () => {
-    const options = earlier.map((row) =>
-      h("option", { value: row.revision }, `${row.revision}: ${row.action}, ${timestamp(row.time_ms)}`),
-    );
-    const select = h("select", {}, h("option", { value: "" }, "The last good one"), options);
-    const choice = () => (select.value ? { revision: Number(select.value) } : {});
-    const preview = h("pre", { role: "status", tabindex: 0 });
-    const showPlan = async () => {
-      const asked = select.value;
-      const text = await send("revert", choice(), { dry_run: true }).then(planText, (error) => error.message);
-      if (select.value === asked) preview.textContent = text;
-    };
-    if (isApplied) {
-      select.addEventListener("change", showPlan);
-      showPlan();
-    }
-    const hint = `It is at revision ${revision} now. Secrets and volumes stay as they are.`;
-    confirmAction(view, {
-      title: `Revert ${name}`,
-      body: h("div", {}, field("Revision", select, hint), isApplied && preview),
-      label: "Revert project",
-      success: `Reverting ${name}`,
-      action: async () => {
-        const { diagnostics } = await send("revert", choice());
-        return { warning: diagnostics.map((/** @type {Row} */ { message }) => message).join("; ") };
-      },
-    });
-  };
+  const revert = () => revertDialog(view, { name, revision, isApplied }, earlier, send);
   const down = () =>
     confirmAction(view, {
       title: `Take ${name} down`,
