@@ -118,6 +118,7 @@ static void up(struct exchange *exchange)
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_UP);
 	struct slice secrets = SLICE("{}");
 	body->project->remove_orphans = parameter_number(exchange, "remove_orphans") != 0;
+	body->project->strict = parameter_number(exchange, "strict") != 0;
 	body->private_files = true;
 	if (sources_read(exchange, body, &secrets) && read_secrets(exchange, body, secrets))
 		sources_send(exchange);
@@ -160,6 +161,7 @@ const struct route project_routes[] = {
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
 	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE ",secrets?:{*:string}}",
 	 .parameters = PARAMETERS(NAME, EXPECTED, QUERY("remove_orphans", AS_BOOL, "Stop the services that the body lacks"),
+		QUERY("strict", AS_BOOL, "Refuse a route that another job has, now and in later reverts"),
 		DRY_RUN, QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
 	{"POST", "/v1/projects/{name}/apply", "applyProject",
 	 "Make definitions a project; the body is a .flow file, or a JSON object with files and attachments", apply,

@@ -175,7 +175,27 @@ class Apply(NodeTest):
         instance = self.ctl("workflow", "start", "Loose").split()[0]
         warnings = self.node.post("/v1/definitions?path=new.flow", "process Load() -> Text")["diagnostics"]
         self.assertRegex(str(warnings), f"from loose.flow.*of Loose, such as {instance}; the schedule loose")
-        self.assertEqual(self.node.post("/v1/definitions?path=ci/new.flow", "process Load() -> ()")["diagnostics"], [])
+        self.assertEqual(self.node.post("/v1/definitions?path=./new.flow", "process Load() -> ()")["diagnostics"], [])
+        warnings = self.node.post("/v1/definitions?path=other/new.flow", "process Load() -> Json")["diagnostics"]
+        self.assertIn("of other/new.flow replaces", str(warnings))
+
+    def test_a_dry_run_warns_of_a_worker_without_room(self):
+        text = 'job huge { type = worker  exec = ["true"]  memory = 900G }'
+        self.assertRegex(self.apply("huge", text, "--dry-run", code=1), "job huge cannot be placed.*memory")
+        self.ctl("node", "eligibility", "a", "--disable")
+        self.addCleanup(self.ctl, "node", "eligibility", "a", "--enable")
+        words = "deploy --name huge --no-files --dry-run -- true".split()
+        self.assertRegex(self.ctl(*words, code=1), "job huge cannot be placed; ")
+
+    def test_an_up_over_http_can_be_strict(self):
+        def up(name, query):
+            return self.node.request("POST", f"/v1/projects/{name}/up{query}", f"""job {name}_web {{ {SERVES}
+                project = {{name: "{name}", service: "web"}}  ports = ["http"]
+                route = {{host: "strict.test", port: "http"}} }}""")
+
+        self.assertEqual(up("earlier", "?strict=true").status, 200)
+        self.assertIn(b"give one of them another host", up("later", "?strict=true").body)
+        self.assertIn(b"no longer strict", up("earlier", "").body)
 
     def test_other_plans(self):
         self.assertIn("+ worker planned: started",

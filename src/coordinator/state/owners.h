@@ -1,4 +1,4 @@
-/* Who owns a name, and the table project_definition, which stores that for applied projects (workflow/owners.h).
+/* Finds the owner of a name. The table project_definition stores the names of applied projects (workflow/owners.h).
  * Functions that return an int fail only if the catalog does. */
 #ifndef CLUSTERD_COORDINATOR_STATE_OWNERS_H
 #define CLUSTERD_COORDINATOR_STATE_OWNERS_H

@@ -7,15 +7,11 @@
 #define NAMED_MAX 10
 #define INSTANCES_NAMED 3
 
-/* A file may be named from several directories, so it is enough that one path ends with the other. */
-static bool is_same_file(struct slice one, struct slice other)
+static struct slice without_leading_dots(struct slice path)
 {
-	struct slice shorter = one.size < other.size ? one : other;
-	struct slice longer = one.size < other.size ? other : one;
-	while (shorter.size > 2 && memcmp(shorter.data, "./", 2) == 0)
-		shorter = (struct slice){shorter.data + 2, shorter.size - 2};
-	size_t at = longer.size - shorter.size;
-	return memcmp(longer.data + at, shorter.data, shorter.size) == 0 && (at == 0 || longer.data[at - 1] == '/');
+	while (path.size > 2 && memcmp(path.data, "./", 2) == 0)
+		path = (struct slice){path.data + 2, path.size - 2};
+	return path;
 }
 
 struct search {
@@ -74,7 +70,8 @@ static int warn_of_replacements(const struct machine *machine, const struct regi
 		if (!registration->entries[i].is_new || new->version == 1 || new->path.size == 0)
 			continue;
 		const struct definition *old = registry_find(machine->registry, new->name, new->version - 1);
-		if (old->path.size == 0 || is_same_file(old->path, new->path))
+		if (old->path.size == 0 ||
+		    slice_equal(without_leading_dots(old->path), without_leading_dots(new->path)))
 			continue;
 		search.has_grown = name_map_add(&search.affected, new->name, new);
 		is_main = slice_is(new->name, "Main");

@@ -233,7 +233,8 @@ void plan_warn_of_placement(const struct node *node, const struct registration *
 	struct scheduler_placement *places = mem_array(TASKS_PLANNED_MAX, sizeof *places);
 	for (uint32_t i = 0; i < registration->count && node->placing->scheduler != NULL; i++) {
 		const struct definition *definition = registration->entries[i].definition;
-		if (definition->kind == DEFINITION_JOB && job_declared_type(definition->job) == JOB_SERVICE &&
+		if (definition->kind == DEFINITION_JOB &&
+		    (job_declared_type(definition->job) == JOB_SERVICE || job_declared_type(definition->job) == JOB_WORKER) &&
 		    strcmp(job_run_change(node->machine, definition), "unchanged") != 0)
 			warn_if_unplaced(node, definition, places, out);
 	}

@@ -60,7 +60,7 @@ static bool is_renewed(struct compose *compose, const struct compose_job *job, c
 	return false;
 }
 
-/* Whether the service gets other data at the same path. It then misses the volume, whoever else still mounts that. */
+/* Whether the service gets other data at the same path. It then loses the volume, even if others mount it. */
 static bool is_displaced(struct compose *compose, const char *const *row)
 {
 	const struct compose_job *job = compose_job_of(&compose->project, row[SERVICE]);

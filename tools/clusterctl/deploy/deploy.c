@@ -235,6 +235,17 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	return code;
 }
 
+static void warn_if_unplaced(struct context *context, const char *name, struct slice job)
+{
+	if (json_get_number(job, "unplaced") == 0)
+		return;
+	const char *line = json_keep(&context->arena, json_get(job, "why"));
+	fprintf(stderr, "warning: beside what runs now, job %s cannot be placed", name);
+	for (; *(line += strspn(line, "\n ")) != '\0'; line += strcspn(line, "\n"))
+		fprintf(stderr, "; %.*s", (int)strcspn(line, "\n"), line);
+	fputc('\n', stderr);
+}
+
 static int plan_job(struct context *context, const struct arguments *arguments, const char *name, struct slice text,
                     const struct pack *pack)
 {
@@ -245,6 +256,8 @@ static int plan_job(struct context *context, const struct arguments *arguments, 
 		warn_of_dropped_options(context, name);
 	if (code == EXIT_DONE && register_project(context, SOURCE_PATH, text, files, REGISTRATION_PLAN, &json) != 0)
 		code = report(context);
+	if (code == EXIT_DONE && json_get_bool(buffer_slice(&json), "changes"))
+		warn_if_unplaced(context, name, json_at(json_get(buffer_slice(&json), "jobs"), 0));
 	code = code == EXIT_DONE ? print_plan(context, buffer_slice(&json)) : plan_exit(code);
 	buffer_finish(&json);
 	return code;

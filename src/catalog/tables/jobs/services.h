@@ -40,7 +40,7 @@ int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t
                             struct slice value);
 int catalog_reference_put(struct catalog *catalog, const struct catalog_reference *row);
 
-/* Of two jobs with the same route, the one with the lower order is served. That order is the job's id, unless the job
+/* If two jobs have the same route, the one with the lower order is served. That order is the job's id, unless the job
  * continues a stopped one, which passes its own order on. */
 int catalog_route_order_pass(struct catalog *catalog, struct slice name, uint64_t stopped_job, uint64_t job);
 int catalog_route_order(struct catalog *catalog, struct slice name, uint64_t job, uint64_t *ret_order);

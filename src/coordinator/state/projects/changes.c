@@ -273,7 +273,7 @@ static bool write_volume(const struct writer *writer, const struct definition *j
 	return true;
 }
 
-/* Whether the job gets another volume at the same path. It then misses this one, whoever else still mounts it. */
+/* Whether the job gets another volume at the same path. It then loses this one, even if another job mounts it. */
 static bool is_displaced(const struct job_volume *volume, const struct definition *after)
 {
 	for (uint32_t i = 0; after != NULL && after->kind == DEFINITION_JOB && i < after->job->volume_count; i++) {

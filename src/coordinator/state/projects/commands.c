@@ -136,6 +136,7 @@ static int run(struct plan *plan, struct buffer *diagnostics)
 	plan->changes.resets_scales = change->action != PROJECT_APPLY;
 	int code = catalog_project_read(plan->machine->catalog, change->name, &project);
 	plan->is_strict = change->action == PROJECT_REVERT ? project.is_strict : change->strict;
+	plan->ends_strictness = change->action == PROJECT_UP && project.is_strict && !change->strict;
 	plan->changes.refuses_routes = change->action == PROJECT_APPLY || plan->is_strict;
 	json_begin_object(&plan->json, NULL);
 	json_begin_array(&plan->json, "services");
@@ -152,8 +153,11 @@ static int run(struct plan *plan, struct buffer *diagnostics)
 	return code;
 }
 
-static void end_response(struct plan *plan, const struct buffer *diagnostics)
+static void end_response(struct plan *plan, struct buffer *diagnostics)
 {
+	if (plan->ends_strictness)
+		buffer_append_string(diagnostics,
+		                     "warning: the project is no longer strict, because this `up` lacks that option\n");
 	json_write_slice(&plan->json, "diagnostics", buffer_slice(diagnostics));
 	json_end_object(&plan->json);
 	changes_finish(&plan->changes);

@@ -26,6 +26,7 @@ struct plan {
 	uint64_t reverted_to;
 	struct changes changes;
 	bool is_strict;
+	bool ends_strictness;
 	struct buffer *volume_warnings;
 	size_t abandoned;        /* how many of the volumes that `apply` may leave behind it does */
 	struct buffer summary;   /* of the definitions that `apply` has changed */
