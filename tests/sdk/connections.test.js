@@ -224,8 +224,9 @@ async function runProgram({ url }, { prelude = "", tls, env }) {
     const { Client } = await import("clusterd");
     const client = new Client(${JSON.stringify({ urls: url, token: "t", tls })});
     process.stdout.write([await client.start("A"), await client.start("A")].join());
-    await new Promise((resolve) => setTimeout(resolve)); // An agent frees its socket after the response has ended.
-    process.stdout.write(process.getActiveResourcesInfo?.().filter((kind) => /TCP/.test(kind)).join() ?? "");`);
+    // Deno also lists the sockets that do not keep it alive. This timer comes before an idle connection is closed.
+    if (process.versions.deno) (await import("node:timers")).setTimeout(() => process.exit(1), 25000).unref();
+    else process.stdout.write(process.getActiveResourcesInfo?.().filter((kind) => /TCP/.test(kind)).join() ?? "");`);
   return (await promisify(execFile)(command, args, { env: { ...process.env, ...env } })).stdout;
 }
 

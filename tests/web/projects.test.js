@@ -53,7 +53,8 @@ it("groups the jobs of each project", async () => {
   const jobs = Object.entries(JOBS).map(([name, settings]) => `job ${name} { ${settings} }`);
   cluster.write("jobs.flow", jobs.join("\n"));
   await run("job", "run", "jobs.flow");
-  await shows("blog", "web Running service blog_web 1", "shop", "<b>db</b> .* shop_db 0", "web .* shop_web 2");
+  const waiting = '<b>db</b> .* shop_db: waiting: .*without "absent".* 0';
+  await shows("blog", "web Running service blog_web 1", "shop( Unplaceable)?", waiting, "web .* shop_web 2");
   await open("<b>db</b>");
   await page.locator("h1", { hasText: "shop_db" }).waitFor();
 });
@@ -91,7 +92,7 @@ it("shows the definitions of an applied project, and the plan of its revert", as
   await sales.getByRole("button", { name: "Revert" }).click();
   await page.getByText('+workflow Report() -> Text { "<b>old</b>" }').waitFor();
   await page.getByRole("button", { name: "Revert project" }).click();
-  await shows("sales", "Report workflow 3", "shop", ".*", ".*");
+  await shows("sales", "Report workflow 3", "shop( Unplaceable)?", ".*", ".*");
   await open("Report");
   await page.locator("h1", { hasText: "Report" }).waitFor();
 });

@@ -158,8 +158,10 @@ const healthOf = ({ health, problem, step }) =>
   !problem && ["waiting", "blocked"].includes(step) ? step : (health ?? "expired");
 
 /** Why its step is blocked, or else the leader's verdict, unless all is well. @param {Row} service */
-const noteOf = ({ reason, verdict, verdict_cause, verdict_reason }) =>
-  reason ?? (verdict_cause !== "complete" && verdict_reason && `${verdict} (${verdict_reason})`);
+function noteOf({ reason, verdict, verdict_cause, verdict_reason }) {
+  if (reason || verdict_cause === "complete" || !verdict_reason) return reason;
+  return verdict_reason.startsWith(`${verdict}: `) ? verdict_reason : `${verdict} (${verdict_reason})`;
+}
 
 /** A project has the badge of each problem that one of its services has. @param {Row[]} services */
 const projectBadges = (services) =>
