@@ -10,7 +10,7 @@
 const struct flag global_flags[FLAGS_MAX + 1] = {
 	{"--address", NULL, "HOST:PORT,…",
          "nodes to try, in order (default: CLUSTERD_SOCKET, CLUSTERD_ADDRESS, or the socket in the data directory)"},
-	{"--data-dir", NULL, "DIR", "data directory of a local node (default: CLUSTERD_DATA_DIR)"},
+	{"--data-dir", NULL, "DIR", "data directory of a local node (default: CLUSTERD_DATA_DIR, except to stop or restore one)"},
 	{"--output", "-o", "FORM", "output format: table, json, jsonl, or wide, which is a table that shortens no cell"},
 	{"--timeout", NULL, "DURATION", "how long to wait for a response (default 10s)"},
 	{"--help", "-h", NULL, "show help for a command"},

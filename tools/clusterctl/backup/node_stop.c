@@ -49,7 +49,8 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 	const char *directory = context->data_dir;
 	(void)arguments;
 	if (directory == NULL || strstr(context->address, directory) != context->address)
-		return FAIL_WITH(EXIT_USAGE, "run this on the node's machine, with --data-dir and no --address");
+		return FAIL_WITH(EXIT_USAGE, "run this on the node's machine, with --data-dir and no --address; to "
+		                             "prevent accidents, CLUSTERD_DATA_DIR does not count");
 	if (chdir(directory) != 0 || access("lock", R_OK) != 0)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "cannot read %s/lock: %s; name a node's data directory, as its user or root",
