@@ -22,6 +22,11 @@ led_anew() {
 put() { timeout=${patience}s of "$1" kv put "$2" "$3" >/dev/null; }
 got() { of "$1" kv get "$2"; }
 elections_of() { echo "$(status_field "$1" term) $(status_field "$1" leader)"; }
+# A relay outlasts its fault by some seconds. Until then, cutting one link can separate a node from both others.
+all_are_direct() {
+	awk '/ peers: connected to / { relayed[FILENAME, $6] = /through the server/ }
+		END { for (link in relayed) if (relayed[link]) exit 1 }' "$work"/[abc].log
+}
 
 hosts a b c
 for name in a b c; do start $name --expect 3 --join "$(address_in a):9189,$(address_in b):9189"; done
@@ -97,6 +102,7 @@ until_true "all are alive again" all_see 3 alive a b c
 asks() { [ "$(status_field "$deaf" pre_votes)" -gt "$asked" ]; }
 follower_is_deaf() {
 	local name
+	until_true "no connection is relayed" all_are_direct
 	agree a b c || return
 	deaf=$(others_of "$leader" | awk '{print $1}')
 	settled=$(elections_of "$leader")
@@ -120,6 +126,7 @@ one_leads() {
 }
 two_are_parted() {
 	until_true "all are alive once more" all_see 3 alive a b c
+	until_true "no connection is relayed any more" all_are_direct
 	agree a b c || return
 	settled=$(elections_of "$leader")
 	other=$(others_of "$leader" | awk '{print $2}')
