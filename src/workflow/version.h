@@ -5,7 +5,7 @@
 #define CLUSTERD_WORKFLOW_VERSION_H
 
 /* The newest version that this build supports. It supports all earlier ones, too. */
-#define MACHINE_VERSION 8
+#define MACHINE_VERSION 9
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
@@ -152,6 +152,9 @@ enum {
 	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */
 	FEATURE_VERDICTS = 8,   /* the table verdict; a revert names what it skips */
 	FEATURE_VOLUME_MOVES = 8,
+
+	/* Release 0.8 */
+	FEATURE_STORED_FILES = 9, /* the table stored_file, and the release of intermediate files */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */
