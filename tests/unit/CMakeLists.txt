@@ -7,7 +7,8 @@ include_directories(${support})
 function(clusterd_unit_test name)
   add_executable(test_${name} test_${name}.c)
   target_link_libraries(test_${name} PRIVATE clusterd_flags ${ARGN} PkgConfig::CMOCKA)
-  target_compile_options(test_${name} PRIVATE -Og) # compiled in half the time; what they test is optimized as ever
+  # Compiled in half the time; what they test is optimized as ever.
+  target_compile_options(test_${name} PRIVATE $<IF:$<CONFIG:Debug>,-O0,-Og>)
   add_test(NAME unit/${name} COMMAND test_${name})
 endfunction()
 
