@@ -1,5 +1,10 @@
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 set(own_network ${CMAKE_CURRENT_SOURCE_DIR}/own_network)
+include_directories(unit/support)
+configure_file(each_test.cmake each_test.cmake @ONLY)
+set_property(DIRECTORY ${CMAKE_SOURCE_DIR} PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/each_test.cmake)
+add_executable(test-cost test_cost.c)
+target_link_libraries(test-cost PRIVATE clusterd_flags)
 
 # Every directory with a CMakeLists.txt holds tests. Those with the label `long` run in tools/check, not in tools/test.
 file(GLOB lists CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */CMakeLists.txt)

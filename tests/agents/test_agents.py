@@ -19,7 +19,7 @@ WORKERS = {
 
 
 def until(condition):
-    deadline = time.monotonic() + 180
+    deadline = time.monotonic() + 180 * int(os.environ.get("CLUSTERD_TEST_SLOWNESS") or 1)
     while not (value := condition()):
         assert time.monotonic() < deadline
         time.sleep(0.02)

@@ -64,7 +64,7 @@ field() { # of $status
 	echo "${rest%\"}"
 }
 await_well() { # WHAT SECONDS
-	local deadline=$((SECONDS + $2)) name
+	local deadline=$((SECONDS + $2 * slowness)) name
 	until well; do
 		if [ $SECONDS -ge $deadline ]; then
 			for name in $names; do

@@ -33,7 +33,7 @@ def write(path: Path, text: str) -> None:
 
 
 def run_step(step: Step, directory: Path, env: dict[str, str]) -> Result:
-    deadline = time.monotonic() + REPEAT_SECONDS
+    deadline = time.monotonic() + REPEAT_SECONDS * int(os.environ.get("CLUSTERD_TEST_SLOWNESS") or 1)
     while True:
         done = subprocess.run(
             ["timeout", "-s", "KILL", str(COMMAND_SECONDS), "bash", "-o", "pipefail", "-c", step.command],

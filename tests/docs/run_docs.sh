@@ -27,7 +27,7 @@ set -euo pipefail
 document=$(realpath "$1")
 source=$(realpath "$2")
 shift 2
-limit=${RUN_DOCS_SECONDS:-100}
+limit=$((${RUN_DOCS_SECONDS:-100} * ${CLUSTERD_TEST_SLOWNESS:-1}))
 
 . "$(dirname "$0")/../unpacked_servers.sh"
 needs=$(sed -n 's/^<!-- needs: \(.*\) -->$/\1/p' "$document")

@@ -85,6 +85,6 @@ is_wrong "$(printf '```console\n$ true\n')" 'README.md:1: this block does not en
 is_wrong '[nowhere](missing.md)' 'the link to missing.md leads nowhere'
 is_wrong '[nowhere](README.md#missing)' 'the link to README.md#missing leads nowhere'
 is_wrong "$(printf '```sh\n# comment\n```\n[nowhere](#comment)\n')" 'the link to #comment leads nowhere'
-is_wrong "$(block '$ sleep 60')" 'took longer than 1 s' 1
+is_wrong "$(block '$ sleep 60')" "took longer than ${CLUSTERD_TEST_SLOWNESS:-1} s" 1
 
 [ "$failures" -eq 0 ] && echo "right documents were accepted, wrong ones refused"

@@ -6,8 +6,10 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "slowness.h"
+
 #define CHUNK_SIZE 65536
-#define TIMEOUT_MS 120000
+#define TIMEOUT_MS (120000 * slowness())
 
 struct flood {
 	uint64_t command;

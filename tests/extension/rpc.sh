@@ -46,7 +46,7 @@ same "the node still answers" "$(remote B say alive)" alive
 
 term=$(status_field a term)
 before_a=$(peak_kib a) before_b=$(peak_kib b)
-has "1 GiB is streamed" "$(timeout=100s probe a upload b 16384)" "intact 16384 "
+has "1 GiB is streamed" "$(timeout=$((100 * slowness))s probe a upload b 16384)" "intact 16384 "
 between "the sender's memory is bounded, KiB" "$(growth_kib a "$before_a")" 0 49152
 between "the receiver's too" "$(growth_kib b "$before_b")" 0 49152
 has "a stream from the serving side" "$(probe a download b 200)" "intact 200 "
@@ -58,7 +58,7 @@ has "many calls" "$(probe a flood b 20000 64 16)" "20000 "
 same "no election" "$(status_field a term)" "$term"
 
 # The node hands only one window to a connection, so Raft's messages never queue behind more.
-timeout=100s of a rpc call --node c probe never >/dev/null 2>&1 &
+timeout=$((100 * slowness))s of a rpc call --node c probe never >/dev/null 2>&1 &
 until_true "a call with a long deadline is in flight" stat_is c extension_probe_held 1
 kill -STOP "${pid_of[c]}"
 probe a flood c 40 40 1000000 >"$work/flood"

@@ -39,6 +39,8 @@ foreach(source ${targets})
     add_test(NAME fuzz/${name} COMMAND ${target} -max_total_time=${CLUSTERD_FUZZ_SECONDS} -timeout=10 -print_final_stats=1
       ${CLUSTERD_FUZZ_OPTIONS}
       -artifact_prefix=${CMAKE_CURRENT_BINARY_DIR}/found/${name}- ${CMAKE_CURRENT_BINARY_DIR}/grown/${name} ${corpus})
+    math(EXPR limit "${CLUSTERD_FUZZ_SECONDS} + 840")
+    set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT ${limit})
   else()
     target_link_libraries(${target} PRIVATE fuzz_driver)
     add_test(NAME fuzz/${name} COMMAND ${target} ${corpus})

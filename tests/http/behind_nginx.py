@@ -9,7 +9,7 @@ import sys
 import unittest
 from pathlib import Path
 
-from harness import Node, NodeTest, receive
+from harness import SLOWNESS, Node, NodeTest, receive
 from nginx import PLAIN, RECIPE, Nginx
 
 KEYS = ["..", "/a", "a/./b", "a//b", "a/b"]
@@ -52,7 +52,7 @@ class BehindNginx(NodeTest):
         self.addCleanup(self.nginx.stop)
 
     def send(self, method: str, path: str, body: bytes | None = None) -> http.client.HTTPConnection:
-        connection = http.client.HTTPConnection("127.0.0.1", self.nginx.port, timeout=30)
+        connection = http.client.HTTPConnection("127.0.0.1", self.nginx.port, timeout=30 * SLOWNESS)
         self.addCleanup(connection.close)
         connection.request(method, f"/clusterd{path}", body, self.node.authorization)
         return connection
@@ -64,7 +64,7 @@ class BehindNginx(NodeTest):
             "CLUSTERD_URL": f"http://127.0.0.1:{self.nginx.port}/clusterd",
             "CLUSTERD_TOKEN": self.node.line("token"),
         }
-        subprocess.run([sys.executable, "-B", "-c", *arguments], env=environment, timeout=60, check=True)
+        subprocess.run([sys.executable, "-B", "-c", *arguments], env=environment, timeout=60 * SLOWNESS, check=True)
 
     def keys(self) -> list[str]:
         return [item["key"] for item in self.node.get("/v1/kv")["items"]]

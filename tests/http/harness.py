@@ -20,6 +20,7 @@ from schema import GENERAL_HEADERS, violations
 
 CLUSTERD = os.environ["CLUSTERD"]
 CLUSTERCTL = os.environ["CLUSTERCTL"]
+SLOWNESS = int(os.environ.get("CLUSTERD_TEST_SLOWNESS") or 1)  # multiplies each deadline whose expiry is a failure
 os.environ.setdefault("CLUSTERD_ELECTION_TIMEOUT", "2s")  # tests share the processors
 
 starting = threading.Lock()
@@ -34,10 +35,10 @@ def can_sandbox() -> bool:
 
 def until(condition: Callable[[], Any], seconds: float = 30, pause: float = 0.02) -> Any:
     """Returns the first true result of the condition."""
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + seconds * SLOWNESS
     while not (result := condition()):
         if time.monotonic() > deadline:
-            raise AssertionError(f"the condition was still false after {seconds} s")
+            raise AssertionError(f"the condition was still false after {seconds * SLOWNESS} s")
         time.sleep(pause)
     return result
 
@@ -92,7 +93,9 @@ class Node:
         with starting:
             if self.prefix and self.nginx is None:
                 self.nginx = Nginx(RECIPE, self.port, self.log.with_suffix(f".nginx{self.process.pid}"))
-        connection = http.client.HTTPConnection("127.0.0.1", self.nginx.port if self.nginx else self.port, timeout=60)
+        connection = http.client.HTTPConnection(
+            "127.0.0.1", self.nginx.port if self.nginx else self.port, timeout=60 * SLOWNESS
+        )
         connection.request(method, self.prefix + path, body.encode() if isinstance(body, str) else body, headers)
         return connection
 
@@ -148,7 +151,7 @@ class Node:
 
     def ctl(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         command = [CLUSTERCTL, "--data-dir", str(self.directory), *arguments]
-        return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        return subprocess.run(command, capture_output=True, text=True, timeout=60 * SLOWNESS, check=False)
 
     def await_ready(self) -> None:
         until(lambda: self.request("GET", "/v1/health").status == 200)
@@ -208,7 +211,7 @@ def end_tasks(root: Path) -> None:
 def stop(node: Node) -> None:
     node.process.terminate()
     try:
-        code = node.process.wait(30)
+        code = node.process.wait(30 * SLOWNESS)
     finally:
         node.kill()
     assert code in (0, -9), f"{node.name} exited with {code}:\n{node.log.read_text()[-3000:]}"

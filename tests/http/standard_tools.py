@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from harness import Node, NodeTest, leader_of, until
+from harness import SLOWNESS, Node, NodeTest, leader_of, until
 
 SOURCE = Path(__file__).parents[2]
 EXAMPLE = SOURCE / "examples" / "prometheus"
@@ -33,7 +33,9 @@ class StandardTools(NodeTest):
         cls.nodes = cls.start_three()
 
     def run_tool(self, *command: str, text: bytes = b"", directory: Path = SOURCE) -> None:
-        result = subprocess.run(command, input=text, cwd=directory, capture_output=True, timeout=120, check=False)
+        result = subprocess.run(
+            command, input=text, cwd=directory, capture_output=True, timeout=120 * SLOWNESS, check=False
+        )
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
 
     def test_openapi_document_is_valid(self) -> None:
@@ -92,7 +94,7 @@ class StandardTools(NodeTest):
         port = self.start_prometheus()
 
         def get(path: str) -> Any:
-            with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
+            with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30 * SLOWNESS)) as connection:
                 connection.request("GET", f"/api/v1/{path}")
                 return json.load(connection.getresponse())["data"]
 

@@ -11,7 +11,7 @@ import subprocess
 import unittest
 from typing import Any
 
-from harness import CLUSTERCTL, Node, NodeTest, can_sandbox, leader_of, receive, until
+from harness import CLUSTERCTL, SLOWNESS, Node, NodeTest, can_sandbox, leader_of, receive, until
 
 FLOWS = """
 import File
@@ -84,7 +84,7 @@ class Access(NodeTest):
 
     def ctl(self, node: Node, token: str, *arguments: str) -> tuple[str, int]:
         process = self.spawn(node, token, *arguments)
-        return "".join(process.communicate(timeout=60)), process.returncode
+        return "".join(process.communicate(timeout=60 * SLOWNESS)), process.returncode
 
     def log_in(self, node: Node, token: str) -> Any:
         code = json.loads(self.ctl(node, token, "ui", "--no-browser", "-o", "json")[0])["code"]
@@ -157,7 +157,7 @@ class Access(NodeTest):
         file = self.leader.post("/v1/files", b"12345")
         self.assertEqual(self.leader.post("/v1/workflows/Measure/start?wait=50s", {"f": file}).get("result"), 5)
         self.follower.ok("DELETE", "/v1/tokens/sizer")
-        self.assertIn('token "sizer" has been revoked', worker.communicate(timeout=30)[1])
+        self.assertIn('token "sizer" has been revoked', worker.communicate(timeout=30 * SLOWNESS)[1])
         self.assertEqual(worker.returncode, 1)
 
     def test_revocation_ends_open_requests_on_every_node(self) -> None:
@@ -185,7 +185,7 @@ class Access(NodeTest):
         for stream in streams:
             with stream, self.assertRaises((http.client.IncompleteRead, ConnectionError)):
                 stream.read()
-        self.assertEqual([follower.wait(30) for follower in followers], [1] * 3)
+        self.assertEqual([follower.wait(30 * SLOWNESS) for follower in followers], [1] * 3)
 
     def test_expiry(self) -> None:
         token = self.create("brief", "read", "--ttl", "1s")

@@ -6,7 +6,7 @@ import sys
 import unittest
 from pathlib import Path
 
-from harness import CLUSTERCTL, NodeTest, until
+from harness import CLUSTERCTL, SLOWNESS, NodeTest, until
 
 SERVES = 'type = service  exec = ["sleep", "300"]  cpu = 0.01  update = {min_healthy: 0s, drain: 0s}'
 RARELY = 'type = periodic  schedule = "0 2 29 2 *"'
@@ -22,7 +22,7 @@ class Apply(NodeTest):
     def ctl(self, *words, code=0):
         done = subprocess.run(
             [CLUSTERCTL, "--data-dir", self.node.directory, *words],
-            cwd=self.root, capture_output=True, text=True, timeout=100, check=False,
+            cwd=self.root, capture_output=True, text=True, timeout=100 * SLOWNESS, check=False,
         )
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout if "json" in words else done.stdout + done.stderr

@@ -9,7 +9,7 @@ import threading
 import unittest
 from typing import Any, Iterator
 
-from harness import CLUSTERCTL, Node, leader_of, until
+from harness import CLUSTERCTL, SLOWNESS, Node, leader_of, until
 from test_code import CodeTest, Worker, op
 
 
@@ -97,7 +97,7 @@ class OneNode(CodeTest):
                 worker.report(call, error="again")
                 write(worker, worker.next(), 0, "tw", "o", {"n": 3})
                 self.node.post(f"{path}/terminate")
-                output, errors = follower.communicate(timeout=30)
+                output, errors = follower.communicate(timeout=30 * SLOWNESS)
             finally:
                 follower.kill()
         self.assertEqual((follower.returncode, output), (0, b'two\n{"n": 3}\n'))
@@ -165,7 +165,7 @@ class ThreeNodes(CodeTest):
         self.assertEqual(write(first, lost, 2, "late"), ["stale"])
         second.report(call, output="done")
         self.assertEqual(second.turn(op("return")), [(1, "done")])
-        reader.join(30)
+        reader.join(30 * SLOWNESS)
         self.assertEqual(read.pop(), {"state": "completed"})
         expected = [(0, 1, "begin"), (1, 1, "a"), (1, 1, "b")] + [(1, 2, n) for n in range(40)]
         self.assertEqual([(chunk["ref"], chunk["attempt"], chunk["value"]) for chunk in read], expected)

@@ -14,7 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "sdk" / "python"))
 
 import clusterd  # noqa: E402
-from harness import NodeTest, leader_of, until  # noqa: E402
+from harness import SLOWNESS, NodeTest, leader_of, until  # noqa: E402
 
 INSTANCES = 6
 TURNS = 3
@@ -72,7 +72,7 @@ class Failover(NodeTest):
         until(lambda: any(chunk.attempt > 1 for chunk in read[0]), 60)
         leader.kill()
         for instance, reader, chunks in zip(instances, readers, read):
-            reader.result(120)
+            reader.result(120 * SLOWNESS)
             self.assertEqual([chunk.position for chunk in chunks], list(range(1, len(chunks) + 1)))
             last = {chunk.ref: chunk.attempt for chunk in chunks}
             expected: list[object] = []

@@ -13,7 +13,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from harness import CLUSTERCTL, Node, NodeTest, until
+from harness import CLUSTERCTL, SLOWNESS, Node, NodeTest, until
 
 SDK = Path(__file__).resolve().parents[2] / "sdk/python"
 WORKER = """
@@ -35,7 +35,9 @@ def write(directory: Path, files: dict[str, str]) -> None:
 
 
 def deploy(directory: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([CLUSTERCTL, "deploy", *arguments], cwd=directory, capture_output=True, text=True, timeout=90)
+    return subprocess.run(
+        [CLUSTERCTL, "deploy", *arguments], cwd=directory, capture_output=True, text=True, timeout=90 * SLOWNESS
+    )
 
 
 class Files(unittest.TestCase):
@@ -195,7 +197,7 @@ class Cluster(NodeTest):
             until(lambda: ".\n" in self.node.ctl("job", "logs", "rival").stdout)
             logged = self.node.ctl("job", "logs", "rival").stdout
             self.assertEqual(deploy(self.root / "rival", *options, sys.executable, "-B", "shop.py").returncode, 0)
-            complaints = first.communicate(timeout=90)[1]
+            complaints = first.communicate(timeout=90 * SLOWNESS)[1]
         with self.subTest("token"):
             self.assertIn("token ***.", logged)
         self.assertIn("has replaced build 1 with build 2", complaints)

@@ -8,7 +8,7 @@ import struct
 import unittest
 from contextlib import suppress
 
-from harness import Node, NodeTest, until
+from harness import SLOWNESS, Node, NodeTest, until
 
 LOOPBACK = "7f000001.addr.clusterd"
 
@@ -38,7 +38,7 @@ def port_of(node: Node) -> int:
 def ask(host: str, port: int, name: str) -> tuple[int, int]:
     """A connected socket, like a resolver, accepts only a reply from the address that it asked."""
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM) as client:
-        client.settimeout(30)
+        client.settimeout(30 * SLOWNESS)
         client.connect((host, port))
         client.send(query(name))
         return outcome(client.recv(512))
@@ -52,7 +52,7 @@ def has_ipv6() -> bool:
 
 class Dns(NodeTest):
     def connect(self, port: int, data: bytes = b"", host: str = "127.0.0.1") -> socket.socket:
-        connection = socket.create_connection((host, port), timeout=30)
+        connection = socket.create_connection((host, port), timeout=30 * SLOWNESS)
         self.addCleanup(connection.close)
         connection.sendall(data)
         return connection

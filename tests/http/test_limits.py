@@ -14,7 +14,7 @@ import unittest
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from harness import Node, NodeTest, leader_of, until
+from harness import SLOWNESS, Node, NodeTest, leader_of, until
 
 MIB = 1 << 20
 FLOWS = """
@@ -53,7 +53,9 @@ class Limits(NodeTest):
         self.assertEqual([node.get("/v1/status")["term"] for node in self.nodes], [self.term] * 3)
 
     def connect(self, data: bytes = b"") -> socket.socket:
-        connection = self.sockets.enter_context(socket.create_connection(("127.0.0.1", self.node.port), timeout=40))
+        connection = self.sockets.enter_context(
+            socket.create_connection(("127.0.0.1", self.node.port), timeout=40 * SLOWNESS)
+        )
         connection.sendall(data)
         return connection
 

@@ -11,7 +11,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-from harness import CLUSTERCTL, Node, NodeTest, receive, until
+from harness import CLUSTERCTL, SLOWNESS, Node, NodeTest, receive, until
 
 JOB = """
 job %s {
@@ -175,7 +175,7 @@ class Logs(NodeTest):
         until(lambda: "unfinished" in output.read_text())
         self.say("followed", "four")
         self.text("job", "stop", "followed")
-        self.assertEqual(follower.wait(60), 0)
+        self.assertEqual(follower.wait(60 * SLOWNESS), 0)
         words = [line.split()[-1] for line in output.read_text().splitlines()]
         self.assertEqual(words, ["one", "two", "unfinished", "four"])
         self.assertEqual([line.get("text", line) for line in events], ["two", "four", {"complete": True}])

@@ -8,7 +8,7 @@ import socket
 import unittest
 from urllib.parse import quote, urljoin
 
-from harness import Node, NodeTest, until
+from harness import SLOWNESS, Node, NodeTest, until
 
 SIZE = 3 << 20
 
@@ -23,7 +23,7 @@ class Proxies(NodeTest):
         cls.node.await_ready()
 
     def old_request(self, method: str, path: str, mode: str = "keep-alive") -> http.client.HTTPResponse:
-        with socket.create_connection(("127.0.0.1", self.node.port), timeout=30) as connection:
+        with socket.create_connection(("127.0.0.1", self.node.port), timeout=30 * SLOWNESS) as connection:
             token = self.node.authorization["Authorization"]
             head = f"{method} {path} HTTP/1.0\r\nConnection: {mode}\r\nAuthorization: {token}\r\n\r\n"
             connection.sendall(head.encode())
@@ -85,7 +85,7 @@ class Proxies(NodeTest):
     def test_a_worker_outlives_a_connection_that_was_meant_for_one_poll(self) -> None:
         self.node.post("/v1/definitions", "process Echo() -> Text  workflow Call() -> Text { Echo() }")
         poll = {"worker": "w", "processes": ["Echo"], "concurrency": 1, "pid": 1}
-        direct = http.client.HTTPConnection("127.0.0.1", self.node.port, timeout=30)
+        direct = http.client.HTTPConnection("127.0.0.1", self.node.port, timeout=30 * SLOWNESS)
         self.addCleanup(direct.close)
         direct.request("POST", "/v1/workers/poll", json.dumps(poll), {**self.node.authorization, "Connection": "close"})
         self.assertEqual(direct.getresponse().status, 200)
@@ -95,7 +95,7 @@ class Proxies(NodeTest):
     def test_a_worker_outlives_one_of_its_two_connections(self) -> None:
         self.node.post("/v1/definitions", "process Twice() -> Text  workflow CallTwice() -> Text { Twice() }")
         poll = {"worker": "two", "processes": ["Twice"], "concurrency": 1, "pid": 2}
-        kept, idle = (http.client.HTTPConnection("127.0.0.1", self.node.port, timeout=30) for _ in range(2))
+        kept, idle = (http.client.HTTPConnection("127.0.0.1", self.node.port, timeout=30 * SLOWNESS) for _ in range(2))
         self.addCleanup(kept.close)
         for connection in (kept, idle):
             connection.request("POST", "/v1/workers/poll", json.dumps(poll), self.node.authorization)

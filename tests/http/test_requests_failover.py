@@ -15,7 +15,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "sdk" / "python"))
 
 import clusterd  # noqa: E402
-from harness import Node, NodeTest, leader_of, until  # noqa: E402
+from harness import SLOWNESS, Node, NodeTest, leader_of, until  # noqa: E402
 
 COUNT = int(os.environ.get("CLUSTERD_TEST_REQUESTS", "40"))
 IDLE_SECONDS = 0.1
@@ -61,7 +61,9 @@ class Failover(NodeTest):
 
         def ask(number: int) -> object:
             client = clients[number % 3]
-            return client.request(clusterd.Key("till"), "add", number, start=clusterd.Start(till), timeout=150)
+            return client.request(
+                clusterd.Key("till"), "add", number, start=clusterd.Start(till), timeout=150 * SLOWNESS
+            )
 
         pauses = random.Random(COUNT)
         with ThreadPoolExecutor(200) as pool:

@@ -9,7 +9,7 @@ import subprocess
 import unittest
 from typing import Any
 
-from harness import CLUSTERCTL, Node, NodeTest, Response, leader_of, until
+from harness import CLUSTERCTL, SLOWNESS, Node, NodeTest, Response, leader_of, until
 from test_code import Worker, brief, op
 
 FLOWS = """
@@ -71,7 +71,9 @@ class Scopes(NodeTest):
     def ctl(self, node: Node, *arguments: str) -> tuple[int, str]:
         command = [CLUSTERCTL, "--address", node.line("endpoint"), *arguments]
         environment = {**os.environ, "CLUSTERD_TOKEN": self.app}
-        result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=False)
+        result = subprocess.run(
+            command, env=environment, capture_output=True, text=True, timeout=60 * SLOWNESS, check=False
+        )
         return result.returncode, result.stdout + result.stderr
 
     def routes(self) -> list[tuple[str, Any]]:

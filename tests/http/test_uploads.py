@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from unittest import mock
 
-from harness import CLUSTERCTL, Node, NodeTest, until
+from harness import CLUSTERCTL, SLOWNESS, Node, NodeTest, until
 from test_deploy import write
 
 LIST = "find . ! -type d -printf '%p %l\\n' | sort"
@@ -45,7 +45,7 @@ class Uploads(NodeTest):
 
     def ctl(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([CLUSTERCTL, "--data-dir", str(self.node.directory), *arguments], cwd=self.project,
-                              capture_output=True, text=True, timeout=90)
+                              capture_output=True, text=True, timeout=90 * SLOWNESS)
 
     def received(self, files: list[str], *options: str) -> tuple[dict[str, str], str]:
         """What a task on the agent gets, with the targets of links, and what the client has said."""

@@ -22,7 +22,7 @@ printf '%s\n' registry=http://127.0.0.1:4873/ //127.0.0.1:4873/:_authToken=none 
 fail() { echo "FAILED: $*" >&2 && exit 1; }
 quietly() { "$@" >"$work/log" 2>&1 || fail "$*: $(cat "$work/log")"; }
 await() {
-	local deadline=$((SECONDS + 120))
+	local deadline=$((SECONDS + 120 * ${CLUSTERD_TEST_SLOWNESS:-1}))
 	until "$@" >/dev/null 2>&1; do
 		[ $SECONDS -lt $deadline ] || fail "this never succeeds: $* $(cat ./*.log)"
 		sleep 0.3

@@ -25,7 +25,7 @@ import urllib.request
 from pathlib import Path
 from typing import Callable, Iterator, NamedTuple
 
-from harness import Node, NodeTest, stop, until
+from harness import SLOWNESS, Node, NodeTest, stop, until
 from notices import TOKEN, Receiver
 from places import listed, need, run
 
@@ -324,7 +324,9 @@ class Damages(NodeTest):
             self.nodes["spare"].kill()
 
         def change_catalog() -> None:
-            with contextlib.closing(sqlite3.connect(self.root / "b/catalog.db", timeout=30)) as catalog, catalog:
+            with contextlib.closing(
+                sqlite3.connect(self.root / "b/catalog.db", timeout=30 * SLOWNESS)
+            ) as catalog, catalog:
                 catalog.execute("DELETE FROM secret")
 
         def overwrite_catalog() -> None:
@@ -394,7 +396,7 @@ class Damages(NodeTest):
 
     def await_silence(self) -> None:
         beats, since = -1, 0.0
-        deadline = time.time() + 40
+        deadline = time.time() + 40 * SLOWNESS
         while beats != len(self.receiver.bodies("beat")) or time.time() - since < 3:
             self.assertLess(time.time(), deadline, "the heartbeat goes on")
             if beats != len(self.receiver.bodies("beat")):

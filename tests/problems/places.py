@@ -15,7 +15,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any, Callable, NamedTuple
 
-from harness import Node, NodeTest, until
+from harness import SLOWNESS, Node, NodeTest, until
 
 SOURCE = Path(__file__).resolve().parents[2]
 Keys = set[tuple[str, str]]
@@ -39,7 +39,7 @@ def need(*programs: str) -> None:
 
 
 def run(node: Node, *words: str) -> str:
-    result = node.ctl("--timeout", "30s", *words)
+    result = node.ctl("--timeout", f"{30 * SLOWNESS}s", *words)
     assert result.returncode == 0, f"{words}: {result.stderr}"
     return result.stdout.strip()
 
@@ -86,7 +86,9 @@ class PlacesTest(NodeTest):
 
     def in_alerts(self) -> Keys | None:
         try:
-            with closing(http.client.HTTPConnection("127.0.0.1", self.prometheus_port, timeout=30)) as connection:
+            with closing(
+                http.client.HTTPConnection("127.0.0.1", self.prometheus_port, timeout=30 * SLOWNESS)
+            ) as connection:
                 connection.request("GET", "/api/v1/alerts")
                 alerts = json.load(connection.getresponse())["data"]["alerts"]
         except (ConnectionError, ValueError):
@@ -104,7 +106,7 @@ class PlacesTest(NodeTest):
         return shown if len(shown) == len(page["rows"]) and page["none"] == (not shown) else None
 
     def await_everywhere(self, expected: Keys, seconds: float) -> None:
-        deadline = time.monotonic() + seconds
+        deadline = time.monotonic() + seconds * SLOWNESS
         while True:
             rows = listed(self.node)
             in_sql = {(kind, subject) for kind, subject in self.node.sql("SELECT kind, subject FROM problem")}

@@ -82,7 +82,7 @@ is_as_before() { # PATTERN of what to ignore
 	[ ! -s "$work/difference" ]
 }
 until_as_before() { # PATTERN
-	local deadline=$((SECONDS + 120))
+	local deadline=$((SECONDS + 120 * slowness))
 	until is_as_before "$1"; do
 		[ $SECONDS -lt $deadline ] || fail "leftovers: after cleaning up, $(wc -l <"$work/difference") things differ:"$'\n'"$(head -n 40 "$work/difference")"
 		sleep 3

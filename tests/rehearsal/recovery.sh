@@ -94,7 +94,7 @@ follow_remedies() {
 }
 
 until_recovered() {
-	local since=$EPOCHREALTIME deadline=$((SECONDS + patience)) defects
+	local since=$EPOCHREALTIME deadline=$((SECONDS + patience * slowness)) defects
 	next_remedy=()
 	while true; do
 		use_working_node

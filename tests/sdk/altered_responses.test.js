@@ -7,7 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { Client, UnavailableError, Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
-import { serving } from "./helpers.js";
+import { serving, SLOWNESS } from "./helpers.js";
 
 const VALUE = Buffer.from(Array.from({ length: 1024 }, (_, n) => n));
 
@@ -54,7 +54,9 @@ for (const alter of [cut, page]) {
     const worker = new Worker({ client });
     worker.workflow("Adds", (ctx) => ctx.run("add", () => 1 + 1));
     await worker.declare();
-    await serving(worker, async () => assert.equal(await node.client.run("Adds", {}, { timeoutMs: 20_000 }), 2));
+    await serving(worker, async () =>
+      assert.equal(await node.client.run("Adds", {}, { timeoutMs: 20_000 * SLOWNESS }), 2),
+    );
     assert.equal(altered.length, 2);
   });
 
@@ -111,7 +113,7 @@ test("a key that is deleted meanwhile is not confused with a longer one", async 
 
 test("a page does not renew a lease", async (t) => {
   const [client, altered] = await proxied(t, "/renew", page);
-  const awaitLoss = ({ signal }) => once(signal, "abort", { signal: AbortSignal.timeout(10_000) });
+  const awaitLoss = ({ signal }) => once(signal, "abort", { signal: AbortSignal.timeout(10_000 * SLOWNESS) });
   await client.lock("paged", awaitLoss, { ttlMs: 1000 });
   assert.ok(altered.length > 0);
 });

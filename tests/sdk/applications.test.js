@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { NonRetryableError, Worker } from "clusterd";
 import { startNode, TestCluster } from "clusterd/testing";
 import { z } from "zod";
-import { collect, startFunction, until } from "./helpers.js";
+import { collect, SLOWNESS, startFunction, until } from "./helpers.js";
 
 const summary = (error) => [error.name, error.reason, error.type, error.details].filter(Boolean);
 
@@ -95,7 +95,7 @@ async function inNode(cache) {
 }
 
 for (const [name, open] of Object.entries(PLACES)) {
-  describe(`in ${name}`, { timeout: 120000 }, () => {
+  describe(`in ${name}`, { timeout: 120000 * SLOWNESS }, () => {
     let place;
     before(async () => (place = await open()));
     after(() => place.stop());
@@ -198,7 +198,7 @@ test("in a TestCluster, a cancellation waits for a run unless it is interruptibl
   }
 });
 
-describe("with a node", { timeout: 120000 }, () => {
+describe("with a node", { timeout: 120000 * SLOWNESS }, () => {
   const worker = createWorker();
   const seen = { isDown: true };
   let node, client;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
-import { collect, until } from "./helpers.js";
+import { collect, SLOWNESS, until } from "./helpers.js";
 
 const { resolve } = createRequire(import.meta.url);
 
@@ -66,7 +66,7 @@ test("the option move of a workflow is checked", () => {
     assert.throws(() => new Worker().workflow("Order", async () => {}, options), /move must be/);
 });
 
-test("an instance moves to a new build only if that can continue it", { timeout: 120000 }, async (t) => {
+test("an instance moves to a new build only if that can continue it", { timeout: 120000 * SLOWNESS }, async (t) => {
   const node = await startNode();
   const { client } = node;
   t.after(async () => {

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { after, before, describe, test } from "node:test";
 import { startNode } from "clusterd/testing";
 import { launchBrowser } from "./browser.js";
-import { collect, until } from "./helpers.js";
+import { collect, SLOWNESS, until } from "./helpers.js";
 
 const AGENTS = {
   TypeScript: [process.execPath, "chat/agent.mjs"],
@@ -21,7 +21,7 @@ before(async () => (browser = await launchBrowser()));
 after(() => browser.close());
 
 for (const [language, [program, file]] of Object.entries(AGENTS)) {
-  describe(`the agent in ${language}`, { timeout: 200000 }, () => {
+  describe(`the agent in ${language}`, { timeout: 200000 * SLOWNESS }, () => {
     let node, agent, url;
 
     async function startAgent(tokenMs) {

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, NonRetryableError, Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
 import { addGenerated, seeded, SIGNALS } from "./generated.js";
-import { collect, serving, until } from "./helpers.js";
+import { collect, serving, SLOWNESS, until } from "./helpers.js";
 
 let node, client, printed;
 
@@ -365,7 +365,7 @@ function badInput() {
   });
 }
 
-describe("workflow functions", { timeout: 250000 }, () => {
+describe("workflow functions", { timeout: 250000 * SLOWNESS }, () => {
   before(async () => {
     printed = mock.method(console, "error", () => {});
     ({ client } = node = await startNode());

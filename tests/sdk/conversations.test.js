@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import { Worker } from "clusterd";
 import { startNode, TestCluster } from "clusterd/testing";
 import { z } from "zod";
-import { collect } from "./helpers.js";
+import { collect, SLOWNESS } from "./helpers.js";
 
 const worker = new Worker({ cache: 0 }); // Every activation is a replay.
 const names = ["add", "stop"];
@@ -40,7 +40,7 @@ after(() => node.stop());
 for (const checks of [false, true]) {
   test(`an idle instance takes a name that its code has gained, ${checks ? "with" : "without"} a schema`, async () => {
     const id = await node.client.start(desk, { checks });
-    const ask = (name, value) => node.client.request(id, name, value, { timeoutMs: 60000 });
+    const ask = (name, value) => node.client.request(id, name, value, { timeoutMs: 60000 * SLOWNESS });
     assert.equal(await ask("add", 1), 1);
     if (checks) await assert.rejects(ask("add", "no number"), { reason: "refused" });
     names.push(`clear-${checks}`);

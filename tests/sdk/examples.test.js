@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { startNode } from "clusterd/testing";
-import { collect, until } from "./helpers.js";
+import { collect, SLOWNESS, until } from "./helpers.js";
 
-describe("examples", { timeout: 200000 }, () => {
+describe("examples", { timeout: 200000 * SLOWNESS }, () => {
   const programs = [];
   let node, client, web;
 

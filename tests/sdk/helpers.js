@@ -8,9 +8,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "clusterd";
 import { TestCluster } from "clusterd/testing";
 
+/** Multiplies each deadline whose expiry is a failure. */
+export const SLOWNESS = Number(process.env.CLUSTERD_TEST_SLOWNESS || 1);
+
 /** Waits until `condition` gives something true, and returns that. */
 export async function until(condition) {
-  const deadline = Date.now() + 60000;
+  const deadline = Date.now() + 60000 * SLOWNESS;
   for (;;) {
     const result = await condition();
     if (result) return result;

@@ -9,7 +9,7 @@ import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
-import { logOf, serving, spawnWorker, until } from "./helpers.js";
+import { logOf, serving, SLOWNESS, spawnWorker, until } from "./helpers.js";
 
 const BYSTANDER = `worker.workflow("Bystander", (ctx) =>
   ctx.run("wait", () => (console.log("began"), sleep(2000, "done")), { retries: 0 }));`;
@@ -32,7 +32,7 @@ async function besideBystander(t, code) {
   return { client: node.client, child, id };
 }
 
-describe("a worker", { concurrency: true, timeout: 120000 }, () => {
+describe("a worker", { concurrency: true, timeout: 120000 * SLOWNESS }, () => {
   for (const stray of [
     `await ctx.run("a", async () => { void Promise.reject(new Error("stray")); });`,
     `await ctx.run("a", () => (setTimeout(() => { throw new Error("stray"); }), sleep(100)));`,

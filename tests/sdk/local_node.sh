@@ -1,5 +1,6 @@
 #!/bin/bash
 # Both SDKs use a data directory's URL only while a node runs there, although another node has taken over its port.
+# shellcheck disable=SC2154 # variables of node.sh
 # shellcheck source=typescript_lib.sh
 . "$(dirname "$0")/typescript_lib.sh"
 unset CLUSTERD_DATA_DIR CLUSTERD_URL CLUSTERD_TOKEN
@@ -33,7 +34,7 @@ END
 run_node() { # DIRECTORY HTTP_ADDRESS
 	"$CLUSTERD" --data-dir "$1" --name one --listen 127.0.0.1:0 --http "$2" 2>>"$work/nodes.log" &
 	pid=$!
-	quietly "$CLUSTERCTL" --data-dir "$1" --timeout 60s status --wait
+	quietly "$CLUSTERCTL" --data-dir "$1" --timeout $((60 * slowness))s status --wait
 }
 has_workers() { [ "$(workers_of "$1" | grep -oE '"(Snake|Script)"' | sort -u | wc -l)" = 2 ]; }
 workers_of() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat "$1/token")" "$(cat "$1/http-endpoint")/v1/workers"; }

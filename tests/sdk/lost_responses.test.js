@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { Client } from "clusterd";
 import { startNode } from "clusterd/testing";
+import { SLOWNESS } from "./helpers.js";
 
 let node, client;
 let tokens = 0;
@@ -45,7 +46,7 @@ test("a repeated page of a bulk action does not fork the forks", async () => {
   assert.equal(await client.count({ workflow: "Broken" }), 2);
 });
 
-test("an application follows events from now on, across a break", { timeout: 60_000 }, async () => {
+test("an application follows events from now on, across a break", { timeout: 60_000 * SLOWNESS }, async () => {
   let started;
   const app = await application(/events/, async (send) => {
     const response = await send();

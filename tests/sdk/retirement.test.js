@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { startNode } from "clusterd/testing";
-import { spawnWorker, until } from "./helpers.js";
+import { SLOWNESS, spawnWorker, until } from "./helpers.js";
 
 const PROGRAM = `
   import { existsSync } from "node:fs";
@@ -34,7 +34,7 @@ test("a stuck worker serves until the calls that it then had have ended, and the
   const endEarlier = await begin("earlier");
   await node.client.start("Hang");
   await until(() => child.printed.includes("is stuck"));
-  await node.client.run("Wait", { file: "." }, { timeoutMs: 60_000 }); // Its result comes with a new offer.
+  await node.client.run("Wait", { file: "." }, { timeoutMs: 60_000 * SLOWNESS }); // Its result comes with a new offer.
   assert.notEqual((await node.client.workers())[0].concurrency, 0);
   const endLater = await begin("later");
   await endEarlier();

@@ -22,7 +22,8 @@ async function all(items, member) {
 }
 
 async function until(condition) {
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; await sleep(20)) {
+  const patience = 60_000 * Number(process.env.CLUSTERD_TEST_SLOWNESS || 1);
+  for (const deadline = Date.now() + patience; Date.now() < deadline; await sleep(20)) {
     const result = await condition();
     if (result) return result;
   }

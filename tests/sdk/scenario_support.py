@@ -10,9 +10,9 @@ from typing import Any, Mapping
 
 import clusterd
 import pytest
-from support import until
+from support import SLOWNESS, until
 
-PATIENCE = 120  # Seconds for an instance to end.
+PATIENCE = 120 * SLOWNESS  # Seconds for an instance to end.
 
 
 class WorkerProcess:
@@ -38,7 +38,7 @@ class WorkerProcess:
 
     def stop(self) -> None:
         self.process.terminate()
-        assert self.process.wait(60) == 0
+        assert self.process.wait(60 * SLOWNESS) == 0
 
     def kill(self) -> None:
         self.process.kill()
@@ -51,7 +51,9 @@ class WorkerProcess:
     def run_program(self, name: str) -> bytes:
         """Returns the output of a scenario in scenario_programs."""
         program = {"SCENARIO_CACHE": "1000", "CLUSTERD_PROGRAM": os.environ["CLUSTERD_PROGRAM"]}
-        return subprocess.check_output([*self.command, name], env={**self.environment, **program}, timeout=120)
+        return subprocess.check_output(
+            [*self.command, name], env={**self.environment, **program}, timeout=120 * SLOWNESS
+        )
 
     def lines(self) -> list[list[str]]:
         return [line.split() for line in self.effects.read_text().splitlines()]

@@ -10,7 +10,7 @@ import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, TimeoutError, UnavailableError, Worker, WorkflowError } from "clusterd";
-import { collect, serving, until } from "./helpers.js";
+import { collect, serving, SLOWNESS, until } from "./helpers.js";
 
 const client = new Client();
 const steps = readFileSync("steps.flow", "utf8");
@@ -195,7 +195,8 @@ test("a load balancer that sends each request to the next node", async (t) => {
   await serving(
     new Worker({ client: proxied }).process("Spread", () => "served"),
     async () => {
-      for (let i = 0; i < 4; i++) assert.equal(await client.run("RunSpread", {}, { timeoutMs: 30000 }), "served");
+      for (let i = 0; i < 4; i++)
+        assert.equal(await client.run("RunSpread", {}, { timeoutMs: 30000 * SLOWNESS }), "served");
     },
   );
 });
@@ -273,7 +274,7 @@ test("graceful shutdown finishes running calls", async () => {
   await until(async () => (await client.sql(query, instance)).length > 0);
   worker.kill("SIGTERM");
   assert.deepEqual(await once(worker, "exit"), [0, null]);
-  assert.equal(await client.wait(instance, { timeoutMs: 30000 }), `${instance}/1`);
+  assert.equal(await client.wait(instance, { timeoutMs: 30000 * SLOWNESS }), `${instance}/1`);
 });
 
 test("graceful shutdown serves a call that is on its way", async (t) => {
@@ -293,7 +294,7 @@ test("graceful shutdown serves a call that is on its way", async (t) => {
     return response;
   };
   await worker.serve();
-  assert.equal(await client.wait(instance, { timeoutMs: 30000 }), "served");
+  assert.equal(await client.wait(instance, { timeoutMs: 30000 * SLOWNESS }), "served");
 });
 
 test("client and worker follow the leader", async (t) => {
@@ -369,7 +370,8 @@ for (const mode of ["worker", "pool"]) {
 
     test("a bad result fails only its own call", async () => {
       const good = await client.start("RunSteady", { ms: 300 });
-      const fails = (kind) => assert.rejects(client.run("RunBad", { kind }, { timeoutMs: 60000 }), WorkflowError);
+      const fails = (kind) =>
+        assert.rejects(client.run("RunBad", { kind }, { timeoutMs: 60000 * SLOWNESS }), WorkflowError);
       await Promise.all(["nan", "nul", "map", "huge"].map(fails));
       assert.equal(await client.wait(good), `${good}/1`);
     });

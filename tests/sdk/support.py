@@ -1,17 +1,20 @@
 """What the Python tests share."""
 
 import json
+import os
 import time
 
 from clusterd.definitions import definition_of
 from clusterd.execution import replay
 
+SLOWNESS = int(os.environ.get("CLUSTERD_TEST_SLOWNESS") or 1)  # multiplies each deadline whose expiry is a failure
+
 
 def until(condition, seconds=60):
     """Returns the first true result of the condition."""
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + seconds * SLOWNESS
     while not (result := condition()):
-        assert time.monotonic() < deadline, f"the condition was still false after {seconds} s"
+        assert time.monotonic() < deadline, f"the condition was still false after {seconds * SLOWNESS} s"
         time.sleep(0.02)
     return result
 

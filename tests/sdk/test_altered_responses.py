@@ -9,7 +9,7 @@ import threading
 import clusterd
 import pytest
 from clusterd.testing import Node
-from support import until
+from support import SLOWNESS, until
 from test_code import serving, worker_of
 
 VALUE = bytes(range(256)) * 4
@@ -84,7 +84,7 @@ def test_a_worker_polls_again(node, alter):
         return await ctx.run("add", lambda: 1 + 1)
 
     with proxied(node, "/poll", alter, 2) as (client, altered), serving(worker_of(client, None, adds)):
-        assert node.client.run(adds, timeout=20) == 2 and len(altered) == 2
+        assert node.client.run(adds, timeout=20 * SLOWNESS) == 2 and len(altered) == 2
 
 
 @pytest.mark.parametrize("alter", [cut, page])

@@ -7,7 +7,7 @@ import time
 import clusterd
 import pytest
 from scenario_support import result_of
-from support import until
+from support import SLOWNESS, until
 
 pytest_plugins = ["scenario_cluster"]
 
@@ -69,7 +69,7 @@ def test_no_request_or_chunk_is_lost_or_repeated_by_kills(cluster, worker):
     def shop():
         for n, item in enumerate(items):
             time.sleep(n % 6 / 100)  # The basket ends before some of them, and just as others arrive.
-            yield client.request(clusterd.Key("idle"), "add", item, start=start, timeout=120)
+            yield client.request(clusterd.Key("idle"), "add", item, start=start, timeout=120 * SLOWNESS)
 
     counting = client.start("Counting", {"rounds": rounds})
     with concurrent.futures.ThreadPoolExecutor() as pool:

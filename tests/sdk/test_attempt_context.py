@@ -9,6 +9,7 @@ import threading
 import clusterd
 import pytest
 from clusterd.testing import Node
+from support import SLOWNESS
 
 region = contextvars.ContextVar("region")
 
@@ -46,7 +47,7 @@ def test_each_attempt_has_its_own_object_with_the_values_of_the_program(prepare)
 
     def note():
         seen.append(look())
-        together.wait(60)
+        together.wait(60 * SLOWNESS)
 
     worker.step(note)
 

@@ -19,6 +19,7 @@ import clusterd
 import pydantic
 import pytest
 from clusterd.testing import Node, Simulation
+from support import SLOWNESS
 
 worker = clusterd.Worker()
 
@@ -75,9 +76,9 @@ def test_the_set_fields_of_a_model_arrive_and_its_json_stays(client):
     instance = client.start(update, patch, patch)
     client.signal(instance, "typed", patch)
     client.signal(instance, "plain", patch)
-    assert given(client.request(instance, "patch", patch, type=Patch, timeout=60)) == ["name"]
+    assert given(client.request(instance, "patch", patch, type=Patch, timeout=60 * SLOWNESS)) == ["name"]
     assert client.wait(instance, 60) == {"given": [["name"]] * 6, "ordinary": True}
-    assert given(client.run(child, Patch(mail=None), timeout=60)) == ["mail"]
+    assert given(client.run(child, Patch(mail=None), timeout=60 * SLOWNESS)) == ["mail"]
     stored = client.sql("SELECT args FROM pi_instance WHERE id = ?1", instance)[0]["args"]
     for shown in json.loads(stored), client.instance(instance)["args"], client.run("Child", {"patch": patch}):
         shown = shown.get("patch", shown)
@@ -115,7 +116,7 @@ def test_a_step_sees_the_settings_of_the_program():
         TENANT.set("shop")
         with Node() as node:
             node.serve(own)
-            return node.client.run(compute, timeout=60), Simulation().run(compute)
+            return node.client.run(compute, timeout=60 * SLOWNESS), Simulation().run(compute)
 
     for result in contextvars.Context().run(program):
         assert result == [30, [5, "shop"], [5, "shop"], [28, "shop"], [9, "shop"]]

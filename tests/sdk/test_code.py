@@ -19,7 +19,7 @@ import pytest
 import test_property
 import test_simulation
 from clusterd.testing import Node
-from support import until
+from support import SLOWNESS, until
 
 pytest_plugins = ["clusterd.testing.fixtures"]
 
@@ -52,7 +52,7 @@ def serving(worker, register=True):
         yield
     finally:
         worker.stop()
-        thread.join(10)
+        thread.join(10 * SLOWNESS)
         worker.stop()
         thread.join()
 
@@ -75,7 +75,7 @@ def logs(client, instance):
 def test_the_fixture_serves_typed_functions(clusterd_node):
     clusterd_node.serve(test_simulation.worker)
     order = test_simulation.an_order(parts=[test_simulation.an_order(either=test_simulation.Point(3, 4.5))])
-    assert clusterd_node.client.run(test_simulation.round_trip, order, key="a/b", timeout=60) == order
+    assert clusterd_node.client.run(test_simulation.round_trip, order, key="a/b", timeout=60 * SLOWNESS) == order
     assert clusterd_node.client.wait(clusterd.Key("a/b"), type=test_simulation.Order) == order
     with pytest.raises(clusterd.APIError, match="order"):
         clusterd_node.client.start("RoundTrip", {"order": {"id": 5}})
@@ -228,7 +228,7 @@ def test_register_lets_a_worker_run_with_the_role_work(node, client, tmp_path):
 
     token = client.transport.write("POST", "/v1/tokens", b'{"name":"worker","role":"work"}')["token"]
     with serving(worker_of(clusterd.Client(client.transport.node.url, token), None, limited, cache=0), register=False):
-        assert client.run(limited, timeout=60) == 3
+        assert client.run(limited, timeout=60 * SLOWNESS) == 3
 
 
 def test_the_settings_of_a_step_are_declared(client):
@@ -299,10 +299,10 @@ def test_a_worker_serves_processes_during_an_upgrade_and_workflows_after_it(node
         worker.process("Classic")(lambda: "old")
         with serving(worker, register=False):
             until(lambda: "until all servers are upgraded" in caplog.text, 20)
-            assert client.run("UseClassic", timeout=60) == "old"
+            assert client.run("UseClassic", timeout=60 * SLOWNESS) == "old"
             proxy.upgraded = True
             until(lambda: "Modern" in str(list(client.transport.request("GET", "/v1/definitions").values())))
-            assert client.run("Modern", timeout=60) == "new"
+            assert client.run("Modern", timeout=60 * SLOWNESS) == "new"
         proxy.shutdown()
 
 
@@ -316,7 +316,7 @@ def test_a_run_that_crashes_its_worker_uses_up_its_retries(node, client, tmp_pat
         register.stdout.read()
     instance = client.start("Crashes")
     with command(node, tmp_path / "app.py") as worker:
-        assert worker.wait(60) == 9
+        assert worker.wait(60 * SLOWNESS) == 9
     until(lambda: [(call["process"], call["state"]) for call in client.calls(instance)] == [("renamed", "failed")], 30)
     client.terminate(instance)
 
@@ -335,7 +335,7 @@ def test_a_failed_child_has_the_type_of_its_exception(client):
         return found
 
     with serving(worker_of(client, None, raises, catches)):
-        assert client.run(catches, timeout=60) == [["ValueError", "two\nlines", "Traceback"]] * 2
+        assert client.run(catches, timeout=60 * SLOWNESS) == [["ValueError", "two\nlines", "Traceback"]] * 2
 
 
 def test_quick_runs_wait_for_a_slot_instead_of_becoming_calls(client, monkeypatch):
@@ -358,7 +358,7 @@ def test_a_traceback_follows_the_logs_that_did_not_fit_into_a_poll(client, monke
 
     @worker.step(retries=0)
     def complain():
-        together.wait(60)
+        together.wait(60 * SLOWNESS)
         clusterd.current_call().logger.info("last words")
         raise ValueError("the end")
 
@@ -395,7 +395,7 @@ def test_logs_and_tracebacks_reach_the_cluster(client):
         logging.getLogger("shop").warning("once only")
         asyncio.create_task(forgotten())
         await ctx.run("quick", lambda: clusterd.current_call().logger.debug("quick line"))
-        await ctx.run("slow", lambda: clusterd.current_call().logger.info("slow line") or proceed.wait(60))
+        await ctx.run("slow", lambda: clusterd.current_call().logger.info("slow line") or proceed.wait(60 * SLOWNESS))
         await ctx.call(lookup)
 
     proceed = threading.Event()
@@ -429,12 +429,12 @@ def test_retry_repeats_only_the_failed_step_and_is_refused_after_compensation(cl
 
     with serving(worker_of(client, None, repaired)):
         with pytest.raises(clusterd.WorkflowError, match="ZeroDivisionError") as error:
-            client.run(repaired, False, timeout=60)
+            client.run(repaired, False, timeout=60 * SLOWNESS)
         client.retry(error.value.instance)
         assert (client.wait(error.value.instance, 60), ran) == ("b", ["a", "b", "b"])
         ran.clear()
         with pytest.raises(clusterd.WorkflowError) as error:
-            client.run(repaired, True, timeout=60)
+            client.run(repaired, True, timeout=60 * SLOWNESS)
         with pytest.raises(clusterd.APIError) as refusal:
             client.retry(error.value.instance)
         assert refusal.value.code == "conflict"
@@ -471,7 +471,7 @@ def test_a_stopping_worker_finishes_its_run_although_the_function_has_left_the_c
     async def evicted(ctx):
         resource = ["open"]
         try:
-            return await ctx.run("use", lambda: started.set() or proceed.wait(60) and resource[0], retries=0)
+            return await ctx.run("use", lambda: started.set() or proceed.wait(60 * SLOWNESS) and resource[0], retries=0)
         finally:
             resource[0] = "closed"
 
@@ -508,10 +508,12 @@ def test_a_slow_run_holds_up_no_timer_times_out_and_precedes_a_cancellation(clie
 
     async def slow(ctx):
         try:
-            await ctx.run("stuck", lambda: clusterd.current_call().cancelled.wait(60), timeout=0.1, retries=0)
+            await ctx.run(
+                "stuck", lambda: clusterd.current_call().cancelled.wait(60 * SLOWNESS), timeout=0.1, retries=0
+            )
         except clusterd.StepError as error:
             ctx.publish("cause", error.cause)
-        hold = ctx.run("hold", lambda: proceed.wait(60) and "held")
+        hold = ctx.run("hold", lambda: proceed.wait(60 * SLOWNESS) and "held")
         await ctx.sleep(0.05)
         ctx.publish("slept", True)
         held = await hold
@@ -537,7 +539,7 @@ def test_more_commands_and_bytes_than_one_answer_holds(client):
         return [sum(map(len, large)), sum(small)]
 
     with serving(worker_of(client, None, wide, concurrency=64)):
-        assert client.run(wide, timeout=120) == [5_400_000, sum(range(2100))]
+        assert client.run(wide, timeout=120 * SLOWNESS) == [5_400_000, sum(range(2100))]
 
 
 def test_children_are_linked_signalled_and_cancelled_with_their_parent(client):
@@ -618,7 +620,7 @@ async def misbehave(ctx, how: str):
 def test_a_bad_function_fails_alone_with_a_clear_error(client, how, message):
     with serving(worker_of(client, None, misbehave)):
         instance = client.start(misbehave, how)
-        assert client.run(misbehave, "fine", timeout=60) == "fine"
+        assert client.run(misbehave, "fine", timeout=60 * SLOWNESS) == "fine"
         with pytest.raises(clusterd.WorkflowError, match=message):
             client.wait(instance, 120)
 
@@ -628,7 +630,7 @@ def test_a_function_that_never_yields_waits_with_a_reason(client, monkeypatch):
     with serving(worker_of(client, None, misbehave)):
         instance = client.start(misbehave, "spin")
         assert "in misbehave" in reason(client, instance, "stalled")
-        assert client.run(misbehave, "fine", timeout=60) == "fine"
+        assert client.run(misbehave, "fine", timeout=60 * SLOWNESS) == "fine"
         client.terminate(instance)
 
 

@@ -10,7 +10,7 @@ import threading
 import clusterd
 import pytest
 from clusterd.testing import Node, Simulation
-from support import until
+from support import SLOWNESS, until
 
 worker = clusterd.Worker(cache=0)  # Every activation is a replay.
 names = ["add", "stop"]
@@ -105,15 +105,15 @@ def values(client, instance, name="s", **options):
 
 def test_an_idle_instance_takes_a_name_that_its_code_has_gained(client):
     instance = client.start(desk)
-    assert client.request(instance, "add", 1, timeout=60) == 1
+    assert client.request(instance, "add", 1, timeout=60 * SLOWNESS) == 1
     client.signal(instance, "other", 0)
     client.signal(instance, "add", 0, key="keyed")
     with pytest.raises(clusterd.RequestError):
-        client.request(instance, "add", "no number", timeout=60)
+        client.request(instance, "add", "no number", timeout=60 * SLOWNESS)
     assert until(lambda: client.waiting(instance))[0]["message"] == 'waiting for one of the signals ["add","stop"]'
     names.append("clear")
-    assert client.request(instance, "clear", 2, timeout=60) == 2
-    client.request(instance, "stop", 3, timeout=60)
+    assert client.request(instance, "clear", 2, timeout=60 * SLOWNESS) == 2
+    client.request(instance, "stop", 3, timeout=60 * SLOWNESS)
     seen = [["add", 1], ["clear", 2], ["stop", 3]]
     assert client.wait(instance, 60) == seen
     end = next(each["ref"] for each in client.calls(instance) if each["process"] == "end")

@@ -19,12 +19,12 @@ import clusterd
 import pytest
 from clusterd.encryption import Encryption
 from clusterd.testing import Node, Simulation
-from support import until
+from support import SLOWNESS, until
 
 OLD, NEW = (base64.b64encode(bytes([number]) * 32).decode() for number in (1, 2))
 LARGE = 70000  # Repetitions of 16 bytes that exceed value_max.
 IS_LONG = "LONG" in os.environ
-PATIENCE = 120
+PATIENCE = 120 * SLOWNESS
 worker = clusterd.Worker(cache=0)
 
 
@@ -142,7 +142,9 @@ def tour(client: clusterd.Client, prefix: str, size: int) -> None:
     assert cause.details["text"].startswith(text[:17] * 700)
     odd = {"$encoded": "AAAAAAAA"}
     signal = clusterd.Signal("go", odd)
-    assert client.run(f"{prefix}Keep", {"value": odd}, key=f"odd-{instance}", signal=signal, timeout=60) == [odd, odd]
+    assert client.run(
+        f"{prefix}Keep", {"value": odd}, key=f"odd-{instance}", signal=signal, timeout=60 * SLOWNESS
+    ) == [odd, odd]
 
 
 def files_with_secrets(*directories: Path) -> list[Path]:

@@ -13,7 +13,7 @@ from pathlib import Path
 import clusterd
 import pytest
 from clusterd.testing import Node
-from support import until
+from support import SLOWNESS, until
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "code"
 
@@ -56,7 +56,9 @@ def test_saga(node):
 def test_fanout(node):
     with running(node, "fanout.py", declares="IndexAll"):
         documents = ["one two", " ", "three"] * 8
-        assert node.client.run("IndexAll", {"documents": documents}, timeout=60) == {"words": 24, "failed": 8}
+        assert node.client.run(
+            "IndexAll", {"documents": documents}, timeout=60 * SLOWNESS
+        ) == {"words": 24, "failed": 8}
 
 
 def test_agent(node):
@@ -69,7 +71,7 @@ def test_agent(node):
 def test_cart(node):
     def change(*words):
         command = [sys.executable, EXAMPLES / "../cart/cart.py", *words]
-        done = subprocess.run(command, env=environment_for(node), capture_output=True, text=True, timeout=60)
+        done = subprocess.run(command, env=environment_for(node), capture_output=True, text=True, timeout=60 * SLOWNESS)
         return (done.stdout + done.stderr).strip()
 
     with running(node, "../cart/cart.py", declares="Cart"):
@@ -92,7 +94,7 @@ def test_web(node):
     def request(path, body=None):
         url = f"http://127.0.0.1:{listener.getsockname()[1]}/questions/{path}"
         sent = urllib.request.Request(url, body, {"Content-Type": "application/json"}, method="PUT" if body else "GET")
-        with opener.open(sent, timeout=60) as reply:
+        with opener.open(sent, timeout=60 * SLOWNESS) as reply:
             return reply.read().decode()
 
     with socket.create_server(("127.0.0.1", 0)) as listener, running(node, "agent.py", declares="Agent"):

@@ -6,7 +6,7 @@ import threading
 import clusterd
 import pytest
 from clusterd.testing import Node
-from support import until
+from support import SLOWNESS, until
 
 seen = []
 began = threading.Event()
@@ -23,7 +23,7 @@ worker = clusterd.Worker(middleware=[Hook()])
 
 def wait_for_cancellation():
     began.set()
-    clusterd.current_call().cancelled.wait(60)
+    clusterd.current_call().cancelled.wait(60 * SLOWNESS)
 
 
 @worker.task(retries=1, backoff=0.001)
@@ -100,7 +100,7 @@ CASES = {
 
 def test_the_hook_sees_each_failure_once_and_no_cancellation(client):
     cancelled = client.start(patient)
-    assert began.wait(60)
+    assert began.wait(60 * SLOWNESS)
     client.cancel(cancelled)
     until(lambda: client.instance(cancelled)["state"] == "cancelled")
     instances = {name: client.start(name, {"day": "never"} if name == "Undecodable" else {}) for name in CASES}

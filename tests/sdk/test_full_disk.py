@@ -13,6 +13,7 @@ import pytest
 import clusterd
 from clusterd.testing import Node
 from clusterd.transport import encode
+from support import SLOWNESS
 
 worker = clusterd.Worker(concurrency=64)
 
@@ -23,7 +24,7 @@ def render(text: str) -> str:
 
 
 def until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 120
+    deadline = time.monotonic() + 120 * SLOWNESS
     while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.05)

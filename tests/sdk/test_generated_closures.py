@@ -15,6 +15,7 @@ import sys
 
 import pytest
 from clusterd.testing import Node
+from support import SLOWNESS
 
 FAN_OUTS = 1, 60, 2000
 
@@ -139,7 +140,7 @@ def test_each_attempt_sees_the_variables_of_its_call(node, tmp_path, seed, count
                     with pytest.raises(subprocess.TimeoutExpired):
                         first.wait(0.05)
                 instance = node.client.start(name, {"count": count})
-                assert first.wait(120) == 9
+                assert first.wait(120 * SLOWNESS) == 9
             finally:
                 first.kill()
         with subprocess.Popen(**options) as second:

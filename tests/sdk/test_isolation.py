@@ -19,7 +19,7 @@ import clusterd
 import pytest
 import test_outcomes
 from clusterd.testing import Node
-from support import until
+from support import SLOWNESS, until
 from test_code import logs, reason, serving, worker_of
 
 tenant = contextvars.ContextVar("tenant")
@@ -49,13 +49,13 @@ def test_a_function_that_blocks_outside_python_waits_alone(client, monkeypatch):
     release = threading.Event()
 
     async def blocks(ctx):
-        release.wait(120)
+        release.wait(120 * SLOWNESS)
 
     monkeypatch.setattr(clusterd.watchdog, "TICKS", 1)
     with serving(worker_of(client, None, blocks, healthy)):
         instance = client.start(blocks)
         assert "in blocks" in reason(client, instance, "stalled")
-        assert client.run(healthy, timeout=60) == 2
+        assert client.run(healthy, timeout=60 * SLOWNESS) == 2
         client.terminate(instance)
         release.set()
 
@@ -67,8 +67,8 @@ def test_a_function_that_uses_a_client_is_told_so(node, client):
 
     with serving(worker_of(client, None, awaits, healthy)):
         with pytest.raises(clusterd.WorkflowError, match="cannot use a client") as error:
-            client.run(awaits, timeout=60)
-        assert client.run(healthy, timeout=60) == 2 and client.get("awaited") is None
+            client.run(awaits, timeout=60 * SLOWNESS)
+        assert client.run(healthy, timeout=60 * SLOWNESS) == 2 and client.get("awaited") is None
         until(lambda: "warning: the function uses a client" in logs(client, error.value.instance))
 
 
@@ -76,7 +76,7 @@ def test_a_step_that_blocks_the_event_loop_is_named_and_others_go_on(client, mon
     release = threading.Event()
 
     async def ask():
-        return release.wait(120)
+        return release.wait(120 * SLOWNESS)
 
     async def question(ctx):
         return await ctx.run("ask", ask, retries=0)
@@ -85,7 +85,7 @@ def test_a_step_that_blocks_the_event_loop_is_named_and_others_go_on(client, mon
     with serving(worker_of(client, None, question, healthy)):
         instance = client.start(question)
         until(lambda: f"blocked by the step ask of workflow {instance}" in logs(client, instance))
-        assert client.run(healthy, timeout=60) == 2
+        assert client.run(healthy, timeout=60 * SLOWNESS) == 2
         release.set()
         assert client.wait(instance, 60)
 
@@ -104,8 +104,8 @@ def test_a_thread_that_has_timed_out_is_named_and_its_slot_is_not_offered(client
         instance = client.start(hangs)
         until(lambda: offered() == [1] and f"the step fetch of workflow {instance} has timed" in logs(client, instance))
         with pytest.raises(clusterd.WorkflowError, match="took longer"):
-            client.run(hangs, timeout=60)
-        assert client.run(healthy, timeout=60) == 2 and offered() == [1]
+            client.run(hangs, timeout=60 * SLOWNESS)
+        assert client.run(healthy, timeout=60 * SLOWNESS) == 2 and offered() == [1]
         release.set()
         until(lambda: offered() == [2])
     assert not offered()  # It has told the node that it leaves.
@@ -130,7 +130,7 @@ def test_steps_get_their_own_context_and_the_recorded_defaults(client):
 def test_details_and_causes_pass_through_the_cluster(client):
     with serving(worker_of(client, None, test_outcomes.catches)):
         expected = ["Declined", "{'limit': Decimal('1.10')}", ["KeyError", "'card'", None]]
-        assert client.run(test_outcomes.catches, timeout=60) == expected
+        assert client.run(test_outcomes.catches, timeout=60 * SLOWNESS) == expected
 
 
 def test_clean_up_waits_for_the_code_of_a_cancelled_step(client):
@@ -139,7 +139,7 @@ def test_clean_up_waits_for_the_code_of_a_cancelled_step(client):
     @worker.step
     def reserve():
         order.append("began")
-        clusterd.current_call().cancelled.wait(60)
+        clusterd.current_call().cancelled.wait(60 * SLOWNESS)
         time.sleep(1)
         order.append("reserved")
 
@@ -163,7 +163,7 @@ def test_a_cancellation_during_a_run_lets_its_finally_block_run(client, cache):
     began, proceed = threading.Event(), threading.Event()
 
     async def careful(ctx):
-        await test_outcomes.with_finally(ctx, lambda: began.set() or proceed.wait(60))
+        await test_outcomes.with_finally(ctx, lambda: began.set() or proceed.wait(60 * SLOWNESS))
 
     with serving(worker_of(client, None, careful, cache=cache)):
         instance = client.start(careful)
@@ -214,7 +214,7 @@ def test_sigterm_ends_a_worker_whose_node_is_gone_and_whose_loop_is_blocked():
         assert process.stdout.readline() == b"began\n"
         node.close()
         process.terminate()
-        assert process.wait(60) == 0
+        assert process.wait(60 * SLOWNESS) == 0
 
 
 def test_a_frozen_worker_starts_nothing_from_an_old_response(node, client):
@@ -231,7 +231,7 @@ def test_a_frozen_worker_starts_nothing_from_an_old_response(node, client):
         with serving(worker_of(client, None, noted)):
             client.wait(instance, 60)
         process.send_signal(signal.SIGCONT)
-        client.run("Noted", timeout=60)
+        client.run("Noted", timeout=60 * SLOWNESS)
         process.terminate()
         assert process.stdout.read() == b"ran\n"
 
@@ -257,7 +257,7 @@ def test_an_interrupt_that_a_step_raises_fails_only_that_step(client, error):
     worker = worker_of(client, f"Raises{error.__name__}", raises)
     worker.register()
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        result = pool.submit(client.run, f"Raises{error.__name__}", timeout=20)
+        result = pool.submit(client.run, f"Raises{error.__name__}", timeout=20 * SLOWNESS)
         result.add_done_callback(lambda _: worker.stop())
         try:
             worker.run()  # Signals reach this thread.
@@ -285,7 +285,7 @@ def test_ctrl_c_during_a_step_interrupts_a_program_that_serves_on_its_own_loop(c
     client.start(name)
     try:
         with pytest.raises(KeyboardInterrupt):
-            asyncio.run(asyncio.wait_for(worker.serve(), 20))
+            asyncio.run(asyncio.wait_for(worker.serve(), 20 * SLOWNESS))
     finally:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
@@ -302,8 +302,8 @@ def test_an_exit_in_a_task_of_a_step_fails_only_that_step(client):
 
     with serving(worker_of(client, None, exits, healthy)):
         with pytest.raises(clusterd.WorkflowError, match=r"sys.exit\(2\)"):
-            client.run(exits, timeout=60)
-        assert client.run(healthy, timeout=60) == 2
+            client.run(exits, timeout=60 * SLOWNESS)
+        assert client.run(healthy, timeout=60 * SLOWNESS) == 2
 
 
 def test_a_cancelled_error_of_the_step_itself_has_a_traceback(client):
@@ -319,7 +319,7 @@ def test_a_cancelled_error_of_the_step_itself_has_a_traceback(client):
             return [error.type, error.traceback]
 
     with serving(worker_of(client, None, awaits_cancelled)):
-        kind, traceback = client.run(awaits_cancelled, timeout=60)
+        kind, traceback = client.run(awaits_cancelled, timeout=60 * SLOWNESS)
     assert kind == "CancelledError" and "await future" in traceback
 
 

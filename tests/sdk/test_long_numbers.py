@@ -7,6 +7,7 @@ import urllib.request
 import clusterd
 import pytest
 from clusterd.testing import Node
+from support import SLOWNESS
 
 DIGITS = "9" * 5000
 pytestmark = pytest.mark.skipif(not hasattr(sys, "get_int_max_str_digits"), reason="this Python has no such limit")
@@ -34,7 +35,7 @@ def client():
 def start_and_post(client, workflow, *bodies):
     instance = client.start(workflow)
     for body in bodies:
-        urllib.request.urlopen(client.link(instance, signal="paid"), body.encode(), timeout=60).close()
+        urllib.request.urlopen(client.link(instance, signal="paid"), body.encode(), timeout=60 * SLOWNESS).close()
     return instance
 
 

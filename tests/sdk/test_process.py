@@ -14,7 +14,7 @@ from pathlib import Path
 import clusterd
 import pytest
 from clusterd.testing import Node, Simulation
-from support import until
+from support import SLOWNESS, until
 from test_code import serving, worker_of
 
 
@@ -48,7 +48,7 @@ def test_a_worker_can_be_served_again(node):
     worker.run()  # A request to stop that comes before the first start is kept.
     for _ in range(2):
         with serving(worker):
-            assert node.client.run(again, timeout=60) == 2
+            assert node.client.run(again, timeout=60 * SLOWNESS) == 2
 
 
 def test_the_hooks_of_the_process_and_of_its_loop_stay_as_they_are(node):
@@ -63,7 +63,7 @@ def test_the_hooks_of_the_process_and_of_its_loop_stay_as_they_are(node):
         worker, before = worker_of(node.client, None, beside), hooks()
         worker.register()
         served = asyncio.create_task(worker.serve())
-        await asyncio.to_thread(node.client.run, beside, timeout=60)
+        await asyncio.to_thread(node.client.run, beside, timeout=60 * SLOWNESS)
         during = hooks()
         worker.stop()
         await served
@@ -90,9 +90,9 @@ worker.run()
 def test_a_worker_runs_under_gevent(node, tmp_path):
     pytest.importorskip("gevent", reason="run tools/bootstrap --python")
     with program(node, tmp_path / "app.py", GEVENT) as process:
-        assert node.client.run("Green", timeout=60) == [True, None, 3]
+        assert node.client.run("Green", timeout=60 * SLOWNESS) == [True, None, 3]
         process.terminate()
-        assert process.wait(60) == 0
+        assert process.wait(60 * SLOWNESS) == 0
 
 
 DEBUGGED = """import clusterd
@@ -121,7 +121,7 @@ def test_a_breakpoint_fails_nothing_and_holds_up_no_other_instance(node, tmp_pat
         instance = node.client.start("Debugged")
         for command in b"!import time; time.sleep(2)\ncontinue\n", b"continue\n":
             until(lambda: select.select([process.stdout], [], [], 0)[0] and b"-> " in process.stdout.readline())
-            assert node.client.run("Other", timeout=60) == 0
+            assert node.client.run("Other", timeout=60 * SLOWNESS) == 0
             process.stdin.write(command)
         assert node.client.wait(instance, 60) == 1
 
@@ -134,7 +134,7 @@ def test_simulations_share_a_connection_between_async_steps():
         connection[:] = connection or await asyncio.open_connection(sock=ours)
         asyncio.get_running_loop().call_soon(theirs.sendall, b"row\n")
         threads.add(threading.get_ident())
-        return await asyncio.wait_for(connection[0].readline(), 10)
+        return await asyncio.wait_for(connection[0].readline(), 10 * SLOWNESS)
 
     async def workflow(ctx):
         return [(await ctx.run("query", query, retries=0)).decode() for _ in range(2)]
@@ -162,7 +162,7 @@ async def workflow(ctx):
 
 assert Simulation().run(workflow) == [1, 2]
 """
-    subprocess.run([sys.executable, "-c", source], check=True, timeout=60)
+    subprocess.run([sys.executable, "-c", source], check=True, timeout=60 * SLOWNESS)
 
 
 def test_the_nodes_and_simulations_of_successive_tests_share_an_event_loop():
@@ -178,6 +178,6 @@ def test_the_nodes_and_simulations_of_successive_tests_share_an_event_loop():
     for _ in range(2):
         with Node() as node:
             node.serve(worker)
-            node.client.run(notes, timeout=60)
+            node.client.run(notes, timeout=60 * SLOWNESS)
     Simulation().run(notes)
     assert loops == [loops[0]] * 3

@@ -16,7 +16,7 @@ import clusterd
 import pytest
 from clusterd.encryption import Encryption
 from clusterd.testing import Node
-from support import until
+from support import SLOWNESS, until
 
 PROGRAM = Path(__file__).with_name("processes_worker.py")
 
@@ -150,7 +150,7 @@ def test_a_parent_with_a_stuck_run_serves_until_the_tasks_of_its_children_have_e
     cluster.event("began", neighbour)
     client.start("Stuck")
     until(lambda: "finishes its calls and exits" in capfd.readouterr().err)
-    assert client.run("Work", timeout=60) and client.run("Work", timeout=60)
+    assert client.run("Work", timeout=60 * SLOWNESS) and client.run("Work", timeout=60 * SLOWNESS)
     cluster.open("later")
     assert client.wait(neighbour) and worker.wait() == 79
 

@@ -16,7 +16,7 @@ import time
 import clusterd
 import pytest
 from proxy import Proxy
-from support import until
+from support import SLOWNESS, until
 
 FLOW = """
 process Child(method: Text) -> Json { retries = 0 }
@@ -106,7 +106,7 @@ def test_the_children_of_a_step_can_be_terminated(tmp_path):
     with subprocess.Popen([sys.executable, tmp_path / "app.py"]) as worker:
         try:
             for method in "fork", "spawn":
-                assert shared.run("RunChild", {"method": method}, timeout=60) == [-15, 7]
+                assert shared.run("RunChild", {"method": method}, timeout=60 * SLOWNESS) == [-15, 7]
         finally:
             worker.terminate()
 
@@ -124,7 +124,7 @@ def test_exception_groups_and_exits_fail_only_their_call():
     with serving(worker):
         for kind, message, attempts in ("group", "'k'; NonRetryableError: declined", 1), ("exit", "SystemExit: 3", 2):
             with pytest.raises(clusterd.WorkflowError, match=message) as error:
-                shared.run("RunRaise", {"kind": kind}, timeout=60)
+                shared.run("RunRaise", {"kind": kind}, timeout=60 * SLOWNESS)
             assert [call["attempts"] for call in shared.calls(error.value.instance)] == [attempts]
 
 
@@ -155,7 +155,7 @@ def test_a_load_balancer_that_sends_each_request_to_the_next_node(tmp_path, capl
         worker = clusterd.Worker(proxy.client)
         worker.process("Beat")(lambda: "served")
         with serving(worker):
-            assert [shared.run("RunBeat", timeout=30) for _ in range(4)] == ["served"] * 4
+            assert [shared.run("RunBeat", timeout=30 * SLOWNESS) for _ in range(4)] == ["served"] * 4
     assert "failed" not in caplog.text
 
 
@@ -183,10 +183,10 @@ def test_heartbeats_and_results_pass_a_large_result_that_is_slow_to_send():
     def interfere(path, body):
         if len(body) > 500_000:
             uploading.set()
-            passed.wait(60)
+            passed.wait(60 * SLOWNESS)
 
     def beat():
-        uploading.wait(60)
+        uploading.wait(60 * SLOWNESS)
         time.sleep(3)  # Longer than the process's heartbeat setting.
         return "alive"
 

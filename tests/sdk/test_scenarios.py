@@ -20,7 +20,7 @@ from collections import Counter
 import pytest
 from proxy import Proxy
 from scenario_support import WorkerProcess, log_of, result_of
-from support import until
+from support import SLOWNESS, until
 
 pytest_plugins = ["scenario_cluster"]
 
@@ -234,7 +234,7 @@ def test_a_worker_stops_although_a_step_that_timed_out_still_runs(worker):
 
 def test_a_crash_of_its_worker_fails_a_run_without_retries(worker):
     instance = worker.client.start("Crashes")
-    worker.process.wait(60)
+    worker.process.wait(60 * SLOWNESS)
     assert "the connection to its worker was lost" in result_of(worker.connect().client, instance)
     assert worker.labels(instance) == ["crash"]
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import clusterd
 import pytest
-from support import until
+from support import SLOWNESS, until
 
 HERE = Path(__file__).parent
 STEPS = (HERE / "steps.flow").read_text()
@@ -103,7 +103,7 @@ def test_signal_with_start_and_idempotent_signals(client):
 
 def test_jobs(client):
     client.run_jobs('job greet { exec = ["echo", "hi"] }')
-    assert client.wait_job("greet", timeout=60)["state"] == "completed"
+    assert client.wait_job("greet", timeout=60 * SLOWNESS)["state"] == "completed"
     assert [client.task_logs(each["id"]) for each in client.allocations("greet")] == ["hi\n"]
     client.register('job nap { parameters = {length: Text}  exec = ["sleep", length] }')
     job = client.dispatch_job("nap", {"length": "600"})
@@ -114,7 +114,7 @@ def test_jobs(client):
     assert [row["count"] for row in client.jobs(name="idle")] == [2]
     for each in job, "idle":
         client.stop_job(each)
-        assert client.wait_job(each, timeout=60)["state"] != "completed"
+        assert client.wait_job(each, timeout=60 * SLOWNESS)["state"] != "completed"
 
 
 def test_the_async_client(client):
@@ -194,8 +194,8 @@ def test_graceful_shutdown_finishes_running_calls(client):
         instance = client.start("RunSlow", {"ms": 700})
         until(lambda: client.sql("SELECT 1 FROM pi_call WHERE instance = ?1 AND state = 'running'", instance))
         worker.send_signal(signal.SIGTERM)
-        assert worker.wait(30) == 0
-    assert client.wait(instance, timeout=30) == f"{instance}/1"
+        assert worker.wait(30 * SLOWNESS) == 0
+    assert client.wait(instance, timeout=30 * SLOWNESS) == f"{instance}/1"
 
 
 def test_graceful_shutdown_serves_a_call_that_is_on_its_way(client, monkeypatch):
@@ -214,7 +214,7 @@ def test_graceful_shutdown_serves_a_call_that_is_on_its_way(client, monkeypatch)
     monkeypatch.setattr(clusterd.transport, "read_json", stop_before_the_call_arrives)
     instance = client.start("RunSteady", {"ms": 0})
     worker.run()
-    assert client.wait(instance, timeout=30) == "served"
+    assert client.wait(instance, timeout=30 * SLOWNESS) == "served"
 
 
 def test_client_and_worker_follow_the_leader(client, tmp_path, monkeypatch):
@@ -289,7 +289,7 @@ def test_a_bad_result_fails_only_its_own_call(client, mode):
     good = client.start("RunSteady", {"ms": 300})
     for instance in [client.start("RunBad", {"kind": kind}) for kind in ("nan", "nul", "huge")]:
         with pytest.raises(clusterd.WorkflowError):
-            client.wait(instance, timeout=60)
+            client.wait(instance, timeout=60 * SLOWNESS)
     assert client.wait(good) == f"{good}/1"
 
 

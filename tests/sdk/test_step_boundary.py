@@ -11,7 +11,7 @@ import traceback
 import clusterd
 import pytest
 from clusterd.testing import Node, Simulation
-from support import until
+from support import SLOWNESS, until
 from test_code import logs, serving, worker_of
 
 
@@ -122,11 +122,11 @@ def test_a_run_without_retries_is_recorded_before_it_starts(client):
         return await ctx.run("pay", lambda: [call["process"] for call in client.calls(ctx.instance)], retries=0)
 
     with serving(worker_of(client, None, once)):
-        assert client.run(once, timeout=60) == ["pay"]
+        assert client.run(once, timeout=60 * SLOWNESS) == ["pay"]
 
 
 def test_a_thread_of_one_of_several_steps_gets_a_value_and_a_warning(client):
-    both = threading.Barrier(2, timeout=30)
+    both = threading.Barrier(2, timeout=30 * SLOWNESS)
 
     async def threaded(ctx):
         def step():
@@ -211,7 +211,7 @@ def test_the_error_of_a_step_is_the_cause_of_the_workflows_failure(client):
         await ctx.run("charge", charge, retries=0)
 
     with serving(worker_of(client, None, pays)), pytest.raises(clusterd.WorkflowError) as raised:
-        client.run(pays, timeout=60)
+        client.run(pays, timeout=60 * SLOWNESS)
     cause = raised.value.__cause__
     assert (raised.value.type, cause.type, cause.message) == ("StepError", "LookupError", "no funds")
     assert (cause.__cause__.type, cause.__cause__.__cause__) == ("OSError", None)

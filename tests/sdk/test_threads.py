@@ -11,6 +11,7 @@ from clusterd.testing import Node
 from clusterd.threads import ParallelThreads, SerialThread
 from clusterd.timeouts import Timeouts
 from clusterd.worker_loop import WorkerLoop
+from support import SLOWNESS
 
 
 def on_a_worker_loop(main):
@@ -25,9 +26,9 @@ def test_the_rest_of_a_batch_is_reported_while_one_function_blocks(kind, positio
         threads, release = kind(), threading.Event()
         results = [asyncio.get_running_loop().create_future() for _ in range(21)]
         for n, result in enumerate(results):
-            threads.call((lambda: release.wait(60)) if n == position else (lambda n=n: n), result.set_result)
+            threads.call((lambda: release.wait(60 * SLOWNESS)) if n == position else (lambda n=n: n), result.set_result)
         blocked = results.pop(position)
-        await asyncio.wait(results, timeout=30)
+        await asyncio.wait(results, timeout=30 * SLOWNESS)
         assert [each.result() for each in results] == [n for n in range(21) if n != position] and not blocked.done()
         release.set()
         assert await blocked is True
@@ -65,7 +66,7 @@ def test_timeouts_share_a_timer_and_none_ends_early_or_after_its_removal():
         for name, until in times.items():
             timeouts.add(name, until)
         timeouts.remove("removed", None)
-        await asyncio.wait([last], timeout=30)
+        await asyncio.wait([last], timeout=30 * SLOWNESS)
         assert ended == [("first", True), ("postponed", True)]
 
     on_a_worker_loop(main())
@@ -87,7 +88,7 @@ def test_an_attempt_that_hangs_in_to_thread_starves_no_other_and_counts_as_stuck
         try:
             hanging = node.client.start(hang)
             support.until(began.is_set)
-            assert node.client.run(quick, timeout=60) == 7
+            assert node.client.run(quick, timeout=60 * SLOWNESS) == 7
             node.client.cancel(hanging)
             support.until(lambda: "its code still runs" in caplog.text and node.client.workers()[0]["concurrency"] == 1)
         finally:

@@ -13,6 +13,7 @@ import pytest
 import clusterd
 from clusterd.testing import Node
 from clusterd.transport import Transport, encode
+from support import SLOWNESS
 
 COUNT = int(os.environ.get("WAITS", 300))
 FLOWS = """
@@ -42,7 +43,7 @@ def connections(node: Node) -> int:
 
 
 async def until(condition: Callable[[], bool]) -> None:
-    for _ in range(2400):
+    for _ in range(2400 * SLOWNESS):
         if condition():
             return
         await asyncio.sleep(0.05)

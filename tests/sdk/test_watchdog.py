@@ -6,6 +6,7 @@ import sys
 import threading
 
 from clusterd.watchdog import Interrupted, Watch
+from support import SLOWNESS
 
 
 def interrupt_at(position):
@@ -34,7 +35,7 @@ def test_an_interruption_leaves_no_lock_behind():
         reached = interrupt_at(position)
         other = threading.Thread(target=Watch(lambda: None).run, args=(int,), daemon=True)
         other.start()
-        other.join(10)
+        other.join(10 * SLOWNESS)
         assert not other.is_alive(), position
         if not reached:
             break

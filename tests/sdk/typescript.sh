@@ -24,7 +24,7 @@ for program in greeter.js greeter_commonjs.cjs; do
 	node $program &
 	greeter=$!
 	has "the guide's programs print what it says, with $program" "$(cat "$guide")" \
-		"\`main.ts\` prints \`$(timeout 60 node main.js)\`"
+		"\`main.ts\` prints \`$(timeout $((60 * slowness)) node main.js)\`"
 	kill $greeter && wait $greeter
 done
 

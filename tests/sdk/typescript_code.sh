@@ -17,15 +17,15 @@ export CLUSTERD_DATA_DIR=${data:?}
 node serve.js &
 worker=$!
 until_true "the worker declares its workflow" ctl process show Checkout >/dev/null 2>&1
-has "the guide's workflow returns what it says" "$(cat "$guide")" "\`buy.ts\` prints \`$(timeout 60 node buy.js)\`"
+has "the guide's workflow returns what it says" "$(cat "$guide")" "\`buy.ts\` prints \`$(timeout $((60 * slowness)) node buy.js)\`"
 quietly node check.js
 quietly node traced.js
-has "the guide's cart replies and streams what it says" "$(cat "$guide")" "\`shop.ts\` prints \`$(timeout 60 node shop.js)\`"
+has "the guide's cart replies and streams what it says" "$(cat "$guide")" "\`shop.ts\` prints \`$(timeout $((60 * slowness)) node shop.js)\`"
 kill $worker && wait $worker
 
 echo 'import { worker } from "./cart.js"; await worker.run();' >serve_cart.js
 for program in serve serve_cart; do quietly ctl deploy --name $program --no-files -- node "$PWD/$program.js"; done
-has "the workflow also works when it is deployed" "$(cat "$guide")" "\`buy.ts\` prints \`$(timeout 60 node buy.js)\`"
+has "the workflow also works when it is deployed" "$(cat "$guide")" "\`buy.ts\` prints \`$(timeout $((60 * slowness)) node buy.js)\`"
 sed 's/cart-7/cart-8/; /worker\.[a-z]*()/d' shop.js >shop_client.js
-has "and so does the cart" "$(cat "$guide")" "\`shop.ts\` prints \`$(timeout 60 node shop_client.js)\`"
+has "and so does the cart" "$(cat "$guide")" "\`shop.ts\` prints \`$(timeout $((60 * slowness)) node shop_client.js)\`"
 finish

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client, TimeoutError, UnavailableError, Worker, WorkflowError } from "clusterd";
 import { startNode } from "clusterd/testing";
-import { until } from "./helpers.js";
+import { SLOWNESS, until } from "./helpers.js";
 
 const COUNT = Number(process.env.WAITS ?? 300);
 const numbers = (length) => Array.from({ length }, (_, n) => n);
@@ -52,7 +52,7 @@ test("waits share connections and end independently", async (t) => {
 test("aborting ends the waits but no instance", async (t) => {
   const { client, hold, connections } = await setUp(t);
   const stop = new AbortController();
-  const runs = await hold(100, { signal: stop.signal, timeoutMs: 60000 });
+  const runs = await hold(100, { signal: stop.signal, timeoutMs: 60000 * SLOWNESS });
   stop.abort(new Error("enough"));
   runs.push(client.run("Held", { n: 0 }, { signal: stop.signal }));
   await Promise.all(runs.map((run) => assert.rejects(run, /enough/)));

@@ -16,7 +16,7 @@ ip link set lo up && ip link add bridge up type bridge
 fail() { echo "FAILED: $*" && exit 1; }
 ok() { echo "ok - $1" && passed=$((passed + 1)); }
 await() {
-	local deadline=$((SECONDS + 300))
+	local deadline=$((SECONDS + 300 * ${CLUSTERD_TEST_SLOWNESS:-1}))
 	until "$@"; do
 		[ $SECONDS -lt $deadline ] || fail "timed out: $* $(cat "$work"/*/boot.log)"
 		sleep 0.5

@@ -2,7 +2,6 @@
 #   clusterd_unit_test(wal clusterd_store)      for store/test_wal.c
 # Fixtures are in support/.
 set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
-include_directories(${support})
 
 function(clusterd_unit_test name)
   add_executable(test_${name} test_${name}.c)

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 
-export const TIMEOUT_MS = 30_000;
+export const TIMEOUT_MS = 30_000 * Number(process.env.CLUSTERD_TEST_SLOWNESS || 1);
 
 /** Returns the first truthy result of `check`. */
 export async function until(what, check) {
@@ -74,7 +74,7 @@ export class Cluster {
 
   async runWith(environment, name, ...words) {
     const env = { ...process.env, ...environment };
-    const all = ["--data-dir", name, "--timeout", "30s", ...words];
+    const all = ["--data-dir", name, "--timeout", `${TIMEOUT_MS}ms`, ...words];
     return (await promisify(execFile)(process.env.CLUSTERCTL, all, { cwd: this.directory, env })).stdout.trim();
   }
 

@@ -35,6 +35,6 @@ aarch64-linux-gnu-gcc -shared -fPIC -D_GNU_SOURCE -o "$spawn" tests/install/emul
 # execute an ARM64 program, which these need. CI on ARM64 runs them.
 unemulated='^unit/(child|outside_program|executor|allocations|pool|supervisor|task_resources|client|channel|service|image_layers|guests)$'
 echo "Left out: $unemulated"
-QEMU_SET_ENV=LD_PRELOAD=$spawn ctest --test-dir $cross -R '^unit/' -E "$unemulated" \
-	-j "$jobs" --timeout 1800 --output-on-failure --no-tests=error || status=1
+CLUSTERD_TEST_SLOWNESS=${CLUSTERD_TEST_SLOWNESS:-6} QEMU_SET_ENV=LD_PRELOAD=$spawn ctest --test-dir $cross -R '^unit/' -E "$unemulated" \
+	-j "$jobs" --output-on-failure --no-tests=error || status=1
 exit $status

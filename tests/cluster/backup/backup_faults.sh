@@ -68,7 +68,7 @@ same "with its output" "$(saved_files)" "./ ./listing"
 keep "one: live, two: stop"
 rm a-volumes/keep/.{one,two}.0.stamp
 mv a-volumes/all-jobs/.common.0.stamp stamp
-output=$(backup run --timeout 60s)
+output=$(backup run --timeout $((60 * slowness))s)
 has "volumes in doubt make a backup incomplete, whatever their method" "$output" "incomplete, because 3 of its parts"
 of a job stop keep --wait >/dev/null
 fails "a command does not save a directory that may not be the volume" "common of task 0: the directory on its node has no stamp" backup run

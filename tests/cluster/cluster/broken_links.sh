@@ -8,7 +8,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/nodes.sh"
 . "$(dirname "$0")/../lib/firewall_lib.sh"
 namespaces_begin
-patience=90 timeout=90s
+patience=90 timeout=$((90 * slowness))s
 
 hosts a b c d
 for name in a b c; do start $name --expect 3 --join "$(address_in a):9189"; done

@@ -8,7 +8,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/job_words.sh"
 patience=60
 
-through() { "$CLUSTERCTL" --context production --timeout 30s "$@" 2>&1; }
+through() { "$CLUSTERCTL" --context production --timeout $((30 * slowness))s "$@" 2>&1; }
 set_context() { "$CLUSTERCTL" context set production --token-file "$work/a/token" "$@" 2>&1; }
 id_of() { value_of "$1" "SELECT value FROM meta WHERE key = 'cluster_id'"; }
 says() { [[ $(of "$1" status -o json 2>&1) == *"$2"* ]]; } # NODE TEXT

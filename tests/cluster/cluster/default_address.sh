@@ -15,7 +15,7 @@ cd "$work" || exit 1
 # Column 8 is AttemptFails.
 connection_was_refused() { awk '/^Tcp: [0-9]/ { exit $8 == 0 }' /proc/net/snmp; }
 
-"$CLUSTERCTL" --timeout 20s status --wait -o json >status.json &
+"$CLUSTERCTL" --timeout $((20 * slowness))s status --wait -o json >status.json &
 client=$!
 until_true "clusterctl tries the default port first" connection_was_refused
 "$CLUSTERD" --listen 127.0.0.1:0 --name late 2>node.log &

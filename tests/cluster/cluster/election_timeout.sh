@@ -33,6 +33,6 @@ kill_member c
 patience=15 until_true "a dead leader is replaced without waiting for the timeout" agree a b
 
 # An attempt would block writes for the whole election timeout.
-has "a transfer to a dead voter is refused" "$(timeout=15s of a leader transfer c 2>&1)" "c has not responded to the leader for"
-timeout=10s of a kv put refused 1 >/dev/null || fail "a refused transfer blocks writes"
+has "a transfer to a dead voter is refused" "$(timeout=$((15 * slowness))s of a leader transfer c 2>&1)" "c has not responded to the leader for"
+timeout=$((10 * slowness))s of a kv put refused 1 >/dev/null || fail "a refused transfer blocks writes"
 finish

@@ -60,7 +60,7 @@ until_true "leadership was handed over" agree a b c
 same "to the one that was named" "$leader" "$other"
 
 # Who is not wanted: another name twice, another secret.
-if timeout 10 "$CLUSTERD" --data-dir "$work/e" --listen 127.0.0.1:0 --name a --secret-file "$secret" \
+if timeout $((10 * slowness)) "$CLUSTERD" --data-dir "$work/e" --listen 127.0.0.1:0 --name a --secret-file "$secret" \
 	--join "$(address_of b)" >"$work/e.log" 2>&1; then
 	fail "a second node of the same name went on"
 fi

@@ -60,7 +60,7 @@ client() { # NAME
 	for ((i = 0; ; i++)); do
 		[ -e "$work/enough" ] && return
 		echo "$1-$i" >>"$work/tried-$1"
-		if timeout=60s via "$1" workflow start Echo "$1-$i" >>"$work/ids-$1" 2>>"$work/errors-$1"; then
+		if timeout=$((60 * slowness))s via "$1" workflow start Echo "$1-$i" >>"$work/ids-$1" 2>>"$work/errors-$1"; then
 			echo "$1-$i" >>"$work/acknowledged-$1"
 		fi
 	done

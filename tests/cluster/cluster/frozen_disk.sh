@@ -10,7 +10,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../../stack/disks_lib.sh"
 losetup --find >/dev/null 2>&1 || skip "this user has no loop devices"
 namespaces_begin
-patience=60 timeout=60s machines=(b c d)
+patience=60 timeout=$((60 * slowness))s machines=(b c d)
 hosts a b c d
 provide_disks
 for name in b c d; do need_own_disk $name; done

@@ -6,7 +6,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
 . "$(dirname "$0")/../lib/nodes.sh"
 . "$(dirname "$0")/../lib/job_words.sh"
-patience=90 timeout=90s
+patience=90 timeout=$((90 * slowness))s
 
 start a --tag special=yes
 of a status --wait >/dev/null

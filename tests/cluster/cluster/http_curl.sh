@@ -7,7 +7,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 awk '/^```/ { inside = /file=hello.flow/; next } inside' "$here/../../../README.md" >"$work/hello.flow"
 
 api() { # PATH [CURL OPTION...]
-	curl --silent --noproxy '*' --max-time 60 --header "Authorization: Bearer $(cat "$data/token")" \
+	curl --silent --noproxy '*' --max-time $((60 * slowness)) --header "Authorization: Bearer $(cat "$data/token")" \
 		"${@:2}" "$(head -n 1 "$data/http-endpoint")$1"
 }
 is_ready() { [ -s "$data/http-endpoint" ] && api /v1/health --fail "$@" >/dev/null; }

@@ -6,7 +6,7 @@ export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 . "$(dirname "$0")/../lib/node.sh"
 # shellcheck source=tests/cluster/lib/nodes.sh
 . "$(dirname "$0")/../lib/nodes.sh"
-patience=60 timeout=60s
+patience=60 timeout=$((60 * slowness))s
 
 for name in a b c; do
 	python3 "$here/delay_relay.py" 250 >"$work/$name.port" &

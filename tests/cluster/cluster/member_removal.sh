@@ -9,7 +9,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 patience=60
 
 first() { # NODE COMMAND...: with several addresses
-	"$CLUSTERCTL" --address "$(address_of "$1"),$(address_of a)" --token-file "$work/a/token" --timeout 60s "${@:2}" 2>&1
+	"$CLUSTERCTL" --address "$(address_of "$1"),$(address_of a)" --token-file "$work/a/token" --timeout $((60 * slowness))s "${@:2}" 2>&1
 	echo "exit $?"
 }
 alive_are() { is a "$1" "SELECT group_concat(name, '') AS s FROM (SELECT name FROM node WHERE state = 'alive' ORDER BY 1)"; }

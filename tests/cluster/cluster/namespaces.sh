@@ -62,7 +62,7 @@ restart b
 until_true "b is back" all_see 3 alive a b c
 refused() { # WHAT EXPECTED NAME DIRECTORY
 	local what=$1 expected=$2 name=$3 directory=$4
-	if launch_in d timeout 60 "$CLUSTERD" --data-dir "$work/$directory" --listen "$(address_in d):9189" --name "$name" \
+	if launch_in d timeout $((60 * slowness)) "$CLUSTERD" --data-dir "$work/$directory" --listen "$(address_in d):9189" --name "$name" \
 		--secret-file "$secret" --join "$(address_in a):9189" >"$work/$directory.log" 2>&1; then
 		fail "$what goes on"
 	fi

@@ -10,7 +10,7 @@ patience=60
 
 # refused DIRECTORY NAME [OPTION...]: runs a node that must end by itself, and prints its log.
 refused() {
-	timeout 60 "$CLUSTERD" --data-dir "$work/$1" --name "$2" --listen 127.0.0.1:0 --secret-file "$secret" "${@:3}" 2>&1
+	timeout $((60 * slowness)) "$CLUSTERD" --data-dir "$work/$1" --name "$2" --listen 127.0.0.1:0 --secret-file "$secret" "${@:3}" 2>&1
 }
 copy_disk() { kill -STOP "${pid_of[$1]}" && cp -a "$work/$1" "$work/$2" && kill -CONT "${pid_of[$1]}"; } # NODE DIRECTORY
 is_member() { is a 1 "SELECT count(*) AS n FROM node WHERE name = '$1' AND state = 'alive' AND address = '$(address_of "$1")'"; }

@@ -30,7 +30,7 @@ mv "$work/$victim" "$work/new"
 mv "$work/copy" "$work/$victim"
 rm -f "$work/$victim/endpoint"
 
-timeout 60 "$CLUSTERD" --data-dir "$work/$victim" --listen "$where" --name "$victim" --secret-file "$secret" >"$work/old.log" 2>&1 &
+timeout $((60 * slowness)) "$CLUSTERD" --data-dir "$work/$victim" --listen "$where" --name "$victim" --secret-file "$secret" >"$work/old.log" 2>&1 &
 old=$!
 wait "$old"
 code=$?

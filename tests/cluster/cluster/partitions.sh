@@ -19,7 +19,7 @@ led_anew() {
 	[ "$leader" != "$old" ] || return 1
 	[ "$(state_of "$old")" != primary ] || fail "$leader leads, and $old still does"
 }
-put() { timeout=${patience}s of "$1" kv put "$2" "$3" >/dev/null; }
+put() { timeout=$((patience * slowness))s of "$1" kv put "$2" "$3" >/dev/null; }
 got() { of "$1" kv get "$2"; }
 elections_of() { echo "$(status_field "$1" term) $(status_field "$1" leader)"; }
 # A relay outlasts its fault by some seconds. Until then, cutting one link can separate a node from both others.
@@ -49,7 +49,7 @@ for name in a b c; do until_true "$name says that UDP is missing" says_why $name
 tcp_is_enough() {
 	agree a b c || return
 	settled=$(elections_of a)
-	same "and work is done all the same, once" "$(timeout=120s of a run "$here/../../../examples/countdown/countdown.flow" 3)" '"lift-off"'
+	same "and work is done all the same, once" "$(timeout=$((120 * slowness))s of a run "$here/../../../examples/countdown/countdown.flow" 3)" '"lift-off"'
 	[ "$(elections_of a)" = "$settled" ]
 }
 check "there is no election without UDP" tcp_is_enough
@@ -152,7 +152,7 @@ lossy 20
 for i in 1 2 3; do
 	for name in a b c; do put $name "lossy/$name" "$i" || fail "nothing can be written at $name when packets are lost"; done
 done
-same "work is done while packets are lost" "$(timeout=120s of a run "$here/../../../examples/countdown/countdown.flow" 3)" '"lift-off"'
+same "work is done while packets are lost" "$(timeout=$((120 * slowness))s of a run "$here/../../../examples/countdown/countdown.flow" 3)" '"lift-off"'
 [ "$(dropped a)" -gt 0 ] || fail "nothing was lost"
 lossy 0
 until_true "all agree afterwards" agree a b c

@@ -54,7 +54,7 @@ has "a process, as JSON" "$(ctl process show Pretty@1 -o json)" \
 # The end is there when it is asked for, and comes later than the time between two looks.
 "$far_away" "$(sed -n '1s/.*://p' "$data/endpoint")" 150 >"$work/far" &
 until_true "the node is far away" [ -s "$work/far" ]
-timeout 60 script -qec "'$CLUSTERCTL' --address $(cat "$work/far") workflow wait $id >'$work/result'" /dev/null </dev/null >"$work/screen" 2>&1
+timeout $((60 * slowness)) script -qec "'$CLUSTERCTL' --address $(cat "$work/far") workflow wait $id >'$work/result'" /dev/null </dev/null >"$work/screen" 2>&1
 same "the end is told from far away, too" "$? $(cat "$work/result")" '0 "ordered a new lamp"'
 
 # --- queries
@@ -77,14 +77,14 @@ ctl kv get certificate >/dev/full 2>"$work/said"
 same "a full disk is a failure" $? 1
 has "which is said" "$(cat "$work/said")" "No space left"
 same "who reads a history may go when it has seen enough" \
-	"$(timeout 60 "$CLUSTERCTL" --data-dir "$data" workflow history "$(ctl workflow start Approval "a chair")" --follow 2>&1 | grep -m 1 -c start
+	"$(timeout $((60 * slowness)) "$CLUSTERCTL" --data-dir "$data" workflow history "$(ctl workflow start Approval "a chair")" --follow 2>&1 | grep -m 1 -c start
 	echo "${PIPESTATUS[0]}")" "1
 0"
 printf 'job quiet { type = service stop_grace = 1s exec = ["sh", "-c", "echo listening; exec sleep 1000"] }\n' >"$work/quiet.flow"
 id=$(ctl job run "$work/quiet.flow" | awk '{ print $1 }')
 ctl job wait "$id" --running || fail "a service does not run"
 same "so may who reads what a task writes" \
-	"$(timeout 60 "$CLUSTERCTL" --data-dir "$data" job logs "$id" --follow 2>&1 | grep -m 1 listening
+	"$(timeout $((60 * slowness)) "$CLUSTERCTL" --data-dir "$data" job logs "$id" --follow 2>&1 | grep -m 1 listening
 	echo "${PIPESTATUS[0]}")" "listening
 0"
 ctl job stop "$id"

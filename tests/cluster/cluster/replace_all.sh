@@ -6,10 +6,10 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
 . "$(dirname "$0")/../lib/nodes.sh"
 . "$(dirname "$0")/../lib/job_words.sh"
-patience=90 timeout=90s
+patience=90 timeout=$((90 * slowness))s
 
 three_nodes --extension store
-any() { "$CLUSTERCTL" --address "$(printf "$work/%s/clusterd.sock," f e d c b)$work/a/clusterd.sock" --timeout 90s "$@"; }
+any() { "$CLUSTERCTL" --address "$(printf "$work/%s/clusterd.sock," f e d c b)$work/a/clusterd.sock" --timeout $((90 * slowness))s "$@"; }
 cat >"$work/files.flow" <<'FLOW'
 import File
 import Directory

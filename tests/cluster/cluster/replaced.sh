@@ -28,6 +28,6 @@ kill_member c
 renew c a
 until_true "another one has come in its place" eval '[ "$(status_field c state)" = secondary ]'
 kill_member c
-timeout=10s of a kv put color blue >/dev/null || fail "a newcomer that dies takes the quorum along"
+timeout=$((10 * slowness))s of a kv put color blue >/dev/null || fail "a newcomer that dies takes the quorum along"
 ok "a newcomer that dies takes nothing along"
 finish

@@ -8,7 +8,7 @@ export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 # shellcheck source=tests/cluster/lib/nodes.sh
 . "$(dirname "$0")/../lib/nodes.sh"
 patience=$((30 + slow / 40))
-timeout=${patience}s
+timeout=$((patience * slowness))s
 
 launch() {
 	SLOW_SYNC_FILE=$work/$1.delay LD_PRELOAD=$library ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 exec "${@:2}"

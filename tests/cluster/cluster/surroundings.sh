@@ -37,7 +37,7 @@ exec 3<>"$work/pipe"
 dd if=/dev/zero of="$work/pipe" bs=4096 oflag=nonblock status=none 2>/dev/null
 "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 2>"$work/pipe" &
 node=$!
-ctl --timeout 20s status --wait >/dev/null || fail "a node whose log nobody reads stands still"
+ctl --timeout $((20 * slowness))s status --wait >/dev/null || fail "a node whose log nobody reads stands still"
 ok "a node goes on though nobody reads its log"
 timeout 5 head -c 65536 <&3 >/dev/null
 stop_node

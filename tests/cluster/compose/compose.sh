@@ -38,7 +38,7 @@ shop_project() {
 END
 }
 project() { if [ "$name" = small ]; then "${kind:-small}_project"; else shop_project; fi; }
-compose() { project | "$CLUSTERCTL" --timeout 60s compose --json - "$@" 2>&1; }
+compose() { project | "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json - "$@" 2>&1; }
 up() { compose up >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
 in_service() { "$CLUSTERCTL" compose -p "$name" exec "$1" sh -c "$2" </dev/null 2>&1; }
 web_task() { tasks_of my_shop_web_1; }
@@ -74,7 +74,7 @@ same "run has the network and the exit code" "$(compose run --no-deps -e A=b --e
 7"
 project >"$work/project.json"
 same "and with -i, input" "$(echo piped | "$CLUSTERCTL" compose --json "$work/project.json" run -i my.db cat 2>/dev/null)" piped
-run() { "$CLUSTERCTL" --timeout 60s compose --json "$work/project.json" run --no-deps --entrypoint sh "$1" -c "$2" </dev/null; }
+run() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$work/project.json" run --no-deps --entrypoint sh "$1" -c "$2" </dev/null; }
 runs_have_ended() { [ "$(value_of a "SELECT count(*) AS n FROM job WHERE name GLOB '*__run*' AND finished_ms IS NULL")" = 0 ]; }
 same "a slow reader misses nothing" "$(run hello 'head -c 3000000 /dev/zero' 2>/dev/null | { sleep 0.5; wc -c; })" 3000000
 same "the output is not masked" "$(run web-1 'cat /run/secrets/pw; exit 4' 2>/dev/null; echo $?)" "correct horse battery

@@ -24,7 +24,7 @@ cat >app.json <<'END'
    "command": ["sh", "-c", "until [ -e /tmp/end ]; do sleep 0.1; done; exit $$(cat /tmp/end)"]}}}
 END
 file=app.json
-compose() { "$CLUSTERCTL" --timeout 60s compose --json "$file" "$@"; }
+compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$file" "$@"; }
 up() { compose up "$@" >"$work/up" 2>&1 || fail "up has failed: $(cat "$work/up")"; }
 inside_of() { compose exec "$@" </dev/null 2>&1; }
 up

@@ -13,7 +13,7 @@ mkdir -p app/conf && cd app || exit 1
 echo one | tee conf/{a,b} >/dev/null
 service() { echo "\"$1\": {\"image\": \"box\", \"init\": true, \"command\": [\"sh\", \"-c\", \"$2\"]${3:+, $3}}"; }
 project() (IFS=, && echo "{\"name\": \"app\", \"x-clusterd\": {\"like_docker\": true}, \"services\": {$*}}" >app.json)
-compose() { "$CLUSTERCTL" --timeout 60s compose --json app.json "$@"; }
+compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json app.json "$@"; }
 must() { compose "$@" >"$work/out" 2>&1 </dev/null || fail "$* has failed: $(cat "$work/out")"; }
 said() { compose "$@" 2>&1 </dev/null; echo "[$?]"; }
 logged() { compose logs "$1" | grep -q "$2"; }

@@ -22,7 +22,7 @@ service() { # NAME MOUNTS [JOB SETTINGS]
 }
 project() (IFS=, && echo "{\"name\": \"${name:-app}\", \"x-clusterd\": {\"strict\": ${strict:-true}},
  \"secrets\": {\"pw\": {\"file\": \"$app/../password\"}}, \"services\": {$*}}" >"$work/app.json")
-compose() { "$CLUSTERCTL" --timeout 90s compose --json "$work/app.json" "$@" </dev/null; }
+compose() { "$CLUSTERCTL" --timeout $((90 * slowness))s compose --json "$work/app.json" "$@" </dev/null; }
 said() { compose "$@" 2>&1; echo "[$?]"; }
 must() { compose "$@" >"$work/out" 2>&1 || fail "$* has failed: $(cat "$work/out")"; }
 stored() {

@@ -90,7 +90,7 @@ write_project 5 5
 write_project 6 6
 # LeakSanitizer cannot run in a traced process.
 strace -f -o "$work/held" -e trace=sendmsg,sendto -e inject=sendmsg,sendto:signal=STOP:when=$((count - 2)) \
-	-E LSAN_OPTIONS=detect_leaks=0 "$CLUSTERCTL" --timeout 90s compose --json shop5.json up >"$work/loser" 2>&1 &
+	-E LSAN_OPTIONS=detect_leaks=0 "$CLUSTERCTL" --timeout $((90 * slowness))s compose --json shop5.json up >"$work/loser" 2>&1 &
 tracer=$!
 until_true "the first up is under way" grep -qs "stopped by SIGSTOP" "$work/held"
 must_up 6

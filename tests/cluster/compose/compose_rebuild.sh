@@ -23,7 +23,7 @@ forget_builds() {
 	podman rmi --all --force >/dev/null
 	skopeo --tmpdir "$work" copy --quiet "oci-archive:$work/box.tar" containers-storage:$base || fail "cannot load the base"
 }
-compose() { clusterctl --timeout 2m compose "$@" >"$work/said" 2>&1 </dev/null || fail "$* has failed: $(cat "$work/said")"; }
+compose() { clusterctl --timeout $((2 * slowness))m compose "$@" >"$work/said" 2>&1 </dev/null || fail "$* has failed: $(cat "$work/said")"; }
 up() { compose up --builder podman "$@"; }
 stamp() { clusterctl compose exec web cat /stamp </dev/null; }
 

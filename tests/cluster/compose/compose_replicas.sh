@@ -22,7 +22,7 @@ write_project() { # PER_REPLICA LIMIT_OF_WEB
   "deploy": {"replicas": 4, "placement": {"max_replicas_per_node": $2}}}}}
 END
 }
-shop() { "$CLUSTERCTL" --timeout 90s compose --json project.json "$@" 2>&1 </dev/null; }
+shop() { "$CLUSTERCTL" --timeout $((90 * slowness))s compose --json project.json "$@" 2>&1 </dev/null; }
 keys() { value_of a "SELECT key FROM kv WHERE key GLOB 'clusterd/jobs/*'"; }
 limit_of() { value_of a "SELECT value FROM job_setting WHERE name = 'shop_$1' AND setting = 'max_per_node'"; }
 

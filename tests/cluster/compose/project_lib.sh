@@ -26,14 +26,14 @@ write_project() {
   "command": ["sh", "-c", "echo web $1 >>/gate/log; sleep 1000; : $gate"]}}}
 END
 }
-up() { "${client:-$CLUSTERCTL}" --timeout 90s compose --json "shop$1.json" up "${@:2}" 2>&1; } # VERSION [OPTION...]
+up() { "${client:-$CLUSTERCTL}" --timeout $((90 * slowness))s compose --json "shop$1.json" up "${@:2}" 2>&1; } # VERSION [OPTION...]
 must_up() { up "$@" >"$work/up" || fail "up $* has failed: $(cat "$work/up")"; }
-shop() { "${client:-$CLUSTERCTL}" --timeout 90s compose -p shop "$@" 2>&1 </dev/null; }
+shop() { "${client:-$CLUSTERCTL}" --timeout $((90 * slowness))s compose -p shop "$@" 2>&1 </dev/null; }
 log_is() { [ "$(xargs <"$gate/log")" = "$1" ]; }
 sorted_log_is() { [ "$(sort "$gate/log" | xargs)" = "$1" ]; }
 # started WHAT TASKS: these tasks have started since the last call, in this order.
 started() {
-	local deadline=$((SECONDS + 60))
+	local deadline=$((SECONDS + 60 * slowness))
 	until log_is "$2" || [ $SECONDS -ge $deadline ]; do sleep 0.1; done
 	same "$1" "$(xargs <"$gate/log")" "$2"
 	: >"$gate/log"

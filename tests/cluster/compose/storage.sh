@@ -31,7 +31,7 @@ service() { # NAME MOUNTS [KEYS]
 }
 on_node() { echo "\"deploy\": {$quick, \"placement\": {\"constraints\": [\"node.hostname == $1\"]}}"; }
 define() { (IFS=, && echo "{\"name\": \"$name\", ${top:-} \"services\": {$*}}") >"$work/project.json"; }
-compose() { "$CLUSTERCTL" --timeout 60s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
+compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
 up() { compose up "$@" >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
 refused() { compose up >"$work/up" && fail "$1: up has succeeded"; has "$1" "$(cat "$work/up")" "$2"; }
 in_service() { "$CLUSTERCTL" compose -p "$name" exec "$1" sh -c "$2" </dev/null 2>&1; }
@@ -72,7 +72,7 @@ down
 name=dags
 of a token create writer --role write >"$work/writer"
 compose() {
-	inside a "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/writer" --timeout 60s \
+	inside a "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/writer" --timeout $((60 * slowness))s \
 		compose --json "$work/project.json" --project-directory "$PWD" "$@" </dev/null 2>&1
 }
 dags() { define "$(service web "$(bind dags /dags), $(bind note /note)" "${1:-}")" "$(service worker "$(bind dags /dags)")"; }
@@ -177,7 +177,7 @@ same "only a --sync that matches nothing gets a warning" "$(grep -o -e '--sync .
 same "until it is synced on purpose" "$(in_service web 'cat /blog/up/photo')" 2
 down
 of a volume delete all-jobs "$(value_of a "SELECT name FROM volume WHERE name GLOB 'mixed_*'")"
-has "revert refuses a deleted volume" "$("$CLUSTERCTL" --timeout 60s compose -p mixed revert 2>&1)" "has been deleted"
+has "revert refuses a deleted volume" "$("$CLUSTERCTL" --timeout $((60 * slowness))s compose -p mixed revert 2>&1)" "has been deleted"
 
 name=apart
 mkdir "$srv/lib" && echo 1 >"$srv/lib/f" && ln -s "$srv/lib" lib
@@ -192,7 +192,7 @@ down
 
 # --- Absolute paths.
 name=paths
-compose() { "$CLUSTERCTL" --timeout 60s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
+compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
 mkdir -p "$work/srv-b"/{photos,both} "$srv"/{music,both}
 echo photo >"$work/srv-b/photos/one"
 top='"volumes": {"index": {"name": "index"}},'

@@ -60,6 +60,6 @@ until_true "a watch goes on at another node" told '"name":"later"'
 # What a node does not know any more, it says so.
 restart b
 of b status --wait >/dev/null || fail_with b "the node does not come back"
-got=$("$CLUSTERCTL" --address "$work/b/clusterd.sock" --timeout 10s catalog watch --from 1 --count 1 2>&1) && fail "changes are told that nobody knows: $got"
+got=$("$CLUSTERCTL" --address "$work/b/clusterd.sock" --timeout $((10 * slowness))s catalog watch --from 1 --count 1 2>&1) && fail "changes are told that nobody knows: $got"
 has "what is not known any more is said so" "$got" compacted
 finish

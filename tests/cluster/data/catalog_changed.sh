@@ -17,7 +17,7 @@ serves() {
 	got=$(timeout=1s of "$@" 2>/dev/null) || return 1
 	[[ $got == *prod* ]] || fail_with "$1" "$1 served: $got"
 }
-refusal() { timeout 20 "$CLUSTERD" --data-dir "$work/$1" --secret-file "$secret" --listen 127.0.0.1:0 2>&1 || :; }
+refusal() { timeout $((20 * slowness)) "$CLUSTERD" --data-dir "$work/$1" --secret-file "$secret" --listen 127.0.0.1:0 2>&1 || :; }
 compared_after() { [ "$(status_field "$1" compared_index)" -gt "$2" ]; }
 
 start a --expect 3

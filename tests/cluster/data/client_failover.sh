@@ -22,7 +22,7 @@ until_true "three nodes form a cluster" agree a b c
 from() { # NODE ARGUMENT…: with that node's address first
 	local addresses name
 	addresses=$(for name in "$1" $(others_of "$1"); do address_of "$name"; done | paste -sd,)
-	"$CLUSTERCTL" --address "$addresses" --token-file "${token:-a/token}" --timeout 2m "${@:2}"
+	"$CLUSTERCTL" --address "$addresses" --token-file "${token:-a/token}" --timeout $((2 * slowness))m "${@:2}"
 }
 ends_with() { tail -n 1 "$1" | grep -q "$2"; }
 read -r bad good <<<"$(others_of "$leader")"

@@ -101,7 +101,7 @@ cmp -s "$work/versions" "$work/put" || fail "the watcher saw $(tr '\n' ' ' <"$wo
 ok "a watcher sees every change once, in order, over two restarts"
 ascends "$work/versions" || fail "versions do not rise"
 same "what was there, then what comes" "$(ctl kv watch --prefix w/ --state --count 3 | cut -d ' ' -f 2 | sort -u)" "is"
-same "who is not read any more ends" "$(timeout 60 "$CLUSTERCTL" --data-dir "$data" kv watch --prefix w/ --state | head -n 1 >"$work/first"
+same "who is not read any more ends" "$(timeout $((60 * slowness)) "$CLUSTERCTL" --data-dir "$data" kv watch --prefix w/ --state | head -n 1 >"$work/first"
 	echo "${PIPESTATUS[0]}")" 0
 ctl setting set change_bytes_kept 1048576
 head -c 600000 /dev/zero >"$work/bytes"
@@ -346,8 +346,8 @@ data=$work/alone
 "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 --name alone --expect 3 >>"$work/node.log" 2>&1 &
 node=$!
 until_true "a node answers" eval 'ctl --consistency local kv list >/dev/null 2>&1'
-same "a lock without a leader" "$(code_of timeout 60 "$CLUSTERCTL" --data-dir "$data" --consistency local --timeout 1s lock turn -- true)" 4
-said=$(timeout 60 "$CLUSTERCTL" --data-dir "$data" lock turn --wait 1s -- true 2>&1)
+same "a lock without a leader" "$(code_of timeout $((60 * slowness)) "$CLUSTERCTL" --data-dir "$data" --consistency local --timeout 1s lock turn -- true)" 4
+said=$(timeout $((60 * slowness)) "$CLUSTERCTL" --data-dir "$data" lock turn --wait 1s -- true 2>&1)
 has "says so" "$said" "no leader"
 stop_node
 finish

@@ -15,7 +15,7 @@ nodes_from() {
 via() { # NAME COMMAND…: the cluster, by this node as long as it serves
 	local first=$1
 	shift
-	"$CLUSTERCTL" --address "$(nodes_from "$first")" --timeout 60s "$@"
+	"$CLUSTERCTL" --address "$(nodes_from "$first")" --timeout $((60 * slowness))s "$@"
 }
 lines() { wc -l <"$1"; }
 has_lines() { [ "$(lines "$1")" -ge "$2" ]; }
@@ -44,10 +44,10 @@ via a kv put counter 0 >/dev/null
 cat >"$work/count" <<'EOF'
 for ((i = 0; i < count; i++)); do
 	until {
-		found=$("$CLUSTERCTL" --address "$nodes" --timeout 60s kv get counter -o json) || { echo "$found"; exit 1; }
+		found=$("$CLUSTERCTL" --address "$nodes" --timeout $((60 * slowness))s kv get counter -o json) || { echo "$found"; exit 1; }
 		value=${found#*'"value":"'} value=${value%%'"'*}
 		version=${found#*'"version":'} version=${version%%,*}
-		"$CLUSTERCTL" --address "$nodes" --timeout 60s kv put counter $((value + 1)) --if-version "$version" >/dev/null 2>&1
+		"$CLUSTERCTL" --address "$nodes" --timeout $((60 * slowness))s kv put counter $((value + 1)) --if-version "$version" >/dev/null 2>&1
 	}; do :; done
 done
 EOF
@@ -64,7 +64,7 @@ via "$follower" lock held --ttl 20s -- sh -c 'echo "$CLUSTERD_FENCING_TOKEN" >"$
 next=$!
 lease=$(via "$follower" lease grant --ttl 10s)
 via a kv put leased here --lease "$lease" >/dev/null
-"$CLUSTERCTL" --address "$(nodes_from "$follower")" --timeout 60s lease keep-alive "$lease" &
+"$CLUSTERCTL" --address "$(nodes_from "$follower")" --timeout $((60 * slowness))s lease keep-alive "$lease" &
 keeper=$!
 for ((round = 1; round <= rounds; round++)); do
 	until_true "there is a leader" agree a b c

@@ -11,9 +11,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 #define WORKFLOWS_MAX 1000000
 #define IN_FLIGHT 8
-#define TIMEOUT_MS 60000
+#define TIMEOUT_MS (60000 * slowness())
 
 static struct clusterd_client *client;
 static struct clusterd_call *held;

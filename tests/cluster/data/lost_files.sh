@@ -97,7 +97,7 @@ check_alone() { # NAME FILES HOW KIND OUTCOME
 	damage_files "$4" "$2" "$work/n" "$work/$1.older"
 	[ "$5" != starts ] || { starts_with_data "$what: starts" && return; }
 	for attempt in first second; do
-		said=$(timeout 20 "$CLUSTERD" --data-dir "$work/n" --listen 127.0.0.1:0 2>&1)
+		said=$(timeout $((20 * slowness)) "$CLUSTERD" --data-dir "$work/n" --listen 127.0.0.1:0 2>&1)
 		[[ $? = 1 && $said == *"$5"* ]] || fail "$what: the $attempt start does not refuse with advice: $said"
 	done
 	[ "$5" = salvage ] || { ok "$what: refuses" && return; }

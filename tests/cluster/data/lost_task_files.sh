@@ -79,7 +79,7 @@ cp -p "$data/secret" original
 for kind in $kinds; do
 	damage "$kind" "$data/secret"
 	if [ "$kind" = empty ]; then
-		said=$(timeout 20 "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 2>&1)
+		said=$(timeout $((20 * slowness)) "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 2>&1)
 		has "secret $kind: the node refuses to start" "$? $said" "$data/secret"
 	else
 		start_node

@@ -93,5 +93,5 @@ take_all
 until_true "a new node without room waits" waits
 has "and says why" "$(cat "$work/node.log")" "No space left"
 rm "$data/filler"
-"$CLUSTERCTL" --data-dir "$data/other" --timeout 60s status --wait >/dev/null || fail "it does not start when there is room"
+"$CLUSTERCTL" --data-dir "$data/other" --timeout $((60 * slowness))s status --wait >/dev/null || fail "it does not start when there is room"
 finish

@@ -106,7 +106,7 @@ echo "# removed files"
 kill -STOP "$node" # or it may notice first, and release the directory for its restart
 rm "$data/lock"
 has "a second daemon is refused without the lock file" \
-	"$(timeout 20 "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 2>&1)" "is in use by"
+	"$(timeout $((20 * slowness)) "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 2>&1)" "is in use by"
 rm -r "$data"/{work,allocations,programs,snapshot,step-logs}
 kill -CONT "$node"
 until_true "the node notices removed directories" restarted_after "was removed while the node was running"

@@ -83,7 +83,7 @@ ok "ids of workflows are others"
 next=$(ctl kv put name third)
 [ "$next" -gt $((lost_version + skip / 2)) ] || fail "version $next after the restoration, $lost_version was given out before"
 ok "versions of keys are others"
-has "who has seen what is lost" "$(timeout 10 "$CLUSTERCTL" --data-dir "$data" kv watch name --from $((lost_version + 1)) --count 1 2>&1)" "compacted"
+has "who has seen what is lost" "$(timeout $((10 * slowness)) "$CLUSTERCTL" --data-dir "$data" kv watch name --from $((lost_version + 1)) --count 1 2>&1)" "compacted"
 kill_node
 start_node
 same "after it was killed" "$(ctl kv get name)" third

@@ -79,7 +79,7 @@ data=$work/server
 start_node
 "$CLUSTERD" --data-dir "$small/agent" --listen 127.0.0.1:0 --name agent --role agent --tag small=1 --exec-slots 4 \
 	--join "$(head -n 1 "$data/endpoint")" >>agent.log 2>&1 &
-"$CLUSTERCTL" --data-dir "$small/agent" --timeout 60s status --wait >/dev/null || fail "the agent is not ready"
+"$CLUSTERCTL" --data-dir "$small/agent" --timeout $((60 * slowness))s status --wait >/dev/null || fail "the agent is not ready"
 cat >agent.flow <<'END'
 import File
 process Count(f: File) -> Number { exec = ["sh", "-c", "wc -c <$0", f]  retries = 0  on = "small" }

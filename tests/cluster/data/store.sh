@@ -6,7 +6,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 # Runs a daemon that is expected to refuse, and gives what it says.
 refusal() {
 	local said
-	said=$(timeout 20 "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 "$@" 2>&1) && fail "it runs: $said"
+	said=$(timeout $((20 * slowness)) "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 "$@" 2>&1) && fail "it runs: $said"
 	echo "$said"
 }
 

@@ -19,7 +19,7 @@ start b --role agent --join "$(address_of a)"
 until_true "two machines form a cluster" agree a b
 # spawn HOST NAME ARGUMENT…: runs clusterctl there, with its output in NAME.out and NAME.log.
 spawn() { launch "$1" "$CLUSTERCTL" --address "$(address_of a)" --token-file a/token "${@:3}" <&0 >"$2.out" 2>"$2.log" & }
-at_b() { inside b "$CLUSTERCTL" --data-dir b --timeout 60s "$@" 2>&1; }
+at_b() { inside b "$CLUSTERCTL" --data-dir b --timeout $((60 * slowness))s "$@" 2>&1; }
 repeat() { while echo "$1"; do sleep 0.2; done; }
 
 # These faults all need a session to expire, so they run together.

@@ -20,8 +20,8 @@ CLUSTERD_TOKEN=$(cat "$work/a/token")
 export CLUSTERD_TOKEN
 nodes=$(address_of a),$(address_of b),$(address_of c)
 # In the background it is this very process, to be killed and held.
-talk() { launch - "$CLUSTERCTL" --address "$nodes" --timeout 60s "$@"; }
-ask() { "$CLUSTERCTL" --address "$nodes" --timeout 60s "$@"; }
+talk() { launch - "$CLUSTERCTL" --address "$nodes" --timeout $((60 * slowness))s "$@"; }
+ask() { "$CLUSTERCTL" --address "$nodes" --timeout $((60 * slowness))s "$@"; }
 has_lines() { [ -e "$1" ] && [ "$(wc -l <"$1")" -ge "$2" ]; }
 says() { grep -q -e "$2" "$1" 2>/dev/null; }
 ends() { # WHAT PID
@@ -125,7 +125,7 @@ for policy in drop disconnect; do
 		feeder=$! waited=$SECONDS
 		until has_lines "$work/moves" $(((n + 1) * 2000)); do
 			kill -0 "$publisher" 2>/dev/null || fail "the publisher is gone: $(cat "$work/held.log")"
-			[ $((SECONDS - waited)) -lt 60 ] || fail "who moves has $(wc -l <"$work/moves") lines after $((n + 1)) chunks.
+			[ $((SECONDS - waited)) -lt $((60 * slowness)) ] || fail "who moves has $(wc -l <"$work/moves") lines after $((n + 1)) chunks.
 It says: $(cat "$work/moves.log")
 The publisher says: $(cat "$work/held.log")
 Who is held has said: $(cat "$work/still.log")"

@@ -7,7 +7,7 @@ CLUSTERD=$1 CLUSTERCTL=$2 client=$3
 . "$(dirname "$0")/../lib/nodes.sh"
 
 ask() { # NAME COMMAND…: what the node says once it has applied all that was acknowledged
-	"$CLUSTERCTL" --address "$(nodes_from "$1")" --timeout 60s "${@:2}"
+	"$CLUSTERCTL" --address "$(nodes_from "$1")" --timeout $((60 * slowness))s "${@:2}"
 }
 count() { ask a sql "SELECT count(*) FROM $1" -o jsonl | tr -dc 0-9; }
 counts_are() { [ "$(count topic) $(count publication) $(count subscription)" = "$1" ]; }

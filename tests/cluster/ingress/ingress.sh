@@ -45,7 +45,7 @@ job_file idle 'job later { type = service  exec = ["true"]  on = "absent"  ports
 	route = [{host: "shop.example.com", path: "/", port: "http"}, {host: "shop.example.com.", path: "//API", port: "http"}] }'
 of a job run idle.flow >/dev/null 2>&1
 acme+=(--trusted-proxy 127.0.0.0/8)
-timeout=2m of a ingress enable "${acme[@]}" || fail "the ingress does not start"
+timeout=$((2 * slowness))m of a ingress enable "${acme[@]}" || fail "the ingress does not start"
 same "the health URL answers for any host" "$(get http://10.0.0.1/.well-known/clusterd/health)" ok
 until_true "a host is served with the authority's certificate" serves https://shop.example.com/ front
 until_true "the longest path wins" serves https://shop.example.com/api/orders api
@@ -124,10 +124,10 @@ of a ingress disable || fail "the ingress does not stop"
 same "disable ends all of its jobs" "$(value_of a "SELECT name FROM job WHERE name GLOB 'clusterd_*' AND finished_ms IS NULL
 	AND parent IS NULL")" ""
 same "disable closes the port" "$(get https://shop.example.com/ || echo $?)" 7
-timeout=2m of a ingress enable "${acme[@]}" >/dev/null 2>&1 || fail "the ingress does not start again"
+timeout=$((2 * slowness))m of a ingress enable "${acme[@]}" >/dev/null 2>&1 || fail "the ingress does not start again"
 same "and keeps the certificates" "$(serial_of shop.example.com)" "$serial"
 
-timeout=2m of a ingress enable --email admin@example.com --acme-directory https://10.77.0.1:14000/missing \
+timeout=$((2 * slowness))m of a ingress enable --email admin@example.com --acme-directory https://10.77.0.1:14000/missing \
 	--acme-root "$work/pebble.pem" >/dev/null 2>&1 || fail "the ingress does not change its authority"
 until_true "another authority is asked at once" status_has shop 'HTTP 404'
 same "until then, the earlier certificate is served" "$(serial_of shop.example.com)" "$serial"

@@ -18,7 +18,7 @@ service shop 'nodes = ["a"]  network = "shop"  ports = {http: {to: 80}, unused: 
 	exec = ["sh", "-c", "echo shop >index.html; exec busybox httpd -f -p 80"]
 	route = [{host: "shop.example.com", port: "http"}, {host: "astray.example.com", port: "http"}, {host: "forbidden.example.com", port: "http"}]'
 web near near 'nodes = ["b"]  route = {path: "/near", port: "http"}'
-timeout=2m of a ingress enable "${acme[@]}" --all-nodes >/dev/null 2>&1 || fail "the ingress does not start"
+timeout=$((2 * slowness))m of a ingress enable "${acme[@]}" --all-nodes >/dev/null 2>&1 || fail "the ingress does not start"
 via=b
 until_true "b serves a job on a" serves https://shop.example.com/ shop
 until_true "an order has failed" status_has shop "connection refused"

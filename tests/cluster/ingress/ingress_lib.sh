@@ -46,7 +46,7 @@ start_pebble() {
 	acme=(--email Admin+tls@example.com --acme-directory https://10.77.0.1:14000/dir --acme-root "$work/pebble.pem")
 }
 
-get() { curl -s --max-time 30 --cacert "$root" --connect-to "::$(address_in "${via:-a}"):" "$@"; }
+get() { curl -s --max-time $((30 * slowness)) --cacert "$root" --connect-to "::$(address_in "${via:-a}"):" "$@"; }
 serves() { [ "$(get "$1")" = "$2" ]; } # URL BODY
 serial_of() { # HOST
 	openssl s_client -connect "$(address_in "${via:-a}"):443" -servername "$1" </dev/null 2>/dev/null | openssl x509 -noout -serial
@@ -71,7 +71,7 @@ web() {
 	cp "$ingress_here/web.py" .
 	of a job run "$1.flow" >/dev/null || fail "job $1 is refused"
 }
-settle() { timeout=5m of a job rollout "$1" --wait >/dev/null 2>&1 || fail "$(of a job status "$1")"; }
+settle() { timeout=$((5 * slowness))m of a job rollout "$1" --wait >/dev/null 2>&1 || fail "$(of a job status "$1")"; }
 
 start_client() { # HOST PATH
 	: >"$work/requests"

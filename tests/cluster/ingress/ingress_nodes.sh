@@ -19,7 +19,7 @@ shop() { # ROUTES
 }
 route='{host: "shop.example.com", port: "http"}'
 shop "$route"
-timeout=2m of a ingress enable "${acme[@]}" --node a --node b --node c 2>/dev/null || fail "the ingress does not start"
+timeout=$((2 * slowness))m of a ingress enable "${acme[@]}" --node a --node b --node c 2>/dev/null || fail "the ingress does not start"
 for via in a b c; do until_true "$via serves the job" serves https://shop.example.com/ confidential; done
 
 for link in 1 2 3; do
@@ -65,7 +65,7 @@ for via in "${others[@]}"; do
 done
 for via in "${others[@]}"; do until_true "$via serves the new name" serves https://new.example.com/ confidential; done
 same "which has cost one more order" "$(orders)" 5
-output=$(timeout=2m of "${others[0]}" ingress enable "${acme[@]}" 2>&1)
+output=$(timeout=$((2 * slowness))m of "${others[0]}" ingress enable "${acme[@]}" 2>&1)
 has "enable does not count the dead node" "$output" "and 443 of ${others[0]}, ${others[1]}."
 has "and warns about it" "$output" "healthy Caddy: $victim"
 finish

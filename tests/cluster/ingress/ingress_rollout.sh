@@ -14,7 +14,7 @@ settings='count = 3  update = {min_healthy: 1s}
 	route = [{host: "shop.example.com", port: "http"}, {host: "www.example.com", port: "http"}]'
 web shop one "$settings"
 web chat chat 'nodes = ["b"]  route = {host: "shop.example.com", path: "/chat", port: "http"}'
-timeout=2m of b ingress enable "${acme[@]}" --all-nodes 2>/dev/null || fail "the ingress does not start"
+timeout=$((2 * slowness))m of b ingress enable "${acme[@]}" --all-nodes 2>/dev/null || fail "the ingress does not start"
 settle shop
 for via in c b a; do
 	until_true "$via serves both names" eval 'serves https://shop.example.com/ one && serves https://www.example.com/ one'
@@ -43,7 +43,7 @@ requests_succeed "with the new certificate"
 web shop two "$settings"
 settle shop
 requests_succeed "after an update"
-timeout=5m of a node drain c >/dev/null 2>&1 || fail "cannot drain c"
+timeout=$((5 * slowness))m of a node drain c >/dev/null 2>&1 || fail "cannot drain c"
 requests_succeed "after a drain"
 stop_member a
 requests_succeed "without Caddy's daemon"

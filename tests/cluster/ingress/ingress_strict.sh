@@ -11,8 +11,8 @@ of a status --wait >/dev/null
 job_file shop 'job shop { type = service  ports = ["http"]  route = {host: "shop.example.com", port: "http"}
 	exec = ["sh", "-c", "echo hello >index.html; exec busybox httpd -f -p $CLUSTERD_PORT_HTTP"] }'
 of a job run shop.flow >/dev/null || fail "the job is refused"
-enable() { timeout=2m of a ingress enable --local "$@" >said 2>&1 || fail "the ingress does not start: $(<said)"; }
-unnamed() { curl -sk --max-time 30 -H 'Host: shop.example.com' "https://127.0.0.1$1"; }
+enable() { timeout=$((2 * slowness))m of a ingress enable --local "$@" >said 2>&1 || fail "the ingress does not start: $(<said)"; }
+unnamed() { curl -sk --max-time $((30 * slowness)) -H 'Host: shop.example.com' "https://127.0.0.1$1"; }
 approvals() { of a sql "SELECT substr(name, 18) FROM secret WHERE name GLOB 'ingress:approved:*' ORDER BY 1" | sed 1d | xargs; }
 
 enable
@@ -21,7 +21,7 @@ same "and the health URL answers" "$(unnamed /.well-known/clusterd/health)" ok
 
 # The same text, with another file for its template.
 of a token create writer --role write >writer.token
-as_writer() { "$CLUSTERCTL" --address "$(address_of a)" --token-file writer.token --timeout 2m "$@" 2>&1; }
+as_writer() { "$CLUSTERCTL" --address "$(address_of a)" --token-file writer.token --timeout $((2 * slowness))m "$@" 2>&1; }
 python3 -c 'import sqlite3, sys
 [[source]] = sqlite3.connect(f"file:{sys.argv[1]}?mode=ro", uri=True).execute("SELECT source FROM process WHERE name = ?", ["clusterd_ingress"])
 print(source)' "$work/a/catalog.db" >forged.flow
@@ -32,6 +32,6 @@ until_true "the approved version comes back" eval '[ "$(unnamed /)" = hello ]'
 
 enable --response-timeout 1m
 same "only the versions of admin are approved" "$(approvals)" "clusterd_certificates@1 clusterd_ingress@1 clusterd_ingress@3"
-timeout=2m of a job revert clusterd_ingress 1 --wait >said 2>&1 || fail "an earlier one is refused: $(<said)"
+timeout=$((2 * slowness))m of a job revert clusterd_ingress 1 --wait >said 2>&1 || fail "an earlier one is refused: $(<said)"
 of a ingress disable || fail "the ingress does not stop"
 finish

@@ -22,7 +22,7 @@ code_of() { get -o /dev/null -w '%{http_code}' "$@"; }
 site shop one http "$(route shop /v1 http), $(route all / http)"
 site blog blog http "$(route blog / http)"
 settle shop
-timeout=2m of a ingress enable --local --http-port 8080 --https-port 8443 >/dev/null 2>&1 || fail "the ingress does not start"
+timeout=$((2 * slowness))m of a ingress enable --local --http-port 8080 --https-port 8443 >/dev/null 2>&1 || fail "the ingress does not start"
 root=$work/root.pem
 of a ingress status --root-certificate >"$root"
 until_true "both jobs are served" eval 'serves https://shop.test:8443/v1/a one && serves https://blog.test:8443/v1/a blog'

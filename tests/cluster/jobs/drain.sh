@@ -30,7 +30,7 @@ has "and with the members" "$(of a member list -o json)" '"drain":"draining"'
 of a --timeout 1s node drain b --deadline 5m
 same "the time may run out while it goes on" $? 4
 touch "$work/go"
-of a --timeout 60s node drain b || fail "b is not empty"
+of a --timeout $((60 * slowness))s node drain b || fail "b is not empty"
 same "nothing is left on it" "$(on b "")" 0
 has "it is drained" "$(of a node status b -o json)" '"drain":"drained"'
 job_file three 'job three { count = 20 placement = spread exec = ["true"] }'
@@ -78,7 +78,7 @@ has "its priority is shown" "$(of "$at" job status "$high" -o json)" '"priority"
 same "one that is hardly higher puts nobody out" "$(ask "SELECT state FROM job WHERE id = $equal")" pending
 touch "$work/done"
 of "$at" job wait "$high" || fail "the high one does not complete"
-of "$at" --timeout 60s job wait "$equal" || fail "the other one does not complete"
+of "$at" --timeout $((60 * slowness))s job wait "$equal" || fail "the other one does not complete"
 until_true "the low one is as many as before" running_are "$at" "$low" 3
 of "$at" job stop "$low"
 until_true "nothing is left in the end" nothing
@@ -103,5 +103,5 @@ same "something runs on the new one" "$(on d "AND node.state = 'alive'")" 1
 of "$at" --timeout 1s node drain d
 same "that the old one is drained does not make the new one so" $? 4
 of "$at" job stop "$four"
-of "$at" --timeout 60s node drain d || fail "the new one is not empty"
+of "$at" --timeout $((60 * slowness))s node drain d || fail "the new one is not empty"
 finish

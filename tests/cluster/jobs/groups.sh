@@ -30,7 +30,7 @@ same "each was told where all are" "$(sort -u "$work/hosts" | tr ',' '\n' | grep
 job_file late "job late { count = 3 group = stop placement = random register_timeout = 2s stop_grace = 1s ports = {data: 21001}
   exec = [\"sh\", \"-c\", \"echo \$\$ >$work/pids/late.\$CLUSTERD_ALLOCATION; [ \$CLUSTERD_TASK = 1 ] || $CLUSTERCTL allocation ready; sleep 1000\"] }"
 late=$(run_job "$at" late)
-of a --timeout 60s job wait "$late" 2>"$work/said" && fail "a group of which one does not register is said to be well"
+of a --timeout $((60 * slowness))s job wait "$late" 2>"$work/said" && fail "a group of which one does not register is said to be well"
 has "why is said" "$(cat "$work/said")" "2 of 3 tasks have registered within the register_timeout of 2000 ms"
 same "the group has failed" "$(ask "SELECT state FROM job WHERE id = $late")" failed
 until_true "no process of it remains" none_lives late
@@ -42,7 +42,7 @@ ok "and nothing is written down to run"
 job_file stops "job stops { type = service count = 3 group = stop placement = random stop_grace = 1s ports = {data: 21001} retries = 0
   exec = [\"sh\", \"-c\", \"echo \$\$ >$work/pids/stops.\$CLUSTERD_TASK; $CLUSTERCTL allocation ready; exec sleep 1000\"] }"
 stops=$(run_job "$at" stops)
-of a --timeout 60s job wait "$stops" --running || fail "the group does not run, or its ports are not free"
+of a --timeout $((60 * slowness))s job wait "$stops" --running || fail "the group does not run, or its ports are not free"
 ok "a group runs with the ports of one that failed"
 kill -9 "$(cat "$work/pids/stops.1")"
 until_true "a group of which one is killed ends" state_is "$at" "$stops" failed
@@ -50,7 +50,7 @@ until_true "its peers are stopped" none_lives stops
 job_file again "job again { type = service count = 3 group = restart placement = random stop_grace = 1s ports = {data: 21001} backoff = 100ms
   exec = [\"sh\", \"-c\", \"echo \$\$ >$work/pids/again.\$CLUSTERD_ALLOCATION; $CLUSTERCTL allocation ready; exec sleep 1000\"] }"
 again=$(run_job "$at" again)
-of a --timeout 60s job wait "$again" --running || fail "the group does not run, or its ports are not free"
+of a --timeout $((60 * slowness))s job wait "$again" --running || fail "the group does not run, or its ports are not free"
 ok "the ports of a group that was stopped are free"
 first=$(cat "$work"/pids/again.*)
 kill -9 "$(echo "$first" | head -n 1)"

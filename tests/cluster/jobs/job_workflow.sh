@@ -56,7 +56,7 @@ of "$victim" status --wait >/dev/null || fail "the node does not come back"
 nothing_left() { number_is 0 "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL"; }
 until_true "nothing is left to run" nothing_left
 of "$at" process register "$work/plain/licences.flow" >/dev/null || fail "the workflow is not registered again"
-same "without a death it gives the same" "$(timeout=60s of "$at" run -p Licences "$work/plain/licences.flow" $texts)" "$result"
+same "without a death it gives the same" "$(timeout=$((60 * slowness))s of "$at" run -p Licences "$work/plain/licences.flow" $texts)" "$result"
 
 # --- how calls of jobs end otherwise
 

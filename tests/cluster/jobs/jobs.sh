@@ -123,7 +123,7 @@ for name in a b c; do [ "$name" = "$victim" ] || other=$name; done
 kill_member "$victim"
 patience=60
 until_true "tasks of a node that died run elsewhere" running_are "$other" "$spread" 3
-of "$other" --timeout 60s job wait "$many" || fail "a batch does not end when the leader dies"
+of "$other" --timeout $((60 * slowness))s job wait "$many" || fail "a batch does not end when the leader dies"
 same "each task of a batch has completed once" \
 	"$(of "$other" sql "SELECT count(*) AS n, count(DISTINCT task) AS t FROM allocation WHERE job = $many AND state = 'completed'" -o jsonl)" \
 	'{"n":200,"t":200}'

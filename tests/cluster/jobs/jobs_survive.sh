@@ -18,7 +18,7 @@ for node in a b c; do until_true "an agent that starts is listed by $node" state
 until_true "with what it has to give" is b 1 "SELECT cpu > 0 AND memory > 0 AS n FROM node WHERE name = 'w'"
 job_file onw 'job onw { type = service exec = ["sleep", "1000"] nodes = "w" stop_grace = 1s }'
 onw=$(run_job a onw)
-of a --timeout 30s job wait "$onw" --running || fail "the agent runs nothing"
+of a --timeout $((30 * slowness))s job wait "$onw" --running || fail "the agent runs nothing"
 of a --timeout 2s job wait "$onw" 2>"$work/said" && fail "a wait does not time out"
 grep -q "timed out waiting for job $onw" "$work/said" || fail "a timeout does not name the job: $(cat "$work/said")"
 of a setting set lost_after 0
@@ -28,7 +28,7 @@ until_true "what it ran is known to be lost" is a 1 "SELECT count(*) AS n FROM a
 until_true "and waits" is a 0 "SELECT running AS n FROM job WHERE id = $onw"
 restart w --role agent --join "$(address_of a)"
 until_true "it is listed again" state_of_node_is a w alive
-of a --timeout 30s job wait "$onw" --running || fail "what waited for it does not run again"
+of a --timeout $((30 * slowness))s job wait "$onw" --running || fail "what waited for it does not run again"
 ok "what waited for it runs again"
 of a job stop "$onw"
 of a setting set lost_after 20s
@@ -47,7 +47,7 @@ chmod +x "$work/program"
 kill_member "$victim"
 submitted=$(of "$at" submit "$work/program" --name next | awk '{ print $1 }')
 [ "${submitted:-0}" -gt "$web" ] || fail "the id of what is submitted to the next leader is $submitted, after $web"
-of "$at" --timeout 60s job wait "$submitted" || fail "what is submitted to the next leader does not complete"
+of "$at" --timeout $((60 * slowness))s job wait "$submitted" || fail "what is submitted to the next leader does not complete"
 ok "what is submitted to the next leader completes, with an id that comes after those before"
 restart "$victim"
 of "$victim" status --wait >/dev/null || fail_with "$victim" "the node does not come back"
@@ -73,7 +73,7 @@ until_true "its tasks are the same ones" eval '[ "$(allocations a)" = "$allocati
 same "as processes too" "$(for pid in $(pids_of web); do lives "$pid" && echo "$pid"; done | sort)" "$pids_before"
 after=$(of b submit "$work/program" --name again | awk '{ print $1 }')
 [ "${after:-0}" -gt "$submitted" ] || fail "the id of what is submitted then is $after, after $submitted"
-of c --timeout 60s job wait "$after" || fail "what is submitted then does not complete"
+of c --timeout $((60 * slowness))s job wait "$after" || fail "what is submitted then does not complete"
 ok "what is submitted then completes, with an id of its own"
 of a job stop "$web"
 until_true "nothing is left" none_lives web

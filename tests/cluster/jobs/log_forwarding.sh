@@ -11,7 +11,7 @@ arrived() { grep -qsF -e "$1" "$out"; }
 run() { ctl job dispatch shell "$1" --wait >/dev/null || fail "the task fails: $1"; }
 # Evaluates a Python expression over `rows`, the objects that have arrived.
 over_rows() { python3 -c "import json; rows = [json.loads(line) for line in open('$out')]; print($1)"; }
-refused() { timeout 10 "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 "$@" 2>&1; }
+refused() { timeout $((10 * slowness)) "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 "$@" 2>&1; }
 
 has "an address needs a protocol" "$(refused --log-syslog 127.0.0.1:1)" "udp://HOST:PORT"
 has "there is one receiver" "$(refused --log-syslog "$work/socket" --log-command cat)" "cannot be used together"

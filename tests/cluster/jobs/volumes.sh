@@ -26,7 +26,7 @@ refused 'volumes = {d: "../d"}' "needs the path of a directory"
 refused 'volumes = {d: "/d"} sandbox = false' "must be relative"
 refused 'volumes = {d: "d", e: "d/e"}' "in another volume"
 has "a volume-dir in the data directory is refused" \
-	"$(timeout 20 "$CLUSTERD" --data-dir "$work/x" --volume-dir "$work/x/v" --listen 127.0.0.1:0 2>&1)" "must lie outside"
+	"$(timeout $((20 * slowness)) "$CLUSTERD" --data-dir "$work/x" --volume-dir "$work/x/v" --listen 127.0.0.1:0 2>&1)" "must lie outside"
 
 cat >"$work/writer" <<EOF
 exec 9>>var/data/lock

@@ -8,6 +8,7 @@ export TMPDIR=$work # what is killed leaves its files there
 export XDG_CONFIG_HOME=$work/config # a secret of its own: nothing is left in anybody's home
 # Tests share the processors, and a node that waits for one must not be taken for dead. Tests of elections set the default, 250ms.
 export CLUSTERD_ELECTION_TIMEOUT=${CLUSTERD_ELECTION_TIMEOUT:-2s}
+slowness=${CLUSTERD_TEST_SLOWNESS:-1} # multiplies each deadline whose expiry is a failure
 data=$work/data
 node=
 passed=0
@@ -47,10 +48,10 @@ kill_node() {
 	wait "$node" 2>/dev/null
 	node=
 }
-ctl() { "$CLUSTERCTL" --data-dir "$data" --timeout 60s "$@"; }
+ctl() { "$CLUSTERCTL" --data-dir "$data" --timeout $((60 * slowness))s "$@"; }
 # The file may be a little behind what was answered; a question to the node, when there is one, brings it up to that.
 sql() {
-	[ -z "$node" ] || "$CLUSTERCTL" --data-dir "$data" --timeout 5s sql "SELECT 1" >/dev/null 2>&1
+	[ -z "$node" ] || "$CLUSTERCTL" --data-dir "$data" --timeout $((5 * slowness))s sql "SELECT 1" >/dev/null 2>&1
 	sqlite3 -readonly "$data/catalog.db" "$1"
 }
 
@@ -75,10 +76,10 @@ has() {
 }
 # Runs a command until it succeeds, for up to 20 s, or as many as $patience says.
 until_true() {
-	local what=$1 deadline=$((SECONDS + ${patience:-20})) until_pause=0
+	local what=$1 deadline=$((SECONDS + ${patience:-20} * slowness)) until_pause=0
 	shift
 	until "$@"; do
-		[ $SECONDS -lt $deadline ] || fail "$what: not within ${patience:-20} s"
+		[ $SECONDS -lt $deadline ] || fail "$what: not within $((${patience:-20} * slowness)) s"
 		# Each try starts programs, so quick polling would take the CPU from what it waits for.
 		[ $until_pause -ge 30 ] || until_pause=$((until_pause + 3))
 		sleep ${until_pause}e-2

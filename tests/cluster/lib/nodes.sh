@@ -20,7 +20,7 @@ start() {
 	wait_for_endpoint "$name"
 }
 wait_for_endpoint() {
-	local deadline=$((SECONDS + 10))
+	local deadline=$((SECONDS + 10 * slowness))
 	until [ -s "$work/$1/endpoint" ]; do
 		kill -0 "${pid_of[$1]}" 2>/dev/null || fail_with "$1" "node $1 ended"
 		[ $SECONDS -lt $deadline ] || fail_with "$1" "node $1 does not listen"
@@ -50,7 +50,7 @@ nodes_from() { # NAME: the addresses of all, its own first
 of() { # NAME COMMAND…
 	local name=$1
 	shift
-	"$CLUSTERCTL" --data-dir "$work/$name" --timeout "${timeout:-30s}" "$@"
+	"$CLUSTERCTL" --data-dir "$work/$name" --timeout "${timeout:-$((30 * slowness))s}" "$@"
 }
 kill_member() {
 	kill -9 "${pid_of[$1]}"
@@ -66,10 +66,10 @@ stop_member() { # the exit code is the node's
 	return $code
 }
 status_field() { # NAME FIELD
-	timeout=2s of "$1" status -o json 2>/dev/null | sed -n "s/.*\"$2\":\"\\{0,1\\}\\([^,\"}]*\\).*/\\1/p"
+	timeout=$((2 * slowness))s of "$1" status -o json 2>/dev/null | sed -n "s/.*\"$2\":\"\\{0,1\\}\\([^,\"}]*\\).*/\\1/p"
 }
 members_in() { # NAME STATE: how many
-	timeout=2s of "$1" member list -o json 2>/dev/null | grep -o "\"state\":\"$2\"" | wc -l
+	timeout=$((2 * slowness))s of "$1" member list -o json 2>/dev/null | grep -o "\"state\":\"$2\"" | wc -l
 }
 # One and the same leader for all of NAMES; it is in $leader then.
 agree() {
@@ -91,7 +91,7 @@ all_see() { # COUNT STATE NAME…
 	done
 }
 voters_are() { # COUNT NAME
-	[ "$(timeout=2s of "$2" member list -o json 2>/dev/null | grep -o '"seat":"voter"' | wc -l)" = "$1" ]
+	[ "$(timeout=$((2 * slowness))s of "$2" member list -o json 2>/dev/null | grep -o '"seat":"voter"' | wc -l)" = "$1" ]
 }
 cleanup_nodes() {
 	for name in "${!pid_of[@]}"; do

@@ -14,7 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATIENCE_MS 60000
+#include "slowness.h"
+
+#define PATIENCE_MS (60000 * slowness())
 
 static struct clusterd_client *client;
 static bool lost;

@@ -12,7 +12,7 @@ mkdir "$work/bin"
 stand_in() { printf '#!/bin/sh\n%s\n' "$2" >"$work/bin/$1" && chmod +x "$work/bin/$1"; } # PROGRAM CODE
 # report NODE EXPRESSION: of its `node`, or of `programs`, `kernel_features` or `features` by name.
 report() {
-	timeout=60s of a doctor "$1" -o json | /usr/bin/python3 -SE -c 'import json, sys
+	timeout=$((60 * slowness))s of a doctor "$1" -o json | /usr/bin/python3 -SE -c 'import json, sys
 (node,) = json.load(sys.stdin)
 lists = {key: {row["name"]: row for row in rows} for key, rows in node.items() if isinstance(rows, list)}
 print(eval(sys.argv[1], {"node": node, **lists}))' "$2"
@@ -89,7 +89,7 @@ nft "add table ip cloud; add chain ip cloud in { type nat hook prerouting priori
 inside d sh -c 'echo 0 >/proc/sys/net/ipv4/ip_forward'
 start d --expect 3 --advertise 10.77.0.1:9189
 until_true "it answers" eval 'of d member list >/dev/null 2>&1'
-has "its trial leaves the machine, and needs no leader" "$(timeout=60s of d doctor | tr -s ' ')" " networks works"
+has "its trial leaves the machine, and needs no leader" "$(timeout=$((60 * slowness))s of d doctor | tr -s ' ')" " networks works"
 kill_member d
 
 # --- A node that lacks programs: in its mount namespace they cannot be executed.
@@ -116,7 +116,7 @@ start c --role agent --join "$(address_of a)"
 until_true "a third node is ready" capacity_is_known a 3
 has "an unknown node is refused" "$(of a doctor nobody 2>&1)" 'there is no member "nobody"'
 kill_member b
-text=$(timeout=60s of a doctor 2>&1)
+text=$(timeout=$((60 * slowness))s of a doctor 2>&1)
 same "a node that is down makes the command fail" "$?" 1
 has "it is named" "$text" "b: no report: "
 has "and the others are still reported" "$text" "  Features"
@@ -124,7 +124,7 @@ patience=60 until_true "that node has failed" has_failed b
 of a member remove b >/dev/null || fail "it cannot be removed"
 until_true "the agent knows that it has failed" eval 'of c doctor b 2>&1 | grep -q "declared failed"'
 for name in a c; do
-	text=$(timeout=60s of $name doctor 2>&1)
+	text=$(timeout=$((60 * slowness))s of $name doctor 2>&1)
 	same "a removed node does not make it fail, on $name" "$? $(grep -o '^[a-z]*:' <<<"$text" | xargs)" "0 a: c:"
 done
 finish

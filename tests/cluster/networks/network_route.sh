@@ -23,7 +23,7 @@ is_routed() { gets --resolve "app.localhost:443:$(address_in a)" https://app.loc
 until_true "without an ingress, the port is published" gets "http://$direct/public/plain-request"
 has "and listed" "$(of a compose ps -p app)" "$direct"
 
-timeout=120s of a ingress enable --local --node a >"$work/enable" 2>&1 || fail "no ingress: $(cat "$work/enable")"
+timeout=$((120 * slowness))s of a ingress enable --local --node a >"$work/enable" 2>&1 || fail "no ingress: $(cat "$work/enable")"
 patience=60 until_true "the route leads to the other node" is_routed
 until_true "the port is closed" eval '! gets "http://$direct/public/plain-request"'
 same "and not listed" "$(of a compose ps -p app | grep -c "$direct")" 0

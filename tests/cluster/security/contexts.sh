@@ -8,7 +8,7 @@ export XDG_CONFIG_HOME=$work/config
 (umask 077 && head -c 32 /dev/urandom | base64 >secret)
 start_node --secret-file secret
 ctl kv put color blue >/dev/null
-said() { "$CLUSTERCTL" --timeout 60s "$@" 2>&1; echo "exit $?"; }
+said() { "$CLUSTERCTL" --timeout $((60 * slowness))s "$@" 2>&1; echo "exit $?"; }
 address=$(head -n 1 "$data/endpoint")
 
 # Whatever is not sent through the context goes to a data directory without a node.
@@ -31,7 +31,7 @@ has "a misspelled context reaches no node" "$(CLUSTERD_DATA_DIR=$data CLUSTERD_C
 same "a change keeps the rest, and the list has no token" "$(CLUSTERD_CONTEXT=prod "$CLUSTERCTL" context list -o json)" \
 	"[{\"name\":\"prod\",\"current\":true,\"address\":\"$address\",\"url\":\"http://127.0.0.1:1\",\"machines\":\"\"}]"
 
-"$CLUSTERCTL" --timeout 60s --context prod machine add root@192.0.2.1 --name n2 --print >add.sh
+"$CLUSTERCTL" --timeout $((60 * slowness))s --context prod machine add root@192.0.2.1 --name n2 --print >add.sh
 sh -n add.sh || fail "the script has a syntax error"
 has "the script joins the context's nodes" "$(cat add.sh)" "join='\"$address\"'"
 has "and knows their cluster" "$(cat add.sh)" "cluster='$(sql "SELECT value FROM meta WHERE key = 'cluster_id'")'"

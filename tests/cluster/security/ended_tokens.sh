@@ -68,7 +68,7 @@ commands=(
 for i in "${!commands[@]}"; do
 	# shellcheck disable=SC2086 # words
 	(
-		with leaver.token --timeout 5m ${commands[i]} <&3 >/dev/null 2>"said.$i"
+		with leaver.token --timeout $((5 * slowness))m ${commands[i]} <&3 >/dev/null 2>"said.$i"
 		echo $? >"code.$i"
 	) &
 done

@@ -6,7 +6,9 @@
 
 #include <err.h>
 
-#define TIMEOUT_MS 20000
+#include "slowness.h"
+
+#define TIMEOUT_MS (20000 * slowness())
 
 static void answered(void *context, struct clusterd_reply *reply, const struct error *error)
 {

@@ -24,7 +24,7 @@ copy_to() { # NAME...: SIGHUP saves the wait for the next check, which c is left
 members_with() { [ "$(of a cluster-secret status -o json | grep -o "$2" | wc -l)" = "$1" ]; } # COUNT TEXT
 step() { of a cluster-secret "$1" "$file" "$2" 2>&1; }
 step_succeeds() { step "$@" >/dev/null; }
-over_tcp() { "$CLUSTERCTL" --address "$(address_of "$1")" --token-file "$work/$2" --timeout 20s "${@:3}"; } # NAME TOKEN ...
+over_tcp() { "$CLUSTERCTL" --address "$(address_of "$1")" --token-file "$work/$2" --timeout $((20 * slowness))s "${@:3}"; } # NAME TOKEN ...
 problem_is() { of b status -o json | grep -q "\"secret_file_problem\":$1"; }
 has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; }
 work_goes_on() { until_true "requests succeed $1" has_lines "$work/done" $(($(wc -l <"$work/done") + 2)); }

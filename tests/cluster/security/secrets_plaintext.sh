@@ -24,7 +24,7 @@ stored() { ctl secret list -o json | grep -c '"db"'; }
 http_put() { # PATH
 	local port
 	port=$(sed -n '1s/.*://p' "$data/http-endpoint")
-	curl -sS --noproxy '*' --max-time 20 -w ' %{http_code}' -X PUT -H "Authorization: Bearer $token" \
+	curl -sS --noproxy '*' --max-time $((20 * slowness)) -w ' %{http_code}' -X PUT -H "Authorization: Bearer $token" \
 		--data-binary hunter2 "http://127.0.0.1:$port$1"
 }
 

@@ -162,7 +162,7 @@ stop_node
 
 # Where no home can be written, the node's directory has the secret, also when there is a home the next time.
 works_without_home() {
-	"$CLUSTERCTL" --data-dir "$work/homeless" --timeout 30s status --wait >/dev/null || fail "no node without a home: $(cat "$work/homeless.log")"
+	"$CLUSTERCTL" --data-dir "$work/homeless" --timeout $((30 * slowness))s status --wait >/dev/null || fail "no node without a home: $(cat "$work/homeless.log")"
 	same "the secret in its directory" "$(stat -c %a "$work/homeless/secret")" 600
 	"$CLUSTERCTL" --address "$(head -n 1 "$work/homeless/endpoint")" --token-file "$work/homeless/token" status >/dev/null ||
 		fail "its token is refused"

@@ -18,7 +18,7 @@ cp "$data/token" "$work/admin"
 client() {
 	local where=(--address "$address" --token-file "$work/$1")
 	[ "$1" != socket ] || where=(--address "$data/clusterd.sock")
-	exec "${program:-$CLUSTERCTL}" "${where[@]}" --timeout 20s "${@:2}"
+	exec "${program:-$CLUSTERCTL}" "${where[@]}" --timeout $((20 * slowness))s "${@:2}"
 }
 relay() { # TOPIC
 	local port

@@ -12,7 +12,7 @@ all_sockets() { # NAME: the nodes, this one first
 	for name in $nodes; do [ "$name" = "$1" ] || list=$list,$work/$name/clusterd.sock; done
 	echo "$list"
 }
-any() { "$CLUSTERCTL" --address "$(all_sockets "$alive")" --timeout 120s "$@"; }
+any() { "$CLUSTERCTL" --address "$(all_sockets "$alive")" --timeout $((120 * slowness))s "$@"; }
 
 # Each call notes that it begins, and where.
 cat >"$work/pooled.sh" <<END

@@ -4,7 +4,7 @@
 #
 #   crash.sh CLUSTERD CLUSTERCTL [KILLS [SEED]]
 set -u
-clusterd=$1 clusterctl=$2 kills=${3:-200} RANDOM=${4:-1}
+clusterd=$1 clusterctl=$2 kills=${3:-200} RANDOM=${4:-1} slowness=${CLUSTERD_TEST_SLOWNESS:-1}
 here=$(cd "$(dirname "$0")/../lib" && pwd)
 work=$(mktemp -d "${TMPDIR:-/tmp}/clusterd-crash.XXXXXX")
 export XDG_CONFIG_HOME=$work/config
@@ -28,7 +28,7 @@ fail() {
 	exit 1
 }
 
-ctl() { "$clusterctl" --data-dir "$data" --timeout 120s "$@"; }
+ctl() { "$clusterctl" --data-dir "$data" --timeout $((120 * slowness))s "$@"; }
 sql() { sqlite3 -readonly "$data/catalog.db" "$1"; }
 
 # Whatever the node starts carries the data directory's name in its working directory; the marker is for the node itself.
@@ -114,6 +114,6 @@ kill -TERM "$node"
 wait "$node" || fail "the node did not stop as it should"
 node=
 left() { grep -slz "^HOME=$data/" /proc/[0-9]*/environ 2>/dev/null; }
-for _ in $(seq 100); do [ -z "$(left)" ] && break; sleep 0.05; done
+for _ in $(seq $((100 * slowness))); do [ -z "$(left)" ] && break; sleep 0.05; done
 [ -z "$(left)" ] || fail "children were left behind: $(left)"
 echo "$kills kills, $(wc -l <"$work/acknowledged") workflows: each finished once with the right result ($((SECONDS - begun)) s)"

@@ -89,7 +89,7 @@ done
 END
 "$CLUSTERCTL" --data-dir "$data" worker run -p Nobody -- sh beside.sh 2>worker.log &
 worker=$!
-same "a worker's command runs where it was typed" "$(ctl --timeout 20s workflow start Wait x --wait)" '"beside"'
+same "a worker's command runs where it was typed" "$(ctl --timeout $((20 * slowness))s workflow start Wait x --wait)" '"beside"'
 kill "$worker"
 wait "$worker" || fail "a worker does not stop as it should"
 wrong "a worker for a workflow is refused once" 1 "Wait is a workflow; a worker can serve only processes" worker run -p Wait -- cat

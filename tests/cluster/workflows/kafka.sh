@@ -263,7 +263,7 @@ until_true "later events follow" grep -q '"result":"kept"' "$work/Results"
 
 broker down
 of w workflow start Echo unsent --wait >/dev/null
-timeout=10s of w extension unload kafka >/dev/null || fail "unloading waits for the broker"
+timeout=$((10 * slowness))s of w extension unload kafka >/dev/null || fail "unloading waits for the broker"
 load w || fail "loading waits for the broker"
 until_true "the bridge starts without a broker" metric_is w active 1
 of w setting set problem_after 0s >/dev/null

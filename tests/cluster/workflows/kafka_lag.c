@@ -6,7 +6,9 @@
 #include <err.h>
 #include <inttypes.h>
 
-#define TIMEOUT_MS 10000
+#include "slowness.h"
+
+#define TIMEOUT_MS (10000 * slowness())
 
 int main(int argc, char **argv)
 {

@@ -41,7 +41,7 @@ kill_member "$victim"
 rm -rf "${work:?}/$victim"
 touch go
 read -r survivor other <<<"$(others_of "$victim")"
-timeout=60s of "$survivor" workflow wait "$id" --output-dir out >/dev/null || fail_with "$survivor" "the workflow fails"
+timeout=$((60 * slowness))s of "$survivor" workflow wait "$id" --output-dir out >/dev/null || fail_with "$survivor" "the workflow fails"
 cmp out/words.txt expected || fail "the counts are wrong"
 ok "the counts are right without $victim, which held the first copy of every part"
 same "no call has failed" "$(of "$other" workflow history "$id" | grep -c _failed)" 0

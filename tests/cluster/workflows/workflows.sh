@@ -124,10 +124,10 @@ same "what is finished cannot be cancelled: exit code" $? 1
 for i in $(seq 241); do
 	for n in 21 32 43; do echo "$n"; done
 done >"$work/many"
-xargs -P 8 -n 1 "$CLUSTERCTL" --data-dir "$data" --timeout 120s workflow start RX <"$work/many" >"$work/ids" || fail "a start failed"
+xargs -P 8 -n 1 "$CLUSTERCTL" --data-dir "$data" --timeout $((120 * slowness))s workflow start RX <"$work/many" >"$work/ids" || fail "a start failed"
 same "241 × 3 runs are accepted" "$(wc -l <"$work/ids" | tr -d ' ')" 723
 all_done() { [ "$(sql "SELECT count(*) FROM pi_instance WHERE process = 'RX' AND state <> 'completed'")" = 0 ]; }
-deadline=$((SECONDS + 240))
+deadline=$((SECONDS + 240 * slowness))
 until all_done; do
 	[ $SECONDS -lt $deadline ] || fail "241 × 3 runs do not end: $(sql "SELECT state, count(*) FROM pi_instance GROUP BY state")"
 	sleep 0.1

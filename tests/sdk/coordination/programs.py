@@ -7,7 +7,7 @@ import sys
 import threading
 from pathlib import Path
 
-from support import until
+from support import SLOWNESS, until
 
 PYTHON = [sys.executable, str(Path(__file__).with_name("program.py"))]
 CACHE = {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": os.path.abspath("bytecode")}  # They start much faster.
@@ -28,7 +28,7 @@ class Program(subprocess.Popen):
         print(self.args, "".join(self.lines)[-1000:])  # pytest shows it after a failure.
 
     def finish(self):
-        self.wait(60)
+        self.wait(60 * SLOWNESS)
         self.reader.join()
 
     def says(self, *texts):

@@ -12,7 +12,7 @@ import pytest
 import scenario_cluster
 from programs import SDKS, Program
 from proxy import Proxy
-from support import until
+from support import SLOWNESS, until
 
 cluster = scenario_cluster.cluster
 
@@ -101,7 +101,7 @@ def test_a_watch_of_one_key_ignores_longer_keys_and_can_be_cancelled(cluster, st
     for program in programs:
         assert program.values(2)[1] == {"version": version, "reset": False, "values": {"one": "ff00"}, "deleted": []}
         program.send_signal(signal.SIGINT)
-        assert program.wait(60) == 0
+        assert program.wait(60 * SLOWNESS) == 0
 
 
 def test_the_first_state_has_one_version_although_it_has_several_pages(cluster, start):

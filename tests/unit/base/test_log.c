@@ -16,6 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 static struct {
 	int count;
 	enum log_level level;
@@ -157,7 +159,7 @@ static int write_unread(int output)
 	int saved = dup(STDERR_FILENO);
 	assert_true(dup2(output, STDERR_FILENO) >= 0);
 	log_set_sink(NULL);
-	alarm(20); /* who waits for a reader does so for ever */
+	alarm(20u * slowness()); /* who waits for a reader does so for ever */
 	for (int i = 0; i < LINES; i++)
 		log_write(LOG_WARNING, "store", "line %d, %0*d", i, i % 500, 0);
 	alarm(0);

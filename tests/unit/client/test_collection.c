@@ -11,6 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 /* A collection and its subscribers in one thread, each with a client of its own, without a cluster. */
 
 struct end {
@@ -107,7 +109,7 @@ static void subscribe(struct end *end, int wanted)
 #define until(condition)                                                       \
 	do {                                                                   \
 		for (int turns = 0; !(condition); turns++) {                   \
-			assert_true(turns < 100000);                           \
+			assert_true(turns < 100000 * slowness());              \
 			clusterd_client_poll(client, 0);                       \
 			for (int i = 0; i < 2; i++) {                          \
 				if (ends[i].client != NULL)                    \

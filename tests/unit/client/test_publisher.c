@@ -15,9 +15,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 /* A publisher and its subscribers in one thread, each with a client of its own, without a cluster. */
 
-#define TURNS_MAX 200000
+#define TURNS_MAX (200000 * slowness())
 
 struct end {
 	struct clusterd_client *client;

@@ -15,6 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 /* A service and one that calls it in one thread, each with a client of its own, without a cluster. */
 
 #define KEPT 5000
@@ -173,7 +175,7 @@ static struct clusterd_service_call *call(const char *data)
 #define until(condition)                                          \
 	do {                                                      \
 		for (int turns = 0; !(condition); turns++) {      \
-			assert_true(turns < 100000);              \
+			assert_true(turns < 100000 * slowness()); \
 			clusterd_client_poll(serving, 0);         \
 			clusterd_client_poll(calling, 0);         \
 			if (turns > 100)                          \

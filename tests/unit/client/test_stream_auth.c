@@ -12,7 +12,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define TURNS_MAX 10000
+#include "slowness.h"
+
+#define TURNS_MAX (10000 * slowness())
 #define KEY "the publication's 32 bytes: here"
 #define KEY_ID 7
 #define NOW 1000000

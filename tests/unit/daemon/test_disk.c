@@ -20,8 +20,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 #define BODY_SIZE 60
-#define DEADLINE_MS 20000
+#define DEADLINE_MS (20000 * slowness())
 
 /* A disk on a directory of its own; what it told is noted. */
 struct scene {

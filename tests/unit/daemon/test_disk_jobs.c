@@ -17,7 +17,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 20000
+#include "slowness.h"
+
+#define DEADLINE_MS (20000 * slowness())
 #define BODY (1u << 20)
 
 static char base[64];

@@ -18,7 +18,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 30000
+#include "slowness.h"
+
+#define DEADLINE_MS (30000 * slowness())
 #define CONNECTION 1
 #define EXEC 7
 

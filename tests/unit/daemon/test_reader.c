@@ -11,6 +11,8 @@
 
 #include <unistd.h>
 
+#include "slowness.h"
+
 #define WITHOUT_END "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
 
 static struct fixture *fixture;
@@ -40,7 +42,7 @@ static void too_late(void *context)
 static void wait_for(int count)
 {
 	awaited = count;
-	loop_timer_set(deadline, loop_now(loop) + 20000);
+	loop_timer_set(deadline, loop_now(loop) + 20000 * slowness());
 	if (answered < count)
 		loop_run(loop);
 	loop_timer_set(deadline, MSEC_NEVER);

@@ -24,8 +24,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 #define CHUNK 10000
-#define DEADLINE_MS 20000
+#define DEADLINE_MS (20000 * slowness())
 #define PAUSE_MS 300
 
 /* A data directory with its log, its catalog and its copies. */

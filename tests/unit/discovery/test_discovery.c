@@ -18,7 +18,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 20000
+#include "slowness.h"
+
+#define DEADLINE_MS (20000 * slowness())
 
 static struct loop *loop;
 static char directory[64];

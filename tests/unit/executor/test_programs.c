@@ -18,7 +18,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 30000
+#include "slowness.h"
+
+#define DEADLINE_MS (30000 * slowness())
 #define SIZE 2500000 /* of a program: three pieces */
 
 enum { ALICE = 11, MALLORY = 12, STORES = 3 };

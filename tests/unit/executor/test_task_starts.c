@@ -6,7 +6,9 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#define DEADLINE_MS 30000
+#include "slowness.h"
+
+#define DEADLINE_MS (30000 * slowness())
 
 static struct {
 	struct loop *loop;

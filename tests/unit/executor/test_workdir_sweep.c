@@ -17,8 +17,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 #define LOOK_MS 2
-#define DEADLINE_MS 20000
+#define DEADLINE_MS (20000 * slowness())
 
 static char base[64];
 static struct loop *loop;

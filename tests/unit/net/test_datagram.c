@@ -15,6 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 static struct loop *loop;
 static struct loop_timer *deadline;
 static struct datagram_socket *sockets[2];
@@ -100,7 +102,7 @@ static int teardown(void **state)
 static void await(int count)
 {
 	until = count;
-	loop_timer_set(deadline, loop_now(loop) + 10000);
+	loop_timer_set(deadline, loop_now(loop) + 10000 * slowness());
 	if (received_count < until)
 		loop_run(loop);
 	assert_true(received_count >= count);

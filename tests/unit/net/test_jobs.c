@@ -14,7 +14,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 20000
+#include "slowness.h"
+
+#define DEADLINE_MS (20000 * slowness())
 
 struct work {
 	struct job job;

@@ -22,6 +22,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 static struct loop *loop;
 static struct loop_timer *deadline;
 static char directory[4096];
@@ -77,7 +79,7 @@ static void too_late(void *context)
 
 static void run(void)
 {
-	loop_timer_set(deadline, loop_now(loop) + 20000);
+	loop_timer_set(deadline, loop_now(loop) + 20000 * slowness());
 	loop_run(loop);
 	loop_timer_set(deadline, MSEC_NEVER);
 }

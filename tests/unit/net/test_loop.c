@@ -14,6 +14,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 /* What happened, as letters in order. */
 struct trace {
 	struct loop *loop;
@@ -53,7 +55,7 @@ static int teardown(void **state)
 static void run(void)
 {
 	struct loop_timer *deadline = loop_timer_create(trace.loop, too_late, NULL);
-	loop_timer_set(deadline, loop_now(trace.loop) + 10000);
+	loop_timer_set(deadline, loop_now(trace.loop) + 10000 * slowness());
 	loop_run(trace.loop);
 	loop_timer_destroy(deadline);
 }

@@ -18,6 +18,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 static struct loop *loop;
 static struct loop_timer *deadline;
 
@@ -86,7 +88,7 @@ static void too_late(void *context)
 
 static void run(void)
 {
-	loop_timer_set(deadline, loop_now(loop) + 20000);
+	loop_timer_set(deadline, loop_now(loop) + 20000 * slowness());
 	loop_run(loop);
 	loop_timer_set(deadline, MSEC_NEVER);
 }

@@ -20,7 +20,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 20000
+#include "slowness.h"
+
+#define DEADLINE_MS (20000 * slowness())
 #define FORKS_MAX 1500
 
 static char program[4096]; /* this test */

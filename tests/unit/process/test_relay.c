@@ -12,7 +12,9 @@
 
 #include <cmocka.h>
 
-enum { PATIENCE_MS = 20000 };
+#include "slowness.h"
+
+#define PATIENCE_MS (20000 * slowness())
 
 static int monitor;
 static int poller;

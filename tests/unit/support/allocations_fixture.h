@@ -25,7 +25,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 30000
+#include "slowness.h"
+
+#define DEADLINE_MS (30000 * slowness())
 #define IDS 100
 
 struct told {

@@ -29,7 +29,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 20000
+#include "slowness.h"
+
+#define DEADLINE_MS (20000 * slowness())
 #define CALLS_MAX 4096
 
 /* ---- An executor with what it tells ---- */

@@ -13,9 +13,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "slowness.h"
+
 #define CATALOG "catalog.db"
 #define REFERENCE "reference.db"
-#define TURNS_MAX 20000
+#define TURNS_MAX (20000 * slowness())
 #define LEADER_SAYS_MS 50
 #define WATCHER UINT32_MAX /* the connection that status is asked on */
 

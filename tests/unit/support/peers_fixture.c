@@ -15,6 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "slowness.h"
+
 struct loop *fixture_loop;
 char fixture_directory[128];
 struct secret *fixture_secret;
@@ -71,7 +73,7 @@ void run_until(condition *is_true, const void *context)
 {
 	awaited = is_true;
 	awaited_context = context;
-	loop_timer_set(deadline, loop_now(fixture_loop) + 20000);
+	loop_timer_set(deadline, loop_now(fixture_loop) + 20000 * slowness());
 	if (!is_true(context))
 		loop_run(fixture_loop);
 	loop_timer_set(deadline, MSEC_NEVER);

@@ -31,7 +31,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 30000
+#include "slowness.h"
+
+#define DEADLINE_MS (30000 * slowness())
 #define LOG_SIZE 4096
 #define LOG_FILES 3
 
