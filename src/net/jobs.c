@@ -2,6 +2,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "net/jobs_pool.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -19,9 +20,11 @@ struct job_list {
 };
 
 struct jobs {
-	pthread_t thread;
+	pthread_t threads[JOBS_THREADS_MAX];
+	unsigned thread_count, thread_limit;
+	char name[16];
 	pthread_mutex_t mutex;
-	sem_t wakeups; /* one for each job that is given, and one that ends the thread */
+	sem_t wakeups; /* one for each job that is given, and one to end each thread */
 	pthread_cond_t done_changed;
 	int descriptor;     /* eventfd; counts above 0 while `done` is not empty */
 	/* The loop's thread alone looks at these. */
@@ -107,23 +110,30 @@ static void *run_jobs(void *argument)
 }
 
 /* Signals are for the loop's thread. */
-static int start_thread(struct jobs *jobs, const char *name)
+static int start_thread(struct jobs *jobs)
 {
 	sigset_t all;
 	sigset_t before;
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	int result = pthread_create(&jobs->thread, NULL, run_jobs, jobs);
+	int result = pthread_create(&jobs->threads[jobs->thread_count], NULL, run_jobs, jobs);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	if (result == 0)
-		pthread_setname_np(jobs->thread, name);
+		pthread_setname_np(jobs->threads[jobs->thread_count++], jobs->name);
 	return result;
 }
 
 int jobs_create(const char *name, struct jobs **ret_jobs)
 {
-	assert(strlen(name) <= 15);
+	return jobs_create_pool(name, 1, ret_jobs);
+}
+
+int jobs_create_pool(const char *name, unsigned threads, struct jobs **ret_jobs)
+{
 	struct jobs *jobs = mem_zero(sizeof *jobs);
+	assert(strlen(name) < sizeof jobs->name && threads >= 1 && threads <= JOBS_THREADS_MAX);
+	memcpy(jobs->name, name, strlen(name) + 1);
+	jobs->thread_limit = threads;
 	list_init(&jobs->given);
 	list_init(&jobs->done);
 	jobs->descriptor = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -134,7 +144,7 @@ int jobs_create(const char *name, struct jobs **ret_jobs)
 	pthread_mutex_init(&jobs->mutex, NULL);
 	sem_init(&jobs->wakeups, 0, 0);
 	pthread_cond_init(&jobs->done_changed, NULL);
-	if (start_thread(jobs, name) != 0) {
+	if (start_thread(jobs) != 0) {
 		clean_up(jobs);
 		return ERR_IO;
 	}
@@ -145,6 +155,8 @@ int jobs_create(const char *name, struct jobs **ret_jobs)
 void jobs_give(struct jobs *jobs, struct job *job)
 {
 	jobs->outstanding++;
+	if (jobs->thread_count < jobs->thread_limit && jobs->thread_count < jobs->outstanding)
+		start_thread(jobs); /* if that fails, the job waits for another thread */
 	pthread_mutex_lock(&jobs->mutex);
 	if (jobs->put_by != NULL)
 		list_add(&jobs->given, jobs->put_by);
@@ -234,8 +246,10 @@ void jobs_destroy(struct jobs *jobs)
 		jobs_wait(jobs);
 		jobs_collect(jobs);
 	}
-	sem_post(&jobs->wakeups);
-	pthread_join(jobs->thread, NULL);
+	for (unsigned i = 0; i < jobs->thread_count; i++)
+		sem_post(&jobs->wakeups);
+	for (unsigned i = 0; i < jobs->thread_count; i++)
+		pthread_join(jobs->threads[i], NULL);
 	clean_up(jobs);
 }
 
@@ -252,8 +266,8 @@ void jobs_abandon(struct jobs *jobs, void (*drop)(struct job *job))
 {
 	if (jobs == NULL)
 		return;
-	assert(jobs->put_by == NULL && jobs->ran == NULL);
-	pthread_t thread = jobs->thread;
+	assert(jobs->put_by == NULL && jobs->ran == NULL && jobs->thread_limit == 1);
+	pthread_t thread = jobs->threads[0];
 	pthread_mutex_lock(&jobs->mutex);
 	struct job *given = jobs->given.first;
 	struct job *done = jobs->done.first;

@@ -2,6 +2,7 @@
 #include "files.h"
 
 #include "ask.h"
+#include "transfer_progress.h"
 
 #include "base/memory.h"
 #include "executor/files/file_io.h"
@@ -72,11 +73,14 @@ static int read_piece(struct upload *upload, uint64_t offset)
 static int compute_hash(struct upload *upload)
 {
 	struct digest *digest = digest_create();
+	struct transfer_progress progress = {.verb = "hashing", .path = upload->path};
 	int code = 0;
 	for (uint64_t at = 0; at < upload->file->size && code == 0; at += upload->piece.size) {
+		transfer_progress_show(&progress, at, upload->file->size);
 		code = read_piece(upload, at);
 		digest_add(digest, buffer_slice(&upload->piece));
 	}
+	transfer_progress_clear(&progress);
 	digest_end(digest, upload->file->hash);
 	digest_destroy(digest);
 	return code;
@@ -88,8 +92,7 @@ static int claim_file(struct context *context, char *hash, char *proof)
 	return try_ask(context, REQUEST(claim_file, ClaimFile, .hash = hash, .proof = proof), NULL);
 }
 
-/* Without a hash, the node only checks the size. */
-static int send_file(struct upload *upload)
+static int send_pieces(struct upload *upload, struct transfer_progress *progress)
 {
 	Clusterd__Wire__UploadProgram body = CLUSTERD__WIRE__UPLOAD_PROGRAM__INIT;
 	struct reply reply;
@@ -110,11 +113,21 @@ static int send_file(struct upload *upload)
 			return code;
 		if (body.offset >= body.size)
 			return error_set(&upload->context->error, ERR_INVALID, "the node did not confirm the upload");
+		transfer_progress_show(progress, body.offset, body.size);
 		if ((code = read_piece(upload, body.offset)) != 0)
 			return code;
 	}
 	if (!upload->is_program)
 		error_prefix(&upload->context->error, "cannot upload %s", upload->path);
+	return code;
+}
+
+/* Without a hash, the node only checks the size. */
+static int send_file(struct upload *upload)
+{
+	struct transfer_progress progress = {.verb = "uploading", .path = upload->path};
+	int code = send_pieces(upload, &progress);
+	transfer_progress_clear(&progress);
 	return code;
 }
 
@@ -203,6 +216,7 @@ int download_into(struct context *context, const char *hash, int descriptor, con
 {
 	Clusterd__Wire__ReadProgram body = CLUSTERD__WIRE__READ_PROGRAM__INIT;
 	struct digest *digest = digest_create();
+	struct transfer_progress progress = {.verb = "downloading", .path = name};
 	char found[DIGEST_SIZE];
 	uint64_t size = 0;
 	int failures = 0;
@@ -214,6 +228,8 @@ int download_into(struct context *context, const char *hash, int descriptor, con
 		code = find_file(context, &body, &size);
 	while (code == 0 && body.offset < size) {
 		struct reply reply;
+		if (!isatty(descriptor))
+			transfer_progress_show(&progress, body.offset, size);
 		code = ask_program(context, REQUEST_WITH(read_program, &body), SLICE(""), &reply);
 		if (code != 0) {
 			code = ++failures < TRIES ? find_file(context, &body, &size) : code;
@@ -225,6 +241,7 @@ int download_into(struct context *context, const char *hash, int descriptor, con
 		body.offset = reply.payload.size != 0 ? body.offset + reply.payload.size : size;
 		reply_finish(&reply);
 	}
+	transfer_progress_clear(&progress);
 	buffer_finish(&proof);
 	digest_end(digest, found);
 	digest_destroy(digest);

@@ -1,5 +1,5 @@
-/* Moves files between the store and the working directories of steps. The work is done on a thread, in slices, so that
- * a large file does not delay small ones and a cancelled transfer stops soon. */
+/* Moves files between the store and the working directories of steps. The work is done on a pool of threads, in
+ * slices, so that a large file does not delay small ones and a cancelled transfer stops soon. */
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/fs.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/sendfile.h>
@@ -62,9 +63,9 @@ static int fail(struct move *move, const char *action)
 	                 "cannot %s %.200s: %s", action, move->transfer->items[move->at].path, strerror(errno));
 }
 
-static int check_room(struct move *move)
+static int check_room(struct move *move, uint64_t promised)
 {
-	if (program_has_room(move->programs->directory, move->left))
+	if (program_has_room(move->programs->directory, move->left + promised))
 		return 0;
 	return error_set(&move->error, ERR_NO_SPACE, "not enough disk space for %.200s (%" PRIu64 " bytes)",
 	                 move->transfer->items[move->at].path, move->left);
@@ -86,10 +87,11 @@ static int start_placing(struct move *move, const struct transfer_item *item, co
 	if (item->id.size == 0 || ioctl(move->to, FICLONE, move->from) == 0)
 		return 0;
 	move->left = item->id.size;
-	int code = check_room(move);
-	/* Other moves run between the slices, and must see this space as taken. */
-	if (code == 0 && move->left > SLICE_SIZE)
+	/* Other moves run meanwhile, and must see this space as taken. */
+	int code = check_room(move, atomic_fetch_add(&move->programs->allocating, move->left));
+	if (code == 0 && move->left > READ_SIZE)
 		(void)fallocate(move->to, FALLOC_FL_KEEP_SIZE, 0, (off_t)move->left);
+	atomic_fetch_sub(&move->programs->allocating, move->left);
 	return code;
 }
 
@@ -134,7 +136,7 @@ static int start_collecting(struct move *move, struct transfer_item *item)
 	    linkat(AT_FDCWD, name, AT_FDCWD, move->part, AT_SYMLINK_FOLLOW) == 0)
 		return 0;
 	move->to = open(move->part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	return move->to < 0 ? fail(move, "store") : check_room(move);
+	return move->to < 0 ? fail(move, "store") : check_room(move, 0);
 }
 
 static int collect_some(struct move *move, struct transfer_item *item, int64_t *budget)

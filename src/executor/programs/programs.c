@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "net/jobs_pool.h"
 #include "net/jobs_watch.h"
 
 #include <dirent.h>
@@ -307,6 +308,13 @@ static int look_through(struct programs *programs, struct error *error)
 	return 0;
 }
 
+/* Two more than the cores, so that a small file finds a thread while large ones use every core or wait for a sync. */
+static unsigned pool_size(void)
+{
+	long cores = sysconf(_SC_NPROCESSORS_ONLN);
+	return cores > 0 && cores + 2 < (long)JOBS_THREADS_MAX ? (unsigned)cores + 2 : JOBS_THREADS_MAX;
+}
+
 int programs_create(struct loop *loop, const struct programs_options *options, const struct programs_handler *handler,
                     void *context, struct programs **ret_programs, struct error *error)
 {
@@ -337,9 +345,9 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	programs->sweep = loop_timer_create(loop, on_sweep, programs);
 	int code = look_through(programs, error);
 	if (code == 0) {
-		code = jobs_create("programs", &programs->jobs);
+		code = jobs_create_pool("programs", pool_size(), &programs->jobs);
 		if (code == 0)
-			code = jobs_create("files", &programs->movers);
+			code = jobs_create_pool("files", pool_size(), &programs->movers);
 		if (code != 0)
 			error_set(error, code, "cannot start the program store thread");
 	}

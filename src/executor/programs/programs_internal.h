@@ -52,7 +52,7 @@ struct programs {
 	uint64_t size_max;
 	msec kept;
 	struct random random;
-	struct jobs *jobs;
+	struct jobs *jobs; /* a pool for the pieces that are sent and received */
 	struct loop_watch *watch;
 	struct loop_timer *soon; /* what is supplied, what waits */
 	msec due;                /* what it is set to */
@@ -69,7 +69,8 @@ struct programs {
 	uint64_t node;
 	msec expire_until;
 	struct file_ids missing; /* referenced files that are yet to be fetched */
-	struct jobs *movers;
+	struct jobs *movers;         /* a pool for transfers and checks */
+	_Atomic uint64_t allocating; /* bytes of the disk that its threads are about to take */
 	struct loop_watch *movers_watch;
 	TAILQ_HEAD(, move) moves;
 	TAILQ_HEAD(, copy) copies;

@@ -94,6 +94,13 @@ ctl workflow signal "$id" file "$(ctl file put b.txt)"
 ctl workflow wait "$id" >/dev/null
 same "file put and file get" "$(ctl file get "$(hash_of worked/upper.txt)")" WORLD
 
+on_terminal() { SHELL=$BASH script -qec "$(printf '%q ' "$CLUSTERCTL" --data-dir "$data" "$@")" /dev/null </dev/null; }
+yes | head -c 2097152 >large
+has "an upload shows its progress on a terminal" "$(on_terminal file put large)" "% of 2.0 MiB: uploading large"
+has "and so does a download" "$(on_terminal file get "$(hash_of model)" copy)" "% of 3.8 MiB: downloading copy"
+same "but not elsewhere" "$(ctl file get "$(hash_of model)" copy 2>&1)" ""
+[ "$(cat /proc/"$node"/task/*/comm | grep -cx files)" -gt 1 ] || fail "one thread has moved the files of all steps"
+
 unknown=$(echo unknown | sha256sum | cut -c1-64)
 ctl workflow start One "{\"name\":\"x\",\"size\":8,\"sha256\":\"$unknown\"}" 2>unknown.log &
 refused() { has "$1" "$(ctl workflow start --wait Run "$2" 2>&1)" "$3"; }

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/memory.h"
-#include "net/jobs.h"
+#include "net/jobs_pool.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -346,6 +346,56 @@ static void destroying_without_jobs_ends(void **state)
 	jobs_destroy(NULL);
 }
 
+struct pooled {
+	struct job job;
+	int started, gate;
+	pthread_t thread;
+	bool passed, done;
+};
+
+static void run_pooled(struct job *job)
+{
+	struct pooled *pooled = (struct pooled *)job;
+	char byte;
+	pooled->thread = pthread_self();
+	pooled->passed = write(pooled->started, "x", 1) == 1 && read(pooled->gate, &byte, 1) == 0;
+}
+
+static void pooled_done(struct job *job)
+{
+	((struct pooled *)job)->done = true;
+}
+
+static void a_pool_runs_jobs_at_once_up_to_its_limit(void **state)
+{
+	struct pooled all[20];
+	struct jobs *jobs;
+	int started[2], gate[2];
+	char byte;
+	(void)state;
+	assert_int_equal(pipe(started), 0);
+	assert_int_equal(pipe(gate), 0);
+	assert_int_equal(jobs_create_pool("pool", 3, &jobs), 0);
+	for (size_t i = 0; i < 20; i++) {
+		all[i] = (struct pooled){{.run = run_pooled, .done = pooled_done}, .started = started[1], .gate = gate[0]};
+		jobs_give(jobs, &all[i].job);
+	}
+	for (size_t i = 0; i < 3; i++) {
+		assert_int_equal(poll(&(struct pollfd){.fd = started[0], .events = POLLIN}, 1, DEADLINE_MS), 1);
+		assert_int_equal(read(started[0], &byte, 1), 1);
+	}
+	close(gate[1]);
+	jobs_destroy(jobs);
+	for (size_t i = 0; i < 20; i++) {
+		assert_true(all[i].passed && all[i].done);
+		assert_true(pthread_equal(all[i].thread, all[0].thread) || pthread_equal(all[i].thread, all[1].thread) ||
+		            pthread_equal(all[i].thread, all[2].thread));
+	}
+	close(gate[0]);
+	close(started[0]);
+	close(started[1]);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -359,6 +409,7 @@ int main(void)
 		cmocka_unit_test(what_is_put_by_goes_to_the_thread_before_what_is_given),
 		cmocka_unit_test(what_ran_here_is_done_before_what_was_given_behind_it),
 		cmocka_unit_test(destroying_runs_what_was_put_by),
+		cmocka_unit_test(a_pool_runs_jobs_at_once_up_to_its_limit),
 		cmocka_unit_test(destroying_without_jobs_ends),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
