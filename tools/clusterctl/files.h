@@ -48,8 +48,11 @@ int upload_arguments(struct context *context, const char *name, uint32_t version
 /* The same for a job, whose only word may be an object with all its arguments. */
 int upload_job_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena,
                          char ***words, size_t count);
-/* As await_end, and downloads the files of the result if `directory` is not NULL. Returns an exit code. */
-int await_end_with_files(struct context *context, uint64_t id, const char *directory);
+
+/* file_results.c */
+
+/* As await_end, and downloads the files of the result for --output-dir and --output-tree. Returns an exit code. */
+int await_end_with_files(struct context *context, uint64_t id, const struct arguments *arguments);
 
 /* backup_files.c */
 

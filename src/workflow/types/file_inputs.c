@@ -1,16 +1,17 @@
 /* Where a step finds its File and Directory arguments. They lie side by side in .inputs under their own names, because
- * tools look for an index or a header next to the file that they are given. The second different value with a name goes
- * to .inputs-2, the third to .inputs-3, so that files which come in pairs stay together.
+ * tools look for an index or a header next to the file that they are given. Other values with the same name go to
+ * .inputs-2, .inputs-3 and so on, as file_layout.h decides.
  *
  * A path thus depends on all arguments, but a word of a command sees only one value. So the arguments are arranged
  * first: a value that does not lie at .inputs/NAME gets its path as the member "at". */
 #include "base/json.h"
 #include "base/memory.h"
+#include "workflow/types/file_layout.h"
 #include "workflow/types/file_value.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <uthash.h>
 
 static struct slice keep(struct arena *arena, const struct buffer *text)
 {
@@ -40,44 +41,26 @@ static bool append_path(struct slice value, struct buffer *path)
 
 /* ---- Arranging ---- */
 
-struct numbered_text {
-	UT_hash_handle hh;
-	uint32_t number;
-};
-
 struct arrangement {
-	struct arena *arena;
-	struct numbered_text *names;  /* how many different values have each */
-	struct numbered_text *values; /* the number of the directory of each */
-	struct buffer path;           /* of the value that is being visited */
+	struct file_layout layout;
+	size_t visited;
+	struct buffer path; /* of the value that is being visited */
 	struct buffer *out;
 	bool has_entries;
 };
 
-static uint32_t *number_of(struct arena *arena, struct numbered_text **table, struct slice text)
-{
-	struct numbered_text *entry;
-	HASH_FIND(hh, *table, text.data, text.size, entry);
-	if (entry == NULL) {
-		const char *key = arena_string(arena, text);
-		entry = arena_alloc(arena, sizeof *entry);
-		HASH_ADD_KEYPTR(hh, *table, key, text.size, entry);
-	}
-	return &entry->number;
-}
-
 /* Sets ->path. Returns the number of the value's directory. */
 static uint32_t choose_path(struct arrangement *arrangement, struct slice value, struct slice name)
 {
-	uint32_t *number = number_of(arrangement->arena, &arrangement->values, value);
-	if (*number == 0)
-		*number = ++*number_of(arrangement->arena, &arrangement->names, name);
+	const struct layout_file *file = &arrangement->layout.all[arrangement->visited++];
+	assert(file->value.data == value.data);
+	(void)value;
 	buffer_clear(&arrangement->path);
 	buffer_append_string(&arrangement->path, FILE_INPUTS);
-	if (*number > 1)
-		buffer_format(&arrangement->path, "-%u", *number);
+	if (file->number > 1)
+		buffer_format(&arrangement->path, "-%u", file->number);
 	buffer_format(&arrangement->path, "/%.*s", SLICE_ARGS(name));
-	return *number;
+	return file->number;
 }
 
 /* `object` has at least one member. */
@@ -148,14 +131,15 @@ static int arrange_directory(void *context, struct slice value, struct buffer *o
 
 struct slice file_inputs_arrange(struct slice shape, struct slice args, struct arena *arena)
 {
-	struct arrangement arrangement = {.arena = arena};
+	struct arrangement arrangement = {0};
 	struct buffer out = BUFFER_EMPTY;
 	if (shape.size == 0)
 		return args;
+	file_layout_init(&arrangement.layout, shape, args);
+	file_layout_number(&arrangement.layout);
 	stored_values_map(shape, args, arrange_file, arrange_directory, &arrangement, &out);
 	struct slice arranged = keep(arena, &out);
-	HASH_CLEAR(hh, arrangement.names);
-	HASH_CLEAR(hh, arrangement.values);
+	file_layout_finish(&arrangement.layout);
 	buffer_finish(&arrangement.path);
 	buffer_finish(&out);
 	return arranged;

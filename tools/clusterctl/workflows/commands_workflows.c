@@ -64,6 +64,7 @@ static const struct command_line commands[] = {
 				{"--process", "-p", "NAME", "workflow to start (default: the only one, or Main)"},
 				{"--key", NULL, "KEY", "idempotency key: the workflow starts only once for this key"},
 				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
+				{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
 				START_FLAGS,
@@ -271,6 +272,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
+				{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"},
 			},
 		.run = run_wait,
 	},

@@ -1,5 +1,4 @@
-/* File values on the command line: arguments are paths and are uploaded, and the files of a result can be downloaded.
- * Also the commands `file put` and `file get`. */
+/* File values on the command line: arguments are paths and are uploaded. Also the commands `file put` and `file get`. */
 #include "base/memory.h"
 #include "queries/instance_statements.h"
 #include "executor/calls/directory_listing.h"
@@ -12,7 +11,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <uthash.h>
 
 static struct slice shape_in(struct slice object, const char *name, struct arena *arena)
 {
@@ -155,139 +153,6 @@ int upload_job_arguments(struct context *context, const char *name, uint32_t ver
 		}
 	}
 	return upload_arguments(context, name, version, arena, words, count, NULL);
-}
-
-/* ---- Results ---- */
-
-struct used_name {
-	unsigned count;
-	UT_hash_handle hh;
-};
-
-struct saving {
-	struct context *context;
-	const char *directory;
-	struct arena *arena;
-	struct used_name *names;
-	const char *tree; /* the path of the Directory that is being saved */
-};
-
-/* The second out.png of a result is saved as out-2.png. */
-static const char *unused_name(struct saving *saving, const char *wanted)
-{
-	struct used_name *first;
-	struct used_name *used;
-	const char *dot = strrchr(wanted, '.');
-	size_t stem = dot != NULL && dot != wanted ? (size_t)(dot - wanted) : strlen(wanted);
-	char *name = arena_string(saving->arena, slice_of(wanted));
-	HASH_FIND_STR(saving->names, name, first);
-	for (used = first; used != NULL;) {
-		char *numbered = mem_format("%.*s-%u%s", (int)stem, wanted, ++first->count, wanted + stem);
-		name = arena_string(saving->arena, slice_of(numbered));
-		mem_free(numbered);
-		HASH_FIND_STR(saving->names, name, used);
-	}
-	used = arena_alloc(saving->arena, sizeof *used);
-	used->count = 1;
-	HASH_ADD_KEYPTR(hh, saving->names, name, strlen(name), used);
-	return name;
-}
-
-/* `path` NULL: under its own name. */
-static int save_file(struct saving *saving, struct slice value, const char *path)
-{
-	struct buffer name = BUFFER_EMPTY;
-	struct file_id file;
-	if (!file_value_read(value, &file, &name))
-		return error_set(&saving->context->error, ERR_INVALID,
-		                 "a File of the result has an invalid name, size or SHA-256");
-	char *own = path == NULL ? mem_format("%s/%s", saving->directory, unused_name(saving, buffer_string(&name)))
-	                         : NULL;
-	uint32_t mode = file_value_mode(value);
-	int code = download_file(saving->context, file.hash, own != NULL ? own : path,
-	                         mode == FILE_MODE_USUAL ? 0666 : mode);
-	mem_free(own);
-	buffer_finish(&name);
-	return code;
-}
-
-static int save_value(void *context, struct slice value, struct buffer *out)
-{
-	(void)out;
-	return save_file(context, value, NULL);
-}
-
-static int save_entry(void *context, struct slice inner, struct slice file)
-{
-	struct saving *saving = context;
-	char *path = mem_format("%s/%.*s", saving->tree, SLICE_ARGS(inner));
-	char *parent = mem_format("%.*s", (int)(strrchr(path, '/') - path), path);
-	int code = make_directories(file.size > 0 ? parent : path, &saving->context->error);
-	if (code == 0 && file.size > 0)
-		code = save_file(saving, file, path);
-	mem_free(parent);
-	mem_free(path);
-	return code;
-}
-
-static int save_directory(void *context, struct slice value, struct buffer *out)
-{
-	struct saving *saving = context;
-	struct buffer name = BUFFER_EMPTY;
-	(void)out;
-	if (directory_value_read(value, &name, NULL, NULL) != 0) {
-		buffer_finish(&name);
-		return error_set(&saving->context->error, ERR_INVALID,
-		                 "a Directory of the result has an invalid name or path");
-	}
-	char *tree = mem_format("%s/%s", saving->directory, unused_name(saving, buffer_string(&name)));
-	saving->tree = tree;
-	buffer_clear(&name);
-	int code = make_directories(tree, &saving->context->error);
-	if (code == 0)
-		code = directory_value_read(value, &name, save_entry, saving);
-	mem_free(tree);
-	buffer_finish(&name);
-	return code;
-}
-
-/* `row` is [process, version, result]. */
-static int save_result(struct context *context, struct slice row, const char *directory)
-{
-	struct arena arena = {0};
-	struct saving saving = {.context = context, .directory = directory, .arena = &arena};
-	struct buffer name = BUFFER_EMPTY;
-	struct buffer result = BUFFER_EMPTY;
-	struct slice arguments, shape;
-	long long version = cell_number(row, 1);
-	json_text(json_at(row, 0), &name);
-	json_text(json_at(row, 2), &result);
-	int code = ask_file_shapes(context, buffer_string(&name), (uint32_t)version, &arena, &arguments, &shape);
-	if (code == 0 && shape.size == 0)
-		print_error("the result of %s has no File, so nothing was downloaded", buffer_string(&name));
-	if (code == 0 && json_check(buffer_slice(&result), NULL) == 0)
-		code = stored_values_map(shape, buffer_slice(&result), save_value, save_directory, &saving, NULL);
-	HASH_CLEAR(hh, saving.names);
-	buffer_finish(&name);
-	buffer_finish(&result);
-	arena_finish(&arena);
-	return code;
-}
-
-int await_end_with_files(struct context *context, uint64_t id, const char *directory)
-{
-	struct slice row;
-	if (directory != NULL && make_directories(directory, &context->error) != 0)
-		return report(context);
-	int code = await_end(context, id);
-	if (code != EXIT_DONE || directory == NULL)
-		return code;
-	fflush(stdout);
-	if ((code = ask_row(context, SQL(SQL_INSTANCE_RESULT, DECIMAL(id)), &row)) != EXIT_DONE)
-		return code;
-	if (row.size == 0)
-		return FAIL_WITH(EXIT_FAILED, "workflow %" PRIu64 " is no longer retained", id);
-	return save_result(context, row, directory) != 0 ? report(context) : EXIT_DONE;
 }
 
 /* ---- Commands ---- */

@@ -597,5 +597,5 @@ int run_run(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	code = start_workflow(context, workflow, arguments, &id);
 	mem_free(workflow);
-	return code != 0 ? report(context) : await_end_with_files(context, id, flag_value(arguments, "--output-dir"));
+	return code != 0 ? report(context) : await_end_with_files(context, id, arguments);
 }

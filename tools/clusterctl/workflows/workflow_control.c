@@ -209,7 +209,7 @@ int run_wait(struct context *context, const struct arguments *arguments)
 	int code = find_instance(context, arguments->values[0], &id);
 	if (code == 0)
 		code = need_client(context);
-	return code != 0 ? code : await_end_with_files(context, id, flag_value(arguments, "--output-dir"));
+	return code != 0 ? code : await_end_with_files(context, id, arguments);
 }
 
 int run_cancel(struct context *context, const struct arguments *arguments)

@@ -1,0 +1,275 @@
+/* See file_layout.h. */
+#include "workflow/types/file_layout.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "base/name_map.h"
+#include "workflow/types/file_value.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+static const char *keep(struct file_layout *layout, char *take_text)
+{
+	const char *kept = arena_string(&layout->arena, slice_of(take_text));
+	mem_free(take_text);
+	return kept;
+}
+
+static int add(struct file_layout *layout, struct slice value, bool is_directory)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct file_id id;
+	if (is_directory ? directory_value_read(value, &text, NULL, NULL) == 0 : file_value_read(value, &id, &text)) {
+		const char *name = arena_string(&layout->arena, buffer_slice(&text));
+		size_t dots = strspn(name, ".");
+		const char *stem = arena_string(&layout->arena, (struct slice){name, dots + strcspn(name + dots, ".")});
+		mem_grow(layout->all, layout->capacity, layout->count + 1);
+		layout->all[layout->count++] = (struct layout_file){value, name, stem, .is_directory = is_directory};
+	} else {
+		layout->has_invalid = true;
+	}
+	buffer_finish(&text);
+	return 0;
+}
+
+static int add_file(void *context, struct slice value, struct buffer *out)
+{
+	(void)out;
+	return add(context, value, false);
+}
+
+static int add_directory(void *context, struct slice value, struct buffer *out)
+{
+	(void)out;
+	return add(context, value, true);
+}
+
+/* ---- Companions ---- */
+
+static int by_stem_and_name(const void *left, const void *right)
+{
+	const struct layout_file *a = *(struct layout_file *const *)left, *b = *(struct layout_file *const *)right;
+	int order = strcmp(a->stem, b->stem);
+	order = order != 0 ? order : strcmp(a->name, b->name);
+	return order != 0 ? order : (a > b) - (a < b);
+}
+
+/* The files have one stem, and are sorted. */
+static void group_stem(struct layout_file **files, size_t count)
+{
+	size_t groups = 1;
+	while (groups < count && strcmp(files[groups]->name, files[0]->name) == 0)
+		groups++;
+	for (size_t i = 1; i <= count; i++) {
+		bool name_ends = i == count || strcmp(files[i]->name, files[i - 1]->name) != 0;
+		if (name_ends != (i % groups == 0))
+			return;
+	}
+	for (size_t k = 0; k < groups; k++) {
+		struct layout_file *first = files[k];
+		for (size_t i = k; i < count; i += groups)
+			first = files[i] < first ? files[i] : first;
+		for (size_t i = k; i < count; i += groups) {
+			if (files[i] == first)
+				continue;
+			files[i]->first = first;
+			files[i]->next = first->next;
+			first->next = files[i];
+		}
+	}
+}
+
+static void find_companions(struct layout_file *all, size_t count)
+{
+	struct layout_file **single = mem_alloc(count * sizeof(void *));
+	size_t found = 0;
+	for (size_t i = 0; i < count; i++) {
+		if (all[i].first->next == NULL)
+			single[found++] = &all[i];
+	}
+	qsort(single, found, sizeof(void *), by_stem_and_name);
+	for (size_t begin = 0, end = 1; end <= found; end++) {
+		if (end < found && strcmp(single[end]->stem, single[begin]->stem) == 0)
+			continue;
+		group_stem(single + begin, end - begin);
+		begin = end;
+	}
+	mem_free(single);
+}
+
+/* A key can be any text, so it is escaped as in a URL. Different keys give different names. */
+static char *place_of_member(const char *record, struct slice key)
+{
+	struct buffer plain = BUFFER_EMPTY;
+	struct buffer name = BUFFER_EMPTY;
+	json_unquote(&plain, (struct slice){key.data - 1, key.size + 2});
+	for (size_t i = 0; i < plain.size; i++) {
+		unsigned char c = (unsigned char)plain.data[i];
+		if (c < ' ' || c == '/' || c == '%' || (c == '.' && i == 0))
+			buffer_format(&name, "%%%02X", c);
+		else
+			buffer_append_char(&name, (char)c);
+	}
+	char *place = mem_format("%s/%s", record, name.size != 0 ? buffer_string(&name) : "%");
+	buffer_finish(&name);
+	buffer_finish(&plain);
+	return place;
+}
+
+/* `value` is or contains the file with the index `begin`. Returns the index of the first file after it. */
+static size_t walk(struct file_layout *layout, size_t begin, struct slice value, const char *place, const char *record)
+{
+	struct layout_file *file = &layout->all[begin];
+	struct json_iterator parts;
+	struct slice key, part;
+	size_t end = begin;
+	if (file->value.data == value.data) {
+		file->first = file;
+		file->place = place;
+		file->record = record;
+		return begin + 1;
+	}
+	bool is_record = json_kind(value) == JSON_OBJECT;
+	json_iterate(&parts, value);
+	for (size_t index = 0; end < layout->count && json_next(&parts, &key, &part); index++) {
+		if (layout->all[end].value.data >= part.data + part.size)
+			continue;
+		char *inner = is_record ? place_of_member(place, key) : mem_format("%s/%zu", place, index);
+		end = walk(layout, end, part, keep(layout, inner), is_record ? place : NULL);
+	}
+	assert(end > begin);
+	find_companions(file, end - begin);
+	return end;
+}
+
+void file_layout_init(struct file_layout *layout, struct slice shape, struct slice json)
+{
+	*layout = (struct file_layout){0};
+	stored_values_map(shape, json, add_file, add_directory, layout, NULL);
+	if (layout->count > 0)
+		walk(layout, 0, json_trim(json), "", NULL);
+}
+
+void file_layout_finish(struct file_layout *layout)
+{
+	mem_free(layout->all);
+	arena_finish(&layout->arena);
+}
+
+/* ---- Numbered directories ---- */
+
+struct numbering {
+	struct file_layout *layout;
+	struct name_map files; /* by directory and name: the file that lies there */
+	struct name_map stems; /* by directory and stem: a counter of those */
+	struct name_map moved; /* by the values of companions: the new directory that they got */
+	uint32_t highest;
+};
+
+static uint32_t *counter(struct name_map *map, struct slice key)
+{
+	if (name_map_get(map, key) == NULL)
+		name_map_add(map, key, arena_alloc(&map->arena, sizeof(uint32_t)));
+	return (uint32_t *)(uintptr_t)name_map_get(map, key);
+}
+
+static struct slice key_in(struct numbering *numbering, uint32_t number, const char *name)
+{
+	return slice_of(keep(numbering->layout, mem_format("%u/%s", number, name)));
+}
+
+static void put_group(struct numbering *numbering, struct layout_file *first, uint32_t number)
+{
+	for (struct layout_file *file = first; file != NULL; file = file->next) {
+		file->number = number;
+		if (name_map_add(&numbering->files, key_in(numbering, number, file->name), file))
+			++*counter(&numbering->stems, key_in(numbering, number, file->stem));
+	}
+}
+
+static bool is_split(const struct layout_file *first)
+{
+	for (const struct layout_file *file = first->next; file != NULL; file = file->next) {
+		if (file->number != first->number)
+			return true;
+	}
+	return false;
+}
+
+/* Prefers the last directory that has one of the companions, so that this one keeps its path. */
+static uint32_t choose_directory(struct numbering *numbering, const struct layout_file *first)
+{
+	struct buffer values = BUFFER_EMPTY;
+	uint32_t number = 0, own = 0;
+	for (const struct layout_file *file = first; file != NULL; file = file->next)
+		number = file->number > number ? file->number : number;
+	for (const struct layout_file *file = first; file != NULL; file = file->next) {
+		const struct layout_file *there = name_map_get(&numbering->files,
+		                                               key_in(numbering, number, file->name));
+		own += there != NULL && slice_equal(there->value, file->value);
+		buffer_append_slice(&values, file->value);
+	}
+	uint32_t *moved = counter(&numbering->moved, buffer_slice(&values));
+	if (*moved == 0)
+		*moved = own == *counter(&numbering->stems, key_in(numbering, number, first->stem))
+		                 ? number
+		                 : ++numbering->highest;
+	buffer_finish(&values);
+	return *moved;
+}
+
+void file_layout_number(struct file_layout *layout)
+{
+	struct numbering numbering = {.layout = layout};
+	struct name_map names = {0}, values = {0};
+	struct layout_file *all = layout->all;
+	for (size_t i = 0; i < layout->count; i++) {
+		uint32_t *number = counter(&values, all[i].value);
+		if (*number == 0)
+			*number = ++*counter(&names, slice_of(all[i].name));
+		all[i].number = *number;
+		numbering.highest = *number > numbering.highest ? *number : numbering.highest;
+	}
+	for (size_t i = 0; i < layout->count; i++) {
+		if (all[i].first == &all[i] && !is_split(&all[i]))
+			put_group(&numbering, &all[i], all[i].number);
+	}
+	for (size_t i = 0; i < layout->count; i++) {
+		if (all[i].first == &all[i] && is_split(&all[i]))
+			put_group(&numbering, &all[i], choose_directory(&numbering, &all[i]));
+	}
+	name_map_finish(&names);
+	name_map_finish(&values);
+	name_map_finish(&numbering.files);
+	name_map_finish(&numbering.stems);
+	name_map_finish(&numbering.moved);
+}
+
+/* ---- Mirroring ---- */
+
+void file_layout_mirror(struct file_layout *layout)
+{
+	struct name_map taken = {0}, clashing = {0};
+	struct layout_file *all = layout->all;
+	for (size_t i = 0; i < layout->count; i++) {
+		const char *place = all[i].place;
+		for (const char *slash = strchr(place, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
+			name_map_add(&taken, (struct slice){place, (size_t)(slash - place)}, layout);
+	}
+	for (size_t i = 0; i < layout->count; i++) {
+		const char *record = all[i].first->record;
+		if (record == NULL)
+			continue;
+		all[i].path = keep(layout, mem_format("%s/%s", record, all[i].name));
+		if (!name_map_add(&taken, slice_of(all[i].path), layout))
+			name_map_add(&clashing, slice_of(record), layout);
+	}
+	for (size_t i = 0; i < layout->count; i++) {
+		const struct layout_file *first = all[i].first;
+		if (first->record == NULL || name_map_get(&clashing, slice_of(first->record)) != NULL)
+			all[i].path = keep(layout, mem_format("%s/%s", first->place, all[i].name));
+	}
+	name_map_finish(&taken);
+	name_map_finish(&clashing);
+}

@@ -1,0 +1,44 @@
+/* Decides in which directories the Files and Directories of a value lie, in a step and in a download.
+ *
+ * Tools look for an index beside its file, so *companions* such as reads.bam and reads.bam.bai must share a directory.
+ * They are found from the innermost record or list outwards. A name's *stem* ends at its first dot that is not leading.
+ * If the files of a stem that have no companions yet have two or more names, each equally often, then the kth
+ * occurrences of those names are companions. */
+#ifndef CLUSTERD_WORKFLOW_FILE_LAYOUT_H
+#define CLUSTERD_WORKFLOW_FILE_LAYOUT_H
+
+#include "base/arena.h"
+
+#include <stdint.h>
+
+/* One occurrence of a File or a Directory. */
+struct layout_file {
+	struct slice value; /* points into the JSON */
+	const char *name;
+	const char *stem;
+	bool is_directory;
+	struct layout_file *first; /* of its companions and itself, in the JSON */
+	struct layout_file *next;  /* a list of them that begins at `first` */
+	const char *place;         /* the keys and indexes that lead to it, as in "/aligned/1/bam" */
+	const char *record;        /* the place of the record whose member it is; NULL: it is in none */
+	uint32_t number;           /* see file_layout_number */
+	const char *path;          /* see file_layout_mirror */
+};
+
+struct file_layout {
+	struct layout_file *all; /* in the order of the JSON */
+	size_t count, capacity;
+	bool has_invalid; /* values, which are left out */
+	struct arena arena;
+};
+
+void file_layout_init(struct file_layout *layout, struct slice shape, struct slice json);
+void file_layout_finish(struct file_layout *layout);
+/* Sets the `number` of each file's directory. The nth different value with a name gets n, except that companions which
+ * this would separate go to one directory that has no other file of their stem. */
+void file_layout_number(struct file_layout *layout);
+/* Gives each file a `path` of its own that follows the structure of the value, such as "/aligned/1/sorted.bam". The
+ * files of a record share its directory, unless names clash there. Companions lie with the first of them. */
+void file_layout_mirror(struct file_layout *layout);
+
+#endif

@@ -1,0 +1,214 @@
+/* Downloads the files of a workflow's result: side by side for --output-dir, and in the result's structure for
+ * --output-tree. Nothing is deleted, so it warns of what could be mistaken for a part of the result. */
+#include "ask.h"
+#include "files.h"
+
+#include "base/memory.h"
+#include "base/name_map.h"
+#include "queries/instance_statements.h"
+#include "workflow/types/file_layout.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+
+/* All paths are relative to `directory`, and begin with a slash. */
+struct saving {
+	struct context *context;
+	const char *directory;
+	struct file_layout layout;
+	struct name_map saved; /* the paths of all files and directories */
+	struct slice *made;    /* those of the directories */
+	size_t made_count, made_capacity;
+	const char *tree; /* the path of the Directory that is being saved */
+};
+
+static const char *keep(struct saving *saving, char *take_text)
+{
+	const char *kept = arena_string(&saving->layout.arena, slice_of(take_text));
+	mem_free(take_text);
+	return kept;
+}
+
+static const char *on_disk(struct saving *saving, struct slice path)
+{
+	return keep(saving, mem_format("%s%.*s", saving->directory, SLICE_ARGS(path)));
+}
+
+/* ---- Numbered names ---- */
+
+static struct slice without_extension(const char *name)
+{
+	const char *dot = strrchr(name, '.');
+	return dot != NULL && dot != name ? (struct slice){name, (size_t)(dot - name)} : slice_of(name);
+}
+
+/* The second out.png of a result is saved as out-2.png. */
+static const char *numbered_path(struct saving *saving, const char *name, uint32_t number)
+{
+	struct slice base = without_extension(name);
+	return keep(saving, number == 1 ? mem_format("/%s", name)
+	                                : mem_format("/%.*s-%u%s", SLICE_ARGS(base), number, name + base.size));
+}
+
+static void number_names(struct saving *saving)
+{
+	struct name_map taken = {0}, counts = {0};
+	for (size_t i = 0; i < saving->layout.count; i++) {
+		struct layout_file *file = &saving->layout.all[i];
+		name_map_add(&counts, slice_of(file->name), arena_alloc(&counts.arena, sizeof(uint32_t)));
+		uint32_t *count = (uint32_t *)(uintptr_t)name_map_get(&counts, slice_of(file->name));
+		do {
+			file->number = ++*count;
+			file->path = numbered_path(saving, file->name, file->number);
+		} while (!name_map_add(&taken, slice_of(file->path), file));
+	}
+	name_map_finish(&taken);
+	name_map_finish(&counts);
+}
+
+/* ---- Warnings ---- */
+
+static void warn_of_numbering(struct saving *saving, const struct layout_file *file)
+{
+	const struct layout_file *first = file->first;
+	struct slice next = slice_of(numbered_path(saving, file->name, file->number + 1));
+	struct stat status;
+	if (name_map_get(&saving->saved, next) == NULL && lstat(on_disk(saving, next), &status) == 0)
+		print_error("warning: %s is not part of this result, but continues its numbered names",
+		            on_disk(saving, next));
+	if (file->number != first->number ||
+	    (file->number > 1 && !slice_equal(without_extension(file->name), without_extension(first->name))))
+		print_error(
+			"warning: %s%s belongs to %s%s, but their names no longer match; --output-tree keeps the names",
+			saving->directory, file->path, saving->directory, first->path);
+}
+
+static void warn_of_other_entries(struct saving *saving, struct slice path)
+{
+	DIR *directory = opendir(on_disk(saving, path));
+	if (directory == NULL)
+		return;
+	for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
+		struct slice inner = slice_of(keep(saving, mem_format("%.*s/%s", SLICE_ARGS(path), entry->d_name)));
+		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+		    name_map_get(&saving->saved, inner) != NULL)
+			continue;
+		print_error("warning: %s has entries that are not part of this result, such as %s",
+		            on_disk(saving, path), on_disk(saving, inner));
+		break;
+	}
+	closedir(directory);
+}
+
+/* ---- Saving ---- */
+
+/* Makes the directory before each slash. */
+static int make_parents(struct saving *saving, const char *path)
+{
+	int code = 0;
+	for (const char *slash = strchr(path + 1, '/'); slash != NULL && code == 0; slash = strchr(slash + 1, '/')) {
+		struct slice parent = {path, (size_t)(slash - path)};
+		if (!name_map_add(&saving->saved, parent, saving))
+			continue;
+		mem_grow(saving->made, saving->made_capacity, saving->made_count + 1);
+		saving->made[saving->made_count++] = parent;
+		code = make_directories(on_disk(saving, parent), &saving->context->error);
+	}
+	return code;
+}
+
+static int refuse_invalid(struct saving *saving)
+{
+	return error_set(&saving->context->error, ERR_INVALID,
+	                 "a File or Directory of the result has an invalid name, path, size or SHA-256");
+}
+
+static int save_file(struct saving *saving, struct slice value, const char *path)
+{
+	struct file_id file;
+	if (!file_value_read(value, &file, NULL))
+		return refuse_invalid(saving);
+	uint32_t mode = file_value_mode(value);
+	int code = make_parents(saving, path);
+	if (code != 0)
+		return code;
+	name_map_add(&saving->saved, slice_of(path), saving);
+	return download_file(saving->context, file.hash, on_disk(saving, slice_of(path)),
+	                     mode == FILE_MODE_USUAL ? 0666 : mode);
+}
+
+static int save_entry(void *context, struct slice inner, struct slice file)
+{
+	struct saving *saving = context;
+	const char *path = keep(saving,
+	                        mem_format("%s%.*s%s", saving->tree, SLICE_ARGS(inner), file.size > 0 ? "" : "/"));
+	return file.size > 0 ? save_file(saving, file, path) : make_parents(saving, path);
+}
+
+static int save_directory(struct saving *saving, const struct layout_file *directory)
+{
+	struct buffer name = BUFFER_EMPTY;
+	saving->tree = keep(saving, mem_format("%s/", directory->path));
+	int code = make_parents(saving, saving->tree);
+	if (code == 0)
+		code = directory_value_read(directory->value, &name, save_entry, saving);
+	buffer_finish(&name);
+	return code;
+}
+
+static int save_result(struct context *context, struct slice shape, struct slice result, const char *directory,
+                       bool mirrors)
+{
+	struct saving saving = {.context = context, .directory = directory};
+	int code = 0;
+	if (directory == NULL || json_check(result, NULL) != 0)
+		return 0;
+	file_layout_init(&saving.layout, shape, result);
+	if (mirrors)
+		file_layout_mirror(&saving.layout);
+	else
+		number_names(&saving);
+	for (size_t i = 0; i < saving.layout.count && code == 0; i++) {
+		const struct layout_file *file = &saving.layout.all[i];
+		code = file->is_directory ? save_directory(&saving, file) : save_file(&saving, file->value, file->path);
+	}
+	if (code == 0 && saving.layout.has_invalid)
+		code = refuse_invalid(&saving);
+	if (code == 0 && mirrors)
+		warn_of_other_entries(&saving, SLICE(""));
+	for (size_t i = 0; i < saving.made_count && code == 0; i++)
+		warn_of_other_entries(&saving, saving.made[i]);
+	for (size_t i = 0; i < saving.layout.count && code == 0 && !mirrors; i++)
+		warn_of_numbering(&saving, &saving.layout.all[i]);
+	mem_free(saving.made);
+	name_map_finish(&saving.saved);
+	file_layout_finish(&saving.layout);
+	return code;
+}
+
+int await_end_with_files(struct context *context, uint64_t id, const struct arguments *arguments)
+{
+	const char *flat = flag_value(arguments, "--output-dir"), *tree = flag_value(arguments, "--output-tree");
+	struct slice row, unused, shape;
+	if ((flat != NULL && make_directories(flat, &context->error) != 0) ||
+	    (tree != NULL && make_directories(tree, &context->error) != 0))
+		return report(context);
+	int code = await_end(context, id);
+	if (code != EXIT_DONE || (flat == NULL && tree == NULL))
+		return code;
+	fflush(stdout);
+	if ((code = ask_row(context, SQL(SQL_INSTANCE_RESULT, DECIMAL(id)), &row)) != EXIT_DONE)
+		return code;
+	if (row.size == 0)
+		return FAIL_WITH(EXIT_FAILED, "workflow %" PRIu64 " is no longer retained", id);
+	const char *name = cell_text(context, row, 0);
+	struct slice result = slice_of(cell_text(context, row, 2));
+	if (ask_file_shapes(context, name, (uint32_t)cell_number(row, 1), &context->arena, &unused, &shape) != 0 ||
+	    save_result(context, shape, result, flat, false) != 0 ||
+	    save_result(context, shape, result, tree, true) != 0)
+		return report(context);
+	if (shape.size == 0)
+		print_error("the result of %s has no File, so nothing was downloaded", name);
+	return EXIT_DONE;
+}
