@@ -6,6 +6,16 @@ set_property(DIRECTORY ${CMAKE_SOURCE_DIR} PROPERTY TEST_INCLUDE_FILES ${CMAKE_C
 add_executable(test-cost test_cost.c)
 target_link_libraries(test-cost PRIVATE clusterd_flags)
 
+# clusterd_seeds(FIRST COUNT) sets first_seed and last_seed for a long test. SEED, which tools/check chooses, shifts the range.
+function(clusterd_seeds first count)
+  if(NOT "$ENV{SEED}" STREQUAL "")
+    math(EXPR first "${first} + $ENV{SEED} - 1")
+  endif()
+  math(EXPR last "${first} + ${count} - 1")
+  set(first_seed ${first} PARENT_SCOPE)
+  set(last_seed ${last} PARENT_SCOPE)
+endfunction()
+
 # Every directory with a CMakeLists.txt holds tests. Those with the label `long` run in tools/check, not in tools/test.
 file(GLOB lists CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */CMakeLists.txt)
 list(TRANSFORM lists REPLACE "/CMakeLists.txt$" "")

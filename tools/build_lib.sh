@@ -13,6 +13,8 @@ quietly() { # LOG COMMAND...
 	return 1
 }
 
+skip_step() { echo "skipped: $1" >&2 && exit 77; }
+
 configure() { # PRESET [CMAKE OPTION...]
 	quietly "build/$1.log" cmake --preset "$@"
 }
@@ -31,6 +33,6 @@ build_and_test() { # PRESET [CTEST OPTION...]
 need_compose() {
 	PATH=$PWD/build/compose/bin:$PATH
 	hash docker-compose 2>/dev/null && return
-	hash micromamba 2>/dev/null || { echo "this step needs docker-compose, or micromamba to install it" >&2 && exit 1; }
+	hash micromamba 2>/dev/null || skip_step "this step needs docker-compose, or micromamba to install it"
 	quietly build/compose.log micromamba create -y -p "$PWD/build/compose" -c conda-forge docker-compose
 }

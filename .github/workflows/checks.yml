@@ -4,6 +4,7 @@ on:
   schedule:
     - cron: "17 2 * * 6"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -51,4 +52,6 @@ jobs:
         with:
           init-shell: none
       - run: tools/bootstrap --test --lint --browser --python
+      - if: matrix.step == 'kafka'
+        run: apt-get install -y --no-install-recommends default-jre-headless maven
       - run: tools/check "$STEP"

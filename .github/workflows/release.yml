@@ -11,6 +11,9 @@ jobs:
   test:
     uses: ./.github/workflows/ci.yml
 
+  checks:
+    uses: ./.github/workflows/checks.yml
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -30,7 +33,7 @@ jobs:
 
   # PyPI and npm trust this file and the environment "release", so there is no token. A failed job can be run again.
   pypi:
-    needs: [test, build]
+    needs: [test, checks, build]
     runs-on: ubuntu-24.04
     environment: release
     permissions:
@@ -47,7 +50,7 @@ jobs:
           skip-existing: true
 
   npm:
-    needs: [test, build]
+    needs: [test, checks, build]
     runs-on: ubuntu-24.04
     environment: release
     permissions:

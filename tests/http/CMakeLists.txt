@@ -21,13 +21,15 @@ add_test(NAME http/worker_failover_30s
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           CLUSTERD_TEST_STEP_SECONDS=30 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_worker_failover.py FiveBuilds)
 set_tests_properties(http/worker_failover_30s PROPERTIES TIMEOUT 600 LABELS long)
+clusterd_seeds(4 50)
 add_test(NAME http/generated_deployments_50
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
-          SEEDS=4-53 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_deployments.py)
+          SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_deployments.py)
 set_tests_properties(http/generated_deployments_50 PROPERTIES TIMEOUT 1200 LABELS long)
 # Even the smaller runs of these three take too much processor time for CI.
 set_tests_properties(http/requests_failover http/worker_failover http/generated_deployments PROPERTIES LABELS long)
+clusterd_seeds(2 50)
 add_test(NAME http/apply_generated_50
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
-          SEEDS=2-51 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_apply_generated.py)
+          SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_apply_generated.py)
 set_tests_properties(http/apply_generated_50 PROPERTIES TIMEOUT 1200 LABELS long)

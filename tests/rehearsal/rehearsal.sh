@@ -13,7 +13,7 @@
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 rehearsal=$(cd "$(dirname "$0")" && pwd)
 usage() { sed -n '2,5s/^# \{0,1\}//p' "$0" >&2 && exit 2; }
-options=("${@:3}") seed=$SRANDOM replay='' minutes=20 episodes=100 keep='' only_plan=''
+options=("${@:3}") seed=${SEED:-$SRANDOM} replay='' minutes=20 episodes=100 keep='' only_plan=''
 [ $# -ge 2 ] || usage
 for ((i = 0; i < ${#options[@]}; i++)); do
 	case ${options[i]} in

@@ -1,4 +1,4 @@
-"""Property tests for every SDK, on a real node. SEEDS=FIRST-LAST chooses the seeds."""
+"""Property tests for every SDK, on a real node. SEED or SEEDS=FIRST-LAST chooses the seeds."""
 
 from __future__ import annotations
 
@@ -21,8 +21,9 @@ VALUE_BATCH = 240
 ABSENCES = 4
 
 
-def seeds(default: str) -> range:
-    first, last = map(int, os.environ.get("SEEDS", default).split("-"))
+def seeds(count: int) -> range:
+    seed = int(os.environ.get("SEED", 1))
+    first, last = map(int, os.environ.get("SEEDS", f"{seed}-{seed + count - 1}").split("-"))
     return range(first, last + 1)
 
 
@@ -90,9 +91,9 @@ def execute(worker: WorkerProcess, cases: list[Case], absences: int, rng: random
     return [instance.observed() for instance in instances]
 
 
-@pytest.mark.parametrize("first", seeds("1-40")[::BATCH])
+@pytest.mark.parametrize("first", seeds(40)[::BATCH])
 def test_functions_do_the_same_whether_or_not_the_worker_is_there(worker: WorkerProcess, first: int) -> None:
-    cases = [Case(seed) for seed in seeds("1-40") if first <= seed < first + BATCH]
+    cases = [Case(seed) for seed in seeds(40) if first <= seed < first + BATCH]
     rng = random.Random(first)
     worker.connect()
     present, away = execute(worker, cases, 0, rng), execute(worker, cases, ABSENCES, rng)
@@ -111,9 +112,9 @@ def has_warning(client: Client, instance: int) -> bool:
         return False
 
 
-@pytest.mark.parametrize("first", seeds("1-240")[::VALUE_BATCH])
+@pytest.mark.parametrize("first", seeds(240)[::VALUE_BATCH])
 def test_a_value_arrives_equal_or_is_refused(worker: WorkerProcess, first: int) -> None:
-    batch = [seed for seed in seeds("1-240") if first <= seed < first + VALUE_BATCH]
+    batch = [seed for seed in seeds(240) if first <= seed < first + VALUE_BATCH]
     worker.environment["SCENARIO_VALUES"] = f"{batch[0]}-{batch[-1]}"
     client = worker.connect().client
     faults, refusals = [], 0

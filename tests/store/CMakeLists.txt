@@ -8,7 +8,8 @@ target_link_libraries(store_simulation PUBLIC clusterd_flags clusterd_membership
 add_executable(store-sim ${source}/replica.c ${source}/sync.c)
 target_link_libraries(store-sim PRIVATE store_simulation)
 add_test(NAME store/simulation COMMAND store-sim 1 40)
-add_test(NAME store/simulation_long COMMAND store-sim 41 2000)
+clusterd_seeds(41 1960)
+add_test(NAME store/simulation_long COMMAND store-sim ${first_seed} ${last_seed})
 set_tests_properties(store/simulation_long PROPERTIES LABELS long TIMEOUT 900)
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source}/replica.c ${source}/sync.c)

@@ -1,6 +1,7 @@
-# Tests of tools/demo, and of the scripts behind tools/test.
+# Tests of tools/demo and tools/check, and of the scripts behind tools/test.
 add_test(NAME tools/targets COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/targets.sh)
 add_test(NAME tools/skips COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/skips.sh)
-set_tests_properties(tools/skips PROPERTIES SKIP_RETURN_CODE 77)
+add_test(NAME tools/check COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/check.sh)
+set_tests_properties(tools/skips tools/check PROPERTIES SKIP_RETURN_CODE 77)
 add_test(NAME tools/demo
   COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/demo.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)

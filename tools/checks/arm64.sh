@@ -2,7 +2,7 @@
 # The ARM64 build under qemu-user: the unit tests, a cluster with two x86-64 nodes, and the same traces of five simulator seeds.
 . "$(dirname "$0")/../build_lib.sh"
 
-[ "$(uname -m)" = x86_64 ] || { echo "this step compares with x86-64, and needs such a machine" >&2 && exit 1; }
+[ "$(uname -m)" = x86_64 ] || skip_step "this step compares with x86-64, and needs such a machine"
 cross=build/release-arm64
 sysroot=$PWD/build/sysroot-arm64
 status=0
@@ -19,7 +19,7 @@ tests/own_network bash tests/install/mixed_cluster.sh "$PWD/build/dev/src/daemon
 	qemu-aarch64 "$PWD/$cross/$(basename "$archive" .tar.gz)/bin" || status=1
 
 trace() { "${@:2}" --nodes 3 --seconds 20 --trace 2>"$1"; }
-for seed in 1 2 3 4 5; do
+for ((seed = ${SEED:=1}; seed < SEED + 5; seed++)); do
 	trace build/trace-x86_64 build/dev/tests/sim/clusterd-sim --seed $seed
 	trace build/trace-arm64 qemu-aarch64 -L "$sysroot" $cross/tests/sim/clusterd-sim --seed $seed
 	[ -s build/trace-x86_64 ]

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/../build_lib.sh"
 
 build dev clusterd clusterctl
-hash micromamba 2>/dev/null || { echo "this step needs micromamba, to install rclone and PostgreSQL" >&2 && exit 1; }
+hash micromamba 2>/dev/null || skip_step "this step needs micromamba, to install rclone and PostgreSQL"
 servers=$(mktemp -d) # not in the source tree, which the database's user may be unable to read
 trap 'rm -rf "$servers"' EXIT
 chmod 755 "$servers"

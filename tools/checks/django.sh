@@ -2,7 +2,7 @@
 # clusterd.django with Django 4.2, 5.2, 6.0 and 6.1, against Celery, and deployed with PostgreSQL under faults.
 . "$(dirname "$0")/../build_lib.sh"
 
-hash micromamba 2>/dev/null || { echo "this step needs micromamba, to install Python 3.12 and servers" >&2 && exit 1; }
+hash micromamba 2>/dev/null || skip_step "this step needs micromamba, to install Python 3.12 and servers"
 work=$(mktemp -d) # not in the source tree, which the database's user may be unable to read
 trap 'rm -rf "$work"' EXIT
 chmod 755 "$work"

@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../build_lib.sh"
 . tests/install/roots_lib.sh
 
-[ "$(id -u)" -eq 0 ] || { echo "this step needs root, for debootstrap and chroot" >&2 && exit 1; }
+[ "$(id -u)" -eq 0 ] || skip_step "this step needs root, for debootstrap and chroot"
 work=$(mktemp -d /var/tmp/clusterd-install.XXXXXX)
 trap 'rm -rf --one-file-system "$work"' EXIT
 system=$work/system

@@ -3,7 +3,7 @@
 # Run directly, it takes pytest's options.
 . "$(dirname "$0")/../build_lib.sh"
 
-hash java mvn 2>/dev/null || { echo "this step needs the packages default-jre-headless and maven" >&2 && exit 1; }
+hash java mvn 2>/dev/null || skip_step "this step needs the packages default-jre-headless and maven"
 place=$PWD/build/kafka
 for version in 4.4.0 3.9.2; do
 	jars=$place/${version%%.*}

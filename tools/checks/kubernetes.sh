@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../build_lib.sh"
 
 if [ ! -x build/kubernetes/bin/kube-apiserver ]; then
-	hash micromamba 2>/dev/null || { echo "this step needs micromamba, to install Kubernetes and etcd" >&2 && exit 1; }
+	hash micromamba 2>/dev/null || skip_step "this step needs micromamba, to install Kubernetes and etcd"
 	quietly build/kubernetes.log micromamba create -y -p "$PWD/build/kubernetes" -c conda-forge kubernetes-server kubernetes-client etcd
 fi
 build dev clusterd clusterctl

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/../build_lib.sh"
 . tests/install/roots_lib.sh
 
-[ "$(id -u)" -eq 0 ] || { echo "this step needs root, for debootstrap and chroot" >&2 && exit 1; }
+[ "$(id -u)" -eq 0 ] || skip_step "this step needs root, for debootstrap and chroot"
 architecture=$(dpkg --print-architecture)
 dist=${CLUSTERD_DIST:-dist}
 [ -n "${CLUSTERD_DIST:-}" ] || quietly build/packages.log tools/release "$architecture"

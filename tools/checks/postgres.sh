@@ -19,7 +19,7 @@ quietly build/postgres.log env -C build/pg CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_EN
 # Installing Debian's server would start a service, so it is used only if it is there.
 programs=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
 if [ ! -x "$programs/postgres" ]; then
-	hash micromamba 2>/dev/null || { echo "this step needs PostgreSQL, or micromamba to install it" >&2 && exit 1; }
+	hash micromamba 2>/dev/null || skip_step "this step needs PostgreSQL, or micromamba to install it"
 	server=$(mktemp -d) # not in the source tree, which the database's user may be unable to read
 	trap 'rm -rf "$server"' EXIT
 	chmod 755 "$server"

@@ -2,12 +2,12 @@
 # The TypeScript SDK on Node.js 18 and 24 and Deno, which come from conda-forge, and on Bun from npm.
 . "$(dirname "$0")/../build_lib.sh"
 
-export DENO_NO_UPDATE_CHECK=1 DO_NOT_TRACK=1 SEEDS=${SEEDS:-1-3}
+export DENO_NO_UPDATE_CHECK=1 DO_NOT_TRACK=1 SEEDS=${SEEDS:-${SEED:=1}-$((SEED + 2))}
 runtimes=$PWD/build/runtimes
 
 install() { # NAME PACKAGE
 	[ ! -d "$runtimes/$1/bin" ] || return 0
-	hash micromamba 2>/dev/null || { echo "this step needs micromamba to install $2" >&2 && exit 1; }
+	hash micromamba 2>/dev/null || skip_step "this step needs micromamba to install $2"
 	quietly build/runtimes.log micromamba create -y -p "$runtimes/$1" -c conda-forge "$2"
 }
 

@@ -138,8 +138,7 @@ boot_guest() {
 }
 
 if [ "$(id -u)" -ne 0 ] || [ "$(dpkg --print-architecture)" != amd64 ]; then
-	echo "systemd: this step needs root (for debootstrap) on an amd64 machine" >&2
-	exit 1
+	skip_step "this step needs root (for debootstrap) on an amd64 machine"
 fi
 mkdir -p "$work"
 package=${CLUSTERD_PACKAGE:-}

@@ -4,7 +4,7 @@
 
 python=$PWD/build/opentelemetry/bin/python
 if [ ! -x "$python" ]; then
-	hash micromamba 2>/dev/null || { echo "this step needs micromamba to install OpenTelemetry" >&2 && exit 1; }
+	hash micromamba 2>/dev/null || skip_step "this step needs micromamba to install OpenTelemetry"
 	quietly build/opentelemetry.log micromamba create -y -p "$PWD/build/opentelemetry" -c conda-forge opentelemetry-sdk pytest
 fi
 build dev clusterd

@@ -85,9 +85,9 @@ check() { # PACKAGE AGE
 for selected in "$@"; do
 	[[ " ${all[*]} " = *" ${selected%%:*} "* && $selected =~ ^[^:]+(:oldest|:newest)?$ ]] ||
 		die "unknown program $selected; the programs are: ${all[*]}"
-	[ "${selected%%:*}" != docker-compose ] || hash micromamba 2>/dev/null || die "micromamba is needed for docker-compose"
+	[ "${selected%%:*}" != docker-compose ] || hash micromamba 2>/dev/null || skip_step "micromamba is needed for docker-compose"
 done
-[ "$(id -u)" = 0 ] || die "the tests need a root daemon; run this step as root"
+[ "$(id -u)" = 0 ] || skip_step "the tests need a root daemon; run this step as root"
 build dev clusterd clusterctl extension_store
 mkdir -p "$place"
 results=()

@@ -4,7 +4,7 @@
 
 PATH=$PATH:$PWD/build/actionlint/bin
 if ! hash actionlint 2>/dev/null; then
-	hash micromamba 2>/dev/null || { echo "this step needs actionlint, or micromamba to install it" >&2 && exit 1; }
+	hash micromamba 2>/dev/null || skip_step "this step needs actionlint, or micromamba to install it"
 	quietly build/actionlint.log micromamba create -y -p "$PWD/build/actionlint" -c conda-forge actionlint
 fi
 actionlint -verbose .github/workflows/*.yml

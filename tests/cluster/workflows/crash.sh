@@ -4,7 +4,7 @@
 #
 #   crash.sh CLUSTERD CLUSTERCTL [KILLS [SEED]]
 set -u
-clusterd=$1 clusterctl=$2 kills=${3:-200} RANDOM=${4:-1} slowness=${CLUSTERD_TEST_SLOWNESS:-1}
+clusterd=$1 clusterctl=$2 kills=${3:-200} RANDOM=${4:-${SEED:-1}} slowness=${CLUSTERD_TEST_SLOWNESS:-1}
 here=$(cd "$(dirname "$0")/../lib" && pwd)
 work=$(mktemp -d "${TMPDIR:-/tmp}/clusterd-crash.XXXXXX")
 export XDG_CONFIG_HOME=$work/config

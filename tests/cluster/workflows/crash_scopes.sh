@@ -3,7 +3,7 @@
 #   crash_scopes.sh CLUSTERD CLUSTERCTL [KILLS [SEED]]
 # shellcheck disable=SC2034,SC2154 # variables of the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2
-kills=${3:-5} RANDOM=${4:-1}
+kills=${3:-5} RANDOM=${4:-${SEED:-1}}
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../lib/node.sh"
 cd "$work" || exit 1
