@@ -53,7 +53,7 @@ done
 EOF
 racers=
 for name in a b c; do
-	CLUSTERCTL=$CLUSTERCTL nodes=$(nodes_from $name) count=$((10 * rounds)) bash "$work/count" &
+	CLUSTERCTL=$CLUSTERCTL slowness=$slowness nodes=$(nodes_from $name) count=$((10 * rounds)) bash "$work/count" &
 	racers="$racers $!"
 done
 export work
