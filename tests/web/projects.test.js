@@ -108,6 +108,8 @@ it("reverts a project that leaves a volume behind, once the volume is named", as
   await kept.getByRole("button", { name: "Revert" }).click();
   await page.getByText("leaves its volume new behind").waitFor();
   await page.getByLabel("Volumes to abandon").fill("new");
+  await page.getByText("leaves its volume new behind").waitFor({ state: "detached" });
+  await page.getByText("volume new: left").waitFor();
   await page.getByRole("button", { name: "Revert project" }).click();
   const reverted = "SELECT 1 FROM project WHERE name = 'kept' AND revision = 3";
   await until("the revert", async () => (await cluster.json("a", "sql", reverted)).length === 1);

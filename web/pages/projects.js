@@ -71,13 +71,15 @@ function revertDialog(view, { name, revision, isApplied }, earlier, send) {
   const volumes = h("input", { type: "text" });
   const abandoned = () => (volumes.value ? { abandon_volumes: volumes.value.replaceAll(" ", "") } : {});
   const preview = h("pre", { role: "status", tabindex: 0 });
+  let requests = 0;
   const showPlan = async () => {
-    const [asked, query] = [select.value, { dry_run: true, ...abandoned() }];
+    const [asked, query] = [++requests, { dry_run: true, ...abandoned() }];
     const text = await send("revert", choice(), query).then(planText, (error) => error.message);
-    if (select.value === asked) preview.textContent = text;
+    if (requests === asked) preview.textContent = text;
   };
   if (isApplied) {
     select.addEventListener("change", showPlan);
+    volumes.addEventListener("input", showPlan);
     showPlan();
   }
   const hint = `It is at revision ${revision} now. Secrets and volumes stay as they are.`;
