@@ -104,6 +104,13 @@ function behavior(isDirect) {
     assert.equal((await failure(send(clientOf(refusing.close())))).cause.cause.code, "ECONNREFUSED");
   });
 
+  test("a reset suggests TLS only until the address has responded without it", async (t) => {
+    let response = "";
+    const client = clientOf(await scripted(t, (socket) => socket.end(response)));
+    assert.match((await failure(send(client))).message, /use https:/);
+    for (response of [reply().slice(0, -1), ""]) assert.doesNotMatch((await failure(send(client))).message, /https:/);
+  });
+
   test("silence, an abort and close() end a request, before or within its response", async (t) => {
     for (const part of ["", reply().slice(0, -1)]) {
       let then;

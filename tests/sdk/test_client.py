@@ -272,3 +272,24 @@ def test_a_timeout_of_zero_still_asks_every_node(client):
         closed.bind(("127.0.0.1", 0))
         urls = [f"127.0.0.1:{closed.getsockname()[1]}", client.transport.node.url]
         assert clusterd.Client(urls, client.transport.token).wait(instance, 0) == result
+
+
+def test_a_reset_suggests_tls_only_until_the_address_has_responded_without_it():
+    def accept():
+        with contextlib.suppress(OSError):
+            while True:
+                with server.accept()[0] as connection:
+                    if b"/works" in connection.recv(65536):
+                        connection.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}")
+
+    def failure():
+        with pytest.raises(clusterd.UnavailableError) as raised:
+            transport.request("GET", "/resets")
+        return str(raised.value)
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=accept, daemon=True).start()
+        transport = clusterd.Client(f"127.0.0.1:{server.getsockname()[1]}", "a", retry_for=0).transport
+        assert "use https://" in failure()
+        transport.request("GET", "/works")
+        assert "https://" not in failure()

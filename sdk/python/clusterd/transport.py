@@ -215,6 +215,7 @@ class Node:
         self.keep_until = 0.0  # Until then, failures are those of the connections that its monitor has replaced.
         self._probes: Node | None = None
         self._used = self._monitored = False
+        self.is_scheme_known = directory is not None  # A response also proves the scheme right.
 
     def copy(self) -> Node:
         """Returns the same address, with connections of its own."""
@@ -536,6 +537,7 @@ class Transport:
             all_headers = {**self.common_headers(), **(headers or {})}
             target = node.prefix + protect_path(path)
             response = exchange.response = exchange.connection.request(method, target, body, all_headers, timeout, end)
+            node.is_scheme_known = True
             if response.status != 200 and not any_status:
                 raise refusal(response, response.read())
         except BaseException as error:
@@ -606,8 +608,9 @@ class Outage:
         if time.monotonic() >= self._deadline and self._failures >= nodes:
             if isinstance(error, APIError):
                 raise UnavailableError(f"{error} (no node is available; the last one tried was {node.url})") from error
-            may_need_tls = isinstance(error, ConnectionResetError) and node.url.startswith("http:")
-            hint = "; if it serves TLS, use https://" if may_need_tls else ""
+            hint = ""
+            if isinstance(error, ConnectionResetError) and node.url.startswith("http:") and not node.is_scheme_known:
+                hint = "; if it serves TLS, use https://, and otherwise check that the node runs"
             raise UnavailableError(f"no node is available; the last one tried was {node.url}: {error}{hint}") from error
         return min(backoff(self._failures // nodes), max(left, 0))
 

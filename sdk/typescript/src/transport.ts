@@ -64,6 +64,7 @@ export interface Node {
   connections: Connections;
   monitor?: Monitor; // Only if the client has other addresses.
   prefix: string; // The path of `url`, without a final slash.
+  hasResponded?: boolean; // That proves the scheme of `url` right.
 }
 
 function quote(value: string | number): string {
@@ -374,6 +375,7 @@ export class Transport {
     if (this.#nodes.length > 1 && !this.#denied && !this.#check) this.#scheduleCheck();
     if (this.#fallbackToken) await this.#chooseToken(node, request, signal);
     const response = await this.#send(node, request, signal);
+    node.hasResponded = true;
     if (response.statusCode === 200) return response;
     if (response.statusCode === 421) {
       if ("destroy" in response) response.destroy(); // A new connection may lead to another node.
@@ -466,7 +468,8 @@ export class Transport {
         const isLate = now >= deadline + (triedAll ? 0 : GRACE_MS);
         if (isLate || (now >= patience && triedAll)) {
           const isReset = (error.cause as NodeJS.ErrnoException | undefined)?.code === "ECONNRESET";
-          const hint = isReset && node.url.protocol === "http:" ? "; if it serves TLS, use https://" : "";
+          const mayNeedTls = isReset && node.url.protocol === "http:" && !node.hasResponded && !this.#directory;
+          const hint = mayNeedTls ? "; if it serves TLS, use https://, and otherwise check that the node runs" : "";
           const last = `the last one tried was ${node.url.origin}: ${error.message}${hint}`;
           const message =
             error instanceof ApiError
