@@ -104,3 +104,19 @@ test("a description has the codes and details of errors, and none of their other
   for (const thrown of [failure, ...wrapped]) assert.match(describe(thrown).traceback, /status 503\n +at .*E_BAD/s);
   assert.match(describe(failure).extras, /^,"details":{"n":1}/);
 });
+
+test("a thrown object keeps the reason under its error or errors, and nothing else there", () => {
+  const reason = { code: "declined", type: "card", status: 402, reason: "funds", message: "no" };
+  const error = { ...reason, key: "private", request: { code: "private" } };
+  const kept = "{ code: 'declined', type: 'card', status: 402, reason: 'funds', message: 'no' }";
+  assert.equal(describe({ error }).message, `{ error: ${kept} }`);
+  assert.equal(describe({ errors: [error] }).message, `{ errors: [ ${kept} ] }`);
+  assert.ok(describe({ error: { errors: [error] } }).message.includes(kept));
+  const real = Object.assign(new Error("no"), { code: 7, key: "private" });
+  assert.equal(describe({ error: real }).message, "{ error: [Error: no] { code: 7 } }");
+  const odd = { code: ["private"], message: { code: "private" }, errors: ["private"], status: 402 };
+  Object.defineProperty(Object.assign(odd, { error: odd }), "type", { get: assert.fail, enumerable: true });
+  const { message } = describe({ error: odd, body: { code: "private", error: { code: "private" } } });
+  assert.match(message, /402/);
+  assert.doesNotMatch(message, /private/);
+});

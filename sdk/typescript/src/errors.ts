@@ -241,19 +241,41 @@ function isError(thrown: unknown): thrown is Error {
   return thrown instanceof Error || types.isNativeError(thrown);
 }
 
-/** Replaces the objects inside a value with their names, because a request or a client there may hold credentials. */
-function outline(value: unknown, depth: number): unknown {
+const ONE_LINE = { depth: 4, breakLength: Infinity };
+const REASON_HOLDERS = ["error", "errors"];
+const REASON_MEMBERS = ["code", "type", "status", "reason", "message"];
+
+const isObject = (value: unknown) => Object(value) === value;
+
+/** It calls no getter, since one that throws would lose the whole message. */
+function reasonsOf(holder: object): [string, unknown][] {
+  return Object.keys(holder).flatMap((key): [string, unknown][] => {
+    const member: unknown = Object.getOwnPropertyDescriptor(holder, key)?.value;
+    if (member === undefined || !(isObject(member) ? REASON_HOLDERS : REASON_MEMBERS).includes(key)) return [];
+    return [[key, Array.isArray(member) ? member.filter((one) => isObject(one) && !Array.isArray(one)) : member]];
+  });
+}
+
+/**
+ * Replaces the objects inside a value with their names, because a request or a client there may hold credentials.
+ * Those under `error` or `errors` keep the scalars in which an API gives its reason.
+ */
+function outline(value: unknown, depth: number, holdsReason = false): unknown {
   if (Object(value) !== value || types.isDate(value) || types.isRegExp(value)) return value;
-  if (Array.isArray(value) && depth < 4) return value.map((one) => outline(one, depth + 1));
+  if (Array.isArray(value) && depth < 4) return value.map((one) => outline(one, depth + 1, holdsReason));
   const name = isError(value) ? `${typeOf(value)}: ${value.message}` : (value as object).constructor?.name;
-  const members =
-    depth > 0 || ArrayBuffer.isView(value) ? [] : Object.entries(value as object).filter(([key]) => key[0] !== "_");
+  const isOpen = !ArrayBuffer.isView(value) && (depth === 0 || (holdsReason && depth <= 4));
+  const membersOf: typeof reasonsOf = depth === 0 ? Object.entries : reasonsOf;
+  const members = isOpen ? membersOf(value as object).filter(([key]) => key[0] !== "_") : [];
   if (members.length === 0) return { [inspect.custom]: () => `[${name ?? "Object"}]` };
-  return Object.fromEntries(members.map(([key, member]) => [key, outline(member, depth + 1)]));
+  const kept = Object.fromEntries(
+    members.map(([key, member]) => [key, outline(member, depth + 1, REASON_HOLDERS.includes(key))]),
+  );
+  return depth > 0 && isError(value) ? { [inspect.custom]: () => `[${name}] ${inspect(kept, ONE_LINE)}` } : kept;
 }
 
 function show(value: unknown): string {
-  return inspect(outline(value, 0), { depth: 4, breakLength: Infinity });
+  return inspect(outline(value, 0), ONE_LINE);
 }
 
 /** The AggregateError of a refused connection has no message of its own. */
