@@ -34,6 +34,7 @@ test("a stuck worker serves until the calls that it then had have ended, and the
   const endEarlier = await begin("earlier");
   await node.client.start("Hang");
   await until(() => child.printed.includes("is stuck"));
+  assert.match(child.printed, /a retry of Hang .* waits .*exitWhenStuck: false/);
   await node.client.run("Wait", { file: "." }, { timeoutMs: 60_000 * SLOWNESS }); // Its result comes with a new offer.
   assert.notEqual((await node.client.workers())[0].concurrency, 0);
   const endLater = await begin("later");

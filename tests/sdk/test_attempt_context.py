@@ -4,12 +4,15 @@ import asyncio
 import contextvars
 import decimal
 import importlib.util
+import os
+import subprocess
+import sys
 import threading
 
 import clusterd
 import pytest
 from clusterd.testing import Node
-from support import SLOWNESS
+from support import SLOWNESS, until
 
 region = contextvars.ContextVar("region")
 
@@ -66,3 +69,46 @@ def test_each_attempt_has_its_own_object_with_the_values_of_the_program(prepare)
         node.client.run(all_kinds)
     assert len({id(own) for own, _ in seen}) == 7
     assert all(has_values for _, has_values in seen) and look()[0] is seen[0][0]
+
+
+SHORTENING = """
+import decimal, clusterd
+worker = clusterd.Worker(**{options})
+
+@worker.task
+def divide() -> str:
+    return str(decimal.Decimal(1) / 3)
+
+@worker.task
+def shorten() -> int:
+    decimal.getcontext().prec -= 1
+    return decimal.getcontext().prec
+
+@worker.task
+async def shorten_async() -> int:
+    return shorten()
+
+if __name__ == "__main__":
+    worker.run()
+"""
+
+
+@pytest.mark.parametrize("processes", [None, 1])
+@pytest.mark.parametrize("shares", [False, True])
+def test_a_change_of_the_decimal_context_lasts_or_is_reported_once(tmp_path, shares, processes):
+    program = tmp_path / "shortening.py"
+    options = {"share_decimal_context": True} if shares else {}
+    program.write_text(SHORTENING.format(options={"processes": processes, **options}))
+    with Node() as node:
+        environment = {**os.environ, "CLUSTERD_DATA_DIR": str(node.directory)}
+        worker = subprocess.Popen([sys.executable, program], env=environment, stderr=subprocess.PIPE, text=True)
+        try:
+            until(lambda: node.client.workers() or worker.poll() is not None)
+            node.client.run("Divide")
+            seen = [node.client.run(name) for name in ("Shorten", "ShortenAsync", "Shorten")]
+        finally:
+            worker.terminate()
+            printed = worker.communicate()[1]
+    assert seen == ([27, 26, 25] if shares else [27, 27, 27])
+    warned = [line.split()[0] for line in printed.splitlines() if "share_decimal_context=True" in line]
+    assert warned == ([] if shares else ["Shorten", "ShortenAsync"])

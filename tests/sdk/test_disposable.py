@@ -163,7 +163,7 @@ def test_a_worker_that_is_often_replaced_is_no_problem(cluster):
     assert found == []
 
 
-def test_a_retry_waits_until_the_stuck_worker_has_exited(cluster):
+def test_a_retry_waits_until_the_stuck_worker_has_exited(cluster, capfd):
     client, stuck = cluster.client, cluster.start(exit_when_stuck=True)
     neighbour = client.start("Once", {"name": "neighbour", "gate": "later"})
     hung = client.start("HangTwice", {"name": "stuck", "gate": "never"})
@@ -173,6 +173,8 @@ def test_a_retry_waits_until_the_stuck_worker_has_exited(cluster):
     until(lambda: client.count(waiting="stopping") or cluster.began().count("stuck") == 2)
     until(lambda: client.run("Once", {"name": "next"}) == other.pid)
     assert cluster.began().count("stuck") == 1
+    until(lambda: "exit_when_stuck" in str(client.transport.request("GET", f"/v1/instances/{hung}/waiting")))
+    until(lambda: "waits until this attempt ends" in capfd.readouterr().err)
     cluster.open("later")
     assert (client.wait(neighbour), stuck.wait()) == (stuck.pid, 79)
     cluster.open("never")

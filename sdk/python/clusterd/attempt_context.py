@@ -9,18 +9,52 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import decimal
+import functools
 import sys
+
+from .logs import Public, log
+from .settings import have_same_settings
 
 # Each of these opens a new connection for a thread that has none. Database connections are not in the context.
 DJANGO_HANDLERS = (("django.core.cache", "caches"), ("django.tasks", "task_backends"))
 
+_shared: contextvars.ContextVar[tuple[decimal.Context, ...]] = contextvars.ContextVar("clusterd_decimals", default=())
 
-def separate() -> None:
-    """Changes the current context, which must belong to one attempt."""
+
+def share_decimals() -> None:
+    """Lets the attempts that start from the current context use its decimal context itself."""
+    _shared.set((decimal.getcontext(),))  # In a tuple, so that `separate` does not take it for decimal's own variable.
+
+
+def shares_decimals() -> bool:
+    return bool(_shared.get())
+
+
+def warn_of_lost_decimals(initial: decimal.Context, step: str) -> None:
+    if not have_same_settings(decimal.getcontext(), initial):
+        with contextlib.suppress(ValueError):  # Logging raises it if the step has closed sys.stderr.
+            _warn_once(step)
+
+
+@functools.lru_cache(maxsize=256)
+def _warn_once(step: str) -> None:
+    log.warning(
+        "%s has changed its decimal context, which later attempts do not see. Set it before the worker runs, or use "
+        "decimal.localcontext(). To keep changes to decimal.getcontext(), use Worker(share_decimal_context=True)",
+        Public(step),
+    )
+
+
+def separate() -> decimal.Context:
+    """Changes the current context, which must belong to one attempt. Returns the decimal settings that outlast it."""
     has_django_locals = False
+    decimals = decimal.DefaultContext
     for variable, value in contextvars.copy_context().items():
         kind = type(value)  # `isinstance` would evaluate a lazy proxy.
-        if issubclass(kind, decimal.Context):
+        if issubclass(kind, decimal.Context) and value in _shared.get():
+            decimals = value
+        elif issubclass(kind, decimal.Context):
+            decimals = value.copy()
             variable.set(value.copy())
         elif variable.name == "asgiref.local":
             has_django_locals = True
@@ -33,6 +67,7 @@ def separate() -> None:
                 variable.set(kind(value))
     if has_django_locals:
         _forget_django_connections()
+    return decimals
 
 
 def _forget_django_connections() -> None:

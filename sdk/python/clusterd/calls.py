@@ -6,6 +6,7 @@ import asyncio
 import collections
 import contextlib
 import contextvars
+import decimal
 import functools
 import hashlib
 import inspect
@@ -20,7 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Union
 
 from . import failures
-from .attempt_context import separate
+from .attempt_context import separate, warn_of_lost_decimals
 from .client import Client, File, StrPath
 from .coding import has_encoded
 from .definitions import Definition
@@ -314,6 +315,7 @@ class Code:
     """The function of an attempt. `work` and `work_async` run it in the caller's context, which they change."""
 
     awaitable: Awaitable[Any] | None = None  # What the function has returned in a thread.
+    _decimals = decimal.DefaultContext  # The settings with which it began.
 
     def __init__(self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], keeps_error: bool):
         self.call, self.function, self.convert, self._keeps_error = call, function, convert, keeps_error
@@ -322,8 +324,9 @@ class Code:
         """Returns the result, or what the function has returned if that must be awaited."""
         self.call.enter()
         try:
-            separate()
+            self._decimals = separate()
             output = self.function()
+            warn_of_lost_decimals(self._decimals, self.call.process)
             is_awaitable = type(output) not in PLAIN and inspect.isawaitable(output)
             return output if is_awaitable else convert_output(self.convert, output)
         except BaseException as error:
@@ -332,8 +335,10 @@ class Code:
     async def work_async(self) -> Result:
         self.call.enter()
         try:
-            separate()
-            return convert_output(self.convert, await (self.function() if self.awaitable is None else self.awaitable))
+            self._decimals = separate()
+            output = await (self.function() if self.awaitable is None else self.awaitable)
+            warn_of_lost_decimals(self._decimals, self.call.process)
+            return convert_output(self.convert, output)
         except GeneratorExit:
             raise
         except asyncio.CancelledError as error:
@@ -346,6 +351,7 @@ class Code:
             return self._failed(error)
 
     def _failed(self, error: BaseException) -> Result:
+        warn_of_lost_decimals(self._decimals, self.call.process)
         if not isinstance(error, (NonRetryableError, RetryableError)):
             with contextlib.suppress(ValueError):  # Logging raises it if a step has closed sys.stderr.
                 log.error("%s failed in workflow %d", Public(self.call.process), self.call.instance, exc_info=error)
@@ -634,6 +640,10 @@ class Runner:
 
     def _check_overdue(self, call: Call) -> None:
         if call in self.abandoned:
+            log.warning(
+                "a retry of %s waits until this attempt ends or the worker exits; with exit_when_stuck=False, it would "
+                "not wait", call._describe(),
+            )
             self.retire(f"{call._describe()} still runs after its timeout", True)
 
 

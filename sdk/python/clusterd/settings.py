@@ -13,5 +13,9 @@ class InitialDecimals(decimal.Context):
     """A function's first context. One that it sets itself, as with `localcontext`, has the base class."""
 
 
+def have_same_settings(one: decimal.Context, other: decimal.Context) -> bool:
+    return _settings(one) == _settings(other)
+
+
 def is_initial(value: object) -> bool:
-    return type(value) is InitialDecimals and _settings(value) == _settings(decimal.DefaultContext)
+    return type(value) is InitialDecimals and have_same_settings(value, decimal.DefaultContext)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple,
 
 from . import logs, retirement, signals
 from .activations import read_journal
+from .attempt_context import share_decimals
 from .client import Client
 from .context import optional_ms
 from .definitions import ATTRIBUTE, Definition, Schedule, derive_name, guarded
@@ -81,12 +82,14 @@ class Worker:
         processes: Runs tasks and named steps in this many child processes, one at a time in each. A timeout, a
             cancellation, a crash or a limit then ends only that child. Each child imports the program again. Workflow
             functions and `ctx.run` stay in this process, and `concurrency` applies only to them.
+        share_decimal_context: The attempts in a process use one `decimal` context instead of copies, so that a change
+            to `decimal.getcontext()` lasts. It also reaches the attempts that are running.
     """
 
     def __init__(
         self, client: Client | None = None, *, concurrency: int = 16, cache: int = 1000,
         middleware: Sequence[Middleware] = (), max_calls: int | None = None, max_memory: int | None = None,
-        exit_when_stuck: bool | None = None, processes: int | None = None,
+        exit_when_stuck: bool | None = None, processes: int | None = None, share_decimal_context: bool = False,
     ) -> None:
         for name, limit in ("max_calls", max_calls), ("max_memory", max_memory), ("processes", processes):
             if limit is not None and (type(limit) is not int or limit < 1):
@@ -102,6 +105,7 @@ class Worker:
         self._concurrency = concurrency
         self._cache = cache
         self._processes = processes
+        self._shares_decimals = share_decimal_context
         self._loader: Loader | None = None  # A framework may have its own way to load the program in a child.
         self._middleware = checked(middleware)
         self._stop: Callable[[], object] | None = None
@@ -368,6 +372,8 @@ class Worker:
             raise SystemExit(retirement.EXIT_CODE)
 
     async def _take_calls(self, steps: StepLoop) -> None:
+        if self._shares_decimals:
+            share_decimals()
         if _in_pool():
             if any(self._limits):
                 logs.log.warning("max_calls, max_memory and exit_when_stuck have no effect in a pool program")

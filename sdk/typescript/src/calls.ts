@@ -455,6 +455,9 @@ export class Slots {
 
   /** The process cannot exit before its other attempts have ended, so it takes new calls until then. */
   #noteStuck({ process, instance }: Attempt): void {
+    console.error(
+      `warning: a retry of ${process} in workflow ${instance} waits until this attempt ends or the worker exits; with exitWhenStuck: false, it would not wait`,
+    );
     this.#awaited ??= new Set(this.#running);
     this.retire?.(`${process} in workflow ${instance} is stuck`, this.#awaited.size === 0);
   }

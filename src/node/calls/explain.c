@@ -146,7 +146,8 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		return "paused";
 	}
 	if (!for_queue && stops_hold_retry(node, call)) {
-		buffer_append_string(message, "waiting for the last attempt to end, or for its worker to exit");
+		buffer_append_string(message, "exit_when_stuck (exitWhenStuck) holds the retry: waiting for the last "
+		                              "attempt to end, or for its worker to exit");
 		return "stopping";
 	}
 	if (for_queue ? code_call_awaits_answer(call) : stops_hold(node, call))

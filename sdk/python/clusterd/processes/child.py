@@ -32,6 +32,7 @@ from pathlib import Path
 from typing import Any, Iterator, Mapping, NamedTuple
 
 from .. import logs, masking, signals, surroundings
+from ..attempt_context import share_decimals
 from ..calls import CANCELLED, Call, Code, Result, failure, failure_of_arguments, prepare_step
 from ..client import Client
 from ..errors import Error, storable
@@ -51,6 +52,7 @@ class Setup(NamedTuple):
     limits: Limits
     secrets: frozenset[str]  # The program may have removed them from the environment.
     decimals: decimal.Context
+    shares_decimals: bool
     start_method: str
     test_node: Transport | None
 
@@ -222,6 +224,8 @@ def main(connection: Connection, parent: Connection) -> None:
             if setup.test_node:
                 stack.enter_context(surroundings.entering(setup.test_node))
             server = _Server(connection, setup)
+            if setup.shares_decimals:
+                share_decimals()
         except Exception as error:
             with contextlib.suppress(ConnectionError):
                 connection.send(("broken", str(error) if isinstance(error, Error) else traceback.format_exc()))

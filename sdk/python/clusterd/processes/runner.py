@@ -14,6 +14,7 @@ import time
 from typing import Any, AsyncIterator, Callable
 
 from .. import masking, surroundings
+from ..attempt_context import shares_decimals
 from ..calls import Attempt, Call, Result, Runner, failure
 from ..definitions import Definition
 from ..errors import Error
@@ -46,7 +47,7 @@ class ProcessRunner(Runner):
     async def children(self, load: Loader, limits: Limits, is_stopped: Callable[[], bool]) -> AsyncIterator[None]:
         """Waits until all children are ready. Raises Error if one of them cannot load the program."""
         setup = pickle.dumps(Setup(
-            load, list(self._definitions), limits, masking.known_forms(), decimal.getcontext(),
+            load, list(self._definitions), limits, masking.known_forms(), decimal.getcontext(), shares_decimals(),
             multiprocessing.get_start_method() or "spawn", surroundings.current(),
         ))
         threads = [in_thread(functools.partial(self._supervise, setup)) for _ in range(self._concurrency)]
