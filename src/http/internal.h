@@ -270,6 +270,7 @@ void reply_state(struct exchange *exchange, const char *table); /* of the instan
  * with its diagnostics as objects. */
 bool sources_read(struct exchange *exchange, Clusterd__Wire__Register *body, struct slice *secrets);
 void sources_send(struct exchange *exchange);
+void sources_send_strict(struct exchange *exchange); /* also warns of each volume that the plan leaves behind */
 
 /* routes_secrets.c. Returns false if it has refused a secret that came over plain HTTP. */
 bool secret_check_transport(struct exchange *exchange);

@@ -1,4 +1,5 @@
 /* The routes that register .flow files and show what is registered. Running or planning jobs is a registration, too. */
+#include "base/json_reader.h"
 #include "http/internal.h"
 #include "queries/workflows.h"
 #include "wire/content.h"
@@ -88,9 +89,8 @@ static bool refused(struct exchange *exchange, const Clusterd__Wire__Error *erro
 	return true;
 }
 
-static void registered(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+static void reply_registered(struct exchange *exchange, struct slice payload, struct slice volumes)
 {
-	(void)response;
 	struct buffer warnings = BUFFER_EMPTY;
 	struct json_iterator members;
 	struct slice name;
@@ -105,10 +105,31 @@ static void registered(struct exchange *exchange, const Clusterd__Wire__Response
 			json_write_raw(&exchange->json, NULL, value);
 		}
 	}
+	JSON_EACH (volume, volumes) {
+		if (json_is(json_get(volume, "change"), "left"))
+			buffer_format(&warnings,
+			              "warning: job %s leaves its volume %s behind, with its data; over HTTP, `strict` "
+			              "refuses only routes\n",
+			              json_keep(&exchange->arena, json_get(volume, "job")),
+			              json_keep(&exchange->arena, json_get(volume, "name")));
+	}
 	write_diagnostics(&exchange->json, buffer_string(&warnings));
 	json_end_object(&exchange->json);
 	buffer_finish(&warnings);
 	reply_json(exchange);
+}
+
+static void registered(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	reply_registered(exchange, payload, SLICE(""));
+}
+
+/* Only clusterctl refuses such a change, because it asks the nodes whether a volume has been written. */
+static void registered_strict(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	reply_registered(exchange, payload, json_get(json_get(payload, "plan"), "volumes"));
 }
 
 /* --- registering -------------------------------------------------------------------------------------------------- */
@@ -216,6 +237,12 @@ void sources_send(struct exchange *exchange)
 {
 	exchange->native.failed = refused;
 	native_send(&exchange->native, SLICE(""), registered);
+}
+
+void sources_send_strict(struct exchange *exchange)
+{
+	exchange->native.failed = refused;
+	native_send(&exchange->native, SLICE(""), registered_strict);
 }
 
 static void send_sources(struct exchange *exchange, bool are_jobs)

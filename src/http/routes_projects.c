@@ -121,7 +121,7 @@ static void up(struct exchange *exchange)
 	body->project->strict = parameter_number(exchange, "strict") != 0;
 	body->private_files = true;
 	if (sources_read(exchange, body, &secrets) && read_secrets(exchange, body, secrets))
-		sources_send(exchange);
+		(body->project->strict ? sources_send_strict : sources_send)(exchange);
 }
 
 /* The action is the last segment of the route's path. */
@@ -161,7 +161,8 @@ const struct route project_routes[] = {
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
 	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE ",secrets?:{*:string}}",
 	 .parameters = PARAMETERS(NAME, EXPECTED, QUERY("remove_orphans", AS_BOOL, "Stop the services that the body lacks"),
-		QUERY("strict", AS_BOOL, "Refuse a route that another job has, now and in later reverts"),
+		QUERY("strict", AS_BOOL,
+		      "Refuse a route that another job has, now and in later reverts; warn of a volume that is left behind"),
 		DRY_RUN, QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
 	{"POST", "/v1/projects/{name}/apply", "applyProject",
 	 "Make definitions a project; the body is a .flow file, or a JSON object with files and attachments", apply,

@@ -197,6 +197,18 @@ class Apply(NodeTest):
         self.assertIn(b"give one of them another host", up("later", "?strict=true").body)
         self.assertIn(b"no longer strict", up("earlier", "").body)
 
+    def test_a_strict_up_over_http_warns_of_a_volume_that_it_leaves_behind(self):
+        def warnings(volume, query=""):
+            response = self.node.request("POST", f"/v1/projects/left/up?strict=true{query}", f"""job left_db {{
+                {SERVES}  project = {{name: "left", service: "db"}}  volumes = {{{volume}: "data"}} }}""")
+            return " ".join(each["message"] for each in response.json["diagnostics"])
+
+        self.assertNotIn("behind", warnings("old"))
+        until(lambda: self.node.sql("SELECT 1 FROM volume WHERE job = 'left_db' AND created"))
+        self.assertNotIn("behind", warnings("old"))
+        for query in "&dry_run=true", "":
+            self.assertIn("job left_db leaves its volume old behind", warnings("new", query))
+
     def test_other_plans(self):
         self.assertIn("+ worker planned: started",
                       self.ctl("deploy", "--name", "planned", "--no-files", "--dry-run", "--", "true", code=1))
