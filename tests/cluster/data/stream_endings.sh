@@ -55,13 +55,17 @@ spawn a stream topic publish stream <>quiet
 spawn a ending collection publish ending < <(line_after isolated >/dev/null)
 spawn a service service announce service -- cat
 spawn a kept service announce kept -- cat
+spawn a patient_stream topic publish patient_stream --keep-running <>quiet
+spawn a patient_ending collection publish patient_ending --keep-running < <(line_after isolated >/dev/null)
+spawn a patient_service service announce patient_service --keep-running -- cat
+replaced=({,patient_}{stream,ending,service}) frozen=()
 launch cut "$examples/leader" "$node" chair 100000 >leader.out 2>leader.log &
 process[leader]=$!
 for name in tail lost idle resumed bulk brief pair killed; do says "$name has a subscriber" ${name}_reader.log ^connected; done
-for name in stream ending service kept; do says "$name is listed" $name.log "ed at "; done
+for name in "${replaced[@]}" kept; do says "$name is listed" "$name.log" "ed at "; done
 says "a call is under way" called 1
 says "the example leads" leader.out ^round
-frozen=("${process[stream]}" "${process[ending]}" "${process[service]}" "${process[kept]}")
+for name in "${replaced[@]}" kept; do frozen+=("${process[$name]}"); done
 kill -STOP "${frozen[@]}"
 is_live() { ! tail -n 1 idle_reader.out | grep -q '"stale"'; }
 until_true "a subscriber is live" is_live
@@ -113,13 +117,21 @@ says "also by a marker" lost_reader.out '"stale".*messages may be missing'
 fails "the directory ends a call to a silent machine" caller "no longer lists it"
 fails "the example leader reports its loss, not a timeout" leader "lost election/chair"
 
-for name in stream ending service kept; do until_true "$name has lost its name" unlisted $name; done
-spawn a new_stream topic publish stream <>quiet
-spawn a new_ending collection publish ending <>quiet
-spawn a new_service service announce service -- cat
-for name in stream ending service; do says "$name has a successor" new_$name.log "ed at "; done
+for name in "${replaced[@]}" kept; do until_true "$name has lost its name" unlisted "$name"; done
+for kind in "" patient_; do
+	spawn a "new_${kind}stream" topic publish "${kind}stream" <>quiet
+	spawn a "new_${kind}ending" collection publish "${kind}ending" <>quiet
+	spawn a "new_${kind}service" service announce "${kind}service" -- cat
+done
+for name in "${replaced[@]}"; do says "$name has a successor" "new_$name.log" "ed at "; done
 kill -CONT "${frozen[@]}"
-for name in stream ending service; do fails "the replaced $name fails" $name "taken over the name"; done
+for name in stream ending service; do fails "the replaced $name fails" $name "taken over the name.*--keep-running"; done
+wait "${process[patient_ending]}" || fail "a replaced publisher fails despite --keep-running"
+for name in patient_{stream,service}; do
+	says "$name only warns" "$name.log" "warning: another program has taken over"
+	kill "${process[new_$name]}"
+	says "and gets its name back" "$name.log" "lists \"$name\" again"
+done
 says "a name that stayed free is taken again" kept.log 'lists "kept" again'
 
 same "a repeated failure is reported once" "$(grep -c refused killed_reader.log)" 1

@@ -2,6 +2,8 @@
 #include "command.h"
 #include "markers.h"
 
+#define KEEP_RUNNING_HELP "if another program takes over the name, warn, and take it again when it is free"
+
 static const struct command_line commands[] = {
 	{
 		.words = "topic list",
@@ -44,6 +46,7 @@ static const struct command_line commands[] = {
                                  "listen at the node's address, so that other machines can connect"},
 				{"--drop-unreachable", NULL, NULL,
                                  "drop a subscriber whose session has expired and whose machine does not answer"},
+				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
 			},
 		.run = run_topic_publish,
 	},
@@ -86,6 +89,7 @@ static const struct command_line commands[] = {
 				{"--partition", NULL, "N/M", "publish partition N of M, counting from 0"},
 				{"--drop-unreachable", NULL, NULL,
                                  "drop a subscriber whose session has expired and whose machine does not answer"},
+				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
 			},
 		.run = run_collection_publish,
 	},
@@ -126,6 +130,7 @@ static const struct command_line commands[] = {
                                  "listen at the node's address, so that other machines can connect"},
 				{"--reply-timeout", NULL, "DURATION",
                                  "send one request at a time, and restart COMMAND if it does not reply in this time"},
+				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
 			},
 		.run = run_service_announce,
 	},

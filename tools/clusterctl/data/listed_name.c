@@ -22,13 +22,15 @@ bool listed_name_update(struct listed_name *name, const struct clusterd_error *n
 		*error = *news;
 		return false;
 	}
-	if (is_taken(news->code)) {
+	if (is_taken(news->code) && !name->keeps_running) {
 		error->code = news->code;
-		snprintf(error->text, sizeof error->text, "another program has taken over the name: %.400s",
-		         news->text);
+		snprintf(error->text, sizeof error->text,
+		         "another program has taken over the name: %.380s" LISTED_NAME_HINT, news->text);
 		return false;
 	}
-	if (news->code != name->reported)
+	if (news->code != name->reported && is_taken(news->code))
+		print_error("warning: another program has taken over the name: %s; retrying", news->text);
+	else if (news->code != name->reported)
 		print_error("warning: the cluster no longer lists \"%s\" (%s); retrying", name->text, news->text);
 	name->reported = news->code;
 	return true;

@@ -5,8 +5,11 @@
 
 #include "client/clusterd.h"
 
+#define LISTED_NAME_HINT "; with --keep-running, this is only a warning"
+
 struct listed_name {
 	const char *text;
+	bool keeps_running; /* when another program has taken the name */
 	bool was_listed;
 	int reported; /* the code of the last warning; 0: the name is listed */
 };

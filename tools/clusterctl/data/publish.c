@@ -204,6 +204,14 @@ static int end_stream(struct feeder *feeder, int timeout)
 	return code;
 }
 
+static int report_successor(const struct listed_name *name)
+{
+	if (!name->keeps_running)
+		return FAIL_WITH(EXIT_FAILED, "another program has taken over the name \"%s\"" LISTED_NAME_HINT, name->text);
+	print_error("warning: another program has taken over the name \"%s\"", name->text);
+	return EXIT_DONE;
+}
+
 /* Whoever interrupts it has not ended the stream: another publisher may go on with it at once. Subscribers take the end of it in their own
  * time, as they do all before it. */
 static int finish(struct feeder *feeder, const char *topic)
@@ -219,7 +227,7 @@ static int finish(struct feeder *feeder, const char *topic)
 	if (feeder->failed)
 		code = report_failure(context, &feeder->error);
 	else if (!feeder->interrupted && listing_is_replaced(feeder->publisher->listing, client_left(deadline)))
-		code = FAIL_WITH(EXIT_FAILED, "another program has taken over the name \"%s\"", topic);
+		code = report_successor(&feeder->name);
 	if (clusterd_publisher_withdraw(feeder->publisher, client_left(deadline), &feeder->error) != 0)
 		warn_not_withdrawn(topic, &feeder->error);
 	if (feeder->collection != NULL)
@@ -234,6 +242,7 @@ static int publish(struct context *context, const struct arguments *arguments,
                    struct clusterd_publisher_options *options, bool collection, bool keeper)
 {
 	struct feeder feeder = {.context = context, .name.text = arguments->values[0]};
+	feeder.name.keeps_running = flag_given(arguments, "--keep-running");
 	options->topic = arguments->values[0];
 	options->schema = flag_value(arguments, "--schema");
 	options->advertise = flag_value(arguments, "--advertise");

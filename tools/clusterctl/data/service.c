@@ -268,6 +268,7 @@ int run_service_announce(struct context *context, const struct arguments *argume
 {
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
 	struct server server = {.context = context, .name.text = arguments->values[0]};
+	server.name.keeps_running = flag_given(arguments, "--keep-running");
 	STAILQ_INIT(&server.asked);
 	STAILQ_INIT(&server.waiting);
 	if (arguments->rest_count == 0) {
