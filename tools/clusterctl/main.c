@@ -4,6 +4,7 @@
 #include "help.h"
 #include "hints.h"
 #include "safe_streams.h"
+#include "typed_command.h"
 
 #include "base/json.h"
 #include "base/log.h"
@@ -500,5 +501,6 @@ int main(int argc, char **argv)
 {
 	child_shim_main(argc, argv);
 	safe_streams_install();
+	typed_command_keep(argc, argv);
 	return end_output(run(argc, argv));
 }

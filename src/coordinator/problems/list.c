@@ -2,6 +2,7 @@
 #include "coordinator/problems/list.h"
 
 #include "base/buffer.h"
+#include "base/shell_word.h"
 #include "base/utf8.h"
 
 #include <assert.h>
@@ -203,17 +204,6 @@ void problem_remedy(struct problem_list *list, struct problem *problem, const ch
 		problem->remedy = keep_line(list, slice_of(remedy), REMEDY_MAX);
 }
 
-/* The name of a node can be any text of up to 64 bytes. */
-static void append_word(struct buffer *out, struct slice word)
-{
-	bool plain = strspn(word.data, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-") ==
-	             word.size;
-	buffer_append_string(out, plain ? "" : "'");
-	for (size_t i = 0; i < word.size; i++)
-		buffer_append_slice(out, word.data[i] == '\'' ? SLICE("'\\''") : (struct slice){word.data + i, 1});
-	buffer_append_string(out, plain ? "" : "'");
-}
-
 struct problem_row problem_describe(struct problem_list *list, const struct problem *problem)
 {
 	const struct kind *kind = &kinds[problem->kind];
@@ -225,7 +215,7 @@ struct problem_row problem_describe(struct problem_list *list, const struct prob
 		else if (*++at == 'S')
 			buffer_append_slice(&remedy, problem->subject);
 		else if (*at == 'W')
-			append_word(&remedy, problem->subject);
+			shell_word_append(&remedy, problem->subject.data);
 		else
 			buffer_format(&remedy, "%" PRIu64, *at == 'I' ? problem->instance : problem->job);
 	}

@@ -14,6 +14,7 @@ recover() { # OPTION...: the output is in recover.log
 	until_true "recover waits for the node" grep -q "^Waiting for" recover.log
 	start a
 	wait $recovery || fail "recover has failed"
+	has "it names the new node" "$(cat recover.log)" "is node $(value_of a "SELECT id FROM node WHERE state = 'alive'") of a new cluster"
 	! grep -E 'start it with:|until you run' recover.log || fail "recover asks for steps that it takes itself"
 }
 stop_with_task() { # WHAT

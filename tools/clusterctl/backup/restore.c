@@ -6,6 +6,7 @@
 #include "base/json_reader.h"
 #include "executor/files/file_io.h"
 #include "files.h"
+#include "typed_command.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -94,6 +95,25 @@ static void name_earlier_backup(const struct backup_snapshots *snapshots, const 
 	}
 }
 
+/* Prints the command for the newest backup of each cluster. `machine recover` passes on the one that its user has typed. */
+static void print_branches(struct backup *backup, const struct backup_snapshots *snapshots)
+{
+	const char *outer = getenv("CLUSTERD_TYPED_COMMAND");
+	const char *remark = ", which has the newest backup";
+	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
+		const struct backup_snapshot *newest = snapshots->all;
+		while (newest < one && !(newest->is_last && strcmp(newest->cluster, one->cluster) == 0))
+			newest++;
+		if (!one->is_last || newest != one)
+			continue;
+		fprintf(stderr, "For the %s cluster %s%s:\n  %s\n",
+		        strcmp(one->cluster, one->origin) == 0 ? "original" : "restored", one->cluster, remark,
+		        outer != NULL ? backup_format(backup, "%s %s", outer, one->id)
+		                      : typed_command_with(context_of(backup), one->id));
+		remark = "";
+	}
+}
+
 /* No task waits for a host path, and one that started on an empty directory would look healthy. */
 static bool name_host_paths(const struct backup_snapshots *snapshots)
 {
@@ -114,8 +134,8 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 	int code = backup_read_snapshots(backup, &snapshots);
 	if (code == EXIT_DONE)
 		code = backup_choose(&snapshots, id, "", &last);
-	if (code == EXIT_DONE && id[0] == '\0')
-		code = backup_need_one_branch(&snapshots);
+	if (code == EXIT_DONE && id[0] == '\0' && (code = backup_need_one_branch(&snapshots)) != EXIT_DONE)
+		print_branches(backup, &snapshots);
 	if (code == EXIT_DONE)
 		code = backup_need_stage(backup, getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp");
 	if (code != EXIT_DONE)

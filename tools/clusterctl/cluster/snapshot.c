@@ -235,12 +235,12 @@ int run_snapshot_restore(struct context *context, const struct arguments *argume
 	printf("%s\n", restored.cluster_id);
 	fflush(stdout);
 	tell_revived(arguments->values[0]);
-	if (strcmp(context->arguments->command->words, "recover") == 0) /* It prints the steps that remain. */
-		return EXIT_DONE;
+	bool recovers = strcmp(context->arguments->command->words, "recover") == 0; /* It prints the steps that remain. */
 	fprintf(stderr,
-	        "clusterctl: %s is node %" PRIu64 " of a new cluster, whose log starts after entry %" PRIu64
-	        "; start it with:\n",
-	        context->data_dir, restored.node_id, restored.index);
+	        "clusterctl: %s is node %" PRIu64 " of a new cluster, whose log starts after entry %" PRIu64 "%s\n",
+	        context->data_dir, restored.node_id, restored.index, recovers ? "" : "; start it with:");
+	if (recovers)
+		return EXIT_DONE;
 	fprintf(stderr, "  clusterd --data-dir %s\n", context->data_dir);
 	if (paused)
 		fprintf(stderr,

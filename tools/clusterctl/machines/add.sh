@@ -59,6 +59,7 @@ recover() ( # [-- COMMAND...]
 	printf '%s\n' "$variables" | tr '\r' '\n' | sed '/^[[:space:]]*\(#\|$\)/d' >variables
 	while IFS= read -r line; do export "${line?}"; done <variables
 	printf %s "$password" >password
+	export CLUSTERD_TYPED_COMMAND="$typed"
 	ctl recover ${backup:+"$backup"} --repository "$repository" --password-file password --host-paths --timeout "$patience" \
 		${paused:+--paused} ${heir:+--node "$heir"} "$@" >&2
 )

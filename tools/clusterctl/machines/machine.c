@@ -3,6 +3,7 @@
 #include "ask.h"
 #include "remote.h"
 #include "saved_context.h"
+#include "typed_command.h"
 
 #include "base/cluster_id.h"
 #include "discovery/whole_file.h"
@@ -257,6 +258,7 @@ static int recover(struct context *context, const struct arguments *arguments, s
 	const char *const settings[] = {
 		"cluster", saved->fields[SAVED_CLUSTER][0] != '\0' ? saved->fields[SAVED_CLUSTER] : "recovered",
 		"first", "yes", "join", "", "names_in_use", "", "replace", "yes", "host", host,
+		"typed", typed_command_with(context, NULL),
 		"survivor", status_text(&context->arena, &report, "node"),
 		"repository", flag_value(arguments, "--repository"), "password", password, "variables", variables,
 		"backup", arguments->value_count > 1 ? arguments->values[1] : "", "heir", flag_value(arguments, "--node"),
