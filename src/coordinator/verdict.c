@@ -46,8 +46,9 @@ static bool stays_unhealthy(const struct verdict_facts *facts, struct verdict_wa
 	msec begun = watch->since + check->grace_ms;
 	msec took = watch->unhealthy_at > begun ? watch->unhealthy_at - begun : 0;
 	msec round = check->interval_ms + msec_earlier(took, check->timeout_ms);
-	return facts->unhealthy != 0 && (watch->cause == BECAUSE_UNHEALTHY ||
-	                                 (check->retries > 0 && now > watch->unhealthy_at + check->retries * round));
+	bool is_late = check->retries > 0 && now > watch->unhealthy_at + check->retries * round &&
+	               facts->unhealthy_age >= VERDICT_STARTUP_FACTOR * facts->previous_startup;
+	return facts->unhealthy != 0 && (watch->cause == BECAUSE_UNHEALTHY || is_late);
 }
 
 /* The first rule that applies decides. */
@@ -58,6 +59,8 @@ static enum verdict_cause find_cause(const struct verdict_facts *facts, struct v
 	bool is_unhealthy = stays_unhealthy(facts, watch, now);
 	watch->troubled_at = watch->is_troubled ? watch->troubled_at : now;
 	watch->is_troubled = has_failed || (has_completed && !facts->is_complete && facts->absent.size == 0);
+	watch->locked_out_at = watch->is_locked_out ? watch->locked_out_at : now;
+	watch->is_locked_out = facts->is_locked_out;
 	if (has_failed && facts->has_new_secret)
 		return BECAUSE_SECRET;
 	if (facts->rollout == ROLLOUT_REVERTING)
@@ -72,7 +75,8 @@ static enum verdict_cause find_cause(const struct verdict_facts *facts, struct v
 		return BECAUSE_ABSENT_NODES;
 	if (is_unhealthy)
 		return BECAUSE_UNHEALTHY;
-	if (facts->is_locked_out)
+	if (facts->is_locked_out &&
+	    (watch->cause == BECAUSE_PORT_TAKEN || now >= watch->locked_out_at + VERDICT_PORT_MS))
 		return BECAUSE_PORT_TAKEN;
 	if (watch->is_troubled &&
 	    (watch->cause == BECAUSE_NOT_RECOVERED || now >= watch->troubled_at + VERDICT_RECOVERY_MS))
@@ -134,6 +138,14 @@ void verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watc
 bool verdict_undoes(const struct verdict_facts *facts)
 {
 	return facts->rollout == ROLLOUT_RUNNING && facts->falls_back && facts->awaited.undo && !facts->has_data;
+}
+
+void verdict_explain_undo(const struct verdict_facts *facts, struct buffer *reason)
+{
+	buffer_append_string(reason, "; the update is undone");
+	if (facts->unhealthy != 0)
+		buffer_append_string(reason, ". If the service needs longer to start, raise the start_period of its "
+		                             "healthcheck, or set deploy.update_config.failure_action to pause");
 }
 
 bool verdict_has_data(const struct job_settings *settings)

@@ -14,6 +14,8 @@
 #define VERDICT_RECOVERY_MS 60000 /* A new service may crash for this long, as many do until their database responds. */
 #define VERDICT_STABLE_MS 60000   /* A task that has run for this long shows that its version works. */
 #define VERDICT_CRASHES 2         /* Otherwise, this many failures of one task show that it does not. */
+#define VERDICT_PORT_MS 15000     /* Another project may hold a port for this long, while it is handed over. */
+#define VERDICT_STARTUP_FACTOR 2  /* An update may need this many times as long to start as its predecessor. */
 #define VERDICT_REASON_MAX 1500   /* bytes */
 #define VERDICT_SECRETS " (changed secrets: %.*s)" /* It follows the reason for a failure. */
 
@@ -56,6 +58,8 @@ struct verdict_facts {
 	bool has_begun;                 /* A task of this version runs. */
 	bool is_locked_out;             /* Other projects hold one of its ports on every node that could run it. */
 	uint64_t unhealthy;             /* The oldest allocation of this version that fails its health check, or 0. */
+	msec unhealthy_age;             /* How long ago that one has started. */
+	msec previous_startup;          /* How long the version before this update needed to become healthy, or 0. */
 	struct catalog_awaited awaited; /* All of it is 0 unless a command of its project has asked for it. */
 	struct slice failure;           /* Why the rollout has failed, or else the last task. */
 	struct slice secrets;           /* The names of the changed secrets. */
@@ -70,6 +74,8 @@ struct verdict_watch {
 	msec since; /* No task of this version ran before this time. */
 	bool is_troubled;
 	msec troubled_at;
+	bool is_locked_out;
+	msec locked_out_at;
 	uint64_t unhealthy;
 	msec unhealthy_at;
 };
@@ -78,6 +84,8 @@ struct verdict_watch {
 void verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now, struct buffer *reason);
 /* Whether an update that does not become healthy is undone, so that the previous version returns. */
 bool verdict_undoes(const struct verdict_facts *facts);
+/* Appends to the reason for a failure that the update is undone, and how to prevent that. */
+void verdict_explain_undo(const struct verdict_facts *facts, struct buffer *reason);
 bool verdict_has_data(const struct job_settings *settings);
 /* Whether a failed update still completes if all tasks have the new version and become healthy. They may have migrated
  * their data, which the previous version could then not read. */

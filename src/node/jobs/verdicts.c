@@ -39,6 +39,9 @@ static struct verdict_facts rollout_facts(const struct node *node, const struct 
 	};
 	if (job->definition->job->project.size != 0 && job_kind(job) != JOB_WORKER)
 		catalog_awaited_read(node->catalog, job->definition->name, job->id, &facts.awaited);
+	if (facts.awaited.retries > 0 && facts.falls_back && rollout->state == ROLLOUT_RUNNING)
+		catalog_startup_read(node->catalog, job->definition->name, rollout->previous->version,
+		                     &facts.previous_startup);
 	return facts;
 }
 
@@ -80,6 +83,7 @@ static void count_tasks(const struct node *node, const struct job *job, struct v
 		if (is_new && one->checked && !one->healthy && contact_has(node, one->node) &&
 		    (facts->unhealthy == 0 || one->id < facts->unhealthy)) {
 			facts->unhealthy = one->id;
+			facts->unhealthy_age = node_time(node) - one->started_ms;
 			describe_check(node, one, &texts->check);
 		}
 	}
@@ -163,6 +167,8 @@ uint64_t verdicts_fail_late(struct node *node, const struct job *job, const char
 	struct slice cause = facts.obstacle.size != 0 ? facts.obstacle : facts.check;
 	buffer_format(&reason, "%s%s", what, cause.size != 0 ? ": " : "");
 	buffer_append_in_one_line(&reason, cause);
+	if (verdict_undoes(&facts))
+		verdict_explain_undo(&facts, &reason);
 	struct command command = {.kind = COMMAND_ROLLOUT,
 	                          .rollout = {job->id, verdict_undoes(&facts) ? ROLLOUT_UNDO : ROLLOUT_FAIL, 0,
 	                                      job->rollout.revision, buffer_slice(&reason)}};
@@ -188,6 +194,8 @@ static void judge(struct node *node, const struct job *job, struct judged_job *j
 		.kind = COMMAND_ROLLOUT,
 		.rollout = {job->id, ROLLOUT_JUDGE, cause, job->verdict.entry, buffer_slice(&reason)}};
 	if (cause == BECAUSE_UNHEALTHY && verdict_undoes(&facts) && !machine_settings(node->machine)->paused) {
+		verdict_explain_undo(&facts, &reason);
+		command.rollout.reason = buffer_slice(&reason);
 		command.rollout.action = ROLLOUT_UNDO;
 		command.rollout.revision = job->rollout.revision;
 	}

@@ -92,7 +92,44 @@ static void an_awaited_unhealthy_update_is_undone(void **state)
 	assert_verdict(world, "not_healthy_yet", "not healthy");
 	PASS(world, 4000, .unhealthy = 2);
 	assert_verdict(world, "fell_back", "unhealthy: its healthcheck");
+	assert_verdict(world, "fell_back", "is undone. If the service needs longer to start, raise the start_period");
 	assert_int_equal(running_version(world), 1);
+}
+
+static struct placing_world *serve_after(void **state, msec startup)
+{
+	node_comes(*state, ALICE, "alice", "{}");
+	up(*state, WEB("old", CHECKED), "");
+	PASS(*state, startup, .unhealthy = 1);
+	PASS(*state, 1000, 0);
+	return *state;
+}
+
+static void assert_undone_after(struct placing_world *world, const char *source, msec time)
+{
+	up(world, source, WAITS("true"));
+	PASS(world, STEP_MS, 0);
+	uint32_t version = web(world)->definition->version;
+	PASS(world, time - 1000, .unhealthy = version);
+	assert_verdict(world, "not_healthy_yet", "not healthy");
+	PASS(world, 3500, .unhealthy = version);
+	assert_verdict(world, "fell_back", "start_period");
+}
+
+static void an_update_gets_twice_the_time_of_its_predecessor(void **state)
+{
+	struct placing_world *world = serve_after(state, 10000);
+	PASS(world, 5000, .unhealthy = 1); /* A later recovery is no start. */
+	PASS(world, 1000, 0);
+	up(world, WEB("old", CHECKED "count = 2"), ""); /* This version keeps the task, and so its time. */
+	PASS(world, 1000, 0);
+	assert_undone_after(world, WEB("new", CHECKED "count = 2"), 20000);
+	assert_undone_after(world, WEB("newer", CHECKED "count = 2"), 20000);
+}
+
+static void a_slow_predecessor_does_not_extend_the_deadline(void **state)
+{
+	assert_undone_after(serve_after(state, 70000), WEB("new", CHECKED), 100000);
 }
 
 static void another_update_has_until_its_deadline(void **state)
@@ -193,7 +230,9 @@ static void a_port_of_another_project_fails_an_update_until_it_is_free(void **st
 	change(world, SERVICE("blog", "x", "ports = {http: 8080}"), (struct project_change){.name = SLICE("blog")});
 	PASS(world, 1000, 0);
 	up(world, WEB("x", "ports = {http: 8080}"), "");
-	PASS(world, 1000, 0);
+	PASS(world, 14000, 0);
+	assert_verdict(world, "blocked", "held by job blog_web");
+	PASS(world, 2000, 0);
 	assert_verdict(world, "port_taken", "port 8080 on alice is held by job blog_web of the project blog");
 	change(world, "", (struct project_change){.name = SLICE("blog"), .action = PROJECT_DOWN});
 	node_fixture_pass(&world->fixture, 1000);
@@ -221,6 +260,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(an_awaited_unhealthy_update_is_undone),
+		TEST(an_update_gets_twice_the_time_of_its_predecessor),
+		TEST(a_slow_predecessor_does_not_extend_the_deadline),
 		TEST(another_update_has_until_its_deadline),
 		TEST(an_unhealthy_update_that_is_kept_can_still_succeed),
 		TEST(an_update_with_data_completes_even_after_its_deadline),

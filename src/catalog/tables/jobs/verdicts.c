@@ -59,6 +59,22 @@ int catalog_awaited_end(struct catalog *catalog, struct slice job_name, uint64_t
 	return STATEMENT_RUN(catalog, STATEMENT_AWAITED_END, sql_name(job_name), sql_number(job));
 }
 
+int catalog_startup_put(struct catalog *catalog, struct slice job_name, uint32_t version, msec time)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_STARTUP_PUT, sql_name(job_name), sql_number(version), sql_number(time));
+}
+
+int catalog_startup_read(struct catalog *catalog, struct slice job_name, uint32_t version, msec *ret_time)
+{
+	sqlite3_stmt *row;
+	int result = STATEMENT_BIND(catalog, STATEMENT_STARTUP_READ, &row, sql_name(job_name), sql_number(version));
+	if (result != 0)
+		return result;
+	if ((result = statement_row(catalog, row)) >= 0)
+		*ret_time = result == 1 ? (msec)column_number(row, 0) : 0;
+	return end(row, result);
+}
+
 int catalog_crash_history(struct catalog *catalog, struct slice job_name, uint32_t version, bool with_builds, msec now,
                           struct catalog_crash_history *ret_history)
 {

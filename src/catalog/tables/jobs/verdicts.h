@@ -40,6 +40,8 @@ struct catalog_awaited { ROW_MEMBERS(AWAITED_COLUMNS) };
 	X(STATEMENT_AWAITED_DELETE, "DELETE FROM awaited_service WHERE job_name = ?1") \
 	X(STATEMENT_AWAITED_READ, "SELECT " ROW_NAMES(AWAITED_COLUMNS) AWAITED_ROW) \
 	X(STATEMENT_AWAITED_END, "DELETE" AWAITED_ROW) \
+	X(STATEMENT_STARTUP_PUT, "INSERT OR IGNORE INTO job_setting VALUES (?1, ?2, 'startup_ms', ?3)") \
+	X(STATEMENT_STARTUP_READ, "SELECT value FROM job_setting WHERE name = ?1 AND version = ?2 AND setting = 'startup_ms'") \
 	X(STATEMENT_CRASH_HISTORY, "SELECT max(failures), max(failures > 0 AND gave_up), max(longest) FROM (SELECT" \
 	  " sum(a.state = 'failed' AND a.exit_code IS NOT 0 AND a.backup_stop IS NOT 1) AS failures," \
 	  " j.state = 'failed' AS gave_up, max(coalesce(coalesce(a.finished_ms, ?3) - a.started_ms, 0)) AS longest" \
@@ -69,6 +71,10 @@ int catalog_awaited_put(struct catalog *catalog, struct slice job_name,
 /* These two ignore a row until the service's step has been applied to this job. */
 int catalog_awaited_read(struct catalog *catalog, struct slice job_name, uint64_t job, struct catalog_awaited *ret_row);
 int catalog_awaited_end(struct catalog *catalog, struct slice job_name, uint64_t job);
+
+/* How long a version needed to become healthy. The first value stays, and an unknown one is read as 0. */
+int catalog_startup_put(struct catalog *catalog, struct slice job_name, uint32_t version, msec time);
+int catalog_startup_read(struct catalog *catalog, struct slice job_name, uint32_t version, msec *ret_time);
 
 struct catalog_crash_history {
 	uint64_t failures; /* The most that any task of the version has had. */

@@ -1,4 +1,5 @@
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/networks.h"
 #include "coordinator/state/jobs/task_ends.h"
 
@@ -521,6 +522,8 @@ static int apply_change(struct machine *machine, const struct command_allocation
 		allocation->checked = true;
 		allocation->healthy = change->healthy;
 		allocation->checked_ms = machine->now;
+		if (change->healthy && (code = verdict_note_healthy(machine, allocation)) != 0)
+			return code;
 		break;
 	case ALLOCATION_EVENT_SERVING:
 		allocation->serving = change->healthy;

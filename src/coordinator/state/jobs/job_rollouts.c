@@ -154,6 +154,7 @@ int rollout_update(struct machine *machine, struct job *job, const struct defini
 	bool continues = rollout->state >= ROLLOUT_RUNNING && rollout->state <= ROLLOUT_COMPLETED &&
 	                 job_kind(job) != JOB_WORKER && job_same_tasks(machine, definition->job, job->definition->job);
 	int code = job_find_fallback(machine, job, &previous);
+	code = code != 0 ? code : verdict_keep_startup(machine, job, continues ? definition : NULL);
 	code = code != 0 ? code : job_set_version(machine, job, definition);
 	if (code != 0 || !has_rollouts(machine, job))
 		return code;

@@ -89,6 +89,37 @@ int verdict_note_secrets(struct machine *machine, struct job *job)
 	return code;
 }
 
+static int note_startup(struct machine *machine, const struct definition *definition, msec time)
+{
+	if (machine->version < FEATURE_STORED_FILES || definition->job->project.size == 0 ||
+	    definition->job->check.kind == JOB_CHECK_NONE || time <= 0)
+		return 0;
+	return catalog_startup_put(machine->catalog, definition->name, definition->version, time);
+}
+
+/* A task of an earlier or completed rollout may have been healthy before, under a release that did not record it. */
+int verdict_note_healthy(struct machine *machine, const struct allocation *allocation)
+{
+	const struct job *job = allocation->job;
+	bool is_starting = job->rollout.state != ROLLOUT_COMPLETED && allocation->id >= job->rollout.first_allocation &&
+	                   allocation->phase == ALLOCATION_RUNS && job_has_verdict(machine, job);
+	msec time = machine->now - allocation->started_ms;
+	return is_starting ? note_startup(machine, allocation->definition, time > 0 ? time : 1) : 0;
+}
+
+/* A version without a record, as from before an upgrade, cannot have needed longer than its whole rollout. */
+int verdict_keep_startup(struct machine *machine, const struct job *job, const struct definition *heir)
+{
+	const struct rollout *rollout = &job->rollout;
+	msec time = 0;
+	int code = catalog_startup_read(machine->catalog, job->definition->name, job->definition->version, &time);
+	if (code == 0 && time == 0 && rollout->state == ROLLOUT_COMPLETED) {
+		time = rollout->finished_ms - rollout->started_ms;
+		code = note_startup(machine, job->definition, time);
+	}
+	return code == 0 && heir != NULL ? note_startup(machine, heir, time) : code;
+}
+
 int verdict_reset(struct machine *machine, struct job *job)
 {
 	if (!job_has_verdict(machine, job))

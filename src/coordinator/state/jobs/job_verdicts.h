@@ -16,6 +16,11 @@ bool job_secret_has_failed(const struct job *job);
 int verdicts_load(struct machine *machine);
 /* Call it before a rollout starts, to note which secrets the running tasks lack. */
 int verdict_note_secrets(struct machine *machine, struct job *job);
+/* These record how long each version of a project's service needed to become healthy, since state machine version 9.
+ * Call the first when a task passes its check, and the second before an update. `heir` is the new version if that keeps
+ * the tasks, or else NULL. */
+int verdict_note_healthy(struct machine *machine, const struct allocation *allocation);
+int verdict_keep_startup(struct machine *machine, const struct job *job, const struct definition *heir);
 int verdict_reset(struct machine *machine, struct job *job);
 int verdict_record(struct machine *machine, const struct command *command);
 int verdict_forget(struct machine *machine, const struct job *job);
