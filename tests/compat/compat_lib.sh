@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to one of 0.1 to 0.6.
+# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to one of 0.1 to 0.7.
 : "${work:?}" "${here:?}" "${release:?}"
 compat=$here/../../compat
 released=$compat/released/$release
@@ -37,9 +37,29 @@ released_rows() { # FILE
 		}' "$released/columns.txt" | sqlite3 -readonly -bail -quote "$1"
 }
 
+pack() { tar -c --sort=name --owner=0 --group=0 --numeric-owner "${@:2}" | xz -9 >"$1"; } # ARCHIVE TAR_ARGUMENT...
+
+# --salvage applies the log to a copy of the catalog and adds no entry, so its result is exactly comparable.
+salvaged_rows() { # DATA_DIRECTORY [CATALOG]: with an earlier catalog, it replays the log from there
+	cp -a "$1" "$work/copy"
+	[ $# = 1 ] || { rm "$work"/copy/catalog.db* && cp "$2" "$work/copy/catalog.db"; }
+	"$CLUSTERD" --data-dir "$work/copy" --salvage "$work/salvaged.db" >"$work/salvage.log" 2>&1 || fail "cannot salvage $1"
+	released_rows "$work/salvaged.db"
+	rm -r "$work/copy" "$work"/salvaged.db*
+}
+check_stored_rows() { # DATA_DIRECTORY
+	salvaged_rows "$1" >"$work/rows"
+	same_rows "the data directory has the rows that the release had" "$work/data.rows" "$work/rows"
+	salvaged_rows "$1" "$work/empty_catalog.db" >"$work/rows"
+	same_rows "replaying the whole log writes the rows that the release wrote" "$work/data.rows" "$work/rows"
+}
+
+# Each server has its own index of the open steps, with ids of its own.
+replicated_rows() { grep -avE "^'call_(queue|lane|entry|indexing)'," "$1"; }
 same_rows() { # WHAT EXPECTED_FILE ACTUAL_FILE
 	[ -s "$2" ] || fail "$1: no rows are expected"
-	diff -a "$2" "$3" >"$work/difference" || fail "$1: $(head -n 20 "$work/difference" | cut -c 1-400)"
+	diff -a <(replicated_rows "$2") <(replicated_rows "$3") >"$work/difference" ||
+		fail "$1: $(head -n 20 "$work/difference" | cut -c 1-400)"
 	ok "$1"
 }
 

@@ -18,8 +18,6 @@ cd "$compat"
 out=$work/fixture
 mkdir -p "$out" "$released"
 
-pack() { tar -c --sort=name --owner=0 --group=0 --numeric-owner "${@:2}" | xz -9 >"$1"; } # ARCHIVE TAR_ARGUMENT...
-
 # --- interfaces
 
 all_help() { "$CLUSTERCTL" help --all 2>/dev/null || "$CLUSTERCTL" --help; } # the second is for releases before 0.6
@@ -27,7 +25,7 @@ all_help() { "$CLUSTERCTL" help --all 2>/dev/null || "$CLUSTERCTL" --help; } # t
 options() { sed -nE 's/^  (-[a-z], )?(--[a-z-]+)( [^ ])?.*/\1\2\3/p' | sed -E 's/^(-.), (--[a-z-]+)(.*)/\1\3\n\2\3/' | sed 's/ .$/=/'; }
 {
 	all_help | options | sed 's/^/status /'
-	all_help | sed -nE '/^Options:/,$d; s/^  ([a-z][a-z-]*( [a-z-]+)?)( .*)?$/\1/p' | while read -ra words; do
+	all_help | sed -nE '/^Options:/,$d; s/^  ([a-z][a-z-]*( [a-z][a-z-]*)?)( .*)?$/\1/p' | while read -ra words; do
 		echo "${words[*]}"
 		"$CLUSTERCTL" "${words[@]}" --help | options | sed "s/^/${words[*]} /"
 	done
@@ -122,10 +120,9 @@ kill -STOP "$node"
 tar -C "$work" -c --exclude={token,lock,endpoint,http-endpoint,clusterd.sock,control} data | tar -C "$out" -x
 [ ! -d "$data-volumes" ] || cp -a "$data-volumes" "$out/volumes"
 kill_node || true
-cp -a "$out/data" "$work/copy"
-"$CLUSTERD" --data-dir "$work/copy" --salvage "$work/salvaged.db"
-released_rows "$work/salvaged.db" >"$out/data.rows"
+salvaged_rows "$out/data" >"$out/data.rows"
 grep -q "^'kv','short-lease'" "$out/data.rows" || fail "the short lease expired too early; run this again"
 # Tracebacks and volumes record the temporary directory, which is gone when the tests run.
 grep -rlaF -e "$source_dir" -e "$(realpath "$compat")" "$out" && fail "the files above contain a local path"
 pack "$released/stored.tar.xz" -C "$out" .
+! since 0.7 || bash generate_cluster.sh "$release" "$CLUSTERD" "$CLUSTERCTL"

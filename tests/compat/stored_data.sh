@@ -15,19 +15,7 @@ open_gate
 touch "$work/repaired"
 patience=60
 
-# --salvage applies the log to a copy of the catalog and adds no entry, so its result is exactly comparable.
-check_salvage() { # WHAT
-	"$CLUSTERD" --data-dir "$work/copy" --salvage "$work/salvaged.db" >"$work/node.log" 2>&1 || fail "$1: cannot salvage"
-	released_rows "$work/salvaged.db" >"$work/rows"
-	same_rows "$1" "$work/data.rows" "$work/rows"
-	rm -r "$work/copy" "$work"/salvaged.db*
-}
-cp -a "$data" "$work/copy"
-check_salvage "the data directory has the rows that the release had"
-cp -a "$data" "$work/copy"
-rm "$work"/copy/catalog.db*
-cp "$work/empty_catalog.db" "$work/copy/catalog.db"
-check_salvage "replaying the whole log writes the rows that the release wrote"
+check_stored_rows "$data"
 if [ "$extent" = rows ]; then
 	finish
 	exit

@@ -4,7 +4,7 @@
 #   upgrade.sh RELEASE NEW_BUILD OLD_BUILD
 # Servers compare table hashes only with servers of the same schema version, so this script also compares the rows itself.
 release=$1 new=$2 old=$3
-declare -A machine_version_of=([0.1]=2 [0.2]=3 [0.3]=4 [0.4]=5 [0.5]=6 [0.6]=7)
+declare -A machine_version_of=([0.1]=2 [0.2]=3 [0.3]=4 [0.4]=5 [0.5]=6 [0.6]=7 [0.7]=8)
 old_version=${machine_version_of[$release]}
 CLUSTERD=$new/src/daemon/clusterd CLUSTERCTL=$new/tools/clusterctl/clusterctl
 . "$(dirname "$0")/../cluster/lib/node.sh"

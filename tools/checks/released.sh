@@ -1,14 +1,14 @@
 #!/bin/bash
-# The SDK, HTTP and command tests of release 0.6, against the programs, library and SDKs of this tree.
+# The SDK, HTTP and command tests of release 0.7, against the programs, library and SDKs of this tree.
 #   tools/checks/released.sh [CTEST OPTION...]    for example -R '^http/' or -LE long
 # All must pass. An exception is a patch of one assertion, in tests/compat/released/exceptions. Its first line is one of
 #   corrected: the wrong result that the assertion expects
 #   private: the private detail that it reads
 # From the release, only the helper programs of the
-# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_6 has them.
+# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_7 has them.
 . "$(dirname "$0")/../build_lib.sh"
 
-commit=00ce566c7d18c519b9b331b3d1b8345a414b1bef
+commit=b7cb1344f40e2f7a3ee15dd1615ec5d73b39c43b
 shopt -s nullglob
 exceptions=(tests/compat/released/exceptions/*)
 place=$PWD/build/released-tests-${commit:0:8} new=$PWD/build/dev
@@ -45,7 +45,7 @@ needed=$("$source/tools/test-targets" "$old" "${selection[@]}")
 ours=(clusterd clusterctl libclusterd) helpers=()
 for target in $needed; do
 	case $target in tests/* | examples/* | tools/bench/clusterd-bench)
-		if [ -f "${CLUSTERD_BUILD_0_6:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_6/$target" "$old/$target"; else helpers+=("$target"); fi ;;
+		if [ -f "${CLUSTERD_BUILD_0_7:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_7/$target" "$old/$target"; else helpers+=("$target"); fi ;;
 	*) ours+=("$target") ;;
 	esac
 done
