@@ -1,6 +1,7 @@
 #include "node/cluster/internal.h"
 
 #include "base/memory.h"
+#include "coordinator/state/cluster/former_nodes.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "workflow/types/quantity.h"
 
@@ -153,11 +154,25 @@ bool roster_forget(struct node *node, uint64_t id)
 	return true;
 }
 
+struct removal {
+	struct node *node;
+	uint64_t id;
+};
+
+static void fail_removed(void *context, const struct catalog_node *row)
+{
+	const struct removal *removal = context;
+	if (row->id == removal->id && slice_is(row->state, "alive"))
+		fail(removal->node, row);
+}
+
 void roster_remove(struct node *node, uint64_t id)
 {
 	struct noted *noted = noted_find(node, id);
 	if (noted != NULL)
 		noted->removed = true;
+	/* After a restart of all nodes its row may still say that it is alive, and such a row cannot be deleted. */
+	catalog_nodes(node->catalog, fail_removed, &(struct removal){node, id});
 	/* Its row stays while it has tasks, but it gives up its name at once (former_nodes.h). */
 	if (!roster_forget(node, id) && versions_current(node) >= FEATURE_REPLACED_NODES)
 		propose_gone(node, id);
@@ -166,7 +181,12 @@ void roster_remove(struct node *node, uint64_t id)
 bool roster_is_removed(const struct node *node, uint64_t id)
 {
 	const struct noted *noted = noted_find(node, id);
-	return noted != NULL && noted->removed;
+	const struct node_use *use = machine_node(node->machine, id);
+	if (noted != NULL && noted->removed)
+		return true;
+	/* The catalog also knows of a removal by an earlier leader, or of a member that gossip has never heard of. */
+	return use != NULL && !use->alive && machine_node_is_former(node->machine, id) &&
+	       machine_node_successor(node->machine, id, use->name) == 0;
 }
 
 /* A node that has failed is a problem, so its row stays until it is removed or another node has its name. */

@@ -63,6 +63,14 @@ int former_nodes_note(struct machine *machine, const struct catalog_node *row)
 	return code;
 }
 
+bool machine_node_is_former(const struct machine *machine, uint64_t id)
+{
+	struct buffer ids = BUFFER_EMPTY;
+	bool former = catalog_meta_text(machine->catalog, KEY, &ids) == 0 && find(&ids, id) != NULL;
+	buffer_finish(&ids);
+	return former;
+}
+
 uint64_t machine_node_successor(const struct machine *machine, uint64_t id, const char *name)
 {
 	struct buffer ids = BUFFER_EMPTY;
