@@ -2,6 +2,7 @@
 #include "daemon/services/volume_archive.h"
 
 #include "base/memory.h"
+#include "daemon/services/read_only_members.h"
 #include "executor/tasks/volume_files.h"
 #include "process/program.h"
 #include "process/volume_import.h"
@@ -40,6 +41,7 @@ struct volume_archive {
 	uint64_t offset;
 	uint64_t zeros; /* at the end of what has arrived */
 	struct buffer withheld;
+	struct read_only_filter filter;
 };
 
 /* tar only warns when it cannot set an extended attribute, so its exit code does not tell. */
@@ -169,10 +171,8 @@ static int read_piece(struct volume_archive *archive, struct buffer *data, struc
 	return 0;
 }
 
-static int write_piece(struct volume_archive *archive, struct slice data, struct error *error)
+static int send_to_tar(struct volume_archive *archive, struct slice data, struct error *error)
 {
-	for (size_t i = 0; i < data.size; i++)
-		archive->zeros = data.data[i] == '\0' ? archive->zeros + 1 : 0;
 	for (size_t sent = 0; sent < data.size;) {
 		ssize_t size = send(archive->stream, data.data + sent, data.size - sent, MSG_NOSIGNAL);
 		if (size < 0 && errno != EINTR)
@@ -180,15 +180,30 @@ static int write_piece(struct volume_archive *archive, struct slice data, struct
 			                                       : error_set(error, ERR_IO, "tar has exited early");
 		sent += size > 0 ? (size_t)size : 0;
 	}
-	if (data.size != 0)
-		return 0;
-	int code = await_exit(archive, error);
+	return 0;
+}
+
+static int write_piece(struct volume_archive *archive, struct slice data, struct error *error)
+{
+	struct buffer filtered = BUFFER_EMPTY;
+	bool is_root = geteuid() == 0;
+	for (size_t i = 0; i < data.size; i++)
+		archive->zeros = data.data[i] == '\0' ? archive->zeros + 1 : 0;
+	if (!is_root)
+		read_only_filter(&archive->filter, data, &filtered);
+	int code = send_to_tar(archive, is_root ? data : buffer_slice(&filtered), error);
+	buffer_finish(&filtered);
+	if (code != 0 || data.size != 0)
+		return code;
+	code = await_exit(archive, error);
 	if (archive->zeros < END_MARK_SIZE) /* tar even accepts an archive that ends between two files */
 		return error_set(error, ERR_INVALID,
 		                 "the archive is incomplete, or is not an uncompressed tar archive");
 	if (code == 0 && archive->lost_attribute != NULL)
 		code = error_set(error, ERR_IO, "the node's user or file system cannot keep an attribute of a file: %s",
 		                 archive->lost_attribute);
+	if (code == 0 && archive->filter.has_marked)
+		code = read_only_restore(archive->staging, error);
 	if (code == 0 && archive->import != NULL)
 		code = volume_import_seal(archive->staging, archive->import, archive->sync, error);
 	if (code == 0)
@@ -222,6 +237,7 @@ void volume_archive_destroy(struct volume_archive *archive)
 	mem_free(archive->lost_attribute);
 	if (archive->staging != NULL)
 		volume_remove(archive->staging, NULL);
+	buffer_finish(&archive->filter.headers);
 	buffer_finish(&archive->withheld);
 	mem_free(archive->import);
 	mem_free(archive->staging);

@@ -6,11 +6,7 @@
 #define BLOCK 512
 #define EXTENSION_MAX (1 << 20) /* bytes of a long name, or of an entry's pax records */
 
-struct header {
-	char name[100], mode[8], uid[8], gid[8], size[12], modified[12], checksum[8], type, link[100];
-	char magic[6], version[2], user[32], group[32], major[8], minor[8], prefix[155], unused[12];
-};
-_Static_assert(sizeof(struct header) == BLOCK, "a header is one block");
+_Static_assert(sizeof(struct tar_header) == BLOCK, "a header is one block");
 
 #define FIELD(array) ((struct slice){(array), sizeof(array)})
 #define TEXT(array) ((struct slice){(array), strnlen((array), sizeof(array))})
@@ -61,8 +57,7 @@ static int64_t parse_digits(struct slice text, int base)
 	return number;
 }
 
-/* Returns -1 if it is negative or too large. */
-static int64_t parse_field(struct slice field)
+int64_t tar_number(struct slice field)
 {
 	int64_t number = 0;
 	while (field.size > 1 && field.data[0] == ' ')
@@ -75,9 +70,9 @@ static int64_t parse_field(struct slice field)
 }
 
 /* Returns 1, 0 at the end, or ERR_CORRUPT. */
-static int read_header(struct tar_reader *reader, struct header *header, struct error *error)
+static int read_header(struct tar_reader *reader, struct tar_header *header, struct error *error)
 {
-	static const struct header zeros;
+	static const struct tar_header zeros;
 	int64_t sum = ' ' * (int64_t)sizeof header->checksum;
 	int code = skip_content(reader, error);
 	if (code != 0)
@@ -86,17 +81,17 @@ static int read_header(struct tar_reader *reader, struct header *header, struct 
 	size_t size = take(reader, header, BLOCK);
 	if (memcmp(header, &zeros, BLOCK) == 0)
 		return 0;
-	int64_t stated = parse_field(FIELD(header->checksum));
+	int64_t stated = tar_number(FIELD(header->checksum));
 	memset(header->checksum, 0, sizeof header->checksum);
 	for (size_t i = 0; i < BLOCK; i++)
 		sum += ((const unsigned char *)header)[i];
 	return size == BLOCK && sum == stated ? 1 : error_set(error, ERR_CORRUPT, "it has a damaged tar header");
 }
 
-static int read_extension(struct tar_reader *reader, const struct header *header, struct buffer *out,
+static int read_extension(struct tar_reader *reader, const struct tar_header *header, struct buffer *out,
                           struct error *error)
 {
-	int64_t size = parse_field(FIELD(header->size));
+	int64_t size = tar_number(FIELD(header->size));
 	if (size < 0 || size > EXTENSION_MAX)
 		return error_set(error, ERR_CORRUPT, "it has a tar header of more than %d bytes", EXTENSION_MAX);
 	reader->left = (uint64_t)size;
@@ -129,7 +124,7 @@ static void replace(struct buffer *buffer, struct slice text)
 	buffer_append_slice(buffer, text);
 }
 
-static void take_names(struct tar_reader *reader, const struct header *header)
+static void take_names(struct tar_reader *reader, const struct tar_header *header)
 {
 	if (reader->link.size == 0)
 		replace(&reader->link, TEXT(header->link));
@@ -140,14 +135,14 @@ static void take_names(struct tar_reader *reader, const struct header *header)
 	buffer_append_slice(&reader->path, TEXT(header->name));
 }
 
-static int decode(struct tar_reader *reader, const struct header *header, struct tar_entry *ret_entry,
+static int decode(struct tar_reader *reader, const struct tar_header *header, struct tar_entry *ret_entry,
                   struct error *error)
 {
 	static const enum tar_kind kinds[] = {TAR_FILE,   TAR_HARD_LINK, TAR_SYMBOLIC_LINK, TAR_DEVICE,
 	                                      TAR_DEVICE, TAR_DIRECTORY, TAR_FIFO,          TAR_FILE};
 	static const char *const keys[] = {"uid", "gid", "size", "mtime"};
-	int64_t numbers[] = {parse_field(FIELD(header->uid)), parse_field(FIELD(header->gid)),
-	                     parse_field(FIELD(header->size)), parse_field(FIELD(header->modified))};
+	int64_t numbers[] = {tar_number(FIELD(header->uid)), tar_number(FIELD(header->gid)),
+	                     tar_number(FIELD(header->size)), tar_number(FIELD(header->modified))};
 	struct slice records = buffer_slice(&reader->records);
 	struct slice key;
 	struct slice value;
@@ -172,7 +167,7 @@ static int decode(struct tar_reader *reader, const struct header *header, struct
 		.kind = old_directory ? TAR_DIRECTORY : kinds[type],
 		.path = path,
 		.link = buffer_string(&reader->link),
-		.mode = (mode_t)(parse_field(FIELD(header->mode)) & 07777),
+		.mode = (mode_t)(tar_number(FIELD(header->mode)) & 07777),
 		.uid = (uid_t)numbers[0],
 		.gid = (gid_t)numbers[1],
 		.modified = numbers[3] > 0 ? numbers[3] : 0,
@@ -184,7 +179,7 @@ static int decode(struct tar_reader *reader, const struct header *header, struct
 
 int tar_next(struct tar_reader *reader, struct tar_entry *ret_entry, struct error *error)
 {
-	struct header header;
+	struct tar_header header;
 	int code;
 	buffer_clear(&reader->path);
 	buffer_clear(&reader->link);
