@@ -130,8 +130,20 @@ static int swap(struct backup *backup, const struct backup_volume *volume, const
 	code = backup_ask(backup, BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &body), SLICE(""));
 	fprintf(stderr, "%s; remove it with `clusterctl volume delete %s %s --task %s --node %s`\n",
 	        code == 0 ? "the old copy is kept" : "the other copy is kept", volume->job, beside->name, volume->task,
-	        volume->node);
+	        beside->node);
+	fprintf(stderr, "to use it instead, run `clusterctl volume adopt %s %s --task %s --node %s --from %s`\n",
+	        volume->job, volume->name, volume->task, beside->node, beside->name);
 	return code;
+}
+
+/* Whether the directory on that node is marked as outdated. A restore then sets it aside, as with --replace. */
+static bool is_outdated(struct backup *backup, const struct backup_volume *volume)
+{
+	struct backup_volume all = *volume;
+	struct slice list;
+	all.name = "";
+	return backup_ask_volume(backup, &all, VOLUME_ACTION(MEASURE), "", &list) == 0 &&
+	       volume_copy_find(list, volume->name, (uint32_t)strtoul(volume->task, NULL, 10)).outdated;
 }
 
 /* Nobody has given up the copy that a restored catalog names, so it must count as newer if its machine returns. Neither
@@ -165,6 +177,8 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 		return backup_fail("cannot restore %s: there is no live node named %s; see `clusterctl node status`",
 		                   volume->label, node);
 	import.next.node = import.volume.node_id = strtoull(id, NULL, 10);
+	import.volume.node = node;
+	replace = replace || is_outdated(backup, &import.volume);
 	if (replace)
 		import.volume.name = backup_format(backup, "%.100s-old-%s", volume->name, backup_time_name(backup));
 	change.job = BACKUP_FIELD(volume->job);
@@ -259,6 +273,50 @@ static int check_owners(struct backup *backup, const struct history *history, co
 	return EXIT_FAILURE;
 }
 
+/* Makes the checks of `volume move`. Only one volume that would take an active job to another node is refused: a job that
+ * is stopped can be changed first, and after a disaster the data must come back in any case. */
+static int check_start(struct backup *backup, const struct backup_volume *volume, const char *node, bool moves,
+                       bool alone)
+{
+	Clusterd__Wire__PlanMove wanted = CLUSTERD__WIRE__PLAN_MOVE__INIT;
+	Clusterd__Wire__VolumeFiles target = CLUSTERD__WIRE__VOLUME_FILES__INIT;
+	bool just_restored = false;
+	if (backup_is_paused(backup, &just_restored) != EXIT_SUCCESS)
+		return EXIT_FAILURE;
+	target.job = wanted.job = BACKUP_FIELD(volume->job);
+	target.name = wanted.name = BACKUP_FIELD(volume->name);
+	target.task = wanted.task = (uint32_t)strtoul(volume->task, NULL, 10);
+	wanted.to = BACKUP_FIELD(node);
+	int code = backup_ask(backup, BACKUP_REQUEST(PLAN_MOVE, plan_move, &wanted), SLICE("restore"));
+	struct slice plan = slice_of(code == 0 ? arena_string(&backup->arena, backup->payload) : "");
+	target.node = (uint64_t)json_get_number(plan, "target");
+	target.action = VOLUME_ACTION(SURVEY);
+	JSON_EACH (job, json_get(plan, "jobs")) {
+		const char *name = backup_member(backup, job, "name"), *refusal = backup_member(backup, job, "refusal");
+		struct slice order = slice_of(backup_member(backup, job, "order"));
+		if (refusal[0] == '\0' && code == 0 &&
+		    (code = backup_ask(backup, BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &target), order)) == 0)
+			refusal = backup_member(backup, backup->payload, "refusal");
+		if (refusal[0] != '\0' && moves && alone && !just_restored && json_get_bool(job, "active"))
+			return backup_fail("job %s could not start on %s: %s; to restore %s there anyway, stop the job",
+			                   name, node, refusal, volume->label);
+		if (refusal[0] != '\0')
+			fprintf(stderr, "warning: job %s could not start on %s: %s\n", name, node, refusal);
+		JSON_EACH (path, moves ? json_get(job, "host_paths") : SLICE(""))
+			fprintf(stderr, "warning: job %s writes to %s, whose files do not come to %s with the volume\n",
+			        name, json_keep(&backup->arena, path), node);
+	}
+	JSON_EACH (other, alone ? json_get(plan, "volumes") : SLICE("")) {
+		if (!is_replica_of(other, volume) && !json_is(json_get(other, "node"), node))
+			fprintf(stderr, "warning: a task will wait until the volume %s/%s is on %s too\n",
+			        backup_member(backup, other, "job"), backup_member(backup, other, "name"), node);
+	}
+	if (code != 0)
+		fprintf(stderr, "warning: cannot tell whether a task could start with %s: %s\n", volume->label,
+		        backup->error.text);
+	return EXIT_SUCCESS;
+}
+
 /* `node` may be "", for the node that had it. A skipped volume is only created for the sake of a whole cluster. */
 static int import(struct backup *backup, const struct history *history, const struct backup_volume *volume,
                   const char *node, bool alone, bool replace)
@@ -279,6 +337,9 @@ static int import(struct backup *backup, const struct history *history, const st
 	node = node[0] != '\0' ? node : backup_member(backup, entry, "node");
 	if (!skipped &&
 	    check_owners(backup, history, volume, node, backup_member(backup, entry, "snapshot")) != EXIT_SUCCESS)
+		return EXIT_FAILURE;
+	bool moves = strcmp(node, volume->node != NULL ? volume->node : backup_member(backup, entry, "node")) != 0;
+	if (check_start(backup, volume, node, moves, alone) != EXIT_SUCCESS)
 		return EXIT_FAILURE;
 	/* A task that waits for a missing volume starts as soon as that is there. */
 	code = replace || skipped ? EXIT_SUCCESS : backup_restore_keys_if_alone(backup, volume, entry);
@@ -315,7 +376,8 @@ static int restore_if_missing(struct backup *backup, const struct history *histo
 	if (volume->node_id == 0)
 		return import(backup, history, volume, selection->node, alone, false);
 	int code = backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &found);
-	if (code == ERR_NOT_FOUND)
+	if (code == ERR_NOT_FOUND ||
+	    (code == 0 && !selection->replace && !json_get_bool(found, "mounted") && is_outdated(backup, volume)))
 		return import(backup, history, volume,
 		              alone && selection->node[0] != '\0' ? selection->node : volume->node, alone, false);
 	if (code != 0)

@@ -296,6 +296,11 @@ static void host_list_volumes(void *context, struct buffer *inherited, struct bu
 	volume_service_list(((struct host *)context)->volumes, inherited, used, all);
 }
 
+static void host_supersede_volume(void *context, struct slice job, struct slice name, uint32_t task)
+{
+	volume_service_supersede(((struct host *)context)->volumes, job, name, task);
+}
+
 static void host_retire_volume(void *context, struct slice job, struct slice name, uint32_t task)
 {
 	volume_service_retire(((struct host *)context)->volumes, job, name, task);
@@ -475,6 +480,7 @@ const struct node_host host_wishes = {
 	.tasks.keep_only = host_tasks_keep_only,
 	.tasks.report_all = host_tasks_report_all,
 	.tasks.list_volumes = host_list_volumes,
+	.tasks.supersede_volume = host_supersede_volume,
 	.tasks.retire_volume = host_retire_volume,
 	.tasks.set_network = host_set_network,
 	.process.save_identity = host_save_identity,

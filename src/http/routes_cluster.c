@@ -372,7 +372,7 @@ const struct route cluster_routes[] = {
 	 .response = "Holdings{name:string,alive:boolean,drain:string,vote:boolean,stored_files:boolean,store:boolean,"
 	             "tasks:[{job:string,task:integer}],steps_known:boolean,"
 	             "steps:[{process:string,instance:integer,ref:integer,only_here:boolean}],only_here:[string],"
-	             "bound_jobs:[string],volumes:[{job:string,name:string,task:integer}],"
+	             "bound_jobs:[string],host_paths:[string],volumes:[{job:string,name:string,task:integer}],"
 	             "copies:[{job:string,name:string,task:integer,state:string}],copies_known:boolean}"},
 	{"POST", "/v1/members/{name}/drain", "drainMember", "Move all tasks off a node, or cancel that", drain,
 	 .request = BODY(DRAIN_NODE),

@@ -219,6 +219,8 @@ struct node_host {
 		void (*list_volumes)(void *context, struct buffer *inherited, struct buffer *used, struct buffer *all);
 		void (*retire_volume)(void *context, struct slice job, struct slice name,
 		                      uint32_t task); /* as outdated */
+		/* If that copy is outdated, a new volume must not start with it. The function may be NULL. */
+		void (*supersede_volume)(void *context, struct slice job, struct slice name, uint32_t task);
 		/* Takes the node's map (overlay/map.h), which is empty if it needs none. Returns the node's public WireGuard
 		 * key and its port, or NULL. The function may be NULL. */
 		const char *(*set_network)(void *context, struct slice map, uint16_t *ret_port);

@@ -32,28 +32,36 @@ static void find_groups(struct isolated *isolated)
 	account->group_count = (size_t)count;
 }
 
-void account_find(struct isolated *isolated)
+void account_choose(const struct isolation_request *request, struct account *account, struct plan_failure *failure)
 {
-	struct account *account = &isolated->account;
 	*account = (struct account){.uid = geteuid(), .gid = getegid()};
-	if (isolated->request.user.size != 0) {
-		const char *name = isolated->request.user.data;
-		const struct passwd *entry = getpwnam(name);
-		if (entry == NULL)
-			isolated_fail(isolated, 0, "there is no user \"%s\" on this node%s", name,
-			              self_contained_note(SELF_CONTAINED_USERS));
-		*account = (struct account){.name = name,
-		                            .switches = entry->pw_uid != geteuid(),
-		                            .uid = entry->pw_uid,
-		                            .gid = entry->pw_gid};
+	if (request->user.size != 0) {
+		const char *name = request->user.data;
+		struct passwd entry, *found = NULL;
+		char texts[16384];
+		if (getpwnam_r(name, &entry, texts, sizeof texts, &found) != 0 || found == NULL) {
+			plan_fail(failure, 0, "there is no user \"%s\" on this node%s", name,
+			          self_contained_note(SELF_CONTAINED_USERS));
+			return;
+		}
+		*account = (struct account){
+			.name = name, .switches = entry.pw_uid != geteuid(), .uid = entry.pw_uid, .gid = entry.pw_gid};
 	}
 	if (account->switches && geteuid() != 0)
-		isolated_fail(isolated, 0,
-		              "cannot switch to user \"%s\", because the daemon does not run as root" ROOT_DAEMON_HINT,
-		              account->name);
-	if (isolated->request.sandbox && account->uid == 0)
-		isolated_fail(isolated, 0, "a sandbox cannot run as root; set `user` to another user");
-	if (account->switches)
+		plan_fail(failure, 0,
+		          "cannot switch to user \"%s\", because the daemon does not run as root" ROOT_DAEMON_HINT,
+		          account->name);
+	if (request->sandbox && account->uid == 0)
+		plan_fail(failure, 0, "a sandbox cannot run as root; set `user` to another user");
+}
+
+void account_find(struct isolated *isolated)
+{
+	struct plan_failure failure = {0};
+	account_choose(&isolated->request, &isolated->account, &failure);
+	if (failure.text[0] != '\0')
+		isolated_fail(isolated, 0, "%s", failure.text);
+	if (isolated->account.switches)
 		find_groups(isolated);
 }
 

@@ -2,6 +2,7 @@
 #include "sandbox/internal.h"
 
 #include "process/cgroup.h"
+#include "sandbox/check.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -196,4 +197,29 @@ void host_make_plan(struct isolated *isolated)
 	}
 	if (isolated->request.beside != 0) /* the task must not find a way to the host's copy of its image */
 		layers_close(&isolated->layers);
+}
+
+/* A daemon cannot borrow an account, and must not keep the descriptor. */
+static int find_path(const struct file_view *view, const char *path, bool as_user, const char **ret_real)
+{
+	(void)as_user;
+	int descriptor = open_path(view, path, false, ret_real);
+	return descriptor < 0 ? descriptor : close(descriptor);
+}
+
+int isolation_check(const struct isolation_request *request, struct error *error)
+{
+	struct buffer packed = BUFFER_EMPTY;
+	struct isolated isolated = {0};
+	struct plan_failure failure = {0};
+	isolation_request_pack(request, &packed);
+	request = isolation_request_unpack(packed.data);
+	if (request->image.size == 0)
+		account_choose(request, &isolated.account, &failure);
+	plan_check_paths(request, &(struct file_view){&isolated.arena, &isolated, inspect, find_path, NULL}, &failure);
+	arena_finish(&isolated.arena);
+	buffer_finish(&packed);
+	if (failure.number != 0)
+		return error_set(error, ERR_DENIED, "%s: %s", failure.text, strerror(failure.number));
+	return failure.text[0] != '\0' ? error_set(error, ERR_DENIED, "%s", failure.text) : 0;
 }

@@ -42,6 +42,8 @@ _Noreturn void isolated_fail(const struct isolated *isolated, int failure, const
 
 /* ---- account.c ---- */
 
+void account_choose(const struct isolation_request *request, struct account *account, struct plan_failure *failure);
+/* The same with its groups; a failure ends the process. */
 void account_find(struct isolated *isolated);
 /* Makes the account the owner of the working directory, which nothing may have run in yet. */
 void account_give_directory(const struct isolated *isolated);

@@ -91,6 +91,9 @@ struct plan_failure {
 
 /* The plan is in the view's arena. It has mounts only for a new sandbox. Returns false if the command must not run. */
 bool plan_make(const struct plan_input *input, struct launch_plan *ret_plan, struct plan_failure *ret_failure);
+/* Only judges the paths of the host that the request declares. */
+void plan_check_paths(const struct isolation_request *request, const struct file_view *view,
+                      struct plan_failure *failure);
 
 /* Whether a sysctl belongs to the network. The others belong to the IPC namespace. */
 bool sysctl_is_of_network(struct slice name);

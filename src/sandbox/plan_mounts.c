@@ -80,6 +80,12 @@ static void hide(struct planner *planner, const char *path)
 	}
 }
 
+static void hide_all(struct planner *planner)
+{
+	for (size_t i = 0; i < planner->request->hidden.count; i++)
+		hide(planner, planner->request->hidden.all[i].data);
+}
+
 static bool is_hidden(const struct planner *planner, const char *path)
 {
 	for (size_t i = 0; i < planner->hidden.count; i++) {
@@ -595,16 +601,37 @@ static void check_mount_point(const struct planner *planner, const struct plan_m
 		          above->place);
 }
 
-static void collect_shares(struct planner *planner)
+static void share_paths(struct planner *planner)
 {
 	const struct isolation_request *request = planner->request;
-	bool of_host = planner->input->image == NULL;
-	for (size_t i = 0; of_host && i < sizeof system_paths / sizeof *system_paths; i++)
-		share_if_present(planner, system_paths[i]);
 	for (size_t i = 0; i < request->read_only.count; i++)
 		share_declared(planner, request->read_only.all[i].data, NULL, false);
 	for (size_t i = 0; i < request->writable.count; i++)
 		share_declared(planner, request->writable.all[i].data, NULL, true);
+}
+
+void plan_check_paths(const struct isolation_request *request, const struct file_view *view,
+                      struct plan_failure *failure)
+{
+	struct planner planner = {NULL, request, view, view->arena, failure, .hidden = {.arena = view->arena}};
+	hide_all(&planner);
+	share_paths(&planner);
+	for (size_t i = 0; i < request->mount_sources.count; i++) {
+		const struct isolation_mount *mount = &request->mounts[i];
+		const char *source = request->mount_sources.all[i].data;
+		bool will_be_created = mount->create && !request->restricted && view_real(view, source) == NULL;
+		if (mount->from == ISOLATION_FROM_HOST && !will_be_created)
+			share_declared(&planner, source, NULL, mount->writable);
+	}
+	mem_free(planner.shares);
+}
+
+static void collect_shares(struct planner *planner)
+{
+	bool of_host = planner->input->image == NULL;
+	for (size_t i = 0; of_host && i < sizeof system_paths / sizeof *system_paths; i++)
+		share_if_present(planner, system_paths[i]);
+	share_paths(planner);
 	if (of_host)
 		share_if_present(planner, planner->input->clusterctl);
 	share_mounts(planner);
@@ -626,8 +653,7 @@ void plan_mounts(const struct plan_input *input, struct launch_plan *plan, struc
 	const struct isolation_request *request = input->request;
 	struct arena *arena = input->view->arena;
 	struct planner planner = {input, request, input->view, arena, failure, .hidden = {.arena = arena}};
-	for (size_t i = 0; i < request->hidden.count; i++)
-		hide(&planner, request->hidden.all[i].data);
+	hide_all(&planner);
 	collect_shares(&planner);
 	mount_shares(&planner);
 	mount_templates(&planner);

@@ -20,7 +20,6 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
@@ -155,24 +154,16 @@ static int check_spare(const struct move_step *step, struct error *error)
 	return error_set(error, ERR_CONFLICT, "another command has put a copy at %s meanwhile", step->path);
 }
 
-/* Each name is marked before it has a directory, so that no restart adds a copy to the catalog. */
+/* The path is marked before it has a directory, so that no restart adds a copy to the catalog. */
 static int vacate(const struct move_step *step, struct json_writer *json, struct error *error)
 {
 	const struct volume_record outdated = {.member = step->member, .outdated = true};
 	int code = check_spare(step, error);
 	if (code == 0 && volume_exists(step->path)) {
-		const char *name = strrchr(step->path, '/') + 1;
-		const char *task = strrchr(name, '.');
-		struct timeval now;
-		gettimeofday(&now, NULL);
-		char *aside = mem_format("%.*s-old-%lld", task - name < 100 ? (int)(task - name) : 100, name,
-		                         now.tv_sec * 1000000LL + now.tv_usec);
-		char *path = mem_format("%.*s%s%s", (int)(name - step->path), step->path, aside, task);
-		if ((code = volume_record_write(path, &outdated, error)) == 0)
-			code = volume_install(step->path, path, error);
-		json_write_string(json, "aside", aside);
-		mem_free(path);
-		mem_free(aside);
+		struct buffer aside = BUFFER_EMPTY;
+		code = volume_set_aside(step->path, step->member, &aside, error);
+		json_write_string(json, "aside", buffer_string(&aside));
+		buffer_finish(&aside);
 	}
 	if (code != 0)
 		return code;

@@ -1,6 +1,7 @@
 /* What `volume move` needs from the two nodes besides an export and an import. The actions of VolumeFiles are:
  *
  *   SURVEY     {"exists", "outdated", "stamp", "doubt", "bytes", "free", "root", "other_owners", "upload"}
+ *              With the "order" of a job in the plan as its payload: {"refusal": why that task could not start here}
  *   VACATE     On the target. Renames an old copy, and marks the path so that an import is outdated until it is
  *              accepted. {"aside": the new name of that copy}
  *   SUMMARIZE  On the source. Its response is the payload of ACCEPT: hashes of the files, the stamp, and the records of

@@ -12,6 +12,7 @@
 #include "daemon/services/volume_archive.h"
 #include "daemon/services/volume_moves.h"
 #include "daemon/services/volume_pauses.h"
+#include "executor/tasks/start_check.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 #include "net/jobs_watch.h"
@@ -165,6 +166,17 @@ static int move_step(struct errand *errand)
 {
 	struct move_step step = {errand->path, errand->service->member, errand->stamp.versions[0], errand->in_use};
 	return volume_move_step(errand->action, &step, &errand->data, &errand->error);
+}
+
+static int check_start(struct errand *errand)
+{
+	struct json_writer json = {.out = &errand->data};
+	int code = allocations_check_start(errand->service->allocations, buffer_slice(&errand->data), &errand->error);
+	buffer_clear(&errand->data);
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "refusal", code != 0 ? errand->error.text : "");
+	json_end_object(&json);
+	return 0;
 }
 
 static int find_path(struct errand *errand)
@@ -468,7 +480,7 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 		return swap(errand, body);
 	if (action >= ACTION(SURVEY) && action <= ACTION(ACCEPT)) {
 		errand->in_use |= allocations_stray_writer(service->allocations, errand->path, 0) != 0;
-		errand->work = move_step;
+		errand->work = action == ACTION(SURVEY) && errand->data.size != 0 ? check_start : move_step;
 		return 0;
 	}
 	if (action >= sizeof works / sizeof *works)
@@ -583,7 +595,7 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 	} else if (request->begin_volume->name[0] == '/') {
 		errand->code = prepare_host_path(errand, request->begin_volume);
 	} else {
-		if (request->begin_volume->action == ACTION(ACCEPT))
+		if (request->begin_volume->action == ACTION(ACCEPT) || request->begin_volume->action == ACTION(SURVEY))
 			buffer_append_slice(&errand->data, payload);
 		errand->code = prepare(errand, request->begin_volume, request->begin_volume->action);
 	}
@@ -615,29 +627,11 @@ void volume_service_retire(const struct volume_service *service, struct slice jo
 	mem_free(path);
 }
 
-/* Links stay unresolved, so that the default does not move when the data directory is created again. */
-static char *absolute(const char *path)
+void volume_service_supersede(const struct volume_service *service, struct slice job, struct slice name, uint32_t task)
 {
-	char directory[PATH_MAX] = "";
-	bool relative = path[0] != '/' && getcwd(directory, sizeof directory) != NULL;
-	char *joined = mem_format("%s%s%s", relative ? directory : "", path[0] != '/' ? "/" : "", path);
-	size_t size = strlen(joined);
-	while (size > 1 && joined[size - 1] == '/')
-		joined[--size] = '\0';
-	if (joined[size - 1] != '.' || realpath(joined, directory) == NULL)
-		return joined;
-	mem_free(joined);
-	return mem_string(directory);
-}
-
-char *volume_directory_of(const struct config *config)
-{
-	if (config->volume_dir != NULL)
-		return absolute(config->volume_dir);
-	char *data = absolute(config->data_dir);
-	char *directory = mem_format("%s-volumes", data);
-	mem_free(data);
-	return directory;
+	char *path = volume_path(service->directory, job, name, task);
+	volume_supersede(path);
+	mem_free(path);
 }
 
 /* Judges by the nearest directory that exists. */

@@ -16,11 +16,12 @@ int volume_service_create(struct loop *loop, const struct config *config, uint64
                           struct allocations *allocations, desk_answer *answer, void *context,
                           struct volume_service **ret_service, struct error *error);
 void volume_service_destroy(struct volume_service *service); /* NULL is fine */
-/* These two implement the node's tasks.list_volumes and tasks.retire_volume. They block, so that a mark is written
+/* These implement the node's list_volumes, retire_volume and supersede_volume. They block, so that a mark is written
  * before a later order can start a task with the volume. Without `inherited`, only `all` is filled, which does not block. */
 void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used,
                          struct buffer *all);
 void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task);
+void volume_service_supersede(const struct volume_service *service, struct slice job, struct slice name, uint32_t task);
 /* ERR_BUSY: the request is not answered. */
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
                            const Clusterd__Wire__Request *request, struct slice payload);

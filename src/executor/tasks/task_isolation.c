@@ -7,6 +7,8 @@
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
+#include "executor/tasks/start_check.h"
+#include "sandbox/check.h"
 #include "wire/crypto/cipher.h"
 
 #include "base/hex.h"
@@ -184,6 +186,24 @@ static int check_strict(const Clusterd__Wire__TaskOrder *order, struct error *er
 			                 job_rules[i].name);
 	}
 	return 0;
+}
+
+int allocations_check_start(const struct allocations *allocations, struct slice packed, struct error *error)
+{
+	const struct isolation_policy *policy = &allocations->options.isolation;
+	Clusterd__Wire__TaskOrder *order = clusterd__wire__task_order__unpack(NULL, packed.size,
+	                                                                      (const uint8_t *)packed.data);
+	struct isolation_request request;
+	struct arena arena = {0};
+	assert(order != NULL && order->isolation != NULL);
+	const struct isolation_settings settings = task_isolation_settings(order, &arena);
+	int code = policy->strict && !order->approved ? check_strict(order, error) : 0;
+	if (code == 0 && !order->approved && isolation_applies(policy, &settings) &&
+	    (code = isolation_choose(policy, &settings, &arena, &request, error)) == 0)
+		code = isolation_check(&request, error);
+	arena_finish(&arena);
+	clusterd__wire__task_order__free_unpacked(order, NULL);
+	return code;
 }
 
 int task_isolation_plan(struct task *task, struct error *error)

@@ -106,6 +106,33 @@ void task_volumes_release(const struct task *task)
 	}
 }
 
+/* A new volume takes over the directory that `volume forget` has left, but no copy that was outdated before that.
+ * Returns false if such a copy is still in its place. */
+static bool set_aside_superseded(const struct task *task, uint32_t index)
+{
+	const struct job_volume volume = task_volume(task->order, index);
+	const char *path = task->volumes[index].path;
+	struct slice job = volume_job_name(&volume, to_slice(task->order->job_name));
+	struct buffer aside = BUFFER_EMPTY;
+	struct volume_record record;
+	struct error error;
+	volume_record_read(path, &record);
+	if (!record.superseded || !volume_exists(path))
+		return true;
+	bool done = !volume_is_held(path) && !volume_is_mount_point(path) &&
+	            volume_set_aside(path, record.member, &aside, &error) == 0;
+	if (done) {
+		volume_record_remove(path);
+		log_write(LOG_WARNING, "jobs",
+		          "%s was outdated, and is set aside; to use it, stop the job and run `clusterctl volume adopt "
+		          "%.*s %.*s --task %u --from %s`",
+		          path, SLICE_ARGS(job), SLICE_ARGS(volume.name), volume_task(&volume, task->order->task),
+		          buffer_string(&aside));
+	}
+	buffer_finish(&aside);
+	return done;
+}
+
 static enum task_wait find_wait(struct task *task, const struct used_volume *volume, bool created)
 {
 	const char *path = volume->path;
@@ -148,10 +175,12 @@ static bool is_unavailable(struct task *task, const Clusterd__Wire__TaskOrder *o
 	for (uint32_t i = 0; i < order->n_volumes && task->wait == TASK_WAIT_NONE; i++) {
 		const char *path = task->volumes[i].path;
 		struct slice import = task_volume(order, i).import;
+		bool created = (order->created_volumes >> i & 1) != 0;
+		bool superseded = !created && !set_aside_superseded(task, i);
 		/* An upload that went to another node must not be replaced by an empty directory. */
 		bool lacks_upload = import.size != 0 && !volume_exists(path) &&
 		                    volume_import_find(path, import) == IMPORT_ABSENT;
-		task->wait = find_wait(task, &task->volumes[i], (order->created_volumes >> i & 1) != 0 || lacks_upload);
+		task->wait = find_wait(task, &task->volumes[i], created || superseded || lacks_upload);
 		describe_wait(task, path);
 	}
 	if (task->wait != TASK_WAIT_NONE && strcmp(task->text, before) != 0) {

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
+#include "os/clock.h"
 #include "sandbox/isolation.h"
 #include "process/volume_import.h"
 #include "workflow/job.h"
@@ -24,11 +25,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#define SUPERSEDED 2 /* as OUTDATED; older releases only compare that with 0 */
 #define STAMP ".stamp"
 #define ON_OTHER_DISK \
 	(VOLUME_STAMP_SIZE - 1) /* This byte of its file is 1 if the directory was mounted from elsewhere. */
 
-/* Keeps the threads from lowering each other's counters. It is never held during a sync. */
+/* Keeps the threads from undoing each other's writes. It is never held during a sync. */
 static pthread_mutex_t stamp_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static char *record_path(const char *path, const char *suffix)
@@ -55,7 +57,9 @@ void volume_record_read(const char *path, struct volume_record *ret_record)
 		close(file);
 	text[size > 0 ? size : 0] = '\0';
 	*ret_record = (struct volume_record){.member = strtoull(text, &rest, 10)};
-	ret_record->outdated = strtoul(rest, &rest, 10) != 0;
+	unsigned long mark = strtoul(rest, &rest, 10);
+	ret_record->outdated = mark != 0;
+	ret_record->superseded = mark == SUPERSEDED;
 	if (rest[0] == ' ')
 		snprintf(ret_record->writer, sizeof ret_record->writer, "%.*s", PATH_MAX - 1, rest + 1);
 }
@@ -64,16 +68,53 @@ int volume_record_write(const char *path, const struct volume_record *record, st
 {
 	struct volume_record before;
 	volume_record_read(path, &before);
-	char *text = mem_format("%" PRIu64 " %d %s", record->member, record->outdated, record->writer);
+	char *text = mem_format("%" PRIu64 " %d %s", record->member,
+	                        record->outdated && record->superseded ? SUPERSEDED : record->outdated, record->writer);
 	size_t size = strlen(text) + 1;
 	int file = open_record(path, "", O_WRONLY | O_CREAT);
-	bool done = file >= 0 && write(file, text, size) == (ssize_t)size &&
-	            (before.outdated == record->outdated || fsync(file) == 0);
+	pthread_mutex_lock(&stamp_lock);
+	bool done = file >= 0 && write(file, text, size) == (ssize_t)size;
+	pthread_mutex_unlock(&stamp_lock);
+	done = done && (before.outdated == record->outdated || fsync(file) == 0);
 	int code = done ? 0 : error_set(error, ERR_IO, "cannot write the record of %s: %s", path, strerror(errno));
 	if (file >= 0)
 		close(file);
 	mem_free(text);
 	return code;
+}
+
+/* The lock keeps this from marking a copy that another thread has just adopted. */
+void volume_supersede(const char *path)
+{
+	struct volume_record record;
+	int file = open_record(path, "", O_WRONLY);
+	if (file < 0)
+		return;
+	pthread_mutex_lock(&stamp_lock);
+	volume_record_read(path, &record);
+	int written = record.outdated && !record.superseded ? dprintf(file, "%" PRIu64 " %d", record.member, SUPERSEDED)
+	                                                    : 0;
+	pthread_mutex_unlock(&stamp_lock);
+	if (written < 0 || (written > 0 && fsync(file) != 0))
+		log_write(LOG_WARNING, "jobs", "cannot write the record of %s: %s", path, strerror(errno));
+	close(file);
+}
+
+/* The new name is marked before it has a directory, so that no restart adds the copy to the catalog. */
+int volume_set_aside(const char *path, uint64_t member, struct buffer *ret_name, struct error *error)
+{
+	const char *name = strrchr(path, '/') + 1;
+	const char *task = strrchr(name, '.');
+	buffer_format(ret_name, "%.*s-old-%" PRId64, task - name < 100 ? (int)(task - name) : 100, name,
+	              clock_us(CLOCK_REALTIME));
+	char *aside = mem_format("%.*s%s%s", (int)(name - path), path, buffer_string(ret_name), task);
+	int code = volume_record_write(aside, &(struct volume_record){.member = member, .outdated = true}, error);
+	if (code == 0 && renameat2(AT_FDCWD, path, AT_FDCWD, aside, RENAME_NOREPLACE) != 0) {
+		code = error_set(error, ERR_IO, "cannot rename %s: %s", path, strerror(errno));
+		volume_record_remove(aside);
+	}
+	mem_free(aside);
+	return code == 0 ? volume_sync_parent(path, error) : code;
 }
 
 static bool is_mounted(const char *path)
@@ -257,6 +298,8 @@ static void visit_directory(const char *root, const char *job, char *name, const
 		json_write_string(json, "name", name);
 		json_write_uint(json, "task", task);
 		json_write_bool(json, "outdated", record.outdated);
+		if (record.superseded)
+			json_write_bool(json, "superseded", true);
 		json_write_string(json, "stamp", volume_stamp_print(&stamp, text));
 		json_end_object(json);
 	} else if (is_volume) {

@@ -14,8 +14,9 @@
 #include <stdint.h>
 
 struct volume_record {
-	uint64_t member;       /* the id of the node that wrote the record; 0: there is no record */
-	bool outdated;         /* the volume has been moved or forgotten, so this is an old copy */
+	uint64_t member; /* the id of the node that wrote the record; 0: there is no record */
+	bool outdated;   /* the volume has been moved or forgotten, so this is an old copy */
+	bool superseded; /* and the volume has existed since then, so not even a new volume starts with this copy */
 	char writer[PATH_MAX]; /* the directory of the allocation that last had the volume; may be empty */
 };
 
@@ -23,6 +24,10 @@ void volume_record_read(const char *path, struct volume_record *ret_record);
 /* Syncs the record if `outdated` changes. ERR_IO. */
 int volume_record_write(const char *path, const struct volume_record *record, struct error *error);
 void volume_record_remove(const char *path);
+/* Marks the copy as superseded if it is outdated. A failure is only logged. */
+void volume_supersede(const char *path);
+/* Renames the directory to an outdated copy, and appends the name of that, NAME-old-TIME. ERR_IO. */
+int volume_set_aside(const char *path, uint64_t member, struct buffer *ret_name, struct error *error);
 /* Whether its last task came with another `file`, but kept the content because a task had changed it. */
 bool volume_differs_from_seed(const char *path);
 

@@ -121,7 +121,7 @@ static const struct request_handler handlers[] = {
 	[BODY(PREPARE_VOLUME)] = {.handle = request_prepare_volume, .service = HOST_VOLUMES},
 	[BODY(CONTINUE_UPLOAD)] = {.handle = request_local, .service = HOST_VOLUMES},
 	[BODY(MEASURE_VOLUME)] = {.handle = request_local, .service = HOST_VOLUMES},
-	[BODY(BEGIN_VOLUME)] = {.handle = request_local,
+	[BODY(BEGIN_VOLUME)] = {.handle = request_begin_volume,
                                 .service = HOST_VOLUMES,
                                 .frees_space = true,
                                 .audit = {"volume measure", "job"}},

@@ -120,6 +120,7 @@ void request_change_volume(const struct request *request); /* in requests_volume
 void request_plan_move(const struct request *request);
 void request_move_volumes(const struct request *request);
 void request_create_volume(const struct request *request);
+void request_begin_volume(const struct request *request);
 void request_prepare_volume(const struct request *request);
 void request_control_schedule(const struct request *request); /* in requests_schedules.c */
 void request_task_ready(const struct request *request);

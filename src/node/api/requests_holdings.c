@@ -98,6 +98,7 @@ void request_list_holdings(const struct request *request)
 			json_write_slice(json, NULL, job->definition->name);
 	}
 	json_end_array(json);
+	host_paths_write_of_node(node, use, json);
 	json_begin_array(json, "volumes");
 	bool replaced = !use->alive && find_node(node, use->name)->alive; /* volumes go with the name */
 	int code = replaced ? 0 : catalog_volumes_each(node->catalog, write_volume, &listing);

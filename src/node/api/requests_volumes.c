@@ -63,7 +63,8 @@ void request_plan_move(const struct request *request)
 	struct error error;
 	if (!request_supported(request, FEATURE_VOLUME_MOVES, "volume move") || !request_catalog_free(request))
 		return;
-	if (move_plan_print(request->node, request->message->plan_move, &text, &error) != 0)
+	if (move_plan_print(request->node, request->message->plan_move, slice_is(request->payload, "restore"), &text,
+	                    &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else
 		respond_text(request, buffer_slice(&text));
@@ -88,6 +89,22 @@ void request_move_volumes(const struct request *request)
 	                                           .task = body->force != 0,
 	                                           .text = request->payload};
 	request_propose(request, &command);
+}
+
+void request_begin_volume(const struct request *request)
+{
+	struct request decoded = *request;
+	struct buffer order = BUFFER_EMPTY;
+	if (request->message->begin_volume->action != CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_SURVEY ||
+	    request->payload.size == 0) {
+		request_local(request);
+	} else if (request->payload.size > MOVE_SIZE_MAX || !task_order_read_trial(request->payload, &order)) {
+		request_refuse(request, ERR_INVALID, "the settings of the task are malformed");
+	} else {
+		decoded.payload = buffer_slice(&order);
+		request_local(&decoded);
+	}
+	buffer_finish(&order);
 }
 
 /* With an empty path, VOLUME_FIND_PATH asks whether the node could run a service of a project. */

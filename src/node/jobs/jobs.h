@@ -47,9 +47,17 @@ bool job_has_healthy_task(const struct node *node, const struct job *job);
  * its tasks. Then it appends what is left to `left`, unless that is NULL. */
 bool job_awaits_absent_nodes(const struct node *node, const struct job *job, struct buffer *left);
 
-/* move_plan.c: prints the response to PlanMove. */
-int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, struct buffer *out,
+/* move_plan.c: prints the response to PlanMove. The volume of a restore need not be in the catalog. */
+int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, bool restores, struct buffer *out,
                     struct error *error);
+/* Decodes the "order" of a job in that response. False: it is not valid. */
+bool task_order_read_trial(struct slice hex, struct buffer *packed);
+
+struct json_writer;
+struct node_use;
+/* host_paths.c: these write the member "host_paths". */
+void host_paths_write_of_job(const struct definition *definition, struct json_writer *json);
+void host_paths_write_of_node(const struct node *node, const struct node_use *use, struct json_writer *json);
 
 /* For ListHoldings. drains.c says whether a job can run only on the member. volume_stamps.c writes an object for each
  * directory of the member that the catalog does not name, and returns whether the member's list is current. */

@@ -1,6 +1,9 @@
 /* The leader's plan for `volume move`. A task needs all its volumes on one node, so the plan has every volume that is
  * connected to the named one through a task. It says whether the target could run those tasks, and how many of them are
- * still to stop or to start. Nothing is reserved; coordinator/state/jobs/volume_moves.c keeps the data safe. */
+ * still to stop or to start. Nothing is reserved; coordinator/state/jobs/volume_moves.c keeps the data safe.
+ *
+ * The plan also has "jobs": [{"name", "active", "refusal", "order", "host_paths"}], with each job that would use the
+ * volumes. The client has the target judge the "order". A restore asks with the payload "restore", and reads only that list. */
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
@@ -21,6 +24,7 @@ struct plan {
 	struct error refusal;
 	uint64_t cpu, memory; /* of the tasks that move */
 	uint32_t writers, tasks_down;
+	struct json_writer jobs;
 };
 
 static bool is_of_same_task(const struct catalog_volume *a, const struct catalog_volume *b)
@@ -68,27 +72,33 @@ static void add_for_definition(void *context, const struct definition *definitio
 		add_volumes_of(context, definition, JOB_VOLUME_TASKS_MAX);
 }
 
-static void look_at_job(struct plan *plan, const struct job *job)
+static void write_job(struct plan *plan, const struct definition *definition, bool active, const char *refusal)
 {
-	const struct definition *definition = job_placed_definition(job);
+	struct buffer order = BUFFER_EMPTY;
+	task_order_print_trial(definition, plan->node->machine, &order);
+	json_begin_object(&plan->jobs, NULL);
+	json_write_slice(&plan->jobs, "name", definition->name);
+	json_write_bool(&plan->jobs, "active", active);
+	json_write_string(&plan->jobs, "refusal", refusal);
+	json_write_slice(&plan->jobs, "order", buffer_slice(&order));
+	host_paths_write_of_job(definition, &plan->jobs);
+	json_end_object(&plan->jobs);
+	buffer_finish(&order);
+}
+
+/* A job that is not active refuses nothing, because it may be changed before it runs again. */
+static void look_at_tasks(struct plan *plan, const struct definition *definition, uint32_t tasks, bool active)
+{
 	const struct job_settings *settings = definition->job;
 	const struct node_use *target = plan->target;
-	bool is_service = job_kind(job) == JOB_SERVICE && job->state != JOB_STOPPING;
-	uint32_t tasks = job_kind(job) == JOB_PERIODIC ? settings->count : job->count;
+	bool is_service = settings->type == JOB_SERVICE, fits = true, concerned = false;
 	uint32_t moving = 0, there = 0;
-	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		bool has_volume = concerns(plan, one->definition, one->task);
-		plan->writers += has_volume && one->use != target;
-		plan->tasks_down += has_volume && is_service && !allocation_is_up(one);
-	}
-	for (const struct job_task *task = job->waiting; is_service && task != NULL; task = task->hh.next)
-		plan->tasks_down += concerns(plan, definition, task->task);
-	if (target == NULL || settings->volume_count == 0 || job->state == JOB_STOPPING)
-		return;
-	bool fits = true;
-	for (uint32_t task = 0; task < tasks && plan->code == 0; task++) {
+	struct error refusal = {0};
+	for (uint32_t task = 0; target != NULL && settings->volume_count > 0 && task < tasks && plan->code == 0;
+	     task++) {
 		struct volume_home home;
 		plan->code = machine_volume_home(plan->node->machine, definition, task, &home);
+		concerned = concerned || concerns(plan, definition, task);
 		if (!home.split && strcmp(home.node, target->name) == 0) {
 			there++;
 		} else if (concerns(plan, definition, task)) {
@@ -96,15 +106,55 @@ static void look_at_job(struct plan *plan, const struct job *job)
 			fits = fits && scheduler_can_take(plan->node->placing->scheduler, target->id, settings, task);
 		}
 	}
-	plan->cpu += is_service ? (uint64_t)moving * settings->cpu : 0;
-	plan->memory += is_service ? moving * settings->memory : 0;
-	if (!fits)
-		error_set(&plan->refusal, ERR_CONFLICT,
+	if (!concerned)
+		return;
+	plan->cpu += active && is_service ? (uint64_t)moving * settings->cpu : 0;
+	plan->memory += active && is_service ? moving * settings->memory : 0;
+	if (target->drain != DRAIN_NONE || !target->eligible)
+		error_set(&refusal, ERR_CONFLICT, "%s is drained or not eligible", target->name);
+	else if ((plan->cpu > 0 && target->cpu_taken + plan->cpu > target->cpu) ||
+	         (plan->memory > 0 && target->memory_taken + plan->memory > target->memory))
+		error_set(&refusal, ERR_CONFLICT, "%s has too little free CPU or memory for the tasks", target->name);
+	else if (!fits)
+		error_set(&refusal, ERR_CONFLICT,
 		          "%s does not match the settings of job %.*s, or has no room for its task", target->name,
 		          SLICE_ARGS(definition->name));
 	else if (moving > 0 && is_service && settings->max_per_node != 0 && moving + there > settings->max_per_node)
-		error_set(&plan->refusal, ERR_CONFLICT, "%s would have %u tasks of job %.*s, whose max_per_node is %u",
+		error_set(&refusal, ERR_CONFLICT, "%s would have %u tasks of job %.*s, whose max_per_node is %u",
 		          target->name, moving + there, SLICE_ARGS(definition->name), settings->max_per_node);
+	if (active && refusal.code != 0)
+		plan->refusal = refusal;
+	write_job(plan, definition, active, refusal.text);
+}
+
+static void look_at_stopped(void *context, const struct definition *definition)
+{
+	struct plan *plan = context;
+	if (definition->kind != DEFINITION_JOB || definition->job == NULL || definition->job->volume_count == 0)
+		return;
+	for (const struct job *job = machine_jobs(plan->node->machine); job != NULL; job = job->hh.next) {
+		if (job->state != JOB_STOPPING && slice_equal(job->definition->name, definition->name))
+			return;
+	}
+	look_at_tasks(plan, definition, definition->job->count, false);
+}
+
+static void look_at_job(struct plan *plan, const struct job *job)
+{
+	const struct definition *definition = job_placed_definition(job);
+	const struct job_settings *settings = definition->job;
+	const struct node_use *target = plan->target;
+	bool is_service = job_kind(job) == JOB_SERVICE && job->state != JOB_STOPPING;
+	uint32_t tasks = job_kind(job) == JOB_PERIODIC ? settings->count : job->count;
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		bool has_volume = concerns(plan, one->definition, one->task);
+		plan->writers += has_volume && one->use != target;
+		plan->tasks_down += has_volume && is_service && !allocation_is_up(one);
+	}
+	for (const struct job_task *task = job->waiting; is_service && task != NULL; task = task->hh.next)
+		plan->tasks_down += concerns(plan, definition, task->task);
+	if (job->state != JOB_STOPPING)
+		look_at_tasks(plan, definition, tasks, true);
 }
 
 static void look_at_release(struct plan *plan, const struct node_use *use)
@@ -123,10 +173,6 @@ static void look_at_target(struct plan *plan)
 		look_at_release(plan, homes_live_node(plan->node, plan->all[i].row.node));
 	if (target->drain != DRAIN_NONE || !target->eligible)
 		error_set(&plan->refusal, ERR_CONFLICT, "%s is drained or not eligible", target->name);
-	else if ((plan->cpu > 0 && target->cpu_taken + plan->cpu > target->cpu) ||
-	         (plan->memory > 0 && target->memory_taken + plan->memory > target->memory))
-		error_set(&plan->refusal, ERR_CONFLICT, "%s has too little free CPU or memory for the tasks",
-		          target->name);
 	else if (plan->writers > 0 && machine_settings(plan->node->machine)->paused)
 		error_set(&plan->refusal, ERR_CONFLICT,
 		          "the cluster is paused, so the tasks would not start again; resume it with `clusterctl "
@@ -141,6 +187,7 @@ static void write_plan(const struct plan *plan, struct json_writer *json)
 	json_write_string(json, "refusal", plan->refusal.text);
 	json_write_uint(json, "writers", plan->writers);
 	json_write_uint(json, "tasks_down", plan->tasks_down);
+	json_write_raw(json, "jobs", buffer_slice(plan->jobs.out));
 	json_begin_array(json, "volumes");
 	for (const struct planned *one = plan->all; one < plan->all + plan->count; one++) {
 		const struct node_use *source = homes_live_node(plan->node, one->row.node);
@@ -157,14 +204,18 @@ static void write_plan(const struct plan *plan, struct json_writer *json)
 	json_end_object(json);
 }
 
-int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, struct buffer *out,
+int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, bool restores, struct buffer *out,
                     struct error *error)
 {
 	if (!node->placing->leading)
 		return error_set(error, ERR_BUSY, "the leader is not ready yet; try again");
-	struct plan plan = {.node = node, .target = homes_live_node(node, request->to)};
+	struct buffer jobs = BUFFER_EMPTY;
+	struct plan plan = {.node = node, .target = homes_live_node(node, request->to), .jobs = {.out = &jobs}};
 	int code = 0;
 	add(&plan, (struct catalog_volume){slice_of(request->job), slice_of(request->name), request->task});
+	if (restores)
+		plan.count = 1; /* with an empty row if the catalog has none */
+	json_begin_array(&plan.jobs, NULL);
 	for (size_t known = 0; known < plan.count;) {
 		known = plan.count;
 		registry_each_newest(machine_registry(node->machine), add_for_definition, &plan);
@@ -173,6 +224,8 @@ int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *req
 	}
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next)
 		look_at_job(&plan, job);
+	registry_each_newest(machine_registry(node->machine), look_at_stopped, &plan);
+	json_end_array(&plan.jobs);
 	if (plan.target != NULL)
 		look_at_target(&plan);
 	if (plan.code != 0)
@@ -183,6 +236,7 @@ int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *req
 		                 request->job, request->name);
 	else
 		write_plan(&plan, &(struct json_writer){.out = out});
+	buffer_finish(&jobs);
 	mem_free(plan.all);
 	arena_finish(&plan.arena);
 	return code;

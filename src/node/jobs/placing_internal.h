@@ -231,6 +231,8 @@ void volume_copies_send(struct node *node, bool only_stamps);
 void volume_copies_mark(struct node *node, struct slice lines);
 void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports);
 void volume_copies_retire(struct node *node, uint64_t member, struct slice lines);
+struct catalog_volume;
+void volume_copies_supersede(struct node *node, uint64_t member, const struct catalog_volume *volume);
 void volume_claims_turn(struct node *node);
 
 /* volume_stamps.c */
@@ -359,6 +361,8 @@ bool task_report_held(struct node *node, const struct allocation *allocation, co
 
 #define TASK_ORDER_ELEMENTS_MAX 9000u
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order);
+/* Appends in hex what a node needs of an order to tell whether it would start it. */
+void task_order_print_trial(const struct definition *definition, const struct machine *machine, struct buffer *out);
 /* The executor relies on it. */
 bool task_order_is_valid(const Clusterd__Wire__TaskOrder *order);
 /* Restores the links among the arguments in its command and environment. */

@@ -1,5 +1,6 @@
 #include "node/jobs/placing_internal.h"
 
+#include "base/hex.h"
 #include "base/json.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/jobs/jobs.h"
@@ -303,6 +304,21 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	return order;
 }
 
+void task_order_print_trial(const struct definition *definition, const struct machine *machine, struct buffer *out)
+{
+	const struct job_settings *settings = definition->job;
+	Clusterd__Wire__TaskOrder trial = CLUSTERD__WIRE__TASK_ORDER__INIT, *order = &trial;
+	Clusterd__Wire__TaskIsolation none = CLUSTERD__WIRE__TASK_ISOLATION__INIT;
+	struct arena arena = {0};
+	order->isolation = &none;
+	pack_isolation(&settings->isolation, order, &arena);
+	order->approved = settings->isolation.sandbox == SANDBOX_OFF && is_approved(machine, definition);
+	JOB_SETTINGS(SETTING_SKIP, PACK, SETTING_SKIP)
+	uint8_t *packed = arena_alloc(&arena, clusterd__wire__task_order__get_packed_size(order));
+	hex_append(out, packed, clusterd__wire__task_order__pack(order, packed));
+	arena_finish(&arena);
+}
+
 static size_t packed_isolation_elements(const Clusterd__Wire__TaskIsolation *packed)
 {
 	return 1 + packed->n_read_only + packed->n_writable + packed->n_mounts + packed->n_ulimits + packed->n_sysctls;
@@ -368,6 +384,21 @@ static bool isolation_is_valid(const Clusterd__Wire__TaskIsolation *isolation)
 	        (isolation->user.len == 0 || isolation_image_user_is_valid(to_slice(isolation->user))) &&
 	        paths_are_valid(isolation->read_only, isolation->n_read_only) &&
 	        paths_are_valid(isolation->writable, isolation->n_writable) && task_image_is_valid(isolation));
+}
+
+bool task_order_read_trial(struct slice hex, struct buffer *packed)
+{
+	static const char digits[] = "0123456789abcdef";
+	for (size_t i = 0; i + 1 < hex.size; i += 2) {
+		const char *high = memchr(digits, hex.data[i], 16), *low = memchr(digits, hex.data[i + 1], 16);
+		if (high == NULL || low == NULL)
+			return false;
+		buffer_append_char(packed, (char)((high - digits) * 16 + (low - digits)));
+	}
+	Clusterd__Wire__TaskOrder *order = clusterd__wire__task_order__unpack(NULL, packed->size, (uint8_t *)packed->data);
+	bool valid = order != NULL && order->isolation != NULL && isolation_is_valid(order->isolation);
+	clusterd__wire__task_order__free_unpacked(order, NULL);
+	return valid;
 }
 
 static bool volumes_are_valid(const Clusterd__Wire__TaskOrder *order)

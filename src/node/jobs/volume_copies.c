@@ -8,7 +8,10 @@
  *
  * A restored catalog may also name a copy that a later move has left behind. So the leader has such a copy marked as
  * outdated: at once, or when its node returns. The mark reaches the node before any later order to use the directory
- * again, which removes it. */
+ * again, which removes it.
+ *
+ * `volume forget` marks its copy too, but a task that starts on that node uses it. No task may use a copy that was
+ * outdated while the volume existed, so the leader has that one marked as superseded as well. */
 #include "node/jobs/placing_internal.h"
 
 #include "base/json.h"
@@ -19,6 +22,7 @@
 #include <string.h>
 
 #define CLAIMS_SIZE_MAX (1U << 20)
+#define SUPERSEDED '!' /* begins a line of outdated_volumes, which releases before 0.8 then ignore */
 
 /* Removes the text up to `separator` from the front of `rest`, and returns it. */
 static struct slice take_until(struct slice *rest, char separator)
@@ -67,20 +71,45 @@ void volume_copies_mark(struct node *node, struct slice lines)
 {
 	struct catalog_volume volume;
 	while (lines.size != 0 && node->host->tasks.retire_volume != NULL) {
-		if (parse_line(take_until(&lines, '\n'), &volume))
+		struct slice line = take_until(&lines, '\n');
+		if (parse_line(take_until(&line, SUPERSEDED), &volume))
 			node->host->tasks.retire_volume(node->context, volume.job, volume.name, volume.task);
+		else if (parse_line(line, &volume) && node->host->tasks.supersede_volume != NULL)
+			node->host->tasks.supersede_volume(node->context, volume.job, volume.name, volume.task);
 	}
 }
 
 /* --- on the leader ------------------------------------------------------------------------------------------------ */
 
-void volume_copies_retire(struct node *node, uint64_t member, struct slice lines)
+static void send_marks(struct node *node, uint64_t member, struct slice lines)
 {
 	Clusterd__Wire__Tasks message = CLUSTERD__WIRE__TASKS__INIT;
 	const struct tenant *tenant = tenant_of(node->placing, member);
 	message.outdated_volumes = to_bytes(lines);
 	if (contact_has(node, tenant->member) && lines.size != 0)
 		tenant_send(node, tenant, &message);
+}
+
+void volume_copies_supersede(struct node *node, uint64_t member, const struct catalog_volume *volume)
+{
+	struct catalog_volume_row row;
+	struct buffer line = BUFFER_EMPTY;
+	if (catalog_volume_read(node->catalog, volume, &row) != 0 || !row.created)
+		return;
+	buffer_format(&line, "%c%.*s %.*s %u", SUPERSEDED, SLICE_ARGS(volume->job), SLICE_ARGS(volume->name),
+	              volume->task);
+	send_marks(node, member, buffer_slice(&line));
+	buffer_finish(&line);
+}
+
+void volume_copies_retire(struct node *node, uint64_t member, struct slice lines)
+{
+	struct catalog_volume volume;
+	send_marks(node, member, lines);
+	while (lines.size != 0) {
+		if (parse_line(take_until(&lines, '\n'), &volume))
+			volume_copies_supersede(node, member, &volume);
+	}
 }
 
 /* A home that is not the name of any node may be this member's former name, and then its copy is the current one.

@@ -63,6 +63,8 @@ static void propose_stamps(struct node *node, struct tenant *tenant)
 	tenant->copies.reviewed = true;
 	for (const struct listed_copy *one = tenant->copies.all; one != NULL; one = one->hh.next) {
 		struct catalog_volume_row row;
+		if (one->copy.outdated && !json_get_bool(one->entry, "superseded"))
+			volume_copies_supersede(node, tenant->member, &one->volume);
 		if (catalog_volume_read(node->catalog, &one->volume, &row) == 0 && row.created &&
 		    volume_stamp_advances(row.stamp.versions[0], &one->copy, strcmp(row.node, use->name) == 0))
 			buffer_format(&list, "%c%.*s", list.size == 0 ? '[' : ',', SLICE_ARGS(one->entry));

@@ -74,6 +74,7 @@ void holdings_warn(struct context *context, const char *node, struct slice holdi
 		print_error("warning: these volumes exist only on %s, so their tasks cannot run elsewhere: %s", node,
 		            volumes);
 	holdings_print(context, holdings, "copies", "other copies of volumes on its disk");
+	holdings_print(context, holdings, "host_paths", "writable paths whose files stay behind");
 	if (binds_other_jobs(holdings))
 		holdings_print(context, holdings, "bound_jobs", "jobs whose settings allow no other available node");
 }
@@ -81,7 +82,8 @@ void holdings_warn(struct context *context, const char *node, struct slice holdi
 int run_node_holdings(struct context *context, const struct arguments *arguments)
 {
 	static const char *const flags[] = {"vote", "stored_files", "store"};
-	static const char *const lists[] = {"tasks", "steps", "only_here", "bound_jobs", "volumes", "copies"};
+	static const char *const lists[] = {"tasks",   "steps",  "only_here", "bound_jobs",
+	                                    "volumes", "copies", "host_paths"};
 	struct slice json;
 	if (!check_text(arguments->values[0], "the node name"))
 		return EXIT_USAGE;
@@ -95,7 +97,10 @@ int run_node_holdings(struct context *context, const struct arguments *arguments
 		printf("%-14s%s\n", flags[i], json_get_bool(json, flags[i]) ? "yes" : "no");
 	for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
 		const char *names = holdings_names(context, json, lists[i]);
-		printf("%-14s%s\n", lists[i], names[0] != '\0' ? names : "none");
+		printf("%-14s%s\n", lists[i],
+		       names[0] != '\0'                                    ? names
+		       : json_kind(json_get(json, lists[i])) == JSON_ARRAY ? "none"
+		                                                           : "unknown");
 	}
 	if (!json_get_bool(json, "steps_known"))
 		print_error("warning: the node has not told the leader which steps it runs");

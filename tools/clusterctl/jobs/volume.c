@@ -355,11 +355,28 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 	return code;
 }
 
+static void name_outdated_copies(struct context *context, const Clusterd__Wire__VolumeFiles *files)
+{
+	struct slice nodes, list;
+	try_json(context, SQL(LIVE_NODES), &nodes);
+	JSON_EACH (node, nodes) {
+		ask_directories(context, (uint64_t)cell_number(node, 0), files->job, &list);
+		if (!volume_copy_find(list, files->name, files->task).outdated)
+			continue;
+		fprintf(stderr, "%s has an outdated copy, which a task that starts there sets aside as %s-old-TIME. ",
+		        cell_text(context, node, 1), files->name);
+		offer("Use it, adding --from and that name once it is set aside,", "adopt", files,
+		      cell_text(context, node, 1));
+	}
+}
+
 static int forget_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	(void)arguments;
 	/* The question comes first, because the task may start with a new volume on the same node at once. */
 	bool has_copy = !volume->in_use && home_may_have_copy(context, volume);
+	if (!volume->in_use && volume->stamp[0] != '\0')
+		name_outdated_copies(context, &volume->files);
 	int code = change(context, volume, false, "");
 	if (code != 0 || !has_copy)
 		return code;
@@ -410,6 +427,17 @@ int run_volume_import(struct context *context, const struct arguments *arguments
 	return with_volume(context, arguments, flag_or(arguments, "--node", ""), import_volume);
 }
 
+static int swap_with(struct context *context, struct volume *volume, const char *copy)
+{
+	Clusterd__Wire__VolumeFiles files = volume->files;
+	files.other = unconst(copy);
+	files.action = ACTION(SWAP);
+	int code = check_text(copy, "the name of the copy") ? need_destination(context, volume) : EXIT_USAGE;
+	if (code == 0 && (code = ask(context, REQUEST_WITH(begin_volume, &files), NULL)) == 0)
+		fprintf(stderr, "%s now has the files that %s had on %s.\n", copy, files.name, volume->node);
+	return code;
+}
+
 /* Unlike an import, this is a choice among all copies. */
 static int choose_copy(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
@@ -418,6 +446,8 @@ static int choose_copy(struct context *context, struct volume *volume, const str
 	int code = volume_find_newer_copies(context, files->job, files->name, files->task, volume->node, volume->stamp,
 	                                    &others);
 	files->stamp = volume_replace_copies(context, volume->stamp, others);
+	if (code == 0 && flag_given(arguments, "--from"))
+		code = swap_with(context, volume, flag_value(arguments, "--from"));
 	if (code != 0 || (code = adopt_volume(context, volume, arguments)) != 0)
 		return code;
 	JSON_EACH (other, others) {

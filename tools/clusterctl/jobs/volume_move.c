@@ -140,6 +140,27 @@ static int check_nodes(struct move *move, struct moved *one, long long *needed)
 	return 0;
 }
 
+/* The leader has judged the placement. The users, paths and options of the target are known only there. */
+static int check_job(struct move *move, struct slice job)
+{
+	struct context *context = move->context;
+	struct moved *one = &move->all[0];
+	const char *name = text_of(context, job, "name"), *refusal = text_of(context, job, "refusal");
+	one->target.action = VOLUME_ACTION(SURVEY);
+	if (try_send(context, REQUEST_WITH(begin_volume, &one->target), slice_of(text_of(context, job, "order"))) != 0)
+		return report(context);
+	if (refusal[0] == '\0')
+		refusal = text_of(context, context->last_reply.payload, "refusal");
+	if (refusal[0] != '\0' && json_get_bool(job, "active"))
+		return FAIL_WITH(EXIT_FAILED, "job %s could not start on %s: %s", name, one->to, refusal);
+	if (refusal[0] != '\0')
+		print_error("warning: job %s could not start on %s: %s", name, one->to, refusal);
+	JSON_EACH (path, json_get(job, "host_paths"))
+		print_error("warning: job %s writes to %s, whose files stay on %s", name,
+		            json_keep(&context->arena, path), one->from);
+	return 0;
+}
+
 /* Waits until a number in the plan is 0. */
 static int await_tasks(struct move *move, const char *member, const char *verb, msec limit, const char *consequence)
 {
@@ -306,12 +327,15 @@ static void report_if_cancelled(struct move *move)
 		print_error("another command has cancelled the move, or has taken it over");
 }
 
-static int move_all(struct move *move, const char *refusal)
+static int move_all(struct move *move, struct slice plan)
 {
+	const char *refusal = text_of(move->context, plan, "refusal");
 	long long needed = 0;
 	int code = refusal[0] != '\0' ? FAIL_WITH(EXIT_FAILED, "%s", refusal) : 0;
 	for (size_t i = 0; i < move->count && code == 0; i++)
 		code = check_nodes(move, &move->all[i], &needed);
+	JSON_EACH (job, json_get(plan, "jobs"))
+		code = code != 0 ? code : check_job(move, job);
 	if (code != 0)
 		return code;
 	move->id = random_id() >> 12 | 1; /* exact in any reader of JSON */
@@ -372,7 +396,7 @@ int run_volume_move(struct context *context, const struct arguments *arguments)
 	if (code == 0 && cancels && move.count == 0)
 		print_error("warning: the volume is not being moved");
 	else if (code == 0 && move.count > 0)
-		code = cancels ? cancel_interrupted(&move) : move_all(&move, text_of(context, plan, "refusal"));
+		code = cancels ? cancel_interrupted(&move) : move_all(&move, plan);
 	mem_free(move.all);
 	if (code != 0 || cancels)
 		return code;

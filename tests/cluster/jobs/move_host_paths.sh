@@ -1,0 +1,36 @@
+#!/bin/bash
+# A move checks that the target would give the task its paths, and commands name the paths that stay behind.
+#   move_host_paths.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
+CLUSTERD=$1 CLUSTERCTL=$2
+. "$(dirname "$0")/../lib/node.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/../lib/job_words.sh"
+can_sandbox || exit 77
+patience=60 timeout=60s
+chmod 755 "$work"
+mkdir -m 777 "$work/uploads" "$work/fonts"
+move() { of a volume move site data --node "$1" 2>&1; }
+
+start a
+of a status --wait >/dev/null
+job_file site "job site { type = service  exec = [\"sleep\", \"1000\"]  volumes = {data: \"data\"}
+  writable = [\"$work/uploads\"]  read_only = [\"$work/fonts\"]  update = {min_healthy: 100ms} }"
+until_true "the task runs" running_are a "$(run_job a site)" 1
+start b --role agent --join "$(address_of a)"
+start strict --role agent --sandbox-strict --join "$(address_of a)"
+until_true "the nodes are known" capacity_is_known a 3
+
+refuses() { [[ $(move "$1") == *"could not start on $1: $2"* ]]; }
+until_true "the target must allow the paths" refuses strict "this node does not allow"
+mv "$work/fonts" "$work/away"
+until_true "and have them" refuses b "cannot open the read_only path $work/fonts"
+mv "$work/away" "$work/fonts"
+same "a refusal stops no task" "$(value_of a "SELECT group_concat(state) AS s FROM allocation")" running
+
+has "a drain names the writable path" "$(of a node drain a 2>&1)" "stay behind: $work/uploads"
+has "the drained node holds it" "$(of a node holdings a -o json)" "\"host_paths\":[\"$work/uploads\"]"
+has "another does not" "$(of a node holdings b)" "host_paths    none"
+said=$(move b) || fail "the move fails: $said"
+has "the move names it" "$said" "$work/uploads, whose files stay on a"
+finish
