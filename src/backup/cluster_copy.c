@@ -138,11 +138,9 @@ static int download_file(struct backup *backup, const char *hash, struct backup_
 	return code;
 }
 
-static void add_file(void *context, struct slice hash, uint64_t size)
+static void add_file(void *files, const struct file_reference *reference)
 {
-	struct file_id id = {.size = size};
-	memcpy(id.hash, hash.data, hash.size);
-	file_ids_add(context, &id);
+	file_ids_add_hash(files, reference->hash, reference->required ? reference->size : FILE_SIZE_UNKNOWN);
 }
 
 /* A hash without a size may be that of anything, such as an image in a registry, so its absence is no error. */
@@ -150,7 +148,8 @@ static int save_files(struct backup *backup)
 {
 	struct file_ids files = {0};
 	int result = 0;
-	if (catalog_file_references(backup_staged(backup, BACKUP_CATALOG), true, add_file, &files, &backup->error) != 0)
+	const struct file_search search = {.reference = add_file, .context = &files};
+	if (catalog_file_references(backup_staged(backup, BACKUP_CATALOG), &search, &backup->error) != 0)
 		result = backup_fail("cannot list the stored files: %s", backup->error.text);
 	file_ids_unique(&files);
 	for (const struct file_id *file = files.all; file != files.all + files.count; file++) {
@@ -159,7 +158,8 @@ static int save_files(struct backup *backup)
 		for (int i = 0; i < DOWNLOAD_TRIES && code != 0 && code != ERR_NOT_FOUND; i++)
 			code = save_as(backup, name, download_file, file->hash);
 		if (code != 0 && (code != ERR_NOT_FOUND || file->size != FILE_SIZE_UNKNOWN))
-			result = backup_fail("cannot save the stored file %s: %s", file->hash, backup->error.text);
+			result = backup_fail("cannot save the stored file %s: %s%s", file->hash, backup->error.text,
+			                     code == ERR_NOT_FOUND ? "; " LOST_FILE_ADVICE : "");
 	}
 	file_ids_finish(&files);
 	return result;

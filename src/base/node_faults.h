@@ -35,6 +35,7 @@ enum node_fault {
 
 /* These are no faults, but only the node knows them too. Each is "1" or absent. */
 #define KEY_HAS_FILES "files"
+#define KEY_HAS_UNRECORDED_FILES "new-files" /* which the table stored_file may lack */
 #define KEY_HAS_STORE "store"
 
 /* A node with a hung disk cannot gossip. It sends this datagram instead, with its id in hex after the prefix. No protobuf

@@ -43,6 +43,8 @@ static const char *const tables[] = {
 	"SELECT * FROM link_revocation ORDER BY target",
 	"SELECT * FROM file_owner ORDER BY hash, name, instance",
 	"SELECT * FROM file_upload ORDER BY hash, owner",
+	"SELECT * FROM stored_file ORDER BY hash_prefix",
+	"SELECT * FROM file_release ORDER BY instance",
 	"SELECT * FROM stream ORDER BY instance, name",
 	"SELECT * FROM stream_chunk ORDER BY instance, stream, position",
 	"SELECT * FROM stream_writer ORDER BY instance, ref",

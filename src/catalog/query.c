@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "catalog/functions.h"
 #include "catalog/statement.h"
+#include "catalog/tables/file_references.h"
 #include "os/clock.h"
 
 #include <assert.h>
@@ -175,6 +176,8 @@ int query_reader_open(const char *catalog_path, struct query_reader **ret_reader
 	sqlite3_progress_handler(database, STEPS_BETWEEN_LOOKS, has_to_end, reader);
 	reader->functions = (struct functions){.has_to_end = has_to_end, .context = reader};
 	code = functions_replace(database, &reader->functions);
+	if (code == SQLITE_OK)
+		code = file_reference_table_add(database);
 	if (code != SQLITE_OK) {
 		result = sqlite_failure(database, code, error, "open", catalog_path);
 		query_reader_close(reader);

@@ -25,6 +25,7 @@
 #include "catalog/schema8/builds.h"
 #include "catalog/schema9/calls.h"
 #include "catalog/schema9/verdicts.h"
+#include "catalog/schema10/files.h"
 
 #include <assert.h>
 
@@ -491,6 +492,9 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	") STRICT, WITHOUT ROWID;"
 	"ALTER TABLE volume ADD COLUMN moving_to TEXT;" /* coordinator/state/jobs/volume_moves.c */
 	"ALTER TABLE volume ADD COLUMN move_id INTEGER;",
+
+	/* 10. The same holds for version 9. */
+	SCHEMA_10_FILES
 };
 
 const char *schema_migration(int version)

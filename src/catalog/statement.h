@@ -16,6 +16,7 @@
 #include "catalog/tables/key_buffer.h"
 #include "catalog/tables/operating_statements.h"
 #include "catalog/tables/problems.h"
+#include "catalog/tables/stored_files.h"
 #include "base/error.h"
 #include "base/time.h"
 
@@ -57,6 +58,7 @@ enum statement_id {
 	OPERATING_STATEMENTS(CODE_STATEMENT_ID)
 	CALL_QUEUE_STATEMENTS(CODE_STATEMENT_ID)
 	BACKUP_STATEMENTS(CODE_STATEMENT_ID)
+	STORED_FILE_STATEMENTS(CODE_STATEMENT_ID)
 	PROBLEM_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_RANGE_COUNT,
 	STATEMENT_RANGE_CALLS,

@@ -4,6 +4,7 @@
 
 #include "base/problem_row.h"
 #include "base/slice.h"
+#include "base/stored_file_event.h"
 #include "coordinator/job_control.h"
 #include "coordinator/project_change.h"
 #include "base/time.h"
@@ -33,6 +34,7 @@ enum command_kind {
 	COMMAND_TOKEN,         /* creates or revokes a named token; since version 3 */
 	COMMAND_REVOKE_LINKS,  /* these two since version 5 */
 	COMMAND_CLAIM_FILE,    /* a scoped token has uploaded it */
+	COMMAND_STORED_FILES,  /* since version 9 */
 	COMMAND_EXPIRE,
 	COMMAND_PUT_SECRET,    /* these three since version 3 */
 	COMMAND_DELETE_SECRET,
@@ -149,6 +151,7 @@ enum control_action {
 	CONTROL_TERMINATE,
 	CONTROL_DELETE,
 	CONTROL_CANCEL_UNSEEN, /* a cancellation waits only for calls that no worker was given; since version 6 */
+	CONTROL_RELEASE_FILES, /* since version 9 */
 	CONTROL_END
 };
 
@@ -278,6 +281,15 @@ struct command {
 			struct slice owner;
 		} claim_file;
 		struct {
+			enum stored_file_event event;
+			struct slice prefixes; /* see log.proto */
+			const uint64_t *sizes;
+			size_t count;
+			msec kept;
+			const uint64_t *instances;
+			size_t instance_count;
+		} stored_files;
+		struct {
 			const struct command_chunks *batches;
 			size_t count;
 		} chunks;
@@ -315,6 +327,7 @@ struct command {
 			struct slice signal_key, signal_value;
 			msec debounce, debounce_max; /* 0: none. These and `many` since version 6 */
 			bool many;                   /* see log.proto */
+			bool release_files;          /* since version 9 */
 		} start;
 		struct {
 			uint64_t instance;

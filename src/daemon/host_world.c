@@ -225,6 +225,16 @@ static void prove_file(void *context, const unsigned char *identity, const char 
 	node_prove_file(((struct host *)context)->node, identity, hash, out);
 }
 
+static void has_unrecorded_files(void *context, bool any)
+{
+	node_set_fault_detail(((struct host *)context)->node, KEY_HAS_UNRECORDED_FILES, any ? "1" : "");
+}
+
+static bool can_record_files(void *context)
+{
+	return node_has_feature(((struct host *)context)->node, FEATURE_STORED_FILES);
+}
+
 void host_transfer(void *context, struct transfer *take_transfer)
 {
 	struct host *host = context;
@@ -238,6 +248,8 @@ const struct programs_handler host_programs_handler = {
 	.supplied = program_supplied,
 	.answer = host_answer,
 	.replicated = files_replicated,
+	.has_unrecorded = has_unrecorded_files,
+	.can_record = can_record_files,
 	.prove = prove_file,
 };
 

@@ -403,7 +403,7 @@ static void bulk_action(struct exchange *exchange)
 		filter_resolve(exchange, bulk->filter.before_id != 0 ? read_page : find_end);
 }
 
-#define ACTIONS "retry, fork, cancel, terminate, pause, resume, move, signal or delete"
+#define ACTIONS "retry, fork, cancel, terminate, pause, resume, move, signal, delete or release"
 
 /* clang-format off */
 const struct route selection_routes[] = {

@@ -1,6 +1,7 @@
 /* The routes that start workflows, change their instances and show them. */
 #include "http/instance_filter.h"
 #include "wire/start.h"
+#include "workflow/version.h"
 
 /* The columns of a list with the parameter `brief`, which leaves out large values. */
 #define SHORT(column) "iif(length(" column ") > 2000, NULL, " column ") AS " column
@@ -153,6 +154,10 @@ static bool check_start_options(struct exchange *exchange)
 		reply_invalid(exchange, "deadline must be longer than 0; omit it to set no deadline");
 	else if (parameter_find(exchange, "debounce") != NULL && parameter_number(exchange, "debounce") == 0)
 		reply_invalid(exchange, "debounce must be longer than 0; omit it to start at once");
+	else if (parameter_number(exchange, "release_files") != 0 &&
+	         !node_has_feature(exchange->http->node, FEATURE_STORED_FILES))
+		reply_error(exchange, ERR_UNSUPPORTED,
+		            "release_files needs release 0.8 on all servers; upgrade them first");
 	return exchange->request != NULL;
 }
 
@@ -172,7 +177,7 @@ static void start(struct exchange *exchange)
 	/* The response to a start that waits has no room for a warning about these options. */
 	bool may_warn = body->key[0] != '\0' && (body->priority != 0 || parameter_find(exchange, "at") != NULL ||
 	                                         parameter_find(exchange, "delay") != NULL || body->labels[0] != '\0' ||
-	                                         body->deadline_ms != 0);
+	                                         body->deadline_ms != 0 || body->release_files);
 	body->wait = parameter_number(exchange, "wait") > 0 && !may_warn;
 	start_attach(&exchange->native.message, body);
 	if (body->wait)
@@ -369,6 +374,8 @@ static void control(struct exchange *exchange)
 		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_DELETE;
 	else if (strcmp(action, "/pause") == 0)
 		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_PAUSE;
+	else if (strcmp(action, "/release") == 0)
+		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RELEASE_FILES;
 	else if (strcmp(action, "/resume") == 0)
 		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RESUME;
 	else
@@ -403,6 +410,7 @@ static void fork_instance(struct exchange *exchange)
 	QUERY("queue", AS_TEXT, "Instances with the same queue begin in order, by default one at a time", .field = "queue"), \
 	QUERY("labels", AS_TEXT, "The instance's labels, as a JSON object of strings", .field = "labels"), \
 	QUERY("deadline", AS_DURATION, "Cancel the instance if it takes longer than this", .field = "deadline_ms"), \
+	QUERY("release_files", AS_BOOL, "Release its intermediate files when it completes", .field = "release_files"), \
 	QUERY("at", AS_NUMBER, "Do not begin before this time, in ms since 1970", .field = "at_ms"), \
 	QUERY("delay", AS_DURATION, "Do not begin before this much time has passed", .field = "delay_ms")
 #define KEY_OPTIONS \
@@ -485,6 +493,8 @@ const struct route workflow_routes[] = {
 	{"POST", "/v1/instances/{id}/pause", "pauseInstance", "Start no more steps of an instance", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/resume", "resumeInstance", "Resume a paused instance", control,
+	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	{"POST", "/v1/instances/{id}/release", "releaseFiles", "Release the intermediate files of a completed instance", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"GET", "/v1/instances/{id}/waiting", "explainInstance", "Explain why the calls of an instance wait", handle_native,
 	 .request = BODY(EXPLAIN_INSTANCE), .response = "{calls:[{ref:integer,reason:string,message:string}],no_retry?:string}",

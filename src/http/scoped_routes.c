@@ -14,7 +14,7 @@ static const char *const app_routes[] = {
 	"streamEvents",   "getKey",          "putKey",         "deleteKey",         "listKeys",
 	"watchKeys",      "transact",        "grantLease",     "renewLease",        "revokeLease",
 	"acquireLock",    "releaseLock",     "uploadFile",     "downloadFile",      "startWorkflows",
-	"getLimits",      "findFinished",    NULL};
+	"getLimits",      "findFinished",    "releaseFiles",   NULL};
 /* clang-format on */
 
 static const char *const worker_route_names[] = {"appendChunks", "createCallLink",    "declare",

@@ -180,6 +180,8 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	    (command.kind == COMMAND_CONFIGURATION || command.kind == COMMAND_NODE ||
 	     (command.kind == COMMAND_JOB_CONTROL && command.job_control.action == JOB_ACTION_END_AWAITING)))
 		node_tell(node, WAIT_CONFIGURATION, index);
+	if (code == 0 && command.kind == COMMAND_STORED_FILES)
+		node_tell(node, WAIT_FILES, index);
 	if (code == 0 &&
 	    (command.kind == COMMAND_TOKEN || command.kind == COMMAND_CORRECT_CLOCK || command.part_count > 0))
 		tokens_changed(node);

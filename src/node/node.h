@@ -23,6 +23,7 @@ struct timetable_zone;
 struct allocation_report;
 struct job_program;
 struct file_ids;
+struct file_inventory;
 struct secret;
 
 /* One SQL query, for a thread of its own. Strings are borrowed for the call. */
@@ -192,7 +193,8 @@ struct node_host {
 		void (*expedite)(void *context, struct call_id call);
 		/* End the pool programs that have the value of this secret, once they are idle. May be NULL. */
 		void (*drop_secret)(void *context, struct slice name);
-		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. NULL: no files. */
+		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. One with
+		 * FILE_SIZE_UNKNOWN is left out if no node has it. NULL: no files. */
 		void (*replicate)(void *context, uint64_t token, const struct file_ids *files, uint64_t source,
 		                  const uint64_t *voters, size_t voter_count);
 		/* With `begin`, starts a handover in place of any earlier one. Returns its state. NULL: no files. */
@@ -442,6 +444,8 @@ void node_call_heartbeat(struct node *node, struct call_id call);
 /* The cluster's lineage (catalog/tables/lineage.h), which comes with each call. Empty under a leader before 0.5. */
 const char *node_lineage(struct node *node);
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
+/* On the leader, brings the table stored_file up to date. `kept` is how long the host keeps an unused file. */
+void node_files_reviewed(struct node *node, const struct file_inventory *inventory, msec kept);
 void node_image_resolved(struct node *node, uint64_t token, const struct image_record *record,
                          const struct error *failure);
 /* Whether the cluster knows this digest of the image. The record is always set, and is valid until the next call. */

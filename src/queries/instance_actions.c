@@ -45,6 +45,7 @@ FILL_CONTROL(fill_pause, PAUSE)
 FILL_CONTROL(fill_resume, RESUME)
 FILL_CONTROL(fill_terminate, TERMINATE)
 FILL_CONTROL(fill_delete, DELETE)
+FILL_CONTROL(fill_release, RELEASE_FILES)
 
 /* clang-format off */
 static const struct instance_action actions[] = {
@@ -59,6 +60,7 @@ static const struct instance_action actions[] = {
 	 .fill = fill_move},
 	{"signal", "signalled", .only = ONLY_UNFINISHED, .request = BODY(SIGNAL), .fill = fill_signal},
 	{"delete", "deleted", .only = ONLY_FINISHED, .request = BODY(CONTROL), .fill = fill_delete},
+	{"release", "released", .state = "completed", .request = BODY(CONTROL), .fill = fill_release},
 };
 /* clang-format on */
 

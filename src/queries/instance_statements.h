@@ -13,6 +13,7 @@
 	"state || coalesce(' (' || " INSTANCE_NEWER_COLUMN("phase") " || ')', '') AS state, key, " \
 	"datetime(started_ms / 1000, 'unixepoch') AS started, finished_ms - started_ms AS ms, coalesce(result, error) AS outcome"
 #define SQL_HAS_LABELS "SELECT 1 FROM sqlite_schema WHERE name = 'instance_label'"
+#define SQL_MACHINE_VERSION "SELECT value FROM meta WHERE key = 'machine_version'"
 #define SQL_LABELED_COLUMNS SQL_LIST_COLUMNS ", " INSTANCE_OPTION_COLUMNS
 #define SQL_LABELED_TABLE_COLUMNS SQL_LIST_TABLE_COLUMNS ", " INSTANCE_LABELS("group_concat(name || '=' || value, ' ')") " AS labels"
 

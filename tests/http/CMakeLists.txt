@@ -33,3 +33,9 @@ add_test(NAME http/apply_generated_50
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_apply_generated.py)
 set_tests_properties(http/apply_generated_50 PROPERTIES TIMEOUT 1200 LABELS long)
+clusterd_seeds(2 4)
+add_test(NAME http/generated_files_4
+  COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
+          SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_files.py)
+set_tests_properties(http/generated_files_4 PROPERTIES TIMEOUT 1200 LABELS long)
+set_tests_properties(http/generated_files http/stored_files PROPERTIES TIMEOUT 400)

@@ -181,6 +181,7 @@ class Api(NodeTest):
 
     def test_workflow(self) -> None:
         started = self.node.post("/v1/workflows/Hello/start?wait=30s&key=a+b", {"name": "Ada"})
+        self.node.post(f"/v1/instances/{started['id']}/release")
         self.assertEqual((started["state"], started["result"]), ("completed", "hello, Ada"))
         path = f"/v1/instances/{started['id']}"
         self.assertEqual(self.node.get(path)["args"], {"name": "Ada"})
@@ -232,6 +233,7 @@ class Api(NodeTest):
         for action, state in (("pause", "paused"), ("resume", "running"), ("terminate", "cancelled")):
             self.node.post(f"{path}/{action}")
             self.assertEqual([self.node.get(path)[name] for name in ("state", "priority")], [state, -5])
+        self.refused(409, "conflict", "POST", f"{path}/release")
 
     def test_queues_delays_and_deletion(self) -> None:
         start = "/v1/workflows/Approve/start"

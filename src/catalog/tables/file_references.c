@@ -2,21 +2,41 @@
 #include "catalog/tables/file_references.h"
 
 #include "base/json.h"
-#include "base/memory.h"
 #include "catalog/statement.h"
 
 #include <stdlib.h>
 
-#define HASH_DIGITS 64
-#define FILE_VALUE_MAX 2048 /* bytes, with the longest name, all of it escaped */
 #define BUSY_TIMEOUT_MS 5000
+#define LARGE_VALUE "\"$encoded\":" /* precedes the file to which an SDK has moved a value */
 
 /* A new table is searched unless it is listed here, because missing a reference would lose a file. */
 /* clang-format off */
 static const char tables_sql[] =
-	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
-	"name NOT IN ('kv', 'kv_change', 'file', 'private_file', 'unit', 'process', 'pi_history', 'session', 'allocation', "
-	"'definition_reference')";
+	"SELECT name, EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE name = 'instance') FROM sqlite_schema AS s"
+	" WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT IN ('kv_change', 'file', 'private_file', 'unit',"
+	" 'pi_history', 'session', 'allocation', 'definition_reference', 'stored_file', 'file_owner') ORDER BY name";
+
+/* The first columns of a searched row say whose it is. */
+enum { ROW_INSTANCE, ROW_OWNER, ROW_INTERMEDIATE, ROW_REST };
+static const struct {
+	const char *table, *sql;
+} special_tables[] = {
+	{"kv", "SELECT NULL, key, 0, value FROM kv"},
+	{"pi_instance", "SELECT id, process, 0, * FROM pi_instance"},
+	{"pi_call", "SELECT instance, process, kind NOT IN ('signal', 'restart'), * FROM pi_call"},
+	{"pi_checkpoint", "SELECT instance, NULL, 1, * FROM pi_checkpoint"},
+	{"job", "SELECT instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL, * FROM job"},
+	/* The hash in the source of a job is that of its program, which only active jobs keep. */
+	{"process", "SELECT NULL, name, 0, * FROM process WHERE kind <> 'job'"
+	            " OR (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)"},
+};
+
+/* A backup of an earlier release has neither of the two tables. */
+static const char has_stored_files_sql[] = "SELECT 1 FROM sqlite_schema WHERE name = 'stored_file'";
+static const char stored_files_sql[] = "SELECT " ROW_NAMES(STORED_FILE_COLUMNS) " FROM stored_file";
+static const char ended_releases_sql[] =
+	"SELECT instance FROM file_release WHERE instance NOT IN (SELECT id FROM pi_instance)"
+	" AND instance NOT IN (SELECT instance FROM job WHERE instance IS NOT NULL)";
 /* clang-format on */
 
 /* A backup of an earlier release has no builds. */
@@ -25,9 +45,6 @@ static const char build_roots_sql[] = "UNION SELECT job, build FROM build WHERE 
 
 static const char has_private_files_sql[] = "SELECT 1 FROM sqlite_schema WHERE name = 'private_file'";
 static const char private_files_sql[] = "UNION ALL SELECT hash FROM private_file WHERE released_ms IS NULL";
-
-static const char programs_sql[] =
-	"SELECT source FROM process WHERE (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)";
 
 /* 7 is FEATURE_REFERENCES. */
 static const char has_references_sql[] =
@@ -76,88 +93,69 @@ static const char old_needed_attachments_sql[] = NEEDED_ATTACHMENTS(
 
 struct search {
 	sqlite3 *database;
-	file_reference_found *found;
-	void *context;
-	bool hides_sizes;
-	bool for_backup;
+	const struct file_search *request;
+	sqlite3_stmt *read_stored, *is_released; /* NULL in the catalog of an earlier release */
+	const char *table;
 };
 
-static size_t count_hex(const char *at, const char *end)
+static bool is_file_value(struct slice object)
 {
-	size_t count = 0;
-	while (at + count < end && count <= HASH_DIGITS &&
-	       ((at[count] >= '0' && at[count] <= '9') || (at[count] >= 'a' && at[count] <= 'f')))
-		count++;
-	return count;
-}
-
-/* Reads `"size":123,"` backwards from the word sha256. */
-static uint64_t size_before(const char *start, const char *word)
-{
-	static const char key[] = "\"size\":";
-	if (word - start < 3 || memcmp(word - 2, ",\"", 2) != 0)
-		return FILE_SIZE_UNKNOWN;
-	const char *digits = word - 2;
-	while (digits > start && digits[-1] >= '0' && digits[-1] <= '9')
-		digits--;
-	if (digits == word - 2 || (size_t)(digits - start) < sizeof key - 1 ||
-	    memcmp(digits - (sizeof key - 1), key, sizeof key - 1) != 0)
-		return FILE_SIZE_UNKNOWN;
-	return strtoull(digits, NULL, 10);
-}
-
-/* Reads `","size":123` after the hash, which is where a JSON library that sorts keys puts it. */
-static uint64_t size_after(const char *at, const char *end)
-{
-	static const char key[] = "\",\"size\":";
-	uint64_t size = 0;
-	if ((size_t)(end - at) < sizeof key || memcmp(at, key, sizeof key - 1) != 0)
-		return FILE_SIZE_UNKNOWN;
-	const char *digits = at + sizeof key - 1;
-	for (at = digits; at < end && *at >= '0' && *at <= '9'; at++)
-		size = size * 10 + (uint64_t)(*at - '0');
-	return at > digits ? size : FILE_SIZE_UNKNOWN;
-}
-
-/* Whether the object around `word` has the members of a File and no others. `start` need not be JSON. */
-static bool is_file_value(const char *start, const char *word, const char *end)
-{
-	const char *open = word - 1, *close = word - 1;
-	for (bool quoted = false; open > start && (*--open != '{' || quoted) && word - open < FILE_VALUE_MAX;)
-		quoted ^= *open == '"' && (!quoted || open == start || open[-1] != '\\');
-	for (bool quoted = false; close < end - 1 && (*close != '}' || quoted) && close - word < FILE_VALUE_MAX;
-	     close++) {
-		quoted ^= *close == '"';
-		close += *close == '\\' && close < end - 2;
-	}
-	struct slice object = {open, (size_t)(close + 1 - open)}, key, value;
+	struct slice key, value;
 	struct json_iterator members;
 	int count = 0;
-	if (*open != '{' || json_check(object, NULL) != 0)
+	if (object.size == 0)
 		return false;
 	for (json_iterate(&members, object); json_next(&members, &key, &value);)
 		count += !json_key_equal(key, SLICE("mode"));
 	return count == 3 && json_member(object, SLICE("name"), &value) && json_kind(value) == JSON_STRING;
 }
 
-static void search_value(const struct search *search, const char *start, const char *end)
+static bool is_large_value(struct slice text, struct slice object)
 {
-	const char *at = start;
-	const char *word;
-	while ((word = memmem(at, (size_t)(end - at), "sha256", 6)) != NULL) {
-		for (at = word + 6; at < end && *at != '\0' && strchr("\"\\: \t\r\n", *at) != NULL;)
-			at++;
-		if (count_hex(at, end) != HASH_DIGITS)
-			continue;
-		uint64_t size = size_before(start, word);
-		if (size == FILE_SIZE_UNKNOWN)
-			size = size_after(at + HASH_DIGITS, end);
-		if (search->for_backup && size != FILE_SIZE_UNKNOWN &&
-		    (word == start || !is_file_value(start, word, end)))
-			size = FILE_SIZE_UNKNOWN;
-		search->found(search->context, (struct slice){at, HASH_DIGITS},
-		              search->hides_sizes ? FILE_SIZE_UNKNOWN : size);
+	if (object.size == 0)
+		return false;
+	struct slice before = json_trim((struct slice){text.data, (size_t)(object.data - text.data)});
+	size_t size = strlen(LARGE_VALUE);
+	return before.size >= size && memcmp(before.data + before.size - size, LARGE_VALUE, size) == 0;
+}
+
+/* What stored_file says takes precedence over what the text says. */
+static int report(const struct search *search, struct file_reference *reference)
+{
+	sqlite3_stmt *statement = search->read_stored;
+	if (statement != NULL)
+		bind_name(statement, 1, stored_file_prefix(reference->hash));
+	if (statement != NULL && sqlite3_step(statement) == SQLITE_ROW) {
+		ROW_READ(struct stored_file, STORED_FILE_COLUMNS);
+		reference->recorded = reference->required = !slice_is(row.state, STORED_FORGOTTEN);
+		reference->size = reference->recorded ? row.size : FILE_SIZE_UNKNOWN;
 	}
+	int code = sqlite3_reset(statement);
+	if (code == SQLITE_OK)
+		search->request->reference(search->request->context, reference);
+	return code;
+}
+
+static int report_mention(const struct search *search, sqlite3_stmt *row, struct slice text,
+                          const struct file_mention *mention)
+{
+	struct file_reference reference = {
+		.hash = slice_of(mention->hash),
+		.size = file_mention_size(text, mention),
+		.object = file_mention_object(text, mention),
+		.table = search->table,
+		.instance = column_number(row, ROW_INSTANCE),
+		.owner = column_text(row, ROW_OWNER),
+	};
+	reference.intermediate = column_number(row, ROW_INTERMEDIATE) != 0 && !is_large_value(text, reference.object);
+	reference.required = reference.size != FILE_SIZE_UNKNOWN && strcmp(search->table, "kv") != 0 &&
+	                     is_file_value(reference.object);
+	if (!reference.intermediate || search->is_released == NULL)
+		return report(search, &reference);
+	bind_number(search->is_released, 1, reference.instance);
+	bool released = sqlite3_step(search->is_released) == SQLITE_ROW;
+	int code = sqlite3_reset(search->is_released);
+	return code != SQLITE_OK || released ? code : report(search, &reference);
 }
 
 /* Calls `take` for each row. Returns a code of SQLite's. */
@@ -173,19 +171,28 @@ static int each_row(const struct search *search, const char *sql, int (*take)(co
 
 static int take_row(const struct search *search, sqlite3_stmt *row)
 {
-	for (int i = 0; i < sqlite3_column_count(row); i++) {
+	int code = SQLITE_OK;
+	for (int i = ROW_REST; i < sqlite3_column_count(row); i++) {
 		int type = sqlite3_column_type(row, i);
-		const char *value = type == SQLITE_TEXT || type == SQLITE_BLOB ? sqlite3_column_blob(row, i) : NULL;
-		if (value != NULL)
-			search_value(search, value, value + sqlite3_column_bytes(row, i));
+		struct slice text = type == SQLITE_TEXT || type == SQLITE_BLOB ? column_bytes(row, i) : SLICE("");
+		struct file_mention mention;
+		for (mention.end = NULL; code == SQLITE_OK && file_mention_next(text, &mention);)
+			code = report_mention(search, row, text, &mention);
 	}
-	return SQLITE_OK;
+	return code;
 }
 
 static int take_table(const struct search *search, sqlite3_stmt *row)
 {
-	char *sql = sqlite3_mprintf("SELECT * FROM \"%w\"", sqlite3_column_text(row, 0));
-	int code = sql != NULL ? each_row(search, sql, take_row) : SQLITE_NOMEM;
+	struct search of_table = *search;
+	of_table.table = (const char *)sqlite3_column_text(row, 0);
+	for (size_t i = 0; i < sizeof special_tables / sizeof *special_tables; i++) {
+		if (strcmp(special_tables[i].table, of_table.table) == 0)
+			return each_row(&of_table, special_tables[i].sql, take_row);
+	}
+	char *sql = sqlite3_mprintf("SELECT %s, NULL, 0, * FROM \"%w\"",
+	                            column_number(row, 1) != 0 ? "instance" : "NULL", of_table.table);
+	int code = sql != NULL ? each_row(&of_table, sql, take_row) : SQLITE_NOMEM;
 	sqlite3_free(sql);
 	return code;
 }
@@ -194,9 +201,24 @@ static int take_table(const struct search *search, sqlite3_stmt *row)
 static int take_attachment(const struct search *search, sqlite3_stmt *row)
 {
 	const char *text = (const char *)sqlite3_column_text(row, 0);
-	if (count_hex(text, text + strlen(text)) == HASH_DIGITS && text[HASH_DIGITS] == ':')
-		search->found(search->context, (struct slice){text, HASH_DIGITS},
-		              strtoull(text + HASH_DIGITS + 1, NULL, 10));
+	if (strspn(text, "0123456789abcdef") != FILE_HASH_DIGITS || text[FILE_HASH_DIGITS] != ':')
+		return SQLITE_OK;
+	return report(search, &(struct file_reference){.hash = {text, FILE_HASH_DIGITS},
+	                                               .size = strtoull(text + FILE_HASH_DIGITS + 1, NULL, 10),
+	                                               .required = true,
+	                                               .table = "unit"});
+}
+
+static int take_stored_file(const struct search *search, sqlite3_stmt *statement)
+{
+	ROW_READ(struct stored_file, STORED_FILE_COLUMNS);
+	search->request->stored(search->request->context, &row);
+	return SQLITE_OK;
+}
+
+static int take_ended_release(const struct search *search, sqlite3_stmt *row)
+{
+	search->request->ended_release(search->request->context, column_number(row, 0));
 	return SQLITE_OK;
 }
 
@@ -239,29 +261,40 @@ static int search_attachments(const struct search *search)
 	return code;
 }
 
-int catalog_file_references(const char *path, bool for_backup, file_reference_found *found, void *context,
-                            struct error *error)
+int file_search_run(sqlite3 *database, const struct file_search *request)
 {
-	struct search search = {.found = found, .context = context, .for_backup = for_backup};
-	int result = sqlite_open_file(path, SQLITE_OPEN_READONLY, NULL, &search.database, error);
-	if (result != 0)
-		return result;
-	sqlite3_busy_timeout(search.database, BUSY_TIMEOUT_MS);
-	int code = sqlite3_exec(search.database, "PRAGMA cache_size = -256; BEGIN", NULL, NULL, NULL);
+	struct search search = {.database = database, .request = request};
+	bool has_stored_files;
+	int code = probe(&search, has_stored_files_sql, &has_stored_files);
+	if (code == SQLITE_OK && has_stored_files)
+		code = sqlite3_prepare_v2(database, STORED_FILE_READ_SQL, -1, &search.read_stored, NULL);
+	if (code == SQLITE_OK && has_stored_files)
+		code = sqlite3_prepare_v2(database, FILES_ARE_RELEASED_SQL, -1, &search.is_released, NULL);
 	if (code == SQLITE_OK)
 		code = search_attachments(&search);
 	if (code == SQLITE_OK)
 		code = each_row(&search, tables_sql, take_table);
-	if (code ==
-	    SQLITE_OK) /* The hash in the source of a job is that of its program, which only active jobs keep. */
-		code = each_row(&search, "SELECT * FROM process WHERE kind <> 'job'", take_row);
-	search.hides_sizes = for_backup;
+	if (code == SQLITE_OK && has_stored_files && request->stored != NULL)
+		code = each_row(&search, stored_files_sql, take_stored_file);
+	if (code == SQLITE_OK && has_stored_files && request->ended_release != NULL)
+		code = each_row(&search, ended_releases_sql, take_ended_release);
+	sqlite3_finalize(search.read_stored);
+	sqlite3_finalize(search.is_released);
+	return code;
+}
+
+int catalog_file_references(const char *path, const struct file_search *request, struct error *error)
+{
+	sqlite3 *database;
+	int result = sqlite_open_file(path, SQLITE_OPEN_READONLY, NULL, &database, error);
+	if (result != 0)
+		return result;
+	sqlite3_busy_timeout(database, BUSY_TIMEOUT_MS);
+	int code = sqlite3_exec(database, "PRAGMA cache_size = -256; BEGIN", NULL, NULL, NULL);
 	if (code == SQLITE_OK)
-		code = each_row(&search, "SELECT value FROM kv", take_row);
-	if (code == SQLITE_OK && for_backup)
-		code = each_row(&search, programs_sql, take_row);
+		code = file_search_run(database, request);
 	if (code != SQLITE_OK)
-		result = sqlite_read_failure(search.database, code, error, "read", path);
-	sqlite3_close(search.database);
+		result = sqlite_read_failure(database, code, error, "read", path);
+	sqlite3_close(database);
 	return result;
 }

@@ -1,24 +1,43 @@
-/* Finds the stored files that a catalog refers to. No table lists them: the values of retained instances, signals,
- * jobs and keys are searched for File values, so a reference counts wherever it is, also inside a Json value. */
+/* Finds the stored files that a catalog refers to. No table lists the references: the values of retained instances,
+ * signals, jobs and keys are searched for mentions of hashes, so a reference counts wherever it is. What a server keeps,
+ * fetches and hands over, what a backup needs, and what `file list` shows all come from this one search. */
 #ifndef CLUSTERD_CATALOG_FILE_REFERENCES_H
 #define CLUSTERD_CATALOG_FILE_REFERENCES_H
 
 #include "base/error.h"
-#include "base/slice.h"
+#include "base/file_mention.h"
+#include "catalog/tables/stored_files.h"
 
-#include <stdbool.h>
-#include <stdint.h>
+#define LOST_FILE_ADVICE "upload it again, or give it up with `clusterctl file forget`"
 
-/* The size of something that has a member "sha256" but is not written like a File value. */
-#define FILE_SIZE_UNKNOWN UINT64_MAX
+struct file_reference {
+	struct slice hash;
+	uint64_t size; /* may be FILE_SIZE_UNKNOWN unless it is required */
+	bool recorded; /* in stored_file, and not forgotten */
+	/* The file is lost if no node has it. Without a row in stored_file, as in the catalog of an earlier release, that
+	 * holds for attachments, and for File values in compact JSON outside keys. */
+	bool required;
+	bool intermediate; /* releasing the files of its instance drops this reference */
+	const char *table;
+	uint64_t instance;   /* 0: none */
+	struct slice owner;  /* the key, or the name of the workflow, step or job; no data: none */
+	struct slice object; /* see file_mention_object */
+};
 
-/* `hash` is 64 hex digits. The same file may be reported many times. */
-typedef void file_reference_found(void *context, struct slice hash, uint64_t size);
+struct file_search {
+	void (*reference)(void *context, const struct file_reference *reference); /* for each mention */
+	/* These follow, unless they are NULL: all rows of stored_file, and those of file_release that can be deleted. */
+	void (*stored)(void *context, const struct stored_file *row);
+	void (*ended_release)(void *context, uint64_t instance);
+	void *context;
+};
 
-/* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. A key may name a file that
- * the cluster does not have, which must not fail every backup. With `for_backup`, the files of keys therefore have no size.
- * Nor do objects with other members than a File, or the programs of active jobs, which only `for_backup` adds. */
-int catalog_file_references(const char *path, bool for_backup, file_reference_found *found, void *context,
-                            struct error *error);
+/* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. */
+int catalog_file_references(const char *path, const struct file_search *request, struct error *error);
+
+/* These return a code of SQLite's. The second gives a connection the virtual table file_reference. */
+struct sqlite3;
+int file_search_run(struct sqlite3 *database, const struct file_search *request);
+int file_reference_table_add(struct sqlite3 *database);
 
 #endif

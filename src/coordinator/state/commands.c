@@ -15,6 +15,7 @@
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/jobs/images.h"
 #include "coordinator/state/cluster/secrets.h"
+#include "coordinator/state/cluster/stored_files.h"
 #include "coordinator/state/projects/projects.h"
 
 #include <assert.h>
@@ -92,6 +93,9 @@ static int execute_job(struct machine *machine, const struct command *command, s
 static int execute_upkeep(struct machine *machine, const struct command *command)
 {
 	switch (command->kind) {
+	case COMMAND_NOOP:
+	case COMMAND_OPEN_SESSION:
+		return 0;
 	case COMMAND_CORRECT_CLOCK:
 		return apply_correct_clock(machine, command->correct_clock.time);
 	case COMMAND_CLOSE_SESSION:
@@ -101,6 +105,8 @@ static int execute_upkeep(struct machine *machine, const struct command *command
 		return 0;
 	case COMMAND_EXPIRE:
 		return apply_expire(machine);
+	case COMMAND_STORED_FILES:
+		return apply_stored_files(machine, command);
 	case COMMAND_IMAGE:
 		return apply_image(machine, command);
 	case COMMAND_NODE:
@@ -188,10 +194,13 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_CLAIM_FILE:
 		code = apply_access(machine, command, ret_answer);
 		break;
+	case COMMAND_NOOP:
+	case COMMAND_OPEN_SESSION:
 	case COMMAND_CLOSE_SESSION:
 	case COMMAND_COMPARE:
 	case COMMAND_CORRECT_CLOCK:
 	case COMMAND_EXPIRE:
+	case COMMAND_STORED_FILES:
 	case COMMAND_IMAGE:
 	case COMMAND_NODE:
 	case COMMAND_CONFIGURATION:
@@ -229,9 +238,6 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_UNSUBSCRIBE:
 	case COMMAND_SWEEP:
 		code = apply_topics(machine, command, ret_answer);
-		break;
-	case COMMAND_NOOP:
-	case COMMAND_OPEN_SESSION:
 		break;
 	}
 	return code == 0 ? 0 : report_unwritten(machine, code, error);

@@ -6,9 +6,10 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "catalog/tables/file_references.h"
+#include "coordinator/file_inventory.h"
 #include "net/jobs_watch.h"
 #include "node/member_view.h"
+#include "os/clock.h"
 
 #include <stdio.h>
 
@@ -24,6 +25,7 @@ struct file_keeper {
 	struct node *node;
 	struct programs *programs;
 	char *catalog_path;
+	msec grace;
 	msec period;
 	msec idle_period; /* while the catalog refers to no file */
 	struct jobs *jobs;
@@ -47,45 +49,24 @@ struct search {
 	uint64_t index;
 	msec started;
 	bool current; /* the node had caught up with its leader */
-	struct file_ids files;
-	bool wants_required;
-	struct file_ids required; /* what a backup must have, which includes the programs of jobs */
-	size_t unique_at;
+	struct file_inventory files;
+	bool lacked_files; /* in the search before it */
 	int result;
 	struct error error;
 };
 
-static void add_file(void *context, struct slice hash, uint64_t size)
-{
-	struct search *search = context;
-	struct file_id id = {.size = size};
-	memcpy(id.hash, hash.data, hash.size);
-	file_ids_add(&search->files, &id);
-	if (search->files.count < search->unique_at)
-		return;
-	file_ids_unique(&search->files);
-	search->unique_at = 2 * search->files.count + 1024;
-}
-
 static void search_run(struct job *job)
 {
 	struct search *search = (struct search *)job;
-	if (search->wants_required) {
-		search->result = catalog_file_references(search->catalog_path, true, add_file, search, &search->error);
-		file_ids_unique(&search->files);
-		search->required = search->files;
-		search->files = (struct file_ids){0};
-	}
-	if (search->result == 0)
-		search->result = catalog_file_references(search->catalog_path, false, add_file, search, &search->error);
-	file_ids_unique(&search->files);
+	const struct file_search request = file_inventory_begin(&search->files, wall_ms());
+	search->result = catalog_file_references(search->catalog_path, &request, &search->error);
+	file_inventory_end(&search->files);
 }
 
 static void search_drop(struct job *job)
 {
 	struct search *search = (struct search *)job;
-	file_ids_finish(&search->files);
-	file_ids_finish(&search->required);
+	file_inventory_finish(&search->files);
 	mem_free(search->catalog_path);
 	mem_free(search);
 }
@@ -97,14 +78,16 @@ static void start_checks(struct file_keeper *keeper, const struct search *search
 		size_t count = node_voters(keeper->node, false, voters);
 		keeper->handover_state = HANDOVER_STARTED;
 		if (search->result == 0)
-			programs_check(keeper->programs, &keeper->handover, true, &search->required, voters, count);
+			programs_check(keeper->programs, &keeper->handover, true, &search->files.mentioned, voters,
+			               count);
 		else
 			keeper->handover.failure = search->error;
 	}
 	if (search->result == 0 && search->current && !keeper->census.running) {
 		size_t count = node_voters(keeper->node, true, voters);
 		file_keeper_scarce_file(keeper); /* keeps the last result until there is a new one */
-		programs_check(keeper->programs, &keeper->census, false, &search->required, voters, count);
+		programs_check(keeper->programs, &keeper->census, false,
+		               search->lacked_files ? &search->files.required : &(struct file_ids){0}, voters, count);
 	}
 }
 
@@ -115,7 +98,8 @@ static void search_done(struct job *job)
 	msec now = loop_now(keeper->loop);
 	msec rest = (now - search->started) * REST_FACTOR;
 	keeper->settled_index = 0;
-	bool uses_files = search->result != 0 || !search->current || search->files.count > 0;
+	bool uses_files = search->result != 0 || !search->current || search->files.mentioned.count > 0 ||
+	                  search->files.has_unused;
 	msec period = uses_files ? keeper->period : keeper->idle_period;
 	if (!search->current) /* a new server fetches its files as soon as it has caught up */
 		period = msec_earlier(period, FIRST_MS);
@@ -125,8 +109,11 @@ static void search_done(struct job *job)
 	keeper->warned = search->result < 0;
 	if (search->result == 0 && search->current) {
 		keeper->losses = programs_losses(keeper->programs);
-		keeper->lacks_files = programs_referenced(keeper->programs, &search->files) > 0;
-		keeper->settled_index = keeper->lacks_files || keeper->census.running ? 0 : search->index;
+		keeper->lacks_files = programs_referenced(keeper->programs, &search->files.mentioned) > 0;
+		programs_record(keeper->programs, &search->files.unrecorded);
+		node_files_reviewed(keeper->node, &search->files, keeper->grace);
+		bool has_work = keeper->lacks_files || keeper->census.running || search->files.has_unused;
+		keeper->settled_index = has_work ? 0 : search->index;
 		programs_expire_until(keeper->programs, search->started);
 	}
 	start_checks(keeper, search);
@@ -176,7 +163,7 @@ static void on_timer(void *context)
 	search->index = index;
 	search->started = now;
 	search->current = current;
-	search->wants_required = hands_over || keeper->lacks_files;
+	search->lacked_files = keeper->lacks_files;
 	if (hands_over)
 		keeper->handover_state = HANDOVER_SEARCHING;
 	keeper->next = search;
@@ -267,6 +254,7 @@ int file_keeper_create(struct loop *loop, struct node *node, struct programs *pr
 	keeper->node = node;
 	keeper->programs = programs;
 	keeper->catalog_path = mem_string(catalog_path);
+	keeper->grace = grace;
 	keeper->period = msec_earlier(grace / 4, PERIOD_MS);
 	keeper->idle_period = msec_earlier(grace / 4, IDLE_PERIOD_MS);
 	keeper->jobs = jobs;

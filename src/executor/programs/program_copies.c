@@ -25,6 +25,8 @@ struct batch {
 	size_t queued; /* in the queue now */
 	uint64_t voters[PROGRAM_VOTERS_MAX];
 	size_t voter_count;
+	struct file_ids copied; /* to a majority */
+	msec renewed;           /* when those were last used there */
 	char source[24];
 	struct error error;
 };
@@ -42,6 +44,7 @@ struct copy {
 	struct batch *batch;
 	struct file_id *file;
 	struct poll polls[PROGRAM_VOTERS_MAX];
+	bool is_text; /* it had no size, and no node has it */
 	struct error error;
 	TAILQ_ENTRY(copy) link;
 };
@@ -66,6 +69,7 @@ static struct batch *add_batch(struct programs *programs, const struct file_ids 
 	batch->voter_count = voter_count < PROGRAM_VOTERS_MAX ? voter_count : PROGRAM_VOTERS_MAX;
 	memcpy(batch->voters, voters, batch->voter_count * sizeof *voters);
 	snprintf(batch->source, sizeof batch->source, "%" PRIu64, source);
+	batch->renewed = loop_now(programs->loop);
 	enqueue(programs, batch);
 	loop_timer_set(programs->copy_timer, loop_now(programs->loop));
 	return batch;
@@ -112,11 +116,18 @@ void programs_end_check(struct programs *programs, struct file_check *check)
 	*check = (struct file_check){0};
 }
 
+/* A hash without a size is first looked for on all nodes, with the poll of the first voter. */
+static bool is_sought(const struct copy *copy)
+{
+	return copy->batch->check == NULL && copy->file->size == FILE_SIZE_UNKNOWN;
+}
+
 static void ask(struct programs *programs, struct copy *copy, size_t voter)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__KeepProgram body = CLUSTERD__WIRE__KEEP_PROGRAM__INIT;
 	Clusterd__Wire__ReadProgram empty_piece = CLUSTERD__WIRE__READ_PROGRAM__INIT;
+	Clusterd__Wire__FindFile find = CLUSTERD__WIRE__FIND_FILE__INIT;
 	char *sources[] = {copy->batch->source};
 	copy->polls[voter].stream = program_next_stream(programs);
 	body.node = copy->batch->voters[voter];
@@ -133,6 +144,10 @@ static void ask(struct programs *programs, struct copy *copy, size_t voter)
 		empty_piece.hash = body.hash;
 		request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM;
 		request.read_program = &empty_piece;
+	} else if (is_sought(copy)) {
+		find.hash = body.hash;
+		request.body_case = CLUSTERD__WIRE__REQUEST__BODY_FIND_FILE;
+		request.find_file = &find;
 	}
 	programs->handler.ask(programs->context, copy->polls[voter].stream, &request);
 }
@@ -163,6 +178,19 @@ static void take_answer(struct programs *programs, struct copy *copy, struct pol
 	loop_timer_set(programs->copy_timer, now);
 }
 
+static void take_location(struct programs *programs, struct copy *copy, const Clusterd__Wire__Response *response)
+{
+	msec now = loop_now(programs->loop);
+	copy->polls[0].stream = 0;
+	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM)
+		copy->file->size = response->program->size;
+	else if (response->error != NULL && response->error->code == ERR_BUSY)
+		copy->polls[0].due = now + POLL_MAX_MS;
+	else
+		copy->is_text = true;
+	loop_timer_set(programs->copy_timer, now);
+}
+
 bool copies_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response)
 {
 	struct copy *copy = TAILQ_FIRST(&programs->copies);
@@ -170,7 +198,10 @@ bool copies_answered(struct programs *programs, uint32_t stream, const Clusterd_
 		for (size_t i = 0; i < copy->batch->voter_count; i++) {
 			if (copy->polls[i].stream != stream)
 				continue;
-			take_answer(programs, copy, &copy->polls[i], response);
+			if (is_sought(copy))
+				take_location(programs, copy, response);
+			else
+				take_answer(programs, copy, &copy->polls[i], response);
 			return true;
 		}
 	}
@@ -208,7 +239,9 @@ static bool is_decided(struct programs *programs, struct copy *copy)
 		for (size_t i = 0; i < batch->voter_count && check->scarce.count == 1; i++)
 			check->lacking[i] = copy->polls[i].stored ? 0 : batch->voters[i];
 	}
-	return stored >= needed || batch->error.code != 0;
+	if (stored >= needed && !batch->abandoned)
+		file_ids_add(&batch->copied, copy->file);
+	return stored >= needed || copy->is_text || batch->error.code != 0;
 }
 
 static void dequeue(struct programs *programs, struct copy *copy)
@@ -228,6 +261,7 @@ static void dequeue(struct programs *programs, struct copy *copy)
 		programs->handler.replicated(programs->context, batch->token,
 		                             batch->error.code != 0 ? &batch->error : NULL);
 	}
+	file_ids_finish(&batch->copied);
 	mem_free(batch->files);
 	mem_free(batch);
 }
@@ -236,7 +270,7 @@ static void dequeue(struct programs *programs, struct copy *copy)
 static msec poll_voters(struct programs *programs, struct copy *copy, msec now)
 {
 	msec due = MSEC_NEVER;
-	for (size_t i = 0; i < copy->batch->voter_count; i++) {
+	for (size_t i = 0; i < (is_sought(copy) ? 1 : copy->batch->voter_count); i++) {
 		struct poll *poll = &copy->polls[i];
 		if (poll->stream != 0 || poll->stored || poll->failures >= FAILURES_MAX)
 			continue;
@@ -248,6 +282,15 @@ static msec poll_voters(struct programs *programs, struct copy *copy, msec now)
 	return due;
 }
 
+/* Nothing refers to the first files of a batch until the last one has been copied, so they would expire meanwhile. */
+static void renew_copies(struct programs *programs, struct batch *batch, msec now)
+{
+	if (batch->copied.count == 0 || now - batch->renewed < programs->kept / 4)
+		return;
+	batch->renewed = now;
+	add_batch(programs, &batch->copied, programs->node, batch->voters, batch->voter_count)->abandoned = true;
+}
+
 void copies_due(void *context)
 {
 	struct programs *programs = context;
@@ -256,6 +299,7 @@ void copies_due(void *context)
 	struct copy *next;
 	int active = 0;
 	for (struct copy *copy = TAILQ_FIRST(&programs->copies); copy != NULL && active++ < ACTIVE_MAX; copy = next) {
+		renew_copies(programs, copy->batch, now);
 		next = TAILQ_NEXT(copy, link);
 		if (is_decided(programs, copy)) {
 			dequeue(programs, copy);

@@ -41,18 +41,21 @@ static void upload_drop(struct upload *upload)
 }
 
 static void answer(struct programs *programs, uint64_t connection, uint32_t stream, uint64_t id, uint64_t offset, uint64_t size,
-                   bool stored, const char *proof)
+                   const char *stored_hash, const char *proof)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Program body = CLUSTERD__WIRE__PROGRAM__INIT;
 	body.upload = id;
 	body.offset = offset;
 	body.size = size;
-	body.stored = stored;
+	body.stored = stored_hash != NULL;
 	body.proof = (char *)(uintptr_t)proof;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM;
 	response.program = &body;
-	programs->handler.answer(programs->context, connection, stream, &response, SLICE(""));
+	if (stored_hash != NULL && programs->reports != NULL)
+		reports_add_upload(programs, stored_hash, connection, stream, &body);
+	else
+		programs->handler.answer(programs->context, connection, stream, &response, SLICE(""));
 }
 
 static void is_written(struct job *job)
@@ -71,8 +74,8 @@ static void is_written(struct job *job)
 	if (!programs->closing && !upload->doomed && part->code != 0)
 		program_refuse(programs, upload->connection, upload->stream, part->code, "%s", part->error.text);
 	else if (!programs->closing && !upload->doomed)
-		answer(programs, upload->connection, upload->stream, upload->id, part->offset, part->size, whole,
-		       buffer_string(&proof));
+		answer(programs, upload->connection, upload->stream, upload->id, part->offset, part->size,
+		       whole ? part->hash : NULL, buffer_string(&proof));
 	buffer_finish(&proof);
 	if (whole || part->code != 0 || upload->doomed || programs->closing)
 		upload_free(upload);
@@ -149,7 +152,7 @@ static void already_stored(struct programs *programs, uint64_t connection, uint3
                            const Clusterd__Wire__UploadProgram *body)
 {
 	program_stored(programs, body->hash)->cached = false;
-	answer(programs, connection, stream, 0, body->size, body->size, true, "");
+	answer(programs, connection, stream, 0, body->size, body->size, body->hash, "");
 }
 
 void upload_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
@@ -162,7 +165,7 @@ void upload_request(struct programs *programs, uint64_t connection, uint32_t str
 	              : program_check_as(programs, body->file != 0, slice_of(body->hash), body->size, &error) != 0)
 		program_refuse(programs, connection, stream, error.code, "%s", error.text);
 	else if (size_only)
-		answer(programs, connection, stream, 0, 0, body->size, false, "");
+		answer(programs, connection, stream, 0, 0, body->size, NULL, "");
 	else if (body->upload != 0)
 		go_on(programs, connection, stream, body, payload);
 	else if (!is_scoped(request) && program_is_here(programs, body->hash, body->size)) /* It must show the content. */

@@ -359,6 +359,7 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	programs->movers_watch = jobs_watch(loop, programs->movers);
 	loop_timer_set(programs->sweep, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
 	loop_timer_set(programs->scrub.timer, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
+	reports_create(programs);
 	*ret_programs = programs;
 	return 0;
 }
@@ -381,6 +382,7 @@ void programs_destroy(struct programs *programs)
 	moves_finish(programs);
 	checks_finish(programs);
 	room_occupied(programs);
+	reports_destroy(programs);
 	copies_finish(programs);
 	finds_due(programs);
 	file_ids_finish(&programs->missing);

@@ -43,6 +43,9 @@ struct programs_handler {
 	void (*replicated)(void *context, uint64_t token, const struct error *failure);
 	/* Appends the proof that the scoped token with this identity has uploaded a file. */
 	void (*prove)(void *context, const unsigned char *identity, const char *hash, struct buffer *out);
+	/* Whether this node has files that the catalog may not know of. NULL: the store reports no files to a leader. */
+	void (*has_unrecorded)(void *context, bool any);
+	bool (*can_record)(void *context); /* false while a server runs a release without that table */
 };
 
 struct programs_options {
@@ -73,7 +76,8 @@ void programs_keep(struct programs *programs, const struct job_program *program)
 
 /* Carries out a transfer, as a file_store does. */
 void programs_transfer(struct programs *programs, struct transfer *take_transfer);
-/* Has the voters fetch the files, of which there is at least one, preferably from the node `source`. */
+/* Has the voters fetch the files, of which there is at least one, preferably from the node `source`. One with
+ * FILE_SIZE_UNKNOWN is left out if no node has it. */
 void programs_replicate(struct programs *programs, uint64_t token, const struct file_ids *files, uint64_t source,
                         const uint64_t *voters, size_t voter_count);
 /* Goes through files until one is found that a majority of some voters does not have, and will not get. */
@@ -95,6 +99,8 @@ void programs_list_own(const struct programs *programs,
                        struct file_ids *files); /* all but cached inputs, without sizes */
 /* Keeps exactly these files regardless of their age. Returns how many are missing, and fetches those that fit. */
 size_t programs_referenced(struct programs *programs, const struct file_ids *files);
+/* Has the leader record those of these files that are here. */
+void programs_record(struct programs *programs, const struct file_ids *files);
 /* Time after `limit` does not count towards the age of an unused file. MSEC_NEVER, the default: all of it does. */
 void programs_expire_until(struct programs *programs, msec limit);
 /* Grows when a stored file is found damaged or removed, after which programs_referenced has to be called again. */

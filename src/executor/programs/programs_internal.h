@@ -86,6 +86,7 @@ struct programs {
 	struct scrub scrub;
 	struct occupant *occupants;
 	struct loop_timer *room_timer;
+	struct file_reports *reports;
 	bool closing;     /* nobody is told anything any more */
 };
 
@@ -170,6 +171,14 @@ bool program_hold_request(struct programs *programs, uint64_t connection, uint32
                           const Clusterd__Wire__Request *request, struct slice payload);
 void scrub_due(void *context);
 void checks_finish(struct programs *programs); /* after the thread has ended */
+
+/* program_reports.c */
+void reports_create(struct programs *programs);
+void reports_destroy(struct programs *programs);
+/* Sends the last response of an upload once the leader has recorded its file, or cannot do so. */
+void reports_add_upload(struct programs *programs, const char *hash, uint64_t connection, uint32_t stream,
+                        const Clusterd__Wire__Program *response);
+bool reports_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response);
 
 /* program_room.c */
 void room_occupy(struct programs *programs, const char *directory, uint64_t bytes); /* until the directory is gone */

@@ -141,7 +141,8 @@ bool access_check(const struct request *request)
 	const char *name = caller != NULL ? caller->name : CLUSTER_TOKEN_NAME;
 	enum token_role role = caller != NULL ? caller->role : TOKEN_ROLE_ADMIN;
 	struct error error;
-	if (caller == NULL && permission == PERMISSION_NODE && is_from_peer(request))
+	if (caller == NULL && permission == PERMISSION_NODE &&
+	    (is_from_peer(request) || request->connection == NODE_HOST_CONNECTION))
 		return true;
 	if (caller != NULL && caller->kind == CREDENTIAL_NAMED && !check_named_token(request, caller))
 		return false;

@@ -145,6 +145,8 @@ static const struct request_handler handlers[] = {
 	[BODY(READ_USAGE)] = {.handle = request_local, .service = HOST_LOGS},
 	[BODY(FIND_FILE)] = {.handle = request_local, .service = HOST_FILES},
 	[BODY(CLAIM_FILE)] = {.handle = request_claim_file},
+	[BODY(RECORD_FILES)] = {.handle = request_record_files},
+	[BODY(FORGET_FILE)] = {.handle = request_forget_file, .frees_space = true, .audit = {"file forget", "hash"}},
 	[BODY(OPEN_FILE)] = {.handle = request_open_file},
 	[BODY(BEGIN_EXEC)] = {.handle = request_local,
                               .service = HOST_EXEC,

@@ -190,4 +190,8 @@ bool secret_seal_received(const struct request *request, struct slice name, stru
 bool secret_seal_again(const struct request *request, struct slice name, struct slice envelope, struct buffer *out,
                        struct slice *ret_equal);
 
+/* requests_stored_files.c */
+void request_record_files(const struct request *request);
+void request_forget_file(const struct request *request);
+
 #endif

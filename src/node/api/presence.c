@@ -95,6 +95,7 @@ void waiters_not_leader(struct node *node)
 {
 	struct waiter waiter;
 	while (waiters_take_any(node->waiters, WAIT_ANSWER, &waiter) || waiters_take_any(node->waiters, WAIT_DISPLACED, &waiter) ||
+	       waiters_take_any(node->waiters, WAIT_FILES, &waiter) ||
 	       waiters_take_any(node->waiters, WAIT_TOKENS, &waiter))
 		respond_error(node, waiter.connection, waiter.stream, ERR_NOT_LEADER,
 		              SLICE("this node lost leadership and the outcome of the request is unknown; retry with "

@@ -1,22 +1,25 @@
 /* Holds a request whose values refer to files until these are on a majority of the voters, and then handles it again
  * from the start, since the leader or its session may have changed meanwhile. */
 #include "base/memory.h"
+#include "base/part.h"
 #include "node/api/request.h"
 #include "node/calls/calls.h"
 
 static void resume(struct node *node, const struct file_wait *wait, const struct error *failure)
 {
-	if (failure != NULL) {
-		respond_error(node, wait->connection, wait->stream, failure->code, slice_of(failure->text));
-		return;
-	}
+	const struct answer *answer;
 	Clusterd__Wire__Request *message = clusterd__wire__request__unpack(NULL, wait->message->size,
 	                                                                   (const uint8_t *)wait->message->data);
 	if (message == NULL) {
 		respond_error(node, wait->connection, wait->stream, ERR_BUSY, SLICE("the node is out of memory"));
 		return;
 	}
-	request_resume(&(struct request){node, wait->connection, wait->stream, message, text_slice(wait->payload)});
+	/* An earlier copy of the request may have taken effect meanwhile. */
+	if (failure != NULL && machine_session_answer(node->machine, message->session, message->sequence, &answer) != 1)
+		respond_error(node, wait->connection, wait->stream, failure->code, slice_of(failure->text));
+	else
+		request_resume(
+			&(struct request){node, wait->connection, wait->stream, message, text_slice(wait->payload)});
 	clusterd__wire__request__free_unpacked(message, NULL);
 }
 
@@ -81,4 +84,58 @@ bool request_attachments_ready(const struct request *request)
 			file_ids_add(&files, &id);
 	}
 	return are_ready(request, &files);
+}
+
+static void add_written(struct file_ids *files, const struct command_write *writes, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		file_ids_add_mentions(files, writes[i].value);
+}
+
+static void add_mentions(struct file_ids *files, const struct command *command)
+{
+	switch (command->kind) {
+	case COMMAND_PUT:
+		file_ids_add_mentions(files, command->put.value);
+		break;
+	case COMMAND_TRANSACT:
+		add_written(files, command->transact.writes, command->transact.write_count);
+		add_written(files, command->transact.otherwise, command->transact.otherwise_count);
+		break;
+	case COMMAND_START:
+		file_ids_add_mentions(files, command->start.args);
+		file_ids_add_mentions(files, command->start.key);
+		file_ids_add_mentions(files, command->start.labels);
+		file_ids_add_mentions(files, command->start.signal_key);
+		file_ids_add_mentions(files, command->start.signal_value);
+		break;
+	case COMMAND_SIGNAL:
+		file_ids_add_mentions(files, command->signal.key);
+		file_ids_add_mentions(files, command->signal.value);
+		break;
+	case COMMAND_CHUNKS:
+		for (size_t i = 0; i < command->chunks.count; i++)
+			file_ids_add_mentions(files, command->chunks.batches[i].values);
+		break;
+	case COMMAND_DISPATCH_JOB:
+		file_ids_add_mentions(files, command->dispatch_job.args);
+		break;
+	case COMMAND_REGISTER:
+	case COMMAND_RUN_JOBS:
+	case COMMAND_PROJECT:
+		for (size_t i = 0; i < command->registering.file_count; i++)
+			file_ids_add_mentions(files, command->registering.files[i].text);
+		break;
+	default:
+		break;
+	}
+}
+
+bool request_mentions_ready(const struct request *request, const struct command *command)
+{
+	struct file_ids files = {0};
+	add_mentions(&files, command);
+	for (size_t i = 0; i < command->part_count; i++)
+		file_ids_add_mentions(&files, command->parts[i].value);
+	return files.count == 0 || are_ready(request, &files);
 }

@@ -68,7 +68,8 @@ static void propose(const struct request *request, struct command *command)
 void request_propose(const struct request *request, struct command *command)
 {
 	struct arena arena = {0};
-	if (request->message->n_parts == 0 || parts_add(request, &arena, command))
+	if ((request->message->n_parts == 0 || parts_add(request, &arena, command)) &&
+	    request_mentions_ready(request, command))
 		propose(request, command);
 	arena_finish(&arena);
 }

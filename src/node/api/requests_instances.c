@@ -105,6 +105,7 @@ static void propose_with_options(const struct request *request, const struct def
 	command->start.queue = slice_of(body->queue);
 	command->start.labels = slice_of(body->labels);
 	command->start.deadline = (msec)body->deadline_ms;
+	command->start.release_files = body->release_files;
 	command->start.at = (msec)body->at_ms;
 	command->start.delay = (msec)body->delay_ms;
 	command->start.debounce = (msec)body->debounce_ms;
@@ -278,7 +279,7 @@ static bool check_start_options(const struct request *request)
 	return false;
 }
 
-static bool check_labels_and_deadline(const struct request *request)
+static bool check_stored_options(const struct request *request)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
 	struct error error;
@@ -288,6 +289,7 @@ static bool check_labels_and_deadline(const struct request *request)
 		request_refuse(request, ERR_INVALID, "a deadline can be at most 100 years");
 	else
 		return (body->labels[0] == '\0' || request_supported(request, FEATURE_LABELS, "a label")) &&
+		       (!body->release_files || request_supported(request, FEATURE_STORED_FILES, "releasing files")) &&
 		       (body->deadline_ms == 0 || request_supported(request, FEATURE_DEADLINES, "a deadline"));
 	return false;
 }
@@ -303,7 +305,7 @@ void request_start(const struct request *request)
 	else if (workflow->kind != DEFINITION_WORKFLOW)
 		request_refuse(request, ERR_INVALID, "%s is a %s; only a workflow can be started", body->process,
 		               definition_kind_name(workflow->kind));
-	else if (check_labels_and_deadline(request) && check_debounce_and_many(request) && check_start_options(request))
+	else if (check_stored_options(request) && check_debounce_and_many(request) && check_start_options(request))
 		(is_many(request) ? propose_starts : propose_start)(request, workflow);
 }
 
@@ -376,6 +378,11 @@ void request_control(const struct request *request)
 	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_DELETE:
 		command.control.action = CONTROL_DELETE;
 		if (request_supported(request, FEATURE_QUEUES, "deleting a workflow"))
+			request_propose(request, &command);
+		return;
+	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RELEASE_FILES:
+		command.control.action = CONTROL_RELEASE_FILES;
+		if (request_supported(request, FEATURE_STORED_FILES, "releasing files"))
 			request_propose(request, &command);
 		return;
 	default:

@@ -34,6 +34,7 @@ enum wait_kind {
 	WAIT_LEFT,     /* until this node leaves */
 	WAIT_DISPLACED, /* of (member, 0): until its vote, which another has been given, is taken */
 	WAIT_TOKENS,   /* of (0, 0): until the live members have confirmed the list of tokens */
+	WAIT_FILES,    /* of the index of an entry that records stored files: until it is applied */
 	WAIT_KIND_COUNT,
 };
 

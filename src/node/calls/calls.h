@@ -136,12 +136,15 @@ struct file_wait {
 	struct text *payload;
 	const struct image_record *image; /* during `resume`, if it has waited for a registry instead */
 };
-/* Whether a value with these files must wait. It never does from inside `resume`. */
-bool files_needed(const struct node *node, const struct file_ids *files);
-void files_hold(struct node *node, struct file_ids *files, const struct file_wait *take_wait);
+/* Leaves the files that a value must wait for, and returns whether there are any. A mention has FILE_SIZE_UNKNOWN. */
+bool files_needed(struct node *node, struct file_ids *files);
+void files_hold(struct node *node, const struct file_ids *files, const struct file_wait *take_wait);
 uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait); /* returns its token */
 size_t files_held_bytes(const struct node *node);
 void files_forget(struct node *node, uint64_t connection); /* drops its requests; 0: everything */
+
+/* file_records.c: records an event for those of the files whose rows it may change. Returns whether it has proposed any. */
+bool file_records_propose(struct node *node, enum stored_file_event event, const struct file_ids *files, msec kept);
 
 /* runner.c */
 /* A connection to a member is new: what was sent before may be lost. */

@@ -1,12 +1,21 @@
 /* The leader proposes a value only when its files are on a majority of the voters, so that they survive whatever the log
- * survives. Results and requests wait here while the host makes the copies. */
+ * survives. Results and requests wait here while the host makes the copies.
+ *
+ * A file that a type locates must exist. Any other hash that a value mentions is a file if the table stored_file says so
+ * (file_records.c). What has waited is handled again from the start, and may then wait for further files. */
 #include "base/memory.h"
 #include "coordinator/state/machine.h"
 #include "node/calls/internal.h"
 
+#include <assert.h>
+
 struct held {
 	uint64_t token;
 	struct file_wait wait;
+	struct file_ids files;   /* that are being copied */
+	struct file_ids settled; /* of this and earlier waits, each also without its size */
+	uint64_t voters[RAFT_MEMBERS_MAX];
+	size_t voter_count;
 	UT_hash_handle hh;
 };
 
@@ -15,12 +24,28 @@ static void release(struct node *node, struct held *held)
 	node->calls->held_bytes -= text_slice(held->wait.message).size + text_slice(held->wait.payload).size;
 	text_release(held->wait.message);
 	text_release(held->wait.payload);
+	file_ids_finish(&held->files);
+	file_ids_finish(&held->settled);
 	mem_free(held);
 }
 
-bool files_needed(const struct node *node, const struct file_ids *files)
+bool files_needed(struct node *node, struct file_ids *files)
 {
-	return files->count > 0 && !node->calls->files_replicated && node->host->calls.replicate != NULL;
+	const struct held *resumed = node->calls->resumed;
+	size_t kept = 0;
+	if (files->count == 0 || node->host->calls.replicate == NULL)
+		return false;
+	file_ids_unique(files); /* A mention now follows the typed file with its hash. */
+	for (size_t i = 0; i < files->count; i++) {
+		const struct file_id file = files->all[i];
+		bool repeats = file.size == FILE_SIZE_UNKNOWN && kept > 0 &&
+		               strcmp(files->all[kept - 1].hash, file.hash) == 0;
+		if (!repeats && (resumed == NULL || !file_ids_contain(&resumed->settled, &file)))
+			files->all[kept++] = file;
+	}
+	files->count = kept;
+	file_records_resolve(node, files);
+	return files->count > 0;
 }
 
 size_t files_held_bytes(const struct node *node)
@@ -28,7 +53,7 @@ size_t files_held_bytes(const struct node *node)
 	return node->calls->held_bytes;
 }
 
-uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait)
+static struct held *add_wait(struct node *node, const struct file_wait *take_wait)
 {
 	struct held *held = mem_zero(sizeof *held);
 	held->token = ++node->calls->last_token;
@@ -36,16 +61,51 @@ uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait)
 	held->wait.term = raft_term(node->raft);
 	HASH_ADD(hh, node->calls->held, token, sizeof held->token, held);
 	node->calls->held_bytes += text_slice(held->wait.message).size + text_slice(held->wait.payload).size;
-	return held->token;
+	for (size_t i = 0; node->calls->resumed != NULL && i < node->calls->resumed->settled.count; i++)
+		file_ids_add(&held->settled, &node->calls->resumed->settled.all[i]);
+	return held;
 }
 
-void files_hold(struct node *node, struct file_ids *files, const struct file_wait *take_wait)
+uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait)
+{
+	return add_wait(node, take_wait)->token;
+}
+
+static void replicate(struct node *node, struct held *held)
+{
+	held->voter_count = node_voters(node, true, held->voters);
+	node->host->calls.replicate(node->context, held->token, &held->files, held->wait.member, held->voters,
+	                            held->voter_count);
+}
+
+void files_hold(struct node *node, const struct file_ids *files, const struct file_wait *take_wait)
+{
+	struct held *held = add_wait(node, take_wait);
+	assert(files->count > 0);
+	for (const struct file_id *file = files->all; file < files->all + files->count; file++) {
+		file_ids_add(&held->files, file);
+		file_ids_add(&held->settled, file);
+		file_ids_add_hash(&held->settled, slice_of(file->hash), FILE_SIZE_UNKNOWN);
+	}
+	file_ids_unique(&held->settled);
+	replicate(node, held);
+}
+
+static bool voters_have_changed(const struct node *node, const struct held *held)
 {
 	uint64_t voters[RAFT_MEMBERS_MAX];
 	size_t count = node_voters(node, true, voters);
-	uint64_t token = files_add_wait(node, take_wait);
-	file_ids_unique(files);
-	node->host->calls.replicate(node->context, token, files, take_wait->member, voters, count);
+	return count != held->voter_count || memcmp(voters, held->voters, count * sizeof *voters) != 0;
+}
+
+static void resume_held(struct node *node, struct held *held, const struct error *failure)
+{
+	HASH_DELETE(hh, node->calls->held, held);
+	node->calls->resumed = held;
+	if (!node->failed)
+		held->wait.resume(node, &held->wait, failure);
+	node->calls->resumed = NULL;
+	release(node, held);
 }
 
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure)
@@ -54,12 +114,13 @@ void node_files_replicated(struct node *node, uint64_t token, const struct error
 	HASH_FIND(hh, node->calls->held, &token, sizeof token, held);
 	if (held == NULL)
 		return;
-	HASH_DELETE(hh, node->calls->held, held);
-	node->calls->files_replicated = true;
-	if (!node->failed)
-		held->wait.resume(node, &held->wait, failure);
-	node->calls->files_replicated = false;
-	release(node, held);
+	if (node->leader && voters_have_changed(node, held)) {
+		replicate(node, held);
+		return;
+	}
+	if (failure == NULL)
+		file_records_propose(node, FILE_REFERENCED, &held->files, 0);
+	resume_held(node, held, failure);
 }
 
 void node_image_resolved(struct node *node, uint64_t token, const struct image_record *record,
@@ -69,11 +130,8 @@ void node_image_resolved(struct node *node, uint64_t token, const struct image_r
 	HASH_FIND(hh, node->calls->held, &token, sizeof token, held);
 	if (held == NULL)
 		return;
-	HASH_DELETE(hh, node->calls->held, held);
 	held->wait.image = record;
-	if (!node->failed)
-		held->wait.resume(node, &held->wait, failure);
-	release(node, held);
+	resume_held(node, held, failure);
 }
 
 void files_forget(struct node *node, uint64_t connection)
@@ -123,6 +181,7 @@ void files_add_result(struct node *node, const struct call *call, struct returne
 	struct file_ids files = {0};
 	struct report *report;
 	file_ids_add_values(&files, call->process->result_files, text_slice(take_returned->value));
+	file_ids_add_mentions(&files, text_slice(take_returned->value));
 	if (files_needed(node, &files)) {
 		HASH_FIND(hh, node->calls->reports, &id, sizeof id, report);
 		const struct file_wait wait = {

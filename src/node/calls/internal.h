@@ -54,7 +54,7 @@ struct calls {
 	struct held *held; /* what waits for files */
 	size_t held_bytes;
 	uint64_t last_token;
-	bool files_replicated;       /* of what is being resumed */
+	const struct held *resumed;  /* what is being resumed, or NULL */
 	uint32_t task_results;       /* of plain tasks, given to the sequencer since results were last proposed */
 	uint64_t last_start;         /* the index of its entry; see NEXT_REQUEST_MS */
 	msec request_expected_until; /* MSEC_NEVER until that entry is applied */
@@ -73,6 +73,9 @@ void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id ca
 
 /* file_gate.c: passes the result of a call to the sequencer, once its files are on a majority of the voters. */
 void files_add_result(struct node *node, const struct call *call, struct returned *take_returned);
+
+/* file_records.c: gives the mentions of stored files their sizes, and removes those that are certainly text. */
+void file_records_resolve(struct node *node, struct file_ids *files);
 
 /* cancellation.c */
 bool node_calls_holds_unseen_run(const struct node *node, const struct call *call);

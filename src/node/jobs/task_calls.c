@@ -85,6 +85,8 @@ bool task_report_held(struct node *node, const struct allocation *allocation, co
 	const struct call *call = report->output == TASK_OUTCOME_VALUE ? call_of(node, allocation) : NULL;
 	if (call != NULL && call->process->result_files.size != 0 && json_check(output, NULL) == 0)
 		file_ids_add_values(&files, call->process->result_files, output);
+	if (call != NULL)
+		file_ids_add_mentions(&files, output);
 	bool held = files_needed(node, &files);
 	if (held) {
 		size_t size = clusterd__wire__task_report__get_packed_size(report);

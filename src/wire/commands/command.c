@@ -4,6 +4,7 @@
 #include "proto/log.pb-c.h"
 #include "wire/bytes.h"
 #include "wire/commands/command_access.h"
+#include "wire/commands/command_files.h"
 #include "wire/commands/command_calls.h"
 #include "wire/commands/command_chunks.h"
 #include "wire/commands/command_images.h"
@@ -51,6 +52,7 @@ static void encode_start(struct encoder *encoder, const struct command *command)
 	message->debounce_ms = (uint64_t)command->start.debounce;
 	message->debounce_max_ms = (uint64_t)command->start.debounce_max;
 	message->many = command->start.many;
+	message->release_files = command->start.release_files;
 	encoder->entry.start = message;
 }
 
@@ -89,6 +91,14 @@ static void encode_configuration(struct encoder *encoder, const struct command *
 	encoder->entry.configuration = message;
 }
 
+static void encode_correct_clock(struct encoder *encoder, const struct command *command)
+{
+	Clusterd__Log__CorrectClock *message = arena_alloc(encoder->arena, sizeof *message);
+	clusterd__log__correct_clock__init(message);
+	message->time_ms = command->correct_clock.time;
+	encoder->entry.correct_clock = message;
+}
+
 static void encode_small(struct encoder *encoder, const struct command *command)
 {
 	struct arena *arena = encoder->arena;
@@ -98,9 +108,7 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 		clusterd__log__noop__init(entry->noop = arena_alloc(arena, sizeof *entry->noop));
 		break;
 	case COMMAND_CORRECT_CLOCK:
-		entry->correct_clock = arena_alloc(arena, sizeof *entry->correct_clock);
-		clusterd__log__correct_clock__init(entry->correct_clock);
-		entry->correct_clock->time_ms = command->correct_clock.time;
+		encode_correct_clock(encoder, command);
 		break;
 	case COMMAND_COMPARE:
 		clusterd__log__compare__init(entry->compare = arena_alloc(arena, sizeof *entry->compare));
@@ -159,6 +167,9 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 	case COMMAND_CLAIM_FILE:
 		entry->claim_file = command_claim_file_encode(command, arena);
 		break;
+	case COMMAND_STORED_FILES:
+		entry->stored_files = command_stored_files_encode(command, arena);
+		break;
 	case COMMAND_CHUNKS:
 		entry->chunks = command_chunks_encode(command, arena);
 		break;
@@ -190,6 +201,7 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_TOKEN] = CLUSTERD__LOG__ENTRY__COMMAND_TOKEN,
 	[COMMAND_REVOKE_LINKS] = CLUSTERD__LOG__ENTRY__COMMAND_REVOKE_LINKS,
 	[COMMAND_CLAIM_FILE] = CLUSTERD__LOG__ENTRY__COMMAND_CLAIM_FILE,
+	[COMMAND_STORED_FILES] = CLUSTERD__LOG__ENTRY__COMMAND_STORED_FILES,
 	[COMMAND_CHUNKS] = CLUSTERD__LOG__ENTRY__COMMAND_CHUNKS,
 	[COMMAND_EXPIRE] = CLUSTERD__LOG__ENTRY__COMMAND_EXPIRE,
 	[COMMAND_PUT_SECRET] = CLUSTERD__LOG__ENTRY__COMMAND_PUT_SECRET,
@@ -370,6 +382,7 @@ static void decode_start(const Clusterd__Log__Start *message, struct command *co
 	command->start.debounce = (msec)message->debounce_ms;
 	command->start.debounce_max = (msec)message->debounce_max_ms;
 	command->start.many = message->many;
+	command->start.release_files = message->release_files;
 }
 
 static void decode_signal(const Clusterd__Log__Signal *message, struct command *command)
@@ -486,6 +499,8 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 		return command_revoke_links_decode(entry->revoke_links, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_CLAIM_FILE:
 		return command_claim_file_decode(entry->claim_file, command, error);
+	case CLUSTERD__LOG__ENTRY__COMMAND_STORED_FILES:
+		return command_stored_files_decode(entry->stored_files, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_CHUNKS:
 		return command_chunks_decode(entry->chunks, arena, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_EXPIRE:

@@ -269,7 +269,7 @@ void file_value_write(struct buffer *out, struct slice name, const struct file_i
 	file_value_write_mode(out, name, id, FILE_MODE_USUAL);
 }
 
-/* catalog/tables/file_references.c relies on this order of the members. */
+/* file_mention_size relies on this order of the members. */
 void file_value_write_mode(struct buffer *out, struct slice name, const struct file_id *id, uint32_t mode)
 {
 	char octal[16];
@@ -361,6 +361,20 @@ void file_ids_add(struct file_ids *ids, const struct file_id *id)
 	ids->all[ids->count++] = *id;
 }
 
+void file_ids_add_hash(struct file_ids *ids, struct slice hash, uint64_t size)
+{
+	struct file_id id = {.size = size};
+	snprintf(id.hash, sizeof id.hash, "%.*s", SLICE_ARGS(hash));
+	file_ids_add(ids, &id);
+}
+
+void file_ids_add_mentions(struct file_ids *ids, struct slice text)
+{
+	struct file_mention mention;
+	for (mention.end = NULL; file_mention_next(text, &mention);)
+		file_ids_add_hash(ids, slice_of(mention.hash), FILE_SIZE_UNKNOWN);
+}
+
 static int add_id(void *context, struct slice value, struct buffer *out)
 {
 	struct file_id id;
@@ -392,6 +406,11 @@ static int compare_ids(const void *left, const void *right)
 	const struct file_id *b = right;
 	int order = strcmp(a->hash, b->hash);
 	return order != 0 ? order : (a->size > b->size) - (a->size < b->size);
+}
+
+bool file_ids_contain(const struct file_ids *ids, const struct file_id *id)
+{
+	return ids->count > 0 && bsearch(id, ids->all, ids->count, sizeof *ids->all, compare_ids) != NULL;
 }
 
 void file_ids_unique(struct file_ids *ids)

@@ -310,6 +310,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO link_revocation VALUES ('t', 1)",
 		"INSERT INTO file_owner VALUES ('h', 'n', 1)",
 		"INSERT INTO file_upload VALUES ('h', 'o', 1)",
+		"INSERT INTO stored_file VALUES ('h', 1, 'unused', 1)",
+		"INSERT INTO file_release VALUES (1)",
 		"INSERT INTO rate_value_window VALUES ('p', 1, 1, 1)",
 		"INSERT INTO expired_job VALUES ('j', 1, 1)",
 		"INSERT INTO node_restart VALUES (1, 1)",
@@ -339,7 +341,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 72);
+	assert_int_equal(outside_number(fixture, tables), 74);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

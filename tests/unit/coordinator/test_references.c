@@ -65,17 +65,17 @@ static void the_first_entry_of_version_7_fills_in_older_definitions(void **state
 	assert_tells(fixture, ROWS, all_rows);
 }
 
-static void note_mark(void *marks, struct slice hash, uint64_t size)
+static void note_mark(void *marks, const struct file_reference *reference)
 {
-	(void)size;
-	((char *)marks)[hash.data[0] - '1'] = hash.data[0];
+	((char *)marks)[reference->hash.data[0] - '1'] = reference->hash.data[0];
 }
 
 static void assert_kept(const struct machine_fixture *fixture, const char *expected)
 {
 	char marks[] = "------";
 	struct error error;
-	if (catalog_file_references(fixture->path, false, note_mark, marks, &error) != 0)
+	if (catalog_file_references(fixture->path, &(struct file_search){.reference = note_mark, .context = marks},
+	                            &error) != 0)
 		fail_msg("%s", error.text);
 	assert_string_equal(marks, expected);
 }

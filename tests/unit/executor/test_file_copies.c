@@ -24,6 +24,7 @@ static struct {
 	char directory[64];
 	enum behaviour voters[3];
 	unsigned stalled_polls;
+	unsigned uses_of_first; /* requests for the first file to the first voter */
 	bool reported;
 	struct error failure;
 } fixture;
@@ -44,6 +45,7 @@ static void ask(void *context, uint32_t stream, const Clusterd__Wire__Request *r
 		program.stored = behaviour == STORES || request->keep_program->size != FILES;
 		response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM;
 		response.program = &program;
+		fixture.uses_of_first += request->keep_program->size == 1 && request->keep_program->node == 1;
 		if (!program.stored && ++fixture.stalled_polls == PATIENCE_POLLS)
 			loop_stop(fixture.loop);
 	}
@@ -69,12 +71,12 @@ static void replicated(void *context, uint64_t token, const struct error *failur
 static int set_up(void **state)
 {
 	static const struct programs_handler handler = {.ask = ask, .review = review, .replicated = replicated};
-	(void)state;
+	const msec *kept = *state;
 	memset(&fixture, 0, sizeof fixture);
 	snprintf(fixture.directory, sizeof fixture.directory, "/tmp/clusterd-copies-XXXXXX");
 	if (mkdtemp(fixture.directory) == NULL || loop_create(&fixture.loop) != 0)
 		return -1;
-	const struct programs_options options = {.directory = fixture.directory};
+	const struct programs_options options = {.directory = fixture.directory, .kept = kept != NULL ? *kept : 0};
 	return programs_create(fixture.loop, &options, &handler, NULL, &fixture.programs, NULL);
 }
 
@@ -114,6 +116,19 @@ static void one_copy_of_one_file_is_not_enough(void **state)
 	assert_int_equal(fixture.failure.code, 0);
 }
 
+/* The pauses between the polls add up to more than the time for which a file is kept. */
+static void the_first_files_do_not_expire_while_the_last_is_copied(void **state)
+{
+	(void)state;
+	replicate(STORES, STALLS_ON_LAST, IS_DEAD);
+	for (int round = 0; round < 10 && fixture.uses_of_first < 3; round++) {
+		fixture.stalled_polls = 0;
+		loop_run(fixture.loop);
+	}
+	assert_true(fixture.uses_of_first >= 3);
+	assert_false(fixture.reported);
+}
+
 static void a_slow_minority_is_not_awaited(void **state)
 {
 	(void)state;
@@ -134,6 +149,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(one_copy_of_one_file_is_not_enough, set_up, tear_down),
+		cmocka_unit_test_prestate_setup_teardown(the_first_files_do_not_expire_while_the_last_is_copied, set_up,
+	                                                 tear_down, &(msec){400}),
 		cmocka_unit_test_setup_teardown(a_slow_minority_is_not_awaited, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(it_fails_when_no_majority_can_store_it, set_up, tear_down),
 	};

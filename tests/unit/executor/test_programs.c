@@ -151,7 +151,7 @@ static void supplied(void *context, const char *hash, const char *path, const ch
 
 static void open_store_keeping(size_t index, msec kept)
 {
-	static const struct programs_handler handler = {ask, holders, review, supplied, take_answer, NULL, NULL};
+	static const struct programs_handler handler = {ask, holders, review, supplied, take_answer, NULL, NULL, NULL, NULL};
 	struct error error = {0};
 	char directory[100];
 	snprintf(directory, sizeof directory, "%s/%zu", fixture.top, index);

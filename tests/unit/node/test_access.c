@@ -147,10 +147,10 @@ static bool is_listed(const char *list, const char *name)
 /* What the roles are meant to do, stated independently of the permission column wherever that is possible. */
 static bool is_allowed(uint64_t connection, const struct request_type *type)
 {
-	bool is_for_nodes = is_listed(" record_audit ", type->name);
+	bool is_for_nodes = is_listed(" record_audit record_files ", type->name);
 	bool is_administrative = type->permission == PERMISSION_ADMIN ||
 	                         is_listed(" set_setting save_snapshot leave remove promote transfer set_eligible "
-	                                   "drain_node begin_exec continue_exec create_token revoke_token ",
+	                                   "drain_node begin_exec continue_exec create_token revoke_token forget_file ",
 	                                   type->name);
 	switch (connection) {
 	case READ:

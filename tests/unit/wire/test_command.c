@@ -304,6 +304,17 @@ static void assignments_signals_settings_and_nodes_come_back(void **state)
 	decoded = there_and_back(&command, &arena);
 	assert_true(slice_equal(decoded.claim_file.hash, command.claim_file.hash) && slice_is(decoded.claim_file.owner, "Cart*"));
 
+	command = command_of(COMMAND_STORED_FILES);
+	command.stored_files.event = FILE_UNUSED;
+	command.stored_files.prefixes = SLICE("0123456789abcdef0123456789abcdef");
+	command.stored_files.sizes = (const uint64_t[]){7};
+	command.stored_files.instances = (const uint64_t[]){8};
+	command.stored_files.count = command.stored_files.instance_count = 1;
+	command.stored_files.kept = 9;
+	decoded = there_and_back(&command, &arena);
+	assert_true(decoded.stored_files.event == FILE_UNUSED && slice_equal(decoded.stored_files.prefixes, command.stored_files.prefixes));
+	assert_true(decoded.stored_files.sizes[0] == 7 && decoded.stored_files.instances[0] == 8 && decoded.stored_files.kept == 9);
+
 	command = command_of(COMMAND_CHUNKS);
 	command.chunks.batches = &(const struct command_chunks){1, 2, 3, 4, 5, SLICE("tokens"), SLICE("[6]")};
 	command.chunks.count = 1;

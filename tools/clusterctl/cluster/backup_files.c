@@ -16,18 +16,17 @@
 
 #define BLOCK_SIZE (1U << 20)
 
-static void add_file(void *context, struct slice hash, uint64_t size)
+static void add_file(void *files, const struct file_reference *reference)
 {
-	struct file_id id = {.size = size};
-	memcpy(id.hash, hash.data, hash.size);
-	file_ids_add(context, &id);
+	file_ids_add_hash(files, reference->hash, reference->required ? reference->size : FILE_SIZE_UNKNOWN);
 }
 
 /* A hash without a size may or may not name a stored file, so its absence is no error. */
 static int list_files(const char *backup, struct file_ids *ret_files, size_t *ret_certain, struct error *error)
 {
 	size_t kept = 0;
-	int code = catalog_file_references(backup, true, add_file, ret_files, error);
+	int code = catalog_file_references(backup, &(struct file_search){.reference = add_file, .context = ret_files},
+	                                   error);
 	file_ids_unique(ret_files);
 	*ret_certain = 0;
 	for (size_t i = 0; i < ret_files->count; i++) {
@@ -88,7 +87,7 @@ static int download_all(struct context *context, const struct file_ids *files, c
 		if (code != 0 && code != ERR_NOT_FOUND)
 			return code;
 		if (code != 0 && file->size != FILE_SIZE_UNKNOWN && missing++ == 0)
-			print_error("%s", context->error.text);
+			print_error("%s; " LOST_FILE_ADVICE, context->error.text);
 		saved += code == 0;
 	}
 	if (file_sync_directory(directory) != 0)

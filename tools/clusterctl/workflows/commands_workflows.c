@@ -39,6 +39,7 @@
 	{"--queue", NULL, "NAME", "workflows with the same queue begin in order, by default one at a time"}, \
 	{"--label", NULL, "NAME=VALUE", "a label by which it can be found; repeat it for several"}, \
 	{"--deadline", NULL, "DURATION", "cancel it if it takes longer than DURATION"}, \
+	{"--release-files", NULL, NULL, "release its intermediate files when it completes"}, \
 	{"--at", NULL, "TIME", "do not begin before TIME, such as 2026-03-01T14:30:00Z"}, \
 	{"--delay", NULL, "DURATION", "do not begin before DURATION has passed, such as 90s"}, \
 	{"--reuse-key", NULL, NULL, "start a new workflow if the one with --key has finished or is cleaning up"}, \
@@ -439,6 +440,33 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 2,
 		.run = run_file_get,
+	},
+	{
+		.words = "file list",
+		.usage = "[ID]",
+		.summary = "show what keeps stored files, largest first, or list the files of one workflow",
+		.example = "clusterctl file list",
+		.values_max = 1,
+		.flags = {{"--missing", NULL, NULL, "list the files that no reachable node has"}},
+		.run = run_file_list,
+	},
+	{
+		.words = "file release",
+		.usage = "ID | --all",
+		.summary = "stop keeping the intermediate files of a completed workflow",
+		.example = "clusterctl file release 7",
+		.values_max = 1,
+		.flags = {BULK_FLAGS},
+		.run = run_file_release,
+	},
+	{
+		.words = "file forget",
+		.usage = "SHA256…",
+		.summary = "give up lost files, so that backups are complete without them",
+		.example = "clusterctl file forget \"$sha256\"",
+		.values_min = 1,
+		.values_max = -1,
+		.run = run_file_forget,
 	},
 	{
 		.words = "worker run",

@@ -21,6 +21,11 @@ int run_workflow_show(struct context *context, const struct arguments *arguments
 int run_history(struct context *context, const struct arguments *arguments);
 int run_workflow_stream(struct context *context, const struct arguments *arguments);
 int run_workflow_logs(struct context *context, const struct arguments *arguments);
+int run_file_list(struct context *context, const struct arguments *arguments);
+int run_file_release(struct context *context, const struct arguments *arguments);
+int run_file_forget(struct context *context, const struct arguments *arguments);
+/* Returns an ERR_ code unless all servers record their stored files. `what` needs that. */
+int check_file_records(struct context *context, const char *what);
 int run_file_put(struct context *context, const struct arguments *arguments);
 int run_file_get(struct context *context, const struct arguments *arguments);
 int run_wait(struct context *context, const struct arguments *arguments);

@@ -8,7 +8,7 @@
 #include "base/name_map.h"
 #include "wire/content.h"
 #include "workflow/registry.h"
-#include "queries/cluster.h"
+#include "queries/instance_statements.h"
 #include "lang/parser.h"
 
 #include <assert.h>
@@ -173,7 +173,7 @@ static int leave_to_node(const struct parcel *parcel, bool is_named_file, int co
 int cluster_has_feature(struct context *context, int feature)
 {
 	struct slice row;
-	int code = try_row(context, SQL(META_VALUE, "machine_version"), &row);
+	int code = try_row(context, SQL(SQL_MACHINE_VERSION), &row);
 	return code != 0 ? code : cell_number(row, 0) >= feature;
 }
 

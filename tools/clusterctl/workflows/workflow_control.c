@@ -163,6 +163,9 @@ int start_workflow(struct context *context, const char *name, const struct argum
 		code = read_signal_options(arguments, &body, &context->error);
 	if (code == 0)
 		code = read_labels(arguments, &labels, &context->error);
+	body.release_files = flag_given(arguments, "--release-files");
+	if (code == 0 && body.release_files)
+		code = check_file_records(context, "--release-files");
 	body.labels = unconst(buffer_string(&labels));
 	if (code == 0)
 		code = parse_version(name, &process, &body.version, &context->error);

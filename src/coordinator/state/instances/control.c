@@ -10,6 +10,8 @@
 #include "coordinator/state/jobs/internal.h"
 #include "base/json_writer.h"
 #include "catalog/tables/control.h"
+#include "catalog/tables/stored_files.h"
+#include "coordinator/state/cluster/stored_files.h"
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/instances/deadlines.h"
 #include "coordinator/state/instances/labels.h"
@@ -91,6 +93,8 @@ int apply_control(struct machine *machine, const struct command *command, struct
 		return cancel(machine, command, ret_answer, error);
 	if (command->control.action == CONTROL_DELETE)
 		return catalog_failed(machine, delete_finished(machine, command->control.instance, ret_answer), error);
+	if (command->control.action == CONTROL_RELEASE_FILES)
+		return catalog_failed(machine, release_files(machine, command->control.instance, ret_answer), error);
 	int code = machine_load(machine, command->control.instance, &running, error);
 	if (code != 0)
 		return code;
@@ -157,7 +161,7 @@ static void warn_of_other_option(struct machine *machine, struct slice key, cons
 	answer->text = text_create(buffer_slice(&machine->scratch));
 }
 
-static int compare_labels_and_deadline(struct machine *machine, const struct command *command, struct answer *answer)
+static int compare_stored_options(struct machine *machine, const struct command *command, struct answer *answer)
 {
 	struct catalog_deadline deadline = {0};
 	bool has_labels = true;
@@ -166,7 +170,12 @@ static int compare_labels_and_deadline(struct machine *machine, const struct com
 		code = catalog_deadline_read(machine->catalog, answer->number, &deadline);
 	if (code == 0 && (!has_labels || deadline.duration != command->start.deadline))
 		warn_of_other_option(machine, command->start.key, has_labels ? "deadline" : "label", answer);
-	return code;
+	if (code != 0 || answer->text != NULL || !command->start.release_files)
+		return code;
+	int releases = catalog_has_file_release(machine->catalog, answer->number);
+	if (releases == 0)
+		warn_of_other_option(machine, command->start.key, "choice about releasing its files", answer);
+	return releases < 0 ? releases : 0;
 }
 
 int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
@@ -182,7 +191,7 @@ int start_compare_arguments(struct machine *machine, const struct command *comma
 	else if (code == 0 && machine->version >= FEATURE_QUEUES && other_option(command, &row) != NULL)
 		warn_of_other_option(machine, command->start.key, other_option(command, &row), answer);
 	else if (code == 0)
-		code = compare_labels_and_deadline(machine, command, answer);
+		code = compare_stored_options(machine, command, answer);
 	return code;
 }
 

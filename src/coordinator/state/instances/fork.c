@@ -5,6 +5,7 @@
 #include "base/utf8.h"
 #include "catalog/tables/forks.h"
 #include "catalog/tables/jobs/builds.h"
+#include "catalog/tables/stored_files.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
 #include "coordinator/state/cluster/file_owners.h"
@@ -62,6 +63,17 @@ static int check_not_forked(struct fork *fork)
 		                             " after a fork",
 		                             earlier, fork->origin.id);
 	return code;
+}
+
+static int check_files_kept(struct fork *fork)
+{
+	int released = catalog_files_are_released(fork->machine->catalog, fork->origin.id);
+	if (released == 1)
+		*fork->answer = answer_error(ERR_CONFLICT,
+		                             "the intermediate files of workflow %" PRIu64
+		                             " have been released, so it can be forked only from the beginning",
+		                             fork->origin.id);
+	return released < 0 ? released : 0;
 }
 
 /* The results of a .flow instance fit only its own version. Any other fork gets the newest one that takes its arguments. */
@@ -355,6 +367,8 @@ int apply_fork(struct machine *machine, const struct command *command, struct an
 	int code = read_origin(&fork, command->fork.instance);
 	if (code == 0 && !is_refused(&fork) && command->fork.once)
 		code = check_not_forked(&fork);
+	if (code == 0 && !is_refused(&fork) && fork.from != 0)
+		code = check_files_kept(&fork);
 	code = code_catalog_error(machine, code, error);
 	if (code == 0 && !is_refused(&fork))
 		choose_workflow(&fork, &args);

@@ -26,6 +26,8 @@ void redelivery_describe(const struct command *start, struct buffer *out)
 		json_write_raw(&json, "labels", start->start.labels);
 	if (start->start.deadline != 0)
 		json_write_int(&json, "deadline_ms", start->start.deadline);
+	if (start->start.release_files)
+		json_write_int(&json, "release_files", 1);
 	json_write_raw(&json, "args", start->start.args);
 	json_end_object(&json);
 }
@@ -67,6 +69,7 @@ static struct command start_of(struct arena *arena, const struct catalog_request
 	                  .at = number_of(row->start, "at_ms"),
 	                  .delay = number_of(row->start, "delay_ms"),
 	                  .deadline = number_of(row->start, "deadline_ms"),
+	                  .release_files = number_of(row->start, "release_files") != 0,
 	                  .reuse_key = true,
 	                  .signal = row->name,
 	                  .signal_key = row->key,

@@ -14,6 +14,7 @@
 #include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "catalog/tables/control.h"
+#include "catalog/tables/stored_files.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/control.h"
@@ -308,6 +309,8 @@ static int start_new(struct machine *machine, const struct command *command, uin
 	int code = previous != 0 ? instance_key_pass_on(machine, previous) : 0;
 	if (code == 0)
 		code = instance_insert(machine, &origin, &running);
+	if (code == 0 && command->start.release_files)
+		code = catalog_file_release_put(machine->catalog, running->id);
 	if (code == 0 && command->start.delay == 0)
 		code = clock_note_date(machine, running->id, OWN_TIMER, command->start.at);
 	if (code != 0)

@@ -1,0 +1,41 @@
+/* The SQL about stored files. See jobs.h for the conventions. */
+#ifndef CLUSTERD_QUERIES_FILES_H
+#define CLUSTERD_QUERIES_FILES_H
+
+/* clang-format off */
+
+#define FILE_KEPT_BY \
+	"CASE WHEN instance IS NOT NULL THEN 'workflow' WHEN source = 'kv' THEN 'key'" \
+	" WHEN source IN ('unit', 'process') THEN 'definition' ELSE source END"
+
+/* The space that each instance, key and job keeps. A file counts for each of them, but is releasable only if all
+ * references to it are intermediate. The last part has the files that are about to be deleted. */
+#define FILE_USAGE \
+	"WITH held AS MATERIALIZED (SELECT " FILE_KEPT_BY " AS kept_by, instance, iif(instance IS NULL, owner, NULL) AS holder," \
+	"  sha256, size, min(min(intermediate)) OVER (PARTITION BY sha256) AS intermediate FROM file_reference GROUP BY 1, 2, 3, 4)" \
+	" SELECT kept_by, instance, coalesce(holder, i.process) AS name, i.state, count(*) AS files, sum(size) AS disk," \
+	"  sum(iif(i.state = 'completed', size * intermediate, NULL)) AS releasable" \
+	"  FROM held LEFT JOIN pi_instance AS i ON i.id = instance GROUP BY 1, 2, 3" \
+	" UNION ALL SELECT 'nothing', NULL, NULL, NULL, count(*), sum(size), NULL FROM stored_file" \
+	"  WHERE state <> 'forgotten' AND hash_prefix NOT IN (SELECT substr(sha256, 1, 32) FROM held) GROUP BY 1" \
+	" ORDER BY disk DESC, instance, name"
+
+/* The files of the instance ?1. */
+#define FILES_OF_INSTANCE \
+	"SELECT sha256, min(name) AS name, size AS disk, min(intermediate) AS intermediate FROM file_reference" \
+	" WHERE instance = CAST(?1 AS INTEGER) GROUP BY sha256 ORDER BY size DESC, name"
+
+/* A page of the files after the hash ?2, each with one of its references; those of the instance ?1, unless that is 0. */
+#define FILE_PAGE \
+	"SELECT sha256, max(name) AS name, size AS disk, " FILE_KEPT_BY " AS kept_by, instance, owner FROM file_reference" \
+	" WHERE CAST(?1 AS INTEGER) IN (0, instance) AND sha256 > ?2 GROUP BY sha256 ORDER BY sha256 LIMIT 20000"
+#define FILE_PAGE_COLUMNS "sha256", "name", "disk", "kept_by", "instance", "owner"
+
+/* The first hash in the JSON array ?1 that the catalog knows nothing about. */
+#define FILE_FIRST_UNKNOWN \
+	"SELECT value FROM json_each(?1) WHERE substr(value, 1, 32) NOT IN (SELECT hash_prefix FROM stored_file)" \
+	" AND value NOT IN (SELECT sha256 FROM file_reference) LIMIT 1"
+
+/* clang-format on */
+
+#endif

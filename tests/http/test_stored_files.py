@@ -1,0 +1,98 @@
+"""Writes that wait for their files, the listing and release of files, and what happens when one is lost."""
+
+import hashlib
+import json
+import os
+import unittest
+
+from file_cluster import FileTest
+from harness import until
+
+
+class Writes(FileTest):
+    def test_a_start_waits_for_the_files_of_its_arguments_and_of_its_signal(self):
+        self.begin_cluster("both")
+        first, second = self.upload(), self.upload()
+        signal = ("--key", "k", "--signal", "second", "--signal-value", json.dumps(second))
+        self.run_ok("workflow", "start", "Both", json.dumps(first), *signal)
+        self.assertGreaterEqual(min(self.copies(first["sha256"]), self.copies(second["sha256"])), 2)
+
+    def test_a_write_is_refused_if_its_upload_is_unreachable_but_any_other_hash_is_text(self):
+        self.begin_cluster("gone", 1)
+        file = self.upload()
+        self.agent.kill()
+        self.assertIn(file["sha256"], self.run_failing("kv", "put", "k", json.dumps(file)))
+        self.run_ok("kv", "put", "k", json.dumps({**file, "sha256": "1" * 64}))
+        self.assertEqual(self.rows("file", "list", "--missing"), [])
+        self.assertNotIn(file["sha256"], str(self.node.sql("SELECT * FROM stored_file")))
+
+    def test_an_upload_works_without_a_quorum_and_is_copied_when_it_is_used(self):
+        self.begin_cluster("quorum", 2)
+        self.servers[1].kill()
+        file = self.upload()
+        self.servers[1] = self.join("quorum1")
+        self.run_ok("kv", "put", "k", json.dumps(file), "--timeout", "50s")
+        self.assertEqual(self.copies(file["sha256"]), 2)
+
+    def test_the_list_shows_what_keeps_files_and_what_a_release_frees(self):
+        def usage():
+            columns = ("kept_by", "instance", "name", "files", "disk", "releasable")
+            return [[row[column] for column in columns] for row in self.rows("file", "list")]
+
+        self.begin_cluster("list", 1)
+        self.finish("Pipeline", {"text": "abc"})
+        self.run_ok("kv", "put", "model", json.dumps(self.upload()))
+        key = ["key", None, "model", 1, 1000, None]
+        self.assertEqual(usage(), [key, ["workflow", 1, "Pipeline", 2, 9, 3]])
+        self.assertEqual([(row["name"], row["intermediate"]) for row in self.rows("file", "list", 1)],
+                         [("twice", 0), ("made", 1)])
+        self.run_ok("file", "release", "--all", "--process", "Pipeline")
+        self.assertEqual(usage(), [key, ["workflow", 1, "Pipeline", 1, 6, 0], ["nothing", None, None, 1, 3, None]])
+        self.run_ok("workflow", "start", "Pipeline", "de", "--release-files", "--wait")
+        self.assertEqual(self.node.sql("SELECT DISTINCT name FROM file_reference WHERE instance = 2"), [["twice"]])
+
+
+class Losses(FileTest):
+    options = ("--program-kept", "8s")
+
+    def at_risk(self):
+        return self.node.sql("SELECT cause FROM problem WHERE kind = 'files_at_risk'")
+
+    def backups(self):
+        return sorted(row["state"] for row in self.rows("backup", "list") if row["location"] == "repository")
+
+    def test_a_file_that_was_there_before_the_record_is_lost_until_it_is_given_up(self):
+        os.environ["XDG_CACHE_HOME"] = str(self.root / "cache")
+        sha256 = hashlib.sha256(b"old").hexdigest()
+        self.begin_cluster("lost", 1)
+        self.run_ok("setting", "set", "problem_after", "1s")
+        self.run_ok("kv", "put", "k", json.dumps({"name": "old", "size": 3, "sha256": sha256}))
+        self.agent.kill()
+        (self.agent.directory / "programs" / sha256).write_bytes(b"old")
+        self.agent = self.join(self.agent.name, "--role", "agent")
+        until(lambda: self.copies(sha256))
+        self.assertEqual(self.agent.ctl("member", "leave").returncode, 0)
+
+        self.node.ok("PUT", "/v1/secrets/password", b"correct horse")
+        self.run_ok("backup", "configure", "--repository", self.root / "repository", "--password-secret", "password",
+                    "--schedule", "@yearly", "--keep-last", 1)
+        self.run_ok("backup", "run")
+        self.assertIn("is not lost", self.run_failing("file", "forget", sha256))
+        self.assertIn("knows no file", self.run_failing("file", "forget", "2" * 64))
+
+        (self.node.directory / "programs" / sha256).unlink()
+        self.assertEqual([(row["sha256"], row["owner"]) for row in self.rows("file", "list", "--missing")],
+                         [(sha256, "k")])
+        self.assertIn(sha256, str(until(self.at_risk, 60, 0.2)))
+        self.assertIn("file forget", self.run_failing("backup", "run"))
+        self.assertEqual(self.backups(), ["complete", "incomplete"])
+
+        self.run_ok("file", "forget", sha256)
+        self.run_ok("backup", "run")
+        self.assertEqual(self.backups(), ["complete"])
+        until(lambda: not self.at_risk(), 60, 0.2)
+        self.assertEqual(self.node.sql("SELECT object FROM audit WHERE action = 'file forget'"), [[sha256]])
+
+
+if __name__ == "__main__":
+    unittest.main()

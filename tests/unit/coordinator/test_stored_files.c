@@ -1,0 +1,206 @@
+/* What refers to a stored file, the rows of stored_file, and the release of intermediate files. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "code_fixture.h"
+#include "coordinator/file_inventory.h"
+#include "job_fixture.h"
+
+#include <stdio.h>
+
+/* The files of these tests differ in their first digit. */
+#define REST "00000000000000000000000000000000000000000000000000000000000000f"
+#define VALUE(digit) "{\"name\":\"a\",\"size\":5,\"sha256\":\"" #digit REST "\"}"
+#define SPACED(digit) "{\"name\": \"a\", \"size\": 5, \"sha256\": \"" #digit REST "\"}"
+#define KEPT_MS 1000
+#define FLOWS                                                                                          \
+	"import File  process Step(x: Json) -> Json { retries = 0 }\n"                                 \
+	"workflow Chain(x: Json) -> Json { Step(Step(signal(\"go\") as Json)) }\n"                     \
+	"job j { parameters = {x: Json}  exec = [\"j\"] }  process Job(x: Json) -> Json { job = j }\n" \
+	"workflow WithJob() -> Json { race { a = Job(Step(1)) -> a  b = Step(2) -> b } }"
+
+static size_t count_mentions(const char *text)
+{
+	struct file_mention mention = {0};
+	size_t count = 0;
+	for (; file_mention_next(slice_of(text), &mention); count++)
+		assert_string_equal(mention.hash, "1" REST);
+	return count;
+}
+
+static void a_mention_has_many_spellings(void **state)
+{
+	(void)state;
+	assert_int_equal(count_mentions(VALUE(1) SPACED(1)), 2);
+	assert_int_equal(count_mentions("{\"sha256\"\r\n\t:\n\"1" REST "\"}"), 1);
+	assert_int_equal(count_mentions("\"{\\\"sha256\\\":\\n \\\"1" REST "\\\"}\""), 1);
+	assert_int_equal(count_mentions("\\u0022sha256\\u0022:\\u00221" REST), 1);
+	assert_int_equal(count_mentions("\"\\u0073ha2\\u00356\":\"\\u0031" REST "\""), 1);
+	assert_int_equal(count_mentions("{'SHA256': '1" REST "'} sha256=1" REST " sha256:1" REST), 3);
+	assert_int_equal(count_mentions("sha256: 1" REST "0"), 0);
+	assert_int_equal(count_mentions("the sha256: " REST), 0);
+	assert_int_equal(count_mentions("{\"hash\":\"1" REST "\",\"kind\":\"sha256\\"), 0);
+}
+
+static void records(struct machine_fixture *fixture, enum stored_file_event event, char digit)
+{
+	char hash[] = "0" REST;
+	hash[0] = digit;
+	asks(fixture, &(struct command){.kind = COMMAND_STORED_FILES,
+	                                .stored_files = {.event = event,
+	                                                 .prefixes = {hash, STORED_FILE_PREFIX_DIGITS},
+	                                                 .sizes = (uint64_t[]){5},
+	                                                 .count = 1,
+	                                                 .kept = KEPT_MS}});
+}
+
+static void puts_value(struct machine_fixture *fixture, const char *value)
+{
+	asks(fixture, &(struct command){.kind = COMMAND_PUT, .put = {.key = SLICE("k"), .value = slice_of(value)}});
+}
+
+static void controls(struct machine_fixture *fixture, uint64_t instance, enum control_action action)
+{
+	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, action}});
+}
+
+/* The first digits of the files that are kept, a space, and those of the files that a backup must have. */
+static const char *kept_and_required(const struct machine_fixture *fixture)
+{
+	static char text[32];
+	struct file_inventory inventory;
+	struct error error;
+	const struct file_search search = file_inventory_begin(&inventory, fixture->now);
+	char *end = text;
+	assert_int_equal(catalog_file_references(fixture->path, &search, &error), 0);
+	file_inventory_end(&inventory);
+	for (size_t i = 0; i < inventory.mentioned.count; i++)
+		*end++ = inventory.mentioned.all[i].hash[0];
+	*end++ = ' ';
+	for (size_t i = 0; i < inventory.required.count; i++)
+		*end++ = inventory.required.all[i].hash[0];
+	*end = '\0';
+	file_inventory_finish(&inventory);
+	return text;
+}
+
+static void only_a_recorded_hash_or_a_compact_file_of_an_instance_can_be_lost(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, FLOWS);
+	puts_value(fixture, VALUE(1) SPACED(2));
+	starts(fixture, "Chain", "{\"x\":[" VALUE(3) "," SPACED(4) "]}");
+	assert_string_equal(kept_and_required(fixture), "1234 3");
+	records(fixture, FILE_STORED, '2');
+	records(fixture, FILE_REFERENCED, '4');
+	records(fixture, FILE_STORED, '5');
+	assert_string_equal(kept_and_required(fixture), "1234 234");
+	records(fixture, FILE_FORGOTTEN, '2');
+	records(fixture, FILE_FORGOTTEN, '3');
+	assert_string_equal(kept_and_required(fixture), "1234 4");
+	records(fixture, FILE_STORED, '3');
+	assert_string_equal(kept_and_required(fixture), "1234 34");
+}
+
+static void a_row_lasts_as_long_as_the_nodes_keep_its_file(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	const char *sql = "SELECT count(*), state, size FROM stored_file";
+	records(fixture, FILE_STORED, '1');
+	records(fixture, FILE_UNUSED, '1');
+	assert_tells(fixture, sql, "1|unused|5");
+	records(fixture, FILE_REFERENCED, '1');
+	records(fixture, FILE_STORED, '1');
+	assert_tells(fixture, sql, "1|referenced|5");
+	passes(fixture, KEPT_MS);
+	records(fixture, FILE_UNUSED, '1');
+	records(fixture, FILE_UNUSED, '1');
+	assert_tells(fixture, sql, "1|unused|5");
+	passes(fixture, KEPT_MS);
+	records(fixture, FILE_UNUSED, '1');
+	assert_tells(fixture, sql, "0|-|-");
+}
+
+static void a_release_drops_only_what_the_steps_of_a_completed_instance_refer_to(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, FLOWS);
+	starts(fixture, "Chain", "{\"x\":" VALUE(1) "}");
+	signals(fixture, 1, "go", "null", VALUE(2));
+	completes(fixture, 1, 2, "[" VALUE(3) "," VALUE(4) ",{\"$encoded\":" VALUE(5) ",\"files\":[" VALUE(6) "]}]");
+	puts_value(fixture, VALUE(4));
+	controls(fixture, 1, CONTROL_RELEASE_FILES);
+	assert_int_equal(fixture->answer.code, ERR_CONFLICT);
+	completes(fixture, 1, 3, VALUE(7));
+	assert_string_equal(kept_and_required(fixture), "1234567 1234567");
+	controls(fixture, 1, CONTROL_RELEASE_FILES);
+	assert_string_equal(kept_and_required(fixture), "12457 1257");
+	asks(fixture, &(struct command){.kind = COMMAND_FORK, .fork = {.instance = 1, .from = 3, .force = true}});
+	assert_non_null(strstr(buffer_string(&fixture->text), "have been released"));
+	asks(fixture, &(struct command){.kind = COMMAND_FORK, .fork = {.instance = 1}});
+	assert_int_equal(fixture->answer.code, 0);
+}
+
+static void starts_releasing(struct machine_fixture *fixture, const char *workflow, const char *args)
+{
+	asks(fixture, &(struct command){.kind = COMMAND_START,
+	                                .start = {.process = slice_of(workflow),
+	                                          .key = SLICE("k"),
+	                                          .args = slice_of(args),
+	                                          .release_files = true}});
+}
+
+static void the_option_of_a_start_keeps_the_files_for_a_retry(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, FLOWS);
+	starts_releasing(fixture, "Chain", "{\"x\":1}");
+	signals(fixture, 1, "go", "null", "1");
+	completes(fixture, 1, 2, VALUE(1));
+	fails_for_good(fixture, 1, 3, assigns(fixture, 1, 3), "broken");
+	assert_string_equal(kept_and_required(fixture), "1 1");
+	retries(fixture, 1);
+	completes(fixture, 1, 3, VALUE(2));
+	assert_string_equal(kept_and_required(fixture), "2 2");
+}
+
+static void a_repeated_start_warns_that_it_releases_nothing(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, FLOWS);
+	starts_with_key(fixture, "Chain", "{\"x\":1}", "k");
+	starts_releasing(fixture, "Chain", "{\"x\":1}");
+	assert_non_null(strstr(buffer_string(&fixture->text), "releasing its files"));
+	assert_tells(fixture, "SELECT count(*) FROM file_release", "0");
+}
+
+static void the_files_of_a_job_stay_released_when_it_outlives_its_instance(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, FLOWS);
+	starts(fixture, "WithJob", "{}");
+	completes(fixture, 1, 1, VALUE(1));
+	completes(fixture, 1, 2, "0");
+	assert_string_equal(kept_and_required(fixture), "1 1");
+	controls(fixture, 1, CONTROL_RELEASE_FILES);
+	controls(fixture, 1, CONTROL_DELETE);
+	assert_tells(fixture, "SELECT count(*) FROM job WHERE instr(args, 'sha256')", "1");
+	assert_string_equal(kept_and_required(fixture), " ");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_mention_has_many_spellings),
+		MACHINE_TEST(only_a_recorded_hash_or_a_compact_file_of_an_instance_can_be_lost),
+		MACHINE_TEST(a_row_lasts_as_long_as_the_nodes_keep_its_file),
+		MACHINE_TEST(a_release_drops_only_what_the_steps_of_a_completed_instance_refer_to),
+		MACHINE_TEST(the_option_of_a_start_keeps_the_files_for_a_retry),
+		MACHINE_TEST(a_repeated_start_warns_that_it_releases_nothing),
+		MACHINE_TEST(the_files_of_a_job_stay_released_when_it_outlives_its_instance),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,117 @@
+/* The commands that manage the stored files of a cluster: `file list`, `file release` and `file forget`. */
+#include "ask.h"
+#include "registration.h"
+#include "workflow_filter.h"
+
+#include "base/json_writer.h"
+#include "queries/files.h"
+#include "wire/crypto/digest.h"
+#include "workflow/version.h"
+
+int check_file_records(struct context *context, const char *what)
+{
+	int found = cluster_has_feature(context, FEATURE_STORED_FILES);
+	if (found == 0)
+		return error_set(&context->error, ERR_UNSUPPORTED,
+		                 "%s needs release 0.8 on all servers; upgrade them first", what);
+	return found < 0 ? found : 0;
+}
+
+static int need_file_records(struct context *context, const struct arguments *arguments)
+{
+	int code = need_client(context);
+	return code == 0 && check_file_records(context, arguments->command->words) != 0 ? report(context) : code;
+}
+
+static int find_file(struct context *context, const char *hash, bool *ret_found)
+{
+	int code = try_ask(context, REQUEST(find_file, FindFile, .hash = unconst(hash)), NULL);
+	*ret_found = code == 0;
+	return code == 0 || code == ERR_NOT_FOUND ? 0 : report(context);
+}
+
+static int list_missing(struct context *context, uint64_t instance)
+{
+	static const char *const columns[] = {FILE_PAGE_COLUMNS};
+	struct buffer missing = BUFFER_EMPTY;
+	struct json_writer json = {.out = &missing};
+	struct slice page;
+	const char *hash = "";
+	int code;
+	json_begin_array(&json, NULL);
+	do {
+		code = ask_json(context, SQL(FILE_PAGE, DECIMAL(instance), hash), &page);
+		for (struct slice row = {0}; code == 0 && json_step(page, &row);) {
+			bool found;
+			hash = cell_text(context, row, 0);
+			code = find_file(context, hash, &found);
+			if (!found)
+				json_write_raw(&json, NULL, row);
+		}
+	} while (code == 0 && json_count(page) > 0);
+	json_end_array(&json);
+	if (code == 0)
+		output_report(context->form, ROWS(columns, sizeof columns / sizeof *columns, buffer_slice(&missing)),
+		              stdout);
+	buffer_finish(&missing);
+	return code;
+}
+
+int run_file_list(struct context *context, const struct arguments *arguments)
+{
+	uint64_t id = 0;
+	int code = need_file_records(context, arguments);
+	if (code == 0 && arguments->value_count > 0 && (code = find_instance(context, arguments->values[0], &id)) == 0)
+		code = need_row(context, "workflow", "pi_instance", DECIMAL(id));
+	if (code != 0)
+		return code;
+	output_keep_cells_whole();
+	if (flag_given(arguments, "--missing"))
+		return list_missing(context, id);
+	return id != 0 ? print_query(context, FILES_OF_INSTANCE, (const char *[]){DECIMAL(id)}, 1)
+	               : print_query(context, FILE_USAGE, NULL, 0);
+}
+
+int run_file_release(struct context *context, const struct arguments *arguments)
+{
+	return run_action(context, arguments, "release", &(struct action_options){0});
+}
+
+static int check_lost(struct context *context, const struct arguments *arguments)
+{
+	struct buffer hashes = BUFFER_EMPTY;
+	struct json_writer json = {.out = &hashes};
+	struct slice row;
+	int code = 0;
+	json_begin_array(&json, NULL);
+	for (int i = 0; i < arguments->value_count && code == 0; i++) {
+		bool found;
+		code = find_file(context, arguments->values[i], &found);
+		if (found)
+			code = FAIL_WITH(EXIT_FAILED, "the file %s is not lost; to remove it, delete what refers to it",
+			                 arguments->values[i]);
+		json_write_string(&json, NULL, arguments->values[i]);
+	}
+	json_end_array(&json);
+	if (code == 0)
+		code = ask_row(context, SQL(FILE_FIRST_UNKNOWN, buffer_string(&hashes)), &row);
+	if (code == 0 && row.size != 0)
+		code = FAIL_WITH(EXIT_FAILED, "the cluster knows no file %s; see `clusterctl file list --missing`",
+		                 cell_text(context, row, 0));
+	buffer_finish(&hashes);
+	return code;
+}
+
+int run_file_forget(struct context *context, const struct arguments *arguments)
+{
+	for (int i = 0; i < arguments->value_count; i++) {
+		if (!digest_is_hex(slice_of(arguments->values[i])))
+			return FAIL_WITH(EXIT_USAGE, "argument %d is not a SHA-256 of 64 lowercase hex digits", i + 1);
+	}
+	int code = need_file_records(context, arguments);
+	if (code == 0)
+		code = check_lost(context, arguments);
+	for (int i = 0; i < arguments->value_count && code == 0; i++)
+		code = ask(context, REQUEST(forget_file, ForgetFile, .hash = unconst(arguments->values[i])), NULL);
+	return code;
+}
