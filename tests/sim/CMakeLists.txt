@@ -30,6 +30,8 @@ add_executable(clusterd-sim
   sim_disk.c
   sim_due.c
   sim_faults.c
+  sim_file_stores.c
+  sim_files.c
   sim_forks.c
   sim_groups.c
   sim_health.c
@@ -89,6 +91,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     requests_end request_reply redelivery_describe catalog_build_is_used
     apply_project catalog_project_put catalog_project_read projects_turn job_run
     apply_rollout verdict_note_secrets verdict_reset verdict_judge verdict_undoes verdict_proof_time job_new_secrets
+    request_mentions_ready file_records_propose file_mention_next catalog_file_release_put
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn placing_lose fences_expiry apply_stop_allocations node_use_set
@@ -137,6 +140,12 @@ add_test(NAME sim/deployments COMMAND clusterd-sim --deployments --seconds 20 --
 add_test(NAME sim/deployments_bites COMMAND clusterd-sim --deployments --bite 40)
 set_tests_properties(sim/deployments_short PROPERTIES TIMEOUT ${limit})
 set_tests_properties(sim/deployments sim/deployments_bites PROPERTIES TIMEOUT ${long_limit} LABELS long)
+add_test(NAME sim/files_short COMMAND clusterd-sim --files --seeds 3)
+add_test(NAME sim/files_bites COMMAND clusterd-sim --files --bite 10)
+clusterd_seeds(4 100)
+add_test(NAME sim/files COMMAND clusterd-sim --files --seed ${first_seed} --seeds 100)
+set_tests_properties(sim/files_short sim/files_bites PROPERTIES TIMEOUT ${limit})
+set_tests_properties(sim/files PROPERTIES TIMEOUT ${long_limit} LABELS long)
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
 set_tests_properties(sim/cluster_short sim/seeds_short PROPERTIES COST 100) # the longest of tools/test start first
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)

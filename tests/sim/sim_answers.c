@@ -1,5 +1,6 @@
 #include "sim/sim_builds.h"
 #include "sim/sim_deployments.h"
+#include "sim/sim_files.h"
 #include "sim/sim_projects.h"
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
@@ -165,6 +166,9 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 	case REQUEST_DEPLOYMENTS:
 		deployments_answer(sim, request, response, payload);
 		break;
+	case REQUEST_FILES:
+		files_answer(sim, request, response);
+		break;
 	case REQUEST_OPERATOR:
 		operator_answer(sim, request, response);
 		break;
@@ -203,6 +207,8 @@ static void check_again(struct sim *sim, struct client_request *request, const C
 		return; /* asked to wait, it tells how it is now */
 	if (request->member != NULL)
 		return; /* a member may become known meanwhile */
+	if (request->kind == REQUEST_FILES && request->code == ERR_NOT_FOUND)
+		return; /* its file may become reachable meanwhile */
 	struct text *again = answer_text(response, payload);
 	if (request->answer == NULL)
 		request->answer = text_hold(again);
@@ -284,6 +290,10 @@ void clients_response(struct server *server, uint64_t connection, uint32_t strea
                       struct slice payload)
 {
 	struct sim *sim = server->sim;
+	if (connection == NODE_HOST_CONNECTION) {
+		stores_response(stream, response);
+		return;
+	}
 	if (keys_response(server, connection, stream, response, payload) || topics_response(server, connection, stream, response))
 		return;
 	if (liveness_response(sim, connection, response) || workers_response(server, connection, stream, response, payload) ||

@@ -1,4 +1,4 @@
-#include "sim/sim.h"
+#include "sim/sim_files.h"
 
 #include "base/memory.h"
 
@@ -77,7 +77,10 @@ static void tell_end(void *subject, uint64_t which, uint64_t unused)
 	server_trace(server, "call %" PRIu64 "/%u attempt %" PRIu64 ": ends%s", call->id.instance, call->id.ref, call->id.attempt,
 	          call->ending == END_RESULT ? "" : " badly");
 	call->ended = true;
-	flows_compute(text_slice(call->process), text_slice(call->args), &value);
+	if (sim->options.files)
+		files_compute(server, text_slice(call->args), &value);
+	else
+		flows_compute(text_slice(call->process), text_slice(call->args), &value);
 	switch (call->ending) {
 	case END_RESULT:
 		node_call_finished(server->node, call->id, false, false, buffer_slice(&value),

@@ -1,5 +1,6 @@
 #include "sim/sim_builds.h"
 #include "sim/sim_deployments.h"
+#include "sim/sim_files.h"
 #include "sim/sim_projects.h"
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
@@ -239,6 +240,9 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 	case REQUEST_DEPLOYMENTS:
 		deployments_fill(sim, request, message);
 		break;
+	case REQUEST_FILES:
+		files_fill(sim, request, message);
+		break;
 	case REQUEST_OPERATOR:
 		operator_fill(sim, request, message);
 		break;
@@ -257,7 +261,7 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 static void send_request(struct sim *sim, struct sim_client *client, struct client_request *request)
 {
 	static const char *const words[] = {"start", "signal", "cancel", "retry", "register", "setting", "retries", "asks",
-	                                    "builds", "project", "deploy", "operator", "register job",
+	                                    "builds", "project", "deploy", "files", "operator", "register job",
 	                                    "run job", "dispatch job", "stop job", "scale job", "rollout", "eligibility", "drain"};
 	_Static_assert(sizeof words / sizeof words[0] == REQUEST_DRAIN + 1, "each kind of request needs a word");
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
@@ -399,6 +403,10 @@ static bool want_about(struct sim *sim, struct sim_client *client, struct flow_r
 
 static void want(struct sim *sim, struct sim_client *client)
 {
+	if (sim->options.files) {
+		files_want(sim, client);
+		return;
+	}
 	if (sim->options.deployments) {
 		deployments_want(sim, client);
 		return;
@@ -655,11 +663,11 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 
 void clients_init(struct sim *sim)
 {
-	bool is_special = sim->options.operated || sim->options.deployments;
+	bool is_special = sim->options.operated || sim->options.deployments || sim->options.files;
 	sim->sessions_short = !is_special && sim->founder_count > 1 && sim_chance(sim, 25);
 	sim->restless = sim_chance(sim, 10) || sim->options.restless;
 	sim->rate = (uint32_t[]){5, 10, 20, 60}[sim_below(sim, 4)];
-	sim->client_count = sim->options.liveness ? 0 : sim->options.deployments ? 1 : sim->founder_count > 1 ? 5 : 3;
+	sim->client_count = sim->options.liveness ? 0 : sim->options.deployments || sim->options.files ? 1 : sim->founder_count > 1 ? 5 : 3;
 	sim->clients = mem_array(sim->client_count, sizeof *sim->clients);
 	for (uint64_t i = 0; i < sim->client_count; i++) {
 		struct sim_client *client = &sim->clients[i];

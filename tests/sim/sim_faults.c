@@ -268,7 +268,7 @@ static void trouble(void *subject, uint64_t unused1, uint64_t unused2)
 
 void faults_init(struct sim *sim)
 {
-	uint64_t choices = sim->options.operated ? 2 : 4; /* an operated run is short */
+	uint64_t choices = sim->options.operated || sim->options.files ? 2 : 4; /* these runs are short */
 	sim->trouble_pause = sim->founder_count == 1 ? 1500 : (msec[]){1000, 3000, 10000, 30000}[sim_below(sim, choices)];
 	if (sim->options.deployments) /* A rollout needs several seconds to make progress. */
 		sim->trouble_pause = 6000;

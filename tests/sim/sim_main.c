@@ -18,7 +18,7 @@
 
 static const char usage[] =
 	"usage: clusterd-sim [--seed N] [--seeds COUNT] [--nodes N] [--seconds N | --ticks N] [--operations N]\n"
-	"                    [--faults LIST] [--restless | --operated | --liveness | --deployments]\n"
+	"                    [--faults LIST] [--restless | --operated | --liveness | --deployments | --files]\n"
 	"                    [--plant NAME] [--trace | --tail N]\n"
 	"       clusterd-sim --bite COUNT [--seed N]\n"
 	"\n"
@@ -36,11 +36,12 @@ static const char usage[] =
 	"                  restored from a backup. Seeds 7, 15, 23 and so on choose this by themselves\n"
 	"  --liveness      in place of the usual load and faults: one fault that does not heal, on at least 3 servers\n"
 	"  --deployments   in place of the usual load: random projects with health checks and secrets, and their verdicts\n"
+	"  --files         in place of the usual load: keys and workflows that refer to stored files\n"
 	"  --plant NAME    a mistake to be made, to see that it is found\n"
 	"  --trace         tell on stderr what happens\n"
 	"  --tail N        of what happened before a failure, tell so much (40)\n"
 	"  --bite COUNT    make each mistake in up to COUNT seeds: each must be found. With --nodes: those of several servers.\n"
-	"                  With --liveness or --deployments: those of that mode. With --plant: that one\n"
+	"                  With --liveness, --deployments or --files: those of that mode. With --plant: that one\n"
 	"\n"
 	"Exit code 0: all that must hold held. 1: it did not; the seed says where. 2: wrong usage.\n"
 	"\n"
@@ -138,6 +139,10 @@ static void parse(int count, char **words, struct arguments *ret)
 			ret->options.deployments = ret->several = true;
 			continue;
 		}
+		if (strcmp(word, "--files") == 0) {
+			ret->options.files = ret->several = true;
+			continue;
+		}
 		i++;
 		if (strcmp(word, "--seed") == 0)
 			ret->options.seed = number(value);
@@ -162,8 +167,8 @@ static void parse(int count, char **words, struct arguments *ret)
 		else
 			refuse("an unknown option");
 	}
-	if (ret->options.deployments && (ret->options.liveness || ret->options.operated || ret->options.ticks != 0))
-		refuse("--deployments cannot be combined with --liveness, --operated or --ticks");
+	if (ret->options.deployments + ret->options.files + (ret->options.liveness || ret->options.operated || ret->options.ticks != 0) > 1)
+		refuse("--deployments and --files cannot be combined with each other, --liveness, --operated or --ticks");
 	if (ret->options.liveness && ret->options.nodes < 3)
 		refuse("--liveness needs 3 to 7 nodes");
 }
@@ -215,6 +220,8 @@ static void tell_again(const struct arguments *arguments)
 /* Those of one server and those of several, and of the former those that several servers could hide. */
 static bool concerns(enum sim_plant plant, bool several, const struct sim_options *options)
 {
+	if (options->files || plant >= PLANT_FIRST_OF_FILES)
+		return options->files && plant >= PLANT_FIRST_OF_FILES;
 	if (options->deployments || plant >= PLANT_FIRST_OF_DEPLOYMENTS)
 		return options->deployments && plant >= PLANT_FIRST_OF_DEPLOYMENTS;
 	if (options->liveness || plant >= PLANT_FIRST_OF_LIVENESS)

@@ -1,5 +1,6 @@
 #include "sim/sim_backlog.h"
 #include "sim/sim_deployments.h"
+#include "sim/sim_files.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_net.h"
@@ -375,6 +376,7 @@ static const struct node_host node_host = {
 	.clients.save_snapshot = host_save_snapshot,
 	.calls.start = host_call_start,
 	.calls.abandon = host_call_abandon,
+	.calls.replicate = stores_replicate,
 	.tasks.start = host_task_start,
 	.tasks.stop = host_task_stop,
 	.tasks.extend = tasks_extend,
@@ -594,6 +596,7 @@ void server_start(struct server *server)
 	server->touched = true;
 	tasks_up(server);
 	paths_start(server);
+	stores_start(server);
 	node_start(server->node);
 }
 

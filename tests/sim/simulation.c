@@ -1,5 +1,6 @@
 #include "sim/sim_builds.h"
 #include "sim/sim_deployments.h"
+#include "sim/sim_files.h"
 #include "sim/sim_projects.h"
 #include "sim/sim_jobs.h"
 #include "sim/pages.h"
@@ -32,6 +33,7 @@
 #define OPERATED_MS 60000            /* of faults in each cluster of an operated run, at most */
 #define DEPLOYMENTS_MS 40000         /* of faults in a run with --deployments, at most */
 #define DEPLOYMENT_ROUNDS 3          /* after those faults */
+#define FILES_MS 90000               /* of faults in a run with --files, at most */
 #define EPOCH_2023 1700000000000ll
 #define EPOCH_2026 1780000000000ll   /* a restore takes a clock that is before 2025 for a wrong one */
 
@@ -60,6 +62,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",
 	"socket-believed", "probe-small", "one-way-ignored", "no-redial", "no-relay", "relay-kept",
 	"verdict-kept", "one-task-suffices", "recovery-endless", "undo-skipped", "crash-unwatched", "secret-retried",
+	"key-before-file", "upload-unrecorded", "spaces-hide-file", "other-files-released",
 };
 
 /* --- what is to happen --------------------------------------------------------------------------------------------- */
@@ -170,6 +173,8 @@ static void step(struct sim *sim)
 static void explain(struct sim *sim)
 {
 	machines_explain(sim);
+	if (sim->options.files)
+		sim_fail(sim, "%s", files_sent(sim) ? files_unsettled(sim) : "the client of files does not finish");
 	if (sim->options.deployments)
 		verdicts_explain(sim);
 	if (sim->options.operated) {
@@ -414,6 +419,33 @@ static void run_deployments(struct sim *sim)
 	audit_catalog(first_of(sim));
 }
 
+/* --- stored files -------------------------------------------------------------------------------------------------- */
+
+static bool files_trouble_over(const struct sim *sim)
+{
+	return sim->now >= msec_earlier(sim->options.duration_ms, FILES_MS);
+}
+
+static bool files_done(const struct sim *sim)
+{
+	static msec next_check;
+	if (sim->now < next_check || !converged(sim))
+		return false;
+	next_check = sim->now + 2000;
+	return files_sent(sim) && files_unsettled(sim_running) == NULL;
+}
+
+static void run_files(struct sim *sim)
+{
+	sim->expired = true; /* The client deletes instances. */
+	run_steps(sim, files_trouble_over, MSEC_NEVER, "the faults");
+	sim->calm = true;
+	faults_end(sim);
+	sim_trace(sim, "--- nothing fails any more");
+	run_steps(sim, files_done, CALM_LIMIT_MS, "the copying and deleting of files");
+	compare_all(sim, "when all is done");
+}
+
 /* --- the whole ----------------------------------------------------------------------------------------------------- */
 
 static void tell_summary(const struct sim *sim)
@@ -440,7 +472,9 @@ static bool is_operated(const struct sim_options *options)
 static void prepare(struct sim *sim, const struct sim_options *options)
 {
 	sim->options = *options;
-	sim->options.operated = !options->liveness && !options->deployments && is_operated(options);
+	sim->options.operated = !options->liveness && !options->deployments && !options->files && is_operated(options);
+	if (options->files) /* A jump of the clocks ends the time in which an upload must be used. */
+		sim->options.faults &= ~(unsigned)SIM_CLOCK;
 	if (options->liveness)
 		sim->options.faults = 0;
 	sim->random.state = options->seed * 0x9E3779B97F4A7C15u + 1;
@@ -459,7 +493,7 @@ static void prepare(struct sim *sim, const struct sim_options *options)
 	/* Small pages, but for some seeds, and for one node, whose catalog is the matter. */
 	pages_set_size(sim->founder_count > 1 && options->seed % 8 != 0 ? SMALL_PAGE : 0);
 	sim->forms = sim->founder_count > 1 && sim_chance(sim, 50);
-	sim->upgraded = sim_chance(sim, 30) && !options->liveness && !options->deployments;
+	sim->upgraded = sim_chance(sim, 30) && !options->liveness && !options->deployments && !options->files;
 	sim->remote = options->seed % 8 == 5;
 	if (!sim->forms)
 		memcpy(sim->cluster_id, SIM_CLUSTER_ID, sizeof SIM_CLUSTER_ID);
@@ -552,6 +586,8 @@ void simulation_run(const struct sim_options *options)
 		run_steps(sim, liveness_done, MSEC_NEVER, "the run");
 	} else if (sim->options.deployments) {
 		run_deployments(sim);
+	} else if (sim->options.files) {
+		run_files(sim);
 	} else if (sim->options.operated) {
 		run_operated(sim);
 		sim = run_restored(sim);

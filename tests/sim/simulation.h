@@ -142,6 +142,12 @@ enum sim_plant {
 	PLANT_UNDO_SKIPPED,       /* an unhealthy update is not undone */
 	PLANT_CRASH_UNWATCHED,    /* a new task without a health check counts as soon as it runs */
 	PLANT_SECRET_RETRIED,     /* a failed restart is repeated with the same secret */
+	/* Found by --files. */
+	PLANT_FIRST_OF_FILES,
+	PLANT_KEY_BEFORE_FILE = PLANT_FIRST_OF_FILES, /* a put does not wait for its files */
+	PLANT_UPLOAD_UNRECORDED,  /* the leader confirms a node's report of its files without recording it */
+	PLANT_SPACES_HIDE_FILE,   /* only compact JSON refers to a file */
+	PLANT_OTHER_FILES_RELEASED, /* a release also drops the files of another instance */
 	PLANT_COUNT
 };
 
@@ -158,6 +164,7 @@ struct sim_options {
 	bool operated;         /* the run of sim_operator.h, in place of the usual load */
 	bool liveness;         /* the run of sim_liveness.c, in place of the usual load and faults */
 	bool deployments;      /* the run of sim_deployments.h, in place of the usual load */
+	bool files;            /* the run of sim_files.h, in place of the usual load */
 	enum sim_plant plant;
 	bool trace;            /* tell on stderr what happens */
 	uint32_t tail;         /* when it fails, tell the last things that happened, so many */
@@ -165,7 +172,7 @@ struct sim_options {
 
 static inline bool sim_has_usual_load(const struct sim_options *options)
 {
-	return !options->operated && !options->liveness && !options->deployments;
+	return !options->operated && !options->liveness && !options->deployments && !options->files;
 }
 
 extern const char *const sim_fault_names[]; /* in the order of their bits; ends with NULL */

@@ -1,0 +1,321 @@
+/* The client of the run with --files, and its checks; see sim_files.h.
+ *
+ * An item is a key or a workflow that refers to one upload. A workflow also makes an intermediate file and a result. The
+ * checks know from the client's own actions which of those must be kept. */
+#include "sim/sim_files.h"
+
+#include "base/json_reader.h"
+#include "base/memory.h"
+#include "node/api/request.h"
+#include "node/calls/calls.h"
+#include "sim/sim_audit.h"
+#include "sim/sim_bugs.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum role { UPLOAD, INTERMEDIATE, RESULT, ROLES };
+#define ITEMS (SIM_FILES_MAX / ROLES)
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define CONTROL(name) CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_##name
+
+enum action { REGISTER, WRITE, RELEASE, DELETE, ACTIONS };
+enum expectation { ABSENT, UNSURE, KEPT };
+
+static struct item {
+	enum { NEW, UPLOADING, UPLOADED, BUSY, RUNNING, WRITTEN, ENDED } state;
+	bool is_workflow, releases;
+	bool is_text; /* nothing is uploaded */
+	uint32_t spelling;
+	msec uploaded;
+	uint64_t instance;
+	enum expectation files[ROLES];
+} items[ITEMS];
+static enum { UNREGISTERED, REGISTERING, REGISTERED } registration;
+
+static char source[] = "import File\n"
+		       "process Make(n: Number, earlier: Json) -> File {\n"
+		       "  exec = [\"make\"]  retries = 500  backoff = 20ms  backoff_max = 300ms  timeout = 2s\n"
+		       "}\n"
+		       "workflow Keep(n: Number, held: Json) -> File { Make(n + 2, Make(n + 1, 0).size) }\n";
+
+static uint32_t file_of(const struct item *item, enum role role)
+{
+	return (uint32_t)(item - items) * ROLES + role;
+}
+
+/* A machine that was lost afterwards counts. Fewer than three founders can be down to one voter. */
+static void expect_kept(struct sim *sim, struct item *item, enum role role)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < sim->server_count; i++)
+		count += !sim->servers[i]->agent && stores_has(sim->servers[i], file_of(item, role));
+	if (count < (sim->founder_count >= 3 ? 2U : 1U))
+		sim_fail(sim, "file %u is acknowledged while %u servers have it", file_of(item, role), count);
+	item->files[role] = KEPT;
+	sim->operations++;
+}
+
+/* --- the client --- */
+
+static void ask(struct sim_client *client, struct item *item, enum action action)
+{
+	request_add(client, REQUEST_FILES, NULL)->number = (uint32_t)(item - items) * ACTIONS + action;
+	if (action != REGISTER)
+		item->state = BUSY;
+}
+
+static void upload(struct sim *sim, struct item *item)
+{
+	struct server *server = machines_some(sim);
+	if (!server_answers(server))
+		return;
+	*item = (struct item){
+		.state = UPLOADING, .uploaded = sim->now, .is_text = item->state == NEW && sim_chance(sim, 10)};
+	item->is_workflow = sim_chance(sim, 50);
+	item->releases = sim_chance(sim, 25);
+	item->spelling = item->is_text ? 1 : (uint32_t)sim_below(sim, 4);
+	if (item->is_text)
+		item->state = UPLOADED;
+	else
+		stores_upload(server, file_of(item, UPLOAD));
+}
+
+void files_uploaded(uint32_t file)
+{
+	if (file % ROLES == UPLOAD && items[file / ROLES].state == UPLOADING)
+		items[file / ROLES].state = UPLOADED;
+}
+
+static void notice_completion(struct sim *sim, struct item *item)
+{
+	char *sql = mem_format("SELECT state = 'completed' FROM pi_instance WHERE id = %" PRIu64, item->instance);
+	if (audit_number(sim, reference_now(sim), sql) != 0) {
+		item->state = WRITTEN;
+		expect_kept(sim, item, RESULT);
+		if (!item->releases)
+			expect_kept(sim, item, INTERMEDIATE);
+	}
+	mem_free(sql);
+}
+
+static void drop_references(struct sim *sim, struct sim_client *client, struct item *item)
+{
+	uint64_t dice = sim_below(sim, 3);
+	item->state = ENDED;
+	if (dice == 0) {
+		memset(item->files, 0, sizeof item->files);
+		ask(client, item, DELETE);
+	} else if (dice == 1 && item->is_workflow) {
+		item->files[INTERMEDIATE] = ABSENT;
+		ask(client, item, RELEASE);
+	}
+}
+
+void files_want(struct sim *sim, struct sim_client *client)
+{
+	struct item *item = &items[sim_below(sim, ITEMS)];
+	if (registration == UNREGISTERED)
+		ask(client, items, REGISTER);
+	if (registration != REGISTERED) {
+		registration = REGISTERING;
+		return;
+	}
+	for (struct item *other = items; other < items + ITEMS; other++)
+		item = other->state == UPLOADED ? other : item;
+	if (item->state == UPLOADED)
+		ask(client, item, WRITE);
+	else if (item->state == RUNNING)
+		notice_completion(sim, item);
+	else if (!sim->calm && !sim_chance(sim, 25))
+		return;
+	else if (item->state == NEW || (item->state == UPLOADING && sim->now - item->uploaded > 6000))
+		upload(sim, item);
+	else if (item->state == WRITTEN)
+		drop_references(sim, client, item);
+}
+
+static void write_reference(const struct item *item, struct buffer *out)
+{
+	struct file_id id = sim_file_id(file_of(item, UPLOAD));
+	if (item->spelling == 0)
+		file_value_write(out, SLICE("a"), &id);
+	else if (item->spelling == 1)
+		buffer_format(out, "{\"sha256\": \"%s\", \"name\": \"a\", \"size\": %" PRIu64 "}", id.hash, id.size);
+	else if (item->spelling == 2)
+		buffer_format(out, "\"{\\\"sha256\\\":\\n\\\"%s\\\"}\"", id.hash);
+	else
+		buffer_format(out, "[\"sha256:%s\"]", id.hash);
+}
+
+static void fill_registration(Clusterd__Wire__Request *message)
+{
+	static Clusterd__Wire__Register body = CLUSTERD__WIRE__REGISTER__INIT;
+	static Clusterd__Wire__SourceFile file = CLUSTERD__WIRE__SOURCE_FILE__INIT, *files[] = {&file};
+	static char path[] = "files.flow";
+	file.path = path;
+	file.text = (ProtobufCBinaryData){sizeof source - 1, (uint8_t *)source};
+	body.files = files;
+	body.n_files = 1;
+	message->body_case = BODY(REGISTER);
+	message->register_ = &body;
+}
+
+void files_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
+{
+	static Clusterd__Wire__Start start = CLUSTERD__WIRE__START__INIT;
+	static Clusterd__Wire__Control control = CLUSTERD__WIRE__CONTROL__INIT;
+	static Clusterd__Wire__Put put = CLUSTERD__WIRE__PUT__INIT;
+	static char workflow[] = "Keep", key[16];
+	const struct item *item = &items[request->number / ACTIONS];
+	enum action action = request->number % ACTIONS;
+	if (action == REGISTER) {
+		fill_registration(message);
+	} else if (!item->is_workflow) { /* A key loses its reference by getting an empty value. */
+		snprintf(key, sizeof key, "file-%u", file_of(item, UPLOAD));
+		put.key = key;
+		message->body_case = BODY(PUT);
+		message->put = &put;
+		if (action == WRITE)
+			write_reference(item, &sim->scratch);
+	} else if (action == WRITE) {
+		start.process = workflow;
+		start.release_files = item->releases;
+		message->body_case = BODY(START);
+		message->start = &start;
+		buffer_format(&sim->scratch, "{\"n\":%u,\"held\":", file_of(item, UPLOAD));
+		write_reference(item, &sim->scratch);
+		buffer_append_char(&sim->scratch, '}');
+	} else {
+		control.instance = item->instance;
+		control.action = action == RELEASE ? CONTROL(RELEASE_FILES) : CONTROL(DELETE);
+		message->body_case = BODY(CONTROL);
+		message->control = &control;
+	}
+}
+
+void files_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response)
+{
+	struct item *item = &items[request->number / ACTIONS];
+	enum action action = request->number % ACTIONS;
+	if (response->error != NULL && (action != WRITE || item->is_text || response->error->code != ERR_NOT_FOUND))
+		sim_fail(sim, "a request about files is refused: %s", response->error->text);
+	if (action == REGISTER) {
+		registration = REGISTERED;
+	} else if (action != WRITE) {
+		item->state = ENDED;
+	} else if (response->error != NULL) { /* An earlier copy of the request may take effect all the same. */
+		*item = (struct item){.state = ENDED, .files = {UNSURE, UNSURE, UNSURE}};
+	} else {
+		item->state = item->is_workflow ? RUNNING : WRITTEN;
+		item->instance = item->is_workflow ? response->started->instance : 0;
+		if (!item->is_text && sim->now - item->uploaded < SIM_FILES_KEPT_MS)
+			expect_kept(sim, item, UPLOAD);
+		else if (!item->is_text)
+			item->files[UPLOAD] = UNSURE;
+	}
+}
+
+void files_compute(struct server *server, struct slice args, struct buffer *out)
+{
+	uint32_t file = (uint32_t)json_get_number(args, "n");
+	struct file_id id = sim_file_id(file);
+	stores_add(server, file);
+	file_value_write(out, SLICE("made"), &id);
+}
+
+/* --- the checks --- */
+
+bool files_sent(const struct sim *sim)
+{
+	for (const struct item *item = items; item < items + ITEMS; item++) {
+		if (item->state != ENDED)
+			return false;
+	}
+	return clients_done(sim);
+}
+
+/* A server that is far behind may delete its own old copy of an upload, and fetches it again later. */
+void files_check_deletion(struct server *server, uint32_t file)
+{
+	if (!server->agent && items[file / ROLES].files[file % ROLES] == KEPT &&
+	    node_applied_index(server->node) == log_last(&server->sim->committed))
+		server_fail(server, "file %u is deleted although something refers to it", file);
+}
+
+static const char *check_file(const struct sim *sim, const struct file_inventory *inventory, uint32_t file)
+{
+	enum expectation expected = items[file / ROLES].files[file % ROLES];
+	struct file_id id = sim_file_id(file);
+	uint32_t having = 0, lacking = 0;
+	for (uint32_t i = 0; i < sim->server_count; i++) {
+		having += server_stays(sim->servers[i]) && stores_has(sim->servers[i], file);
+		lacking += server_has_log(sim->servers[i]) && !stores_has(sim->servers[i], file);
+	}
+	if (expected == UNSURE)
+		return NULL;
+	if (file_ids_contain(&inventory->required, &id) != (expected == KEPT))
+		return expected == KEPT ? "a backup would not need it" : "a backup would need it";
+	if (expected == ABSENT)
+		return having > 0 ? "it is not deleted" : NULL;
+	bool may_be_lost = sim->counts[COUNT_LOST_MACHINES] + sim->counts[COUNT_LEFT] >= 2;
+	return lacking == 0 || (having == 0 && may_be_lost) ? NULL : "a server lacks it";
+}
+
+const char *files_unsettled(struct sim *sim)
+{
+	static char text[80];
+	struct file_inventory inventory;
+	const struct file_search search = file_inventory_begin(&inventory, 0);
+	if (file_search_run(reference_now(sim), &search) != SQLITE_OK)
+		sim_fail(sim, "cannot search the reference catalog");
+	file_inventory_end(&inventory);
+	const char *fault = inventory.has_unused || inventory.ended_release_count > 0 ? "the catalog has stale rows"
+	                                                                              : NULL;
+	for (uint32_t file = 0; file < SIM_FILES_MAX; file++) {
+		const char *what = check_file(sim, &inventory, file);
+		if (what != NULL) {
+			snprintf(text, sizeof text, "file %u: %s", file, what);
+			fault = text;
+		}
+	}
+	file_inventory_finish(&inventory);
+	return fault;
+}
+
+/* --- injected bugs --- */
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+__typeof__(request_mentions_ready) __real_request_mentions_ready, __wrap_request_mentions_ready;
+__typeof__(file_records_propose) __real_file_records_propose, __wrap_file_records_propose;
+__typeof__(file_mention_next) __real_file_mention_next, __wrap_file_mention_next;
+__typeof__(catalog_file_release_put) __real_catalog_file_release_put, __wrap_catalog_file_release_put;
+
+bool __wrap_request_mentions_ready(const struct request *request, const struct command *command)
+{
+	return (sim_planted == PLANT_KEY_BEFORE_FILE && command->kind == COMMAND_PUT) ||
+	       __real_request_mentions_ready(request, command);
+}
+
+bool __wrap_file_records_propose(struct node *node, enum stored_file_event event, const struct file_ids *files,
+                                 msec kept)
+{
+	return (sim_planted != PLANT_UPLOAD_UNRECORDED || event != FILE_STORED) &&
+	       __real_file_records_propose(node, event, files, kept);
+}
+
+bool __wrap_file_mention_next(struct slice text, struct file_mention *mention)
+{
+	return __real_file_mention_next(text, mention) &&
+	       (sim_planted != PLANT_SPACES_HIDE_FILE ||
+	        memchr(mention->word, ' ', (size_t)(mention->end - mention->word)) == NULL);
+}
+
+int __wrap_catalog_file_release_put(struct catalog *catalog, uint64_t instance)
+{
+	int code = __real_catalog_file_release_put(catalog, instance);
+	return code == 0 && sim_planted == PLANT_OTHER_FILES_RELEASED
+	               ? __real_catalog_file_release_put(catalog, instance - 1)
+	               : code;
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
