@@ -154,6 +154,7 @@ enum {
 	FEATURE_VOLUME_MOVES = 8,
 
 	/* Release 0.8 */
+	FEATURE_STARTUP_TIME = 9, /* job_setting has how long a project's service needed to become healthy */
 	FEATURE_STORED_FILES = 9, /* the table stored_file, and the release of intermediate files */
 };
 

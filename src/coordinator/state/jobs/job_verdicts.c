@@ -91,7 +91,7 @@ int verdict_note_secrets(struct machine *machine, struct job *job)
 
 static int note_startup(struct machine *machine, const struct definition *definition, msec time)
 {
-	if (machine->version < FEATURE_STORED_FILES || definition->job->project.size == 0 ||
+	if (machine->version < FEATURE_STARTUP_TIME || definition->job->project.size == 0 ||
 	    definition->job->check.kind == JOB_CHECK_NONE || time <= 0)
 		return 0;
 	return catalog_startup_put(machine->catalog, definition->name, definition->version, time);
