@@ -48,26 +48,31 @@ export_urls() {
 	export CLUSTERD_URL CLUSTERD_TOKEN
 }
 
-has_results() { [ "$(wc -l <"$work/results")" -ge 3 ]; }
+find_fourth() {
+	fourth=$(of a sql "SELECT id FROM pi_instance WHERE process = 'TotalWords' ORDER BY id LIMIT 1 OFFSET 3" -o jsonl | tr -dc 0-9)
+	[ -n "$fourth" ]
+}
 
 # run_example INTERPRETER EXTENSION: runs examples/sdk, copied to the current directory, while the leader is killed.
 run_example() {
-	local worker client survivor
+	local worker client survivor fourth
 	cp "$root"/examples/sdk/* .
 	until_true "the nodes agree on the leader" agree a b c
 	export_urls
-	: >"$work/results"
+	# The fourth workflow waits for a signal, so the client cannot finish before the leader is killed.
+	sed -i 's/^  \(Sum(.*\)/  total = \1\n  if total == 6 { signal("total") as Number } else { total }/' words.flow
 	quietly of a process register words.flow
 	"$1" "worker.$2" 2>"$work/worker.log" &
 	worker=$!
 	"$1" "client.$2" 25 >"$work/results" &
 	client=$!
-	until_true "the example produces results" has_results
+	until_true "the example starts its fourth workflow" find_fourth
 	kill -0 $client || fail "the example finished before the leader was killed"
 	kill_member "$leader"
+	survivor=$(others_of "$leader" | cut -d ' ' -f 1)
+	quietly of "$survivor" workflow signal "$fourth" total 6
 	wait $client || fail "the client failed"
 	same "every result is right" "$(cat "$work/results")" "$(seq 3 27)"
-	survivor=$(others_of "$leader" | cut -d ' ' -f 1)
 	same "each workflow was started once" \
 		"$(of "$survivor" sql "SELECT count(*) AS n FROM pi_instance WHERE process = 'TotalWords'" -o jsonl)" '{"n":25}'
 	kill -TERM $worker

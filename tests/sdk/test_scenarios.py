@@ -14,7 +14,6 @@ import shutil
 import signal
 import threading
 import time
-import warnings
 from collections import Counter
 
 import pytest
@@ -128,16 +127,12 @@ class Run:
 
 @pytest.fixture(scope="module")
 def undisturbed(cluster, tmp_path_factory):
-    """An overloaded machine can cost a leader or a worker. Steps may then run twice, so such a run does not count."""
-    for _ in range(3):
-        term = cluster.term()
-        run = Run(cluster, tmp_path_factory.mktemp("calm") / "effects", 1000)
-        results = run.results([])
-        retried = cluster.client.sql("SELECT * FROM pi_call WHERE attempts > 1 AND instance >= ?1", run.first)
-        if cluster.term() == term and not retried:
-            return results, run.lines()
-        warnings.warn(f"a run was disturbed: terms {term} to {cluster.term()}, retried calls {retried}")
-    pytest.fail("three runs in a row were disturbed")
+    term = cluster.term()
+    run = Run(cluster, tmp_path_factory.mktemp("calm") / "effects", 1000)
+    results = run.results([])
+    retried = cluster.client.sql("SELECT * FROM pi_call WHERE attempts > 1 AND instance >= ?1", run.first)
+    assert (cluster.term(), retried) == (term, []), "a leader or a worker was lost without a fault"
+    return results, run.lines()
 
 
 def test_undisturbed(undisturbed):

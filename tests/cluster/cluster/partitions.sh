@@ -124,6 +124,7 @@ one_leads() {
 	primaries=$(for name in a b c; do state_of $name; done | grep -c primary)
 	[ "$primaries" = 1 ]
 }
+is_relayed() { grep " peers: connected to $2 " "$work/$1.log" | tail -n 1 | grep -q "through the server"; } # FROM TO
 two_are_parted() {
 	until_true "all are alive once more" all_see 3 alive a b c
 	until_true "no connection is relayed any more" all_are_direct
@@ -133,12 +134,11 @@ two_are_parted() {
 	third=$(others_of "$leader" | awk '{print $1}')
 	partition "$leader" "$other"
 	put "$third" fifth 5 || fail "nothing can be written"
-	until_true "who does not hear the leader knows of none" is_inactive "$other"
+	until_true "the leader reaches the other through the third" is_relayed "$leader" "$other"
+	until_true "and is reached that way" is_relayed "$other" "$leader"
+	until_true "the other follows it" is_secondary "$other"
 	until_true "one leads" one_leads
-	asked=$(($(status_field "$other" pre_votes) + 3))
-	deaf=$other
-	until_true "it asks again and again, too" asks
-	put "$third" sixth 6 || fail "nothing can be written"
+	put "$other" sixth 6 || fail "nothing can be written"
 	[ "$(elections_of "$leader")" = "$settled" ] || return
 	heal
 	until_true "all agree when the network is whole" agree a b c

@@ -40,10 +40,11 @@ has "an address that others reach" "$(refusal --listen 0.0.0.0:0)" "loopback"
 # A graceful stop waits for what runs, and leaves nothing outstanding.
 start_node
 ctl process register "$here/flows/bad.flow" >/dev/null
-id=$(ctl workflow start Slow 1)
+id=$(ctl workflow start Slow "$work/gate")
 until_true "a call runs" sh -c "[ \"\$(sqlite3 -readonly '$data/catalog.db' \"SELECT state FROM pi_call WHERE instance = $id\")\" = running ]"
 kill -TERM "$node"
-until_true "a new call is refused" sh -c "'$CLUSTERCTL' --data-dir '$data' --timeout 1s workflow start Slow 1 2>&1 | grep -q 'shutting down\\|cannot connect to a node'"
+until_true "a new call is refused" sh -c "'$CLUSTERCTL' --data-dir '$data' --timeout 1s workflow start Slow '$work/gate' 2>&1 | grep -q 'shutting down\\|cannot connect to a node'"
+touch "$work/gate"
 wait "$node" || fail "the node did not stop as it should"
 node=
 same "what ran has returned" "$(sql "SELECT state FROM pi_call WHERE instance = $id")" "done"
@@ -87,7 +88,7 @@ mv "$work/elsewhere" "$data"
 # Nobody else writes the catalog.
 start_node
 sqlite3 -cmd ".timeout 10000" "$data/catalog.db" "UPDATE pi_instance SET result = 'forged'" # a transaction may be open
-ctl --timeout 1s workflow start Slow 1 >/dev/null 2>&1
+ctl --timeout 1s workflow start Slow "$work/gate" >/dev/null 2>&1
 wait "$node" && fail "the node goes on after a foreign write"
 has "a foreign write to the catalog" "$(tail -n 1 "$work/node.log")" "another program has written to the catalog"
 rm -rf "$data"

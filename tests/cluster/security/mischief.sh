@@ -63,10 +63,11 @@ same "a worker answers twice" "$("$MISCHIEF" "$socket" worker twice)" taken
 same "the first answer counts" "$(ctl workflow wait "$id")" '"first"'
 same "and counts once" "$(sql "SELECT count(*) FROM pi_history WHERE instance = $id AND kind = 'return'")" 1
 
-id=$(ctl workflow start Slow 1)
+id=$(ctl workflow start Slow "$work/gate")
 until_true "a call runs" running running
 attempt=$(sql "SELECT attempt FROM pi_call WHERE instance = $id")
 has "a worker answers for another's call" "$("$MISCHIEF" "$socket" worker foreign "$id" 1 "$attempt")" "is not assigned to this worker"
+touch "$work/gate"
 same "which goes on" "$(ctl workflow wait "$id")" '"slow"'
 id=$(ctl workflow start Waits 1)
 "$MISCHIEF" "$socket" worker type >/dev/null &

@@ -30,6 +30,10 @@ has "saga: the flight fails" "$(ctl workflow start BookTrip Atlantis "$work/bad"
 same "saga: the others are cancelled" "$(paste -sd, bad)" 'booked hotel-2,booked car-2,cancelled car-2,cancelled hotel-2'
 
 register escalation/expense.flow
+same "escalation: no response" "$(ctl workflow start Expense desk 10ms --wait)" '{"decision":"declined","by":"timeout"}'
+# The director's time must not run out during the test.
+sed 's/patience \* 10/1h/' "$examples/escalation/expense.flow" >expense.flow
+ctl process register expense.flow >/dev/null 2>err || fail "$(cat err)"
 ctl workflow start Expense chair --key chair >/dev/null
 ctl workflow start Expense laptop 1s --key laptop >/dev/null
 crash
@@ -38,7 +42,6 @@ ctl workflow signal laptop decision '"approved"'
 ctl workflow signal chair decision '"declined"'
 same "escalation: the director decides" "$(ctl workflow wait laptop)" '{"decision":"approved","by":"director"}'
 same "escalation: the manager decides" "$(ctl workflow wait chair)" '{"decision":"declined","by":"manager"}'
-same "escalation: no response" "$(ctl workflow start Expense desk 10ms --wait)" '{"decision":"declined","by":"timeout"}'
 
 mkdir sales
 printf 'lamp,1200\nchair,300\n' >sales/a.csv
@@ -53,8 +56,9 @@ ctl job stop nightly_sales >/dev/null
 has "etl: the bad file is skipped" "$(cat loads)" "\"cents\":6500,\"skipped\":[\"$work/sales/b.csv\"]"
 
 register polling/export.flow
-ctl workflow start Main "$work/status" 20ms --key export >/dev/null
-until_true "polling: an outage is retried" shows export backoff
+id=$(ctl workflow start Main "$work/status" 20ms --key export)
+has_failed() { [ -n "$(sql "SELECT 1 FROM pi_history WHERE instance = $1 AND kind = 'attempt_failed'")" ]; }
+until_true "polling: an attempt fails in an outage" has_failed "$id"
 echo RUNNING >status
 until_true "polling: it goes on" shows export 'sleep  *done'
 echo SUCCEEDED >status
@@ -91,7 +95,8 @@ same "customer queue: nor after a crash" "$(ctl workflow start Change "$work/bob
 
 register batch/newsletter.flow
 id=$(ctl workflow start Newsletter "[$(seq -f '"%g@example.org",' 20) \"nobody\"]" "$work/outbox")
-until_true "batch: the rate limit is reached" shows "$id" 'rate limit'
+has_sent_ten() { [ "$(sql "SELECT count(*) FROM pi_history WHERE instance = $id AND kind = 'return'")" -ge 10 ]; }
+until_true "batch: the messages of the first second are sent" has_sent_ten
 crash
 same "batch: the invalid address is returned" "$(ctl workflow wait "$id")" '["nobody"]'
 same "batch: each message is sent once" "$(cat outbox/* | wc -l) $(sort -u outbox/* | wc -l)" '20 20'
