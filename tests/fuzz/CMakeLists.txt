@@ -15,6 +15,7 @@ foreach(source ${targets})
   add_executable(${target} ${source})
   target_link_libraries(${target} PRIVATE clusterd_flags clusterd_coordinator clusterd_workflow clusterd_lang clusterd_wire
     clusterd_store clusterd_base PkgConfig::XXHASH)
+  target_link_options(${target} PRIVATE ${quick_linker})
   if(TARGET clusterd_faulty_fs)
     target_link_libraries(${target} PRIVATE clusterd_faulty_fs)
   endif()

@@ -8,6 +8,7 @@ function(clusterd_unit_test name)
   target_link_libraries(test_${name} PRIVATE clusterd_flags ${ARGN} PkgConfig::CMOCKA)
   # Compiled in half the time; what they test is optimized as ever.
   target_compile_options(test_${name} PRIVATE $<IF:$<CONFIG:Debug>,-O0,-Og>)
+  target_link_options(test_${name} PRIVATE ${quick_linker})
   add_test(NAME unit/${name} COMMAND test_${name})
 endfunction()
 
