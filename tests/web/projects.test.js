@@ -6,7 +6,7 @@ import { Cluster, TIMEOUT_MS, launchBrowser, until } from "./support.js";
 
 const cluster = new Cluster(["a"]);
 const run = (...words) => cluster.run("a", ...words);
-const SLEEPS = 'type = service  exec = ["sleep", "120"]';
+const SLEEPS = 'type = service  exec = ["sleep", "1800"]';
 // Networks need a root daemon. A job that no node can run has an address all the same, and sets nothing up.
 const JOBS = {
   shop_web: `${SLEEPS} count = 2  project = {name: "shop", service: "web"}  ports = ["http", "admin"]
@@ -29,7 +29,7 @@ async function shows(...patterns) {
     return expected.test(text);
   };
   await until("the page", read).catch(() => assert.match(text, expected));
-  await page.evaluate(axe.source);
+  if (await page.evaluate("!window.axe")) await page.evaluate(axe.source);
   assert.deepEqual(await page.evaluate("axe.run('main').then((result) => result.violations.map(({ id }) => id))"), []);
 }
 
@@ -63,7 +63,7 @@ it("restarts, reverts and takes down a project", async () => {
   const blog = page.locator("section", { has: page.locator("h2", { hasText: "blog" }) });
   const value = async (statement) => Object.values((await cluster.json("a", "sql", statement))[0] ?? {})[0];
   const confirm = async (button, label, revision) => {
-    await blog.getByRole("button", { name: button }).click();
+    await blog.getByRole("button", { name: button, exact: true }).click();
     if (revision) await page.locator("dialog select").selectOption(revision);
     await page.getByRole("button", { name: label }).click();
   };
@@ -72,13 +72,15 @@ it("restarts, reverts and takes down a project", async () => {
   await until("a restart", async () => (await value("SELECT count(*) FROM rollout WHERE kind = 'restart'")) === 1);
   await run("compose", "-p", "blog", "down");
   await run("compose", "-p", "blog", "revert");
+  await page.reload(); // An action names the revision that the page shows.
   await confirm("Revert", "Revert project", "2");
   await until("the revision without services", async () => (await value("SELECT revision FROM project")) === 4);
   await blog.waitFor({ state: "detached" });
   await run("compose", "-p", "blog", "revert", "1");
   await run("compose", "-p", "blog", "stop");
+  await page.reload();
   await confirm("Start", "Start project");
-  await blog.getByText("Running").waitFor();
+  await blog.getByText("Running", { exact: true }).waitFor();
   await confirm("Down", "Take project down");
   await blog.waitFor({ state: "detached" });
 });
@@ -88,6 +90,7 @@ it("shows the definitions of an applied project, and the plan of its revert", as
     cluster.write("sales.flow", `workflow Report() -> Text { "${text}" }`);
     await run("apply", "--project", "sales", "sales.flow");
   }
+  await page.reload();
   const sales = page.locator("section", { has: page.locator("h2", { hasText: "sales" }) });
   await sales.getByRole("button", { name: "Revert" }).click();
   await page.getByText('+workflow Report() -> Text { "<b>old</b>" }').waitFor();
@@ -129,7 +132,7 @@ it("shows a route while its job is active", async () => {
 });
 
 it("follows and searches the logs of a job or a project", async () => {
-  const command = `echo first; echo '<i>Second</i>' >&2; exec sleep 120`;
+  const command = `echo first; echo '<i>Second</i>' >&2; exec sleep 1800`;
   cluster.write("talk.flow", `job alone { type = service  exec = ["sh", "-c", "${command}"] }`);
   await open("Logs");
   await page.getByLabel("Jobs or services").fill("alone");
@@ -140,7 +143,7 @@ it("follows and searches the logs of a job or a project", async () => {
   await page.getByLabel("Text").fill("second");
   await page.getByText("End of the output.").waitFor();
   assert.match(await log.innerText(), /^[-\d]+ [\d:.]+ alone-0 \| <i>Second<\/i>\n$/);
-  await page.evaluate(axe.source);
+  if (await page.evaluate("!window.axe")) await page.evaluate(axe.source);
   assert.deepEqual(await page.evaluate("axe.run('main').then((result) => result.violations.map(({ id }) => id))"), []);
   await page.getByLabel("Until").fill("2001-01-01");
   await page.getByText("No output. End of the output.").waitFor();
