@@ -40,6 +40,8 @@ def until(condition: Callable[[], Any], seconds: float = 30, pause: float = 0.02
         if time.monotonic() > deadline:
             raise AssertionError(f"the condition was still false after {seconds * SLOWNESS} s")
         time.sleep(pause)
+        if pause < 0.1:  # Quick polling would take the CPU from what it waits for.
+            pause *= 1.1
     return result
 
 

@@ -14,11 +14,12 @@ export const SLOWNESS = Number(process.env.CLUSTERD_TEST_SLOWNESS || 1);
 /** Waits until `condition` gives something true, and returns that. */
 export async function until(condition) {
   const deadline = Date.now() + 60000 * SLOWNESS;
-  for (;;) {
+  // Quick polling would take the CPU from what it waits for.
+  for (let pause = 20; ; pause = Math.min(pause * 1.1, 100)) {
     const result = await condition();
     if (result) return result;
     assert.ok(Date.now() < deadline, `still false: ${condition}`);
-    await sleep(20);
+    await sleep(pause);
   }
 }
 

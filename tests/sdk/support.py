@@ -12,10 +12,11 @@ SLOWNESS = int(os.environ.get("CLUSTERD_TEST_SLOWNESS") or 1)  # multiplies each
 
 def until(condition, seconds=60):
     """Returns the first true result of the condition."""
-    deadline = time.monotonic() + seconds * SLOWNESS
+    deadline, pause = time.monotonic() + seconds * SLOWNESS, 0.02
     while not (result := condition()):
         assert time.monotonic() < deadline, f"the condition was still false after {seconds * SLOWNESS} s"
-        time.sleep(0.02)
+        time.sleep(pause)
+        pause = min(pause * 1.1, 0.1)  # Quick polling would take the CPU from what it waits for.
     return result
 
 

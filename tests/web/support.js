@@ -13,7 +13,7 @@ export const TIMEOUT_MS = 30_000 * Number(process.env.CLUSTERD_TEST_SLOWNESS || 
 
 /** Returns the first truthy result of `check`. */
 export async function until(what, check) {
-  for (const deadline = Date.now() + TIMEOUT_MS; Date.now() < deadline; await sleep(25)) {
+  for (const deadline = Date.now() + TIMEOUT_MS; Date.now() < deadline; await sleep(100)) {
     const result = await check();
     if (result) return result;
   }
