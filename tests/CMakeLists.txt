@@ -23,7 +23,7 @@ function(clusterd_seeds first count)
   set(last_seed ${last} PARENT_SCOPE)
 endfunction()
 
-# Every directory with a CMakeLists.txt holds tests. Those with the label `long` run in tools/check, not in tools/test.
+# Every directory with a CMakeLists.txt holds tests. Those in long.txt run in tools/check, not in tools/test.
 file(GLOB lists CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */CMakeLists.txt)
 list(TRANSFORM lists REPLACE "/CMakeLists.txt$" "")
 set(directories unit sim cluster ${lists}) # the others use the libraries and functions of these three

@@ -1,5 +1,6 @@
 # ctest reads this file before the lists of tests, so that these rules apply to all of them without a new configuration:
 # - Time limits are multiplied by CLUSTERD_TEST_SLOWNESS. The default is 300 s.
+# - The tests in long.txt get the label `long`.
 # - If CLUSTERD_TEST_COSTS names a file, test-cost appends the processor time of each test to it.
 cmake_policy(VERSION 3.25)
 
@@ -9,6 +10,8 @@ if(slowness STREQUAL "")
 elseif(NOT slowness MATCHES "^[1-9][0-9]?$")
   message(FATAL_ERROR "CLUSTERD_TEST_SLOWNESS must be a whole number from 1 to 99, not \"${slowness}\"")
 endif()
+file(STRINGS "@CMAKE_CURRENT_SOURCE_DIR@/long.txt" long_patterns REGEX "^[^#]")
+list(TRANSFORM long_patterns REPLACE " .*" "")
 
 # These two replace ctest's commands. They pass each argument on by its name, because a list would split it at semicolons.
 function(add_test name)
@@ -22,6 +25,11 @@ function(add_test name)
   endforeach()
   cmake_language(EVAL CODE "_add_test(\${name} ${arguments})")
   set_tests_properties(${name} PROPERTIES TIMEOUT 300)
+  foreach(pattern ${long_patterns})
+    if(name MATCHES "^(${pattern})$")
+      _set_tests_properties(${name} PROPERTIES LABELS long)
+    endif()
+  endforeach()
 endfunction()
 
 function(set_tests_properties name)

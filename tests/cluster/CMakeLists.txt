@@ -92,14 +92,13 @@ clusterd_cluster_test(names 300 $<TARGET_FILE:fake_dns>)
 # That these happen at all; how fast they are is measured where nothing else runs.
 foreach(name failover membership)
   add_test(NAME bench/${name} COMMAND bash ${CMAKE_SOURCE_DIR}/tools/bench/${name}.sh ${CMAKE_BINARY_DIR} 2)
-  set_tests_properties(bench/${name} PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS long)
+  set_tests_properties(bench/${name} PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
 endforeach()
 add_test(NAME bench/deadlines COMMAND bash ${CMAKE_SOURCE_DIR}/tools/bench/deadlines.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(bench/deadlines PROPERTIES SKIP_RETURN_CODE 77 LABELS long RUN_SERIAL ON
+set_tests_properties(bench/deadlines PROPERTIES SKIP_RETURN_CODE 77 RUN_SERIAL ON
   REQUIRED_FILES $<TARGET_FILE:extension_probe>)
-set_tests_properties(cluster/crash cluster/topics_many PROPERTIES LABELS long)
 
-# A test that needs a helper program, more arguments, another timeout or a label calls clusterd_cluster_test in its own NAME.cmake.
+# A test that needs a helper program, more arguments or another timeout calls clusterd_cluster_test in its own NAME.cmake.
 file(GLOB fragments CONFIGURE_DEPENDS */*.cmake)
 foreach(fragment ${fragments})
   include(${fragment})
@@ -115,12 +114,3 @@ foreach(script ${scripts})
   endif()
 endforeach()
 
-# CI runs these with runc as root, and cluster/images with every runtime.
-set_tests_properties(cluster/image_layers_unprivileged cluster/container_settings_bubblewrap
-  cluster/container_settings_unprivileged cluster/image_volumes_unprivileged cluster/image_network_unprivileged
-  cluster/own_network_unprivileged PROPERTIES LABELS long)
-# These take too much processor time for CI, which has other tests of the same parts.
-set_tests_properties(cluster/image_logins cluster/image_requests cluster/image_registry cluster/doctor cluster/network_one_node
-  cluster/network_faults cluster/namespaces cluster/node_identity cluster/lost_quorum cluster/keys_failover cluster/forward
-  cluster/watch_replay cluster/streams cluster/submit cluster/storage cluster/restore cluster/store_faults cluster/standby_example
-  cluster/library_leader cluster/lost_files_three_short PROPERTIES LABELS long)

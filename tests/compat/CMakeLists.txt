@@ -27,13 +27,11 @@ endforeach()
 # The tests of the last release make all the checks of these, with its own data and SDKs.
 foreach(release 0.3 0.4 0.5 0.6)
   add_test(NAME compat/stored_rows_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh ${release} ${programs} rows)
-  set_tests_properties(compat/stored_data_${release} compat/released_sdks_${release} PROPERTIES LABELS long)
 endforeach()
 add_test(NAME compat/stored_rows_0.7 COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh 0.7 ${programs} rows)
 foreach(test stored_cluster stored_branches)
   add_test(NAME compat/${test}_0.7 COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/${test}.sh 0.7 ${programs})
   set_tests_properties(compat/${test}_0.7 PROPERTIES SKIP_RETURN_CODE 77)
 endforeach()
-set_tests_properties(compat/interfaces_0.3 compat/interfaces_0.4 compat/interfaces_0.5 PROPERTIES LABELS long)
 # The longest tests start first, so that none of them runs alone at the end.
 set_tests_properties(compat/stored_data_0.7 PROPERTIES COST 100)

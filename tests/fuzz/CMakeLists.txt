@@ -51,7 +51,7 @@ endforeach()
 
 # Each input of this corpus starts a node, which is slow: tools/test runs the first few.
 if(NOT CLUSTERD_FUZZ)
-  set_tests_properties(fuzz/node PROPERTIES LABELS long TIMEOUT 600)
+  set_tests_properties(fuzz/node PROPERTIES TIMEOUT 600)
   file(GLOB inputs ${CMAKE_CURRENT_SOURCE_DIR}/corpus/node/*)
   list(SUBLIST inputs 0 3 inputs)
   add_test(NAME fuzz/node_short COMMAND fuzz_node ${inputs})

@@ -10,32 +10,28 @@ foreach(script ${scripts})
   set_tests_properties(${name} PROPERTIES TIMEOUT 200)
 endforeach()
 # It requires that its floods cause no election, which only holds while the nodes have the processors to themselves.
-set_tests_properties(http/limits PROPERTIES LABELS long RUN_SERIAL ON)
-set_tests_properties(http/slow_readers PROPERTIES LABELS long) # It waits for the limit on stalled readers.
-set_tests_properties(http/cut_off_followers PROPERTIES LABELS long) # It waits for two keep-alive comments.
+set_tests_properties(http/limits PROPERTIES RUN_SERIAL ON)
 add_test(NAME http/requests_failover_1000
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           CLUSTERD_TEST_REQUESTS=1000 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_requests_failover.py)
-set_tests_properties(http/requests_failover_1000 PROPERTIES TIMEOUT 1200 LABELS long)
+set_tests_properties(http/requests_failover_1000 PROPERTIES TIMEOUT 1200)
 add_test(NAME http/worker_failover_30s
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           CLUSTERD_TEST_STEP_SECONDS=30 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_worker_failover.py FiveBuilds)
-set_tests_properties(http/worker_failover_30s PROPERTIES TIMEOUT 600 LABELS long)
+set_tests_properties(http/worker_failover_30s PROPERTIES TIMEOUT 600)
 clusterd_seeds(4 50)
 add_test(NAME http/generated_deployments_50
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_deployments.py)
-set_tests_properties(http/generated_deployments_50 PROPERTIES TIMEOUT 1200 LABELS long)
-# Even the smaller runs of these three take too much processor time for CI.
-set_tests_properties(http/requests_failover http/worker_failover http/generated_deployments PROPERTIES LABELS long)
+set_tests_properties(http/generated_deployments_50 PROPERTIES TIMEOUT 1200)
 clusterd_seeds(2 50)
 add_test(NAME http/apply_generated_50
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_apply_generated.py)
-set_tests_properties(http/apply_generated_50 PROPERTIES TIMEOUT 1200 LABELS long)
+set_tests_properties(http/apply_generated_50 PROPERTIES TIMEOUT 1200)
 clusterd_seeds(2 4)
 add_test(NAME http/generated_files_4
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_files.py)
-set_tests_properties(http/generated_files_4 PROPERTIES TIMEOUT 1200 LABELS long)
+set_tests_properties(http/generated_files_4 PROPERTIES TIMEOUT 1200)
 set_tests_properties(http/generated_files http/stored_files PROPERTIES TIMEOUT 400)

@@ -14,4 +14,3 @@ clusterd_problems_test(notices_failover 200 notices.py Notices.test_grouped_retr
 clusterd_problems_test(nodes 600 kinds_of_nodes.py $<TARGET_FILE:slow_sync> $<TARGET_FILE:wall_shift>)
 clusterd_problems_test(load 300 under_load.py)
 clusterd_problems_test(damage 1800 damage.py)
-set_tests_properties(problems/damage problems/nodes problems/load problems/notices_failover PROPERTIES LABELS long)

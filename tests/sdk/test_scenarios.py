@@ -143,7 +143,7 @@ def test_undisturbed(undisturbed):
     assert [line for line in effects if runs[line[0], line[1]] > 1] == []
 
 
-@pytest.mark.parametrize("cache", [1000, 0])
+@pytest.mark.parametrize("cache", [1000, 0] if os.environ.get("LONG") else [1000])
 def test_with_kills(cluster, undisturbed, tmp_path, cache):
     run = Run(cluster, tmp_path / "effects", cache)
     sets = len(KILLS) + 1

@@ -10,7 +10,7 @@ target_link_libraries(store-sim PRIVATE store_simulation)
 add_test(NAME store/simulation COMMAND store-sim 1 40)
 clusterd_seeds(41 1960)
 add_test(NAME store/simulation_long COMMAND store-sim ${first_seed} ${last_seed})
-set_tests_properties(store/simulation_long PROPERTIES LABELS long TIMEOUT 900)
+set_tests_properties(store/simulation_long PROPERTIES TIMEOUT 900)
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source}/replica.c ${source}/sync.c)
 function(store_bug name file correct wrong finding)

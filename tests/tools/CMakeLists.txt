@@ -1,5 +1,6 @@
 # Tests of tools/demo and tools/check, and of the scripts behind tools/test.
 add_test(NAME tools/targets COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/targets.sh)
+add_test(NAME tools/each_test COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/each_test.sh $<TARGET_FILE:test-cost>)
 add_test(NAME tools/skips COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/skips.sh)
 add_test(NAME tools/check COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/check.sh)
 set_tests_properties(tools/skips tools/check PROPERTIES SKIP_RETURN_CODE 77)

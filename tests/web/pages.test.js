@@ -389,7 +389,9 @@ describe("the pages of the web UI", () => {
       await page.locator(`main ${selector}`).first().waitFor();
       await page.locator("main .skeleton").first().waitFor({ state: "detached" });
       await prepare?.();
-      for (const text of await violations()) problems.push(`${name}, ${text}`);
+      // The rules cost more than the visit, so only cluster/web_accessibility applies them to every page.
+      if (process.env.LONG || name === "overview")
+        for (const text of await violations()) problems.push(`${name}, ${text}`);
       for (const size of [DESKTOP, PHONE]) {
         await page.setViewportSize(size);
         if (await overflows()) problems.push(`${name} is wider than ${size.width} pixels`);

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The tests with the label "long": simulation seeds, injected bugs, chaos runs, the crash loop, benchmarks, old data, the web UI.
+# The tests in tests/long.txt, which repeat those of CI with more seeds, faults, nodes or releases.
 . "$(dirname "$0")/../build_lib.sh"
 
 tools/bootstrap --test --browser --python # without these, the tests of the SDKs and the web UI skip

@@ -1,2 +1,1 @@
 clusterd_cluster_test(backup_methods 900)
-set_tests_properties(cluster/backup_methods PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(backup_replicas 600)
-set_tests_properties(cluster/backup_replicas PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(backup_reports 900)
-set_tests_properties(cluster/backup_reports PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(backup_repository 900)
-set_tests_properties(cluster/backup_repository PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(backup_trouble 600)
-set_tests_properties(cluster/backup_trouble PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(recover 500)
-set_tests_properties(cluster/recover PROPERTIES LABELS long)

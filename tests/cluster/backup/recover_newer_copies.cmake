@@ -1,2 +1,1 @@
 clusterd_cluster_test(recover_newer_copies 500)
-set_tests_properties(cluster/recover_newer_copies PROPERTIES LABELS long)

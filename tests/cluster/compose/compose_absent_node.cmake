@@ -1,2 +1,1 @@
 clusterd_cluster_test(compose_absent_node 600)
-set_tests_properties(cluster/compose_absent_node PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(compose_lost_node 300)
-set_tests_properties(cluster/compose_lost_node PROPERTIES LABELS long)

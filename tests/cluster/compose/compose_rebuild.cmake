@@ -1,2 +1,1 @@
 clusterd_cluster_test(compose_rebuild 600)
-set_tests_properties(cluster/compose_rebuild PROPERTIES LABELS long)

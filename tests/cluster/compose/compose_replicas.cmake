@@ -1,2 +1,1 @@
 clusterd_cluster_test(compose_replicas 600)
-set_tests_properties(cluster/compose_replicas PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(ingress_health 600)
-set_tests_properties(cluster/ingress_health PROPERTIES LABELS long)

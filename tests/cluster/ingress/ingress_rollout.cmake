@@ -1,2 +1,1 @@
 clusterd_cluster_test(ingress_rollout 600)
-set_tests_properties(cluster/ingress_rollout PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(ingress_updates 600)
-set_tests_properties(cluster/ingress_updates PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(network_resets 400)
-set_tests_properties(cluster/network_resets PROPERTIES LABELS long)

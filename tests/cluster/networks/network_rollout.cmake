@@ -1,2 +1,1 @@
 clusterd_cluster_test(network_rollout 600)
-set_tests_properties(cluster/network_rollout PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(network_serving 400)
-set_tests_properties(cluster/network_serving PROPERTIES LABELS long)

@@ -1,2 +1,1 @@
 clusterd_cluster_test(network_upstreams 400)
-set_tests_properties(cluster/network_upstreams PROPERTIES LABELS long)

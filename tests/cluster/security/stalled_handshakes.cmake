@@ -1,3 +1,2 @@
 # It waits 10 s for the handshake deadline.
 clusterd_cluster_test(stalled_handshakes 200)
-set_tests_properties(cluster/stalled_handshakes PROPERTIES LABELS long)

@@ -21,6 +21,6 @@ clusterd_unit_test(wal_lock catalog_fixture)
 target_link_options(test_wal_lock PRIVATE -Wl,--wrap=sqlite3_wal_checkpoint_v2)
 clusterd_unit_test(guard catalog_fixture)
 clusterd_unit_test(functions catalog_fixture)
-# Too slow for tools/test, and for the usual time limit under a sanitizer.
-set_tests_properties(unit/catalog_faults PROPERTIES LABELS long TIMEOUT 1800)
+# Too slow for the usual time limit under a sanitizer.
+set_tests_properties(unit/catalog_faults PROPERTIES TIMEOUT 1800)
 add_test(NAME unit/catalog_faults_short COMMAND test_catalog_faults 23)
