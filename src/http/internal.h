@@ -49,10 +49,11 @@ struct native {
 	msec sent;
 	msec deadline;
 	struct loop_timer *timer;
-	uint32_t stream;  /* 0: the node does not have it now */
-	bool is_write;    /* it is in the list of unanswered writes */
-	bool may_be_done; /* an earlier attempt had an unknown outcome */
-	int descriptor;   /* during `done`: the file that is the response, which `done` takes over; otherwise -1 */
+	uint32_t stream;     /* 0: the node does not have it now */
+	bool is_write;       /* it is in the list of unanswered writes */
+	bool may_be_done;    /* an earlier attempt had an unknown outcome */
+	bool may_have_files; /* it is a write that mentions a hash */
+	int descriptor;      /* during `done`: the file that is the response, which `done` takes over; otherwise -1 */
 	TAILQ_ENTRY(native) write_link;
 	UT_hash_handle hh;
 };

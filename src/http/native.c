@@ -1,6 +1,10 @@
-/* Sends native requests to the node for HTTP requests, and delivers the responses. All writes share one session, which
- * is opened by the first of them, so a write that is repeated after a leader change takes effect once. */
+/* Sends native requests to the node for HTTP requests, and delivers the responses. Writes share a session, which is
+ * opened by the first of them, so a write that is repeated after a leader change takes effect once.
+ *
+ * A session takes only a limited number of writes after one that is unanswered. Those that may have to wait for the
+ * copying of a file therefore share a second session. */
 #include "http/internal.h"
+#include "base/file_mention.h"
 #include "base/traceparent.h"
 #include "wire/crypto/digest.h"
 #include "wire/message.h"
@@ -14,7 +18,7 @@
 #define QUERY_MS 11000  /* more than that for a query, which has a time limit of its own */
 #define RETRY_MS 50
 #define UPGRADE_MS 2000 /* a new cluster raises its state machine version within this time */
-#define SESSION_STREAM 1
+#define SESSIONS 2      /* The first streams open them. */
 #define KEY_MAX 256
 
 /* A response that waits to be delivered: the packed message, then the payload. */
@@ -26,15 +30,24 @@ struct delivery {
 	STAILQ_ENTRY(delivery) link;
 };
 
+struct write_session {
+	TAILQ_HEAD(, native) writes; /* unanswered, in the order of their sequence numbers */
+	uint64_t id;                 /* 0: none */
+	uint64_t last_sequence;
+	bool opening;
+};
+
 struct http_client {
 	struct native *by_stream;
 	uint32_t last_stream;
-	TAILQ_HEAD(, native) writes; /* unanswered, in the order of their sequence numbers */
-	uint64_t session;            /* 0: none */
-	uint64_t last_sequence;
-	bool opening;
+	struct write_session sessions[SESSIONS];
 	STAILQ_HEAD(, delivery) deliveries;
 };
+
+static struct write_session *session_of(const struct native *native)
+{
+	return &native->exchange->http->client->sessions[native->may_have_files];
+}
 
 /* --- building a request ------------------------------------------------------------------------------------------- */
 
@@ -89,7 +102,7 @@ static void withdraw(struct native *native, bool cancel)
 static void settle(struct native *native)
 {
 	if (native->is_write)
-		TAILQ_REMOVE(&native->exchange->http->client->writes, native, write_link);
+		TAILQ_REMOVE(&session_of(native)->writes, native, write_link);
 	native->is_write = false;
 	loop_timer_set(native->timer, MSEC_NEVER);
 }
@@ -198,17 +211,18 @@ static bool check(struct native *native)
 
 /* --- sending ------------------------------------------------------------------------------------------------------ */
 
-static void open_session(struct http *http)
+static void open_session(struct http *http, struct write_session *session)
 {
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__OpenSession body = CLUSTERD__WIRE__OPEN_SESSION__INIT;
-	if (http->client->opening)
+	if (session->opening)
 		return;
-	http->client->opening = true;
+	session->opening = true;
 	message.timeout_ms = LEADER_MS;
 	message.body_case = BODY(OPEN_SESSION);
 	message.open_session = &body;
-	node_request(http->node, HTTP_CONNECTION, SESSION_STREAM, &message, SLICE(""));
+	node_request(http->node, HTTP_CONNECTION, 1 + (uint32_t)(session - http->client->sessions), &message,
+	             SLICE(""));
 }
 
 static uint32_t new_stream(struct http_client *client)
@@ -217,7 +231,7 @@ static uint32_t new_stream(struct http_client *client)
 	do {
 		client->last_stream++;
 		HASH_FIND(hh, client->by_stream, &client->last_stream, sizeof client->last_stream, other);
-	} while (client->last_stream <= SESSION_STREAM || other != NULL);
+	} while (client->last_stream <= SESSIONS || other != NULL);
 	return client->last_stream;
 }
 
@@ -229,13 +243,13 @@ static void transmit(struct native *native)
 		return;
 	loop_timer_set(native->timer, native->deadline);
 	if (native->is_write && native->message.session == 0)
-		native->message.session = client->session;
+		native->message.session = session_of(native)->id;
 	if (native->is_write && native->message.session == 0) {
-		open_session(http);
+		open_session(http, session_of(native));
 		return;
 	}
 	if (native->is_write)
-		native->message.answered_below = TAILQ_FIRST(&client->writes)->message.sequence;
+		native->message.answered_below = TAILQ_FIRST(&session_of(native)->writes)->message.sequence;
 	native->stream = new_stream(client);
 	HASH_ADD(hh, client->by_stream, stream, sizeof native->stream, native);
 	if (native->exchange->link_claims != NULL)
@@ -246,9 +260,15 @@ static void transmit(struct native *native)
 		                &native->message, native->payload);
 }
 
+/* A large file takes longer than LEADER_MS, so such a write has no time limit while there is a leader. */
+static bool may_wait_for_files(const struct native *native)
+{
+	return native->is_write && native->may_have_files && native->expired == NULL &&
+	       node_leader(native->exchange->http->node) != 0;
+}
+
 static void begin(struct native *native, struct slice payload, native_done *done)
 {
-	struct http_client *client = native->exchange->http->client;
 	native->payload = payload;
 	native->done = done;
 	native->sent = loop_now(native->exchange->http->loop);
@@ -256,9 +276,12 @@ static void begin(struct native *native, struct slice payload, native_done *done
 		return;
 	if (request_type_of(&native->message)->kind == REQUEST_WRITE && !native->is_write) {
 		native->is_write = true;
-		native->message.sequence = ++client->last_sequence;
-		TAILQ_INSERT_TAIL(&client->writes, native, write_link);
+		native->may_have_files = file_mention_next(native->exchange->body, &(struct file_mention){.end = NULL});
+		native->message.sequence = ++session_of(native)->last_sequence;
+		TAILQ_INSERT_TAIL(&session_of(native)->writes, native, write_link);
 	}
+	if (may_wait_for_files(native))
+		native->message.timeout_ms = 0;
 	transmit(native);
 }
 
@@ -301,6 +324,12 @@ static void on_timer(void *context)
 		return;
 	if (loop_now(exchange->http->loop) < native->deadline) {
 		transmit(native);
+		return;
+	}
+	if (native->stream != 0 && may_wait_for_files(native)) {
+		native->sent = loop_now(exchange->http->loop);
+		native->deadline = native->sent + LEADER_MS;
+		loop_timer_set(native->timer, native->deadline);
 		return;
 	}
 	native->may_be_done = native->may_be_done || native->stream != 0;
@@ -346,8 +375,8 @@ static bool retry(struct native *native, int code)
 	struct http *http = native->exchange->http;
 	msec at = loop_now(http->loop) + RETRY_MS;
 	if (code == ERR_EXPIRED && native->is_write) {
-		if (http->client->session == native->message.session)
-			http->client->session = 0;
+		if (session_of(native)->id == native->message.session)
+			session_of(native)->id = 0;
 		/* A new session would not know whether the old one has executed it. */
 		if (native->may_be_done && native->message.idempotency_key[0] == '\0')
 			return false;
@@ -376,13 +405,13 @@ static void fail(struct native *native, const Clusterd__Wire__Error *error)
 		reply_error(native->exchange, error->code, error->text);
 }
 
-static void session_opened(struct http_client *client, const Clusterd__Wire__Response *response)
+static void session_opened(struct write_session *session, const Clusterd__Wire__Response *response)
 {
 	struct native *next;
-	client->opening = false;
+	session->opening = false;
 	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_OPENED)
-		client->session = response->opened->session;
-	for (struct native *native = TAILQ_FIRST(&client->writes); native != NULL; native = next) {
+		session->id = response->opened->session;
+	for (struct native *native = TAILQ_FIRST(&session->writes); native != NULL; native = next) {
 		next = TAILQ_NEXT(native, write_link);
 		if (native->message.session != 0 || native->exchange->request == NULL)
 			continue;
@@ -433,8 +462,8 @@ void client_run(struct http *http)
 		Clusterd__Wire__Response *response = clusterd__wire__response__unpack(
 			NULL, delivery->message_size, (const uint8_t *)buffer_string(&delivery->bytes));
 		assert(response != NULL);
-		if (delivery->stream == SESSION_STREAM)
-			session_opened(client, response);
+		if (delivery->stream >= 1 && delivery->stream <= SESSIONS)
+			session_opened(&client->sessions[delivery->stream - 1], response);
 		else
 			deliver(client, delivery, response);
 		clusterd__wire__response__free_unpacked(response, NULL);
@@ -445,7 +474,8 @@ void client_run(struct http *http)
 void client_open(struct http *http)
 {
 	http->client = mem_zero(sizeof *http->client);
-	TAILQ_INIT(&http->client->writes);
+	for (int i = 0; i < SESSIONS; i++)
+		TAILQ_INIT(&http->client->sessions[i].writes);
 	STAILQ_INIT(&http->client->deliveries);
 }
 

@@ -31,6 +31,9 @@
 	" WHERE CAST(?1 AS INTEGER) IN (0, instance) AND sha256 > ?2 GROUP BY sha256 ORDER BY sha256 LIMIT 20000"
 #define FILE_PAGE_COLUMNS "sha256", "name", "disk", "kept_by", "instance", "owner"
 
+/* A row if the JSON array ?1 has the hash of a stored file. */
+#define FILE_ANY_STORED "SELECT 1 FROM json_each(?1) CROSS JOIN stored_file ON hash_prefix = substr(value, 1, 32) LIMIT 1"
+
 /* The first hash in the JSON array ?1 that the catalog knows nothing about. */
 #define FILE_FIRST_UNKNOWN \
 	"SELECT value FROM json_each(?1) WHERE substr(value, 1, 32) NOT IN (SELECT hash_prefix FROM stored_file)" \

@@ -1,4 +1,4 @@
-"""Refers to files in every place and spelling, while nodes are replaced, files are released and unused ones are deleted.
+"""Refers to files in every place and spelling, while nodes are replaced, files are released and unused ones expire.
 
 Each acknowledged reference can be downloaded, also from a restored backup. SEEDS=FIRST-LAST chooses the order.
 """

@@ -4,8 +4,10 @@
 #include "ask.h"
 #include "transfer_progress.h"
 
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
+#include "queries/files.h"
 #include "wire/crypto/digest.h"
 
 #include <errno.h>
@@ -281,4 +283,25 @@ int make_directories(const char *path, struct error *error)
 	if (stat(path, &status) == 0 && S_ISDIR(status.st_mode))
 		return 0;
 	return error_set(error, ERR_IO, "cannot create the directory %s: %s", path, strerror(errno));
+}
+
+/* ---- Referring to files ---- */
+
+/* If the query fails, as on an older server, the limit stays. */
+void allow_time_for_files(struct context *context, struct slice text)
+{
+	struct buffer hashes = BUFFER_EMPTY;
+	struct json_writer json = {.out = &hashes};
+	struct file_mention mention = {.end = NULL};
+	struct slice row;
+	if (timeout_or(context, MSEC_NEVER) != MSEC_NEVER || !file_mention_next(text, &mention))
+		return;
+	json_begin_array(&json, NULL);
+	do
+		json_write_string(&json, NULL, mention.hash);
+	while (file_mention_next(text, &mention));
+	json_end_array(&json);
+	if (try_row(context, SQL(FILE_ANY_STORED, buffer_string(&hashes)), &row) == 0 && row.size != 0)
+		allow_time(context, MSEC_NEVER);
+	buffer_finish(&hashes);
 }

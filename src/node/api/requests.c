@@ -131,6 +131,7 @@ static void forget(struct node *node, const struct waiter *waiter)
 void node_request_cancelled(struct node *node, uint64_t connection, uint32_t stream)
 {
 	struct waiter waiter;
+	files_cancel(node, connection, stream);
 	if (waiters_take_stream(node->waiters, connection, stream, &waiter))
 		forget(node, &waiter);
 	else if (node->host->clients.cancelled != NULL)

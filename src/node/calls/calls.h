@@ -142,6 +142,8 @@ void files_hold(struct node *node, const struct file_ids *files, const struct fi
 uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait); /* returns its token */
 size_t files_held_bytes(const struct node *node);
 void files_forget(struct node *node, uint64_t connection); /* drops its requests; 0: everything */
+/* Drops one request, which could otherwise take effect after the later writes of its client. */
+void files_cancel(struct node *node, uint64_t connection, uint32_t stream);
 
 /* file_records.c: records an event for those of the files whose rows it may change. Returns whether it has proposed any. */
 bool file_records_propose(struct node *node, enum stored_file_event event, const struct file_ids *files, msec kept);

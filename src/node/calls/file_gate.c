@@ -146,6 +146,17 @@ void files_forget(struct node *node, uint64_t connection)
 	}
 }
 
+void files_cancel(struct node *node, uint64_t connection, uint32_t stream)
+{
+	struct held *held = node->calls->held;
+	while (held != NULL && (held->wait.connection != connection || held->wait.stream != stream))
+		held = held->hh.next;
+	if (held == NULL)
+		return;
+	HASH_DELETE(hh, node->calls->held, held);
+	release(node, held);
+}
+
 /* The attempt does not count as failed: like any call whose node is lost, it runs again. */
 static void run_again(struct node *node, struct call_id id)
 {

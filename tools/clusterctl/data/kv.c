@@ -1,4 +1,5 @@
 #include "ask.h"
+#include "files.h"
 #include "values.h"
 #include "markers.h"
 
@@ -120,6 +121,8 @@ int run_kv_put(struct context *context, const struct arguments *arguments)
 	else
 		code = read_stdin(&input);
 	body.key = unconst(arguments->values[0]);
+	if (code == 0 && (code = need_client(context)) == 0)
+		allow_time_for_files(context, buffer_slice(&input));
 	if (code == 0)
 		code = ask_written(context, REQUEST_WITH(put, &body), buffer_slice(&input), arguments->values[0]);
 	buffer_finish(&input);

@@ -117,8 +117,13 @@ int upload_arguments(struct context *context, const char *name, uint32_t version
 	struct slice arguments, result;
 	bool has_json = json != NULL && json->size != 0;
 	int code = count > 0 || has_json ? ask_file_shapes(context, name, version, arena, &arguments, &result) : 0;
-	if (code != 0 || (count == 0 && !has_json) || arguments.size == 0)
+	if (code != 0 || (count == 0 && !has_json))
 		return code;
+	if (arguments.size == 0) {
+		for (size_t i = 0; i < count + has_json; i++)
+			allow_time_for_files(context, i < count ? slice_of((*words)[i]) : *json);
+		return 0;
+	}
 	char **replaced = arena_alloc(arena, (count + 1) * sizeof *replaced);
 	struct slice shape = {0};
 	for (size_t i = 0; i < count && code == 0; i++)
@@ -142,6 +147,8 @@ int upload_job_arguments(struct context *context, const char *name, uint32_t ver
 	struct slice word = count == 1 ? slice_of((*words)[0]) : SLICE("");
 	if (json_check(word, NULL) == 0 && json_kind(word) == JSON_OBJECT) {
 		int code = ask_file_shapes(context, name, version, arena, &arguments, &result);
+		if (code == 0 && arguments.size == 0)
+			allow_time_for_files(context, word);
 		if (code != 0 || arguments.size == 0)
 			return code;
 		json_iterate(&members, word);

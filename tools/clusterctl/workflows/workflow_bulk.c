@@ -2,6 +2,7 @@
  * the actions. A run counts first, and then goes from the oldest instance to the newest, so that queues and schedules keep
  * their order. It takes each instance at most once, and none that was started after it began. */
 #include "ask.h"
+#include "files.h"
 #include "workflow_filter.h"
 
 #include "base/json_writer.h"
@@ -79,6 +80,8 @@ static int act_on_one(struct run *run, const char *word)
 	int code = find_instance(run->context, word, &id);
 	if (code == 0)
 		code = need_client(run->context);
+	if (code == 0)
+		allow_time_for_files(run->context, run->options.value);
 	if (code == 0 && await_action(run, id, send_action(run, id), &started) != 0)
 		code = report(run->context);
 	if (started != 0)
