@@ -1,5 +1,6 @@
 #!/bin/bash
 # Tests the client and the steps of the TypeScript SDK as installed from its npm package, and runs its example.
+# shellcheck disable=SC2154 # variables of node.sh
 # shellcheck source=typescript_lib.sh
 . "$(dirname "$0")/typescript_lib.sh"
 

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Tests workflow functions in TypeScript: in virtual time, against real nodes, and in the guide and the examples.
+# shellcheck disable=SC2154 # variables of node.sh
 # shellcheck source=typescript_lib.sh
 . "$(dirname "$0")/typescript_lib.sh"
 export CLUSTERD_PROGRAM=$CLUSTERD

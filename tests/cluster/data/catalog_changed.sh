@@ -1,6 +1,7 @@
 #!/bin/bash
 # A change that another program makes to catalog.db is never served: a server repairs itself from another one, and a
 # lone server refuses to start. Usage: catalog_changed.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2154 # variables of node.sh
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../lib/node.sh"

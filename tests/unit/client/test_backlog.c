@@ -12,6 +12,8 @@
 
 #include <stdio.h>
 
+#include "rounds.h"
+
 static struct backlog backlog;
 
 static void say(uint64_t time, const char *text)
@@ -283,7 +285,7 @@ static void epochs_are_whole_whatever_happens(void **state)
 	static char large[BACKLOG_CHUNK_SIZE];
 	(void)state;
 	memset(large, 'x', sizeof large);
-	for (uint64_t seed = 1; seed <= 30; seed++) {
+	for (uint64_t seed = 1; seed <= ROUNDS_OF(30); seed++) {
 		struct random random = {seed};
 		struct reader *readers = mem_array(3, sizeof *readers);
 		int said[400] = {0};

@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "rounds.h"
+
 #define HOUR 3600
 #define DAY 86400
 
@@ -272,7 +274,7 @@ static void next_time_is_what_a_slow_search_finds(void **state)
 	struct change *const zones[] = {vienna, lord_howe, apia, midnight, utc_table};
 	struct random random = {17};
 
-	for (int round = 0; round < 4000; round++) {
+	for (int round = 0; round < ROUNDS_OF(4000); round++) {
 		struct change *zone = zones[random_below(&random, 5)];
 		uint64_t all_hours = random_below(&random, 3);
 		struct timetable schedule = {
@@ -309,7 +311,7 @@ static void texts_of_any_parts_are_read(void **state)
 	                                    "*/0", "59",  "23",  "12", "6", "sun", "\t",  "#",   "?",  "99", "fri-sun"};
 	struct random random = {18};
 	int good = 0;
-	for (int round = 0; round < 200000; round++) {
+	for (int round = 0; round < ROUNDS_OF(200000); round++) {
 		struct buffer text = BUFFER_EMPTY;
 		struct timetable schedule;
 		struct timetable_fault fault;
@@ -329,7 +331,7 @@ static void texts_of_any_parts_are_read(void **state)
 		}
 		buffer_finish(&text);
 	}
-	assert_true(good > 5000);
+	assert_true(good > ROUNDS_OF(5000));
 }
 
 static void other_dialects_mean_the_same_as_their_plain_forms(void **state)

@@ -10,9 +10,10 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "election/raft.h"
+#include "rounds.h"
 
 #define NODES_MAX 7
-#define SEEDS 12
+#define SEEDS ROUNDS_OF(12)
 #define STEP_MS 5
 #define STABLE_MS 15000 /* longer than the slowest save of a vote */
 

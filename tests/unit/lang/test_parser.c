@@ -9,6 +9,8 @@
 
 #include <stdio.h>
 
+#include "rounds.h"
+
 static struct source source_of(struct slice text)
 {
 	return (struct source){SLICE("test.flow"), text, 0};
@@ -585,7 +587,7 @@ static void nesting_is_limited(void **state)
 			fail_msg("%zu times \"%s\" are refused", cases[i].fits, parts[1]);
 		syntax_finish(&syntax);
 		diagnostics_finish(&diagnostics);
-		const size_t deeper[] = {cases[i].fits + 1, 20000};
+		const size_t deeper[] = {cases[i].fits + 1, ROUNDS_OF(20000)};
 		for (size_t j = 0; j < 2; j++) {
 			nest(&text, parts, deeper[j]);
 			expect_refused(buffer_slice(&text), "this is nested deeper than the limit of 256 levels");
@@ -601,7 +603,7 @@ static void hundred_thousand_levels_are_refused(void **state)
 	(void)state;
 	for (size_t i = 0; i < sizeof opens / sizeof opens[0]; i++) {
 		const char *parts[5] = {"workflow W() -> () {", opens[i], "x", "", "}"};
-		nest(&text, parts, 100000);
+		nest(&text, parts, ROUNDS_OF(100000));
 		expect_refused(buffer_slice(&text), "this is nested deeper than the limit of 256 levels");
 	}
 	buffer_finish(&text);

@@ -11,6 +11,8 @@
 
 #include <cmocka.h>
 
+#include "rounds.h"
+
 static enum linear_verdict judge(const char *text)
 {
 	struct linear_history *history = linear_create();
@@ -332,7 +334,7 @@ static void the_search_agrees_with_trying_all_orders(void **state)
 	struct random random = {.state = 7};
 	size_t verdicts[2] = {0, 0};
 	(void)state;
-	for (int round = 0; round < 40000; round++) {
+	for (int round = 0; round < ROUNDS_OF(40000); round++) {
 		struct linear_operation operations[SMALL];
 		struct buffer explanation = BUFFER_EMPTY;
 		struct linear_history *history = linear_create();
@@ -350,7 +352,7 @@ static void the_search_agrees_with_trying_all_orders(void **state)
 		buffer_finish(&explanation);
 		linear_destroy(history);
 	}
-	assert_true(verdicts[0] > 1000 && verdicts[1] > 1000);
+	assert_true(verdicts[0] > ROUNDS_OF(1000) && verdicts[1] > ROUNDS_OF(1000));
 }
 
 /* --- large ones ---------------------------------------------------------------------------------------------------- */

@@ -13,6 +13,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "rounds.h"
+
 static int setup(void **state)
 {
 	*state = calloc(1, sizeof(struct fixture));
@@ -178,7 +180,7 @@ static void endless_loop_keeps_a_constant_state(void **state)
 	loop_keeps_its_size(*state,
 	                    "process Step(n) workflow Loop(n) -> o { Call(Step, n; s) WithIn(s;"
 	                    "  left m -> { Call(Loop, m; o) } right d -> { Id(d, o) }) }",
-	                    "{\"n\":7}", 1000000);
+	                    "{\"n\":7}", ROUNDS_OF(1000000));
 }
 
 static void loop_called_in_the_middle_keeps_a_constant_state(void **state)

@@ -10,6 +10,8 @@
 
 #include <stdlib.h>
 
+#include "rounds.h"
+
 static int setup(void **state)
 {
 	*state = calloc(1, sizeof(struct fixture));
@@ -213,7 +215,7 @@ static void brackets_in_strings_are_no_depth(void **state)
 	"  left m -> { Out(one, 1) ParOut(p; acc, one) Call(Build, m, p; o) }"                                          \
 	"  right d -> { End(acc, d; o) }) }"
 
-#define DEEP 200000
+#define DEEP ROUNDS_OF(200000)
 
 static void build(struct fixture *fixture, const char *end)
 {
