@@ -60,6 +60,7 @@ function holdingsCard(view, node) {
       ["Steps that run only here", list(node.only_here, String)],
       ["Volumes", list(node.volumes, ({ job, name, task }) => `${job}/${name}.${task}`)],
       ["Other copies of volumes", node.copies_known || node.copies.length > 0 ? copies : "Unknown"],
+      ["Writable paths", list(node.host_paths ?? [], String)],
       ["Jobs that run only here", list(node.bound_jobs, String)],
       ["For the cluster", list(data.filter(Boolean), String)],
     ]),
