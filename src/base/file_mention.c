@@ -4,7 +4,7 @@
 #include "base/json.h"
 
 #define WORD "sha256"
-#define PUNCTUATION "\"'\\:= \t\r\n"
+#define PUNCTUATION "\"'\\:=> \t\r\n"
 #define FILE_VALUE_MAX 2048 /* bytes, with the longest name, all of it escaped */
 
 bool file_is_hash_digit(char character)
@@ -47,6 +47,8 @@ static bool read_mention(const char *at, const char *end, struct file_mention *m
 	for (size_t i = 0; i < FILE_HASH_DIGITS; i++) {
 		if (i > 0)
 			next = take_character(&at, end);
+		if (next >= 'A' && next <= 'F')
+			next += 'a' - 'A';
 		if (!file_is_hash_digit(next))
 			return false;
 		mention->hash[i] = next;
@@ -131,6 +133,9 @@ static uint64_t size_after(const char *at, const char *end)
 
 uint64_t file_mention_size(struct slice text, const struct file_mention *mention)
 {
+	if (memcmp(mention->word, WORD, strlen(WORD)) != 0 ||
+	    memcmp(mention->end - FILE_HASH_DIGITS, mention->hash, FILE_HASH_DIGITS) != 0)
+		return FILE_SIZE_UNKNOWN;
 	uint64_t size = size_before(text.data, mention->word);
 	return size != FILE_SIZE_UNKNOWN ? size : size_after(mention->end, text.data + text.size);
 }

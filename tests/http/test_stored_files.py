@@ -22,7 +22,8 @@ class Writes(FileTest):
         file = self.upload()
         self.agent.kill()
         self.assertIn(file["sha256"], self.run_failing("kv", "put", "k", json.dumps(file)))
-        self.run_ok("kv", "put", "k", json.dumps({**file, "sha256": "1" * 64}))
+        written = self.node.ctl("kv", "put", "k", json.dumps({**file, "sha256": "1" * 64}))
+        self.assertEqual((written.returncode, "warning: no reachable node" in written.stderr), (0, True))
         self.assertEqual(self.rows("file", "list", "--missing"), [])
         self.assertNotIn(file["sha256"], str(self.node.sql("SELECT * FROM stored_file")))
 

@@ -7,6 +7,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
+#include "os/clock.h"
 #include "queries/files.h"
 #include "wire/crypto/digest.h"
 
@@ -18,6 +19,8 @@
 #include <unistd.h>
 
 #define PIECE_SIZE (1U << 20)
+#define RENEW_MS 1000
+#define RENEW_MS_PER_FILE 20
 #define TRIES 3 /* another node may take over the connection, or the node with the file may fail */
 
 static int ask_program(struct context *context, Clusterd__Wire__Request *request, struct slice payload,
@@ -57,10 +60,33 @@ struct upload {
 	bool is_program; /* of `submit`, which the node stores apart from files */
 };
 
+/* A node deletes an unused file after some minutes, so a command looks up its earlier uploads while it makes more. */
+static struct {
+	struct file_ids files;
+	msec renewed;
+} uploads;
+
+static void renew_uploads(struct context *context)
+{
+	if (monotonic_ms() - uploads.renewed < RENEW_MS + RENEW_MS_PER_FILE * (msec)uploads.files.count)
+		return;
+	for (size_t i = 0; i < uploads.files.count; i++) {
+		if (try_ask(context, REQUEST(find_file, FindFile, .hash = uploads.files.all[i].hash), NULL) != 0)
+			break; /* The write that needs the file reports it. */
+	}
+	uploads.renewed = monotonic_ms();
+}
+
+void forget_uploads(void)
+{
+	file_ids_finish(&uploads.files);
+}
+
 static int read_piece(struct upload *upload, uint64_t offset)
 {
 	uint64_t left = upload->file->size - offset;
 	size_t size = left < PIECE_SIZE ? (size_t)left : PIECE_SIZE;
+	renew_uploads(upload->context);
 	buffer_clear(&upload->piece);
 	ssize_t got = lseek(upload->descriptor, (off_t)(upload->start + offset), SEEK_SET) >= 0
 	                      ? file_read_all(upload->descriptor, buffer_reserve(&upload->piece, size), size)
@@ -150,6 +176,8 @@ int upload_range(struct context *context, int descriptor, const char *path, uint
 		code = send_file(&upload);
 	if (is_slow)
 		client_set_timeout(context->client, context->timeout);
+	if (code == 0 && !only_hash)
+		file_ids_add(&uploads.files, file);
 	buffer_finish(&upload.piece);
 	return code;
 }
@@ -287,6 +315,15 @@ int make_directories(const char *path, struct error *error)
 
 /* ---- Referring to files ---- */
 
+static void warn_if_absent(struct context *context, struct slice text)
+{
+	struct file_id file;
+	if (json_check(text, NULL) == 0 && file_value_read(json_trim(text), &file, NULL) &&
+	    try_ask(context, REQUEST(find_file, FindFile, .hash = file.hash), NULL) == ERR_NOT_FOUND)
+		print_error("warning: no reachable node has the file %s; upload it with `clusterctl file put`",
+		            file.hash);
+}
+
 /* If the query fails, as on an older server, the limit stays. */
 void allow_time_for_files(struct context *context, struct slice text)
 {
@@ -294,14 +331,17 @@ void allow_time_for_files(struct context *context, struct slice text)
 	struct json_writer json = {.out = &hashes};
 	struct file_mention mention = {.end = NULL};
 	struct slice row;
-	if (timeout_or(context, MSEC_NEVER) != MSEC_NEVER || !file_mention_next(text, &mention))
+	if (!file_mention_next(text, &mention))
 		return;
 	json_begin_array(&json, NULL);
 	do
 		json_write_string(&json, NULL, mention.hash);
 	while (file_mention_next(text, &mention));
 	json_end_array(&json);
-	if (try_row(context, SQL(FILE_ANY_STORED, buffer_string(&hashes)), &row) == 0 && row.size != 0)
+	int code = try_row(context, SQL(FILE_ANY_STORED, buffer_string(&hashes)), &row);
+	if (code == 0 && row.size != 0)
 		allow_time(context, MSEC_NEVER);
+	else if (code == 0)
+		warn_if_absent(context, text);
 	buffer_finish(&hashes);
 }

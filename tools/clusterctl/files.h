@@ -77,7 +77,10 @@ void worker_files_start(void *context, struct transfer *take_transfer); /* of a 
 void worker_files_run(struct worker_files *files);                      /* carries out those that wait */
 void worker_files_finish(struct worker_files *files);
 
-/* Lifts the default time limit if the text refers to a stored file, because its write waits for the copies. */
+/* Later uploads no longer keep the earlier ones from expiring. A command that makes many writes calls this for each. */
+void forget_uploads(void);
+/* Lifts the default time limit if the text refers to a stored file, because its write waits for the copies. Warns if
+ * it is a File value that no node has. */
 void allow_time_for_files(struct context *context, struct slice text);
 
 #endif

@@ -1,6 +1,6 @@
 /* Finds the stored files that a catalog refers to. No table lists the references: the values of retained instances,
- * signals, jobs and keys are searched for mentions of hashes, so a reference counts wherever it is. What a server keeps,
- * fetches and hands over, what a backup needs, and what `file list` shows all come from this one search. */
+ * signals, jobs and keys are searched for mentions of hashes, so a reference counts wherever it is. What a server keeps
+ * and fetches, what a backup needs, and what `file list` shows all come from this one search. */
 #ifndef CLUSTERD_CATALOG_FILE_REFERENCES_H
 #define CLUSTERD_CATALOG_FILE_REFERENCES_H
 

@@ -35,11 +35,10 @@ struct file_keeper {
 	struct search *next;    /* starts when the catalog has committed its index; NULL: none */
 	uint64_t losses;        /* programs_losses at the last search */
 	bool warned;
-	bool searching;   /* on the thread */
 	bool lacks_files; /* after the last search */
 	struct file_check census, handover;
 	char scarce[FILE_HASH_SIZE];
-	enum { HANDOVER_NONE, HANDOVER_WANTED, HANDOVER_SEARCHING, HANDOVER_STARTED } handover_state;
+	bool hands_over;
 };
 
 struct search {
@@ -71,18 +70,9 @@ static void search_drop(struct job *job)
 	mem_free(search);
 }
 
-static void start_checks(struct file_keeper *keeper, const struct search *search)
+static void start_census(struct file_keeper *keeper, const struct search *search)
 {
 	uint64_t voters[RAFT_MEMBERS_MAX];
-	if (keeper->handover_state == HANDOVER_SEARCHING) {
-		size_t count = node_voters(keeper->node, false, voters);
-		keeper->handover_state = HANDOVER_STARTED;
-		if (search->result == 0)
-			programs_check(keeper->programs, &keeper->handover, true, &search->files.mentioned, voters,
-			               count);
-		else
-			keeper->handover.failure = search->error;
-	}
 	if (search->result == 0 && search->current && !keeper->census.running) {
 		size_t count = node_voters(keeper->node, true, voters);
 		file_keeper_scarce_file(keeper); /* keeps the last result until there is a new one */
@@ -116,10 +106,9 @@ static void search_done(struct job *job)
 		keeper->settled_index = has_work ? 0 : search->index;
 		programs_expire_until(keeper->programs, search->started);
 	}
-	start_checks(keeper, search);
-	keeper->searching = false;
+	start_census(keeper, search);
 	msec pause = rest > period ? rest : period;
-	loop_timer_set(keeper->timer, keeper->handover_state == HANDOVER_WANTED ? now : now + pause);
+	loop_timer_set(keeper->timer, now + pause);
 	search_drop(job);
 }
 
@@ -129,7 +118,6 @@ static void start_search(struct file_keeper *keeper)
 		loop_timer_set(keeper->timer, loop_now(keeper->loop) + COMMIT_POLL_MS);
 		return;
 	}
-	keeper->searching = true;
 	jobs_give(keeper->jobs, &keeper->next->job);
 	keeper->next = NULL;
 }
@@ -147,9 +135,7 @@ static void on_timer(void *context)
 	/* A node that is behind may hold files that entries it has not seen refer to. Their grace period starts again. */
 	if (!current)
 		programs_touch_all(keeper->programs);
-	bool hands_over = keeper->handover_state == HANDOVER_WANTED;
-	if (!hands_over && index != 0 && index == keeper->settled_index &&
-	    keeper->losses == programs_losses(keeper->programs)) {
+	if (index != 0 && index == keeper->settled_index && keeper->losses == programs_losses(keeper->programs)) {
 		if (current)
 			programs_expire_until(keeper->programs, now);
 		loop_timer_set(keeper->timer, now + keeper->period);
@@ -164,8 +150,6 @@ static void on_timer(void *context)
 	search->started = now;
 	search->current = current;
 	search->lacked_files = keeper->lacks_files;
-	if (hands_over)
-		keeper->handover_state = HANDOVER_SEARCHING;
 	keeper->next = search;
 	start_search(keeper);
 }
@@ -194,12 +178,10 @@ static void describe_failure(const struct file_keeper *keeper, struct error *err
 	buffer_finish(&names);
 }
 
-/* An agent knows neither the catalog nor the voters. It may have the only copy of an upload that a key refers to. */
-static void hand_over_to_servers(struct file_keeper *keeper)
+/* An agent does not know which of them vote. */
+static size_t list_servers(const struct file_keeper *keeper, uint64_t servers[PROGRAM_VOTERS_MAX])
 {
-	uint64_t servers[PROGRAM_VOTERS_MAX];
 	size_t count = 0;
-	struct file_ids files = {0};
 	struct gossip_member member;
 	struct slice role;
 	for (uint64_t id = 0; gossip_next(node_gossip(keeper->node), id, &member); id = member.id) {
@@ -207,9 +189,19 @@ static void hand_over_to_servers(struct file_keeper *keeper)
 		    gossip_value(&member, GOSSIP_KEY_ROLE, &role) && slice_is(role, "server"))
 			servers[count++] = member.id;
 	}
+	return count;
+}
+
+/* It includes the files that nothing refers to, because this node may have the only copy of a recent upload. */
+static void begin_handover(struct file_keeper *keeper)
+{
+	uint64_t targets[RAFT_MEMBERS_MAX];
+	struct file_ids files = {0};
+	size_t count = keeper->catalog_path != NULL ? node_voters(keeper->node, false, targets)
+	                                            : list_servers(keeper, targets);
 	programs_list_own(keeper->programs, &files);
-	programs_check(keeper->programs, &keeper->handover, true, &files, servers, count);
-	keeper->handover_state = HANDOVER_STARTED;
+	programs_check(keeper->programs, &keeper->handover, true, &files, targets, count);
+	keeper->hands_over = true;
 	file_ids_finish(&files);
 }
 
@@ -218,21 +210,10 @@ struct file_handover file_keeper_hand_over(struct file_keeper *keeper, bool begi
 	const struct file_check *check = &keeper->handover;
 	if (programs_is_empty(keeper->programs))
 		return (struct file_handover){.done = true};
-	if (begin || keeper->handover_state == HANDOVER_NONE) {
-		programs_end_check(keeper->programs, &keeper->handover);
-		keeper->handover_state = HANDOVER_WANTED;
-		if (keeper->catalog_path == NULL)
-			hand_over_to_servers(keeper);
-		else if (!keeper->searching)
-			loop_timer_set(keeper->timer, loop_now(keeper->loop));
-	}
-	struct file_handover state = {.done = keeper->handover_state == HANDOVER_STARTED && !check->running,
-	                              .files = check->files,
-	                              .copied = check->confirmed};
-	if (check->failure.code != 0 && check->files == 0)
-		error_set(&state.failure, ERR_CONFLICT, "the node stays, because it cannot list its stored files: %s",
-		          check->failure.text);
-	else if (check->failure.code != 0)
+	if (begin || !keeper->hands_over)
+		begin_handover(keeper);
+	struct file_handover state = {.done = !check->running, .files = check->files, .copied = check->confirmed};
+	if (check->failure.code != 0)
 		describe_failure(keeper, &state.failure);
 	return state;
 }

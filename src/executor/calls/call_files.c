@@ -2,6 +2,7 @@
  * afterwards. Meanwhile the call is in the executor's `moving` list, and its timeouts do not run. */
 #include "base/memory.h"
 #include "executor/calls/call.h"
+#include "workflow/types/file_layout.h"
 
 static void enter(struct call *call, struct transfer *transfer)
 {
@@ -33,6 +34,19 @@ static void on_placed(void *owner, const char *failure, struct slice value)
 		pool_placed(call);
 }
 
+static void warn_of_unpaired_inputs(struct call *call)
+{
+	struct file_layout layout;
+	struct buffer line = BUFFER_EMPTY;
+	file_layout_init(&layout, call->process->argument_files, text_slice(call->args));
+	if (file_layout_warn(&layout, &line)) {
+		buffer_append_char(&line, '\n');
+		call_log(call, call->process->name, buffer_slice(&line));
+	}
+	buffer_finish(&line);
+	file_layout_finish(&layout);
+}
+
 bool call_place_files(struct call *call, const struct process_file *attachments, uint32_t count)
 {
 	struct arena arena = {0};
@@ -40,6 +54,8 @@ bool call_place_files(struct call *call, const struct process_file *attachments,
 	struct transfer *transfer = transfer_create(call->directory, on_placed, call);
 	struct process_file *inputs = file_values_as_attachments(call->process->argument_files, text_slice(call->args),
 	                                                         &arena, &input_count);
+	if (input_count > 2)
+		warn_of_unpaired_inputs(call);
 	/* The child of an isolated pool may be another user, who does not own the files of its calls. */
 	for (uint32_t i = 0; i < input_count && call->isolated && call->kind != CALL_EXEC; i++)
 		inputs[i].mode |= (inputs[i].mode & 0500) >> 3 | (inputs[i].mode & 0500) >> 6;

@@ -93,8 +93,6 @@ struct file_handover leaving_hand_over_files(struct node *node, bool begin)
 {
 	if (node->host->calls.hand_over_files == NULL)
 		return (struct file_handover){.done = true};
-	if (begin && !node->agent)
-		node_request_commit(node); /* the host reads the catalog's file */
 	return node->host->calls.hand_over_files(node->context, begin);
 }
 

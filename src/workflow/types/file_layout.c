@@ -51,6 +51,7 @@ static int by_stem_and_name(const void *left, const void *right)
 {
 	const struct layout_file *a = *(struct layout_file *const *)left, *b = *(struct layout_file *const *)right;
 	int order = strcmp(a->stem, b->stem);
+	order = order != 0 ? order : (a->repeats > b->repeats) - (a->repeats < b->repeats);
 	order = order != 0 ? order : strcmp(a->name, b->name);
 	return order != 0 ? order : (a > b) - (a < b);
 }
@@ -80,22 +81,71 @@ static void group_stem(struct layout_file **files, size_t count)
 	}
 }
 
-static void find_companions(struct layout_file *all, size_t count)
+/* Returns the files without companions, sorted. The caller frees the list. */
+static struct layout_file **list_single(struct layout_file *all, size_t count, size_t *ret_count)
 {
-	struct layout_file **single = mem_alloc(count * sizeof(void *));
-	size_t found = 0;
+	struct layout_file **single = mem_alloc((count + 1) * sizeof(void *));
+	*ret_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		if (all[i].first->next == NULL)
-			single[found++] = &all[i];
+			single[(*ret_count)++] = &all[i];
 	}
-	qsort(single, found, sizeof(void *), by_stem_and_name);
-	for (size_t begin = 0, end = 1; end <= found; end++) {
-		if (end < found && strcmp(single[end]->stem, single[begin]->stem) == 0)
+	qsort(single, *ret_count, sizeof(void *), by_stem_and_name);
+	return single;
+}
+
+static void find_companions(struct layout_file *all, size_t count)
+{
+	struct layout_file **single = list_single(all, count, &count);
+	for (size_t begin = 0, end = 1; end <= count; end++) {
+		if (end < count && strcmp(single[end]->stem, single[begin]->stem) == 0 &&
+		    single[end]->repeats == single[begin]->repeats)
 			continue;
-		group_stem(single + begin, end - begin);
+		if (single[begin]->repeats != 1)
+			group_stem(single + begin, end - begin);
 		begin = end;
 	}
 	mem_free(single);
+}
+
+static void count_repeats(struct layout_file *all, size_t count)
+{
+	struct layout_file **single = list_single(all, count, &count);
+	for (size_t begin = 0, end = 1; end <= count; end++) {
+		if (end < count && strcmp(single[end]->name, single[begin]->name) == 0)
+			continue;
+		for (size_t repeats = end - begin; begin < end; begin++)
+			single[begin]->repeats = repeats;
+	}
+	mem_free(single);
+}
+
+bool file_layout_warn(const struct file_layout *layout, struct buffer *out)
+{
+	size_t count;
+	struct layout_file **single = list_single(layout->all, layout->count, &count);
+	const struct layout_file *clashing = NULL;
+	size_t begin = 0, end = 1;
+	for (; end <= count; end++) {
+		if (end < count && strcmp(single[end]->stem, single[begin]->stem) == 0) {
+			if (strcmp(single[end]->name, single[end - 1]->name) == 0 &&
+			    !slice_equal(single[end]->value, single[end - 1]->value))
+				clashing = single[end];
+		} else if (clashing != NULL && strcmp(single[begin]->name, single[end - 1]->name) != 0) {
+			break;
+		} else {
+			clashing = NULL;
+			begin = end;
+		}
+	}
+	if (clashing != NULL)
+		buffer_format(out,
+		              "warning: there are several files %s, and %s may lie beside the wrong one; "
+		              "put those that belong together into one record",
+		              clashing->name,
+		              single[strcmp(single[begin]->name, clashing->name) != 0 ? begin : end - 1]->name);
+	mem_free(single);
+	return clashing != NULL;
 }
 
 /* A key can be any text, so it is escaped as in a URL. Different keys give different names. */
@@ -147,8 +197,11 @@ void file_layout_init(struct file_layout *layout, struct slice shape, struct sli
 {
 	*layout = (struct file_layout){0};
 	stored_values_map(shape, json, add_file, add_directory, layout, NULL);
-	if (layout->count > 0)
-		walk(layout, 0, json_trim(json), "", NULL);
+	if (layout->count == 0)
+		return;
+	walk(layout, 0, json_trim(json), "", NULL);
+	count_repeats(layout->all, layout->count);
+	find_companions(layout->all, layout->count);
 }
 
 void file_layout_finish(struct file_layout *layout)

@@ -3,11 +3,12 @@
  * Tools look for an index beside its file, so *companions* such as reads.bam and reads.bam.bai must share a directory.
  * They are found from the innermost record or list outwards. A name's *stem* ends at its first dot that is not leading.
  * If the files of a stem that have no companions yet have two or more names, each equally often, then the kth
- * occurrences of those names are companions. */
+ * occurrences of those names are companions. At last, the same holds for any names that are repeated equally often. */
 #ifndef CLUSTERD_WORKFLOW_FILE_LAYOUT_H
 #define CLUSTERD_WORKFLOW_FILE_LAYOUT_H
 
 #include "base/arena.h"
+#include "base/buffer.h"
 
 #include <stdint.h>
 
@@ -21,6 +22,7 @@ struct layout_file {
 	struct layout_file *next;  /* a list of them that begins at `first` */
 	const char *place;         /* the keys and indexes that lead to it, as in "/aligned/1/bam" */
 	const char *record;        /* the place of the record whose member it is; NULL: it is in none */
+	size_t repeats;            /* how many files with its name were left for the last rule */
 	uint32_t number;           /* see file_layout_number */
 	const char *path;          /* see file_layout_mirror */
 };
@@ -34,6 +36,8 @@ struct file_layout {
 
 void file_layout_init(struct file_layout *layout, struct slice shape, struct slice json);
 void file_layout_finish(struct file_layout *layout);
+/* Appends a warning and returns true if a file may belong to any of several others that have one name. */
+bool file_layout_warn(const struct file_layout *layout, struct buffer *out);
 /* Sets the `number` of each file's directory. The nth different value with a name gets n, except that companions which
  * this would separate go to one directory that has no other file of their stem. */
 void file_layout_number(struct file_layout *layout);

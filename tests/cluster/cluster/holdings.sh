@@ -60,8 +60,10 @@ stop_member b
 restart b --join "$(address_of a)"
 until_true "b is back" all_see 2 alive a b
 of b status --wait >/dev/null
+of a file put "$work/steps.flow" >/dev/null || fail "cannot upload to a server"
 of b member leave a || fail "a cannot leave"
 cmp "$work/large" "$work/b/programs/$hash" || fail "b lacks the file"
+of b file get "$(sha256sum <"$work/steps.flow" | cut -d ' ' -f 1)" >/dev/null || fail "an upload has left with its server"
 
 start c --role agent --join "$(address_of b)"
 of c status --wait >/dev/null

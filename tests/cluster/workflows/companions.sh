@@ -39,5 +39,15 @@ has "a directory with other entries is named" "$said" "such as flat/qc/logs/a"
 has "and so is a series that continues" "$said" "flat/s-2.bam is not part of this result"
 has "also in a tree" "$said" "tree/aligned has entries that are not part"
 same "nothing is deleted" "$(cat flat/s.bam flat/qc/logs/a flat/s-3.bam tree/aligned/2/s.bam | xargs)" "b cc cc"
+
+cat >unpaired.flow <<'END'
+import File
+process Use(all: [File]) -> () { exec = ["true"] }
+workflow Unpaired(all: [File]) -> [File] { all after Use(all) }
+END
+warning="several files s.bam, and s.bam.bai may lie beside the wrong one"
+has "a download warns if it cannot pair them" "$(ctl run unpaired.flow --output-dir unpaired \
+	'["tree/aligned/0/s.bam", "tree/aligned/2/s.bam", "tree/aligned/2/s.bam.bai"]' 2>&1)" "$warning"
+has "and so does the log of a step" "$(ctl workflow logs 4 2>&1)" "$warning"
 stop_node
 finish

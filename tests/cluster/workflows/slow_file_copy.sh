@@ -1,5 +1,6 @@
 #!/bin/bash
 # A write waits for a file whose copying takes longer than the usual limit of 10 s, unless its client has given up.
+# The first upload of a command does not expire during the second.
 if [ "${3:-}" != inside ]; then
 	unshare --net true 2>/dev/null || { echo "skipped: no network namespaces" && exit 77; }
 	exec unshare --net bash "$0" "$1" "$2" inside
@@ -29,4 +30,10 @@ of a kv put abandoned later >/dev/null || fail "a write without a file fails"
 wait $over_http || fail "the HTTP request has not waited for the copy"
 cmp "$work/large" "$work/a/programs/$(sha256sum <"$work/large" | cut -c 1-64)" || fail "the server lacks the file"
 same "an abandoned write does not replace a later one" "$(of a kv get abandoned)" later
+
+start c --program-kept 4s
+printf 'import File\nworkflow Main(small: File, large: File) -> Number { small.size }' >"$work/two.flow"
+echo small >"$work/small"
+same "a slow upload keeps the earlier ones" "$(CLUSTERD_ADDRESS=$(address_of c) CLUSTERD_TOKEN=$(cat "$work/c/token") \
+	"$CLUSTERCTL" run "$work/two.flow" "$work/small" "$work/large")" 6
 finish

@@ -12,7 +12,8 @@
 #include <stdio.h>
 
 /* The files of these tests differ in their first digit. */
-#define REST "00000000000000000000000000000000000000000000000000000000000000f"
+#define ZEROS "00000000000000000000000000000000000000000000000000000000000000"
+#define REST ZEROS "f"
 #define VALUE(digit) "{\"name\":\"a\",\"size\":5,\"sha256\":\"" #digit REST "\"}"
 #define SPACED(digit) "{\"name\": \"a\", \"size\": 5, \"sha256\": \"" #digit REST "\"}"
 #define KEPT_MS 1000
@@ -40,6 +41,7 @@ static void a_mention_has_many_spellings(void **state)
 	assert_int_equal(count_mentions("\\u0022sha256\\u0022:\\u00221" REST), 1);
 	assert_int_equal(count_mentions("\"\\u0073ha2\\u00356\":\"\\u0031" REST "\""), 1);
 	assert_int_equal(count_mentions("{'SHA256': '1" REST "'} sha256=1" REST " sha256:1" REST), 3);
+	assert_int_equal(count_mentions("\"sha256\"=>\"1" ZEROS "F\""), 1);
 	assert_int_equal(count_mentions("sha256: 1" REST "0"), 0);
 	assert_int_equal(count_mentions("the sha256: " REST), 0);
 	assert_int_equal(count_mentions("{\"hash\":\"1" REST "\",\"kind\":\"sha256\\"), 0);
@@ -103,6 +105,8 @@ static void only_a_recorded_hash_or_a_compact_file_of_an_instance_can_be_lost(vo
 	assert_string_equal(kept_and_required(fixture), "1234 4");
 	records(fixture, FILE_STORED, '3');
 	assert_string_equal(kept_and_required(fixture), "1234 34");
+	starts(fixture, "Chain", "{\"x\":{\"name\":\"a\",\"size\":5,\"SHA256\":\"6" REST "\"}}");
+	assert_string_equal(kept_and_required(fixture), "12346 34");
 }
 
 static void a_row_lasts_as_long_as_the_nodes_keep_its_file(void **state)

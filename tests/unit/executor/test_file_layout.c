@@ -57,6 +57,7 @@ static void companions_are_found_from_the_inside(void **state)
 	assert_layout("[{'d':true,'i':true}]", "[{'d':<x 1>,'i':null},{'d':<x 2>,'i':<x.i 1>}]", "122",
 	              "0/x 1/x 1/x.i");
 	assert_layout("[true]", "[<x 1>,<x 2>,<x.i 1>]", "121", "0/x 1/x 2/x.i");
+	assert_layout("[true]", "[<x 1>,<x 2>,<x.i 1>,<x.i 1>,<x.b 1>]", "12121", "0/x 1/x 0/x.i 1/x.i 4/x.b");
 	assert_layout("[true]", "[<.x 1>,<.y 1>,<.x 2>,<.y 1>]", "1121", "0/.x 1/.y 2/.x 3/.y");
 }
 

@@ -181,6 +181,10 @@ static int save_result(struct context *context, struct slice shape, struct slice
 		warn_of_other_entries(&saving, saving.made[i]);
 	for (size_t i = 0; i < saving.layout.count && code == 0 && !mirrors; i++)
 		warn_of_numbering(&saving, &saving.layout.all[i]);
+	struct buffer warning = BUFFER_EMPTY;
+	if (code == 0 && !mirrors && file_layout_warn(&saving.layout, &warning))
+		print_error("%s", buffer_string(&warning));
+	buffer_finish(&warning);
 	mem_free(saving.made);
 	name_map_finish(&saving.saved);
 	file_layout_finish(&saving.layout);

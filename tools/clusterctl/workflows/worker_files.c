@@ -52,6 +52,7 @@ void worker_files_run(struct worker_files *files)
 		for (size_t k = 0; k < transfer->count && code == 0 && transfer->done != NULL; k++)
 			code = transfer->collects ? collect(context, transfer, &transfer->items[k])
 			                          : place(context, transfer, &transfer->items[k]);
+		forget_uploads();
 		transfer_finish(transfer, code != 0 ? context->error.text : NULL);
 	}
 	files->count = 0;
