@@ -39,9 +39,11 @@ static struct verdict_facts rollout_facts(const struct node *node, const struct 
 	};
 	if (job->definition->job->project.size != 0 && job_kind(job) != JOB_WORKER)
 		catalog_awaited_read(node->catalog, job->definition->name, job->id, &facts.awaited);
-	if (facts.awaited.retries > 0 && facts.falls_back && rollout->state == ROLLOUT_RUNNING)
-		catalog_startup_read(node->catalog, job->definition->name, rollout->previous->version,
-		                     &facts.previous_startup);
+	if (facts.awaited.retries > 0 && rollout->state == ROLLOUT_RUNNING) {
+		/* A version that starts again, as in a restart, is compared with its own first start. */
+		const struct definition *before = facts.falls_back ? rollout->previous : job->definition;
+		catalog_startup_read(node->catalog, before->name, before->version, &facts.previous_startup);
+	}
 	return facts;
 }
 

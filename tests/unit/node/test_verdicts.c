@@ -127,6 +127,18 @@ static void an_update_gets_twice_the_time_of_its_predecessor(void **state)
 	assert_undone_after(world, WEB("newer", CHECKED "count = 2"), 20000);
 }
 
+static void a_restart_gets_twice_the_time_of_the_first_start(void **state)
+{
+	struct placing_world *world = serve_after(state, 10000);
+	struct project_change restart = {
+		.name = SLICE("shop"), .action = PROJECT_RESTART, .awaited = SLICE(WAITS("false"))};
+	change(world, "", restart);
+	PASS(world, 19000, .unhealthy = 1);
+	assert_verdict(world, "not_healthy_yet", "not healthy");
+	PASS(world, 3500, .unhealthy = 1);
+	assert_verdict(world, "unhealthy", "healthcheck");
+}
+
 static void a_slow_predecessor_does_not_extend_the_deadline(void **state)
 {
 	assert_undone_after(serve_after(state, 70000), WEB("new", CHECKED), 100000);
@@ -261,6 +273,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(an_awaited_unhealthy_update_is_undone),
 		TEST(an_update_gets_twice_the_time_of_its_predecessor),
+		TEST(a_restart_gets_twice_the_time_of_the_first_start),
 		TEST(a_slow_predecessor_does_not_extend_the_deadline),
 		TEST(another_update_has_until_its_deadline),
 		TEST(an_unhealthy_update_that_is_kept_can_still_succeed),

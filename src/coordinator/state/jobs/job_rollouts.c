@@ -368,6 +368,9 @@ static int restart(struct machine *machine, struct job *job)
 	const struct rollout *rollout = &job->rollout;
 	if (job_kind(job) == JOB_WORKER)
 		return restart_builds(machine, job);
+	int code = verdict_keep_startup(machine, job, NULL);
+	if (code != 0)
+		return code;
 	bool updating = rollout_is_unfinished_update(rollout) && rollout->previous != job->definition;
 	return start(machine, job, updating ? ROLLOUT_KIND_UPDATE : ROLLOUT_KIND_RESTART, rollout->previous, true);
 }
