@@ -105,6 +105,15 @@ test("a description has the codes and details of errors, and none of their other
   assert.match(describe(failure).extras, /^,"details":{"n":1}/);
 });
 
+test("the message for a thrown object is one line", () => {
+  const reason = { code: 7, key: "private" };
+  const deep = { error: { error: { error: { error: reason } } } };
+  for (const thrown of [deep, { errors: Array(30).fill(reason) }, { error: new Error("a\nb"), code: 7 }]) {
+    assert.match(describe(thrown).message, /^{ error.*code: 7.*}$/);
+    assert.doesNotMatch(describe(thrown).message, /private/);
+  }
+});
+
 test("a thrown object keeps the reason under its error or errors, and nothing else there", () => {
   const reason = { code: "declined", type: "card", status: 402, reason: "funds", message: "no" };
   const error = { ...reason, key: "private", request: { code: "private" } };

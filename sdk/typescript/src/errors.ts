@@ -241,7 +241,7 @@ function isError(thrown: unknown): thrown is Error {
   return thrown instanceof Error || types.isNativeError(thrown);
 }
 
-const ONE_LINE = { depth: 4, breakLength: Infinity };
+const ONE_LINE = { depth: 4, breakLength: Infinity, compact: true };
 const REASON_HOLDERS = ["error", "errors"];
 const REASON_MEMBERS = ["code", "type", "status", "reason", "message"];
 
@@ -275,7 +275,7 @@ function outline(value: unknown, depth: number, holdsReason = false): unknown {
 }
 
 function show(value: unknown): string {
-  return inspect(outline(value, 0), ONE_LINE);
+  return inspect(outline(value, 0), ONE_LINE).replace(/[\r\n]\s*/g, " "); // An error inside may have several lines.
 }
 
 /** The AggregateError of a refused connection has no message of its own. */
