@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, Encryption, Worker } from "clusterd";
 import { z } from "zod";
 
-const { EVENTS, KEY, OPTIONS = "{}" } = process.env;
+const { CLEAN_UP, EVENTS, KEY, OPTIONS = "{}" } = process.env;
 const kept = [];
 const note = (...event) => appendFileSync(EVENTS, `${JSON.stringify(event)}\n`);
 const failed = ({ name, cause, attempt, willRetry, error }) =>
@@ -34,3 +34,5 @@ worker.workflow("Counts", async (ctx) => {
   return ctx.run("parse", () => BigInt(`private-${number}`), { retries: 0 });
 });
 await worker.run();
+note("returned");
+while (CLEAN_UP && !existsSync(`${EVENTS}.${CLEAN_UP}`)) await sleep(10);

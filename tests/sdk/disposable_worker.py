@@ -70,4 +70,8 @@ async def counts(ctx) -> int:
     return await ctx.run("parse", int, f"private-{number}", retries=0)
 
 
-worker.run()
+try:
+    worker.run()
+finally:
+    note("returned")
+    wait_for(os.environ.get("CLEAN_UP"))

@@ -88,6 +88,11 @@ def shorten() -> int:
 async def shorten_async() -> int:
     return shorten()
 
+@worker.task
+def replace() -> int:
+    decimal.setcontext(decimal.Context(prec=6))
+    return 6
+
 if __name__ == "__main__":
     worker.run()
 """
@@ -105,10 +110,10 @@ def test_a_change_of_the_decimal_context_lasts_or_is_reported_once(tmp_path, sha
         try:
             until(lambda: node.client.workers() or worker.poll() is not None)
             node.client.run("Divide")
-            seen = [node.client.run(name) for name in ("Shorten", "ShortenAsync", "Shorten")]
+            seen = [node.client.run(name) for name in ("Shorten", "ShortenAsync", "Shorten", "Replace", "Shorten")]
         finally:
             worker.terminate()
             printed = worker.communicate()[1]
-    assert seen == ([27, 26, 25] if shares else [27, 27, 27])
+    assert seen == ([27, 26, 25, 6, 5] if shares else [27, 27, 27, 6, 27])
     warned = [line.split()[0] for line in printed.splitlines() if "share_decimal_context=True" in line]
-    assert warned == ([] if shares else ["Shorten", "ShortenAsync"])
+    assert warned == ([] if shares else ["Shorten", "ShortenAsync", "Replace"])

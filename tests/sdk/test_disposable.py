@@ -183,6 +183,25 @@ def test_a_retry_waits_until_the_stuck_worker_has_exited(cluster, capfd):
     assert cluster.began().count("stuck") == 2
 
 
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_a_retry_waits_while_the_program_cleans_up(cluster, monkeypatch, is_stopped):
+    monkeypatch.setenv("CLEAN_UP", "endless")
+    client, stuck = cluster.client, cluster.start(exit_when_stuck=True)
+    client.start("HangTwice", {"name": "stuck", "gate": "later"})
+    until(cluster.began)
+    if is_stopped:
+        stuck.terminate()
+    until(lambda: cluster.events("returned"))
+    cluster.start()
+    if is_stopped:
+        client.run("Stray", {"text": "1"})  # The other worker is ready.
+        until(lambda: client.count(waiting="stopping") or len(cluster.began()) == 2)
+        assert len(cluster.began()) == 1
+        cluster.open("later")
+    until(lambda: len(cluster.began()) == 2)
+    assert stuck.poll() == (None if is_stopped else 79)
+
+
 def test_a_deployed_worker_with_a_codec_prints_no_value(cluster):
     cluster.deploy({}, KEY=KEY)
     with clusterd.Client(data_dir=cluster.node.directory, codec=Encryption(KEY)) as client:

@@ -13,7 +13,7 @@ import functools
 import sys
 
 from .logs import Public, log
-from .settings import have_same_settings
+from .settings import copy_settings, have_same_settings
 
 # Each of these opens a new connection for a thread that has none. Database connections are not in the context.
 DJANGO_HANDLERS = (("django.core.cache", "caches"), ("django.tasks", "task_backends"))
@@ -30,18 +30,22 @@ def shares_decimals() -> bool:
     return bool(_shared.get())
 
 
-def warn_of_lost_decimals(initial: decimal.Context, step: str) -> None:
-    if not have_same_settings(decimal.getcontext(), initial):
+def keep_decimals_or_warn(initial: decimal.Context, step: str) -> None:
+    if have_same_settings(decimal.getcontext(), initial):
+        return
+    if initial in _shared.get():  # The attempt has replaced it with `setcontext`.
+        copy_settings(decimal.getcontext(), initial)
+    else:
         with contextlib.suppress(ValueError):  # Logging raises it if the step has closed sys.stderr.
             _warn_once(step)
 
 
 @functools.lru_cache(maxsize=256)
 def _warn_once(step: str) -> None:
+    advice = "" if shares_decimals() else ". To keep such changes, use Worker(share_decimal_context=True)"
     log.warning(
         "%s has changed its decimal context, which later attempts do not see. Set it before the worker runs, or use "
-        "decimal.localcontext(). To keep changes to decimal.getcontext(), use Worker(share_decimal_context=True)",
-        Public(step),
+        "decimal.localcontext()%s", Public(step), Public(advice),
     )
 
 

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Union
 
 from . import failures
-from .attempt_context import separate, warn_of_lost_decimals
+from .attempt_context import keep_decimals_or_warn, separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
 from .definitions import Definition
@@ -76,6 +76,7 @@ class Call:
     _is_cancelled = False
     _has_timed_out = False  # The cluster has cancelled it for that reason.
     _has_crashed = False  # Its child process has died.
+    _is_executing = False  # Its code runs in this process. This stays correct after the worker's loop has ended.
     _is_reported = False  # The middleware has been told of its failure.
     _chunks = Output(None)
     # Only a run has these:
@@ -323,21 +324,24 @@ class Code:
     def work(self) -> Any:
         """Returns the result, or what the function has returned if that must be awaited."""
         self.call.enter()
+        self.call._is_executing = True
         try:
             self._decimals = separate()
             output = self.function()
-            warn_of_lost_decimals(self._decimals, self.call.process)
+            keep_decimals_or_warn(self._decimals, self.call.process)
             is_awaitable = type(output) not in PLAIN and inspect.isawaitable(output)
             return output if is_awaitable else convert_output(self.convert, output)
         except BaseException as error:
             return self._failed(error)
+        finally:
+            self.call._is_executing = False
 
     async def work_async(self) -> Result:
         self.call.enter()
         try:
             self._decimals = separate()
             output = await (self.function() if self.awaitable is None else self.awaitable)
-            warn_of_lost_decimals(self._decimals, self.call.process)
+            keep_decimals_or_warn(self._decimals, self.call.process)
             return convert_output(self.convert, output)
         except GeneratorExit:
             raise
@@ -351,7 +355,7 @@ class Code:
             return self._failed(error)
 
     def _failed(self, error: BaseException) -> Result:
-        warn_of_lost_decimals(self._decimals, self.call.process)
+        keep_decimals_or_warn(self._decimals, self.call.process)
         if not isinstance(error, (NonRetryableError, RetryableError)):
             with contextlib.suppress(ValueError):  # Logging raises it if a step has closed sys.stderr.
                 log.error("%s failed in workflow %d", Public(self.call.process), self.call.instance, exc_info=error)

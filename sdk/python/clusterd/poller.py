@@ -24,6 +24,7 @@ import math
 import os
 import re
 import socket
+import threading
 import time
 import uuid
 from typing import Any, Collection, Mapping
@@ -51,6 +52,7 @@ BATCH_BYTES = 1 << 18
 # How long a stopping worker with nothing left to run tries to report, without and with a node that responds.
 UNREACHABLE_SECONDS = 5.0
 UNTAKEN_SECONDS = 20.0
+HOLD_SECONDS = 0.25  # Between the polls of a worker that has ended, while code that has timed out still runs.
 SLOWEST_BYTES_PER_SECOND = 1 << 16
 HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, which an old node names as unknown.
 
@@ -237,8 +239,33 @@ class Poller:
                 self._runner.cancel(call_id)
             self._workflows.close()
             self._polls.clear()
-            await asyncio.wait([self._leave(each) for each in (self._pinned, self._former) if each])
+            # Only leaving tells the node that calls which are still held were not lost in a crash.
+            if self._lists_overdue and self._protocol == 2 and not self._held and self._still_executing():
+                threading.Thread(target=self._hold_retries, name="clusterd-retries", daemon=True).start()
+            else:
+                await asyncio.wait([self._leave(each) for each in (self._pinned, self._former) if each])
             await self._runner.reporter.finish()
+
+    def _still_executing(self) -> list[str]:
+        steps = {(call.instance, call.ref) for call in self._runner.deadlines.copy() if call._is_executing}
+        return [call_id for call_id, step in self._stopping.items() if step in steps]
+
+    def _hold_retries(self) -> None:
+        """Leaves when the code has ended. If the process exits first, the node notices the closed connection."""
+        members = {"worker": self._worker, "processes": self._leaving, "concurrency": 0, "wait": "0ms"}
+        members.update(self._task, host=socket.gethostname(), pid=os.getpid())
+        while True:
+            stopping = self._still_executing()
+            try:
+                self._pinned.post(POLL_PATH, encode({**members, "stopping": stopping, "leave": not stopping}), 2.0)
+            except FAILURES as error:
+                if not is_temporary(error):
+                    return log.warning("retries no longer wait for this worker's stuck steps: %s", error)
+                self._transport.fail_over(self._pinned.node)
+                self._pinned = Pinned(self._transport, self._transport.node)
+            if not stopping:
+                return
+            time.sleep(HOLD_SECONDS)
 
     def _wake(self, _: object = None) -> None:
         if not self._is_woken:

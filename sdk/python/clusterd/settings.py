@@ -6,7 +6,8 @@ A function begins with the default settings, so that every worker replays it ali
 import decimal
 import operator
 
-_settings = operator.attrgetter("prec", "rounding", "Emin", "Emax", "capitals", "clamp", "traps")
+_NAMES = "prec", "rounding", "Emin", "Emax", "capitals", "clamp", "traps"
+_settings = operator.attrgetter(*_NAMES)
 
 
 class InitialDecimals(decimal.Context):
@@ -15,6 +16,11 @@ class InitialDecimals(decimal.Context):
 
 def have_same_settings(one: decimal.Context, other: decimal.Context) -> bool:
     return _settings(one) == _settings(other)
+
+
+def copy_settings(source: decimal.Context, target: decimal.Context) -> None:
+    for name, value in zip(_NAMES, _settings(source.copy())):
+        setattr(target, name, value)
 
 
 def is_initial(value: object) -> bool:

@@ -121,6 +121,7 @@ class StepLoop:
 
     async def _run(self, attempt: Attempt) -> None:
         call, loop, result, threads = attempt.call, self._loop, None, StepThreads()
+        call._is_executing = True
         try:
             self._tasks[call] = asyncio.current_task(loop)
             self.starting.remove(call)
@@ -135,7 +136,9 @@ class StepLoop:
             del self._tasks[call]
             if not self._tasks:
                 self._release_factory()
-            if call._is_cancelled and threads.running:
+            call._is_executing = call._is_cancelled and bool(threads.running)
+            if call._is_executing:
+                threads.when_done(lambda: setattr(call, "_is_executing", False))
                 threads.when_done(lambda: self._to_worker.send(attempt.resume, result))
             elif self._tasks:
                 self._to_worker.send(attempt.resume, result)

@@ -83,7 +83,7 @@ class Worker:
             cancellation, a crash or a limit then ends only that child. Each child imports the program again. Workflow
             functions and `ctx.run` stay in this process, and `concurrency` applies only to them.
         share_decimal_context: The attempts in a process use one `decimal` context instead of copies, so that a change
-            to `decimal.getcontext()` lasts. It also reaches the attempts that are running.
+            lasts. It also reaches the attempts that are running; that of `setcontext` does when its attempt ends.
     """
 
     def __init__(

@@ -18,7 +18,7 @@ import { ApiError, ClusterdError } from "./errors.js";
 import { printLog } from "./output.js";
 import type { Reporter } from "./reporting.js";
 import { isDebugged } from "./runtime.js";
-import { clearTimeout, setImmediate, setTimeout, steadyNow } from "./timers.js";
+import { clearTimeout, setImmediate, setTimeout, sleep, steadyNow } from "./timers.js";
 import {
   backoff,
   duration,
@@ -35,6 +35,7 @@ import { countPauses, setStandIn } from "./watchdog.js";
 const WAIT_MS = 4000;
 const TIMEOUT_MS = 7000;
 const GIVE_UP_MS = 10000; // How long a stopping worker tries to hand in its last results.
+const HOLD_MS = 250; // Between the polls of a worker that has ended, while code that has timed out still runs.
 const BATCH_CHARACTERS = 1 << 19;
 const LOG_CHARACTERS = 1 << 20; // The limit for logs that wait for a poll.
 
@@ -200,9 +201,37 @@ export class Poller {
       setStandIn(this.worker);
       clearTimeout(this.#backoff);
       clearTimeout(this.#beat?.timer);
+      // Only leaving tells the node that calls which are still held were not lost in a crash.
+      const holdsRetries = this.protocol >= 2 && this.#held.size === 0 && this.#lateCalls.size > 0;
       for (const call of this.#held.keys()) this.#forget(call);
-      await Promise.all([this.#leave(this.#pinned), this.#leaveFormer()]);
+      await Promise.all([holdsRetries ? this.#listLateCalls() : this.#leave(this.#pinned), this.#leaveFormer()]);
       this.#polls.abort();
+      if (holdsRetries) void this.#holdRetries();
+    }
+  }
+
+  /** Leaves when the code has ended. If the process exits first, the node notices the closed connection. */
+  async #holdRetries(): Promise<void> {
+    this.#polls = newController();
+    while (this.#lateCalls.size > 0) {
+      await sleep(HOLD_MS, undefined, { ref: false });
+      await this.#listLateCalls();
+    }
+    await this.#leave(this.#pinned);
+  }
+
+  async #listLateCalls(): Promise<void> {
+    const poll = { ...this.#introduction(), concurrency: 0, wait: "0ms", stopping: [...this.#lateCalls] };
+    try {
+      await this.#post(this.#pinned, JSON.stringify(poll), 2000);
+    } catch (error) {
+      if (isTemporary(error)) {
+        this.#transport.failOver(this.#node);
+        this.#pinned = new Pinned(this.#transport, this.#transport.node);
+      } else {
+        console.error(`warning: retries no longer wait for this worker's stuck steps: ${String(error)}`);
+        this.#lateCalls.clear();
+      }
     }
   }
 
