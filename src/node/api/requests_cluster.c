@@ -98,6 +98,15 @@ static uint64_t find_forgotten(const struct node *node, const char *who)
 	return 0;
 }
 
+static bool names_failed_node(const struct node *node, const char *name)
+{
+	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
+		if (!use->alive && strcmp(use->name, name) == 0)
+			return true;
+	}
+	return false;
+}
+
 /* Whom gossip does not know, and who has no seat: of that one there is only what is written down, and that goes, or will. */
 static void forget(const struct request *request, const char *who)
 {
@@ -109,6 +118,8 @@ static void forget(const struct request *request, const char *who)
 	json_integer(slice_of(who), 1, GOSSIP_ID_MAX, &wanted);
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		if (use->id != (uint64_t)wanted && strcmp(use->name, who) != 0)
+			continue;
+		if (use->alive && names_failed_node(node, who)) /* It has replaced the one that is meant. */
 			continue;
 		known = true;
 		roster_remove(node, use->id);
