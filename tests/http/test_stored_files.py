@@ -3,10 +3,11 @@
 import hashlib
 import json
 import os
+import time
 import unittest
 
 from file_cluster import FileTest
-from harness import until
+from harness import SLOWNESS, until
 
 
 class Writes(FileTest):
@@ -54,13 +55,21 @@ class Writes(FileTest):
 
 
 class Losses(FileTest):
-    options = ("--program-kept", "8s")
+    options = ("--program-kept", f"{8 * SLOWNESS}s")
 
     def at_risk(self):
         return self.node.sql("SELECT cause FROM problem WHERE kind = 'files_at_risk'")
 
     def backups(self):
         return sorted(row["state"] for row in self.rows("backup", "list") if row["location"] == "repository")
+
+    def test_a_retried_write_stays_refused_when_its_upload_would_have_expired(self):
+        self.begin_cluster("retry", 1)
+        file = self.upload()
+        self.agent.kill()
+        end = time.monotonic() + 13 * SLOWNESS
+        while time.monotonic() < end:
+            self.assertIn(file["sha256"], self.run_failing("kv", "put", "k", json.dumps(file)))
 
     def test_a_file_that_was_there_before_the_record_is_lost_until_it_is_given_up(self):
         os.environ["XDG_CACHE_HOME"] = str(self.root / "cache")

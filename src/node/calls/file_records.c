@@ -76,7 +76,8 @@ bool file_records_propose(struct node *node, enum stored_file_event event, const
 }
 
 /* Returns false if the mention is text. */
-static bool resolve_mention(struct node *node, struct file_id *mention, struct file_ids *expired)
+static bool resolve_mention(struct node *node, struct file_id *mention, struct file_ids *expired,
+                            struct file_ids *wanted)
 {
 	struct stored_file row = read_row(node, mention);
 	if (stored_file_has_expired(&row, node_time(node))) {
@@ -87,19 +88,23 @@ static bool resolve_mention(struct node *node, struct file_id *mention, struct f
 	if (row.state.size == 0 || slice_is(row.state, STORED_FORGOTTEN))
 		return may_lack_uploads(node);
 	mention->size = row.size;
+	file_ids_add(wanted, mention);
 	return true;
 }
 
 void file_records_resolve(struct node *node, struct file_ids *files)
 {
-	struct file_ids expired = {0};
+	struct file_ids expired = {0}, wanted = {0};
 	size_t kept = 0;
 	for (size_t i = 0; i < files->count; i++) {
-		if (files->all[i].size != FILE_SIZE_UNKNOWN || resolve_mention(node, &files->all[i], &expired))
+		if (files->all[i].size != FILE_SIZE_UNKNOWN || resolve_mention(node, &files->all[i], &expired, &wanted))
 			files->all[kept++] = files->all[i];
 	}
 	files->count = kept;
 	file_records_propose(node, FILE_UNUSED, &expired, 0);
+	/* If the copying fails, the row must not expire while the client retries, or the write would pass as text. */
+	file_records_propose(node, FILE_REFERENCED, &wanted, 0);
+	file_ids_finish(&wanted);
 	file_ids_finish(&expired);
 }
 

@@ -141,7 +141,7 @@ bool file_layout_warn(const struct file_layout *layout, struct buffer *out)
 	if (clashing != NULL)
 		buffer_format(out,
 		              "warning: there are several files %s, and %s may lie beside the wrong one; "
-		              "put those that belong together into one record",
+		              "give them different names, or a record each",
 		              clashing->name,
 		              single[strcmp(single[begin]->name, clashing->name) != 0 ? begin : end - 1]->name);
 	mem_free(single);
@@ -301,6 +301,16 @@ void file_layout_number(struct file_layout *layout)
 
 /* ---- Mirroring ---- */
 
+/* The file in whose directory this one lies. A path must not name another field or sample than the file's own. */
+static const struct layout_file *placed_with(const struct layout_file *file)
+{
+	const char *own = strrchr(file->place, '/'), *other = strrchr(file->first->place, '/');
+	bool are_siblings = own != NULL && other != NULL &&
+	                    slice_equal((struct slice){file->place, (size_t)(own - file->place)},
+	                                (struct slice){file->first->place, (size_t)(other - file->first->place)});
+	return are_siblings ? file->first : file;
+}
+
 void file_layout_mirror(struct file_layout *layout)
 {
 	struct name_map taken = {0}, clashing = {0};
@@ -311,7 +321,7 @@ void file_layout_mirror(struct file_layout *layout)
 			name_map_add(&taken, (struct slice){place, (size_t)(slash - place)}, layout);
 	}
 	for (size_t i = 0; i < layout->count; i++) {
-		const char *record = all[i].first->record;
+		const char *record = all[i].record;
 		if (record == NULL)
 			continue;
 		all[i].path = keep(layout, mem_format("%s/%s", record, all[i].name));
@@ -319,7 +329,7 @@ void file_layout_mirror(struct file_layout *layout)
 			name_map_add(&clashing, slice_of(record), layout);
 	}
 	for (size_t i = 0; i < layout->count; i++) {
-		const struct layout_file *first = all[i].first;
+		const struct layout_file *first = placed_with(&all[i]);
 		if (first->record == NULL || name_map_get(&clashing, slice_of(first->record)) != NULL)
 			all[i].path = keep(layout, mem_format("%s/%s", first->place, all[i].name));
 	}

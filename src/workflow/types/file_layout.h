@@ -42,7 +42,7 @@ bool file_layout_warn(const struct file_layout *layout, struct buffer *out);
  * this would separate go to one directory that has no other file of their stem. */
 void file_layout_number(struct file_layout *layout);
 /* Gives each file a `path` of its own that follows the structure of the value, such as "/aligned/1/sorted.bam". The
- * files of a record share its directory, unless names clash there. Companions lie with the first of them. */
+ * files of a record share its directory, unless names clash there. So do companions in one list. */
 void file_layout_mirror(struct file_layout *layout);
 
 #endif

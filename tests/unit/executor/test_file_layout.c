@@ -53,7 +53,7 @@ static void companions_are_found_from_the_inside(void **state)
 	(void)state;
 	assert_layout("[true]", "[<x 1>,<x.i 1>,<x 2>,<x.i 1>]", "1122", "0/x 0/x.i 2/x 2/x.i");
 	assert_layout("{'d':[true],'i':[true]}", "{'d':[<x.a 1>,<x.a 2>],'i':[<x.a.i 1>,<x.a.i 1>]}", "1212",
-	              "d/0/x.a d/1/x.a d/0/x.a.i d/1/x.a.i");
+	              "d/0/x.a d/1/x.a i/0/x.a.i i/1/x.a.i");
 	assert_layout("[{'d':true,'i':true}]", "[{'d':<x 1>,'i':null},{'d':<x 2>,'i':<x.i 1>}]", "122",
 	              "0/x 1/x 1/x.i");
 	assert_layout("[true]", "[<x 1>,<x 2>,<x.i 1>]", "121", "0/x 1/x 2/x.i");
