@@ -23,6 +23,22 @@
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
+/* Creating the tables takes longer than most tests, so a program does it only once. */
+static void put_empty_catalog(struct faulty_vfs *vfs, const char *name)
+{
+	static struct buffer bytes;
+	struct catalog *catalog;
+	struct error error = {0};
+	if (bytes.size == 0) {
+		if (catalog_open(name, "fixture", &catalog, &error) != 0)
+			node_fixture_fail("the catalog cannot be created: %s", error.text);
+		catalog_close(catalog);
+		faulty_vfs_read(vfs, name, 0, (size_t)faulty_vfs_size(vfs, name), &bytes);
+	}
+	if (faulty_vfs_size(vfs, name) < 0)
+		faulty_vfs_put(vfs, name, &bytes);
+}
+
 static void open_node(struct node_fixture *fixture)
 {
 	struct error error = {0};
@@ -86,6 +102,7 @@ static void init(struct node_fixture *fixture, uint32_t voters, uint32_t cpu)
 	fixture->cpu = cpu;
 	fixture->next_stream = 1;
 	fixture->vfs = faulty_vfs_create("fixture", true, 1);
+	put_empty_catalog(fixture->vfs, CATALOG);
 	open_node(fixture);
 	node_fixture_settle(fixture);
 }
@@ -524,6 +541,7 @@ void node_fixture_compare(struct node_fixture *fixture)
 	struct machine *machine;
 	struct error error = {0};
 	uint64_t hashes[2];
+	put_empty_catalog(fixture->vfs, REFERENCE);
 	if (catalog_open(REFERENCE, "fixture", &catalog, &error) != 0 || machine_create(catalog, &machine, &error) != 0)
 		node_fixture_fail("no second catalog: %s", error.text);
 	const struct command_member members[] = {{7, true}, {8, true}, {9, true}};
