@@ -184,7 +184,7 @@ def test_a_retry_waits_until_the_stuck_worker_has_exited(cluster, capfd):
 
 
 @pytest.mark.parametrize("is_stopped", [False, True])
-def test_a_retry_waits_while_the_program_cleans_up(cluster, monkeypatch, is_stopped):
+def test_a_retry_waits_for_the_clean_up_only_if_the_worker_retires(cluster, monkeypatch, is_stopped):
     monkeypatch.setenv("CLEAN_UP", "endless")
     client, stuck = cluster.client, cluster.start(exit_when_stuck=True)
     client.start("HangTwice", {"name": "stuck", "gate": "later"})
@@ -193,11 +193,6 @@ def test_a_retry_waits_while_the_program_cleans_up(cluster, monkeypatch, is_stop
         stuck.terminate()
     until(lambda: cluster.events("returned"))
     cluster.start()
-    if is_stopped:
-        client.run("Stray", {"text": "1"})  # The other worker is ready.
-        until(lambda: client.count(waiting="stopping") or len(cluster.began()) == 2)
-        assert len(cluster.began()) == 1
-        cluster.open("later")
     until(lambda: len(cluster.began()) == 2)
     assert stuck.poll() == (None if is_stopped else 79)
 

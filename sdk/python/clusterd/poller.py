@@ -240,7 +240,9 @@ class Poller:
             self._workflows.close()
             self._polls.clear()
             # Only leaving tells the node that calls which are still held were not lost in a crash.
-            if self._lists_overdue and self._protocol == 2 and not self._held and self._still_executing():
+            # Only a process that retires is sure to exit, so any other could hold a retry for ever.
+            may_hold = self.is_retiring and self._lists_overdue and self._protocol == 2
+            if may_hold and not self._held and self._still_executing():
                 threading.Thread(target=self._hold_retries, name="clusterd-retries", daemon=True).start()
             else:
                 await asyncio.wait([self._leave(each) for each in (self._pinned, self._former) if each])

@@ -202,7 +202,8 @@ export class Poller {
       clearTimeout(this.#backoff);
       clearTimeout(this.#beat?.timer);
       // Only leaving tells the node that calls which are still held were not lost in a crash.
-      const holdsRetries = this.protocol >= 2 && this.#held.size === 0 && this.#lateCalls.size > 0;
+      // Only a process that retires is sure to exit, so any other could hold a retry for ever.
+      const holdsRetries = this.isRetiring && this.protocol >= 2 && this.#held.size === 0 && this.#lateCalls.size > 0;
       for (const call of this.#held.keys()) this.#forget(call);
       await Promise.all([holdsRetries ? this.#listLateCalls() : this.#leave(this.#pinned), this.#leaveFormer()]);
       this.#polls.abort();

@@ -186,8 +186,12 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 	if (code != 0)
 		return code;
 	fprintf(stderr, "removed the failed member %s\n", name);
-	if (json_get_bool(holdings, "alive") && json_get_bool(holdings_of(context, name), "alive"))
-		return EXIT_DONE; /* these are the holdings of its successor */
+	if (json_get_bool(holdings, "alive") && json_get_bool(holdings_of(context, name), "alive")) {
+		print_error("warning: another member named %s counts as alive, so it stays. Use `member leave` on it, "
+		            "or repeat this command when it has failed",
+		            name);
+		return EXIT_DONE;
+	}
 	holdings_warn(context, name, holdings);
 	holdings_print(context, holdings, "tasks", "it stays listed until these tasks count as lost");
 	if (json_get_bool(holdings, "stored_files"))
