@@ -45,4 +45,13 @@ for count in 1 2; do
 done
 of a member remove e || fail "cannot remove e"
 learners_are 0 || fail "a failed member of that name has kept its seat"
+
+start e --join "$(address_of a)"
+until_true "e joins again" learners_are 1
+kill_member e
+rm -r "$work/e"
+until_true "and fails" all_see 1 failed a
+start e --join "$(address_of a)"
+until_true "its successor joins" learners_are 2
+has "a live member of the same name is reported" "$(of a member remove e 2>&1)" "another member named e counts as alive"
 finish
