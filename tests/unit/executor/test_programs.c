@@ -2,6 +2,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "net/jobs_pool.h"
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -332,14 +333,13 @@ static void wait_at_gate(struct job *job)
 {
 	char byte;
 	struct gate *gate = (struct gate *)job;
-	while (gate->descriptor >= 0 && read(gate->descriptor, &byte, 1) > 0)
+	while (read(gate->descriptor, &byte, 1) > 0)
 		;
 }
 
 static void note_passed(struct job *job)
 {
 	((struct gate *)job)->passed++;
-	loop_stop(fixture.loop);
 }
 
 static void what_a_removed_file_takes_is_given_back_by_the_thread(void **state)
@@ -348,15 +348,21 @@ static void what_a_removed_file_takes_is_given_back_by_the_thread(void **state)
 	(void)state;
 	assert_int_equal(send_from(begin(), 0), 0);
 	assert_int_equal(pipe(ends), 0);
-	struct gate closed = {.job = {.run = wait_at_gate, .done = note_passed}, .descriptor = ends[0]};
-	struct gate behind = {.job = {.run = wait_at_gate, .done = note_passed}, .descriptor = -1};
-	jobs_give(fixture.stores[0]->jobs, &closed.job);
+	struct jobs *jobs = fixture.stores[0]->jobs;
+	struct gate closed[JOBS_THREADS_MAX]; /* they hold every thread of the pool */
+	for (size_t i = 0; i < JOBS_THREADS_MAX; i++) {
+		closed[i] = (struct gate){.job = {.run = wait_at_gate, .done = note_passed}, .descriptor = ends[0]};
+		jobs_give(jobs, &closed[i].job);
+	}
 	programs_closed(fixture.stores[0], ALICE);
 	int there = files_in(0, "");
 	int without_a_name = files_without_a_name();
-	jobs_give(fixture.stores[0]->jobs, &behind.job);
 	close(ends[1]);
-	run_until(&behind.passed, 0);
+	while (!jobs_idle(jobs)) {
+		jobs_wait(jobs);
+		jobs_collect(jobs);
+	}
+	assert_int_equal(closed[0].passed, 1);
 	assert_int_equal(there, 0);
 	assert_int_equal(without_a_name, 1);
 	assert_int_equal(files_without_a_name(), 0);
