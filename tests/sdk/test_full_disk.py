@@ -32,7 +32,9 @@ def until(condition: Callable[[], bool]) -> None:
 
 def fill(node: Node, free: int) -> None:
     node.client.count()  # A query makes the node write its catalog first.
-    (node.directory.parent / "filler").write_bytes(bytes(shutil.disk_usage(node.directory).free - free))
+    with open(node.directory.parent / "filler", "wb", buffering=0) as filler:
+        while (excess := shutil.disk_usage(node.directory).free - free) > 0:  # The node may write meanwhile.
+            filler.write(bytes(min(excess, 64 << 10)))
     until(lambda: "rejecting new work" in (node.directory.parent / "log").read_text())
 
 
