@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+import signal
 import subprocess
 import time
 from pathlib import Path
@@ -32,9 +34,14 @@ def until(condition: Callable[[], bool]) -> None:
 
 def fill(node: Node, free: int) -> None:
     node.client.count()  # A query makes the node write its catalog first.
-    with open(node.directory.parent / "filler", "wb", buffering=0) as filler:
-        while (excess := shutil.disk_usage(node.directory).free - free) > 0:  # The node may write meanwhile.
-            filler.write(bytes(min(excess, 64 << 10)))
+    pid = int((node.directory / "lock").read_text())
+    os.kill(pid, signal.SIGSTOP)  # It must not measure a disk that is half filled.
+    try:
+        with open(node.directory.parent / "filler", "wb", buffering=0) as filler:
+            while (excess := shutil.disk_usage(node.directory).free - free) > 0:  # Its last write may still end.
+                filler.write(bytes(min(excess, 1 << 20)))
+    finally:
+        os.kill(pid, signal.SIGCONT)
     until(lambda: "rejecting new work" in (node.directory.parent / "log").read_text())
 
 
