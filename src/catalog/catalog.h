@@ -250,11 +250,13 @@ struct catalog_node {
 	bool eligible;     /* only read: catalog_node_put leaves it alone, new ones are */
 	struct slice drain; /* only read: draining, drained; NULL: neither */
 	msec drain_until_ms;
+	struct slice resources; /* only read: a JSON object; NULL: none */
 };
 int catalog_node_put(struct catalog *catalog, const struct catalog_node *node);
 int catalog_node_delete(struct catalog *catalog, uint64_t id);
 int catalog_node_eligible(struct catalog *catalog, uint64_t id, bool eligible);
 int catalog_node_drain(struct catalog *catalog, uint64_t id, struct slice drain, msec until); /* NULL: none */
+int catalog_node_resources(struct catalog *catalog, uint64_t id, struct slice resources); /* empty: none */
 int catalog_nodes(struct catalog *catalog, void (*each)(void *context, const struct catalog_node *node), void *context);
 
 /* --- keys and leases (keys.c) --------------------------------------------------------------------------------------- */
@@ -367,6 +369,10 @@ struct catalog_allocation {
 	uint32_t failures;
 	msec window_ms;
 	bool backup_stop; /* it has ended because a backup stopped it */
+	struct slice resources; /* a JSON object; NULL: none */
+	uint32_t cpu;           /* these two as it asked for them; 0: NULL */
+	uint64_t memory;
+	uint64_t cpu_ms, peak_memory; /* NULL if the second is 0 */
 };
 int catalog_allocation_put(struct catalog *catalog, const struct catalog_allocation *allocation);
 /* Those that have not finished, by id. */

@@ -56,6 +56,7 @@ static const char *const tables[] = {
 	"SELECT * FROM job ORDER BY id",
 	"SELECT * FROM allocation ORDER BY id",
 	"SELECT * FROM job_task ORDER BY job, task",
+	"SELECT * FROM incomplete_task ORDER BY job, first_task",
 	"SELECT * FROM rollout ORDER BY job",
 	"SELECT * FROM verdict ORDER BY job",
 	"SELECT * FROM waiting_part ORDER BY seq",

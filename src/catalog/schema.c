@@ -26,6 +26,7 @@
 #include "catalog/schema9/calls.h"
 #include "catalog/schema9/verdicts.h"
 #include "catalog/schema10/files.h"
+#include "catalog/schema10/jobs.h"
 
 #include <assert.h>
 
@@ -495,6 +496,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 10. The same holds for version 9. */
 	SCHEMA_10_FILES
+	SCHEMA_10_JOBS
 };
 
 const char *schema_migration(int version)

@@ -37,7 +37,7 @@
 	"finished_ms, next_task, parent, instance, ref, attempt, output, priority, next_ms"
 #define ALLOCATION_COLUMNS \
 	"id, job, task, version, node, state, attempt, ports, healthy, exit_code, exit_signal, error, placed_ms, started_ms, " \
-	"finished_ms, registered, stopping, failures, window_ms, backup_stop, serving"
+	"finished_ms, registered, stopping, failures, window_ms, backup_stop, serving, resources, cpu, memory, cpu_ms, peak_memory"
 
 /* Whatever gives several rows has a total order. */
 static const char *const texts[STATEMENT_COUNT] = {
@@ -221,7 +221,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_LEASE_KEY_INSERT] = "INSERT OR REPLACE INTO lease_key (lease, key) VALUES (?1, ?2)",
 	[STATEMENT_LEASE_KEY_DELETE] = "DELETE FROM lease_key WHERE lease = ?1 AND key = ?2",
 	[STATEMENT_LEASE_KEY_FIRST] = "SELECT key FROM lease_key WHERE lease = ?1 ORDER BY key LIMIT 1",
-	[STATEMENT_NODES] = "SELECT " NODE_COLUMNS ", eligible, drain, drain_until_ms FROM node ORDER BY id",
+	[STATEMENT_NODES] = "SELECT " NODE_COLUMNS ", eligible, drain, drain_until_ms, resources FROM node ORDER BY id",
 	[STATEMENT_JOB_INSERT] = "INSERT INTO job (" JOB_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"
 				 " ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, ?24)",
 	[STATEMENT_JOB_UPDATE] = "UPDATE job SET version = ?2, state = ?3, error = ?4, count = ?5, running = ?6, completed = ?7,"
@@ -238,7 +238,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 				  " WHERE NOT EXISTS (SELECT 1 FROM allocation WHERE job = old.id))",
 	[STATEMENT_JOB_EXPIRED] = "SELECT 1 FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT " LIMIT 1",
 	[STATEMENT_ALLOCATION_PUT] = "INSERT OR REPLACE INTO allocation (" ALLOCATION_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6,"
-				     " ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21)",
+				     " ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, ?24, ?25, ?26)",
 	[STATEMENT_ALLOCATIONS_OPEN] = "SELECT " ALLOCATION_COLUMNS " FROM allocation WHERE finished_ms IS NULL ORDER BY id",
 	[STATEMENT_ALLOCATIONS_EXPIRE] = "DELETE FROM allocation WHERE id IN (SELECT id FROM allocation"
 					 " INDEXED BY allocation_finished WHERE finished_ms < ?1 ORDER BY finished_ms, id LIMIT ?2)",

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_COORDINATOR_ASSIGNMENT_H
 #define CLUSTERD_COORDINATOR_ASSIGNMENT_H
 
+#include "base/program_usage.h"
 #include "base/volume_stamp.h"
 #include "workflow/job.h"
 
@@ -79,6 +80,7 @@ struct allocation_report {
 	msec ended_ms;
 	enum task_outcome outcome; /* ENDED with exit code 0, when the order asked for its output */
 	struct slice output;
+	struct program_usage usage; /* ENDED */
 };
 
 #endif

@@ -3,6 +3,7 @@
 #define CLUSTERD_COORDINATOR_COMMAND_H
 
 #include "base/problem_row.h"
+#include "base/program_usage.h"
 #include "base/slice.h"
 #include "base/stored_file_event.h"
 #include "coordinator/job_control.h"
@@ -123,6 +124,7 @@ struct command_returned {
 	enum failure_cause cause;
 	struct slice value;    /* JSON; failed: the message */
 	struct slice metadata; /* a JSON object, or empty */
+	struct program_usage usage; /* of an `exec` step; since FEATURE_USAGE */
 };
 
 #define CHUNK_BATCHES_MAX 1000 /* in one command */
@@ -223,6 +225,7 @@ struct command_allocation {
 	enum command_output output; /* ENDED, with exit code 0, of a job that a call began: what the call returns */
 	enum failure_cause cause;   /* OUTPUT_FAULT */
 	struct slice value;         /* JSON of the process's type; OUTPUT_FAULT: a message */
+	struct program_usage usage; /* ENDED; since FEATURE_USAGE */
 };
 
 /* How the data of a topic is spoken. */

@@ -44,6 +44,9 @@ enum job_action {
 	JOB_ACTION_BEGIN_MOVE,
 	JOB_ACTION_FINISH_MOVE,
 	JOB_ACTION_CANCEL_MOVE,
+	/* Since version 9. */
+	JOB_ACTION_SET_RESOURCES, /* `node`, and as `text` the ids that it declares (workflow/resources.h) */
+	JOB_ACTION_RETRY,         /* `job` or `job_name` */
 	JOB_ACTION_END,
 };
 

@@ -151,7 +151,8 @@ static int apply_outcome(struct simulation *simulation, const struct command_ret
 static int fail_attempt(struct simulation *simulation, struct call_id id, enum failure_cause cause, const char *message)
 {
 	simulation->retries++;
-	struct command_returned returned = {id.ref, id.attempt, true, false, cause, slice_of(message), SLICE("")};
+	struct command_returned returned = {
+		id.ref, id.attempt, true, false, cause, slice_of(message), .metadata = SLICE("")};
 	return apply_outcome(simulation, &returned);
 }
 

@@ -25,7 +25,7 @@
 
 enum option_kind {
 	OPTION_TEXT, OPTION_NUMBER, OPTION_SIZE, OPTION_DURATION, OPTION_LEVEL, OPTION_TAG, OPTION_ROLE, OPTION_JOIN, OPTION_PORTS,
-	OPTION_WORDS,
+	OPTION_WORDS, OPTION_RESOURCE,
 	OPTION_SWITCH, OPTION_LOG_FORMAT
 };
 
@@ -79,6 +79,8 @@ static const struct option options[] = {
          "directory with token, ca.crt and namespace for the Kubernetes API (default /var/run/secrets/kubernetes.io/serviceaccount)"},
 	{"datacenter", OPTION_TEXT, offsetof(struct config, datacenter), 0, 0, "NAME", "data centre of this node (default dc1)"},
 	{"tag", OPTION_TAG, 0, 0, 0, "KEY=VALUE", "add a tag to this node; may be repeated"},
+	{"resource", OPTION_RESOURCE, 0, 0, 0, "NAME=ID,...",
+         "offer a counted resource to tasks and steps, as in gpu=0,1; may be repeated, or list several with spaces"},
 	{"extension", OPTION_WORDS, offsetof(struct config, extensions), 0, 0, "NAME", "load this extension; may be repeated"},
 	{"extension-option", OPTION_WORDS, offsetof(struct config, extension_options), 0, 0, "NAME.KEY=VALUE",
          "give an option to an extension named with --extension; may be repeated"},
@@ -314,6 +316,9 @@ static int option_put(struct config *config, const struct option *option, struct
 		break;
 	case OPTION_TAG:
 		code = put_tag(config, text, error);
+		break;
+	case OPTION_RESOURCE:
+		code = resource_text_add(&config->resources, text, error);
 		break;
 	case OPTION_ROLE:
 		code = put_role(config, text, error);
@@ -666,6 +671,7 @@ void config_finish(struct config *config)
 	mem_free(config->datacenter);
 	mem_free(config->tags);
 	mem_free(config->salvage);
+	buffer_finish(&config->resources);
 	mem_free(config->log_syslog);
 	mem_free(config->log_command);
 	buffer_finish(&config->sandbox_users);

@@ -152,6 +152,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 	node->memory_limits = host->config->cgroup_limits ? "cgroup" : "polling";
 	node->port_low = host->config->port_low;
 	node->port_high = host->config->port_high;
+	node->resources = host->config->resources.size != 0 ? buffer_string(&host->config->resources) : NULL;
 	return code;
 }
 

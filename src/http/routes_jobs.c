@@ -12,14 +12,16 @@
 	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"          \
 	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"               \
 	"next_task:integer,instance:integer?,ref:integer?,attempt:integer?,output:any,rollout?:" ROLLOUT_STATE_SHAPE \
-	"?,health?:string,problem?:string?,start_version?:integer?,start_paused?:integer?," VERDICT_MEMBERS "}"
+	"?,health?:string,problem?:string?,start_version?:integer?,start_paused?:integer?,retried_by?:integer?"      \
+	"," VERDICT_MEMBERS "}"
 #define ALLOCATION_SHAPE                                                                                              \
 	"Allocation{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
 	"state:" ALLOCATION_STATE_SHAPE                                                                               \
 	",attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"                        \
 	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?,registered:integer,stopping:"       \
 	"integer,"                                                                                                    \
-	"failures:integer,window_ms:integer?,backup_stop:integer,serving?:integer?}"
+	"failures:integer,window_ms:integer?,backup_stop:integer,serving?:integer?,"                                  \
+	"resources?:{*:[string]}?,cpu?:integer?,memory?:integer?,cpu_ms?:integer?,peak_memory?:integer?}"
 #define ROLLOUT_ACTION_CORRECT 4 /* as RolloutJob numbers it */
 #define LOG_BYTES_DEFAULT (256u << 10)
 

@@ -77,7 +77,7 @@ int64_t row_number(struct slice row, size_t index)
 
 static bool holds_json(const char *column)
 {
-	static const char *const names[] = {"args", "result", "detail", "ports", "tags", "labels"};
+	static const char *const names[] = {"args", "result", "detail", "ports", "tags", "labels", "resources"};
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
 		if (strcmp(column, names[i]) == 0)
 			return true;

@@ -51,12 +51,20 @@
 #define LIVE_NODE_ID "SELECT ?1, max(id) FROM node WHERE name = ?1 AND state = 'alive'"
 #define KEYS_BELOW "SELECT key FROM kv WHERE key > ?1 || '/' AND key < ?1 || '0'"
 
+/* Adds the column `resources` to a table of a release before 0.8, and changes nothing if the table has it. */
+#define WITH_RESOURCES " NATURAL LEFT JOIN (SELECT NULL AS resources WHERE 0)"
+
 /* The node with the name or id ?1, or all. ?2 is a JSON object with what gossip knows of each node's id. */
 #define NODE_TABLE \
+	"WITH held AS MATERIALIZED (SELECT node, r.key AS resource, sum(json_array_length(r.value)) AS number" \
+	" FROM allocation INDEXED BY allocation_finished" WITH_RESOURCES ", json_each(resources) AS r" \
+	" WHERE finished_ms IS NULL GROUP BY 1, 2)" \
 	"SELECT id, name, role, state, eligible, coalesce(drain, '') AS drain, drain_until_ms," \
 	" cpu / 1000.0 AS cpu, memory, tasks, coalesce(json_extract(?2, '$.' || id || '.memory_limits'), '') AS memory_limits," \
-	" coalesce(json_extract(?2, '$.' || id || '.network'), '') AS network" \
-	" FROM (" NODE_LISTING ") WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id"
+	" coalesce(json_extract(?2, '$.' || id || '.network'), '') AS network," \
+	" coalesce((SELECT group_concat(r.key || ' ' || coalesce(number, 0) || '/' || json_array_length(r.value), ', ')" \
+	"  FROM json_each(resources) AS r LEFT JOIN held ON held.node = n.id AND resource = r.key), '') AS resources" \
+	" FROM (" NODE_LISTING ") AS n" WITH_RESOURCES " WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id"
 
 #define SERVER_ADDRESSES "SELECT group_concat(address) FROM node WHERE role = 'server' AND state = 'alive'"
 

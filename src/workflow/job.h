@@ -9,10 +9,12 @@
 #include "workflow/definition.h"
 #include "workflow/job_networks.h"
 #include "workflow/job_table.h"
+#include "workflow/resources.h"
 #include "workflow/template.h"
 
 #define PROJECT_TEXT_SIZE_MAX 256 /* of the name of a project or service */
 #define JOB_COUNT_MAX 1000000u /* allocations of one job */
+#define JOB_FAILURES_MAX 100000U /* `job retry` writes a row for each of them in one command */
 #define JOB_PORTS_MAX 16u      /* of one allocation */
 #define JOB_NODES_MAX 256u     /* that one job is pinned to */
 #define JOB_CONSTRAINTS_MAX 32u
@@ -204,6 +206,7 @@ struct job_settings {
 	uint32_t port_count;
 	uint32_t port_addresses[JOB_PORTS_MAX]; /* the IPv4 address on which each is published; 0: the default */
 	struct job_networks networks;
+	struct resource_request resources; /* `gpus` and `resources` */
 
 	/* BATCH, PERIODIC: further attempts of a task; default 2. SERVICE, SYSTEM: restarts within `retries_within`; default
 	 * JOB_UNLIMITED. */

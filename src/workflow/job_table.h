@@ -111,7 +111,12 @@
 	OTHER(allow_calls, job_allow_calls, FEATURE_ALLOW_CALLS, ANY_JOB) \
 	OTHER(ulimits, job_ulimits, FEATURE_CONTAINERS, ANY_JOB, .flags = YAML_SCALARS | YAML_WORDS) \
 	OTHER(sysctls, job_sysctls, FEATURE_CONTAINERS, ANY_JOB) \
-	OTHER(keys, job_keys, FEATURE_REPLICAS, ANY_JOB, .flags = YAML_SCALARS | NOT_FOR_RUN)
+	OTHER(keys, job_keys, FEATURE_REPLICAS, ANY_JOB, .flags = YAML_SCALARS | NOT_FOR_RUN) \
+	OTHER(gpus, job_gpus, FEATURE_RESOURCES, ANY_JOB, .flags = YAML_SCALARS) \
+	OTHER(resources, job_resources, FEATURE_RESOURCES, ANY_JOB, .flags = YAML_SCALARS) \
+	SCALAR(max_failures, INTEGER, 0, JOB_FAILURES_MAX, 0, FEATURE_ARRAYS, \
+	       BATCH_JOBS("its tasks are restarted; see `retries` and `end_alone`"), .apply = job_max_failures, \
+	       .flags = NOT_FOR_RUN)
 
 #define SETTING_SKIP(...)
 

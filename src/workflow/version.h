@@ -154,6 +154,9 @@ enum {
 	FEATURE_VOLUME_MOVES = 8,
 
 	/* Release 0.8 */
+	FEATURE_ARRAYS = 9,       /* `max_failures`, and `job retry` */
+	FEATURE_RESOURCES = 9,    /* `gpus` and other counted resources */
+	FEATURE_USAGE = 9,        /* the CPU time and peak memory of attempts */
 	FEATURE_STARTUP_TIME = 9, /* job_setting has how long a project's service needed to become healthy */
 	FEATURE_STORED_FILES = 9, /* the table stored_file, and the release of intermediate files */
 };

@@ -25,6 +25,7 @@ int catalog_nodes(struct catalog *catalog, void (*each)(void *context, const str
 			.eligible = column_number(statement, 12) != 0,
 			.drain = column_text(statement, 13),
 			.drain_until_ms = (msec)column_number(statement, 14),
+			.resources = column_text(statement, 15),
 		};
 		each(context, &row);
 	}
@@ -84,4 +85,9 @@ int catalog_node_drain(struct catalog *catalog, uint64_t id, struct slice drain,
 	bind_text(statement, 2, drain);
 	bind_time(statement, 3, until);
 	return statement_run(catalog, statement);
+}
+
+int catalog_node_resources(struct catalog *catalog, uint64_t id, struct slice resources)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_NODE_RESOURCES, sql_number(id), sql_filled(resources));
 }

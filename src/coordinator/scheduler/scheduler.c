@@ -181,6 +181,7 @@ void scheduler_destroy(struct scheduler *scheduler)
 	queue_finish(scheduler);
 	nodes_finish(scheduler);
 	allocations_finish(scheduler);
+	resources_finish(scheduler);
 	mem_free(scheduler);
 }
 

@@ -4,8 +4,8 @@
  * decides is only proposed: the state machine checks it once more against what is written down (two decisions may cross), so that
  * ports and resources are never given twice.
  *
- * Feasible is a node that is eligible and up, has the tags, is in the data centre, is among the job's nodes, and has cpu, memory and
- * ports left. Among feasible ones the best score counts:
+ * Feasible is a node that is eligible and up, has the tags, is in the data centre, is among the job's nodes, and has cpu, memory,
+ * ports and counted resources left. Among feasible ones the best score counts:
  *   PACK    the part of cpu and memory that is in use afterwards, the higher the better (best fit, as Borg and Nomad pack)
  *   SPREAD  the fewest allocations of the job, then the lower part in use
  *   RANDOM  one that has none of the job, drawn evenly
@@ -42,6 +42,7 @@ struct scheduler_node {
 	uint32_t cpu;                 /* thousandths of a processor */
 	uint64_t memory;              /* bytes */
 	uint16_t port_low, port_high; /* the range of free ports, both included; 0: none */
+	struct slice resources;       /* the ids that it declares; see workflow/resources.h */
 	bool eligible;                /* `node eligibility`, not draining, and its disk has room */
 	bool up;
 };

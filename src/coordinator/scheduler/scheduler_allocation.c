@@ -28,6 +28,7 @@ static void slot_free(struct scheduler *scheduler, uint32_t slot)
 {
 	struct allocation *allocation = &scheduler->allocations[slot];
 	mem_free(allocation->ports);
+	mem_free(allocation->resources);
 	*allocation = (struct allocation){.job = NO_SLOT, .next = scheduler->free_allocation};
 	scheduler->free_allocation = slot;
 }
@@ -35,8 +36,10 @@ static void slot_free(struct scheduler *scheduler, uint32_t slot)
 void allocations_finish(struct scheduler *scheduler)
 {
 	struct eviction *eviction;
-	for (uint32_t i = 0; i < scheduler->allocation_count; i++)
+	for (uint32_t i = 0; i < scheduler->allocation_count; i++) {
 		mem_free(scheduler->allocations[i].ports);
+		mem_free(scheduler->allocations[i].resources);
+	}
 	while ((eviction = TAILQ_FIRST(&scheduler->evictions)) != NULL) {
 		eviction_destroy(scheduler, eviction);
 	}
@@ -68,6 +71,7 @@ static void count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
 		ports_use(node, allocation, slot);
 	else
 		ports_release(node, allocation, slot);
+	resources_use(node, allocation, sign);
 	node_update_room(scheduler, allocation->node);
 	job_update_share(scheduler, job);
 }
@@ -170,6 +174,7 @@ uint32_t placement_make(struct scheduler *scheduler, struct job *job, uint32_t t
 	allocation->memory = request->memory;
 	allocation->ports = request->port_count > 0 ? mem_copy(ports, request->port_count * sizeof *ports) : NULL;
 	allocation->port_count = (uint8_t)request->port_count;
+	allocation->resources = resources_copy(&request->resources);
 	allocation->priority = (uint8_t)job->priority;
 	allocation->system = job_is_system(job);
 	count(scheduler, slot, 1);
@@ -282,10 +287,13 @@ uint32_t scheduler_renumber(struct scheduler *scheduler, const struct scheduler_
 
 /* --- allocations ---------------------------------------------------------------------------------------------------- */
 
-static bool is_confirmed_by(const struct scheduler *scheduler, const struct allocation *placement,
+static bool is_confirmed_by(struct scheduler *scheduler, const struct allocation *placement,
                             const struct scheduler_allocation *allocation, const struct job_settings *settings)
 {
 	uint32_t node = table_get(&scheduler->node_slots, allocation->node, NO_SLOT);
+	const struct amounts resources = resources_asked(scheduler, settings);
+	if (placement->resources != NULL ? memcmp(placement->resources, &resources, sizeof resources) != 0 : resources.count > 0)
+		return false;
 	return placement->node == node && placement->port_count == settings->port_count &&
 	       placement->cpu == settings->cpu &&
 	       (placement->port_count == 0 ||
@@ -300,6 +308,7 @@ static uint32_t allocation_make(struct scheduler *scheduler, struct job *job, co
 	uint32_t node = node_slot_of(scheduler, facts->node);
 	struct allocation *allocation = &scheduler->allocations[slot];
 	size_t ports_size = settings->port_count * sizeof *facts->ports;
+	const struct amounts resources = resources_asked(scheduler, settings);
 	allocation->job = job->slot;
 	allocation->task = facts->task;
 	allocation->node = node;
@@ -307,6 +316,7 @@ static uint32_t allocation_make(struct scheduler *scheduler, struct job *job, co
 	allocation->memory = settings->memory < (uint64_t)MEMORY_MOST ? (int64_t)settings->memory : MEMORY_MOST;
 	allocation->ports = settings->port_count > 0 ? mem_copy(facts->ports, ports_size) : NULL;
 	allocation->port_count = (uint8_t)settings->port_count;
+	allocation->resources = resources_copy(&resources);
 	allocation->priority = (uint8_t)settings->priority;
 	allocation->system = settings->type == JOB_SYSTEM;
 	count(scheduler, slot, 1);
@@ -400,6 +410,7 @@ void scheduler_released(struct scheduler *scheduler, uint64_t id)
 	if (allocation->leaving) {
 		scheduler->nodes[node]->cpu_leaving -= allocation->cpu;
 		scheduler->nodes[node]->memory_leaving -= allocation->memory;
+		resources_leave(scheduler->nodes[node], allocation, -1);
 	} else {
 		level_leave(scheduler, slot);
 	}

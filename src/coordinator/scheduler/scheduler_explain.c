@@ -16,6 +16,8 @@ enum reason {
 	REASON_HAS_TAG,
 	REASON_HAS_ONE,
 	REASON_AT_LIMIT,
+	REASON_LACKS_RESOURCE,
+	REASON_RESOURCE,
 	REASON_CPU,
 	REASON_MEMORY,
 	REASON_PORT,
@@ -26,10 +28,10 @@ enum reason {
 /* Nodes that are left out by the same thing. */
 struct group {
 	enum reason reason;
-	struct slice tag;
+	struct slice tag; /* or the name of a resource */
 	uint16_t port;
 	uint32_t nodes;
-	int64_t most; /* cpu, memory or ports that one of them has free */
+	int64_t most; /* cpu, memory, ports or ids that one of them has free */
 };
 
 struct groups {
@@ -47,6 +49,21 @@ static uint16_t port_taken(const struct node *node, const struct request *reques
 			return request->ports[i];
 	}
 	return 0;
+}
+
+/* Sets `tag` and `most` for the first resource of which the node has too few. */
+static bool lacks_resource(const struct node *node, const struct job *job, enum supply_kind kind, struct group *group)
+{
+	const struct request *request = job_request(job);
+	const struct amounts supply = resources_supply(node, request, kind);
+	for (uint32_t i = 0; i < supply.count; i++) {
+		if (supply.items[i].number >= request->resources.items[i].number)
+			continue;
+		group->tag = job->settings->resources.items[i].name;
+		group->most = supply.items[i].number > 0 ? supply.items[i].number : 0;
+		return true;
+	}
+	return false;
 }
 
 /* The first thing that keeps the job from the node. */
@@ -70,6 +87,10 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 		group.reason = REASON_HAS_ONE;
 	else if (quota(scheduler, job, slot) == 0)
 		group.reason = REASON_AT_LIMIT;
+	else if (lacks_resource(node, job, SUPPLY_TOTAL, &group))
+		group.reason = REASON_LACKS_RESOURCE;
+	else if (lacks_resource(node, job, SUPPLY_FREE, &group))
+		group.reason = REASON_RESOURCE;
 	else if (node->cpu - node->cpu_used < request->cpu)
 		group.reason = REASON_CPU;
 	else if (node->memory - node->memory_used < request->memory)
@@ -166,6 +187,12 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		write_memory(out, group->most);
 		buffer_append_string(out, " free");
 		break;
+	case REASON_LACKS_RESOURCE:
+	case REASON_RESOURCE:
+		buffer_format(out, "%.*s: %u requested, at most %lld %s", SLICE_ARGS(group->tag),
+		              resource_request_count(&job->settings->resources, group->tag), (long long)group->most,
+		              group->reason == REASON_RESOURCE ? "free" : "declared");
+		break;
 	case REASON_LACKS_TAG:
 		buffer_format(out, "tags: without \"%.*s\"", SLICE_ARGS(group->tag));
 		break;
@@ -223,6 +250,8 @@ static void write_help(struct buffer *out, const struct group *group)
 		[REASON_HAS_TAG] = "a node without that tag",
 		[REASON_HAS_ONE] = "more nodes, or fewer tasks",
 		[REASON_AT_LIMIT] = "more nodes, fewer tasks, or a higher max_per_node",
+		[REASON_LACKS_RESOURCE] = "a node that declares enough of it with --resource",
+		[REASON_RESOURCE] = "more nodes with that resource, or asking for less of it",
 		[REASON_CPU] = "more nodes, or asking for less cpu",
 		[REASON_MEMORY] = "more nodes, or asking for less memory",
 		[REASON_PORT] = "another port, or a free one",

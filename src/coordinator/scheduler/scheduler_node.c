@@ -99,6 +99,7 @@ static void node_destroy(struct node *node)
 	facts_finish(node);
 	ports_finish(node);
 	mem_free(node->levels);
+	mem_free(node->stocks);
 	mem_free(node);
 }
 
@@ -156,7 +157,8 @@ bool node_fits(const struct scheduler *scheduler, const struct request *request,
 {
 	const struct room *room = &scheduler->rooms[slot];
 	return room->cpu >= request->cpu && room->memory >= request->memory &&
-	       (request->port_count == 0 || ports_fit(scheduler->nodes[slot], request));
+	       (request->port_count == 0 || ports_fit(scheduler->nodes[slot], request)) &&
+	       (request->resources.count == 0 || resources_capacity(scheduler->nodes[slot], request, SUPPLY_FREE) > 0);
 }
 
 uint32_t node_capacity(const struct scheduler *scheduler, const struct request *request, uint32_t slot)
@@ -164,7 +166,7 @@ uint32_t node_capacity(const struct scheduler *scheduler, const struct request *
 	if (!node_fits(scheduler, request, slot))
 		return 0;
 	const struct room *room = &scheduler->rooms[slot];
-	uint64_t most = UINT32_MAX;
+	uint64_t most = resources_capacity(scheduler->nodes[slot], request, SUPPLY_FREE);
 	if (request->cpu > 0 && (uint64_t)(room->cpu / request->cpu) < most)
 		most = (uint64_t)(room->cpu / request->cpu);
 	if (request->memory > 0 && (uint64_t)(room->memory / request->memory) < most)
@@ -196,6 +198,7 @@ void scheduler_node_set(struct scheduler *scheduler, const struct scheduler_node
 		scheduler->known_nodes++;
 	}
 	facts_set(node, facts);
+	resources_declare(scheduler, node, facts->resources);
 	totals_add(scheduler, node->cpu - cpu, node->memory - memory);
 	scheduler->node_version++;
 	classes_node_changed(scheduler, slot);

@@ -39,6 +39,22 @@ struct port_use {
 	uint32_t allocation;
 };
 
+/* How many a node has of one counted resource. It may be used although the node no longer declares it. */
+struct stock {
+	uint32_t kind; /* the resource's index in the scheduler's `resource_names` */
+	int32_t total, used;
+	int32_t leaving; /* of those that are used, by victims */
+};
+
+/* What a task takes of counted resources. */
+struct amounts {
+	uint32_t count;
+	struct amount {
+		uint32_t kind;
+		int32_t number;
+	} items[RESOURCE_NAMES_MAX];
+};
+
 /* The allocations of one priority on a node that could be put out. */
 struct level {
 	uint32_t priority;
@@ -66,6 +82,9 @@ struct node {
 	uint16_t port_low, port_high; /* low > high: none */
 	uint16_t port_next;           /* where the next free one is looked for: a number rests before it comes again */
 	uint32_t ports_free;          /* of the range */
+	struct stock *stocks;
+	size_t stock_count;
+	size_t stock_capacity;
 	struct level *levels;         /* by priority, rising */
 	size_t level_count;
 	size_t level_capacity;
@@ -94,6 +113,7 @@ struct request {
 	uint16_t ports[JOB_PORTS_MAX]; /* as in the settings; 0: a free one */
 	uint32_t port_count;
 	uint32_t free_ports; /* how many are 0 */
+	struct amounts resources;
 };
 
 /* What fits for one task fits for all of one shape. When nothing fits, all its jobs wait together. Jobs that are placed whole,
@@ -183,6 +203,7 @@ struct allocation {
 	uint32_t cpu;
 	int64_t memory;
 	uint16_t *ports;
+	struct amounts *resources; /* NULL: none */
 	uint16_t port_next_before; /* of its node, so that it can be as if it had not been */
 	uint8_t port_count;
 	uint8_t priority;
@@ -217,6 +238,10 @@ struct scheduler {
 	bool totals_changed;
 	uint32_t gained[GAINS_KEPT];
 	uint64_t gains;
+
+	char **resource_names; /* all that nodes have declared or jobs have asked for */
+	size_t resource_count;
+	size_t resource_capacity;
 
 	struct class *classes; /* by key */
 	uint64_t class_number;
@@ -301,6 +326,27 @@ void ports_release(struct node *node, const struct allocation *allocation, uint3
 /* Who has it, beginning with *cursor (0 at first); NO_SLOT: nobody else. */
 uint32_t port_holder(const struct node *node, uint16_t port, size_t *cursor);
 bool port_in_range(const struct node *node, uint16_t port);
+
+/* --- scheduler_resource.c ------------------------------------------------------------------------------------------- */
+
+void resources_finish(struct scheduler *scheduler);
+void resources_declare(struct scheduler *scheduler, struct node *node, struct slice ids);
+struct amounts resources_asked(struct scheduler *scheduler, const struct job_settings *settings);
+struct amounts *resources_copy(const struct amounts *amounts); /* for an allocation */
+/* These add `sign` times the allocation's resources to those that are used, or to those that are leaving. */
+void resources_use(struct node *node, const struct allocation *allocation, int32_t sign);
+void resources_leave(struct node *node, const struct allocation *allocation, int32_t sign);
+
+/* What a node has of each resource that a request asks for, in the order of the request. */
+enum supply_kind { SUPPLY_FREE, SUPPLY_AFTER_VICTIMS, SUPPLY_TOTAL };
+struct amounts resources_supply(const struct node *node, const struct request *request, enum supply_kind kind);
+/* With a `sign` of 1, as if the allocation had ended; −1 undoes that. */
+void supply_add(struct amounts *supply, const struct allocation *allocation, int32_t sign);
+/* For how many tasks it is enough; UINT32_MAX if the request has no resources. */
+uint32_t supply_capacity(const struct amounts *supply, const struct request *request);
+uint32_t resources_capacity(const struct node *node, const struct request *request, enum supply_kind kind);
+/* The parts of the node's resources that these amounts are, each of 2^20, added. `amounts` may be NULL. */
+uint64_t resources_part(const struct node *node, const struct amounts *amounts, bool with_used);
 
 /* --- scheduler_node.c ----------------------------------------------------------------------------------------------- */
 

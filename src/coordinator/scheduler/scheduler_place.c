@@ -64,12 +64,13 @@ static uint64_t part(uint64_t used, uint64_t all)
 	return all == 0 ? 0 : (used << 20) / all;
 }
 
-/* The parts of cpu and memory that are in use afterwards, added. */
+/* The parts of cpu, memory and the requested resources that are in use afterwards, added. */
 static uint64_t used_after(const struct node *node, const struct request *request)
 {
 	uint64_t cpu = (uint64_t)(node->cpu_used + request->cpu);
 	uint64_t memory = (uint64_t)(node->memory_used + request->memory);
-	return part(cpu, (uint64_t)node->cpu) + part(memory >> 10, (uint64_t)node->memory >> 10);
+	return part(cpu, (uint64_t)node->cpu) + part(memory >> 10, (uint64_t)node->memory >> 10) +
+	       (request->resources.count > 0 ? resources_part(node, &request->resources, true) : 0);
 }
 
 static bool is_better(const struct look *look, const struct look *than)
@@ -90,7 +91,7 @@ static void consider(const struct scheduler *scheduler, struct look *look, uint3
 	const struct node *node = scheduler->nodes[slot];
 	const struct request *request = job_request(look->job);
 	struct look other = *look;
-	bool asks = request->cpu > 0 || request->memory > 0;
+	bool asks = request->cpu > 0 || request->memory > 0 || request->resources.count > 0;
 	other.slot = slot;
 	other.penalty = penalty(look->failures, node);
 	other.tally = look->spread ? tally(scheduler, look->job, slot) : 0;

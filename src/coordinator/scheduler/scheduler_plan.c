@@ -108,7 +108,8 @@ static uint32_t nodes_that_suit(const struct scheduler *scheduler, const struct 
 	const uint64_t *bits = shape->class->bits;
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
 		const struct node *node = scheduler->nodes[slot];
-		count += node->cpu >= request->cpu && node->memory >= request->memory;
+		count += node->cpu >= request->cpu && node->memory >= request->memory &&
+		         resources_capacity(node, request, SUPPLY_TOTAL) > 0;
 	}
 	return count;
 }

@@ -10,7 +10,7 @@
 struct victim {
 	uint32_t slot;
 	uint32_t priority;
-	uint64_t size; /* the parts of cpu and memory that it has, added */
+	uint64_t size; /* the parts of cpu, memory and counted resources that it has, added */
 	uint64_t id;
 	bool port; /* it has a port that is asked for */
 };
@@ -22,6 +22,11 @@ static struct room shortage(const struct node *node, const struct request *reque
 		.cpu = request->cpu - (node->cpu - node->cpu_used + node->cpu_leaving),
 		.memory = request->memory - (node->memory - node->memory_used + node->memory_leaving),
 	};
+}
+
+static bool is_enough(struct room short_of, const struct amounts *supply, const struct request *request)
+{
+	return short_of.cpu <= 0 && short_of.memory <= 0 && supply_capacity(supply, request) > 0;
 }
 
 /* Whether those that have ports that are asked for could go; *priority is that of the highest of them, if it is higher. */
@@ -56,15 +61,18 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 	if (quota(scheduler, job, slot) == 0 || !ports_could_be_had(scheduler, node, request, most, &price))
 		return 0;
 	struct room short_of = shortage(node, request);
-	for (size_t i = 0; i < node->level_count && (short_of.cpu > 0 || short_of.memory > 0); i++) {
+	struct amounts supply = resources_supply(node, request, SUPPLY_AFTER_VICTIMS);
+	for (size_t i = 0; i < node->level_count && !is_enough(short_of, &supply, request); i++) {
 		const struct level *level = &node->levels[i];
 		if (level->priority > most)
 			return 0;
 		short_of.cpu -= level->cpu;
 		short_of.memory -= level->memory;
+		for (uint32_t at = level->first; supply.count > 0 && at != NO_SLOT; at = scheduler->allocations[at].next)
+			supply_add(&supply, &scheduler->allocations[at], 1);
 		price = level->priority > price ? level->priority : price;
 	}
-	return short_of.cpu <= 0 && short_of.memory <= 0 ? price : 0;
+	return is_enough(short_of, &supply, request) ? price : 0;
 }
 
 bool preemption_could_help(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
@@ -89,7 +97,8 @@ static uint64_t size_of(const struct node *node, const struct allocation *alloca
 {
 	uint64_t cpu = node->cpu > 0 ? ((uint64_t)allocation->cpu << 20) / (uint64_t)node->cpu : 0;
 	uint64_t all = (uint64_t)node->memory >> 10;
-	return cpu + (all > 0 ? (((uint64_t)allocation->memory >> 10) << 20) / all : 0);
+	return cpu + resources_part(node, allocation->resources, false) +
+	       (all > 0 ? (((uint64_t)allocation->memory >> 10) << 20) / all : 0);
 }
 
 static bool has_port_of(const struct allocation *allocation, const struct request *request)
@@ -110,6 +119,7 @@ static size_t victims_choose(const struct scheduler *scheduler, const struct job
 	const struct node *node = scheduler->nodes[slot];
 	const struct request *request = job_request(job);
 	struct room short_of = shortage(node, request);
+	struct amounts supply = resources_supply(node, request, SUPPLY_AFTER_VICTIMS);
 	struct victim *victims = NULL;
 	size_t count = 0, capacity = 0, kept = 0;
 	for (size_t i = 0; i < node->level_count && node->levels[i].priority <= up_to; i++) {
@@ -121,17 +131,20 @@ static size_t victims_choose(const struct scheduler *scheduler, const struct job
 			                                   allocation->id, has_port_of(allocation, request)};
 			short_of.cpu -= allocation->cpu;
 			short_of.memory -= allocation->memory;
+			supply_add(&supply, allocation, 1);
 		}
 	}
-	assert(count > 0 && short_of.cpu <= 0 && short_of.memory <= 0);
+	assert(count > 0 && is_enough(short_of, &supply, request));
 	qsort(victims, count, sizeof *victims, compare);
 	for (size_t i = 0; i < count; i++) {
 		const struct allocation *allocation = &scheduler->allocations[victims[i].slot];
+		supply_add(&supply, allocation, -1);
 		if (short_of.cpu + allocation->cpu <= 0 && short_of.memory + allocation->memory <= 0 &&
-		    !victims[i].port) {
+		    supply_capacity(&supply, request) > 0 && !victims[i].port) {
 			short_of.cpu += allocation->cpu;
 			short_of.memory += allocation->memory;
 		} else {
+			supply_add(&supply, allocation, 1);
 			victims[kept++] = victims[i];
 		}
 	}
@@ -185,6 +198,7 @@ static uint32_t evict(struct scheduler *scheduler, struct job *job, uint32_t tas
 		allocation->eviction = eviction;
 		node->cpu_leaving += allocation->cpu;
 		node->memory_leaving += allocation->memory;
+		resources_leave(node, allocation, 1);
 		eviction->victims[i] = victim->slot;
 		scheduler->victims[i] = victim->id;
 	}
@@ -278,6 +292,7 @@ void eviction_undo(struct scheduler *scheduler, uint32_t placement)
 		allocation->eviction = NULL;
 		node->cpu_leaving -= allocation->cpu;
 		node->memory_leaving -= allocation->memory;
+		resources_leave(node, allocation, -1);
 		level_enter(scheduler, eviction->victims[i]);
 	}
 	scheduler->allocations[placement].eviction = NULL;

@@ -165,6 +165,7 @@ struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings 
 	struct class *class = class_hold(scheduler, settings);
 	key.class = class->number;
 	request_make(&key.request, settings);
+	key.request.resources = resources_asked(scheduler, settings);
 	if (!own)
 		HASH_FIND(hh, scheduler->shapes, &key, sizeof key, shape);
 	if (shape != NULL) {

@@ -15,11 +15,13 @@ static int64_t later_capacity(const struct scheduler *scheduler, const struct no
 {
 	int64_t cpu = node->cpu - node->cpu_used + node->cpu_leaving;
 	int64_t memory = node->memory - node->memory_used + node->memory_leaving;
+	struct amounts supply = resources_supply(node, request, SUPPLY_AFTER_VICTIMS);
 	for (const struct level *level = node->levels; level < node->levels + node->level_count; level++) {
 		for (uint32_t slot = level->first; slot != NO_SLOT; slot = scheduler->allocations[slot].next) {
 			const struct allocation *allocation = &scheduler->allocations[slot];
 			cpu += is_temporary(scheduler, allocation) ? allocation->cpu : 0;
 			memory += is_temporary(scheduler, allocation) ? allocation->memory : 0;
+			supply_add(&supply, allocation, is_temporary(scheduler, allocation));
 		}
 	}
 	for (uint32_t i = 0; i < request->port_count; i++) {
@@ -31,6 +33,8 @@ static int64_t later_capacity(const struct scheduler *scheduler, const struct no
 	}
 	if (cpu < 0 || memory < 0 || request->free_ports > (uint32_t)node->port_high - node->port_low + 1)
 		return 0;
+	if (supply_capacity(&supply, request) < most)
+		most = supply_capacity(&supply, request);
 	if (request->cpu > 0 && cpu / request->cpu < most)
 		most = cpu / request->cpu;
 	return request->memory > 0 && memory / request->memory < most ? memory / request->memory : most;

@@ -94,6 +94,18 @@ void task_enforce_limits(const struct task *task);
 /* A port that the scheduler chose for the task but another program holds; 0: there is none. */
 uint16_t task_port_in_use(const Clusterd__Wire__TaskOrder *order);
 
+/* ---- task_ids.c: they do nothing for a task without counted resources ---- */
+
+struct variables;
+/* Whether the task cannot start yet, because another one still has one of its ids. It then gets another turn later. */
+bool task_ids_wait(struct task *task);
+void task_ids_release(const struct task *task); /* its processes have exited */
+/* Sets up to RESOURCE_IDS_MAX + 1 variables. */
+void task_ids_set_variables(const Clusterd__Wire__TaskOrder *order, struct variables *variables);
+/* For a task in a sandbox. ERR_DENIED: it has a GPU, but no device. */
+int task_ids_check_sandbox(const Clusterd__Wire__TaskOrder *order, const struct isolation_settings *settings,
+                           struct error *error);
+
 /* ---- task_isolation.c: they do nothing for a task that is not isolated ---- */
 
 /* Fills in the record. ERR_DENIED: the node's policy forbids the task. Other errors as task_make_directories. */
@@ -294,6 +306,7 @@ struct task {
 	int exit_code;
 	int exit_signal;
 	uint64_t dropped; /* bytes of its output that the disk did not take */
+	struct program_usage usage;
 	msec started_ms;
 	msec ended_ms;
 	char text[ALLOCATION_TEXT_SIZE];

@@ -87,7 +87,7 @@ const char **task_environment(const struct allocations_options *options, const C
 	const char *path = getenv("PATH");
 	struct buffer hosts = BUFFER_EMPTY;
 	char url[sizeof "http://127.0.0.1:65535"];
-	size_t most = OWN_VARIABLES + order->n_ports + order->n_env;
+	size_t most = OWN_VARIABLES + order->n_ports + order->n_env + (order->resources.len != 0 ? RESOURCE_IDS_MAX : 0);
 	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
 	if (order->isolation->image.len == 0) {
 		variables_set(&variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
@@ -111,6 +111,7 @@ const char **task_environment(const struct allocations_options *options, const C
 	buffer_finish(&hosts);
 	for (uint32_t i = 0; i < order->n_ports; i++)
 		set_port(&variables, order->ports[i], task_inner_port(order, i));
+	task_ids_set_variables(order, &variables);
 	variables_set(&variables, SLICE("CLUSTERD_NODE"), slice_of(options->node_name));
 	variables_set(&variables, SLICE("CLUSTERD_ADDRESS"), task_network_node_address(order, options->address, arena));
 	snprintf(url, sizeof url, "http://127.0.0.1:%u", options->http_port);

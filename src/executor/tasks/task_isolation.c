@@ -199,7 +199,8 @@ int allocations_check_start(const struct allocations *allocations, struct slice 
 	const struct isolation_settings settings = task_isolation_settings(order, &arena);
 	int code = policy->strict && !order->approved ? check_strict(order, error) : 0;
 	if (code == 0 && !order->approved && isolation_applies(policy, &settings) &&
-	    (code = isolation_choose(policy, &settings, &arena, &request, error)) == 0)
+	    (code = isolation_choose(policy, &settings, &arena, &request, error)) == 0 &&
+	    (!request.sandbox || (code = task_ids_check_sandbox(order, &settings, error)) == 0))
 		code = isolation_check(&request, error);
 	arena_finish(&arena);
 	clusterd__wire__task_order__free_unpacked(order, NULL);
@@ -226,6 +227,8 @@ int task_isolation_plan(struct task *task, struct error *error)
 	if (order->approved || !isolation_applies(policy, &settings))
 		return uses_http(order) ? derive_token(task, error) : 0;
 	code = isolation_choose(policy, &settings, &task->arena, &request, error);
+	if (code == 0 && request.sandbox)
+		code = task_ids_check_sandbox(order, &settings, error);
 	if (code != 0)
 		return code;
 	bool has_files = order->n_files + order->program->path.len + order->call->result_path.len +

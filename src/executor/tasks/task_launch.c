@@ -153,7 +153,8 @@ void task_begin(void *context, struct task_start *start)
 		task_starts_done(allocations->starts, start);
 		return;
 	}
-	if (task_volumes_wait(task) || (task->order->assigned_ports != 0 && give_back_ports(task)))
+	if (task_ids_wait(task) || task_volumes_wait(task) ||
+	    (task->order->assigned_ports != 0 && give_back_ports(task)))
 		return;
 	task->awaits_client = task->order->attached && task->streams == NULL;
 	if (task->awaits_client) {

@@ -262,6 +262,7 @@ static void on_ended(void *context, const struct supervised_exit *how)
 	if (task->volumes_elsewhere)
 		task_volumes_check_identity(task);
 	task_volumes_release(task);
+	task_ids_release(task);
 	if (how->refused && task_retry_start(task))
 		return;
 	task_take_exit(task, how);

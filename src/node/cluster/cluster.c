@@ -527,6 +527,8 @@ static size_t capacity_pairs(const struct node_config *config, struct gossip_pai
 		snprintf(text, sizeof text, "%u-%u", config->port_low, config->port_high);
 		pairs[count++] = own_pair(GOSSIP_KEY_PORTS, text, arena);
 	}
+	if (config->resources != NULL)
+		pairs[count++] = own_pair(KEY_RESOURCES, config->resources, arena);
 	return count;
 }
 

@@ -26,6 +26,8 @@ struct noted {
 	uint64_t version;
 	const char *state;
 	bool removed; /* by an operator */
+	uint32_t machine_version; /* of the cluster at that time */
+	bool has_resources;
 	UT_hash_handle hh;
 };
 
@@ -76,6 +78,19 @@ static void propose_row(struct node *node, const struct gossip_member *member, c
 	buffer_finish(&tags);
 }
 
+/* They follow the row, which must exist. Most nodes have never had any, and need no command. */
+static void propose_resources(struct node *node, const struct gossip_member *member, struct noted *noted)
+{
+	const struct node_use *use = machine_node(node->machine, member->id);
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	command.job_control = (struct job_control){.action = JOB_ACTION_SET_RESOURCES, .node = member->id};
+	gossip_value(member, KEY_RESOURCES, &command.job_control.text);
+	bool had_resources = noted->has_resources || (use != NULL && use->resources != NULL);
+	noted->has_resources = command.job_control.text.size != 0;
+	if (noted->machine_version >= FEATURE_RESOURCES && (had_resources || noted->has_resources))
+		node_propose(node, &command, true);
+}
+
 static bool note(struct node *node, const struct gossip_member *member)
 {
 	const char *state = row_state(member);
@@ -83,7 +98,7 @@ static bool note(struct node *node, const struct gossip_member *member)
 	if (noted == NULL && !gossip_is_live(member) && machine_node(node->machine, member->id) == NULL)
 		return false; /* its row was deleted */
 	if (noted != NULL && noted->generation == member->generation && noted->version == member->version &&
-	    noted->state == state)
+	    noted->state == state && (!noted->has_resources || noted->machine_version == versions_current(node)))
 		return false;
 	uint64_t successor = refusals_successor(node, member);
 	if (successor != 0 && gossip_is_live(member)) {
@@ -102,7 +117,9 @@ static bool note(struct node *node, const struct gossip_member *member)
 	noted->version = member->version;
 	noted->state = state;
 	noted->removed = noted->removed && !gossip_is_live(member);
+	noted->machine_version = versions_current(node);
 	propose_row(node, member, state);
+	propose_resources(node, member, noted);
 	return true;
 }
 

@@ -37,6 +37,7 @@ void versions_raise(struct node *node)
 		return;
 	replica_raise_version(node, version);
 	node_propose(node, &(struct command){.kind = COMMAND_NOOP}, true);
+	roster_changed(node); /* the new version may record more about the members */
 }
 
 bool versions_suffice(const struct node *node, const struct gossip_member *member)

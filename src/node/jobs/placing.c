@@ -116,6 +116,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 		.memory = use->memory,
 		.port_low = use->port_low,
 		.port_high = use->port_high,
+		.resources = use->resources != NULL ? text_slice(use->resources) : SLICE(""),
 		.eligible = use->eligible && use->drain == DRAIN_NONE && !full,
 		.up = use->alive && contact_has(node, use->id),
 	};

@@ -285,6 +285,8 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->check = pack_check(&settings->check, arena);
 	order->serving_check = settings->serves.kind != JOB_CHECK_NONE ? pack_check(&settings->serves, arena) : NULL;
 	order->keys = to_bytes(settings->keys);
+	if (allocation->resources != NULL)
+		order->resources = to_bytes(text_slice(allocation->resources));
 	pack_volumes(allocation, machine, order, arena);
 	pack_isolation(&settings->isolation, order, arena);
 	order->approved = settings->isolation.sandbox == SANDBOX_OFF && is_approved(machine, definition);
@@ -311,6 +313,8 @@ void task_order_print_trial(const struct definition *definition, const struct ma
 	Clusterd__Wire__TaskIsolation none = CLUSTERD__WIRE__TASK_ISOLATION__INIT;
 	struct arena arena = {0};
 	order->isolation = &none;
+	if (resource_request_count(&settings->resources, SLICE(RESOURCE_GPU)) > 0)
+		order->resources = to_bytes(SLICE(RESOURCE_GPU "=0")); /* the node checks only that it has any */
 	pack_isolation(&settings->isolation, order, &arena);
 	order->approved = settings->isolation.sandbox == SANDBOX_OFF && is_approved(machine, definition);
 	JOB_SETTINGS(SETTING_SKIP, PACK, SETTING_SKIP)
@@ -427,6 +431,9 @@ static bool sizes_fit(const Clusterd__Wire__TaskOrder *order)
 
 bool task_order_is_valid(const Clusterd__Wire__TaskOrder *order)
 {
+	struct resource_ids ids;
+	if (resource_ids_parse(to_slice(order->resources), &ids, NULL) != 0)
+		return false;
 	for (size_t i = 0; i < order->n_ports; i++) {
 		if (order->ports[i]->number > UINT16_MAX)
 			return false;

@@ -210,6 +210,13 @@ static void need_setting(const struct setting_context *context, const char *name
 		                  name, other);
 }
 
+void job_max_failures(struct setting_context *context, const struct syntax_setting *setting)
+{
+	if (context->definition->job->group && context->definition->job->max_failures > 0)
+		diagnostics_error(context->checker->diagnostics, setting->key.span,
+		                  "a task group cannot have `max_failures`: its tasks fail together");
+}
+
 static void check_placement(const struct setting_context *context)
 {
 	const struct syntax_setting *placement = settings_get(context, "placement");
@@ -283,6 +290,7 @@ static void check_together(const struct setting_context *context)
 	job_check_overlap(context);
 	job_hash_tasks(context);
 	job_check_image(context);
+	settings_check_gpus(context, &job->resources);
 }
 
 bool check_job(struct checker *checker, struct declared *declared)

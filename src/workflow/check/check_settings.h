@@ -91,6 +91,15 @@ void job_forwarded_port(const struct setting_context *context, const struct synt
 void process_check_image(const struct setting_context *context); /* after all settings */
 void job_check_image(const struct setting_context *context);     /* after job_hash_tasks */
 
+/* check_resources.c */
+/* These add to a request, of a job or of a process. */
+void setting_gpus(const struct setting_context *context, const struct syntax_setting *setting,
+                  struct resource_request *request);
+void setting_resources(const struct setting_context *context, const struct syntax_setting *setting,
+                       struct resource_request *request);
+/* Refuses GPUs in a sandbox without devices. After all settings, and after the check of the image. */
+void settings_check_gpus(const struct setting_context *context, const struct resource_request *request);
+
 /* check_secrets.c */
 void process_secrets(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_secrets(const struct setting_context *context);
@@ -113,6 +122,7 @@ extern const size_t process_rule_count;
 JOB_SETTINGS(SETTING_SKIP, SETTING_SKIP, DECLARE)
 #undef DECLARE
 void job_fence(struct setting_context *context, const struct syntax_setting *setting);
+void job_max_failures(struct setting_context *context, const struct syntax_setting *setting);
 void job_end_alone(struct setting_context *context, const struct syntax_setting *setting);
 void job_restart_on_success(struct setting_context *context, const struct syntax_setting *setting);
 

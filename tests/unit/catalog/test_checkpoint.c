@@ -274,9 +274,14 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE job SET start_version = 1",
 		"UPDATE job SET start_paused = 1",
 		"INSERT INTO allocation VALUES (1, 1, 0, 1, 1, 'placed', 1, NULL, NULL, NULL, NULL, NULL, 1, NULL, "
-		"NULL, 0, 0, 0, NULL, 0, NULL)",
+		"NULL, 0, 0, 0, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL)",
 		"UPDATE allocation SET window_ms = 1",
 		"UPDATE allocation SET serving = 1",
+		"UPDATE allocation SET resources = '{}'",
+		"UPDATE allocation SET peak_memory = 1",
+		"UPDATE node SET resources = '{}'",
+		"UPDATE job SET retried_by = 2",
+		"INSERT INTO incomplete_task VALUES (1, 0, 0, NULL)",
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
 		"INSERT INTO rollout VALUES (1, 'update', 'running', 2, 1, NULL, 1, NULL, 0, 0, 1, 1)",
 		"INSERT INTO job_port VALUES (1, 1, 0, 'http', 0)",
@@ -341,7 +346,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 74);
+	assert_int_equal(outside_number(fixture, tables), 75);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

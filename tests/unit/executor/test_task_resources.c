@@ -163,6 +163,30 @@ static void task_whose_deadline_has_passed_is_not_started(void **state)
 	assert_int_equal(fixture.told[1].started_ms, 0);
 }
 
+static void start_with_ids(uint64_t id, const char *ids)
+{
+	const struct slice argv[] = {SLICE("sh"), SLICE("-c"), SLICE("exec sleep 1000")};
+	Clusterd__Wire__TaskOrder order = order_of(id, argv, 3);
+	order.resources = to_bytes(slice_of(ids));
+	allocations_start(fixture.allocations, &order, 0);
+}
+
+static void id_is_reused_only_after_its_last_user_has_exited(void **state)
+{
+	(void)state;
+	start_with_ids(1, "gpu=0,1");
+	wait_until(runs, 1);
+	restart();
+	wait_until(runs, 1);
+	start_with_ids(2, "gpu=1");
+	start_with_ids(3, "gpu=2 license=1");
+	wait_until(runs, 3);
+	assert_int_equal(fixture.told[2].state, ALLOCATION_STARTING);
+	allocations_stop(fixture.allocations, 1);
+	wait_until(runs, 2);
+	assert_true(has_ended(1));
+}
+
 int main(int argc, char **argv)
 {
 	child_shim_main(argc, argv);
@@ -175,6 +199,7 @@ int main(int argc, char **argv)
 		FACT(memory_limit_counts_what_all_processes_use_together),
 		FACT(memory_limit_survives_a_restart_of_the_daemon),
 		FACT(assigned_port_that_another_program_holds_is_given_back),
+		FACT(id_is_reused_only_after_its_last_user_has_exited),
 		FACT(fenced_task_is_killed_at_its_deadline_without_a_daemon),
 		FACT(deadline_is_extended_before_the_start_and_after_a_restart),
 		FACT(task_whose_deadline_has_passed_is_not_started),

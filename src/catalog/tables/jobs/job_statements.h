@@ -55,6 +55,7 @@
 	  " (SELECT name, id, state, parent FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT \
 	  " ORDER BY finished_ms, id LIMIT ?2) WHERE parent IS NULL" \
 	  " ON CONFLICT DO UPDATE SET id = excluded.id, completed = excluded.completed WHERE excluded.id > id") \
+	X(STATEMENT_NODE_RESOURCES, "UPDATE node SET resources = ?2 WHERE id = ?1") \
 	X(STATEMENT_RESTART_PUT, "INSERT OR REPLACE INTO node_restart VALUES (?1, ?2)") \
 	X(STATEMENT_RESTARTS_PRUNE, "DELETE FROM node_restart WHERE node NOT IN (SELECT id FROM node)")
 /* clang-format on */

@@ -177,6 +177,14 @@ int catalog_allocation_put(struct catalog *catalog, const struct catalog_allocat
 		bind_number(statement, 21, allocation->serving);
 	else
 		bind_id(statement, 21, 0);
+	bind_text(statement, 22, allocation->resources);
+	bind_id(statement, 23, allocation->cpu);
+	bind_id(statement, 24, allocation->memory);
+	if (allocation->peak_memory != 0)
+		bind_number(statement, 25, allocation->cpu_ms);
+	else
+		bind_id(statement, 25, 0);
+	bind_id(statement, 26, allocation->peak_memory);
 	return statement_run(catalog, statement);
 }
 
@@ -207,6 +215,7 @@ int catalog_allocations_open(struct catalog *catalog,
 			.stopping = column_number(statement, 16) != 0,
 			.failures = (uint32_t)column_number(statement, 17),
 			.window_ms = (msec)column_number(statement, 18),
+			.resources = column_text(statement, 21),
 		};
 		result = each(context, &row);
 		if (result != 0)

@@ -129,6 +129,16 @@ static bool may_replace(const struct allocation *old, const struct job *job, con
 	       (job_placed_definition(job)->job->placement != JOB_RANDOM || !runs_on(job, use));
 }
 
+static struct text *free_ids(struct machine *machine, const struct node_use *use, const struct resource_request *request)
+{
+	struct resource_ids ids;
+	if (request->count == 0 || !node_use_choose_ids(use, request, &ids))
+		return NULL;
+	buffer_clear(&machine->scratch);
+	resource_ids_print(&ids, &machine->scratch);
+	return text_create(buffer_slice(&machine->scratch));
+}
+
 static struct allocation *allocation_place(struct machine *machine, struct job *job, uint32_t task, struct node_use *use,
                                            const uint16_t *ports)
 {
@@ -140,6 +150,7 @@ static struct allocation *allocation_place(struct machine *machine, struct job *
 	allocation->placed_ms = machine->now;
 	for (uint32_t i = 0; i < definition->job->port_count; i++)
 		allocation->ports[i] = ports[i];
+	allocation->resources = free_ids(machine, use, &definition->job->resources);
 	job->live++;
 	node_use_take(use, allocation);
 	allocation_dirty(machine, allocation);

@@ -81,6 +81,10 @@ struct node_use *node_use_find(const struct machine *machine, uint64_t id);
 void node_use_take(struct node_use *use, struct allocation *allocation);
 void node_use_give(struct allocation *allocation);
 bool node_use_has_room(const struct node_use *use, const struct job_settings *settings, const uint16_t *ports);
+/* The first free ids for a request. Returns false if the node has too few. */
+bool node_use_choose_ids(const struct node_use *use, const struct resource_request *request,
+                         struct resource_ids *ret_ids);
+int node_use_set_resources(struct machine *machine, const struct job_control *control);
 int apply_eligible(struct machine *machine, const struct command *command, struct answer *ret_answer);
 int apply_drain(struct machine *machine, const struct command *command, struct answer *ret_answer);
 void nodes_release(struct machine *machine);

@@ -18,6 +18,8 @@ int apply_job_control(struct machine *machine, const struct command *command, st
 		return build_correct(machine, control, ret_answer);
 	if (control->action == JOB_ACTION_SET_TUNNEL)
 		return networks_set_tunnel(machine, control);
+	if (control->action == JOB_ACTION_SET_RESOURCES)
+		return node_use_set_resources(machine, control);
 	if (control->action == JOB_ACTION_END_AWAITING)
 		return awaited_nodes_remove(machine, control->node_name);
 	if (control->action == JOB_ACTION_STAMP_VOLUMES)

@@ -93,6 +93,7 @@ struct allocation *allocation_add(struct machine *machine, struct job *job, cons
 static void allocation_destroy(struct allocation *allocation)
 {
 	text_release(allocation->exit.error);
+	text_release(allocation->resources);
 	mem_free(allocation);
 }
 
@@ -230,6 +231,11 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 		.window_ms = allocation->window_ms,
 		.backup_stop = allocation->exit.backup_stop,
 	};
+	struct buffer resources = BUFFER_EMPTY;
+	if (allocation->resources != NULL) {
+		resource_text_to_json(text_slice(allocation->resources), &resources);
+		row.resources = buffer_slice(&resources);
+	}
 	if (ports > 0) {
 		buffer_clear(&machine->scratch);
 		for (uint32_t i = 0; i < ports; i++)
@@ -237,7 +243,9 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 		buffer_append_char(&machine->scratch, ']');
 		row.ports = buffer_slice(&machine->scratch);
 	}
-	return catalog_allocation_put(machine->catalog, &row);
+	int code = catalog_allocation_put(machine->catalog, &row);
+	buffer_finish(&resources);
+	return code;
 }
 
 int jobs_flush(struct machine *machine)
@@ -315,6 +323,15 @@ static bool parse_ports(struct slice json, uint32_t count, uint16_t *ret_ports)
 	return found == count;
 }
 
+static struct text *parse_resources(struct slice json)
+{
+	struct buffer text = BUFFER_EMPTY;
+	resource_text_from_json(json, &text);
+	struct text *ids = text.size != 0 ? text_create(buffer_slice(&text)) : NULL;
+	buffer_finish(&text);
+	return ids;
+}
+
 static int allocation_loaded(void *context, const struct catalog_allocation *row)
 {
 	struct machine *machine = context;
@@ -345,6 +362,7 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 	allocation->window_ms = row->window_ms;
 	allocation->placed_ms = row->placed_ms;
 	allocation->started_ms = row->started_ms;
+	allocation->resources = parse_resources(row->resources);
 	if (!parse_ports(row->ports, definition->job->port_count, allocation->ports))
 		return ERR_CORRUPT;
 	node_use_take(use, allocation);
@@ -381,6 +399,7 @@ static void node_loaded(void *context, const struct catalog_node *row)
 	use->eligible = row->eligible;
 	use->drain = drain > 0 ? (enum drain_state)drain : DRAIN_NONE;
 	use->drain_until = row->drain_until_ms;
+	use->resources = parse_resources(row->resources);
 }
 
 int jobs_load(struct machine *machine, struct error *error)

@@ -67,6 +67,7 @@ struct allocation {
 	bool stopping;   /* it was told to end: by an update, a drain, its group, to make room */
 	uint64_t node;
 	uint16_t ports[JOB_PORTS_MAX];
+	struct text *resources; /* the ids of its counted resources (workflow/resources.h); NULL: none */
 	msec placed_ms;
 	msec started_ms; /* 0: not yet */
 	msec checked_ms; /* when `healthy` last changed, or when the row was loaded. Not stored, so apply must not read it */
@@ -82,6 +83,9 @@ struct allocation {
 		int signal;
 		struct text *error;
 		msec at;
+		uint32_t cpu; /* these three since FEATURE_USAGE; the first two as it asked for them */
+		uint64_t memory;
+		struct program_usage usage;
 	} exit;
 	TAILQ_ENTRY(allocation) of_node;
 	UT_hash_handle by_task; /* in its job */
@@ -181,6 +185,7 @@ struct node_use {
 	uint32_t cpu;           /* thousandths of a processor */
 	uint64_t memory;        /* bytes */
 	uint16_t port_low, port_high;
+	struct text *resources; /* the ids that it declares; NULL: none */
 	uint32_t cpu_taken;
 	uint64_t memory_taken;
 	uint32_t fenced;      /* how many of its allocations are */

@@ -5,8 +5,8 @@
 #include <assert.h>
 #include <inttypes.h>
 
-/* Nodes, and what allocations have taken of them: cpu, memory, ports. What is taken is never more than there is when it is taken; a
- * node may come back with less. */
+/* Nodes, and what allocations have taken of them: cpu, memory, ports, and the ids of counted resources. What is taken is never
+ * more than there is when it is taken; a node may come back with less. */
 
 #define PORT_BYTES (65536 / 8)
 
@@ -38,6 +38,7 @@ static void release(struct machine *machine, struct node_use *use)
 	HASH_DELETE(hh, machine->nodes, use);
 	names_free(use);
 	mem_free(use->ports);
+	text_release(use->resources);
 	mem_free(use);
 }
 
@@ -110,8 +111,40 @@ static bool port_fits(const struct node_use *use, const struct job_port *wanted,
 	return use->port_low != 0 && port >= use->port_low && port <= use->port_high;
 }
 
+int node_use_set_resources(struct machine *machine, const struct job_control *control)
+{
+	struct node_use *use = node_use_find(machine, control->node);
+	struct resource_ids ids;
+	if (use == NULL || machine->version < FEATURE_RESOURCES)
+		return 0;
+	resource_ids_parse(control->text, &ids, NULL);
+	text_release(use->resources);
+	use->resources = ids.count > 0 ? text_create(control->text) : NULL;
+	effect_add(machine, EFFECT_NODE_CHANGED, 0)->node = use->id;
+	buffer_clear(&machine->scratch);
+	resource_text_to_json(control->text, &machine->scratch);
+	return catalog_node_resources(machine->catalog, use->id, buffer_slice(&machine->scratch));
+}
+
+/* An allocation keeps its ids when its node comes back with others, so they are compared as texts. */
+bool node_use_choose_ids(const struct node_use *use, const struct resource_request *request, struct resource_ids *ret_ids)
+{
+	const struct allocation *allocation;
+	if (use->resources == NULL)
+		return false;
+	resource_ids_parse(text_slice(use->resources), ret_ids, NULL);
+	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
+		if (allocation->resources != NULL)
+			resource_ids_remove(ret_ids, text_slice(allocation->resources));
+	}
+	return resource_ids_choose(ret_ids, request);
+}
+
 bool node_use_has_room(const struct node_use *use, const struct job_settings *settings, const uint16_t *ports)
 {
+	struct resource_ids ids;
+	if (settings->resources.count > 0 && !node_use_choose_ids(use, &settings->resources, &ids))
+		return false;
 	if (settings->cpu > 0 && (use->cpu < use->cpu_taken || use->cpu - use->cpu_taken < settings->cpu))
 		return false;
 	if (settings->memory > 0 &&
