@@ -18,6 +18,7 @@ struct file_inventory {
 	uint64_t ended_releases[ENDED_RELEASES_MAX];
 	size_t ended_release_count;
 
+	uint64_t index;      /* the catalog had at least this log entry; the caller sets it */
 	msec now;            /* since 1970 */
 	size_t sorted_count; /* of `mentioned` */
 };

@@ -173,15 +173,17 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 		node_calls_recorded(node, &command);
 	if (code == 0 && command.kind == COMMAND_DELETE_SECRET)
 		secrets_deleted(node, command.secret.name);
-	if (code == 0)
+	if (code == 0) {
 		metrics_count_command(node, &command);
+		mentioned_hashes_apply(&node->mentioned, &command, index);
+	}
 	arena_reset(&node->arena);
 	if (code == 0 &&
 	    (command.kind == COMMAND_CONFIGURATION || command.kind == COMMAND_NODE ||
 	     (command.kind == COMMAND_JOB_CONTROL && command.job_control.action == JOB_ACTION_END_AWAITING)))
 		node_tell(node, WAIT_CONFIGURATION, index);
 	if (code == 0 && command.kind == COMMAND_STORED_FILES)
-		node_tell(node, WAIT_FILES, index);
+		uploads_recorded(node, index);
 	if (code == 0 &&
 	    (command.kind == COMMAND_TOKEN || command.kind == COMMAND_CORRECT_CLOCK || command.part_count > 0))
 		tokens_changed(node);

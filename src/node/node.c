@@ -97,6 +97,7 @@ void node_destroy(struct node *node)
 	tasks_destroy(node);
 	problems_forget(node);
 	metrics_finish(&node->metrics);
+	mentioned_hashes_finish(&node->mentioned);
 	machine_destroy(node->machine);
 	apply_destroy(node->apply);
 	mem_free(node->name);

@@ -7,6 +7,7 @@
 #define CLUSTERD_NODE_NODE_INTERNAL_H
 
 #include "base/json.h"
+#include "coordinator/mentioned_hashes.h"
 #include "coordinator/state/machine.h"
 #include "cron/timetable.h"
 #include "election/raft.h"
@@ -54,6 +55,8 @@ struct node {
 	struct cluster *cluster;
 	struct replica *replica;
 	struct problem_watch *problems; /* on the leader */
+	struct mentioned_hashes mentioned;
+	uint64_t uploads_proposed; /* on the leader: the index of the last entry that records uploads */
 
 	char *name, *address, *tags;
 	uint64_t id;

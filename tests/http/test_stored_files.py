@@ -18,6 +18,36 @@ class Writes(FileTest):
         self.run_ok("workflow", "start", "Both", json.dumps(first), *signal)
         self.assertGreaterEqual(min(self.copies(first["sha256"]), self.copies(second["sha256"])), 2)
 
+    def test_an_upload_waits_for_a_majority_only_if_something_refers_to_it_already(self):
+        def upload_after(write):
+            content = os.urandom(1000)
+            sha256 = hashlib.sha256(content).hexdigest()
+            write(f"sha256:{sha256}")
+            self.agent.post("/v1/files", content)
+            return self.copies(sha256)
+
+        def write_and_lose_the_leader(text):
+            self.run_ok("kv", "put", "earlier", text)
+            leader = next(node for node in self.servers if node.get("/v1/status")["state"] == "primary")
+            leader.kill()
+            until(lambda: self.agent.ctl("kv", "put", "other", "1").returncode == 0, 60)
+
+        self.begin_cluster("early")
+        self.await_voters()
+        self.assertEqual(upload_after(lambda text: None), 0)
+        self.assertGreaterEqual(upload_after(lambda text: self.finish("Hold", {"value": text})), 2)
+        self.assertEqual(upload_after(write_and_lose_the_leader), 2)
+
+    def test_the_failure_of_a_job_waits_for_the_file_that_it_mentions(self):
+        self.begin_cluster("failure", 1)
+        sha256 = self.upload()["sha256"]
+        (self.root / "fail.flow").write_text(f'''
+            job broken {{ exec = ["sh", "-c", "echo sha256:$0 >&2; exit 1", "{sha256}"] }}
+            process Fail() -> Json {{ job = broken  retries = 0 }}
+            workflow Main() -> Json {{ Fail() }}''')
+        self.assertIn(f"sha256:{sha256}", self.run_failing("run", self.root / "fail.flow"))
+        self.assertEqual(self.copies(sha256), 1)
+
     def test_a_write_is_refused_if_its_upload_is_unreachable_but_any_other_hash_is_text(self):
         self.begin_cluster("gone", 1)
         file = self.upload()

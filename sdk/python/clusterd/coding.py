@@ -14,6 +14,7 @@ from typing import Any, Iterator, Protocol
 
 from .errors import APIError, UnreadableValueError
 from .files import fetch, store
+from .references import mentioned_hashes, stored_among, warn_of_unlisted
 from .transport import INLINE_BYTES, VALUE_BYTES, Transport, encode, parse_json
 
 MARK = "$encoded"
@@ -100,11 +101,13 @@ def has_encoded(record: Record) -> bool:
 
 
 class Coder:
-    """Without a transport, it neither stores nor fetches files."""
+    """Without a transport, it neither stores nor fetches files, and lists only File objects."""
 
-    def __init__(self, codec: Codec | None, transport: Transport | None = None) -> None:
+    def __init__(self, codec: Codec | None, transport: Transport | None = None, stores: bool = True) -> None:
         self.codec = codec
+        self.has_wrapped_hashes = False  # `wrap_text` has seen one, so its results need `list_references`.
         self._transport = transport
+        self._stores = stores
 
     # Sending
 
@@ -117,10 +120,35 @@ class Coder:
             return {MARK: [value]} if _is_encoded(value) else value
         text = encode(value)
         data = self.codec.encode(text + b" " * (-len(text) % PADDING))
-        return {MARK: base64.b64encode(data).decode(), **_listed_files(value, text)}
+        encrypted = {MARK: base64.b64encode(data).decode(), **_listed_files(value, text)}
+        return self._with_references(encrypted, text)
 
     def wrap_text(self, text: bytes) -> bytes:
-        return encode(self.wrap(parse_json(text))) if self.changes(text) else text
+        """It sends no request."""
+        if self.codec and not self.has_wrapped_hashes and mentioned_hashes(text):
+            self.has_wrapped_hashes = True
+        return encode(Coder(self.codec).wrap(parse_json(text))) if self.changes(text) else text
+
+    def _with_references(self, encoded: Record, text: bytes) -> Record:
+        """Adds the stored files that the JSON of the value refers to in any other way than as a File object."""
+        if self._transport is None or not (hashes := mentioned_hashes(text)):
+            return encoded
+        listed = encoded.get("files", [])
+        stored = stored_among(self._transport, hashes - mentioned_hashes(encode(listed)))
+        return {**encoded, "files": listed + [f"sha256:{each}" for each in stored]} if stored else encoded
+
+    def list_references(self, wrapped: Any) -> Any:
+        """Completes a value that was wrapped without a transport."""
+        if self._transport is None or not _is_encoded(wrapped) or type(wrapped[MARK]) is not str:
+            return wrapped
+        try:
+            if self.codec is None:
+                raise ValueError("its client has no codec")
+            text = self.codec.decode(base64.b64decode(wrapped[MARK]))
+        except Exception as error:
+            warn_of_unlisted(f"this program forwards a value that it cannot decrypt ({error})")
+            return wrapped
+        return self._with_references(wrapped, text)
 
     def seal(self, message: Record, is_wrapped: bool = False) -> Record:
         """Encodes the values of a message in place. With `is_wrapped`, those that look encoded are so already."""
@@ -129,8 +157,8 @@ class Coder:
                 record["args"] = {MARKER: None}
             for holder, names in _groups(record):
                 for name in names:
-                    if not (is_wrapped and _is_encoded(holder[name])):
-                        holder[name] = self.wrap(holder[name])
+                    is_done = is_wrapped and _is_encoded(holder[name])
+                    holder[name] = self.list_references(holder[name]) if is_done else self.wrap(holder[name])
                 self._fit(holder, names, holder is not record)
             if type(record.get("error")) is str:
                 self._seal_failure(record)
@@ -168,7 +196,7 @@ class Coder:
 
     def _fit(self, holder: Record, names: list[str], is_whole: bool) -> None:
         size = len(encode(holder if is_whole else holder[names[0]]))
-        if size <= USUAL_BYTES or self._transport is None:
+        if size <= USUAL_BYTES or self._transport is None or not self._stores:
             return
         try:
             limit = self._transport.request("GET", "/v1/limits")["value_max"]
@@ -188,7 +216,8 @@ class Coder:
             return {**value, MARK: store(self._transport, io.BytesIO(base64.b64decode(value[MARK])), "encoded")}
         value = value[MARK][0] if _is_encoded(value) else value
         text = encode(value)
-        return {MARK: store(self._transport, io.BytesIO(text), "plain"), **_listed_files(value, text)}
+        stored = {MARK: store(self._transport, io.BytesIO(text), "plain"), **_listed_files(value, text)}
+        return self._with_references(stored, text)
 
     # Receiving
 

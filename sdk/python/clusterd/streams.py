@@ -16,7 +16,7 @@ from .coding import Coder
 from .errors import APIError, Error, NonRetryableError, UnavailableError
 from .roundtrip import to_checked_json
 from .threads import Mailbox, in_thread
-from .transport import Transport, encode, encode_value
+from .transport import Transport, encode, encode_value, parse_json
 
 NAME_BYTES = 128
 CHUNK_BYTES = 256 << 10
@@ -226,9 +226,17 @@ class Sender:
                     return outputs, owned
         return outputs, owned
 
+    def _post(self, body: bytes) -> Any:
+        if self.coder.has_wrapped_hashes:
+            message = parse_json(body)
+            for batch in message["batches"]:
+                batch["values"] = [self.coder.list_references(value) for value in batch["values"]]
+            body = encode(message)
+        return self._transport.request("POST", "/v1/workers/chunks", body)
+
     async def _send(self, batches: list[bytes]) -> dict[int, Refusal]:
         body = b'{"worker":%b,"batches":[%b]}' % (encode(self._worker), b",".join(batches))
-        post = functools.partial(self._transport.request, "POST", "/v1/workers/chunks", body)
+        post = functools.partial(self._post, body)
         while True:
             try:
                 refused = (await in_thread(post))["refused"]

@@ -4,6 +4,7 @@
 import { createHash } from "node:crypto";
 import { ApiError, UnreadableValueError } from "./errors.js";
 import { fetchBytes, storeBytes, type FileValue } from "./files.js";
+import { mentionedHashes, storedAmong, warnOfUnlisted } from "./references.js";
 import type { Transport } from "./transport.js";
 import { decode, encodePlain, INLINE_BYTES_MAX, VALUE_BYTES_MAX } from "./values.js";
 
@@ -27,7 +28,7 @@ export interface Codec {
 }
 
 type Fields = Record<string, unknown>;
-type Encoded = { $encoded: string | [unknown] | FileValue };
+type Encoded = { $encoded: string | [unknown] | FileValue; files?: unknown[] };
 
 function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
@@ -91,11 +92,15 @@ function listedFiles(value: unknown, text: string): { files?: FileValue[] } {
   return found.size > 0 ? { files: [...found.keys()].sort().map((hash) => found.get(hash)!) } : {};
 }
 
-/** Without a transport, it neither stores nor fetches files. */
+/** Without a transport, it neither stores nor fetches files, and lists only File objects. */
 export class Coder {
+  /** Whether `wrapText` has seen a hash, so that its results need `listReferences`. */
+  hasWrappedHashes = false;
+
   constructor(
     readonly codec?: Codec,
     private readonly transport?: Transport,
+    private readonly stores = true,
   ) {}
 
   // --- sending
@@ -106,15 +111,48 @@ export class Coder {
     return this.codec !== undefined || isLarge || text.includes('"$encoded"');
   }
 
-  #wrap(value: unknown): unknown {
+  async #wrap(value: unknown): Promise<unknown> {
     if (!this.codec) return isEncoded(value) ? { $encoded: [value] } : value;
     const text = encodePlain(value);
-    const data = this.codec.encode(Buffer.from(text + " ".repeat(-Buffer.byteLength(text) & (PADDING - 1))));
+    return this.#withReferences(this.#encrypt(value, text), text);
+  }
+
+  #encrypt(value: unknown, text: string): Encoded {
+    const data = this.codec!.encode(Buffer.from(text + " ".repeat(-Buffer.byteLength(text) & (PADDING - 1))));
     return { $encoded: Buffer.from(data).toString("base64"), ...listedFiles(value, text) };
   }
 
+  /** It sends no request. */
   wrapText(text: string): string {
-    return this.changes(text) ? encodePlain(this.#wrap(decode(text))) : text;
+    if (!this.changes(text)) return text;
+    const value = decode(text);
+    if (!this.codec) return encodePlain(isEncoded(value) ? { $encoded: [value] } : value);
+    this.hasWrappedHashes ||= mentionedHashes(text).size > 0;
+    return encodePlain(this.#encrypt(value, encodePlain(value)));
+  }
+
+  /** Adds the stored files that the JSON of the value refers to in any other way than as a File object. */
+  async #withReferences(encoded: Encoded, text: string): Promise<Encoded> {
+    const hashes = mentionedHashes(text);
+    if (!this.transport || hashes.size === 0) return encoded;
+    const listed = encoded.files ?? [];
+    for (const hash of mentionedHashes(encodePlain(listed))) hashes.delete(hash);
+    const stored = await storedAmong(this.transport, [...hashes]);
+    return stored.length > 0 ? { ...encoded, files: [...listed, ...stored.map((hash) => `sha256:${hash}`)] } : encoded;
+  }
+
+  /** Completes a value that was wrapped without a transport. */
+  async listReferences(wrapped: unknown): Promise<unknown> {
+    if (!this.transport || !isEncoded(wrapped) || typeof wrapped.$encoded !== "string") return wrapped;
+    let text: string;
+    try {
+      if (!this.codec) throw new Error("its client has no codec");
+      text = Buffer.from(this.codec.decode(Buffer.from(wrapped.$encoded, "base64"))).toString();
+    } catch (error) {
+      warnOfUnlisted(`this program forwards a value that it cannot decrypt (${(error as Error).message})`);
+      return wrapped;
+    }
+    return this.#withReferences(wrapped, text);
   }
 
   /** Encodes the values of a message in place. With `isWrapped`, those that look encoded are so already. */
@@ -123,7 +161,10 @@ export class Coder {
       if (this.codec && isFields(record.args) && Object.keys(record.args).length === 0)
         record.args = { [MARKER]: null };
       for (const [holder, names] of groupsOf(record)) {
-        for (const name of names) if (!(isWrapped && isEncoded(holder[name]))) holder[name] = this.#wrap(holder[name]);
+        for (const name of names) {
+          const isDone = isWrapped && isEncoded(holder[name]);
+          holder[name] = await (isDone ? this.listReferences(holder[name]) : this.#wrap(holder[name]));
+        }
         await this.#fit(holder, names, sizeOf(holder === record ? holder[names[0]!] : holder));
       }
       if (typeof record.error === "string") await this.#sealFailure(record);
@@ -142,8 +183,9 @@ export class Coder {
   async sealRequest(path: string, body: string, isWrapped = false): Promise<string> {
     const route = ROUTE.exec(path);
     if (!(route || ROUTE_WITH_VALUES.test(path)) || !this.changes(body)) return body;
-    // The cluster keeps no file for the arguments of a schedule.
-    if (this.transport && path.startsWith("/v1/schedules/")) return new Coder(this.codec).sealRequest(path, body);
+    // The arguments of a schedule cannot be moved to a file.
+    if (this.stores && path.startsWith("/v1/schedules/"))
+      return new Coder(this.codec, this.transport, false).sealRequest(path, body);
     const [data, name] = [decode(body), route?.[1] ? "args" : "value"];
     if (route) return encodePlain((await this.seal({ [name]: data }, isWrapped))[name]);
     for (const message of [data].flat()) await this.seal(message as Fields, isWrapped);
@@ -157,13 +199,13 @@ export class Coder {
     record.traceback = record.details = record.caused_by = undefined;
     if (record.type === "UnreadableValueError") return;
     const hidden = { error, traceback, details, caused_by };
-    const wrapped = this.codec ? this.#wrap(hidden) : { $encoded: [hidden] };
+    const wrapped = this.codec ? await this.#wrap(hidden) : { $encoded: [hidden] };
     record.error = HIDDEN;
     record.details = sizeOf(wrapped) > DETAILS_BYTES ? await this.#store(wrapped) : wrapped;
   }
 
   async #fit(holder: Fields, names: string[], size: number): Promise<void> {
-    if (size <= USUAL_BYTES || !this.transport) return;
+    if (size <= USUAL_BYTES || !this.transport || !this.stores) return;
     const limits = this.transport.request<{ value_max: number }>({ method: "GET", path: "/v1/limits" });
     const { value_max: limit } = await limits.catch((error: unknown) => {
       if (!(error instanceof ApiError && [403, 404].includes(error.status))) throw error;
@@ -183,7 +225,8 @@ export class Coder {
     }
     if (isEncoded(value)) [value] = value.$encoded as [unknown];
     const text = encodePlain(value);
-    return { $encoded: await storeBytes(this.transport!, Buffer.from(text), "plain"), ...listedFiles(value, text) };
+    const file = await storeBytes(this.transport!, Buffer.from(text), "plain");
+    return this.#withReferences({ $encoded: file, ...listedFiles(value, text) }, text);
   }
 
   // --- receiving

@@ -5,7 +5,7 @@ import { encode } from "./values.js";
 
 const LABEL_NAME = /^[\w./:-]{1,64}$/;
 const LABEL_BYTES = 256;
-export const START_SETTINGS = ["version", "priority", "queue", "delayMs", "at", "labels", "deadlineMs"];
+export const START_SETTINGS = ["version", "priority", "queue", "delayMs", "at", "labels", "deadlineMs", "releaseFiles"];
 const START_OPTIONS = ["workflow", "args", ...START_SETTINGS];
 const FILTERS = [
   "state",
@@ -46,6 +46,8 @@ export interface StartOptions {
   labels?: Record<string, string>;
   /** Cancel the instance if it has not ended after this time. */
   deadlineMs?: number;
+  /** When the instance completes, drop the references of its steps to stored files. */
+  releaseFiles?: boolean;
   /** Begin when no start with this key has come for this long, with the arguments of the last one. */
   debounceMs?: number;
   /** But at most this long after the first one. The default is ten times `debounceMs`. */
@@ -201,6 +203,7 @@ export function startQuery(options: StartOptions): Query {
     delay,
     labels: labelsParameter(labels),
     deadline,
+    release_files: options.releaseFiles ? "true" : undefined,
     debounce: optionalDuration("debounceMs", options.debounceMs),
     debounce_max: optionalDuration("debounceMaxMs", options.debounceMaxMs),
   };

@@ -1,12 +1,13 @@
 // Sends the chunks of all calls of a worker, with one request in flight, and asks for their links.
 import { AsyncResource } from "node:async_hooks";
 import type { CallId } from "./calls.js";
+import type { Coder } from "./coding.js";
 import { ApiError, describe, UnavailableError } from "./errors.js";
 import type { Batch, Outbox, Refusal, Uplink } from "./outbox.js";
 import type { Poller } from "./poller.js";
 import { setImmediate, sleep } from "./timers.js";
 import { backoff } from "./transport.js";
-import { encode } from "./values.js";
+import { decode, encode, encodePlain } from "./values.js";
 
 const BATCHES_MAX = 1000;
 const REQUEST_BYTES = 3 << 19; // A last batch and the members around the values still fit into 4 MiB.
@@ -32,7 +33,10 @@ export class HttpUplink implements Uplink {
   readonly #drainSoon = AsyncResource.bind(() => void setImmediate(() => void this.#drain()));
   #isActive = false;
 
-  constructor(private readonly session: Poller) {}
+  constructor(
+    private readonly session: Poller,
+    private readonly coder: Coder,
+  ) {}
 
   async link(call: CallId, members: object): Promise<string> {
     const body = encode({ worker: this.session.worker, call, ...members });
@@ -80,9 +84,13 @@ export class HttpUplink implements Uplink {
 
   /** The cluster skips the chunks that it has, so the request is repeated for as long as the worker serves. */
   async #post(taken: Taken[]): Promise<(Refusal & { batch: number })[]> {
-    const body = `{"worker":"${this.session.worker}","batches":[${taken.map(textOf).join(",")}]}`;
     for (;;) {
       try {
+        for (const [, { values }] of this.coder.hasWrappedHashes ? taken : []) {
+          for (const [at, text] of values.entries())
+            values[at] = encodePlain(await this.coder.listReferences(decode(text)));
+        }
+        const body = `{"worker":"${this.session.worker}","batches":[${taken.map(textOf).join(",")}]}`;
         const request = { method: "POST", path: "/v1/workers/chunks", body };
         return (await this.session.read<{ refused: (Refusal & { batch: number })[] }>(request)).refused;
       } catch (error) {

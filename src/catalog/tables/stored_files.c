@@ -29,6 +29,19 @@ int catalog_stored_file_write(struct catalog *catalog, const struct stored_file 
 	return STATEMENT_RUN(catalog, STATEMENT_STORED_FILE_PUT, ROW_VALUES(STORED_FILE_COLUMNS));
 }
 
+int catalog_stored_files_with(struct catalog *catalog, struct slice digits,
+                              void (*each)(void *context, struct slice prefix), void *context)
+{
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_STORED_FILE_RANGE, &statement, sql_name(digits));
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, statement)) == 1)
+		each(context, column_text(statement, 0));
+	statement_end(statement);
+	return result;
+}
+
 int catalog_file_release_put(struct catalog *catalog, uint64_t instance)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_FILE_RELEASE_PUT, sql_number(instance));
@@ -37,6 +50,11 @@ int catalog_file_release_put(struct catalog *catalog, uint64_t instance)
 int catalog_file_release_delete(struct catalog *catalog, uint64_t instance)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_FILE_RELEASE_DELETE, sql_number(instance));
+}
+
+int catalog_started_with_release(struct catalog *catalog, uint64_t instance)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_STARTED_WITH_RELEASE, sql_number(instance));
 }
 
 int catalog_has_file_release(struct catalog *catalog, uint64_t instance)

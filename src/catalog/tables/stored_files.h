@@ -36,6 +36,10 @@ struct catalog;
 	X(STATEMENT_STORED_FILE_DELETE, "DELETE FROM stored_file WHERE hash_prefix = ?1") \
 	X(STATEMENT_FILES_ARE_RELEASED, FILES_ARE_RELEASED_SQL) \
 	X(STATEMENT_FILE_RELEASE_HAS, "SELECT 1 FROM file_release WHERE instance = ?1") \
+	X(STATEMENT_STARTED_WITH_RELEASE, "SELECT 1 FROM (SELECT detail FROM pi_history WHERE instance = ?1" \
+	  " ORDER BY seq LIMIT 1) WHERE instr(detail, ',\"release_files\":true')") \
+	X(STATEMENT_STORED_FILE_RANGE, "SELECT hash_prefix FROM stored_file WHERE hash_prefix > ?1" \
+	  " AND hash_prefix < ?1 || 'g' AND state <> '" STORED_FORGOTTEN "' ORDER BY hash_prefix") \
 	X(STATEMENT_FILE_RELEASE_PUT, "INSERT OR IGNORE INTO file_release (instance) VALUES (?1)") \
 	X(STATEMENT_FILE_RELEASE_DELETE, "DELETE FROM file_release WHERE instance = ?1")
 /* clang-format on */
@@ -53,10 +57,14 @@ static inline struct slice stored_file_prefix(struct slice hash)
 /* An empty state stands for no row, in both. The row that is read points into `hash`. */
 int catalog_stored_file_read(struct catalog *catalog, struct slice hash, struct stored_file *ret_row);
 int catalog_stored_file_write(struct catalog *catalog, const struct stored_file *row);
+/* Visits the prefixes that begin with these digits, except for forgotten ones. */
+int catalog_stored_files_with(struct catalog *catalog, struct slice digits,
+                              void (*each)(void *context, struct slice prefix), void *context);
 
 int catalog_file_release_put(struct catalog *catalog, uint64_t instance);
 int catalog_file_release_delete(struct catalog *catalog, uint64_t instance);
-/* These return 1, 0 or an ERR_ code. The first is also true before the instance has completed. */
+/* These return 1, 0 or an ERR_ code. The first two are also true before the instance has completed. */
+int catalog_started_with_release(struct catalog *catalog, uint64_t instance);
 int catalog_has_file_release(struct catalog *catalog, uint64_t instance);
 int catalog_files_are_released(struct catalog *catalog, uint64_t instance);
 

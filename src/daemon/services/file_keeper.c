@@ -60,6 +60,7 @@ static void search_run(struct job *job)
 	const struct file_search request = file_inventory_begin(&search->files, wall_ms());
 	search->result = catalog_file_references(search->catalog_path, &request, &search->error);
 	file_inventory_end(&search->files);
+	search->files.index = search->index;
 }
 
 static void search_drop(struct job *job)

@@ -17,6 +17,8 @@
 struct batch {
 	uint64_t token;
 	struct file_check *check; /* gets the result instead of the handler; may be NULL */
+	void (*done)(struct programs *programs, void *owner, const struct error *failure); /* likewise */
+	void *owner;
 	bool only_asks;
 	bool abandoned;
 	struct file_id *files;
@@ -79,6 +81,16 @@ void programs_replicate(struct programs *programs, uint64_t token, const struct 
                         const uint64_t *voters, size_t voter_count)
 {
 	add_batch(programs, files, source, voters, voter_count)->token = token;
+}
+
+void copies_spread(struct programs *programs, const struct file_id *file, const uint64_t *voters, size_t voter_count,
+                   void (*done)(struct programs *programs, void *owner, const struct error *failure), void *owner)
+{
+	struct file_id copy = *file;
+	const struct file_ids files = {.all = &copy, .count = 1};
+	struct batch *batch = add_batch(programs, &files, programs->node, voters, voter_count);
+	batch->done = done;
+	batch->owner = owner;
 }
 
 void programs_check(struct programs *programs, struct file_check *check, bool hand_over, const struct file_ids *files,
@@ -257,6 +269,8 @@ static void dequeue(struct programs *programs, struct copy *copy)
 	if (batch->check != NULL) {
 		batch->check->running = false;
 		batch->check->failure = batch->error;
+	} else if (batch->done != NULL) {
+		batch->done(programs, batch->owner, batch->error.code != 0 ? &batch->error : NULL);
 	} else if (!programs->closing && !batch->abandoned) {
 		programs->handler.replicated(programs->context, batch->token,
 		                             batch->error.code != 0 ? &batch->error : NULL);

@@ -231,7 +231,7 @@ void programs_answered(struct programs *programs, uint32_t stream, const Cluster
 {
 	struct fetch *fetch;
 	if (copies_answered(programs, stream, response) || finds_answered(programs, stream, response) ||
-	    reports_answered(programs, stream, response))
+	    reports_answered(programs, stream, response, payload))
 		return;
 	TAILQ_FOREACH (fetch, &programs->fetches, link) {
 		if ((fetch->state == FETCH_ASKS || fetch->state == FETCH_WRITES) && fetch->stream == stream)

@@ -2,10 +2,14 @@
  * reference to a file from any other hash (node/calls/file_records.c).
  *
  * The last response of an upload waits for that. If the leader does not respond, as without a quorum, the node announces
- * by gossip that it has unrecorded files, and acknowledges its uploads once that has had time to spread. */
+ * by gossip that it has unrecorded files, and acknowledges its uploads once that has had time to spread. If the
+ * leader responds that something may refer to the file already, the upload also waits until a majority has it. */
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/stored_file_event.h"
 #include "executor/programs/programs_internal.h"
+
+#include <stdlib.h>
 
 #define ANNOUNCE_MS 1000 /* after the first upload that is still waiting */
 #define SPREAD_MS 1000
@@ -27,9 +31,11 @@ struct file_reports {
 	STAILQ_HEAD(, report) all;
 	STAILQ_HEAD(, report) uploads; /* those that wait, in the same order */
 	struct loop_timer *timer;
-	uint32_t stream; /* of the request in progress; 0: none */
-	size_t sent;     /* it has this many of the first reports */
-	bool recorded;   /* and has succeeded */
+	uint32_t stream;                     /* of the request in progress; 0: none */
+	size_t sent;                         /* it has this many of the first reports */
+	bool recorded;                       /* and has succeeded */
+	uint64_t voters[PROGRAM_VOTERS_MAX]; /* to which its uploads must then be copied */
+	size_t voter_count;
 	msec retry_at;
 	msec announced; /* MSEC_NEVER: the node does not say that it has unrecorded files */
 };
@@ -43,26 +49,46 @@ static struct report *add_report(struct programs *programs, const char *hash)
 	return report;
 }
 
-static void acknowledge_first_upload(struct programs *programs)
+static void respond(struct programs *programs, struct report *report, const struct error *failure)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
-	struct report *report = STAILQ_FIRST(&programs->reports->uploads);
-	STAILQ_REMOVE_HEAD(&programs->reports->uploads, upload_link);
-	report->waits = false;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM;
 	response.program = &report->response;
-	if (!programs->closing)
+	if (!programs->closing && failure != NULL)
+		program_refuse(programs, report->connection, report->stream, failure->code, "%s", failure->text);
+	else if (!programs->closing)
 		programs->handler.answer(programs->context, report->connection, report->stream, &response, SLICE(""));
 	mem_free(report->response.proof);
 }
 
+static struct report *take_first_upload(struct programs *programs)
+{
+	struct report *report = STAILQ_FIRST(&programs->reports->uploads);
+	STAILQ_REMOVE_HEAD(&programs->reports->uploads, upload_link);
+	report->waits = false;
+	return report;
+}
+
+static void on_copied(struct programs *programs, void *take_report, const struct error *failure)
+{
+	respond(programs, take_report, failure);
+	mem_free(take_report);
+}
+
 static void remove_first(struct programs *programs)
 {
-	struct report *report = STAILQ_FIRST(&programs->reports->all);
-	STAILQ_REMOVE_HEAD(&programs->reports->all, link);
-	if (report->waits)
-		acknowledge_first_upload(programs);
-	mem_free(report);
+	struct file_reports *reports = programs->reports;
+	struct report *report = STAILQ_FIRST(&reports->all);
+	struct file_id file = {.size = report->response.size};
+	STAILQ_REMOVE_HEAD(&reports->all, link);
+	memcpy(file.hash, report->hash, sizeof file.hash);
+	if (!report->waits)
+		mem_free(report);
+	else if (reports->voter_count == 0)
+		on_copied(programs, take_first_upload(programs), NULL);
+	else
+		copies_spread(programs, &file, reports->voters, reports->voter_count, on_copied,
+		              take_first_upload(programs));
 }
 
 static void send_reports(struct programs *programs)
@@ -107,18 +133,32 @@ static void on_timer(void *context)
 		return;
 	bool can_record = programs->handler.can_record(programs->context);
 	while (!STAILQ_EMPTY(&reports->uploads) && (!can_record || now - SPREAD_MS >= reports->announced))
-		acknowledge_first_upload(programs);
+		respond(programs, take_first_upload(programs), NULL);
 	loop_timer_set(reports->timer, now + RETRY_MS);
 	if (can_record && reports->stream == 0 && now >= reports->retry_at)
 		send_reports(programs);
 }
 
-bool reports_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response)
+static void read_voters(struct file_reports *reports, struct slice payload)
+{
+	struct json_iterator voters;
+	struct slice key, voter;
+	reports->voter_count = 0;
+	if (payload.size == 0 || json_check(payload, NULL) != 0 || json_kind(payload) != JSON_ARRAY)
+		return;
+	json_iterate(&voters, payload);
+	while (reports->voter_count < PROGRAM_VOTERS_MAX && json_next(&voters, &key, &voter))
+		reports->voters[reports->voter_count++] = strtoull(voter.data, NULL, 10); /* a bracket follows */
+}
+
+bool reports_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response,
+                      struct slice payload)
 {
 	struct file_reports *reports = programs->reports;
 	if (reports == NULL || stream != reports->stream)
 		return false;
 	reports->stream = 0;
+	read_voters(reports, payload);
 	reports->recorded = response->error == NULL || response->error->code == 0;
 	reports->retry_at = loop_now(programs->loop) + (reports->recorded ? 0 : RETRY_MS);
 	loop_timer_set(reports->timer, loop_now(programs->loop));
@@ -166,6 +206,7 @@ void reports_destroy(struct programs *programs)
 {
 	if (programs->reports == NULL)
 		return;
+	programs->reports->voter_count = 0;
 	while (!STAILQ_EMPTY(&programs->reports->all))
 		remove_first(programs);
 	loop_timer_destroy(programs->reports->timer);

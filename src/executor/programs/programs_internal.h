@@ -178,7 +178,8 @@ void reports_destroy(struct programs *programs);
 /* Sends the last response of an upload once the leader has recorded its file, or cannot do so. */
 void reports_add_upload(struct programs *programs, const char *hash, uint64_t connection, uint32_t stream,
                         const Clusterd__Wire__Program *response);
-bool reports_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response);
+bool reports_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response,
+                      struct slice payload);
 
 /* program_room.c */
 void room_occupy(struct programs *programs, const char *directory, uint64_t bytes); /* until the directory is gone */
@@ -188,6 +189,9 @@ uint64_t room_occupied(struct programs *programs);
 
 /* program_copies.c and program_find.c. `…_answered` is false if the response is for something else. */
 bool copies_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response);
+/* Has a majority of the voters fetch a file from this node. `done` is called later, also while closing. */
+void copies_spread(struct programs *programs, const struct file_id *file, const uint64_t *voters, size_t voter_count,
+                   void (*done)(struct programs *programs, void *owner, const struct error *failure), void *owner);
 void copies_due(void *context);
 void copies_finish(struct programs *programs);
 void find_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__FindFile *body);

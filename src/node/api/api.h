@@ -59,6 +59,9 @@ void sessions_granted(struct node *node); /* a new leader grants all their full 
 void presence_heard(struct node *node, const Clusterd__Wire__Presence *presence);
 void session_gone(struct node *node, uint64_t id);
 
+/* requests_stored_files.c */
+void uploads_recorded(struct node *node, uint64_t index); /* responds to the nodes that wait for this entry */
+
 /* requests_jobs.c */
 void jobs_changed(struct node *node, const struct effect *effect); /* whoever waits for it may be answered */
 

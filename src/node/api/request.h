@@ -70,6 +70,8 @@ bool request_args_fit(const struct request *request, const struct definition *de
 bool request_files_ready(const struct request *request, struct slice shape, struct slice json);
 bool request_value_ready(const struct request *request, const struct type *type, struct slice json);
 bool request_attachments_ready(const struct request *request);
+/* Serves an OpenFile without a hash. Its payload is `starts` of the HTTP route listFiles, and the response is that route's. */
+void request_list_files(const struct request *request);
 bool request_mentions_ready(const struct request *request, const struct command *command); /* in values of any type */
 #define REQUEST_HELD_BYTES_MAX (64U << 20) /* of all requests that wait like this */
 struct text *request_pack(const Clusterd__Wire__Request *message);

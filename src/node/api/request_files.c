@@ -1,7 +1,6 @@
 /* Holds a request whose values refer to files until these are on a majority of the voters, and then handles it again
  * from the start, since the leader or its session may have changed meanwhile. */
 #include "base/memory.h"
-#include "base/part.h"
 #include "node/api/request.h"
 #include "node/calls/calls.h"
 
@@ -86,56 +85,11 @@ bool request_attachments_ready(const struct request *request)
 	return are_ready(request, &files);
 }
 
-static void add_written(struct file_ids *files, const struct command_write *writes, size_t count)
-{
-	for (size_t i = 0; i < count; i++)
-		file_ids_add_mentions(files, writes[i].value);
-}
-
-static void add_mentions(struct file_ids *files, const struct command *command)
-{
-	switch (command->kind) {
-	case COMMAND_PUT:
-		file_ids_add_mentions(files, command->put.value);
-		break;
-	case COMMAND_TRANSACT:
-		add_written(files, command->transact.writes, command->transact.write_count);
-		add_written(files, command->transact.otherwise, command->transact.otherwise_count);
-		break;
-	case COMMAND_START:
-		file_ids_add_mentions(files, command->start.args);
-		file_ids_add_mentions(files, command->start.key);
-		file_ids_add_mentions(files, command->start.labels);
-		file_ids_add_mentions(files, command->start.signal_key);
-		file_ids_add_mentions(files, command->start.signal_value);
-		break;
-	case COMMAND_SIGNAL:
-		file_ids_add_mentions(files, command->signal.key);
-		file_ids_add_mentions(files, command->signal.value);
-		break;
-	case COMMAND_CHUNKS:
-		for (size_t i = 0; i < command->chunks.count; i++)
-			file_ids_add_mentions(files, command->chunks.batches[i].values);
-		break;
-	case COMMAND_DISPATCH_JOB:
-		file_ids_add_mentions(files, command->dispatch_job.args);
-		break;
-	case COMMAND_REGISTER:
-	case COMMAND_RUN_JOBS:
-	case COMMAND_PROJECT:
-		for (size_t i = 0; i < command->registering.file_count; i++)
-			file_ids_add_mentions(files, command->registering.files[i].text);
-		break;
-	default:
-		break;
-	}
-}
-
 bool request_mentions_ready(const struct request *request, const struct command *command)
 {
 	struct file_ids files = {0};
-	add_mentions(&files, command);
-	for (size_t i = 0; i < command->part_count; i++)
-		file_ids_add_mentions(&files, command->parts[i].value);
+	command_add_mentions(command, &files);
+	if (request->message->idempotency_key[0] != '\0') /* It is not in the command yet. */
+		file_ids_add_mentions(&files, slice_of(request->message->idempotency_key));
 	return files.count == 0 || are_ready(request, &files);
 }

@@ -138,6 +138,10 @@ void request_open_file(const struct request *request)
 	struct buffer proof = BUFFER_EMPTY;
 	char owner[SCOPE_WORKFLOWS_MAX + 1];
 	bool is_reader = request->message->caller != NULL && request->message->caller->role == TOKEN_ROLE_READ;
+	if (hash[0] == '\0') {
+		request_list_files(request);
+		return;
+	}
 	if (is_reader ? !check_not_private(request, hash) : !read_owner(request, hash, owner))
 		return;
 	int found = is_reader ? 1 : file_in_scope(request->node->machine, slice_of(hash), slice_of(owner));

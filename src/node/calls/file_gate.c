@@ -16,6 +16,7 @@ struct held {
 	struct file_ids settled; /* of this and earlier waits, each also without its size */
 	uint64_t voters[RAFT_MEMBERS_MAX];
 	size_t voter_count;
+	struct returned outcome; /* of a call; its texts are in `wait` */
 	UT_hash_handle hh;
 };
 
@@ -78,9 +79,8 @@ static void replicate(struct node *node, struct held *held)
 	                            held->voter_count);
 }
 
-void files_hold(struct node *node, const struct file_ids *files, const struct file_wait *take_wait)
+static void hold(struct node *node, struct held *held, const struct file_ids *files)
 {
-	struct held *held = add_wait(node, take_wait);
 	assert(files->count > 0);
 	for (const struct file_id *file = files->all; file < files->all + files->count; file++) {
 		file_ids_add(&held->files, file);
@@ -89,6 +89,11 @@ void files_hold(struct node *node, const struct file_ids *files, const struct fi
 	}
 	file_ids_unique(&held->settled);
 	replicate(node, held);
+}
+
+void files_hold(struct node *node, const struct file_ids *files, const struct file_wait *take_wait)
+{
+	hold(node, add_wait(node, take_wait), files);
 }
 
 static bool voters_have_changed(const struct node *node, const struct held *held)
@@ -175,14 +180,16 @@ static void resume_result(struct node *node, const struct file_wait *wait, const
 		run_again(node, wait->call);
 		return;
 	}
-	struct returned returned = {
-		.ref = wait->call.ref,
-		.attempt = wait->call.attempt,
-		.outcome = failure == NULL ? OUTCOME_RETURNED : OUTCOME_FAILED,
-		.retryable = failure != NULL,
-		.value = failure == NULL ? text_hold(wait->payload) : text_create(slice_of(failure->text)),
-		.metadata = failure == NULL && wait->message->size != 0 ? text_hold(wait->message) : NULL,
-	};
+	struct returned returned = node->calls->resumed->outcome;
+	if (failure != NULL && returned.outcome == OUTCOME_RETURNED) { /* A call that has failed keeps its own error. */
+		returned.outcome = OUTCOME_FAILED;
+		returned.retryable = true;
+		returned.value = text_create(slice_of(failure->text));
+		returned.metadata = NULL;
+	} else {
+		returned.value = text_hold(wait->payload);
+		returned.metadata = wait->message->size != 0 ? text_hold(wait->message) : NULL;
+	}
 	sequencer_add(node->calls->sequencer, wait->call.instance, &returned);
 }
 
@@ -191,8 +198,12 @@ void files_add_result(struct node *node, const struct call *call, struct returne
 	struct call_id id = call_key((struct call_id){call->owner->id, take_returned->ref, take_returned->attempt});
 	struct file_ids files = {0};
 	struct report *report;
-	file_ids_add_values(&files, call->process->result_files, text_slice(take_returned->value));
+	bool has_returned = take_returned->outcome == OUTCOME_RETURNED;
+	if (has_returned)
+		file_ids_add_values(&files, call->process->result_files, text_slice(take_returned->value));
 	file_ids_add_mentions(&files, text_slice(take_returned->value));
+	if (take_returned->metadata != NULL)
+		file_ids_add_mentions(&files, text_slice(take_returned->metadata));
 	if (files_needed(node, &files)) {
 		HASH_FIND(hh, node->calls->reports, &id, sizeof id, report);
 		const struct file_wait wait = {
@@ -202,10 +213,12 @@ void files_add_result(struct node *node, const struct call *call, struct returne
 			.message = take_returned->metadata != NULL ? take_returned->metadata : text_create(SLICE("")),
 			.payload = take_returned->value,
 		};
-		files_hold(node, &files, &wait);
+		struct held *held = add_wait(node, &wait);
+		held->outcome = *take_returned;
+		hold(node, held, &files);
 	} else {
 		sequencer_add(node->calls->sequencer, id.instance, take_returned);
-		node->calls->task_results += call->owner->workflow->step != NULL;
+		node->calls->task_results += has_returned && call->owner->workflow->step != NULL;
 	}
 	file_ids_finish(&files);
 }

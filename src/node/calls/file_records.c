@@ -2,7 +2,7 @@
  *
  * A node acknowledges an upload only when the table has it, or else after it has told the other members that it has
  * unrecorded files (executor/programs/program_reports.c). As long as no member says so, a hash without a row is text, and
- * its write asks no other node. */
+ * its write asks no other node. If the file comes later, its upload waits instead (coordinator/mentioned_hashes.h). */
 #include "base/node_faults.h"
 #include "coordinator/file_inventory.h"
 #include "coordinator/state/cluster/stored_files.h"
@@ -24,7 +24,7 @@ static bool may_lack_uploads(const struct node *node)
 		                                versions_is_older(node, member.id, FEATURE_STORED_FILES)))
 			return true;
 	}
-	return !records_files(node);
+	return !records_files(node) || node_applied_index(node) < node->uploads_proposed;
 }
 
 static struct stored_file read_row(struct node *node, const struct file_id *file)
@@ -80,6 +80,8 @@ static bool resolve_mention(struct node *node, struct file_id *mention, struct f
                             struct file_ids *wanted)
 {
 	struct stored_file row = read_row(node, mention);
+	/* An upload can be recorded before the write is applied. */
+	mentioned_hashes_add(&node->mentioned, mention->hash, raft_last_index(node->raft) + 1);
 	if (stored_file_has_expired(&row, node_time(node))) {
 		/* The nodes may have deleted the file, and its row would then make it count as lost. */
 		file_ids_add(expired, mention);
@@ -119,6 +121,7 @@ void node_files_reviewed(struct node *node, const struct file_inventory *invento
 	struct command command = {.kind = COMMAND_STORED_FILES,
 	                          .stored_files = {.instances = inventory->ended_releases,
 	                                           .instance_count = inventory->ended_release_count}};
+	mentioned_hashes_reset(&node->mentioned, &inventory->mentioned, inventory->index);
 	if (node->room == NODE_ROOM_EXHAUSTED)
 		return;
 	propose_some(node, FILE_REFERENCED, inventory->used, kept);

@@ -66,10 +66,13 @@ static void resume(struct node *node, const struct file_wait *wait, const struct
 	Clusterd__Wire__TaskReports reports = CLUSTERD__WIRE__TASK_REPORTS__INIT;
 	Clusterd__Wire__TaskReport *report = clusterd__wire__task_report__unpack(NULL, wait->message->size,
 	                                                                         (const uint8_t *)wait->message->data);
-	struct slice output = failure != NULL ? slice_of(failure->text) : text_slice(wait->payload);
+	struct slice output = text_slice(wait->payload);
 	if (report == NULL)
-		return; /* the node reports it again */
-	report->output = failure != NULL ? TASK_OUTCOME_FAULT : TASK_OUTCOME_VALUE;
+		return;                                                /* the node reports it again */
+	if (failure != NULL && report->output == TASK_OUTCOME_VALUE) { /* A task that has failed keeps its own error. */
+		report->output = TASK_OUTCOME_FAULT;
+		output = slice_of(failure->text);
+	}
 	report->output_size = output.size;
 	reports.term = wait->term;
 	reports.reports = &report;
@@ -82,11 +85,13 @@ bool task_report_held(struct node *node, const struct allocation *allocation, co
                       struct slice output)
 {
 	struct file_ids files = {0};
-	const struct call *call = report->output == TASK_OUTCOME_VALUE ? call_of(node, allocation) : NULL;
-	if (call != NULL && call->process->result_files.size != 0 && json_check(output, NULL) == 0)
+	const struct call *call = call_of(node, allocation);
+	if (call != NULL && report->output == TASK_OUTCOME_VALUE && call->process->result_files.size != 0 &&
+	    json_check(output, NULL) == 0)
 		file_ids_add_values(&files, call->process->result_files, output);
 	if (call != NULL)
 		file_ids_add_mentions(&files, output);
+	file_ids_add_mentions(&files, to_slice(report->text));
 	bool held = files_needed(node, &files);
 	if (held) {
 		size_t size = clusterd__wire__task_report__get_packed_size(report);

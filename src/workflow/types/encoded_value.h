@@ -48,6 +48,14 @@ static inline struct slice encoded_key_id(struct slice json)
 	return (struct slice){json.data, is_encrypted ? start.size + 5 : 0};
 }
 
+/* An encrypted value without its list of files, which depends on what was stored when it was written. */
+static inline struct slice encoded_without_files(struct slice json)
+{
+	size_t start = encoded_key_id(json).size;
+	const char *end = start != 0 ? memchr(json.data + start, '"', json.size - start) : NULL;
+	return end != NULL ? (struct slice){json.data, (size_t)(end - json.data)} : json;
+}
+
 /* Whether the metadata of a failure says that the worker could not decode a value. The step has then not run. */
 static inline bool failure_is_unreadable(uint64_t version, struct slice metadata)
 {

@@ -56,8 +56,15 @@ static int by_stem_and_name(const void *left, const void *right)
 	return order != 0 ? order : (a > b) - (a < b);
 }
 
+static void join(struct layout_file *file, struct layout_file *first)
+{
+	file->first = first;
+	file->next = first->next;
+	first->next = file;
+}
+
 /* The files have one stem, and are sorted. */
-static void group_stem(struct layout_file **files, size_t count)
+static void group_stem(struct layout_file **files, size_t count, bool in_record)
 {
 	size_t groups = 1;
 	while (groups < count && strcmp(files[groups]->name, files[0]->name) == 0)
@@ -74,35 +81,45 @@ static void group_stem(struct layout_file **files, size_t count)
 		for (size_t i = k; i < count; i += groups) {
 			if (files[i] == first)
 				continue;
-			files[i]->first = first;
-			files[i]->next = first->next;
-			first->next = files[i];
+			join(files[i], first);
+			files[i]->inner_first = first;
+			/* The records of a list are usually different samples. */
+			files[i]->is_guess = groups > 1 ||
+			                     (!in_record && (first->record != NULL || files[i]->record != NULL));
 		}
 	}
 }
 
-/* Returns the files without companions, sorted. The caller frees the list. */
-static struct layout_file **list_single(struct layout_file *all, size_t count, size_t *ret_count)
+/* Returns the files, or only those without companions, sorted. The caller frees the list. */
+static struct layout_file **list_sorted(struct layout_file *all, size_t count, bool only_single, size_t *ret_count)
 {
-	struct layout_file **single = mem_alloc((count + 1) * sizeof(void *));
+	struct layout_file **list = mem_alloc((count + 1) * sizeof(void *));
 	*ret_count = 0;
 	for (size_t i = 0; i < count; i++) {
-		if (all[i].first->next == NULL)
-			single[(*ret_count)++] = &all[i];
+		if (!only_single || all[i].first->next == NULL)
+			list[(*ret_count)++] = &all[i];
 	}
-	qsort(single, *ret_count, sizeof(void *), by_stem_and_name);
-	return single;
+	qsort(list, *ret_count, sizeof(void *), by_stem_and_name);
+	return list;
 }
 
-static void find_companions(struct layout_file *all, size_t count)
+static size_t count_with_first_stem(struct layout_file *const *sorted, size_t count)
 {
-	struct layout_file **single = list_single(all, count, &count);
+	size_t same = 1;
+	while (same < count && strcmp(sorted[same]->stem, sorted[0]->stem) == 0)
+		same++;
+	return same;
+}
+
+static void find_companions(struct layout_file *all, size_t count, bool in_record)
+{
+	struct layout_file **single = list_sorted(all, count, true, &count);
 	for (size_t begin = 0, end = 1; end <= count; end++) {
 		if (end < count && strcmp(single[end]->stem, single[begin]->stem) == 0 &&
 		    single[end]->repeats == single[begin]->repeats)
 			continue;
 		if (single[begin]->repeats != 1)
-			group_stem(single + begin, end - begin);
+			group_stem(single + begin, end - begin, in_record);
 		begin = end;
 	}
 	mem_free(single);
@@ -110,7 +127,7 @@ static void find_companions(struct layout_file *all, size_t count)
 
 static void count_repeats(struct layout_file *all, size_t count)
 {
-	struct layout_file **single = list_single(all, count, &count);
+	struct layout_file **single = list_sorted(all, count, true, &count);
 	for (size_t begin = 0, end = 1; end <= count; end++) {
 		if (end < count && strcmp(single[end]->name, single[begin]->name) == 0)
 			continue;
@@ -120,32 +137,42 @@ static void count_repeats(struct layout_file *all, size_t count)
 	mem_free(single);
 }
 
-bool file_layout_warn(const struct file_layout *layout, struct buffer *out)
+/* Whether the file is an element of a list that is a member of the record at `place`. */
+static bool is_in_list_of(const struct layout_file *file, const char *place)
 {
-	size_t count;
-	struct layout_file **single = list_single(layout->all, layout->count, &count);
-	const struct layout_file *clashing = NULL;
-	size_t begin = 0, end = 1;
-	for (; end <= count; end++) {
-		if (end < count && strcmp(single[end]->stem, single[begin]->stem) == 0) {
-			if (strcmp(single[end]->name, single[end - 1]->name) == 0 &&
-			    !slice_equal(single[end]->value, single[end - 1]->value))
-				clashing = single[end];
-		} else if (clashing != NULL && strcmp(single[begin]->name, single[end - 1]->name) != 0) {
-			break;
-		} else {
-			clashing = NULL;
-			begin = end;
-		}
+	const char *slash = strchr(file->place + strlen(place) + 1, '/');
+	return file->record == NULL && slash != NULL && strchr(slash + 1, '/') == NULL;
+}
+
+/* The files have one stem, are sorted, and are all of that stem in the record at `place`. */
+static void join_stem(struct layout_file **files, size_t count, const char *place)
+{
+	struct layout_file *first = files[0];
+	bool has_member = first->record == place;
+	for (size_t i = 1; i < count; i++) {
+		if (strcmp(files[i]->name, files[i - 1]->name) == 0)
+			return;
+		first = files[i] < first ? files[i] : first;
+		has_member = has_member || files[i]->record == place;
 	}
-	if (clashing != NULL)
-		buffer_format(out,
-		              "warning: there are several files %s, and %s may lie beside the wrong one; "
-		              "give them different names, or a record each",
-		              clashing->name,
-		              single[strcmp(single[begin]->name, clashing->name) != 0 ? begin : end - 1]->name);
-	mem_free(single);
-	return clashing != NULL;
+	first->next = NULL;
+	for (size_t i = 0; i < count; i++) {
+		files[i]->is_guess = false;
+		if (files[i] != first)
+			join(files[i], first);
+		if (has_member && is_in_list_of(files[i], place))
+			files[i]->record = place;
+	}
+}
+
+static void join_in_record(struct layout_file *all, size_t count, const char *place)
+{
+	struct layout_file **sorted = list_sorted(all, count, false, &count);
+	for (size_t begin = 0, same; begin < count; begin += same) {
+		same = count_with_first_stem(sorted + begin, count - begin);
+		join_stem(sorted + begin, same, place);
+	}
+	mem_free(sorted);
 }
 
 /* A key can be any text, so it is escaped as in a URL. Different keys give different names. */
@@ -175,7 +202,7 @@ static size_t walk(struct file_layout *layout, size_t begin, struct slice value,
 	struct slice key, part;
 	size_t end = begin;
 	if (file->value.data == value.data) {
-		file->first = file;
+		file->first = file->inner_first = file;
 		file->place = place;
 		file->record = record;
 		return begin + 1;
@@ -189,7 +216,9 @@ static size_t walk(struct file_layout *layout, size_t begin, struct slice value,
 		end = walk(layout, end, part, keep(layout, inner), is_record ? place : NULL);
 	}
 	assert(end > begin);
-	find_companions(file, end - begin);
+	find_companions(file, end - begin, is_record);
+	if (is_record)
+		join_in_record(file, end - begin, place);
 	return end;
 }
 
@@ -201,7 +230,9 @@ void file_layout_init(struct file_layout *layout, struct slice shape, struct sli
 		return;
 	walk(layout, 0, json_trim(json), "", NULL);
 	count_repeats(layout->all, layout->count);
-	find_companions(layout->all, layout->count);
+	find_companions(layout->all, layout->count, false);
+	for (size_t i = 0; i < layout->count; i++)
+		layout->all[i].repeats = 0;
 }
 
 void file_layout_finish(struct file_layout *layout)
@@ -304,17 +335,21 @@ void file_layout_number(struct file_layout *layout)
 /* The file in whose directory this one lies. A path must not name another field or sample than the file's own. */
 static const struct layout_file *placed_with(const struct layout_file *file)
 {
-	const char *own = strrchr(file->place, '/'), *other = strrchr(file->first->place, '/');
+	if (file->record != NULL && file->record == file->first->record)
+		return file->first;
+	const struct layout_file *first = file->inner_first;
+	const char *own = strrchr(file->place, '/'), *other = strrchr(first->place, '/');
 	bool are_siblings = own != NULL && other != NULL &&
 	                    slice_equal((struct slice){file->place, (size_t)(own - file->place)},
-	                                (struct slice){file->first->place, (size_t)(other - file->first->place)});
-	return are_siblings ? file->first : file;
+	                                (struct slice){first->place, (size_t)(other - first->place)});
+	return are_siblings ? first : file;
 }
 
 void file_layout_mirror(struct file_layout *layout)
 {
 	struct name_map taken = {0}, clashing = {0};
 	struct layout_file *all = layout->all;
+	layout->is_mirrored = true;
 	for (size_t i = 0; i < layout->count; i++) {
 		const char *place = all[i].place;
 		for (const char *slash = strchr(place, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
@@ -335,4 +370,45 @@ void file_layout_mirror(struct file_layout *layout)
 	}
 	name_map_finish(&taken);
 	name_map_finish(&clashing);
+}
+
+/* ---- Warning ---- */
+
+/* The files have one stem, and are sorted. If their pairing is not certain, it returns one whose name has several values.
+ * It is certain if it does not rest on their order, and every group of companions has one common name. */
+static const struct layout_file *find_ambiguous(struct layout_file *const *files, size_t count, bool is_mirrored)
+{
+	const struct layout_file *clashing = NULL;
+	size_t groups = 0, repeats = 0, most_repeats = 0;
+	bool has_guess = false;
+	for (size_t i = 0; i < count; i++) {
+		repeats = i > 0 && strcmp(files[i]->name, files[i - 1]->name) == 0 ? repeats + 1 : 1;
+		most_repeats = repeats > most_repeats ? repeats : most_repeats;
+		if (clashing == NULL && repeats > 1 && !slice_equal(files[i]->value, files[i - 1]->value))
+			clashing = files[i];
+		groups += files[i]->first == files[i];
+		has_guess = has_guess || (files[i]->is_guess && (!is_mirrored || placed_with(files[i]) != files[i]));
+	}
+	return has_guess || (!is_mirrored && most_repeats < groups) ? clashing : NULL;
+}
+
+bool file_layout_warn(const struct file_layout *layout, struct buffer *out)
+{
+	size_t count;
+	struct layout_file **sorted = list_sorted(layout->all, layout->count, false, &count);
+	const struct layout_file *clashing = NULL;
+	for (size_t begin = 0, same; begin < count && clashing == NULL; begin += same) {
+		same = count_with_first_stem(sorted + begin, count - begin);
+		clashing = find_ambiguous(sorted + begin, same, layout->is_mirrored);
+		if (clashing != NULL)
+			buffer_format(
+				out,
+				"warning: there are several files %s, and %s may lie beside the wrong one; "
+				"give them different names, or a record each",
+				clashing->name,
+				sorted[strcmp(sorted[begin]->name, clashing->name) != 0 ? begin : begin + same - 1]
+					->name);
+	}
+	mem_free(sorted);
+	return clashing != NULL;
 }

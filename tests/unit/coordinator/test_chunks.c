@@ -123,6 +123,15 @@ static void a_retry_adds_what_new_code_writes_and_repeats_nothing(void **state)
 	assert_tells(*state, CHUNKS, "0.1=1,0.1=1,0.1=9,0.1=1,0.1=9,0.1=9");
 }
 
+static void a_retry_repeats_no_encrypted_chunk_whose_file_has_been_uploaded_since(void **state)
+{
+	function_starts(*state);
+	function_writes(*state, 1, 0, "[{\"$encoded\":\"AAAAAAAA\"}]");
+	fails_and_is_retried(*state);
+	function_writes(*state, 1, 0, "[{\"$encoded\":\"AAAAAAAA\",\"files\":[]},{\"$encoded\":\"AAAAAAAB\"}]");
+	assert_tells(*state, CHUNKS, "0.1={\"$encoded\":\"AAAAAAAA\"},0.1={\"$encoded\":\"AAAAAAAB\"}");
+}
+
 static void a_refused_batch_leaves_no_gap(void **state)
 {
 	function_starts(*state);
@@ -227,6 +236,7 @@ int main(void)
 		MACHINE_TEST(attempts_of_two_leaders_get_different_numbers),
 		MACHINE_TEST(a_repeated_activation_adds_nothing),
 		MACHINE_TEST(a_retry_adds_what_new_code_writes_and_repeats_nothing),
+		MACHINE_TEST(a_retry_repeats_no_encrypted_chunk_whose_file_has_been_uploaded_since),
 		MACHINE_TEST(a_refused_batch_leaves_no_gap),
 		MACHINE_TEST(a_fork_has_the_chunks_before_its_operation),
 		cmocka_unit_test_setup_teardown(streams_have_limits, machine_setup, machine_teardown),

@@ -7,6 +7,7 @@
 
 #include "code_fixture.h"
 #include "coordinator/file_inventory.h"
+#include "coordinator/mentioned_hashes.h"
 #include "job_fixture.h"
 
 #include <stdio.h>
@@ -171,6 +172,45 @@ static void the_option_of_a_start_keeps_the_files_for_a_retry(void **state)
 	assert_string_equal(kept_and_required(fixture), "2 2");
 }
 
+static void a_fork_inherits_the_option_of_a_start_but_not_a_later_release(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, FLOWS "  workflow Done() -> Bool { true }");
+	starts_releasing(fixture, "Done", "{}");
+	starts(fixture, "Done", "{}");
+	controls(fixture, 2, CONTROL_RELEASE_FILES);
+	for (uint64_t origin = 1; origin <= 3; origin++)
+		asks(fixture, &(struct command){.kind = COMMAND_FORK, .fork.instance = origin});
+	assert_tells(fixture, "SELECT count(*) FROM pi_instance", "5");
+	assert_tells(fixture, "SELECT group_concat(instance, ' ') FROM file_release", "1 2 3 5");
+}
+
+static void a_mention_is_remembered_until_a_search_misses_it(void **state)
+{
+	struct mentioned_hashes hashes = {0};
+	struct file_ids found = {0};
+	const struct command other = {.kind = COMMAND_NOOP};
+	(void)state;
+	mentioned_hashes_apply(&hashes, &(struct command){.kind = COMMAND_PUT, .put.value = SLICE(SPACED(1))}, 1);
+	mentioned_hashes_apply(&hashes, &(struct command){.kind = COMMAND_START, .start.queue = SLICE(VALUE(2))}, 2);
+	assert_true(mentioned_hashes_may_have(&hashes, "1" REST) && mentioned_hashes_may_have(&hashes, "2" REST));
+	assert_false(mentioned_hashes_may_have(&hashes, "3" REST));
+	mentioned_hashes_apply(&hashes, &other, 3);
+	mentioned_hashes_apply(&hashes, &(struct command){.kind = COMMAND_SIGNAL, .signal.value = SLICE(VALUE(3))}, 4);
+	file_ids_add_hash(&found, SLICE("2" REST), FILE_SIZE_UNKNOWN);
+	mentioned_hashes_reset(&hashes, &found, 3);
+	assert_false(mentioned_hashes_may_have(&hashes, "1" REST));
+	assert_true(mentioned_hashes_may_have(&hashes, "2" REST) && mentioned_hashes_may_have(&hashes, "3" REST));
+
+	mentioned_hashes_apply(&hashes, &other, 9); /* after a snapshot */
+	mentioned_hashes_reset(&hashes, &found, 7);
+	assert_true(mentioned_hashes_may_have(&hashes, "4" REST));
+	mentioned_hashes_reset(&hashes, &found, 8);
+	assert_false(mentioned_hashes_may_have(&hashes, "4" REST));
+	file_ids_finish(&found);
+	mentioned_hashes_finish(&hashes);
+}
+
 static void a_repeated_start_warns_that_it_releases_nothing(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -203,6 +243,8 @@ int main(void)
 		MACHINE_TEST(a_row_lasts_as_long_as_the_nodes_keep_its_file),
 		MACHINE_TEST(a_release_drops_only_what_the_steps_of_a_completed_instance_refer_to),
 		MACHINE_TEST(the_option_of_a_start_keeps_the_files_for_a_retry),
+		MACHINE_TEST(a_fork_inherits_the_option_of_a_start_but_not_a_later_release),
+		cmocka_unit_test(a_mention_is_remembered_until_a_search_misses_it),
 		MACHINE_TEST(a_repeated_start_warns_that_it_releases_nothing),
 		MACHINE_TEST(the_files_of_a_job_stay_released_when_it_outlives_its_instance),
 	};

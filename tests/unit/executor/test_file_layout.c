@@ -61,6 +61,53 @@ static void companions_are_found_from_the_inside(void **state)
 	assert_layout("[true]", "[<.x 1>,<.y 1>,<.x 2>,<.y 1>]", "1121", "0/.x 1/.y 2/.x 3/.y");
 }
 
+static void a_list_of_indexes_stays_with_the_file_of_its_record(void **state)
+{
+	(void)state;
+	assert_layout("{'f':true,'i':[true]}", "{'f':<x 1>,'i':[<x.a 1>,<x.b 1>,<y 1>]}", "1111", "x x.a x.b i/2/y");
+	assert_layout("{'i':[true],'f':true}", "{'i':[<x.a 1>],'f':<x 1>}", "11", "x.a x");
+	assert_layout("[{'f':true,'i':[true]}]",
+	              "[{'f':<x 1>,'i':[<x.a 1>,<x.b 1>]},{'f':<x 2>,'i':[<x.a 1>,<x.b 1>]}]", "111222",
+	              "0/x 0/x.a 0/x.b 1/x 1/x.a 1/x.b");
+	assert_layout("{'f':true,'i':[true],'y':true}", "{'f':<x 1>,'i':[<x.a 1>],'y':<f 1>}", "111", "x x.a f");
+	assert_layout("{'f':true,'i':[true],'y':true}", "{'f':<x 1>,'i':[<x.a 1>],'y':<i 1>}", "111", "f/x f/x.a y/i");
+	assert_layout("{'f':{'g':true},'i':[true]}", "{'f':{'g':<x 1>},'i':[<x.a 1>,<x.b 1>]}", "111",
+	              "f/x i/0/x.a i/0/x.b");
+}
+
+static void assert_warns(const char *shape, const char *value, bool in_step, bool in_tree)
+{
+	struct buffer texts[3] = {0};
+	struct file_layout layout;
+	file_layout_init(&layout, expand(shape, &texts[0]), expand(value, &texts[1]));
+	assert_int_equal(file_layout_warn(&layout, &texts[2]), in_step);
+	file_layout_mirror(&layout);
+	assert_int_equal(file_layout_warn(&layout, &texts[2]), in_tree);
+	assert_true(!in_step || strstr(buffer_string(&texts[2]), "several files x, and x.i may lie") != NULL);
+	file_layout_finish(&layout);
+	for (size_t i = 0; i < 3; i++)
+		buffer_finish(&texts[i]);
+}
+
+static void a_pairing_that_is_not_certain_gives_a_warning(void **state)
+{
+	const char *samples = "[{'d':true,'i':true}]", *fields = "{'a':true,'b':true,'c':true,'d':true}";
+	(void)state;
+	assert_warns("[true]", "[<x 1>,<x 2>,<x.i 2>,<x.i 1>]", true, true);
+	assert_warns("[true]", "[<x 1>,<x 2>,<x.i 2>]", true, false);
+	assert_warns(fields, "{'a':<x 1>,'b':<x 2>,'c':<x.i 2>,'d':<x.i 1>}", true, true);
+	assert_warns("{'d':[true],'i':[true]}", "{'d':[<x 1>,<x 2>],'i':[<x.i 2>,<x.i 1>]}", true, false);
+	assert_warns("{'d':[true],'i':[[true]]}", "{'d':[<x 1>,<x 2>],'i':[[<x.a 1>,<x.i 1>]]}", true, false);
+	assert_warns(samples, "[{'d':<x 1>,'i':<x.i 1>},{'d':<x 2>,'i':null},{'d':null,'i':<x.i 3>}]", true, false);
+
+	assert_warns(samples, "[{'d':<x 1>,'i':<x.i 1>},{'d':<x 2>,'i':null},{'d':<x 3>,'i':<x.i 3>}]", false, false);
+	assert_warns("[[true]]", "[[<x 1>,<x.i 1>],[<x.i 2>,<x 2>]]", false, false);
+	assert_warns("[true]", "[<x 1>,<x 2>,<y 1>,<y.i 1>]", false, false);
+	assert_warns(fields, "{'a':<x 1>,'b':<x 1>,'c':<x.i 1>,'d':<x.i 1>}", false, false);
+	assert_warns("{'d':true,'i':true,'all':[{'d':true,'i':true}]}",
+	             "{'d':<x 1>,'i':<x.i 1>,'all':[{'d':<x 2>,'i':<x.i 2>}]}", false, false);
+}
+
 static void mirrored_paths_never_clash_or_lead_outside(void **state)
 {
 	(void)state;
@@ -178,6 +225,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(companions_are_found_from_the_inside),
+		cmocka_unit_test(a_list_of_indexes_stays_with_the_file_of_its_record),
+		cmocka_unit_test(a_pairing_that_is_not_certain_gives_a_warning),
 		cmocka_unit_test(mirrored_paths_never_clash_or_lead_outside),
 		cmocka_unit_test(only_split_companions_leave_the_old_layout),
 	};

@@ -182,7 +182,7 @@ static int save_result(struct context *context, struct slice shape, struct slice
 	for (size_t i = 0; i < saving.layout.count && code == 0 && !mirrors; i++)
 		warn_of_numbering(&saving, &saving.layout.all[i]);
 	struct buffer warning = BUFFER_EMPTY;
-	if (code == 0 && !mirrors && file_layout_warn(&saving.layout, &warning))
+	if (code == 0 && file_layout_warn(&saving.layout, &warning))
 		print_error("%s", buffer_string(&warning));
 	buffer_finish(&warning);
 	mem_free(saving.made);

@@ -186,7 +186,8 @@ class Groups(Base):
         """
         target = target_of(workflow, "workflow", args, named)
         times = Schedule(cron, timezone, overlap, catch_up)._members()
-        body = encode(Coder(self._codec).seal({**times, "workflow": target.name, "args": dict(target.arguments)}))
+        coder = Coder(self._codec, self.transport, stores=False)
+        body = encode(coder.seal({**times, "workflow": target.name, "args": dict(target.arguments)}))
         return int(warn_about(self.transport.write("PUT", f"/v1/schedules/{quote(name)}", body))["jobs"][0]["id"])
 
     def unschedule(self, name: str) -> None:

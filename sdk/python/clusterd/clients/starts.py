@@ -57,7 +57,7 @@ def prepare_start(
     workflow: Any, values: Sequence[Any], *, named: Arguments | None = None, key: str = "", version: int | None = None,
     priority: int | None = None, queue: str | None = None, delay: Seconds | None = None,
     at: datetime.datetime | None = None, labels: Mapping[str, str] | None = None, deadline: Seconds | None = None,
-    debounce: Seconds | None = None, debounce_max: Seconds | None = None, **unknown: Any,
+    debounce: Seconds | None = None, debounce_max: Seconds | None = None, release_files: bool = False, **unknown: Any,
 ) -> tuple[Target, dict[str, Any]]:
     """Also returns the query parameters that all routes which start an instance take."""
     for name in unknown:
@@ -68,6 +68,7 @@ def prepare_start(
         "key": as_text("key", key), "version": version, "priority": priority, "queue": as_text("queue", queue),
         "at": None if at is None else timestamp(at),
         "labels": encode(checked_labels(labels)) if labels else None,
+        "release_files": "true" if release_files else None,
         **{name: duration(length) for name, length in lengths.items() if length is not None},
     }
 
@@ -83,7 +84,7 @@ class Starting(Generic[R]):
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> R: ...
 
     @overload
@@ -92,7 +93,7 @@ class Starting(Generic[R]):
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> R: ...
 
     @overload
@@ -101,7 +102,7 @@ class Starting(Generic[R]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> R: ...
 
     @overload
@@ -110,7 +111,7 @@ class Starting(Generic[R]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> R: ...
 
     @overload
@@ -119,7 +120,7 @@ class Starting(Generic[R]):
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> R: ...
 
     @overload
@@ -128,7 +129,7 @@ class Starting(Generic[R]):
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> R: ...
 
     @overload
@@ -156,6 +157,7 @@ class Starting(Generic[R]):
             deadline: Seconds, or a timedelta, after which the instance is cancelled. A delay does not count.
             debounce: Begin when no start with this key has come for this long, with the arguments of the last one.
             debounce_max: But at most this long after the first one. Default: ten times `debounce`.
+            release_files: When the instance completes, drop the references of its steps to stored files.
 
         Returns:
             The id of the new instance, or of the one that has the key.
@@ -271,7 +273,7 @@ class Starts(Base, Starting[int]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> T: ...
 
     @overload
@@ -280,7 +282,7 @@ class Starts(Base, Starting[int]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> T: ...
 
     @overload
@@ -289,7 +291,7 @@ class Starts(Base, Starting[int]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> T: ...
 
     @overload
@@ -298,7 +300,7 @@ class Starts(Base, Starting[int]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> T: ...
 
     @overload
@@ -307,7 +309,7 @@ class Starts(Base, Starting[int]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> T: ...
 
     @overload
@@ -316,7 +318,7 @@ class Starts(Base, Starting[int]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...
     ) -> Any: ...
 
     @overload

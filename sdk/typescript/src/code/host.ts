@@ -132,7 +132,7 @@ export class Host {
     private readonly client: Client,
     private readonly session: Poller,
   ) {
-    this.#uplink = new HttpUplink(session);
+    this.#uplink = new HttpUplink(session, client.transport.coder);
     slots.onFreed = () => session.offerAgain();
   }
 

@@ -89,7 +89,7 @@ static int append_rows(struct machine *machine, uint64_t instance, struct catalo
 /* --- repeats after a retry --- */
 
 struct repeats {
-	bool knows_keys;
+	bool knows_keys, ignores_files;
 	uint64_t turn;
 	uint64_t from;               /* the next stored position to compare */
 	struct json_iterator values; /* those that were not found */
@@ -110,6 +110,7 @@ static bool is_repeat(const struct repeats *repeats, struct slice stored)
 {
 	struct slice next = buffer_slice(&repeats->next);
 	return slice_equal(stored, next) ||
+	       (repeats->ignores_files && slice_equal(encoded_without_files(stored), encoded_without_files(next))) ||
 	       (repeats->knows_keys && next.size != 0 && !slice_equal(encoded_key_id(stored), encoded_key_id(next)));
 }
 
@@ -138,6 +139,7 @@ static int skip_repeats(struct machine *machine, uint64_t instance, uint64_t tur
 {
 	struct repeats repeats = {.turn = turn, .from = stream->repeat_from, .values = *values};
 	repeats.knows_keys = machine->version >= FEATURE_ENCODED_VALUES;
+	repeats.ignores_files = machine->version >= FEATURE_STORED_FILES;
 	look_ahead(&repeats);
 	int code = catalog_chunks_from(machine->catalog, instance, stream->number, repeats.from, skip_repeats_of_row,
 	                               &repeats);

@@ -282,7 +282,8 @@ static int insert(struct fork *fork, struct slice args, struct running **ret_run
 	const struct catalog_instance *old = &fork->origin;
 	struct buffer labels = BUFFER_EMPTY;
 	struct catalog_deadline deadline = {0};
-	int code = catalog_labels(machine->catalog, old->id, &labels);
+	int releases_files = catalog_started_with_release(machine->catalog, old->id);
+	int code = releases_files < 0 ? releases_files : catalog_labels(machine->catalog, old->id, &labels);
 	if (code >= 0)
 		code = catalog_deadline_read(machine->catalog, old->id, &deadline);
 	if (code == 0 && has_given_up(old))
@@ -295,6 +296,7 @@ static int insert(struct fork *fork, struct slice args, struct running **ret_run
 		.queue = old->queue,
 		.labels = buffer_slice(&labels),
 		.deadline = deadline.duration,
+		.releases_files = releases_files == 1,
 		.limits = fork->from != 0 && fork->workflow->duties == NULL ? &fork->limits : NULL,
 	};
 	if (code == 0)

@@ -207,6 +207,8 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 		code = files_give(machine, running->id, workflow->name, origin->args);
 	if (code == 0)
 		code = deadline_set(machine, running, origin->deadline);
+	if (code == 0 && origin->releases_files)
+		code = catalog_file_release_put(machine->catalog, running->id);
 	if (code == 0)
 		code = activity_count(machine, running, ACTIVITY_STARTED);
 	if (code != 0)
@@ -218,6 +220,11 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 		machine->detail.size--; /* the closing brace */
 		json_write_slice(&json, "key", origin->key);
 		json_end_object(&json);
+	}
+	/* For its forks. The table file_release does not tell this from a release afterwards. */
+	if (origin->releases_files) {
+		machine->detail.size--;
+		buffer_append_string(&machine->detail, ",\"release_files\":true}");
 	}
 	return history(machine, running->id, "start", 0,
 	               requests_begin(machine, running, origin->traceparent, &machine->detail));
@@ -285,6 +292,7 @@ static int start_new(struct machine *machine, const struct command *command, uin
 		.queue = command->start.queue,
 		.labels = command->start.labels,
 		.deadline = command->start.deadline,
+		.releases_files = command->start.release_files,
 		.due_ms = command->start.delay != 0 ? machine->now + command->start.delay : command->start.at,
 	};
 	if (command->start.debounce != 0)
@@ -309,8 +317,6 @@ static int start_new(struct machine *machine, const struct command *command, uin
 	int code = previous != 0 ? instance_key_pass_on(machine, previous) : 0;
 	if (code == 0)
 		code = instance_insert(machine, &origin, &running);
-	if (code == 0 && command->start.release_files)
-		code = catalog_file_release_put(machine->catalog, running->id);
 	if (code == 0 && command->start.delay == 0)
 		code = clock_note_date(machine, running->id, OWN_TIMER, command->start.at);
 	if (code != 0)

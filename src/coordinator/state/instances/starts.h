@@ -16,6 +16,7 @@ struct instance_origin {
 	msec due_ms;              /* it does not begin before this time; 0: none */
 	struct slice labels;      /* empty, or accepted by labels_check */
 	msec deadline;            /* a duration; 0: none */
+	bool releases_files;      /* when it completes; since FEATURE_STORED_FILES */
 	const struct instance_limits
 		*limits; /* of a fork with results, which calls the newest versions; otherwise NULL */
 };
