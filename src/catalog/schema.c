@@ -27,6 +27,7 @@
 #include "catalog/schema9/verdicts.h"
 #include "catalog/schema10/files.h"
 #include "catalog/schema10/jobs.h"
+#include "catalog/schema10/steps.h"
 
 #include <assert.h>
 
@@ -495,6 +496,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"ALTER TABLE volume ADD COLUMN move_id INTEGER;",
 
 	/* 10. The same holds for version 9. */
+	SCHEMA_10_STEPS
 	SCHEMA_10_FILES
 	SCHEMA_10_JOBS
 };

@@ -15,7 +15,10 @@ enum task_outcome {
 	TASK_OUTCOME_NONE,
 	TASK_OUTCOME_VALUE, /* a JSON value */
 	TASK_OUTCOME_FAULT, /* why it is none, for a person */
+	TASK_OUTCOME_TIMEOUT, /* the same, for a step with resources that has exceeded its timeout */
 };
+
+#define STEP_MESSAGE_MAX 4096U /* bytes of the message with which a step with resources fails */
 
 #define ALLOCATION_TEMPLATE_PURPOSE "template" /* of the envelopes in a TaskTemplates message */
 

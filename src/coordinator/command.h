@@ -338,7 +338,7 @@ struct command {
 			size_t count;
 		} results;
 		struct {
-			struct slice node;
+			struct slice node; /* empty: the calls are admitted to the scheduler; since version 9 */
 			const struct command_assignment *calls;
 			size_t count;
 		} assigned;

@@ -52,7 +52,7 @@ static void work_clear_deadline(struct dispatch *dispatch, struct work *work)
 		heap_remove(&dispatch->deadlines, work->heap_index);
 }
 
-static void work_set_deadline(struct dispatch *dispatch, struct work *work, msec deadline, enum expiry expiry)
+void work_set_deadline(struct dispatch *dispatch, struct work *work, msec deadline, enum expiry expiry)
 {
 	work_clear_deadline(dispatch, work);
 	work->deadline = deadline;
@@ -259,6 +259,7 @@ static void work_leave(struct dispatch *dispatch, struct work *work)
 	if (place != NULL) {
 		TAILQ_REMOVE(&place->works, work, link);
 		work->place = NULL;
+		work_set_unplaced(work, false);
 		if (place->suspect == work)
 			place->suspect = place->reserved = NULL;
 		--*place_load(place, work->queue->process);
@@ -397,6 +398,10 @@ static struct work *lane_next(struct dispatch *dispatch, const struct lane *lane
 			*ret_place = NULL;
 			return work;
 		}
+		if (lane->queue->place_count != 0 && lane->queue->places[0]->kind == PLACE_SCHEDULER) {
+			*ret_place = admission_place(work);
+			return *ret_place != NULL ? work : NULL;
+		}
 		struct place *place = duty == DUTY_CALL ? best_place(lane->queue, &work->options) : duty_place(work);
 		if (place != NULL) {
 			*ret_place = place;
@@ -466,22 +471,33 @@ bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_a
 	share_note_start(&work->share, now);
 	lane_remove(dispatch, work, true);
 	dispatch->waiting_count--;
-	work->since = now;
-	watch_over(dispatch, work, now, 0);
+	if (place->kind == PLACE_SCHEDULER) {
+		work_set_unplaced(work, true); /* Its start_timeout goes on. */
+	} else {
+		work->since = now;
+		watch_over(dispatch, work, now, 0);
+	}
 	*ret_assignment = (struct assignment){work_id(work), queue->process, place, work->options.refused,
 	                                      pacing_queues_runs(dispatch, work, now)};
 	work_return_ticket(dispatch, work, true);
 	return true;
 }
 
-void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
-                    struct place *place, msec elapsed)
+struct work *work_adopt(struct dispatch *dispatch, struct call_id call, const struct definition *process,
+                        struct place *place, const void *group)
 {
 	struct work *work = work_find(dispatch, call.instance, call.ref);
 	if (work != NULL)
 		work_release(dispatch, work);
-	work = work_create(dispatch, call, process, place->group);
+	work = work_create(dispatch, call, process, group);
 	work_enter(dispatch, work, place);
+	return work;
+}
+
+void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
+                    struct place *place, msec elapsed)
+{
+	struct work *work = work_adopt(dispatch, call, process, place, place->group);
 	work->since = now - elapsed;
 	watch_over(dispatch, work, now, elapsed);
 }

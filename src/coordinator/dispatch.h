@@ -34,6 +34,7 @@ enum place_kind {
 	PLACE_EXEC,   /* serves every process that has `exec` */
 	PLACE_POOL,   /* serves the one definition it is made for */
 	PLACE_WORKER, /* serves what it offers, by name and signature, and has neither `exec` nor `pool` */
+	PLACE_SCHEDULER, /* serves every process with resources; see dispatch_admission.c */
 	PLACE_ANY,    /* serves every process; for simulations */
 };
 
@@ -137,6 +138,13 @@ msec dispatch_next_start(const struct dispatch *dispatch);
  * Whatever is known of the call is replaced. Its place may have less credit than it runs. */
 void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
                     struct place *place, msec elapsed);
+
+/* Calls of processes with resources. Each queue has at most this many at the scheduler whose jobs are not placed. */
+#define DISPATCH_UNPLACED_MAX 8U
+/* The call is at this PLACE_SCHEDULER, whatever was known of it, and its job is placed or not. Of the options, only the
+ * priority and the group count. */
+void dispatch_admitted(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
+                       struct place *place, struct ready_options options, bool placed);
 
 /* Counts an attempt against `concurrency` although it is at no place, because it may still run on an unreachable node. All
  * reservations must end before dispatch_clear. */

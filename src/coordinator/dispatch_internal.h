@@ -48,6 +48,8 @@ struct work {
 	msec deadline; /* the earliest one, or MSEC_NEVER */
 	enum expiry expiry;
 	bool reported;
+	bool is_unplaced;       /* it is in its queue's `unplaced` */
+	LIST_ENTRY(work) unplaced_link;
 	bool is_aside;          /* it waits in the dispatcher's `suspects` */
 	size_t heap_index;      /* in `deadlines` */
 	TAILQ_ENTRY(work) link; /* in its place, or in `suspects` */
@@ -67,6 +69,7 @@ struct waiting {
 	struct heap lanes; /* those that are not throttled */
 	size_t count;      /* calls in all its lanes */
 	size_t deferred;   /* more that the caller holds back */
+	LIST_HEAD(, work) unplaced; /* those at the scheduler whose jobs wait */
 	struct limits *limits;
 	struct place **places;
 	size_t place_count;
@@ -136,6 +139,15 @@ struct waiting *dispatch_queue_find(const struct dispatch *dispatch, const struc
 /* Call it whenever the queue's lanes have changed. */
 void dispatch_queue_enter(struct dispatch *dispatch, struct waiting *queue, enum queue_state state);
 void place_wake(struct dispatch *dispatch, const struct place *place);
+
+/* Replaces whatever is known of the call. */
+struct work *work_adopt(struct dispatch *dispatch, struct call_id call, const struct definition *process,
+                        struct place *place, const void *group);
+void work_set_deadline(struct dispatch *dispatch, struct work *work, msec deadline, enum expiry expiry);
+
+/* dispatch_admission.c */
+struct place *admission_place(const struct work *work); /* as best_place */
+void work_set_unplaced(struct work *work, bool unplaced);
 
 /* dispatch_suspects.c */
 bool suspect_set_aside(struct dispatch *dispatch, struct work *work); /* false: no worker takes such calls */

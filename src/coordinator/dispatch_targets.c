@@ -39,7 +39,11 @@ bool dispatch_site_suits(const struct place_site *site, const struct definition 
 
 bool place_serves(const struct place *place, const struct definition *process)
 {
+	if (process_is_scheduled(&process->settings))
+		return place->kind == PLACE_SCHEDULER || place->kind == PLACE_ANY;
 	switch (place->kind) {
+	case PLACE_SCHEDULER:
+		return false;
 	case PLACE_ANY:
 		return true;
 	case PLACE_EXEC:
@@ -69,6 +73,8 @@ void dispatch_check_secrets(struct dispatch *dispatch, dispatch_secrets_check *c
 bool place_accepts(const struct dispatch *dispatch, const struct place *place, const struct waiting *queue)
 {
 	const struct definition *process = queue->process;
+	if (place->kind == PLACE_SCHEDULER) /* It waits for the secrets itself. */
+		return place_serves(place, process);
 	return place->group == queue->group && place_serves(place, process) &&
 	       (process->settings.secrets.count == 0 || dispatch->secrets_check == NULL ||
 	        dispatch->secrets_check(dispatch->secrets_context, place, process));

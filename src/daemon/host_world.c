@@ -155,7 +155,8 @@ const struct executor_handler host_executor_handler = {call_finished, call_heart
 /* The node only notes it: it may have asked for it just now. */
 static void task_report(void *context, const struct allocation_report *report)
 {
-	if (report->state == ALLOCATION_ENDED && !report->told && (report->exit_code != 0 || report->outcome == TASK_OUTCOME_FAULT))
+	if (report->state == ALLOCATION_ENDED && (!report->told || report->outcome == TASK_OUTCOME_TIMEOUT) &&
+	    (report->exit_code != 0 || report->outcome == TASK_OUTCOME_FAULT))
 		step_logs_task_failed(executor_logs(((struct host *)context)->executor), report->id);
 	usage_service_note(((struct host *)context)->usage, report);
 	node_task_report(((struct host *)context)->node, report);

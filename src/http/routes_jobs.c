@@ -128,7 +128,7 @@ static void list_jobs(struct exchange *exchange)
 	query_filter(exchange, &query, "AND name = ?", "name");
 	query_filter(exchange, &query, "AND type = ?", "type");
 	if (parameter_find(exchange, "type") == NULL && parameter_find(exchange, "parent") == NULL)
-		buffer_append_string(&query.sql, " AND type <> 'build'");
+		buffer_append_string(&query.sql, " AND type NOT IN ('build', 'step')");
 	query_filter(exchange, &query, "AND parent = ?", "parent");
 	query_filter(exchange, &query, "AND id < ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY id DESC");

@@ -11,7 +11,7 @@
 #define CALL_STATE_SHAPE "CallState(ready|running|backoff|done|failed|cancelled)"
 #define PROGRESS_SHAPE "CallProgress(waiting|running|done|failed|cancelled)"
 #define JOB_STATE_SHAPE "JobState(pending|running|stopping|completed|failed|stopped)"
-#define JOB_TYPE_SHAPE "JobType(batch|service|system|periodic|worker|build)"
+#define JOB_TYPE_SHAPE "JobType(batch|service|system|periodic|worker|build|step)"
 #define ALLOCATION_STATE_SHAPE "AllocationState(placed|running|completed|failed|stopped|lost)"
 #define VERDICT_MEMBERS \
 	"verdict?:Verdict(waiting|starting|ready|failed)?,verdict_cause?:string?,verdict_reason?:string?"

@@ -78,6 +78,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 		break;
 	case EFFECT_REGISTERED:
 		calls_registered(node);
+		placing_registered(node);
 		break;
 	case EFFECT_SECRETS_CHANGED:
 		secrets_changed(node);
@@ -103,8 +104,10 @@ static void carry_out(struct node *node, const struct effect *effect)
 		projects_wake(node);
 		break;
 	case EFFECT_ALLOCATION_PLACED:
-	case EFFECT_ALLOCATION_CHANGED:
 	case EFFECT_ALLOCATION_ENDED:
+		calls_task_changed(node, effect->job);
+		__attribute__((fallthrough));
+	case EFFECT_ALLOCATION_CHANGED:
 	case EFFECT_PLACEMENT_REFUSED:
 	case EFFECT_CLOCK_CORRECTED:
 	case EFFECT_VOLUME_LEFT:

@@ -72,21 +72,20 @@ static void count_attempt(struct node_metrics *metrics, const struct ended_attem
 /* A run that ended within an activation is given the duration of that activation. */
 void metrics_count_command(struct node *node, const struct command *command)
 {
-	if (command->kind != COMMAND_RESULTS || !counts(node))
+	if ((command->kind != COMMAND_RESULTS && command->kind != COMMAND_ALLOCATIONS) || !counts(node))
 		return;
 	const struct dispatch *dispatch = calls_dispatcher(node);
 	const struct ended_attempts *ended = machine_ended_attempts(node->machine);
-	uint64_t instance = command->results.instance;
 	msec now = node->host->clock.now(node->context);
 	msec activated = MSEC_NEVER;
-	for (size_t i = 0; i < command->results.count; i++) {
+	for (size_t i = 0; command->kind == COMMAND_RESULTS && i < command->results.count; i++) {
 		const struct command_returned *returned = &command->results.returned[i];
-		struct call_id call = {instance, returned->ref, returned->attempt};
+		struct call_id call = {command->results.instance, returned->ref, returned->attempt};
 		if (ref_is_activation(returned->ref))
 			activated = msec_earlier(activated, dispatch_started(dispatch, call));
 	}
 	for (const struct ended_attempt *each = ended->all; each < ended->all + ended->count; each++) {
-		struct call_id call = {instance, each->ref, each->attempt};
+		struct call_id call = {each->instance, each->ref, each->attempt};
 		count_attempt(&node->metrics, each, each->attempt != 0 ? dispatch_started(dispatch, call) : activated,
 		              now);
 	}

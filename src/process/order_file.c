@@ -1,5 +1,5 @@
 /* The layout of an order: a head, the settings, room for the two lists of pointers, and then the directory, the
- * arguments and the variables, each with its NUL. An isolation request may follow. The reader fills in the pointers, so
+ * arguments and the variables, each with its NUL. The input and an isolation request may follow. The reader fills in the pointers, so
  * it allocates nothing. */
 #include "process/order_file.h"
 
@@ -14,6 +14,7 @@
 struct head {
 	uint64_t settings_size; /* rounded up to the alignment of a pointer */
 	uint64_t isolation;     /* the offset of the request; 0: there is none */
+	uint64_t input_size;
 	uint32_t argc;
 	uint32_t envc;
 };
@@ -43,11 +44,25 @@ static void append_zeros(struct buffer *buffer, size_t size)
 	buffer->size += size;
 }
 
+static int memory_file(const char *name, struct slice contents)
+{
+	int file = memfd_create(name, MFD_CLOEXEC);
+	ssize_t written = file >= 0 ? pwrite(file, contents.data, contents.size, 0) : -1;
+	int failure = written < 0 ? errno : ENOMEM;
+	if (written == (ssize_t)contents.size)
+		return file;
+	if (file >= 0)
+		close(file);
+	errno = failure;
+	return -1;
+}
+
 int order_file_write(const struct order_contents *contents)
 {
 	struct buffer buffer = BUFFER_EMPTY;
 	struct head head = {
 		.settings_size = (contents->settings_size + sizeof(char *) - 1) / sizeof(char *) * sizeof(char *),
+		.input_size = contents->input.size,
 		.argc = count_strings(contents->argv),
 		.envc = count_strings(contents->env) + (contents->first_variable != NULL),
 	};
@@ -62,23 +77,23 @@ int order_file_write(const struct order_contents *contents)
 		append_string(&buffer, contents->first_variable);
 	for (const char *const *variable = contents->env; *variable != NULL; variable++)
 		append_string(&buffer, *variable);
+	buffer_append_slice(&buffer, contents->input);
 	if (contents->isolation != NULL) {
 		append_zeros(&buffer, sizeof(char *) - buffer.size % sizeof(char *));
 		head.isolation = buffer.size;
 		memcpy(buffer.data, &head, sizeof head);
 		isolation_request_pack(contents->isolation, &buffer);
 	}
-	int file = memfd_create("order", MFD_CLOEXEC);
-	ssize_t written = file >= 0 ? write(file, buffer.data, buffer.size) : -1;
-	int failure = written < 0 ? errno : ENOMEM;
-	bool whole = written == (ssize_t)buffer.size;
+	int file = memory_file("order", buffer_slice(&buffer));
+	int failure = errno;
 	buffer_finish(&buffer);
-	if (whole)
-		return file;
-	if (file >= 0)
-		close(file);
 	errno = failure;
-	return -1;
+	return file;
+}
+
+int order_file_input(const struct order_file *order)
+{
+	return memory_file("input", order->input);
 }
 
 /* Returns the address after the last string. */
@@ -103,8 +118,9 @@ bool order_file_open(int file, struct order_file *ret_order)
 	char **argv = (char **)(head + 1) + head->settings_size / sizeof(char *);
 	char **env = argv + head->argc + 1;
 	char *directory = (char *)(env + head->envc + 1);
-	point_at_strings(env, head->envc, point_at_strings(argv, head->argc, directory + strlen(directory) + 1));
-	*ret_order = (struct order_file){head, (size_t)size, head + 1, directory, argv, env, head->envc, NULL};
+	char *variables = point_at_strings(argv, head->argc, directory + strlen(directory) + 1);
+	const struct slice input = {point_at_strings(env, head->envc, variables), (size_t)head->input_size};
+	*ret_order = (struct order_file){head, (size_t)size, head + 1, directory, argv, env, head->envc, NULL, input};
 	if (head->isolation != 0)
 		ret_order->isolation = isolation_request_unpack((char *)head + head->isolation);
 	return true;

@@ -3,6 +3,8 @@
 #ifndef CLUSTERD_PROCESS_ORDER_FILE_H
 #define CLUSTERD_PROCESS_ORDER_FILE_H
 
+#include "base/slice.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -17,6 +19,7 @@ struct order_contents {
 	const char *first_variable; /* goes in front of `env`; may be NULL */
 	const char *const *env;
 	const struct isolation_request *isolation; /* NULL: none */
+	struct slice input;
 };
 
 /* An order as its reader sees it. Everything points into one mapping. */
@@ -29,12 +32,15 @@ struct order_file {
 	char *const *env;
 	uint32_t envc;
 	const struct isolation_request *isolation;
+	struct slice input;
 };
 
 /* Returns a descriptor that is closed on exec, or -1 with errno set. */
 int order_file_write(const struct order_contents *contents);
 /* Closes `file` in any case. Returns false if there is no memory. */
 bool order_file_open(int file, struct order_file *ret_order);
+/* A file in memory with the order's input, to be read from its start. As order_file_write. */
+int order_file_input(const struct order_file *order);
 /* Removes the command and its environment from this process. It may be called twice. */
 void order_file_close(struct order_file *order);
 

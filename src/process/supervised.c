@@ -500,6 +500,7 @@ static int write_order(const struct supervised_options *options)
 		.first_variable = mark, /* in front, where it is found however much follows */
 		.env = options->env,
 		.isolation = options->isolation,
+		.input = options->input,
 	});
 	mem_free(mark);
 	return file;

@@ -389,6 +389,10 @@ static void start_command(struct supervisor *supervisor)
 		memcpy(launch.standard, supervisor->streams, sizeof launch.standard);
 	} else {
 		launch.standard[0] = -1; /* /dev/null, as the starter has it */
+		if (supervisor->command.input.size != 0 && (launch.standard[0] = order_file_input(&supervisor->command)) < 0) {
+			not_started(supervisor, errno, "could not be executed: cannot create its standard input");
+			return;
+		}
 		launch.standard[1] = output_open(&supervisor->outputs[OUT], &supervisor->times[OUT], false, order);
 		launch.standard[2] = output_open(&supervisor->outputs[COMPLAINTS], &supervisor->times[COMPLAINTS], true, order);
 	}
@@ -412,7 +416,7 @@ static void start_command(struct supervisor *supervisor)
 	supervisor->pid = launch_start(&launch, &failure);
 	strays_mark_children(NULL);
 	supervisor->first_pid = supervisor->pid;
-	if (order->attached)
+	if (launch.standard[0] >= 0)
 		close(launch.standard[0]);
 	close(launch.standard[1]);
 	close(launch.standard[2]);

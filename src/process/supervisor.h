@@ -22,6 +22,7 @@
 #define CLUSTERD_PROCESS_SUPERVISOR_H
 
 #include "base/error.h"
+#include "base/slice.h"
 #include "base/time.h"
 #include "net/loop.h"
 #include "process/cgroup.h"
@@ -57,6 +58,7 @@ struct supervised_options {
 	/* The last entries of `env` are secrets. Their values are masked in the output, and the task dumps no core. */
 	uint32_t secret_count;
 	const struct supervised_streams *streams; /* NULL: none. They must stay open until `started` or `ended`. */
+	struct slice input; /* its standard input; empty: /dev/null */
 	int stop_signal;
 	bool stop_alone; /* it goes to the command, not to its process group */
 	msec stop_grace;

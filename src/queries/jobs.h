@@ -137,7 +137,7 @@
  * service, batch and system tasks. If several nodes have that name, it takes the one that is alive, or else the one
  * that was drained last. */
 #define DRAIN_PROGRESS \
-	"SELECT coalesce(n.drain, ''), CAST(n.id AS TEXT), min(a.id), sum(j.type = 'service'), sum(j.type = 'batch')," \
+	"SELECT coalesce(n.drain, ''), CAST(n.id AS TEXT), min(a.id), sum(j.type = 'service'), sum(j.type IN ('batch', 'step'))," \
 	" sum(j.type = 'system') FROM (SELECT * FROM node WHERE name = ?1 OR CAST(id AS TEXT) = ?1" \
 	"  ORDER BY name = ?1 DESC, state = 'alive' DESC, drain_until_ms DESC LIMIT 1) AS n" \
 	" LEFT JOIN allocation AS a INDEXED BY allocation_finished ON a.finished_ms IS NULL AND a.node = n.id" \
@@ -284,7 +284,8 @@
 /* The forms of `job list`, after WITH_LISTED_JOBS. ?1 is a part of the name, ?2 the type, ?3 the state or
  * the health, and ?4 whether the job must be active. */
 #define JOB_FILTERS \
-	" FROM listed_job AS j WHERE type <> 'build' AND instr(lower(name), lower(?1)) AND ?2 IN ('', type)" \
+	" FROM listed_job AS j WHERE type <> 'build' AND instr(lower(name), lower(?1))" \
+	" AND (?2 = type OR ?2 = '' AND type <> 'step')" \
 	" AND (?3 = '' OR ?3 IN (state, health)) AND (?4 = '' OR finished_ms IS NULL)"
 
 #define JOBS_FOR_PROGRAMS(more_columns) \
@@ -295,7 +296,7 @@
 	"SELECT id, name, version, type, health AS state, iif(type = 'periodic', NULL, running || iif(type = 'system', ''," \
 	" '/' || count)) AS tasks, iif(type = 'periodic', (SELECT count(*) FROM job WHERE parent = j.id), NULL) AS runs," \
 	" iif(type = 'periodic', (SELECT state FROM job WHERE parent = j.id ORDER BY id DESC LIMIT 1), NULL) AS last_run," \
-	" next_ms, submitted_ms" JOB_FILTERS " AND parent IS NULL AND (finished_ms IS NULL OR type = 'batch'" \
+	" next_ms, submitted_ms" JOB_FILTERS " AND parent IS NULL AND (finished_ms IS NULL OR type IN ('batch', 'step')" \
 	" OR NOT EXISTS (SELECT 1 FROM job WHERE name = j.name AND parent IS NULL AND id > j.id))" \
 	" ORDER BY finished_ms IS NOT NULL, id DESC"
 

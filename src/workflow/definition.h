@@ -6,6 +6,7 @@
 #include "workflow/file_link.h"
 #include "workflow/isolation.h"
 #include "workflow/program.h"
+#include "workflow/resources.h"
 #include "workflow/secret_use.h"
 #include "workflow/types/type.h"
 
@@ -58,6 +59,8 @@ struct process_variable {
 	const struct command_word *word; /* not NULL: the value depends on the arguments, see command_variables */
 };
 
+#define PROCESS_MEMORY_ENTRIES_MAX 16U
+
 /* Settings of an atomic process, defaults filled in. */
 struct process_settings {
 	struct command_word *exec; /* count 0: not given */
@@ -75,6 +78,7 @@ struct process_settings {
 	struct isolation_settings isolation;
 	enum stdout_form stdout_form;
 	msec timeout;       /* of an attempt, from its start; default 1 h */
+	bool has_timeout;   /* it is not the default */
 	msec start_timeout; /* from ready to started; 0: none */
 	msec heartbeat;     /* longest silence while running; 0: none */
 	uint32_t retries;   /* further attempts; default 2. UINT32_MAX: unlimited */
@@ -87,7 +91,30 @@ struct process_settings {
 	struct slice limit_by; /* the parameter to each of whose values those two limits apply; empty: none */
 	uint64_t fatal_exit_codes[4]; /* bit N: an attempt that exits with code N is not retried */
 	struct slice result_path;     /* the file that holds the result; empty: the result is on stdout */
+	uint32_t cpu;                 /* thousandths of a CPU */
+	uint64_t *memory;             /* bytes for the first attempt, the second, …; the last entry repeats */
+	uint32_t memory_count;
+	uint32_t gpus;
+	struct resource_request resources; /* without `gpus`, because `with` replaces each by itself */
 };
+
+static inline bool process_asks_for_resources(const struct process_settings *settings)
+{
+	return settings->cpu != 0 || settings->memory_count != 0 || settings->gpus != 0 || settings->resources.count != 0;
+}
+
+/* Whether each attempt runs as a job of one task (workflow/step_job.h). */
+static inline bool process_is_scheduled(const struct process_settings *settings)
+{
+	return process_asks_for_resources(settings) && settings->exec_count != 0;
+}
+
+/* The entry of `memory` for the attempt with this number, which starts at 1. */
+static inline uint32_t process_memory_index(const struct process_settings *settings, uint32_t attempt)
+{
+	uint32_t entries = attempt < settings->memory_count ? attempt : settings->memory_count;
+	return entries > 0 ? entries - 1 : 0;
+}
 
 static inline bool process_exit_is_fatal(const struct process_settings *settings, int code)
 {

@@ -181,6 +181,7 @@ struct job_settings {
 #undef MEMBER
 	enum job_type type;
 	struct job_worker worker;
+	const struct definition *step_of; /* the process whose attempt it runs (workflow/step_job.h); else NULL */
 	struct command_word *exec; /* at least one word; a parameter's name stands for its value */
 	uint32_t exec_count;
 	struct process_file *files;

@@ -15,7 +15,7 @@ static const struct {
 	size_t begin;
 	size_t end;
 } replaceable[] = {
-	{"timeout", MEMBERS(timeout, timeout)},
+	{"timeout", MEMBERS(timeout, has_timeout)},
 	{"start_timeout", MEMBERS(start_timeout, start_timeout)},
 	{"heartbeat", MEMBERS(heartbeat, heartbeat)},
 	{"retries", MEMBERS(retries, retries)},
@@ -24,6 +24,10 @@ static const struct {
 	{"env", MEMBERS(env, env_count)},
 	{"on", MEMBERS(on, on_count)},
 	{"jitter", MEMBERS(jitter, jitter)},
+	{"cpu", MEMBERS(cpu, cpu)},
+	{"memory", MEMBERS(memory, memory_count)},
+	{"gpus", MEMBERS(gpus, gpus)},
+	{"resources", MEMBERS(resources, resources)},
 };
 
 #define REPLACEABLE_COUNT (sizeof replaceable / sizeof replaceable[0])

@@ -16,6 +16,7 @@
 #include "workflow/overrides.h"
 #include "workflow/owners.h"
 #include "workflow/released.h"
+#include "workflow/step_job.h"
 #include "workflow/unit.h"
 
 #include <assert.h>
@@ -31,6 +32,15 @@ struct named {
 	struct known_overrides *overrides; /* by key, in the order of their numbers */
 	uint32_t overrides_since;          /* `since` of the last unit that added one */
 	struct derived *derived;
+	struct step_job *step_jobs;
+	struct arena step_job_arena;
+};
+
+/* Made when it is first looked for. */
+struct step_job {
+	UT_hash_handle hh;
+	uint32_t key[2]; /* the version, and the index in `memory` */
+	const struct definition *definition;
 };
 
 struct known_overrides {
@@ -71,6 +81,8 @@ static void named_destroy(struct named *named)
 		HASH_DEL(named->derived, derived);
 		mem_free(derived);
 	}
+	HASH_CLEAR(hh, named->step_jobs);
+	arena_finish(&named->step_job_arena);
 	mem_free(named->versions);
 	mem_free(named);
 }
@@ -129,6 +141,21 @@ const struct definition *registry_find_for_call(const struct registry *registry,
 	if (named != NULL && version >> DEFINITION_VERSION_BITS != 0)
 		return find_derived(named, version);
 	return registry_find(registry, name, version);
+}
+
+const struct definition *registry_step_job(const struct registry *registry, const struct definition *process, uint32_t attempt)
+{
+	struct named *named = find_named(registry, process->name);
+	const uint32_t key[] = {process->version, process_memory_index(&process->settings, attempt)};
+	struct step_job *job;
+	HASH_FIND(hh, named->step_jobs, key, sizeof key, job);
+	if (job == NULL) {
+		job = arena_alloc(&named->step_job_arena, sizeof *job);
+		*job = (struct step_job){.key = {key[0], key[1]}};
+		job->definition = step_job_derive(process, key[1], &named->step_job_arena);
+		HASH_ADD(hh, named->step_jobs, key, sizeof key, job);
+	}
+	return job->definition;
 }
 
 const struct definition *registry_find(const struct registry *registry, struct slice name, uint32_t version)

@@ -72,6 +72,8 @@ const struct definition *registry_override(const struct registry *registry, cons
                                            const struct call_options *options);
 /* Like registry_find, but also finds the definitions that these two functions return. */
 const struct definition *registry_find_for_call(const struct registry *registry, struct slice name, uint32_t version);
+/* The job that runs this attempt (1, 2, …) of a process with resources; see step_job.h. */
+const struct definition *registry_step_job(const struct registry *registry, const struct definition *process, uint32_t attempt);
 /* The nearest name by edit distance, for "did you mean"; empty when none is near. */
 struct slice registry_nearest(const struct registry *registry, struct slice name);
 

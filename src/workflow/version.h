@@ -158,6 +158,7 @@ enum {
 	FEATURE_RESOURCES = 9,    /* `gpus` and other counted resources */
 	FEATURE_USAGE = 9,        /* the CPU time and peak memory of attempts */
 	FEATURE_STARTUP_TIME = 9, /* job_setting has how long a project's service needed to become healthy */
+	FEATURE_STEP_RESOURCES = 9, /* `cpu` and `memory` of a process, the setting hold_jobs, and the timeout of a job step */
 	FEATURE_STORED_FILES = 9, /* the table stored_file, and the release of intermediate files */
 };
 

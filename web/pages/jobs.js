@@ -26,7 +26,7 @@ const FAILED_NOW = `SELECT DISTINCT j.id FROM problem_record AS p CROSS JOIN job
 export function taskProgress({ type, state, count: wanted, running, completed, next_ms, finished_ms }) {
   if (type === "periodic") return finished_ms === null ? ui.muted("next run ", ui.time(next_ms)) : ui.muted("–");
   const total = type === "system" || type === "worker" ? running : wanted;
-  const isBatch = type === "batch";
+  const isBatch = type === "batch" || type === "step";
   const active =
     running > total
       ? `${count(running)} running, ${count(total)} wanted`

@@ -41,11 +41,12 @@
 	  " AND NOT EXISTS (SELECT 1 FROM project_service WHERE job_name = f.name AND step = 'remove' AND job >= f.last)" \
 	  " ORDER BY 1") \
 	X(STATEMENT_FAILED_SERVICES, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM job AS f" \
-	  " INDEXED BY job_failed_service WHERE state = 'failed' AND parent IS NULL AND type <> 'batch' AND id > ?1" \
+	  " INDEXED BY job_failed_service WHERE state = 'failed' AND parent IS NULL AND type NOT IN ('batch', 'step')" \
+	  " AND id > ?1" \
 	  " AND NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.id)" \
 	  " AND NOT EXISTS (SELECT 1 FROM expired_job WHERE name = f.name AND id > f.id) ORDER BY 1") \
 	X(STATEMENT_FAILED_SERVICE_STOP, "UPDATE job SET state = 'stopped'" \
-	  " WHERE id = ?1 AND state = 'failed' AND parent IS NULL AND type <> 'batch'") \
+	  " WHERE id = ?1 AND state = 'failed' AND parent IS NULL AND type NOT IN ('batch', 'step')") \
 	X(STATEMENT_BLOCKED_PROJECTS, "SELECT project, ?1, min(service || ': ' || coalesce(reason, '')), count(*), 0, 0" \
 	  " FROM project_service WHERE state = 'blocked' OR reason IS NOT NULL AND step NOT IN ('up', 'recreate')" \
 	  " GROUP BY project ORDER BY 1") \

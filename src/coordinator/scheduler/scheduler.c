@@ -11,6 +11,7 @@ struct scheduler *scheduler_create(uint64_t seed)
 	scheduler->free_allocation = NO_SLOT;
 	LIST_INIT(&scheduler->systems);
 	TAILQ_INIT(&scheduler->evictions);
+	scheduler->hold = (struct hold){.node = NO_SLOT, .review_at = MSEC_NEVER};
 	queue_init(scheduler);
 	delays_init(scheduler);
 	return scheduler;
@@ -46,6 +47,7 @@ struct job *job_open(struct scheduler *scheduler, uint64_t id)
 void job_close(struct scheduler *scheduler, struct job *job)
 {
 	queue_leave(scheduler, job);
+	step_queue_detach(scheduler, job);
 	tasks_clear(scheduler, job);
 	if (job_is_system(job))
 		LIST_REMOVE(job, system);
@@ -56,6 +58,7 @@ void job_close(struct scheduler *scheduler, struct job *job)
 	job->shape = NULL;
 	job->settings = NULL;
 	job->held = false;
+	job->role = (struct scheduler_role){0};
 	job->refused = 0;
 }
 
@@ -75,8 +78,9 @@ void job_let_go(struct scheduler *scheduler, struct job *job)
 void job_take_settings(struct scheduler *scheduler, struct job *job, const struct job_settings *settings)
 {
 	assert(settings->priority <= JOB_PRIORITY_MAX);
-	struct shape *shape = shape_hold(scheduler, settings);
+	struct shape *shape = shape_hold_for(scheduler, settings, job->role);
 	queue_leave(scheduler, job);
+	step_queue_detach(scheduler, job);
 	if (job->settings != NULL && (job->settings->type == JOB_SYSTEM) != (settings->type == JOB_SYSTEM))
 		tasks_clear(scheduler, job);
 	if (job_is_system(job))
@@ -94,6 +98,23 @@ void job_take_settings(struct scheduler *scheduler, struct job *job, const struc
 	if (job_is_system(job))
 		LIST_INSERT_HEAD(&scheduler->systems, job, system);
 	job_update_share(scheduler, job);
+	step_queue_attach(scheduler, job);
+}
+
+void scheduler_job_role(struct scheduler *scheduler, uint64_t id, struct scheduler_role role)
+{
+	struct job *job = job_open(scheduler, id);
+	uint32_t whole = job->whole;
+	if (job->role.instance == role.instance && job->role.priority == role.priority && job->role.yields == role.yields)
+		return;
+	queue_leave(scheduler, job);
+	job->role = role;
+	if (job->settings == NULL)
+		return;
+	job_take_settings(scheduler, job, job->settings);
+	job->whole = whole;
+	queue_update(scheduler, job);
+	queue_wake(scheduler, job);
 }
 
 void scheduler_job_add(struct scheduler *scheduler, uint64_t id, const struct job_settings *settings, uint32_t from,
@@ -205,19 +226,19 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 	if (scheduler->totals_changed)
 		queue_reorder(scheduler);
 	for (;;) {
-		struct shape *shape;
 		uint64_t missing;
 		uint32_t slot = outbox_take(scheduler);
 		if (slot != NO_SLOT) {
 			placement_tell(scheduler, slot, ret_placement);
 			return true;
 		}
-		shape = heap_top(&scheduler->queue);
-		if (shape == NULL)
+		hold_review(scheduler);
+		struct job *first = queue_first(scheduler), *job = hold_choose(scheduler, first);
+		if (job == NULL)
 			return false;
-		struct job *job = heap_top(&shape->jobs);
 		if (place_job(scheduler, job, &slot, &missing)) {
 			job->refused = 0;
+			hold_note_placement(scheduler, slot != NO_SLOT ? slot : scheduler->outbox[scheduler->outbox_count - 1]);
 			queue_update(scheduler, job);
 			if (slot == NO_SLOT)
 				continue;
@@ -227,8 +248,10 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 			ret_placement->victims = scheduler->victims;
 			ret_placement->victim_count = scheduler->allocations[slot].eviction->victim_count;
 			return true;
+		} else if (job != first) {
+			hold_forget(scheduler, job); /* Its home has changed. */
 		} else {
-			scheduler_queue_block(scheduler, shape, missing);
+			scheduler_queue_block(scheduler, job->shape, missing);
 		}
 	}
 }
@@ -236,9 +259,9 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 msec scheduler_deadline(const struct scheduler *scheduler)
 {
 	const struct job *job = heap_top(&scheduler->delays);
-	if (scheduler->queue.size > 0 || scheduler->outbox_head < scheduler->outbox_count)
+	if (queue_first(scheduler) != NULL || scheduler->outbox_head < scheduler->outbox_count)
 		return 0;
-	return job != NULL ? job_first_delay(job) : MSEC_NEVER;
+	return msec_earlier(scheduler->hold.review_at, job != NULL ? job_first_delay(job) : MSEC_NEVER);
 }
 
 uint32_t scheduler_waiting(const struct scheduler *scheduler, uint64_t id)
@@ -267,5 +290,5 @@ uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t id)
 uint32_t scheduler_without_room(const struct scheduler *scheduler, uint64_t id)
 {
 	const struct job *job = scheduler_job_find(scheduler, id);
-	return job != NULL && job->settings != NULL && job->shape->blocked_index != HEAP_OUT ? job->ready : 0;
+	return job != NULL && job->settings != NULL && step_queue_first(job)->shape->blocked_index != HEAP_OUT ? job->ready : 0;
 }

@@ -15,7 +15,8 @@
  *
  * Jobs wait in the order of their priority; among those of one priority services and system jobs come first, then the one with the
  * smallest dominant share of the cluster (Ghodsi et al., Dominant Resource Fairness, §4), by tasks where nobody asks for resources. One
- * for which nothing fits does not hold up others, and is looked at again when something that matters to it has changed.
+ * for which nothing fits does not hold up others, and is looked at again when something that matters to it has changed. The steps of
+ * workflows have an order among themselves (scheduler_steps.c), and a job that is overtaken for long holds a node (scheduler_hold.c).
  *
  * Preemption: a task of priority p that fits nowhere may put out allocations of priority ≤ p − 10, the fewest and lowest, on one node;
  * never of a system job: of the nodes those where the highest victim is the lowest, of them the one with the fewest. The victims are
@@ -63,6 +64,26 @@ void scheduler_node_remove(struct scheduler *scheduler, uint64_t id); /* its all
 void scheduler_job_add(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, uint32_t from,
                        uint32_t to);
 void scheduler_task_waits(struct scheduler *scheduler, uint64_t job, uint32_t task, msec not_before);
+/* What decides a job's turn besides its settings. It lasts until scheduler_job_remove, and may be given before scheduler_job_add. */
+struct scheduler_role {
+	uint64_t instance; /* whose step it runs; 0: none */
+	int32_t priority;  /* of that instance */
+	bool yields;       /* a hold may restrain it, if it is a step with resources or scheduler_restrain_jobs says so */
+};
+void scheduler_job_role(struct scheduler *scheduler, uint64_t job, struct scheduler_role role);
+void scheduler_restrain_jobs(struct scheduler *scheduler, bool restrain);
+/* The node that is held for a large request. */
+struct scheduler_hold {
+	uint64_t job; /* 0: there is no hold */
+	uint64_t node;
+	bool stalled; /* no awaited task has ended for SCHEDULER_STALL_MS, so it restrains nothing */
+};
+#define SCHEDULER_OVERTAKEN_MS 30000
+#define SCHEDULER_STALL_MS 600000
+struct scheduler_hold scheduler_current_hold(const struct scheduler *scheduler);
+/* Whether the job has been overtaken for SCHEDULER_OVERTAKEN_MS by jobs that only scheduler_restrain_jobs would restrain. */
+bool scheduler_is_starving(const struct scheduler *scheduler, uint64_t job);
+
 /* While a job is held, its tasks wait but are not placed. An unknown job is ignored, and removing a job ends its hold. */
 void scheduler_job_hold(struct scheduler *scheduler, uint64_t job, bool held);
 /* Nothing of it waits any more, and placements that are not confirmed are taken back: one that is written down nevertheless comes with
@@ -77,6 +98,7 @@ struct scheduler_allocation {
 	uint32_t task;
 	uint64_t node;
 	const uint16_t *ports;
+	msec timeout_at; /* when its timeout ends it; 0: never */
 };
 void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_allocation *allocation,
                          const struct job_settings *settings);

@@ -76,6 +76,11 @@ static void count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
 	job_update_share(scheduler, job);
 }
 
+void allocation_count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
+{
+	count(scheduler, slot, sign);
+}
+
 /* --- what could be put out ------------------------------------------------------------------------------------------ */
 
 static struct level *level_of(struct node *node, uint32_t priority)
@@ -177,6 +182,8 @@ uint32_t placement_make(struct scheduler *scheduler, struct job *job, uint32_t t
 	allocation->resources = resources_copy(&request->resources);
 	allocation->priority = (uint8_t)job->priority;
 	allocation->system = job_is_system(job);
+	allocation->lasts = settings_last(job->settings);
+	allocation->timeout_at = job->settings->timeout != 0 ? scheduler->now + job->settings->timeout : 0;
 	count(scheduler, slot, 1);
 	table_put(&scheduler->singles, key, slot);
 	scheduler->placements++;
@@ -319,6 +326,7 @@ static uint32_t allocation_make(struct scheduler *scheduler, struct job *job, co
 	allocation->resources = resources_copy(&resources);
 	allocation->priority = (uint8_t)settings->priority;
 	allocation->system = settings->type == JOB_SYSTEM;
+	allocation->lasts = settings_last(settings);
 	count(scheduler, slot, 1);
 	return slot;
 }
@@ -361,6 +369,7 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 		table_remove(&scheduler->singles, key);
 	}
 	scheduler->allocations[slot].id = facts->id;
+	scheduler->allocations[slot].timeout_at = facts->timeout_at;
 	table_put(&scheduler->allocation_slots, facts->id, slot);
 	level_enter(scheduler, slot);
 	if (settings->type == JOB_SYSTEM)
@@ -415,6 +424,7 @@ void scheduler_released(struct scheduler *scheduler, uint64_t id)
 		level_leave(scheduler, slot);
 	}
 	bool was_system = allocation->system;
+	hold_note_end(scheduler, allocation);
 	table_remove(&scheduler->allocation_slots, id);
 	count(scheduler, slot, -1);
 	slot_free(scheduler, slot);

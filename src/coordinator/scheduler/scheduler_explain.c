@@ -18,6 +18,7 @@ enum reason {
 	REASON_AT_LIMIT,
 	REASON_LACKS_RESOURCE,
 	REASON_RESOURCE,
+	REASON_HELD,
 	REASON_CPU,
 	REASON_MEMORY,
 	REASON_PORT,
@@ -85,7 +86,7 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 		group.reason = REASON_INELIGIBLE;
 	else if (distinct && tally(scheduler, job, slot) > 0)
 		group.reason = REASON_HAS_ONE;
-	else if (quota(scheduler, job, slot) == 0)
+	else if (own_quota(scheduler, job, slot) == 0)
 		group.reason = REASON_AT_LIMIT;
 	else if (lacks_resource(node, job, SUPPLY_TOTAL, &group))
 		group.reason = REASON_LACKS_RESOURCE;
@@ -99,6 +100,8 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 		group.reason = REASON_PORT;
 	else if (!ports_fit(node, request))
 		group.reason = REASON_FREE_PORTS;
+	if (group.reason == REASON_ROOM && quota(scheduler, job, slot) == 0)
+		group = (struct group){.reason = REASON_HELD, .nodes = 1, .most = (int64_t)scheduler->hold.job->id};
 	if (group.reason == REASON_CPU)
 		group.most = node->cpu - node->cpu_used;
 	if (group.reason == REASON_MEMORY)
@@ -230,6 +233,9 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 	case REASON_AT_LIMIT:
 		buffer_format(out, "max_per_node: already runs %u of this job's tasks", job->settings->max_per_node);
 		break;
+	case REASON_HELD:
+		buffer_format(out, "held for the larger job %lld, which has been overtaken", (long long)group->most);
+		break;
 	case REASON_ROOM:
 	case REASON_COUNT:
 		buffer_append_string(out, "has capacity");
@@ -322,6 +328,7 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 		buffer_append_string(out, "There is no node yet that could run it.\n");
 		return;
 	}
+	hold_explain(scheduler, job, out);
 	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
 		if (scheduler->nodes[slot] != NULL && scheduler->nodes[slot]->known)
 			groups_add(&groups, reason_of(scheduler, job, slot));

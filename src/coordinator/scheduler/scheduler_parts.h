@@ -4,6 +4,7 @@
 #define CLUSTERD_COORDINATOR_SCHEDULER_SCHEDULER_PARTS_H
 
 #include "base/heap.h"
+#include "coordinator/fair_queue.h"
 #include "coordinator/scheduler/scheduler.h"
 #include "base/table.h"
 
@@ -121,6 +122,11 @@ struct request {
 struct shape {
 	struct shape_key {
 		uint64_t class;
+		bool of_steps;
+		/* A hold restrains all its jobs alike, except for their priorities. */
+		bool yields;
+		bool has_resources; /* of a step */
+		msec timeout;       /* only if it yields */
 		struct request request; /* no padding that is not cleared */
 	} key;
 	uint32_t references;
@@ -152,6 +158,12 @@ struct home {
 };
 
 struct job {
+	struct fair_entry entry; /* in its `step_queue`; first, so that an entry can be cast to its job */
+	struct step_queue *step_queue; /* NULL: it is no step, or has no settings */
+	uint64_t turn;                 /* of that queue, when the job became its first */
+	struct scheduler_role role;
+	msec overtaken_at; /* when work that a hold restrains first passed it; 0: none has since its last placement */
+	msec starving_at;  /* the same for jobs that only scheduler_restrain_jobs would restrain */
 	uint64_t id;
 	uint32_t slot;
 	const struct job_settings *settings; /* NULL: removed, or only its allocations are known */
@@ -208,10 +220,23 @@ struct allocation {
 	uint8_t port_count;
 	uint8_t priority;
 	bool system;
+	bool lasts;                /* of a service or system job */
+	bool awaited;              /* by the hold */
+	msec timeout_at;           /* 0: never, or not known yet */
 	bool leaving;              /* a victim */
 	uint32_t previous, next;   /* in its level; `next` also of free slots */
 	struct eviction *eviction; /* whom it makes room for; a placement: whose end it waits for */
 	size_t outbox_index;
+};
+
+struct hold {
+	struct job *job; /* NULL: there is none */
+	uint32_t node;   /* NO_SLOT once the work that it has restrained has been woken */
+	msec fits_at;    /* when the job fits there at the latest, by the timeouts of the tasks; 0: unknown */
+	msec progress_at;
+	bool stalled;
+	bool restrains_jobs;
+	msec review_at, reviewed_at;
 };
 
 struct scheduler {
@@ -255,7 +280,10 @@ struct scheduler {
 	size_t free_job_capacity;
 	struct table job_slots; /* by id */
 	LIST_HEAD(, job) systems;
-	struct heap queue;  /* of shapes */
+	struct heap queues[2]; /* of shapes, by their `of_steps` */
+	struct step_queue *step_queues;
+	uint64_t turns;
+	struct hold hold;
 	struct heap delays; /* of jobs */
 	struct shape **blocked;
 	size_t blocked_count;
@@ -307,6 +335,12 @@ static inline bool job_is_whole(const struct job *job)
 static inline uint32_t job_least(const struct job *job)
 {
 	return job_is_whole(job) && (job->settings->group || job->settings->type != JOB_SERVICE) ? job->ready : 1;
+}
+
+/* It runs all the time. */
+static inline bool settings_last(const struct job_settings *settings)
+{
+	return settings->type == JOB_SERVICE || settings->type == JOB_SYSTEM;
 }
 
 static inline const struct request *job_request(const struct job *job)
@@ -373,6 +407,7 @@ enum mismatch class_match(const struct class *class, const struct node *node, st
 void classes_node_changed(struct scheduler *scheduler, uint32_t slot);
 void classes_grow(struct scheduler *scheduler, uint32_t from, uint32_t to);
 struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings *settings);
+struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings, struct scheduler_role role);
 void shape_release(struct scheduler *scheduler, struct shape *shape);
 
 /* --- scheduler_queue.c ---------------------------------------------------------------------------------------------- */
@@ -385,6 +420,10 @@ bool job_wants(const struct job *job);
 /* Whether the job is in its shape's heap, and where, comes in line with what waits and what it has. */
 void queue_update(struct scheduler *scheduler, struct job *job);
 void queue_leave(struct scheduler *scheduler, struct job *job);
+/* The same two for the heap alone, whatever the job wants. */
+void queue_enter_heap(struct scheduler *scheduler, struct job *job);
+void queue_leave_heap(struct scheduler *scheduler, struct job *job);
+struct job *queue_first(const struct scheduler *scheduler); /* of the shapes that are not blocked; NULL: none */
 /* Something about the job has changed that may let it be placed. */
 void queue_wake(struct scheduler *scheduler, struct job *job);
 void scheduler_queue_block(struct scheduler *scheduler, struct shape *shape, uint64_t missing);
@@ -395,6 +434,26 @@ void queue_node_preemptible(struct scheduler *scheduler, uint32_t slot);
 void job_update_share(const struct scheduler *scheduler, struct job *job);
 /* Shares are of what all nodes have, and that has changed. */
 void queue_reorder(struct scheduler *scheduler);
+
+/* --- scheduler_steps.c ---------------------------------------------------------------------------------------------- */
+
+void step_queue_attach(struct scheduler *scheduler, struct job *job); /* if it is a step; it has its settings */
+void step_queue_detach(struct scheduler *scheduler, struct job *job); /* it does not wait */
+void step_queue_update(struct scheduler *scheduler, struct job *job, bool waits);
+const struct job *step_queue_first(const struct job *job); /* the one that stands for it; itself, if it is no step */
+
+/* --- scheduler_hold.c ----------------------------------------------------------------------------------------------- */
+
+/* Begins, moves or ends the hold, if that is due. */
+void hold_review(struct scheduler *scheduler);
+/* The job to place next: `first`, which may be NULL, or the one that holds a node which has room now. */
+struct job *hold_choose(const struct scheduler *scheduler, struct job *first);
+void hold_note_placement(struct scheduler *scheduler, uint32_t placement);
+void hold_note_end(struct scheduler *scheduler, const struct allocation *allocation);
+void hold_forget(struct scheduler *scheduler, struct job *job); /* it has had its turn, or no longer waits */
+/* How many tasks of the job the hold allows on its node. */
+uint32_t hold_quota(const struct scheduler *scheduler, const struct job *job);
+void hold_explain(const struct scheduler *scheduler, const struct job *job, struct buffer *out);
 
 /* --- scheduler.c ---------------------------------------------------------------------------------------------------- */
 
@@ -437,6 +496,8 @@ void level_enter(struct scheduler *scheduler, uint32_t slot);
 /* It is as if it had ended, until it is put back: nothing but plans may be made meanwhile. */
 void allocation_set_aside(struct scheduler *scheduler, uint32_t slot);
 void allocation_put_back(struct scheduler *scheduler, uint32_t slot);
+/* The same for an allocation or a placement, and only until node_fits has been asked. `sign` is -1, and then 1. */
+void allocation_count(struct scheduler *scheduler, uint32_t slot, int32_t sign);
 void eviction_destroy(struct scheduler *scheduler, struct eviction *eviction);
 void outbox_add(struct scheduler *scheduler, uint32_t slot);
 uint32_t outbox_take(struct scheduler *scheduler); /* NO_SLOT: empty */
@@ -449,7 +510,7 @@ static inline uint32_t tally(const struct scheduler *scheduler, const struct job
 }
 
 /* How many more tasks of the job its `max_per_node` allows on the node. */
-static inline uint32_t quota(const struct scheduler *scheduler, const struct job *job, uint32_t node)
+static inline uint32_t own_quota(const struct scheduler *scheduler, const struct job *job, uint32_t node)
 {
 	uint32_t limit = job->settings->max_per_node;
 	if (limit == 0)
@@ -457,6 +518,14 @@ static inline uint32_t quota(const struct scheduler *scheduler, const struct job
 	uint32_t there = tally(scheduler, job, node);
 	there += scheduler->planned_for != NULL ? tally(scheduler, scheduler->planned_for, node) : 0;
 	return there < limit ? limit - there : 0;
+}
+
+/* The same, together with the hold. */
+static inline uint32_t quota(const struct scheduler *scheduler, const struct job *job, uint32_t node)
+{
+	uint32_t own = own_quota(scheduler, job, node);
+	uint32_t allowed = node == scheduler->hold.node ? hold_quota(scheduler, job) : UINT32_MAX;
+	return own < allowed ? own : allowed;
 }
 
 static inline bool job_fits(const struct scheduler *scheduler, const struct job *job, uint32_t node)

@@ -372,7 +372,7 @@ static bool place_random(struct scheduler *scheduler, struct job *job, uint64_t 
 	uint32_t end = scheduler->slot_count, wanted = job->ready, least = job_least(job), count = 0;
 	uint32_t *slots = mem_array(end, sizeof *slots);
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
-		if (node_fits(scheduler, job_request(job), slot) && tally(scheduler, job, slot) == 0)
+		if (job_fits(scheduler, job, slot) && tally(scheduler, job, slot) == 0)
 			slots[count++] = slot;
 	}
 	if (count < least)

@@ -9,7 +9,7 @@
 /* It runs all the time. Were it to wait behind what only passes, it would lose its room with each new version. */
 static bool job_lasts(const struct job *job)
 {
-	return job->settings->type == JOB_SERVICE || job->settings->type == JOB_SYSTEM;
+	return settings_last(job->settings);
 }
 
 static bool job_before(const void *left, const void *right)
@@ -19,6 +19,9 @@ static bool job_before(const void *left, const void *right)
 		return one->priority > other->priority;
 	if (job_lasts(one) != job_lasts(other))
 		return job_lasts(one);
+	if (one->step_queue != NULL && other->step_queue != NULL)
+		return one->role.priority != other->role.priority ? one->role.priority > other->role.priority
+		                                                  : one->turn < other->turn;
 	if (one->share != other->share)
 		return one->share < other->share;
 	if (one->live != other->live)
@@ -50,13 +53,13 @@ void shape_init_heap(struct shape *shape)
 
 void queue_init(struct scheduler *scheduler)
 {
-	scheduler->queue.before = shape_before;
-	scheduler->queue.moved = shape_moved;
+	scheduler->queues[false] = scheduler->queues[true] = (struct heap){.before = shape_before, .moved = shape_moved};
 }
 
 void queue_finish(struct scheduler *scheduler)
 {
-	heap_finish(&scheduler->queue);
+	heap_finish(&scheduler->queues[false]);
+	heap_finish(&scheduler->queues[true]);
 	heap_finish(&scheduler->delays);
 	mem_free(scheduler->blocked);
 }
@@ -73,16 +76,16 @@ static void unblock(struct scheduler *scheduler, struct shape *shape)
 static void shape_settle(struct scheduler *scheduler, struct shape *shape)
 {
 	if (shape->queue_index != HEAP_OUT)
-		heap_fix(&scheduler->queue, shape->queue_index);
+		heap_fix(&scheduler->queues[shape->key.of_steps], shape->queue_index);
 	else if (shape->jobs.size > 0 && shape->blocked_index == HEAP_OUT)
-		heap_insert(&scheduler->queue, shape);
+		heap_insert(&scheduler->queues[shape->key.of_steps], shape);
 }
 
 /* Before its last job goes. */
 static void shape_empties(struct scheduler *scheduler, struct shape *shape)
 {
 	if (shape->queue_index != HEAP_OUT)
-		heap_remove(&scheduler->queue, shape->queue_index);
+		heap_remove(&scheduler->queues[shape->key.of_steps], shape->queue_index);
 	if (shape->blocked_index != HEAP_OUT)
 		unblock(scheduler, shape);
 }
@@ -100,11 +103,33 @@ bool job_wants(const struct job *job)
 
 void queue_update(struct scheduler *scheduler, struct job *job)
 {
-	struct shape *shape = job->shape;
-	if (!job_wants(job)) {
+	if (!job_wants(job))
 		queue_leave(scheduler, job);
-		return;
-	}
+	else if (job->step_queue != NULL)
+		step_queue_update(scheduler, job, true);
+	else
+		queue_enter_heap(scheduler, job);
+}
+
+void queue_leave(struct scheduler *scheduler, struct job *job)
+{
+	if (job->step_queue != NULL)
+		step_queue_update(scheduler, job, false);
+	else
+		queue_leave_heap(scheduler, job);
+}
+
+/* Steps and other jobs have heaps of their own, because no single order agrees with both of theirs. */
+struct job *queue_first(const struct scheduler *scheduler)
+{
+	const struct shape *plain = heap_top(&scheduler->queues[false]), *steps = heap_top(&scheduler->queues[true]);
+	const struct shape *first = plain == NULL || (steps != NULL && shape_before(steps, plain)) ? steps : plain;
+	return first != NULL ? heap_top(&first->jobs) : NULL;
+}
+
+void queue_enter_heap(struct scheduler *scheduler, struct job *job)
+{
+	struct shape *shape = job->shape;
 	if (job->heap_index != HEAP_OUT)
 		heap_fix(&shape->jobs, job->heap_index);
 	else
@@ -112,11 +137,12 @@ void queue_update(struct scheduler *scheduler, struct job *job)
 	shape_settle(scheduler, shape);
 }
 
-void queue_leave(struct scheduler *scheduler, struct job *job)
+void queue_leave_heap(struct scheduler *scheduler, struct job *job)
 {
 	struct shape *shape = job->shape;
 	if (job->heap_index == HEAP_OUT)
 		return;
+	hold_forget(scheduler, job);
 	if (shape->jobs.size == 1)
 		shape_empties(scheduler, shape);
 	heap_remove(&shape->jobs, job->heap_index);
@@ -135,7 +161,7 @@ void queue_wake(struct scheduler *scheduler, struct job *job)
 void scheduler_queue_block(struct scheduler *scheduler, struct shape *shape, uint64_t missing)
 {
 	assert(shape->queue_index != HEAP_OUT && shape->blocked_index == HEAP_OUT);
-	heap_remove(&scheduler->queue, shape->queue_index);
+	heap_remove(&scheduler->queues[shape->key.of_steps], shape->queue_index);
 	mem_grow(scheduler->blocked, scheduler->blocked_capacity, scheduler->blocked_count + 1);
 	shape->blocked_index = scheduler->blocked_count;
 	scheduler->blocked[scheduler->blocked_count++] = shape;
@@ -213,5 +239,6 @@ void queue_reorder(struct scheduler *scheduler)
 		if (job != NULL && job->heap_index == 0)
 			heap_order(&job->shape->jobs);
 	}
-	heap_order(&scheduler->queue);
+	heap_order(&scheduler->queues[false]);
+	heap_order(&scheduler->queues[true]);
 }

@@ -157,6 +157,11 @@ static void request_make(struct request *request, const struct job_settings *set
 
 struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings *settings)
 {
+	return shape_hold_for(scheduler, settings, (struct scheduler_role){0});
+}
+
+struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings, struct scheduler_role role)
+{
 	bool own = settings->type == JOB_SYSTEM || settings->group || settings->placement == JOB_RANDOM ||
 	           settings->placement == JOB_PINNED || job_has_homes(settings) || settings->max_per_node != 0;
 	struct shape_key key;
@@ -164,6 +169,10 @@ struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings 
 	memset(&key, 0, sizeof key);
 	struct class *class = class_hold(scheduler, settings);
 	key.class = class->number;
+	key.of_steps = role.instance != 0;
+	key.yields = role.yields && !settings_last(settings);
+	key.has_resources = settings->step_of != NULL;
+	key.timeout = key.yields ? settings->timeout : 0;
 	request_make(&key.request, settings);
 	key.request.resources = resources_asked(scheduler, settings);
 	if (!own)

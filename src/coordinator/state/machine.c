@@ -87,6 +87,7 @@ static const struct cluster_rule setting_rules[] = {
 	{SETTING(allow_plaintext_peers), 0, 1, false, FEATURE_ENCRYPTION},
 	{SETTING(problem_quiet), 1000, 24 * 3600 * 1000, true, FEATURE_LASTING_PROBLEMS},
 	{SETTING(problem_repeat), 1000, 365ll * 24 * 3600 * 1000, true, FEATURE_LASTING_PROBLEMS},
+	{SETTING(hold_jobs), 0, 1, false, FEATURE_STEP_RESOURCES},
 };
 
 bool setting_is_duration(const char *name)

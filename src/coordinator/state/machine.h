@@ -47,6 +47,7 @@ struct machine_settings {
 	msec problem_after; /* problem_after: how long a passing condition lasts before it is a problem; since version 5 */
 	msec problem_quiet;  /* problem_quiet: how long a failure counts; default 1 h; since version 6 */
 	msec problem_repeat; /* problem_repeat: between notices of a critical problem; default 1 d; since version 6 */
+	bool hold_jobs;      /* hold_jobs: a hold for a large request also restrains batch jobs; since version 9 */
 	struct ipv4_range network_range; /* network_range: of all cluster networks; since version 5 */
 };
 

@@ -26,7 +26,8 @@
 /* The row without an address says that the job exists. */
 static const char endpoints_sql[] =
 	"SELECT address, port_name, port FROM endpoint WHERE lower(job) = ?1"
-	" UNION ALL SELECT DISTINCT NULL, NULL, NULL FROM job WHERE finished_ms IS NULL AND lower(name) = ?1";
+	" UNION ALL SELECT DISTINCT NULL, NULL, NULL FROM job WHERE finished_ms IS NULL AND lower(name) = ?1"
+	" AND type <> 'step'";
 
 struct endpoint {
 	char *address; /* HOST:PORT, with port 1 if the task has none */

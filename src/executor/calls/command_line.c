@@ -25,32 +25,37 @@ static void set_idempotency_key(struct variables *variables, const struct enviro
 	variables_set(variables, SLICE("CLUSTERD_IDEMPOTENCY_KEY"), (struct slice){hex, IDEMPOTENCY_KEY_SIZE});
 }
 
-const char *const *command_line_environment(const struct environment *environment, struct arena *arena)
+void command_line_set_variables(struct variables *variables, const struct environment *environment)
 {
 	const char *path = getenv("PATH");
-	size_t most = OWN_VARIABLES + environment->variable_count;
-	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
 	if (!environment->in_image) {
-		variables_set(&variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
-		variables_set(&variables, SLICE("HOME"), slice_of(environment->home));
+		variables_set(variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
+		variables_set(variables, SLICE("HOME"), slice_of(environment->home));
 	}
 	if (environment->key != NULL) {
-		variables_set_number(&variables, "CLUSTERD_INSTANCE", environment->key->instance);
-		variables_set_number(&variables, "CLUSTERD_CALL", environment->key->ref);
-		variables_set_number(&variables, "CLUSTERD_ATTEMPT", environment->key->attempt & EXECUTOR_ATTEMPT_MASK);
+		variables_set_number(variables, "CLUSTERD_INSTANCE", environment->key->instance);
+		variables_set_number(variables, "CLUSTERD_CALL", environment->key->ref);
+		variables_set_number(variables, "CLUSTERD_ATTEMPT", environment->key->attempt & EXECUTOR_ATTEMPT_MASK);
 		if (environment->lineage != NULL)
-			set_idempotency_key(&variables, environment);
+			set_idempotency_key(variables, environment);
 	}
 	if (environment->traceparent[0] != '\0')
-		variables_set(&variables, SLICE("TRACEPARENT"), slice_of(environment->traceparent));
+		variables_set(variables, SLICE("TRACEPARENT"), slice_of(environment->traceparent));
 	/* Who answers line by line must not keep answers back until there are many, as Python does into a pipe. */
 	if (environment->key == NULL)
-		variables_set(&variables, SLICE("PYTHONUNBUFFERED"), SLICE("1"));
+		variables_set(variables, SLICE("PYTHONUNBUFFERED"), SLICE("1"));
 	if (environment->key == NULL)
-		variables_set(&variables, SLICE("CLUSTERD_POOL"), SLICE("1"));
-	variables_set(&variables, SLICE("CLUSTERD_PROCESS"), environment->process);
-	variables_set(&variables, SLICE("CLUSTERD_NODE"), slice_of(environment->node));
+		variables_set(variables, SLICE("CLUSTERD_POOL"), SLICE("1"));
+	variables_set(variables, SLICE("CLUSTERD_PROCESS"), environment->process);
+	variables_set(variables, SLICE("CLUSTERD_NODE"), slice_of(environment->node));
 	for (uint32_t i = 0; i < environment->variable_count; i++)
-		variables_set(&variables, environment->variables[i].name, environment->variables[i].value);
+		variables_set(variables, environment->variables[i].name, environment->variables[i].value);
+}
+
+const char *const *command_line_environment(const struct environment *environment, struct arena *arena)
+{
+	size_t most = OWN_VARIABLES + environment->variable_count;
+	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
+	command_line_set_variables(&variables, environment);
 	return variables.list;
 }

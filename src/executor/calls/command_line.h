@@ -18,6 +18,8 @@ struct environment {
 	const char *lineage;     /* of the cluster; NULL: unknown */
 };
 
+struct variables;
+void command_line_set_variables(struct variables *variables, const struct environment *environment);
 /* "NAME=value", NULL at the end; in the arena. */
 const char *const *command_line_environment(const struct environment *environment, struct arena *arena);
 

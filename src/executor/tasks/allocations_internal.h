@@ -3,6 +3,7 @@
 #define CLUSTERD_EXECUTOR_TASKS_ALLOCATIONS_INTERNAL_H
 
 #include "base/arena.h"
+#include "executor/calls/complaints.h"
 #include "executor/calls/secret_values.h"
 #include "executor/tasks/allocations.h"
 #include "net/address.h"
@@ -117,6 +118,17 @@ void task_isolate_check(const struct task *task, struct child_options *options, 
 /* The settings in an order, as steps have them too. They borrow from the order and the arena. */
 struct isolation_settings task_isolation_settings(const Clusterd__Wire__TaskOrder *order, struct arena *arena);
 void task_token_announce(const struct task *task, bool valid);
+
+/* ---- task_step.c: for a task whose order has `call->is_step` ---- */
+
+#define TASK_TIMEOUT_REASON "timeout" /* for task_stop_because */
+struct variables;
+void task_step_set_variables(struct variables *variables, const struct allocations_options *options,
+                             const Clusterd__Wire__TaskOrder *order, const char *home);
+void task_step_isolate(const struct task *task, struct supervised_options *options, struct arena *arena);
+void task_step_log_stderr(const struct task *task); /* to the node's log, when it has ended */
+/* Why it has ended without exit code 0, into an empty buffer. */
+enum task_outcome task_step_failure(const struct task *task, struct buffer *ret_message);
 
 /* ---- task_network.c ---- */
 
@@ -358,6 +370,7 @@ struct allocations {
 	struct task_limits *limits;
 	struct volume_reports *volume_reports; /* NULL until allocations_volumes_changed */
 	struct health_hosts hosts;
+	struct complaints_rate step_complaints;
 	allocations_token_changed *token_changed;
 	char token_key[TASK_TOKEN_BYTES];
 	bool has_token_key;

@@ -81,45 +81,54 @@ bool task_asks_for_dns(const Clusterd__Wire__TaskOrder *order)
 	return false;
 }
 
-const char **task_environment(const struct allocations_options *options, const Clusterd__Wire__TaskOrder *order,
-                              const char *home, struct arena *arena)
+static void set_task_variables(struct variables *variables, const struct allocations_options *options,
+                               const Clusterd__Wire__TaskOrder *order, const char *home)
 {
 	const char *path = getenv("PATH");
 	struct buffer hosts = BUFFER_EMPTY;
 	char url[sizeof "http://127.0.0.1:65535"];
-	size_t most = OWN_VARIABLES + order->n_ports + order->n_env + (order->resources.len != 0 ? RESOURCE_IDS_MAX : 0);
-	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
 	if (order->isolation->image.len == 0) {
-		variables_set(&variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
-		variables_set(&variables, SLICE("HOME"), slice_of(home));
+		variables_set(variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
+		variables_set(variables, SLICE("HOME"), slice_of(home));
 	}
-	variables_set_number(&variables, "CLUSTERD_JOB", order->job);
-	variables_set(&variables, SLICE("CLUSTERD_JOB_NAME"), to_slice(order->job_name));
-	variables_set_number(&variables, "CLUSTERD_VERSION", order->version);
-	variables_set_number(&variables, "CLUSTERD_ALLOCATION", order->id);
-	variables_set_number(&variables, "CLUSTERD_TASK", order->task);
-	variables_set_number(&variables, "CLUSTERD_TASKS", order->count);
-	variables_set_number(&variables, "CLUSTERD_ATTEMPT", order->attempt);
-	variables_set_number(&variables, "CLUSTERD_WORKERS", order->workers);
+	variables_set_number(variables, "CLUSTERD_JOB", order->job);
+	variables_set(variables, SLICE("CLUSTERD_JOB_NAME"), to_slice(order->job_name));
+	variables_set_number(variables, "CLUSTERD_VERSION", order->version);
+	variables_set_number(variables, "CLUSTERD_ALLOCATION", order->id);
+	variables_set_number(variables, "CLUSTERD_TASK", order->task);
+	variables_set_number(variables, "CLUSTERD_TASKS", order->count);
+	variables_set_number(variables, "CLUSTERD_ATTEMPT", order->attempt);
+	variables_set_number(variables, "CLUSTERD_WORKERS", order->workers);
 	for (uint32_t i = 0; i < order->n_hosts; i++) {
 		if (i > 0)
 			buffer_append_char(&hosts, ',');
 		buffer_append_slice(&hosts, to_slice(order->hosts[i]));
 	}
 	if (order->n_hosts > 0)
-		variables_set(&variables, SLICE("CLUSTERD_HOSTS"), buffer_slice(&hosts));
+		variables_set(variables, SLICE("CLUSTERD_HOSTS"), buffer_slice(&hosts));
 	buffer_finish(&hosts);
 	for (uint32_t i = 0; i < order->n_ports; i++)
-		set_port(&variables, order->ports[i], task_inner_port(order, i));
-	task_ids_set_variables(order, &variables);
-	variables_set(&variables, SLICE("CLUSTERD_NODE"), slice_of(options->node_name));
-	variables_set(&variables, SLICE("CLUSTERD_ADDRESS"), task_network_node_address(order, options->address, arena));
+		set_port(variables, order->ports[i], task_inner_port(order, i));
+	variables_set(variables, SLICE("CLUSTERD_NODE"), slice_of(options->node_name));
+	variables_set(variables, SLICE("CLUSTERD_ADDRESS"), task_network_node_address(order, options->address, variables->arena));
 	snprintf(url, sizeof url, "http://127.0.0.1:%u", options->http_port);
 	if (order->keys.len != 0)
-		variables_set(&variables, SLICE("CLUSTERD_KEYS"), to_slice(order->keys));
+		variables_set(variables, SLICE("CLUSTERD_KEYS"), to_slice(order->keys));
 	if (order->serves || order->keys.len != 0)
-		variables_set(&variables, SLICE("CLUSTERD_URL"), task_network_node_address(order, url, arena));
-	variables_set(&variables, SLICE("CLUSTERD_SOCKET"), slice_of(options->socket));
+		variables_set(variables, SLICE("CLUSTERD_URL"), task_network_node_address(order, url, variables->arena));
+	variables_set(variables, SLICE("CLUSTERD_SOCKET"), slice_of(options->socket));
+}
+
+const char **task_environment(const struct allocations_options *options, const Clusterd__Wire__TaskOrder *order,
+                              const char *home, struct arena *arena)
+{
+	size_t most = OWN_VARIABLES + order->n_ports + order->n_env + (order->resources.len != 0 ? RESOURCE_IDS_MAX : 0);
+	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
+	if (order->call->is_step)
+		task_step_set_variables(&variables, options, order, home);
+	else
+		set_task_variables(&variables, options, order, home);
+	task_ids_set_variables(order, &variables);
 	for (uint32_t i = 0; i < order->n_env; i++)
 		variables_set(&variables, to_slice(order->env[i]->name), to_slice(order->env[i]->value));
 	if (options->dns_address != NULL && task_asks_for_dns(order))

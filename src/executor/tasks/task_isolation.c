@@ -87,7 +87,7 @@ void allocations_watch_tokens(struct allocations *allocations, allocations_token
 	struct error error;
 	allocations->token_changed = changed;
 	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised == NULL || !(task_is_isolated(task) || uses_http(task->order)))
+		if (task->supervised == NULL || task->order->call->is_step || !(task_is_isolated(task) || uses_http(task->order)))
 			continue;
 		if (derive_token(task, &error) != 0)
 			log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 " has lost its token: %s", task->id,
@@ -239,7 +239,7 @@ int task_isolation_plan(struct task *task, struct error *error)
 	task->record.image_directory = !has_files || slice_is(to_slice(order->argv[0]), IMAGE_ENTRY_POINT) ||
 	                               order->isolation->image_directory || order->isolation->directory.len != 0;
 	task->record.user = to_bytes(slice_of(request.user.size != 0 ? arena_string(&task->arena, request.user) : ""));
-	return derive_token(task, error);
+	return order->call->is_step ? 0 : derive_token(task, error);
 }
 
 static void describe_network(const struct allocations *allocations, const Clusterd__Wire__TaskOrder *order,
@@ -281,7 +281,9 @@ void task_isolate(const struct task *task, struct supervised_options *options, s
 	const Clusterd__Wire__TaskOrder *order = task->order;
 	if (task->token != NULL)
 		options->env = with_token(options->env, task->token, arena);
-	if (!task_is_isolated(task))
+	if (order->call->is_step)
+		task_step_isolate(task, options, arena);
+	if (!task_is_isolated(task) || order->call->is_step)
 		return;
 	const struct isolation_settings settings = task_isolation_settings(order, arena);
 	struct isolation_request *request = arena_alloc(arena, sizeof *request);

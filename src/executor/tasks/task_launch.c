@@ -102,6 +102,7 @@ static int execute(struct task *task, struct error *error)
 			.secret_count = secret_values_count(task->secrets),
 			.stop_signal = (int)order->stop_signal,
 			.streams = task->streams,
+			.input = to_slice(order->call->input),
 			.stop_alone = order->stop_alone,
 			.stop_grace = (msec)order->stop_grace_ms,
 			.limits = task_cgroup_limits(task),
@@ -207,6 +208,8 @@ void allocations_start(struct allocations *allocations, const Clusterd__Wire__Ta
 	task->deadline = deadline;
 	task->wants = task->order->program->path.len != 0;
 	task_volumes_expect(task, order);
+	if (code == 0 && task->order->call->failure.len != 0)
+		code = error_set(&error, ERR_INVALID, "%.*s", SLICE_ARGS(to_slice(task->order->call->failure)));
 	if (code != 0 || task_files_stage(task, &error) != 0) {
 		task_end_unstarted(task, error.text);
 		return;

@@ -84,10 +84,15 @@ void task_hold_order(struct task *task, const Clusterd__Wire__TaskOrder *given)
 		task->record.root_disk = isolation->root_disk != 0 ? isolation->root_disk : options->disk;
 }
 
-/* The command and its environment may contain links, which work like passwords. */
-static Clusterd__Wire__TaskOrder lasting_part(const Clusterd__Wire__TaskOrder *order)
+/* The command, its input and its environment may contain links, which work like passwords. */
+static Clusterd__Wire__TaskOrder lasting_part(const Clusterd__Wire__TaskOrder *order, Clusterd__Wire__TaskCall *call)
 {
 	Clusterd__Wire__TaskOrder part = *order;
+	if (order->call != NULL) {
+		*call = *order->call;
+		call->input.len = call->failure.len = 0;
+		part.call = call;
+	}
 	assert(order->secrets.len == 0 && order->templates == NULL); /* invariant 267 */
 	part.n_argv = part.n_env = part.n_files = part.n_hosts = part.n_kept_builds = 0;
 	part.program = NULL;
@@ -96,7 +101,8 @@ static Clusterd__Wire__TaskOrder lasting_part(const Clusterd__Wire__TaskOrder *o
 
 void task_keep_order(struct task *task, const Clusterd__Wire__TaskOrder *order)
 {
-	const Clusterd__Wire__TaskOrder part = lasting_part(order);
+	Clusterd__Wire__TaskCall call;
+	const Clusterd__Wire__TaskOrder part = lasting_part(order, &call);
 	set_order(task, &part, &task->arena);
 	arena_finish(&task->hold);
 	task->holds_order = false;
@@ -105,7 +111,8 @@ void task_keep_order(struct task *task, const Clusterd__Wire__TaskOrder *order)
 int task_record_write(const struct task *task, struct error *error)
 {
 	struct buffer bytes = BUFFER_EMPTY;
-	Clusterd__Wire__TaskOrder part = lasting_part(task->order);
+	Clusterd__Wire__TaskCall call;
+	Clusterd__Wire__TaskOrder part = lasting_part(task->order, &call);
 	Clusterd__Wire__TaskRecord record = task->record;
 	record.order = &part;
 	message_append(&bytes, &record.base);

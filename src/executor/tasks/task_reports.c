@@ -44,13 +44,15 @@ static void report(struct task *task)
 	bool returns = ended && task->order->output != TASK_OUTPUT_NONE;
 	if (returns && task->exit_code == 0 && (outcome = task_result(task, &output)) == TASK_OUTCOME_NONE)
 		return;
+	if (ended && task->exit_code != 0 && task->order->call->is_step)
+		outcome = task_step_failure(task, &output);
 	if (ended && task->exit_code > 0 && task->text[0] == '\0')
 		task_output_complaint(task->directory, task->exit_code,
 		                      returns ? CALL_COMPLAINT_SIZE : complaint_size(task), &text);
 	else if (task->state == ALLOCATION_RUNNING)
 		buffer_append_slice(
 			&text, health_cause(health_cause(task->health).size != 0 ? task->health : task->serving_check));
-	else if (outcome == TASK_OUTCOME_NONE)
+	else if (outcome == TASK_OUTCOME_NONE || task->exit_code != 0)
 		buffer_append_string(&text, task->text);
 	const struct allocation_report report = {
 		.id = task->id,

@@ -172,7 +172,7 @@ static void on_timeout(void *context)
 	struct task *task = context;
 	char text[80];
 	snprintf(text, sizeof text, "it ran for longer than %lld ms", (long long)task->order->timeout_ms);
-	task_stop_because(task, "timeout", text);
+	task_stop_because(task, TASK_TIMEOUT_REASON, text);
 }
 
 static void on_health(void *context, bool healthy)
@@ -266,6 +266,8 @@ static void on_ended(void *context, const struct supervised_exit *how)
 	if (how->refused && task_retry_start(task))
 		return;
 	task_take_exit(task, how);
+	if (task->order->call->is_step)
+		task_step_log_stderr(task);
 	if (task->forgotten)
 		task_retire(task);
 	else

@@ -121,10 +121,13 @@ static void give_up(struct node *node, struct call_id call)
 
 static void offer_attempt(struct node *node, const struct call *call, struct call_id id, enum offer_cause cause, void *ticket)
 {
+	bool is_scheduled = process_is_scheduled(&call->process->settings);
+	if (is_scheduled && ticket == NULL && admissions_adopt(node, call))
+		return;
 	machine_set_offered(node->machine, call, true);
 	if (call_is_unwanted(call)) {
 		assert(ticket == NULL);
-		if (cause == OFFER_READY || !orphan_await_unrecorded(node, call))
+		if (cause == OFFER_READY || is_scheduled || !orphan_await_unrecorded(node, call))
 			give_up(node, id);
 		return;
 	}
@@ -137,6 +140,7 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
 	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
 	                                call_is_of_notice(call),  crashes_company(call), ticket,      deferred_earlier_wait(node, call)};
+	options.group = is_scheduled ? admissions_group(call) : options.group;
 	msec since = ticket != NULL ? deferred_since(node, call->entry.ready_ms) : node->host->clock.now(node->context);
 	dispatch_ready(node->calls->dispatch, since, id, call->process, options);
 }
@@ -172,7 +176,8 @@ void node_calls_review(struct node *node, const struct call *call)
 	if (!dispatch_knows(dispatch, id.instance, id.ref, &id.attempt) || dispatch_where(dispatch, id) != NULL)
 		return;
 	struct build_route route = builds_route(node, call);
-	dispatch_regroup(dispatch, id.instance, id.ref, route.build);
+	if (!process_is_scheduled(&call->process->settings))
+		dispatch_regroup(dispatch, id.instance, id.ref, route.build);
 	dispatch_pause(dispatch, node->host->clock.now(node->context), id.instance, id.ref,
 	               route.held || call_is_paused(call) || stops_hold(node, call));
 	if (stops_hold(node, call))
@@ -211,11 +216,12 @@ void node_calls_failing(struct node *node, uint64_t instance)
 		    dispatch_where(calls->dispatch, id) == NULL) {
 			bool is_new = dispatch_is_new(calls->dispatch, instance, call->ref);
 			dispatch_withdraw(calls->dispatch, instance, call->ref);
-			if (is_new || !orphan_await_unrecorded(node, call))
+			if (is_new || process_is_scheduled(&call->process->settings) || !orphan_await_unrecorded(node, call))
 				give_up(node, id);
 			continue;
 		}
-		if (call->state != CALL_RUNNING || call->started_ms != 0 || job == NULL || job->state == JOB_STOPPING)
+		if (call->state != CALL_RUNNING || job == NULL || job->state == JOB_STOPPING ||
+		    (job_is_step(job) ? job->live > 0 : call->started_ms != 0))
 			continue;
 		struct command command = {.kind = COMMAND_STOP_JOB};
 		command.stop_job.job = job->id;
@@ -315,9 +321,13 @@ void node_calls_pump(struct node *node)
 	backlog_begin_turn(node);
 	backlog_fill(node, until);
 	while (may_dispatch(node) && dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment)) {
-		hand_out(node, &assignment);
+		if (assignment.place == calls->admissions.place)
+			admissions_add(node, assignment.call);
+		else
+			hand_out(node, &assignment);
 		backlog_fill(node, until);
 	}
+	admissions_propose(node);
 	machine_trim(node->machine);
 }
 

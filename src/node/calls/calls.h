@@ -67,6 +67,9 @@ void calls_status_queues(const struct node *node, struct buffer *out);
 void calls_status_results(const struct node *node, struct buffer *out);
 void calls_status_unserved(const struct node *node, struct buffer *out);
 
+/* admissions.c: a task of the job has been placed, or has ended. */
+void calls_task_changed(struct node *node, uint64_t job_id);
+
 /* calls_turn.c */
 void calls_create(struct node *node, const struct node_config *config);
 void calls_destroy(struct node *node);

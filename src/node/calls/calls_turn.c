@@ -52,6 +52,7 @@ void calls_create(struct node *node, const struct node_config *config)
 	runner_init(node, config->exec_slots, config->pool_calls);
 	runner_definitions(node);
 	sites_init(node);
+	admissions_init(node);
 }
 
 void calls_destroy(struct node *node)
@@ -62,6 +63,7 @@ void calls_destroy(struct node *node)
 	runner_finish(node);
 	supply_finish(node);
 	sites_finish(node);
+	admissions_finish(node);
 	dispatch_destroy(calls->dispatch);
 	sequencer_destroy(calls->sequencer);
 	buffer_finish(&calls->reencryption.after);

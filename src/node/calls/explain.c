@@ -80,6 +80,8 @@ static const char *explain_hold(const struct call *call, struct buffer *message)
 
 static enum dispatch_obstacle queue_obstacle(const struct node *node, const struct call *call)
 {
+	if (process_is_scheduled(&call->process->settings))
+		return dispatch_queue_obstacle(node->calls->dispatch, call->process, admissions_group(call));
 	const struct build *build = call_build(node->machine, call);
 	return dispatch_queue_obstacle(node->calls->dispatch, call->process, build != NULL ? build->definition : NULL);
 }

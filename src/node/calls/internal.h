@@ -3,6 +3,7 @@
 #define CLUSTERD_NODE_CALLS_INTERNAL_H
 
 #include "coordinator/state/functions/code.h"
+#include "node/calls/admissions.h"
 #include "node/calls/backlog.h"
 #include "node/calls/builds.h"
 #include "node/calls/calls.h"
@@ -34,6 +35,7 @@ struct calls {
 	struct sequencer *sequencer;
 	struct dispatch *dispatch;
 	struct backlog backlog;
+	struct admissions admissions;
 	struct sites sites;
 	struct stops stops;
 	struct calls_builds builds;

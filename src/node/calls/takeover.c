@@ -15,11 +15,12 @@ struct scan {
 static void take_over(struct node *node, const struct running *running)
 {
 	for (const struct call *call = running->calls; call != NULL; call = call->next) {
-		if (call->kind != INSTANCE_CALL_PROCESS || call->process->settings.job != NULL)
+		if (call->kind != INSTANCE_CALL_PROCESS || call->process->settings.job != NULL ||
+		    admissions_adopt(node, call))
 			continue;
 		if (call->state == CALL_READY && !call->offered && !call_is_deferred(call))
 			node_calls_offer(node, call, false);
-		else if (call->state == CALL_RUNNING)
+		else if (call->state == CALL_RUNNING && !process_is_scheduled(&call->process->settings))
 			sites_recorded(node, call);
 	}
 	if (running->failing || running->workflow->scoped)

@@ -63,6 +63,7 @@ void decisions_turn(struct node *node)
 	struct command command = {.kind = COMMAND_PLACE};
 	size_t count = 0, passed = 0;
 	msec now = node->host->clock.now(node->context);
+	scheduler_restrain_jobs(placing->scheduler, machine_settings(node->machine)->hold_jobs);
 	if (is_resting(placing, now))
 		return;
 	while (count < PLACEMENTS_MAX && passed < PASSED_AT_ONCE && placing->placed < PLACED_AT_ONCE &&

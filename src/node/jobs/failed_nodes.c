@@ -44,11 +44,23 @@ static int find_for_task(struct catalog *catalog, const struct job *job, uint32_
 	return catalog_task_failed_nodes(catalog, job->id, task, 0, capped(waiting->failures), ret_nodes);
 }
 
+/* Each attempt that has failed had another job, so only the call knows. */
+static struct scheduler_failures find_for_step(const struct node *node, const struct job *job)
+{
+	const struct call *call = machine_call(node->machine, job->call.of.instance, (uint32_t)job->call.of.ref);
+	const struct node_use *use = call != NULL && call->state == CALL_READY && call->node != NULL
+	                                     ? homes_live_node(node, call->node->data)
+	                                     : NULL;
+	return use != NULL ? (struct scheduler_failures){{use->id}, 1} : (struct scheduler_failures){0};
+}
+
 struct scheduler_failures failed_nodes_find(void *context, uint64_t id, uint32_t task)
 {
 	const struct node *node = context;
 	const struct job *job = machine_job(node->machine, id);
 	struct scheduler_failures failures = {0};
+	if (job != NULL && job_is_step(job))
+		return find_for_step(node, job);
 	if (job == NULL || may_use_local_data(job_placed_definition(job)->job))
 		return failures;
 	int count = job_placed_definition(job)->job->group ? find_for_group(node->catalog, job, failures.nodes)

@@ -25,6 +25,7 @@ void placing_peer_up(struct node *node, uint64_t member);
 void placing_peer_down(struct node *node, uint64_t member);
 /* What is written down of it, or what it says of itself. */
 void placing_member_changed(struct node *node, uint64_t member);
+void placing_registered(struct node *node); /* definitions have been added */
 void placing_pause_changed(struct node *node, uint64_t instance);
 void placing_effect(struct node *node, const struct effect *effect);
 void templates_effect(struct node *node, const struct effect *effect); /* takes effects of all kinds */

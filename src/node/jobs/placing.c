@@ -55,6 +55,7 @@ static void clear(struct placing *placing)
 	buffer_finish(&placing->volume_claims);
 	templates_clear(placing);
 	verdicts_clear(placing);
+	job_roles_clear(placing);
 	placing->groups.count = placing->awaiting.count = 0;
 	placing->order_at = MSEC_NEVER;
 	placing->periodic_at = placing->groups_at = placing->drains_at = placing->losses_at = 0;
@@ -197,6 +198,7 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	HASH_ADD(hh, placing->jobs, id, sizeof known->id, known);
 	if (job->definition->job->group && job->live > 0)
 		return; /* the scheduler gets it once all of it waits */
+	job_role_tell(node, job);
 	tell_tasks(placing, job, job->next_task);
 	for (waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next)
 		scheduler_task_waits(placing->scheduler, job->id, waiting->task,
@@ -220,12 +222,15 @@ static void forget_job(struct placing *placing, struct known_job *known)
 
 static void tell_allocation(struct node *node, const struct allocation *allocation)
 {
+	msec timeout = allocation->definition->job->timeout;
+	msec since = allocation->started_ms != 0 ? allocation->started_ms : allocation->placed_ms;
 	struct scheduler_allocation told = {
 		.id = allocation->id,
 		.job = allocation->job->id,
 		.task = allocation->task,
 		.node = allocation->node,
 		.ports = allocation->ports,
+		.timeout_at = timeout != 0 ? monotonic(node, since + timeout) : 0,
 	};
 	scheduler_allocated(node->placing->scheduler, &told, allocation->definition->job);
 }

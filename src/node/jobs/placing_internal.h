@@ -167,6 +167,8 @@ struct placing {
 	struct read_key *read_keys;  /* the keys that they read */
 	msec templates_at;           /* when to look at their inputs */
 	uint64_t templates_index;    /* the log index of the last look */
+	struct table needed;         /* hashes of the names in any job's `needs` (job_roles.c) */
+	bool knows_needed;
 	struct network_news networks;
 	msec leading_since;
 	bool fences_asked;    /* a tenant has a request that is not confirmed */
@@ -261,6 +263,10 @@ struct slice job_failed_need(const struct node *node, const struct job *job); /*
 bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
 void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
 void job_order_turn(struct node *node);
+
+/* job_roles.c */
+void job_role_tell(struct node *node, const struct job *job);
+void job_roles_clear(struct placing *placing);
 
 /* traffic.c */
 /* Removes the allocations whose traffic is still draining. traffic_turn stops them when it is time. */

@@ -131,14 +131,14 @@ void placing_cannot_order(struct placing *placing, uint64_t id)
 }
 
 /* What a node has said, as text of a bounded size; in the arena. */
-static struct slice plain(struct placing *placing, const void *data, size_t size)
+static struct slice plain(struct placing *placing, const void *data, size_t size, size_t limit)
 {
 	struct buffer quoted = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
-	json_quote(&quoted, (struct slice){data, size < ALLOCATION_TEXT_MAX ? size : ALLOCATION_TEXT_MAX});
+	json_quote(&quoted, (struct slice){data, size < limit ? size : limit});
 	json_unquote(&text, buffer_slice(&quoted)); /* what is no text was replaced, and may have grown */
-	if (text.size > ALLOCATION_TEXT_MAX) {
-		text.size = ALLOCATION_TEXT_MAX;
+	if (text.size > limit) {
+		text.size = limit;
 		while (text.size > 0 && ((unsigned char)text.data[text.size] & 0xC0) == 0x80)
 			text.size--; /* whole characters */
 	}
@@ -150,7 +150,7 @@ static struct slice plain(struct placing *placing, const void *data, size_t size
 
 static struct slice report_text(struct placing *placing, const Clusterd__Wire__TaskReport *report)
 {
-	return report->text.len != 0 ? plain(placing, report->text.data, report->text.len) : SLICE("");
+	return report->text.len != 0 ? plain(placing, report->text.data, report->text.len, ALLOCATION_TEXT_MAX) : SLICE("");
 }
 
 /* What a call's job has printed is looked at as any other output of a call. */
@@ -160,11 +160,13 @@ static void take_output(struct node *node, const struct allocation *allocation, 
 	const struct job *job = allocation->job;
 	const struct call *call;
 	struct error error = {0};
-	if (job->call.of.instance == 0 || what->exit_code != 0 || outcome == TASK_OUTCOME_NONE)
+	if (job->call.of.instance == 0 || (what->exit_code != 0 && !job_is_step(job)) || outcome == TASK_OUTCOME_NONE)
 		return;
 	what->output = OUTPUT_FAULT;
 	if (outcome != TASK_OUTCOME_VALUE) {
-		what->value = plain(node->placing, output.data, output.size);
+		what->value = plain(node->placing, output.data, output.size,
+		                    job_is_step(job) ? STEP_MESSAGE_MAX : ALLOCATION_TEXT_MAX);
+		what->cause = outcome == TASK_OUTCOME_TIMEOUT ? CAUSE_TIMEOUT : CAUSE_ERROR;
 		return;
 	}
 	call = node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref);

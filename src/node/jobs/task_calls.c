@@ -3,12 +3,11 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/assignment.h"
+#include "coordinator/state/instances/requests.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
-
-#define ATTEMPT_MASK 0xFFFFU /* the low bits of an attempt's number count the attempts of its call */
 
 static void add_inputs(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
@@ -35,6 +34,25 @@ static const struct call *call_of(struct node *node, const struct allocation *al
 	                                  : NULL;
 }
 
+/* A step with resources runs as such even if its call has just been closed, because the stop may come too late. */
+static void describe_step(struct node *node, const struct allocation *allocation, const struct call *call,
+                          Clusterd__Wire__TaskCall *packed, struct arena *arena)
+{
+	struct buffer input = BUFFER_EMPTY;
+	struct slice args = text_slice(allocation->job->args);
+	if (allocation->definition->argument_files.size != 0)
+		file_values_as_paths(allocation->definition->argument_files, args, "", &input);
+	else
+		buffer_append_slice(&input, args);
+	buffer_append_char(&input, '\n');
+	links_unseal(node->secret, input.data, input.size, LINKS_OF_ALL);
+	packed->input = to_bytes(slice_of(arena_string(arena, buffer_slice(&input))));
+	buffer_finish(&input);
+	packed->lineage = to_bytes(slice_of(node_lineage(node)));
+	if (call != NULL)
+		packed->traceparent = to_bytes(slice_of(arena_string(arena, running_traceparent(node->machine, call->owner))));
+}
+
 void task_order_complete(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
                          struct arena *arena)
 {
@@ -45,14 +63,17 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
 	if (allocation->definition->argument_files.size != 0 && allocation->job->args != NULL)
 		add_inputs(allocation, order, arena);
 	const struct call *call = call_of(node, allocation);
-	if (call == NULL)
+	const struct definition *process = call != NULL ? call->process : allocation->definition->job->step_of;
+	if (process == NULL)
 		return;
-	const struct definition *process = call->process;
-	Clusterd__Wire__TaskCall *packed = order->call = arena_alloc(arena, sizeof *packed);
-	clusterd__wire__task_call__init(packed);
-	packed->instance = call->owner->id;
-	packed->ref = call->ref;
-	packed->attempt = (uint32_t)(allocation->job->call.attempt & ATTEMPT_MASK);
+	if (order->call == NULL)
+		clusterd__wire__task_call__init(order->call = arena_alloc(arena, sizeof *order->call));
+	Clusterd__Wire__TaskCall *packed = order->call;
+	if (packed->is_step)
+		describe_step(node, allocation, call, packed, arena);
+	packed->instance = allocation->job->call.of.instance;
+	packed->ref = (uint32_t)allocation->job->call.of.ref;
+	packed->attempt = attempt_number(allocation_call_attempt(allocation));
 	packed->process = to_bytes(process->name);
 	packed->result_path = to_bytes(process->settings.result_path);
 	packed->result_files = to_bytes(process->result_files);

@@ -103,7 +103,13 @@ static void pack_command(const struct allocation *allocation, const struct machi
 			add_variable(order, env[i].name, env[i].value, arena);
 	}
 	add_corrections(corrections, order, arena);
-	add_worker_variables(definition, order, arena);
+	if (!job_is_step(allocation->job)) {
+		add_worker_variables(definition, order, arena);
+		return;
+	}
+	clusterd__wire__task_call__init(order->call = arena_alloc(arena, sizeof *order->call));
+	order->call->is_step = true;
+	order->call->failure = to_bytes(slice_of(words == report ? error->text : ""));
 }
 
 static void pack_program(const struct job_program *program, Clusterd__Wire__TaskOrder *order, struct arena *arena)
@@ -275,7 +281,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->id = allocation->id;
 	order->job = allocation->job->id;
 	order->job_name = to_bytes(definition->name);
-	order->version = definition->version;
+	order->version = definition_version(definition);
 	order->task = allocation->task;
 	order->count = allocation->job->count;
 	order->attempt = allocation->attempt;

@@ -125,6 +125,12 @@ static void apply_stdout(struct setting_context *context, const struct syntax_se
 
 /* How long, and how often. */
 
+static void apply_timeout(struct setting_context *context, const struct syntax_setting *setting)
+{
+	(void)setting;
+	settings_of(context)->has_timeout = true;
+}
+
 static void apply_retries(struct setting_context *context, const struct syntax_setting *setting)
 {
 	const struct syntax_value *value = setting->value;
@@ -352,7 +358,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "writable", .apply = setting_isolation, .since = FEATURE_ISOLATION},
 	{.name = "image", .apply = setting_image, .since = FEATURE_IMAGES},
 	{.name = "image_secret", .apply = setting_image_secret, .since = FEATURE_IMAGES},
-	{SCALAR_RULE(process_settings, timeout, DURATION, 1, DURATION_MAX_MS)},
+	{SCALAR_RULE(process_settings, timeout, DURATION, 1, DURATION_MAX_MS), .apply = apply_timeout},
 	{SCALAR_RULE(process_settings, start_timeout, DURATION, 0, DURATION_MAX_MS)},
 	{SCALAR_RULE(process_settings, heartbeat, DURATION, 0, DURATION_MAX_MS)},
 	{.name = "retries", .apply = apply_retries},
@@ -368,6 +374,10 @@ const struct setting_rule process_rules[] = {
 	{.name = "env", .apply = apply_env},
 	{.name = "secrets", .apply = process_secrets, .since = FEATURE_SECRETS},
 	{.name = "on", .apply = apply_on},
+	{SCALAR_RULE(process_settings, cpu, CORES, 0, JOB_CPU_MAX), .since = FEATURE_STEP_RESOURCES},
+	{.name = "memory", .apply = process_memory, .since = FEATURE_STEP_RESOURCES},
+	{SCALAR_RULE(process_settings, gpus, INTEGER, 0, RESOURCE_IDS_MAX), .since = FEATURE_STEP_RESOURCES},
+	{.name = "resources", .apply = process_resources, .since = FEATURE_STEP_RESOURCES},
 };
 const size_t process_rule_count = sizeof process_rules / sizeof process_rules[0];
 
@@ -393,5 +403,6 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 	process_check_image(&context);
 	process_check_isolation(&context);
 	process_check_secrets(&context);
+	process_check_resources(&context);
 	give_warnings(&context);
 }

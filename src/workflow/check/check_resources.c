@@ -19,12 +19,6 @@ static void add(const struct setting_context *context, const struct syntax_name 
 	request->items[request->count++] = (struct resource_amount){unit_keep(checker->unit, name), count};
 }
 
-void setting_gpus(const struct setting_context *context, const struct syntax_setting *setting,
-                  struct resource_request *request)
-{
-	add(context, &setting->key, SLICE(RESOURCE_GPU), setting->value, request);
-}
-
 void setting_resources(const struct setting_context *context, const struct syntax_setting *setting,
                        struct resource_request *request)
 {
@@ -60,14 +54,14 @@ void settings_check_gpus(const struct setting_context *context, const struct res
 		return;
 	const struct syntax_setting *setting = settings_get(context, "gpus");
 	setting = setting != NULL ? setting : settings_get(context, "resources");
-	diagnostics_hint(diagnostics, diagnostics_error(diagnostics, setting->key.span, GPUS_NEED_DEVICES),
-	                 GPUS_DEVICES_HINT);
+	struct span place = setting != NULL ? setting->key.span : context->declared->syntax->name.span; /* inherited */
+	diagnostics_hint(diagnostics, diagnostics_error(diagnostics, place, GPUS_NEED_DEVICES), GPUS_DEVICES_HINT);
 }
 
 /* A node of an older release declares no resources, so it gets no such job. */
 void job_gpus(struct setting_context *context, const struct syntax_setting *setting)
 {
-	setting_gpus(context, setting, &context->definition->job->resources);
+	add(context, &setting->key, SLICE(RESOURCE_GPU), setting->value, &context->definition->job->resources);
 }
 
 void job_resources(struct setting_context *context, const struct syntax_setting *setting)

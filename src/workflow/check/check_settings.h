@@ -92,9 +92,7 @@ void process_check_image(const struct setting_context *context); /* after all se
 void job_check_image(const struct setting_context *context);     /* after job_hash_tasks */
 
 /* check_resources.c */
-/* These add to a request, of a job or of a process. */
-void setting_gpus(const struct setting_context *context, const struct syntax_setting *setting,
-                  struct resource_request *request);
+/* Adds to a request, of a job or of a process. */
 void setting_resources(const struct setting_context *context, const struct syntax_setting *setting,
                        struct resource_request *request);
 /* Refuses GPUs in a sandbox without devices. After all settings, and after the check of the image. */
@@ -105,6 +103,11 @@ void process_secrets(struct setting_context *context, const struct syntax_settin
 void process_check_secrets(const struct setting_context *context);
 /* Warns of a `heartbeat` that the program cannot send. */
 void process_check_heartbeat(const struct setting_context *context); /* after all settings */
+
+/* process_resources.c */
+void process_memory(struct setting_context *context, const struct syntax_setting *setting);
+void process_resources(struct setting_context *context, const struct syntax_setting *setting);
+void process_check_resources(const struct setting_context *context); /* after all settings */
 
 /* check_word.c */
 /* Compiles a value of kind SYNTAX_VALUE_EXPR. False after an error. */

@@ -136,6 +136,7 @@ static struct overrides *check_overrides(struct checker *checker, const struct d
 	settings_check_pool_env(&context);
 	process_check_secrets(&context);
 	process_check_heartbeat(&context);
+	process_check_resources(&context);
 	overrides->process = process->name;
 	overrides->key = unit_keep(checker->unit,
 	                           slice_of(check_format(checker, "%.*s%.*s", SLICE_ARGS(process->signature),

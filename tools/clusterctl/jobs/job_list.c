@@ -35,7 +35,7 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	bool is_table = context->form == OUTPUT_TABLE;
 	bool on_terminal = is_table && isatty(STDOUT_FILENO);
 	struct buffer sql = BUFFER_EMPTY;
-	if (!check_choice(arguments, "--type", "service,batch,periodic,system,worker") ||
+	if (!check_choice(arguments, "--type", "service,batch,periodic,system,worker,step") ||
 	    !check_choice(arguments, "--state",
 	                  "pending,running,stopping,completed,failed,stopped," JOB_HEALTH_WORDS) ||
 	    !check_text(parameters[0], "the name"))

@@ -10,6 +10,12 @@ int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t
 	                     sql_name(slice_of(setting)), sql_name(value));
 }
 
+int catalog_job_setting_exists(struct catalog *catalog, struct slice name, uint32_t version, const char *setting)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_JOB_SETTING_EXISTS, sql_name(name), sql_number(version),
+	                         sql_name(slice_of(setting)));
+}
+
 int catalog_reference_put(struct catalog *catalog, const struct catalog_reference *row)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_REFERENCE_PUT, ROW_VALUES(REFERENCE_COLUMNS));

@@ -12,6 +12,7 @@
 /* clang-format off */
 #define SERVICE_STATEMENTS(X) \
 	X(STATEMENT_JOB_SETTING_PUT, "INSERT OR REPLACE INTO job_setting VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_JOB_SETTING_EXISTS, "SELECT 1 FROM job_setting WHERE name = ?1 AND version = ?2 AND setting = ?3") \
 	X(STATEMENT_REFERENCE_PUT, "INSERT OR IGNORE INTO definition_reference" ROW_INSERT(REFERENCE_COLUMNS)) \
 	X(STATEMENT_LAST_RUNS, "SELECT (SELECT state = 'failed' FROM job WHERE parent = ?1" \
 	  " AND state IN ('completed', 'failed') ORDER BY id DESC LIMIT 1)," \
@@ -36,6 +37,8 @@ struct catalog_reference { ROW_MEMBERS(REFERENCE_COLUMNS) };
 
 struct catalog;
 
+/* Returns 1, 0 or an error. */
+int catalog_job_setting_exists(struct catalog *catalog, struct slice name, uint32_t version, const char *setting);
 int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t version, const char *setting,
                             struct slice value);
 int catalog_reference_put(struct catalog *catalog, const struct catalog_reference *row);

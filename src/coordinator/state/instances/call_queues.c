@@ -143,12 +143,17 @@ static bool is_cancelled_child(const struct machine *machine, const struct runni
 	return has_parent;
 }
 
+static bool is_admitted(const struct machine *machine, const struct call *call)
+{
+	return process_is_scheduled(&call->process->settings) && machine_job_of(machine, call) != NULL;
+}
+
 /* Only memory knows that a call is a cleanup, or that a worker has begun it. */
 static enum call_queue_state state_of(const struct machine *machine, const struct call *call)
 {
 	if (call->state == CALL_RUNNING || call_has_job(call) || call->stop != INSTANCE_STOP_NONE ||
 	    call->owner->failing || call->cleanup || call->process->duty == DUTY_STARTED || call_is_of_notice(call) ||
-	    is_cancelled_child(machine, call->owner))
+	    is_cancelled_child(machine, call->owner) || is_admitted(machine, call))
 		return CALLS_ACTIVE;
 	if (call->state == CALL_BACKOFF)
 		return CALLS_BACKOFF;
@@ -191,7 +196,7 @@ static struct call_queue *queue_of(struct machine *machine, const struct call *c
 	const uint64_t traits[] = {
 		state,
 		call->process->version,
-		call->process->duty,
+		call->process->duty | (uint64_t)call_memory_index(call) << 32,
 		(uint32_t)owner->priority,
 		owner->paused,
 		trouble,

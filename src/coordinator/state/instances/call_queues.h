@@ -38,6 +38,12 @@ static inline bool call_queue_is_ready(const struct call_queue *queue)
 	return queue != NULL && (queue->state == CALLS_READY || queue->state == CALLS_HELD);
 }
 
+/* The entry of its process's `memory` that the next attempt of a waiting call gets. */
+static inline uint32_t call_memory_index(const struct call *call)
+{
+	return process_memory_index(&call->process->settings, attempt_number(call->attempt) + 1);
+}
+
 const struct call_queue *machine_call_queues(const struct machine *machine); /* continue with hh.next; some are empty */
 const struct call_queue *machine_call_queue(const struct machine *machine, uint64_t id);
 bool call_is_of_notice(const struct call *call); /* its instance delivers one */

@@ -17,6 +17,7 @@
 #include "coordinator/state/instances/labels.h"
 #include "coordinator/limit_value.h"
 #include "coordinator/state/instances/start_warning.h"
+#include "coordinator/state/jobs/step_jobs.h"
 #include "workflow/operation.h"
 
 #include <inttypes.h>
@@ -43,6 +44,8 @@ static int set_paused(struct machine *machine, struct running *running, bool pau
 			code = job_call_begin(machine, call);
 		else if (call->state == CALL_RUNNING && call_has_job(call))
 			code = job_call_pause_changed(machine, call);
+		else if (paused)
+			code = step_job_requeue(machine, call);
 	}
 	return code;
 }

@@ -9,7 +9,7 @@ const struct ended_attempts *machine_ended_attempts(const struct machine *machin
 	return &machine->ended_attempts;
 }
 
-static void clear(struct ended_attempts *attempts)
+void ended_attempts_clear(struct ended_attempts *attempts)
 {
 	while (attempts->count > 0)
 		text_release(attempts->all[--attempts->count].run);
@@ -21,11 +21,11 @@ void ended_attempts_add(struct machine *machine, const struct call *call, uint64
 	struct ended_attempts *attempts = &machine->ended_attempts;
 	bool is_run = call->process != NULL && call->process->duty != DUTY_CALL && call->own_name != NULL;
 	mem_grow(attempts->all, attempts->capacity, attempts->count + 1);
-	attempts->all[attempts->count++] = (struct ended_attempt){call->ref, attempt, call->process,
+	attempts->all[attempts->count++] = (struct ended_attempt){call->key.instance, call->ref, attempt, call->process,
 	                                                          is_run ? text_hold(call->own_name) : NULL, outcome};
 }
 
-static enum attempt_outcome outcome_of(const struct command_returned *returned)
+enum attempt_outcome attempt_outcome_of(const struct command_returned *returned)
 {
 	if (!returned->failed)
 		return ATTEMPT_SUCCEEDED;
@@ -37,19 +37,20 @@ static enum attempt_outcome outcome_of(const struct command_returned *returned)
 
 void ended_attempts_begin(struct machine *machine, const struct command *results)
 {
-	clear(&machine->ended_attempts);
+	ended_attempts_clear(&machine->ended_attempts);
 	for (size_t i = 0; i < results->results.count; i++) {
 		const struct command_returned *returned = &results->results.returned[i];
 		if (ref_is_activation(returned->ref))
 			continue;
-		const struct call closed = {.ref = returned->ref};
+		const struct call closed = {.ref = returned->ref, .key = {results->results.instance, returned->ref}};
 		const struct call *call = machine_call(machine, results->results.instance, returned->ref);
-		ended_attempts_add(machine, call != NULL ? call : &closed, returned->attempt, outcome_of(returned));
+		ended_attempts_add(machine, call != NULL ? call : &closed, returned->attempt,
+		                   attempt_outcome_of(returned));
 	}
 }
 
 void ended_attempts_finish(struct ended_attempts *attempts)
 {
-	clear(attempts);
+	ended_attempts_clear(attempts);
 	mem_free(attempts->all);
 }

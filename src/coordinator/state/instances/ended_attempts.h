@@ -1,4 +1,4 @@
-/* The attempts that the last command of results has ended, for the metrics. They are not replicated state. */
+/* The attempts that the last command of results or allocations has ended, for the metrics. They are not replicated state. */
 #ifndef CLUSTERD_COORDINATOR_STATE_ENDED_ATTEMPTS_H
 #define CLUSTERD_COORDINATOR_STATE_ENDED_ATTEMPTS_H
 
@@ -7,11 +7,13 @@
 
 struct call;
 struct command;
+struct command_returned;
 struct machine;
 
 enum attempt_outcome { ATTEMPT_SUCCEEDED, ATTEMPT_FAILED, ATTEMPT_TIMED_OUT, ATTEMPT_INVALID_RESULT };
 
 struct ended_attempt {
+	uint64_t instance;
 	uint32_t ref;
 	uint64_t attempt;                 /* 0: a run that ended within an activation, and was never dispatched */
 	const struct definition *process; /* NULL if the call was already closed */
@@ -31,6 +33,8 @@ const struct ended_attempts *machine_ended_attempts(const struct machine *machin
 void ended_attempts_begin(struct machine *machine, const struct command *results);
 void ended_attempts_add(struct machine *machine, const struct call *call, uint64_t attempt,
                         enum attempt_outcome outcome);
+enum attempt_outcome attempt_outcome_of(const struct command_returned *returned);
+void ended_attempts_clear(struct ended_attempts *attempts);
 void ended_attempts_finish(struct ended_attempts *attempts);
 
 #endif

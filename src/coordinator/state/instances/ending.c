@@ -12,6 +12,7 @@
 #include "coordinator/state/instances/fork.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/jobs/job_moves.h"
+#include "coordinator/state/jobs/step_jobs.h"
 #include "workflow/types/encoded_value.h"
 
 #include <assert.h>
@@ -111,7 +112,7 @@ static int back_off(struct machine *machine, struct call *call, const struct com
 int call_cancel(struct machine *machine, struct call *call)
 {
 	int code = 0;
-	if (call_has_job(call) && call->state == CALL_RUNNING) {
+	if (call_runs_as_job(call) && call->state == CALL_RUNNING) {
 		call->owner->running_count--;
 		code = job_call_end(machine, call);
 	} else if (call->kind == INSTANCE_CALL_PROCESS && call->state == CALL_RUNNING) {
@@ -121,6 +122,7 @@ int call_cancel(struct machine *machine, struct call *call)
 		call->owner->running_count--;
 		call_withdraw(machine, call);
 	} else if (call->state == CALL_READY) {
+		code = step_job_withdraw(machine, call);
 		call_withdraw(machine, call);
 	} else if (call->due_ms != 0) {
 		call->owner->signals_due -= call->kind == INSTANCE_CALL_SIGNAL;
@@ -160,7 +162,7 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	struct running *running = call->owner;
 	if (call->stop != INSTANCE_STOP_NONE && call->state == CALL_READY && !running->failing)
 		return scopes_drop_call(machine, call);
-	int code = call_has_job(call) ? job_call_end(machine, call) : 0;
+	int code = call_runs_as_job(call) ? job_call_end(machine, call) : 0;
 	if (code != 0)
 		return code;
 	if (call->state == CALL_RUNNING)

@@ -83,9 +83,17 @@ int call_ready(struct machine *machine, struct call *call);
 /* What has become of calls of an instance that runs; reduces, and ends it when that is due. */
 int running_take(struct machine *machine, struct running *running, const struct command_returned *returned,
                  size_t count, struct error *error);
+/* A ready call begins to run, or a running one goes on as a later attempt. */
+void call_start(struct machine *machine, struct call *call, uint64_t attempt, struct text *node);
+void call_over(struct machine *machine, uint64_t instance, uint32_t ref, uint64_t attempt); /* EFFECT_CALL_CLOSED */
 static inline bool call_has_job(const struct call *call)
 {
 	return call->kind == INSTANCE_CALL_PROCESS && call->process->settings.job != NULL;
+}
+/* The same, or its process has resources (jobs/step_jobs.h). */
+static inline bool call_runs_as_job(const struct call *call)
+{
+	return call_has_job(call) || (call->kind == INSTANCE_CALL_PROCESS && process_is_scheduled(&call->process->settings));
 }
 #define SIGNALS_AT_ONCE 256 /* of those that came before their wait; in one command */
 /* A signal that has come before its wait is taken from the catalog: it stands in ->result until signals_return_early, and sets `*early`.

@@ -3,6 +3,7 @@
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/jobs/step_jobs.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/replay.h"
@@ -303,7 +304,7 @@ int call_return(struct machine *machine, struct call *call, struct text *take_re
 		code = files_give(machine, running->id, running->workflow->name, text_slice(take_result));
 	if (call->kind == INSTANCE_CALL_PROCESS)
 		call_withdraw(machine, call);
-	if (code == 0 && call_has_job(call))
+	if (code == 0 && call_runs_as_job(call))
 		code = job_call_end(machine, call);
 	if (code == 0 && call->due_ms != 0 && call->state != CALL_READY)
 		code = catalog_timer_delete(machine->catalog, call->due_ms, running->id, call->ref);
@@ -332,7 +333,7 @@ int call_return(struct machine *machine, struct call *call, struct text *take_re
 	return code != 0 ? code : history(machine, running->id, "return", call->ref, buffer_slice(detail));
 }
 
-static void call_over(struct machine *machine, uint64_t instance, uint32_t ref, uint64_t attempt)
+void call_over(struct machine *machine, uint64_t instance, uint32_t ref, uint64_t attempt)
 {
 	struct effect *effect = effect_add(machine, EFFECT_CALL_CLOSED, instance);
 	effect->ref = ref;
@@ -456,8 +457,24 @@ static int attempt_used(struct machine *machine, struct call *call, const struct
 	return 0;
 }
 
+void call_start(struct machine *machine, struct call *call, uint64_t attempt, struct text *node)
+{
+	bool again = call->state == CALL_RUNNING;
+	call->state = CALL_RUNNING;
+	call->attempt = attempt;
+	call->attempts += !again;
+	call->started_ms = machine->now;
+	call->due_ms = 0;
+	text_release(call->node);
+	call->node = text_hold(node);
+	call->owner->running_count += !again;
+	call_dirty(machine, call);
+}
+
 int apply_assigned(struct machine *machine, const struct command *command, struct error *error)
 {
+	if (command->assigned.node.size == 0 && machine->version >= FEATURE_STEP_RESOURCES)
+		return apply_admissions(machine, command, error);
 	struct text *node = text_create(command->assigned.node);
 	int code = 0;
 	for (size_t i = 0; i < command->assigned.count && code == 0; i++) {
@@ -490,15 +507,7 @@ int apply_assigned(struct machine *machine, const struct command *command, struc
 				code = catalog_failed(machine, code, error);
 			continue;
 		}
-		call->state = CALL_RUNNING;
-		call->attempt = assignment->attempt;
-		call->attempts += !again;
-		call->started_ms = machine->now;
-		call->due_ms = 0;
-		text_release(call->node);
-		call->node = text_hold(node);
-		running->running_count += !again;
-		call_dirty(machine, call);
+		call_start(machine, call, assignment->attempt, node);
 	}
 	text_release(node);
 	return code;

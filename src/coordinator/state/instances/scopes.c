@@ -4,6 +4,7 @@
  * exist only from state machine version 3 on. */
 #include "coordinator/state/instances/internal.h"
 
+#include "coordinator/state/jobs/step_jobs.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -45,7 +46,7 @@ static bool can_drop(const struct machine *machine, const struct call *call)
 {
 	if (call->state != CALL_READY)
 		return call->state == CALL_BACKOFF;
-	return machine->drop_steps < DROP_STEPS_MAX && (call->stop == INSTANCE_STOP_AWAIT || call_has_job(call));
+	return machine->drop_steps < DROP_STEPS_MAX && (call->stop == INSTANCE_STOP_AWAIT || call_runs_as_job(call));
 }
 
 static int stop_calls(struct machine *machine, struct running *running, const struct instance_step *step)
@@ -60,7 +61,7 @@ static int stop_calls(struct machine *machine, struct running *running, const st
 			code = cancel_with_event(machine, call);
 		else if (can_drop(machine, call))
 			code = scopes_drop_call(machine, call);
-		else
+		else if ((code = step_job_requeue(machine, call)) == 0)
 			awaited = true;
 	}
 	if (awaited)

@@ -1,6 +1,7 @@
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/networks.h"
+#include "coordinator/state/jobs/step_jobs.h"
 #include "coordinator/state/jobs/task_ends.h"
 
 #include "base/memory.h"
@@ -177,6 +178,7 @@ static int place(struct machine *machine, struct job *job, uint32_t task, struct
 		job->next_task = task + 1;
 	}
 	HASH_ADD(by_task, job->allocations, task, sizeof allocation->task, allocation);
+	job_call_placed(machine, allocation);
 	return code == 0 ? networks_add_task(machine, allocation) : code;
 }
 
@@ -363,6 +365,7 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
                       const struct command_allocation *change)
 {
 	struct job *job = ended->job;
+	step_job_task_ended(ended, change);
 	if (job->state == JOB_STOPPING)
 		return 0;
 	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined : declined_in_release_0_3(change->text);
@@ -553,6 +556,7 @@ static int apply_change(struct machine *machine, const struct command_allocation
 int apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	int code = 0;
+	ended_attempts_clear(&machine->ended_attempts);
 	if (command->session != 0 && command->allocations.count > 0) { /* a task itself has said it */
 		uint64_t id = command->allocations.changes[0].id;
 		const struct allocation *allocation = allocation_find(machine, id);

@@ -49,6 +49,7 @@ int job_call_expired(struct machine *machine, struct call *call, struct error *e
 void job_link(struct machine *machine, struct job *job); /* it is the job of its call's current attempt */
 void job_unlink(struct machine *machine, struct job *job);
 void job_call_output(struct job *job, const struct command_allocation *change); /* its task has completed */
+void job_call_placed(struct machine *machine, const struct allocation *allocation);
 void job_call_begun(struct machine *machine, const struct job *job);
 void job_call_finished(struct machine *machine, const struct job *job);
 /* Tells calls what has become of their jobs; at the end of each command. */

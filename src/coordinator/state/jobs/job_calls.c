@@ -1,6 +1,9 @@
+#include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/jobs/service_settings.h"
+#include "coordinator/state/jobs/step_jobs.h"
 #include "workflow/types/file_value.h"
 
 #include "base/memory.h"
@@ -16,11 +19,12 @@
  * What a call does to its job is done at once; what a job does to its call waits for the end of the command (job_calls_settle), since the
  * instance may have to be loaded and reduced for it. */
 
-enum news_kind { NEWS_BEGUN, NEWS_RETURNED, NEWS_FAILED, NEWS_CANCEL };
+enum news_kind { NEWS_PLACED, NEWS_BEGUN, NEWS_RETURNED, NEWS_FAILED, NEWS_CANCEL };
 
 struct job_news {
 	struct call_key of;
 	uint64_t attempt;
+	uint64_t first; /* not 0: the job of a step with resources began with this attempt; see step_jobs.h */
 	enum news_kind kind;
 	enum failure_cause cause;
 	bool final;
@@ -32,7 +36,8 @@ static struct job_news *news_add(struct machine *machine, const struct job *job,
 {
 	struct job_news *news = mem_zero(sizeof *news);
 	news->of = job->call.of;
-	news->attempt = job->call.attempt;
+	news->attempt = job_is_step(job) ? job->call.ended_attempt : job->call.attempt;
+	news->first = job_is_step(job) ? job->call.attempt : 0;
 	news->kind = kind;
 	if (machine->job_news_last != NULL)
 		machine->job_news_last->next = news;
@@ -144,6 +149,8 @@ int job_call_pause_changed(struct machine *machine, struct call *call)
 
 int job_call_end(struct machine *machine, struct call *call)
 {
+	if (call->state == CALL_READY)
+		return step_job_withdraw(machine, call);
 	int code = call->state == CALL_RUNNING && call->due_ms != 0 ? set_timer(machine, call, 0) : 0;
 	struct job *job = machine_job_of(machine, call);
 	return code == 0 && job != NULL ? job_stop(machine, job, NULL) : code;
@@ -161,9 +168,18 @@ void job_call_output(struct job *job, const struct command_allocation *change)
 	job->call.output = text_create(change->output != OUTPUT_NONE ? change->value : SLICE("its output did not come"));
 }
 
+void job_call_placed(struct machine *machine, const struct allocation *allocation)
+{
+	if (!job_is_step(allocation->job))
+		return;
+	struct job_news *news = news_add(machine, allocation->job, NEWS_PLACED);
+	news->attempt = allocation_call_attempt(allocation);
+	news->value = text_create(slice_of(allocation->use->name));
+}
+
 void job_call_begun(struct machine *machine, const struct job *job)
 {
-	if (job->call.of.instance != 0)
+	if (job->call.of.instance != 0 && !job_is_step(job))
 		news_add(machine, job, NEWS_BEGUN);
 }
 
@@ -174,12 +190,15 @@ void job_workflow_cancel(struct machine *machine, const struct job *run)
 
 void job_call_finished(struct machine *machine, const struct job *job)
 {
-	if (job->call.of.ref == 0)
+	if (job_is_step(job))
+		call_over(machine, job->call.of.instance, (uint32_t)job->call.of.ref, job->call.attempt);
+	if (job->call.of.ref == 0 || job->call.withdrawn)
 		return;
 	bool good = job->state == JOB_COMPLETED && job->call.good;
 	struct job_news *news = news_add(machine, job, good ? NEWS_RETURNED : NEWS_FAILED);
-	if (job->state == JOB_COMPLETED) {
+	if (job->state == JOB_COMPLETED || (job_is_step(job) && job->state == JOB_FAILED && job->call.output != NULL)) {
 		news->value = text_hold(job->call.output);
+		news->final = job->call.fatal;
 		news->cause = job->call.cause;
 	} else if (job->state == JOB_FAILED) {
 		news->value = text_hold(job->error);
@@ -216,13 +235,20 @@ static int settle(struct machine *machine, const struct job_news *news, struct e
 	int code = machine_load(machine, news->of.instance, &running, error);
 	if (code != 0 || running == NULL)
 		return code;
+	struct call *call = machine_call(machine, news->of.instance, returned.ref);
+	if (news->first != 0 && call == NULL)
+		return 0;
+	if (news->kind == NEWS_PLACED)
+		return code_catalog_error(machine, step_job_assign(machine, call, news->attempt, news->value), error);
+	if (news->first != 0)
+		return step_job_return(machine, call, news->first, returned, error);
 	if (news->kind != NEWS_BEGUN)
 		return running_take(machine, running, &returned, 1, error);
-	struct call *call = machine_call(machine, news->of.instance, returned.ref);
 	if (call == NULL || call->state != CALL_RUNNING || call->attempt != news->attempt || call->started_ms != 0)
 		return 0;
 	call->started_ms = machine->now;
-	code = set_timer(machine, call, call->process->settings.timeout);
+	int left = process_leaves_timeout_to_job(machine->catalog, call->process);
+	code = left < 0 ? left : set_timer(machine, call, left ? 0 : call->process->settings.timeout);
 	if (code != 0)
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	return 0;

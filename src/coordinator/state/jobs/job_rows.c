@@ -276,7 +276,9 @@ int jobs_flush(struct machine *machine)
 static int job_loaded(void *context, const struct catalog_job *row)
 {
 	struct machine *machine = context;
-	const struct definition *definition = registry_find(machine->registry, row->name, row->version);
+	const struct definition *definition = registry_find_for_call(machine->registry, row->name, row->version);
+	if (definition != NULL && row->ref != 0 && process_is_scheduled(&definition->settings))
+		definition = registry_step_job(machine->registry, definition, attempt_number(row->attempt));
 	int state = job_name_index(job_state_names, JOB_COMPLETED, row->state);
 	int form = row->ref != 0 ? job_name_index(stdout_form_names, STDOUT_NONE + 1, row->output) : 0;
 	if (definition == NULL || definition->kind != DEFINITION_JOB || state < 0 || form < 0)
@@ -339,7 +341,8 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 	int phase = job_name_index(allocation_phase_names, ALLOCATION_COMPLETED, row->state);
 	if (job == NULL || phase < 0)
 		return ERR_CORRUPT;
-	const struct definition *definition = registry_find(machine->registry, job->definition->name, row->version);
+	const struct definition *definition = job_is_step(job) ? job->definition
+	                                                       : registry_find(machine->registry, job->definition->name, row->version);
 	if (definition == NULL || definition->kind != DEFINITION_JOB)
 		return ERR_CORRUPT;
 	struct node_use *use = node_use_find(machine, row->node);

@@ -13,6 +13,7 @@
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/state/jobs/images.h"
 #include "workflow/owners.h"
+#include "workflow/step_job.h"
 #include "workflow/types/file_value.h"
 #include "coordinator/state/keys/internal.h"
 #include "catalog/tables/jobs/job_history.h"
@@ -99,7 +100,7 @@ int job_create(struct machine *machine, const struct definition *definition, con
 		.output = origin->call.ref != 0 ? slice_of(stdout_form_names[origin->form]) : (struct slice){0},
 		.name = definition->name,
 		.version = definition->version,
-		.type = slice_of(job_is_build(job) ? "build" : job_type_name(job_kind(job))),
+		.type = slice_of(job_is_build(job) ? "build" : job_is_step(job) ? STEP_JOB_TYPE : job_type_name(job_kind(job))),
 		.state = slice_of(job_state_names[job->state]),
 		.args = or_none(origin->args),
 		.count = job->count,

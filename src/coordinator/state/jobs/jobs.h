@@ -138,6 +138,10 @@ struct job {
 		struct text *output;   /* JSON, accepted; or why it is none */
 		bool good;
 		enum failure_cause cause;
+		/* These are for the job of a step with resources (step_jobs.h), in the command that ends it. */
+		uint64_t ended_attempt; /* that its last allocation ran; 0: the call's current one */
+		bool fatal;             /* its exit code allows no retry */
+		bool withdrawn;         /* its call has ended it before it was placed, and is not told */
 	} call;
 	struct text *args;  /* a JSON object; NULL: none */
 	struct text *error; /* why it failed */
@@ -246,6 +250,19 @@ const struct node_use *machine_nodes(const struct machine *machine);
 static inline bool job_is_build(const struct job *job)
 {
 	return job->parent != 0 && job->definition->job->worker.enabled;
+}
+
+/* Whether it runs an attempt of a process with resources (step_jobs.h). */
+static inline bool job_is_step(const struct job *job)
+{
+	return job->definition->job->step_of != NULL;
+}
+
+/* The attempt of its job's call that an allocation runs. For a step with resources, each allocation is another one. */
+static inline uint64_t allocation_call_attempt(const struct allocation *allocation)
+{
+	const struct job *job = allocation->job;
+	return job->call.attempt + (job_is_step(job) ? allocation->attempt - 1 : 0);
 }
 
 /* A run of a periodic job is a batch job, and the tasks of a build are a service. */

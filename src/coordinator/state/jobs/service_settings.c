@@ -10,6 +10,8 @@
 
 #include <stdio.h>
 
+#define JOB_TIMEOUT_ROW "timeout_of_job"
+
 static bool is_mounted_before(const struct job_settings *job, uint32_t index)
 {
 	for (uint32_t i = 0; i < index; i++) {
@@ -97,9 +99,25 @@ static int store_address(struct catalog *catalog, const struct definition *defin
 	return code;
 }
 
+static bool only_job_has_timeout(const struct definition *process)
+{
+	const struct process_settings *settings = &process->settings;
+	return settings->job != NULL && settings->job->job->timeout != 0 && !settings->has_timeout;
+}
+
+int process_leaves_timeout_to_job(struct catalog *catalog, const struct definition *process)
+{
+	return only_job_has_timeout(process)
+	               ? catalog_job_setting_exists(catalog, process->name, definition_version(process), JOB_TIMEOUT_ROW)
+	               : 0;
+}
+
 int service_settings_store(struct catalog *catalog, const struct definition *definition, uint64_t machine_version)
 {
 	const struct job_settings *job = definition->job;
+	if (only_job_has_timeout(definition) && machine_version >= FEATURE_STEP_RESOURCES)
+		return catalog_job_setting_put(catalog, definition->name, definition->version, JOB_TIMEOUT_ROW,
+		                               SLICE("true"));
 	if (definition->kind != DEFINITION_JOB)
 		return 0;
 	struct buffer volumes = BUFFER_EMPTY;

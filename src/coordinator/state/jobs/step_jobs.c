@@ -1,0 +1,115 @@
+/* See step_jobs.h. */
+#include "coordinator/state/jobs/step_jobs.h"
+
+#include "coordinator/state/functions/code_hooks.h"
+#include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/control.h"
+#include "coordinator/state/instances/internal.h"
+#include "coordinator/state/jobs/internal.h"
+
+static bool awaits_admission(const struct machine *machine, const struct call *call)
+{
+	return call != NULL && call->kind == INSTANCE_CALL_PROCESS && call->state == CALL_READY &&
+	       process_is_scheduled(&call->process->settings) && machine_job_of(machine, call) == NULL;
+}
+
+static int create_job(struct machine *machine, struct call *call, uint64_t attempt)
+{
+	const struct job_origin origin = {
+		.args = text_slice(call->args),
+		.call = call->key,
+		.attempt = attempt,
+		.form = call->process->settings.stdout_form,
+	};
+	struct job *job;
+	call_changed(machine, call);
+	return job_create(machine, registry_step_job(machine->registry, call->process, attempt_number(attempt)), &origin,
+	                  &job);
+}
+
+/* The call may have changed since the leader chose it. */
+static int admit(struct machine *machine, const struct command_assignment *admitted)
+{
+	struct call *call = machine_call(machine, admitted->instance, admitted->ref);
+	bool waits = awaits_admission(machine, call);
+	if (waits && admitted->attempt > call->attempt && !call_is_paused(call) && !call_is_unwanted(call))
+		return create_job(machine, call, admitted->attempt);
+	const struct job *job = call != NULL ? machine_job_of(machine, call) : NULL;
+	if (job == NULL || job->call.attempt != admitted->attempt)
+		call_over(machine, admitted->instance, admitted->ref, admitted->attempt);
+	if (waits)
+		effect_add(machine, EFFECT_CALL_READY, admitted->instance)->ref = admitted->ref;
+	return 0;
+}
+
+int apply_admissions(struct machine *machine, const struct command *command, struct error *error)
+{
+	int code = 0;
+	for (size_t i = 0; i < command->assigned.count && code == 0; i++) {
+		struct running *running;
+		code = machine_load(machine, command->assigned.calls[i].instance, &running, error);
+		if (code == 0)
+			code = code_catalog_error(machine, admit(machine, &command->assigned.calls[i]), error);
+	}
+	return code;
+}
+
+int step_job_withdraw(struct machine *machine, struct call *call)
+{
+	struct job *job = call->state == CALL_READY ? machine_job_of(machine, call) : NULL;
+	if (job == NULL)
+		return 0;
+	job->call.withdrawn = true;
+	call_changed(machine, call);
+	return job_stop(machine, job, NULL);
+}
+
+int step_job_requeue(struct machine *machine, struct call *call)
+{
+	if (call->state != CALL_READY || machine_job_of(machine, call) == NULL)
+		return 0;
+	int code = step_job_withdraw(machine, call);
+	effect_add(machine, EFFECT_CALL_READY, call->owner->id)->ref = call->ref;
+	return code;
+}
+
+void step_job_task_ended(const struct allocation *ended, const struct command_allocation *change)
+{
+	struct job *job = ended->job;
+	if (!job_is_step(job))
+		return;
+	job->call.ended_attempt = allocation_call_attempt(ended);
+	if (ended->phase != ALLOCATION_FAILED)
+		return;
+	struct command_allocation failure = *change;
+	if (failure.output != OUTPUT_FAULT) /* Its node was never told to start it. */
+		failure = (struct command_allocation){.output = OUTPUT_FAULT, .value = change->text};
+	job_call_output(job, &failure);
+	job->call.fatal = process_exit_is_fatal(&job->definition->job->step_of->settings, change->exit_code) &&
+	                  failure.cause == CAUSE_ERROR;
+}
+
+int step_job_assign(struct machine *machine, struct call *call, uint64_t attempt, struct text *node)
+{
+	if (call->state > CALL_RUNNING || attempt <= call->attempt)
+		return 0;
+	const struct command_assignment assignment = {call->owner->id, call->ref, attempt, false};
+	int code = attempt_record(machine, call, &assignment);
+	call_start(machine, call, attempt, node);
+	return code;
+}
+
+int step_job_return(struct machine *machine, struct call *call, uint64_t first, struct command_returned returned,
+                    struct error *error)
+{
+	if (returned.attempt == 0) { /* A client has stopped the job while it had no task. */
+		int code = step_job_assign(machine, call, first, NULL);
+		if (code != 0)
+			return code_catalog_error(machine, code, error);
+		returned.attempt = call->attempt;
+	}
+	if (call->state != CALL_RUNNING || call->attempt != returned.attempt)
+		return 0;
+	ended_attempts_add(machine, call, first, attempt_outcome_of(&returned));
+	return running_take(machine, call->owner, &returned, 1, error);
+}

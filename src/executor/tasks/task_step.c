@@ -1,0 +1,86 @@
+/* The task of a step with resources. Its program must not notice that it is a task, so it gets the variables, the sandbox
+ * and the messages of other steps (executor/calls/exec.c), and neither the node's socket nor a token. */
+#include "executor/tasks/allocations_internal.h"
+
+#include "base/memory.h"
+#include "base/traceparent.h"
+#include "executor/calls/command_line.h"
+#include "executor/calls/output.h"
+#include "executor/calls/variables.h"
+
+#include <inttypes.h>
+
+#define LOGGED_MAX 65536U /* bytes from the end of stderr */
+#define MIB (UINT64_C(1) << 20)
+
+void task_step_set_variables(struct variables *variables, const struct allocations_options *options,
+                             const Clusterd__Wire__TaskOrder *order, const char *home)
+{
+	const Clusterd__Wire__TaskCall *call = order->call;
+	const struct environment environment = {
+		.home = home,
+		.node = options->node_name,
+		.process = to_slice(call->process),
+		.key = &(struct executor_key){call->instance, call->ref, call->attempt},
+		.in_image = order->isolation->image.len != 0,
+		.traceparent = arena_string(variables->arena, traceparent_accept(to_slice(call->traceparent))),
+		.lineage = call->lineage.len != 0 ? arena_string(variables->arena, to_slice(call->lineage)) : NULL,
+	};
+	command_line_set_variables(variables, &environment);
+	if (order->cpu != 0) /* Programs take a whole number of threads. */
+		variables_set_number(variables, "CLUSTERD_CPUS", (order->cpu + 999) / 1000);
+	if (order->memory != 0)
+		variables_set_number(variables, "CLUSTERD_MEMORY_MB", order->memory / MIB);
+}
+
+void task_step_isolate(const struct task *task, struct supervised_options *options, struct arena *arena)
+{
+	const struct isolation_settings settings = task_isolation_settings(task->order, arena);
+	isolation_choose_step(&task->allocations->options.isolation, &settings, !task->record.image_directory, arena,
+	                      &options->isolation, NULL);
+}
+
+void task_step_log_stderr(const struct task *task)
+{
+	const Clusterd__Wire__TaskCall *call = task->order->call;
+	struct complaints complaints = {0};
+	struct buffer text = BUFFER_EMPTY;
+	msec now = loop_now(task->allocations->loop);
+	uint64_t offset;
+	bool at_end;
+	task_output_read(task->directory, "stderr", -1, LOGGED_MAX, &text, &offset, &at_end, NULL);
+	if (text.size != 0) {
+		char *name = mem_format("%.*s of workflow %" PRIu64, SLICE_ARGS(to_slice(call->process)), call->instance);
+		complaints_take(&complaints, buffer_slice(&text), name, &task->allocations->step_complaints, now);
+		complaints_end(&complaints, name, &task->allocations->step_complaints, now);
+		mem_free(name);
+	}
+	buffer_finish(&complaints.line);
+	buffer_finish(&text);
+}
+
+/* The text is all that the file `reason` keeps for a daemon that has restarted. */
+static bool has_timed_out(const struct task *task)
+{
+	return task->stopping && strncmp(task->text, TASK_TIMEOUT_REASON ":", strlen(TASK_TIMEOUT_REASON ":")) == 0;
+}
+
+enum task_outcome task_step_failure(const struct task *task, struct buffer *ret_message)
+{
+	struct buffer complaints = BUFFER_EMPTY;
+	uint64_t offset;
+	bool at_end;
+	task_output_read(task->directory, "stderr", -1, STEP_MESSAGE_MAX, &complaints, &offset, &at_end, NULL);
+	bool timed_out = has_timed_out(task);
+	if (timed_out)
+		buffer_format(ret_message, "it did not finish within its timeout of %" PRIu64 " ms", task->order->timeout_ms);
+	else
+		buffer_append_string(ret_message, task->text);
+	if (ret_message->size != 0)
+		output_stderr(ret_message, buffer_slice(&complaints));
+	else
+		output_exit(ret_message, &(struct child_exit){.code = task->exit_code, .signal = task->exit_signal},
+		            buffer_slice(&complaints));
+	buffer_finish(&complaints);
+	return timed_out ? TASK_OUTCOME_TIMEOUT : TASK_OUTCOME_FAULT;
+}

@@ -1,0 +1,73 @@
+/* See admissions.h. */
+#include "node/calls/internal.h"
+
+#include "base/memory.h"
+#include "coordinator/state/jobs/jobs.h"
+
+void admissions_init(struct node *node)
+{
+	struct admissions *admissions = &node->calls->admissions;
+	admissions->place = dispatch_place_add(node->calls->dispatch, PLACE_SCHEDULER, UINT32_MAX, &admissions->spot, NULL,
+	                                       NULL);
+}
+
+void admissions_finish(struct node *node)
+{
+	mem_free(node->calls->admissions.chosen);
+}
+
+void admissions_add(struct node *node, struct call_id call)
+{
+	struct admissions *admissions = &node->calls->admissions;
+	mem_grow(admissions->chosen, admissions->capacity, admissions->count + 1);
+	admissions->chosen[admissions->count++] = (struct command_assignment){call.instance, call.ref, call.attempt, false};
+}
+
+void admissions_propose(struct node *node)
+{
+	struct admissions *admissions = &node->calls->admissions;
+	for (size_t i = 0; i < admissions->count; i += PLACEMENTS_MAX) {
+		size_t left = admissions->count - i;
+		struct command command = {
+			.kind = COMMAND_ASSIGNED,
+			.assigned = {SLICE(""), admissions->chosen + i, left < PLACEMENTS_MAX ? left : PLACEMENTS_MAX},
+		};
+		node_propose(node, &command, true);
+	}
+	admissions->count = 0;
+}
+
+static const void *group_of(const struct definition *process, uint32_t memory_index)
+{
+	return memory_index != 0 ? &process->settings.memory[memory_index] : NULL;
+}
+
+const void *admissions_group(const struct call *call)
+{
+	return group_of(call->process, call_memory_index(call));
+}
+
+bool admissions_adopt(struct node *node, const struct call *call)
+{
+	const struct job *job = process_is_scheduled(&call->process->settings) ? machine_job_of(node->machine, call) : NULL;
+	if (job == NULL)
+		return false;
+	uint32_t memory_index = process_memory_index(&call->process->settings, attempt_number(job->call.attempt));
+	const struct ready_options options = {.priority = call->owner->priority,
+	                                      .group = group_of(call->process, memory_index)};
+	machine_set_offered(node->machine, call, call->state == CALL_READY);
+	dispatch_admitted(node->calls->dispatch, node->host->clock.now(node->context),
+	                  (struct call_id){call->owner->id, call->ref, job->call.attempt}, call->process,
+	                  node->calls->admissions.place, options, job->live > 0);
+	return true;
+}
+
+void calls_task_changed(struct node *node, uint64_t job_id)
+{
+	const struct job *job = node->ready && node->leader ? machine_job(node->machine, job_id) : NULL;
+	if (job == NULL || !job_is_step(job))
+		return;
+	const struct call *call = node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref);
+	if (call != NULL && admissions_adopt(node, call) && job->live == 0 && call_is_unwanted(call))
+		node_calls_failing(node, call->owner->id);
+}

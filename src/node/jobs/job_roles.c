@@ -1,0 +1,77 @@
+/* Tells the scheduler what decides a job's turn besides its settings: the instance whose step it runs, and whether a hold
+ * for a large request may restrain it (coordinator/scheduler/scheduler_hold.c). */
+#include "node/jobs/placing_internal.h"
+
+#include "coordinator/limit_value.h"
+#include "workflow/backup_jobs.h"
+
+static bool starts_with(struct slice text, struct slice prefix)
+{
+	return text.size >= prefix.size && slice_equal((struct slice){text.data, prefix.size}, prefix);
+}
+
+/* Backups, notices and the ingress have jobs with these names. */
+static bool is_own_job(struct slice name)
+{
+	return starts_with(name, SLICE("clusterd_")) || starts_with(name, SLICE(BACKUP_JOB));
+}
+
+static void note_needs(void *needed, const struct definition *definition)
+{
+	for (uint32_t i = 0; definition->kind == DEFINITION_JOB && i < definition->job->need_count; i++)
+		table_put(needed, limit_hash(0, definition->job->needs[i]) >> 1, 1);
+}
+
+static bool yields(struct node *node, const struct job *job)
+{
+	struct placing *placing = node->placing;
+	if (job_is_step(job))
+		return true;
+	if (job_kind(job) != JOB_BATCH || is_own_job(job->definition->name))
+		return false;
+	if (!placing->knows_needed) {
+		registry_each_newest(machine_registry(node->machine), note_needs, &placing->needed);
+		placing->knows_needed = true;
+	}
+	return table_get(&placing->needed, limit_hash(0, job->definition->name) >> 1, 0) == 0;
+}
+
+static int32_t instance_priority(const struct node *node, uint64_t instance)
+{
+	struct catalog_instance row;
+	const struct running *running = machine_find(node->machine, instance);
+	if (running != NULL)
+		return running->priority;
+	return catalog_instance_read(node->catalog, instance, &row) == 0 ? row.priority : 0;
+}
+
+void job_role_tell(struct node *node, const struct job *job)
+{
+	struct scheduler_role role = {.yields = yields(node, job)};
+	if (job->call.of.ref != 0) {
+		role.instance = job->call.of.instance;
+		role.priority = instance_priority(node, role.instance);
+	}
+	scheduler_job_role(node->placing->scheduler, job->id, role);
+}
+
+void job_roles_clear(struct placing *placing)
+{
+	table_finish(&placing->needed);
+	placing->knows_needed = false;
+}
+
+void placing_registered(struct node *node)
+{
+	struct placing *placing = node->placing;
+	size_t before = placing->needed.count;
+	if (!placing->leading || !placing->knows_needed)
+		return;
+	registry_each_newest(machine_registry(node->machine), note_needs, &placing->needed);
+	for (const struct known_job *known = placing->jobs; known != NULL && placing->needed.count != before;
+	     known = known->hh.next) {
+		const struct job *job = machine_job(node->machine, known->id);
+		if (job != NULL && !(job->definition->job->group && job->live > 0))
+			job_role_tell(node, job);
+	}
+}

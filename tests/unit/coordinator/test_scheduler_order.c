@@ -1,0 +1,317 @@
+/* The order of steps in the scheduler, and the hold for a large request. A node has 4 CPUs and 1 GiB. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "scheduler_fixture.h"
+
+#include <stdio.h>
+
+enum { LARGE = 1000, JOBS_MAX = 2000 };
+
+static const struct definition any_process;
+static const struct job_settings *settings_of[JOBS_MAX];
+static uint64_t allocation_of[JOBS_MAX];
+
+static struct job_settings *batch(struct fixture *fixture, uint32_t cpus)
+{
+	struct job_settings *settings = settings_make(fixture, JOB_BATCH, JOB_PACK, 1);
+	settings->cpu = cpus * 1000;
+	return settings;
+}
+
+static struct job_settings *step(struct fixture *fixture, uint32_t cpus)
+{
+	struct job_settings *settings = batch(fixture, cpus);
+	settings->step_of = &any_process;
+	return settings;
+}
+
+static void add(struct fixture *fixture, uint64_t job, const struct job_settings *settings, uint64_t instance,
+                int32_t priority)
+{
+	settings_of[job] = settings;
+	scheduler_job_role(fixture->scheduler, job, (struct scheduler_role){instance, priority, true});
+	job_add(fixture, job, settings);
+}
+
+/* The job that is placed next, or 0. */
+static uint64_t next(struct fixture *fixture)
+{
+	struct scheduler_placement found;
+	if (!scheduler_next(fixture->scheduler, fixture->now, &found))
+		return 0;
+	msec timeout = settings_of[found.job]->timeout;
+	allocation_of[found.job] = ++fixture->last_allocation;
+	const struct scheduler_allocation allocation = {.id = allocation_of[found.job],
+	                                                .job = found.job,
+	                                                .node = found.node,
+	                                                .timeout_at = timeout != 0 ? fixture->now + timeout : 0};
+	scheduler_allocated(fixture->scheduler, &allocation, settings_of[found.job]);
+	return found.job;
+}
+
+static void end(struct fixture *fixture, uint64_t job)
+{
+	scheduler_released(fixture->scheduler, allocation_of[job]);
+	scheduler_job_remove(fixture->scheduler, job);
+}
+
+/* Runs the jobs one after another. The list ends with 0. */
+static void assert_order(struct fixture *fixture, const uint64_t *jobs)
+{
+	for (; *jobs != 0; jobs++) {
+		assert_int_equal(next(fixture), *jobs);
+		assert_int_equal(next(fixture), 0);
+		end(fixture, *jobs);
+	}
+	assert_int_equal(next(fixture), 0);
+}
+
+static const char *explained(struct fixture *fixture, uint64_t job)
+{
+	static char text[1000];
+	struct buffer out = BUFFER_EMPTY;
+	scheduler_explain(fixture->scheduler, job, &out);
+	snprintf(text, sizeof text, "%s", buffer_string(&out));
+	buffer_finish(&out);
+	return text;
+}
+
+static uint64_t holder(struct fixture *fixture)
+{
+	return scheduler_current_hold(fixture->scheduler).job;
+}
+
+static void instances_take_turns_after_their_priorities(void **state)
+{
+	struct fixture *fixture = *state;
+	const struct job_settings *whole = step(fixture, 4);
+	node_add(fixture, 1);
+	for (uint64_t job = 1; job <= 5; job++)
+		add(fixture, job, whole, job <= 3 ? 1 : 2, 0);
+	add(fixture, 6, whole, 3, 1000);
+	assert_order(fixture, (const uint64_t[]){6, 1, 4, 2, 5, 3, 0});
+}
+
+static void definitions_take_turns(void **state)
+{
+	struct fixture *fixture = *state;
+	const struct job_settings *one = step(fixture, 4), *other = step(fixture, 3);
+	node_add(fixture, 1);
+	for (uint64_t job = 1; job <= 5; job++)
+		add(fixture, job, job <= 3 ? one : other, job <= 3 ? 1 : 2, 0);
+	assert_order(fixture, (const uint64_t[]){1, 4, 2, 5, 3, 0});
+}
+
+static void an_instance_does_not_outrank_a_job(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *important = batch(fixture, 4);
+	important->priority++;
+	node_add(fixture, 1);
+	add(fixture, 1, batch(fixture, 4), 0, 0);
+	add(fixture, 2, step(fixture, 4), 1, 1000);
+	add(fixture, 3, batch(fixture, 4), 0, 0);
+	add(fixture, 4, important, 0, 0);
+	assert_order(fixture, (const uint64_t[]){4, 1, 2, 3, 0});
+}
+
+/* Jobs 2 to 5 fill the node. LARGE has been overtaken for 30 s. */
+static void overtake(struct fixture *fixture, const struct job_settings *small, const struct job_settings *large)
+{
+	uint64_t instance = small->step_of != NULL;
+	fixture->now = 1000;
+	node_add(fixture, 1);
+	for (uint64_t job = 1; job <= 4; job++) {
+		add(fixture, job, small, instance, 0);
+		assert_int_equal(next(fixture), job);
+	}
+	add(fixture, LARGE, large, 0, 0);
+	assert_int_equal(next(fixture), 0);
+	add(fixture, 5, small, instance, 0);
+	end(fixture, 1);
+	assert_int_equal(next(fixture), 5);
+	fixture->now += SCHEDULER_OVERTAKEN_MS - 1;
+	assert_int_equal(next(fixture), 0);
+	assert_int_equal(holder(fixture), 0);
+	fixture->now++;
+	assert_int_equal(next(fixture), 0);
+}
+
+static void a_large_request_holds_a_node(void **state)
+{
+	struct fixture *fixture = *state;
+	const struct job_settings *small = step(fixture, 1);
+	overtake(fixture, small, batch(fixture, 3));
+	assert_int_equal(holder(fixture), LARGE);
+	add(fixture, 6, small, 1, 0);
+	add(fixture, 7, small, 1, 0);
+	for (uint64_t job = 2; job <= 3; job++) {
+		end(fixture, job);
+		assert_int_equal(next(fixture), 0);
+	}
+	assert_non_null(strstr(explained(fixture, LARGE), "It holds node n1"));
+	assert_non_null(strstr(explained(fixture, 7), "held for the larger job 1000"));
+	end(fixture, 4);
+	assert_int_equal(next(fixture), LARGE);
+	end(fixture, 5);
+	assert_int_equal(next(fixture), 6);
+	assert_int_equal(holder(fixture), 0);
+}
+
+static void what_the_request_does_not_need_is_used(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *large = batch(fixture, 4), *fits = step(fixture, 0), *too_much = step(fixture, 0);
+	large->memory = 512 * MIB;
+	fits->memory = 512 * MIB;
+	too_much->memory = 513 * MIB;
+	overtake(fixture, step(fixture, 1), large);
+	add(fixture, 6, too_much, 1, 0);
+	add(fixture, 7, fits, 1, 0);
+	assert_int_equal(next(fixture), 7);
+	end(fixture, 7);
+	assert_int_equal(next(fixture), 0);
+}
+
+static void work_that_ends_in_time_may_start(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *small = step(fixture, 1), *quick = step(fixture, 1), *slow = step(fixture, 1);
+	small->timeout = 100000;
+	quick->timeout = small->timeout - SCHEDULER_OVERTAKEN_MS - 1;
+	slow->timeout = quick->timeout + 1;
+	overtake(fixture, small, batch(fixture, 4));
+	add(fixture, 6, slow, 1, 0);
+	add(fixture, 7, quick, 1, 0);
+	end(fixture, 2);
+	end(fixture, 3);
+	assert_int_equal(next(fixture), 7);
+	assert_int_equal(next(fixture), 0);
+}
+
+static void some_work_is_never_restrained(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *service = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1), *higher = step(fixture, 1);
+	service->cpu = 1000;
+	higher->priority++;
+	scheduler_restrain_jobs(fixture->scheduler, true);
+	overtake(fixture, step(fixture, 1), batch(fixture, 3));
+	end(fixture, 2);
+	add(fixture, 6, batch(fixture, 1), 0, 0);
+	assert_int_equal(next(fixture), 0);
+	add(fixture, 7, service, 0, 0);
+	assert_int_equal(next(fixture), 7);
+	end(fixture, 3);
+	add(fixture, 8, higher, 1, 0);
+	assert_int_equal(next(fixture), 8);
+	end(fixture, 4);
+	assert_int_equal(next(fixture), 0);
+	scheduler_job_role(fixture->scheduler, 6, (struct scheduler_role){.yields = false}); /* another job needs it */
+	assert_int_equal(next(fixture), 6);
+}
+
+static void jobs_are_restrained_only_on_request(void **state)
+{
+	struct fixture *fixture = *state;
+	const struct job_settings *small = batch(fixture, 1);
+	overtake(fixture, small, batch(fixture, 4));
+	assert_int_equal(holder(fixture), 0);
+	assert_true(scheduler_is_starving(fixture->scheduler, LARGE));
+	assert_non_null(strstr(explained(fixture, LARGE), "hold_jobs"));
+	scheduler_restrain_jobs(fixture->scheduler, true);
+	add(fixture, 6, small, 0, 0);
+	add(fixture, 7, small, 0, 0);
+	end(fixture, 2);
+	assert_int_equal(next(fixture), 6);
+	fixture->now += SCHEDULER_OVERTAKEN_MS;
+	end(fixture, 3);
+	assert_int_equal(next(fixture), 0);
+	assert_false(scheduler_is_starving(fixture->scheduler, LARGE));
+	scheduler_restrain_jobs(fixture->scheduler, false);
+	assert_int_equal(next(fixture), 7);
+}
+
+static void a_request_that_cannot_fit_holds_nothing(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *worker = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1);
+	const struct job_settings *small = step(fixture, 1);
+	worker->cpu = 1000;
+	worker->worker.enabled = true;
+	overtake(fixture, small, batch(fixture, 4));
+	add(fixture, 6, small, 1, 0);
+	add(fixture, 7, worker, 0, 0);
+	end(fixture, 2);
+	assert_int_equal(next(fixture), 7);
+	end(fixture, 3);
+	assert_int_equal(next(fixture), 6);
+	assert_int_equal(holder(fixture), 0);
+}
+
+static void a_hold_without_progress_lets_work_start(void **state)
+{
+	struct fixture *fixture = *state;
+	const struct job_settings *small = step(fixture, 1);
+	overtake(fixture, small, batch(fixture, 4));
+	for (uint64_t job = 6; job <= 8; job++)
+		add(fixture, job, small, 1, 0);
+	end(fixture, 2);
+	assert_int_equal(next(fixture), 0);
+	fixture->now += SCHEDULER_STALL_MS - 1000;
+	assert_int_equal(next(fixture), 0);
+	fixture->now = scheduler_deadline(fixture->scheduler);
+	assert_int_equal(next(fixture), 6);
+	assert_true(scheduler_current_hold(fixture->scheduler).stalled);
+	end(fixture, 6); /* which was not awaited */
+	assert_int_equal(next(fixture), 7);
+	end(fixture, 3);
+	assert_int_equal(next(fixture), 0);
+	assert_false(scheduler_current_hold(fixture->scheduler).stalled);
+}
+
+static void a_higher_priority_takes_the_hold_and_a_stop_ends_it(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *higher = batch(fixture, 4), *spare = step(fixture, 0);
+	higher->priority++;
+	spare->memory = MIB;
+	overtake(fixture, step(fixture, 1), batch(fixture, 4));
+	add(fixture, LARGE + 1, higher, 0, 0);
+	add(fixture, 6, spare, 1, 0);
+	assert_int_equal(next(fixture), 6);
+	fixture->now += SCHEDULER_OVERTAKEN_MS;
+	add(fixture, 7, settings_of[2], 1, 0);
+	end(fixture, 2);
+	assert_int_equal(next(fixture), 0);
+	assert_int_equal(holder(fixture), LARGE + 1);
+	scheduler_job_remove(fixture->scheduler, LARGE + 1);
+	scheduler_job_remove(fixture->scheduler, LARGE);
+	assert_int_equal(scheduler_deadline(fixture->scheduler), 0);
+	assert_int_equal(next(fixture), 7);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, scheduler_setup, scheduler_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(instances_take_turns_after_their_priorities),
+		TEST(definitions_take_turns),
+		TEST(an_instance_does_not_outrank_a_job),
+		TEST(a_large_request_holds_a_node),
+		TEST(what_the_request_does_not_need_is_used),
+		TEST(work_that_ends_in_time_may_start),
+		TEST(some_work_is_never_restrained),
+		TEST(jobs_are_restrained_only_on_request),
+		TEST(a_request_that_cannot_fit_holds_nothing),
+		TEST(a_hold_without_progress_lets_work_start),
+		TEST(a_higher_priority_takes_the_hold_and_a_stop_ends_it),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
