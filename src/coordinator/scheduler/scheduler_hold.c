@@ -122,7 +122,8 @@ void hold_note_placement(struct scheduler *scheduler, uint32_t placement)
 		*since = *since != 0 ? *since : now;
 		if (since == &passed->starving_at)
 			continue;
-		msec due = passed->overtaken_at + SCHEDULER_OVERTAKEN_MS, rested = scheduler->hold.reviewed_at + REVIEW_MS;
+		msec due = passed->overtaken_at + SCHEDULER_OVERTAKEN_MS,
+		     rested = scheduler->hold.reviewed_at + REVIEW_MS;
 		review_by(&scheduler->hold, due > rested ? due : rested);
 	}
 }
@@ -173,7 +174,8 @@ static size_t list_batch_tasks(const struct scheduler *scheduler, uint32_t node,
 		    (node != NO_SLOT && allocation->node != node))
 			continue;
 		mem_grow(tasks, capacity, count + 1);
-		tasks[count++] = (struct ending){allocation->timeout_at != 0 ? allocation->timeout_at : MSEC_NEVER, slot};
+		tasks[count++] = (struct ending){allocation->timeout_at != 0 ? allocation->timeout_at : MSEC_NEVER,
+		                                 slot};
 	}
 	*ret_tasks = tasks;
 	return count;
@@ -363,6 +365,7 @@ void hold_explain(const struct scheduler *scheduler, const struct job *job, stru
 		              SLICE_ARGS(scheduler->nodes[scheduler->hold.node]->name),
 		              hold.stalled ? " None has for ten minutes, so other work may start there again." : "");
 	if (scheduler_is_starving(scheduler, job->id))
-		buffer_append_string(out, "Smaller jobs keep overtaking it. `clusterctl setting set hold_jobs true` lets it"
-		                          " hold a node against them.\n");
+		buffer_append_string(out,
+		                     "Smaller jobs keep overtaking it. `clusterctl setting set hold_jobs true` lets it"
+		                     " hold a node against them.\n");
 }

@@ -50,7 +50,8 @@ void task_step_log_stderr(const struct task *task)
 	bool at_end;
 	task_output_read(task->directory, "stderr", -1, LOGGED_MAX, &text, &offset, &at_end, NULL);
 	if (text.size != 0) {
-		char *name = mem_format("%.*s of workflow %" PRIu64, SLICE_ARGS(to_slice(call->process)), call->instance);
+		char *name = mem_format("%.*s of workflow %" PRIu64, SLICE_ARGS(to_slice(call->process)),
+		                        call->instance);
 		complaints_take(&complaints, buffer_slice(&text), name, &task->allocations->step_complaints, now);
 		complaints_end(&complaints, name, &task->allocations->step_complaints, now);
 		mem_free(name);
@@ -73,7 +74,8 @@ enum task_outcome task_step_failure(const struct task *task, struct buffer *ret_
 	task_output_read(task->directory, "stderr", -1, STEP_MESSAGE_MAX, &complaints, &offset, &at_end, NULL);
 	bool timed_out = has_timed_out(task);
 	if (timed_out)
-		buffer_format(ret_message, "it did not finish within its timeout of %" PRIu64 " ms", task->order->timeout_ms);
+		buffer_format(ret_message, "it did not finish within its timeout of %" PRIu64 " ms",
+		              task->order->timeout_ms);
 	else
 		buffer_append_string(ret_message, task->text);
 	if (ret_message->size != 0)

@@ -7,8 +7,8 @@
 void admissions_init(struct node *node)
 {
 	struct admissions *admissions = &node->calls->admissions;
-	admissions->place = dispatch_place_add(node->calls->dispatch, PLACE_SCHEDULER, UINT32_MAX, &admissions->spot, NULL,
-	                                       NULL);
+	admissions->place = dispatch_place_add(node->calls->dispatch, PLACE_SCHEDULER, UINT32_MAX, &admissions->spot,
+	                                       NULL, NULL);
 }
 
 void admissions_finish(struct node *node)
@@ -20,7 +20,8 @@ void admissions_add(struct node *node, struct call_id call)
 {
 	struct admissions *admissions = &node->calls->admissions;
 	mem_grow(admissions->chosen, admissions->capacity, admissions->count + 1);
-	admissions->chosen[admissions->count++] = (struct command_assignment){call.instance, call.ref, call.attempt, false};
+	admissions->chosen[admissions->count++] = (struct command_assignment){call.instance, call.ref, call.attempt,
+	                                                                      false};
 }
 
 void admissions_propose(struct node *node)
@@ -49,7 +50,8 @@ const void *admissions_group(const struct call *call)
 
 bool admissions_adopt(struct node *node, const struct call *call)
 {
-	const struct job *job = process_is_scheduled(&call->process->settings) ? machine_job_of(node->machine, call) : NULL;
+	const struct job *job = process_is_scheduled(&call->process->settings) ? machine_job_of(node->machine, call)
+	                                                                       : NULL;
 	if (job == NULL)
 		return false;
 	uint32_t memory_index = process_memory_index(&call->process->settings, attempt_number(job->call.attempt));

@@ -8,8 +8,8 @@
 #include "node/calls/sites.h"
 
 struct admissions {
-	struct place *place; /* of the scheduler */
-	struct spot spot;    /* it has no site */
+	struct place *place;               /* of the scheduler */
+	struct spot spot;                  /* it has no site */
 	struct command_assignment *chosen; /* in this turn */
 	size_t count, capacity;
 };

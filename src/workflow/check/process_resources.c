@@ -55,9 +55,10 @@ void process_check_resources(const struct setting_context *context)
 			diagnostics_hint(diagnostics, diagnostic, "set them in the job `%.*s`",
 			                 SLICE_ARGS(settings->job->name));
 		else
-			diagnostics_hint(diagnostics, diagnostic,
-			                 "a pool or a worker serves many calls in one program, so nothing can be reserved "
-			                 "for one call");
+			diagnostics_hint(
+				diagnostics, diagnostic,
+				"a pool or a worker serves many calls in one program, so nothing can be reserved "
+				"for one call");
 	} else if (settings->rate_count != 0) {
 		diagnostics_hint(diagnostics,
 		                 diagnostics_error(diagnostics, place_of(context, names),

@@ -23,8 +23,8 @@ static int create_job(struct machine *machine, struct call *call, uint64_t attem
 	};
 	struct job *job;
 	call_changed(machine, call);
-	return job_create(machine, registry_step_job(machine->registry, call->process, attempt_number(attempt)), &origin,
-	                  &job);
+	return job_create(machine, registry_step_job(machine->registry, call->process, attempt_number(attempt)),
+	                  &origin, &job);
 }
 
 /* The call may have changed since the leader chose it. */
