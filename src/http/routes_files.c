@@ -3,6 +3,7 @@
 #include "http/internal.h"
 #include "wire/crypto/digest.h"
 #include "workflow/types/file_value.h"
+#include "workflow/version.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -209,6 +210,18 @@ static void download(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), find_file);
 }
 
+/* --- listing ------------------------------------------------------------------------------------------------------ */
+
+static void list(struct exchange *exchange)
+{
+	if (!node_has_feature(exchange->http->node, FEATURE_STORED_FILES)) {
+		reply_error(exchange, ERR_UNSUPPORTED, "listing files needs release 0.8 on all servers");
+		return;
+	}
+	native_bind(exchange);
+	native_send(&exchange->native, slice_of(parameter_text(exchange, "starts")), reply_payload);
+}
+
 /* clang-format off */
 const struct route file_routes[] = {
 	{"POST", "/v1/files", "uploadFile", "Upload a file, or a part of one, and get its File value", upload,
@@ -220,6 +233,10 @@ const struct route file_routes[] = {
 		QUERY("size", AS_NUMBER, "For an upload in parts: the size of the whole file"),
 		QUERY("upload", AS_TEXT, "After the first part: from the previous response"),
 		QUERY("offset", AS_NUMBER, "After the first part: from the previous response"))},
+	{"GET", "/v1/files", "listFiles", "List the first 32 digits of the hashes of stored files", list,
+	 .request = BODY(OPEN_FILE), .response = "{prefixes:[string]}",
+	 .parameters = PARAMETERS(
+		QUERY("starts", AS_TEXT, "Their first 3 digits: at most 256 such groups, separated by commas", .required = true))},
 	{"GET", "/v1/files/{sha256}", "downloadFile", "Download a file", download,
 	 .request = BODY(FIND_FILE), .response = "application/octet-stream",
 	 .parameters = PARAMETERS(PATH("sha256", AS_TEXT, "The hash in the File value", .field = "hash"))},

@@ -14,12 +14,12 @@ static const char *const app_routes[] = {
 	"streamEvents",   "getKey",          "putKey",         "deleteKey",         "listKeys",
 	"watchKeys",      "transact",        "grantLease",     "renewLease",        "revokeLease",
 	"acquireLock",    "releaseLock",     "uploadFile",     "downloadFile",      "startWorkflows",
-	"getLimits",      "findFinished",    "releaseFiles",   NULL};
+	"getLimits",      "findFinished",    "releaseFiles",   "listFiles",         NULL};
 /* clang-format on */
 
-static const char *const worker_route_names[] = {"appendChunks", "createCallLink",    "declare",
-                                                 "poll",         "readJournalOfCall", "uploadFile",
-                                                 "downloadFile", "getLimits",         NULL};
+static const char *const worker_route_names[] = {
+	"appendChunks", "createCallLink", "declare",   "poll",      "readJournalOfCall",
+	"uploadFile",   "downloadFile",   "getLimits", "listFiles", NULL};
 
 bool route_allows(const struct route *route, enum token_role role)
 {

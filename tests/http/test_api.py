@@ -281,6 +281,9 @@ class Api(NodeTest):
         self.assertEqual(self.node.request("GET", f"/v1/files/{value['sha256']}").body, content)
         outcome = self.node.post("/v1/workflows/Size/start?wait=30s", {"f": value})
         self.assertEqual(outcome.get("result"), len(content), outcome)
+        self.assertIn(value["sha256"][:32], self.node.get(f"/v1/files?starts=000,{value['sha256'][:3]}")["prefixes"])
+        for starts in ("ab", "abc,", "ABC", "abcd", ",".join(["abc"] * 257)):
+            self.refused(400, "invalid", "GET", f"/v1/files?starts={starts}")
         empty = self.node.post("/v1/files", b"")
         self.assertEqual(self.node.request("GET", f"/v1/files/{empty['sha256']}").body, b"")
         path = f"/v1/files?size=6&sha256={hashlib.sha256(b'abcdef').hexdigest()}"

@@ -22,7 +22,7 @@ workflow Carts() -> Number { 1 }
 process Show(file: File) -> Text { exec = ["cat", file]  stdout = text }
 workflow CartViewFile(file: File) -> Text { Show(file) }
 """
-FILES = "(POST /v1/files|GET /v1/files/{sha256}|GET /v1/limits|GET /openapi.json)"
+FILES = "((GET|POST) /v1/files|GET /v1/files/{sha256}|GET /v1/limits|GET /openapi.json)"
 OPEN_ROUTES = {
     "app": FILES
     + r"|\w+ /v1/(workflows(?!/{name}/links)|requests|instances(?!/{id}/move)|instance-counts|bulk|events)\b.*"

@@ -8,6 +8,7 @@ import unittest
 
 from file_cluster import FileTest
 from harness import SLOWNESS, until
+from test_code import op
 
 
 class Writes(FileTest):
@@ -47,6 +48,16 @@ class Writes(FileTest):
             workflow Main() -> Json {{ Fail() }}''')
         self.assertIn(f"sha256:{sha256}", self.run_failing("run", self.root / "fail.flow"))
         self.assertEqual(self.copies(sha256), 1)
+
+    def test_the_failure_of_a_step_waits_for_the_file_in_its_details(self):
+        self.begin_cluster("details", 1)
+        file = self.upload()
+        worker, path = self.begin()
+        worker.turn(op("run", 1, "model"))
+        worker.report(worker.next(), error="broken", retry=False, details={"file": file})
+        self.assertEqual(worker.turn(), [(1, "failure", "error")])
+        self.assertEqual(self.copies(file["sha256"]), 1)
+        self.assertIn(file["sha256"], str(self.node.get(f"{path}/calls")))
 
     def test_a_write_is_refused_if_its_upload_is_unreachable_but_any_other_hash_is_text(self):
         self.begin_cluster("gone", 1)

@@ -1,4 +1,5 @@
-// The TypeScript side of test_encoded_values.py: `worker`, or `client PREFIX SIZE`. KEYS has the keys, if any.
+// The TypeScript side of test_encoded_values.py: `worker`, `refer JSON`, or `client PREFIX SIZE`.
+// KEYS has the keys, if any.
 import assert from "node:assert/strict";
 import { Client, Encryption, NonRetryableError, Worker } from "clusterd";
 
@@ -41,6 +42,7 @@ if (role === "worker") {
     }),
   );
   worker.workflow("JsKeep", async (ctx, { value }) => [await ctx.run("copy", () => value), await ctx.signal("go")]);
+  worker.task("JsWrite", ({ value }, call) => (call.stream("out").write(value), value));
   worker.workflow("JsTalk", async (ctx, { fails }) => {
     ctx.stream("out").write("one");
     if (fails) {
@@ -57,6 +59,9 @@ if (role === "worker") {
     return ctx.start(bare);
   });
   await worker.run();
+} else if (role === "refer") {
+  const value = [JSON.parse(prefix), "x".repeat(Number(size))];
+  console.log(await client.start("PyKeep", { value }, { delayMs: 3_600_000, releaseFiles: true }));
 } else {
   const text = "secret-tour-text".repeat(Number(size));
   const short = text.slice(0, 20);

@@ -17,6 +17,7 @@ from typing import Any, Iterator
 
 import clusterd
 import pytest
+from clusterd.coding import Coder
 from clusterd.encryption import Encryption
 from clusterd.testing import Node, Simulation
 from support import SLOWNESS, until
@@ -69,6 +70,12 @@ async def py_fail(ctx: clusterd.Context, text: str) -> None:
 @worker.workflow
 async def py_keep(ctx: clusterd.Context, value: Any) -> Any:
     return [await ctx.run("copy", lambda: value), await ctx.signal("go")]
+
+
+@worker.task
+def py_write(value: Any) -> Any:
+    clusterd.current_call().stream("out").write(value)
+    return value
 
 
 @worker.workflow
@@ -249,6 +256,44 @@ def test_another_key_repeats_no_chunk_of_a_function(prefix: str, before: tuple[s
             assert [chunk.value for chunk in client.stream(failed, "out")] == written == ["one", "two"]
             client.wait(fork := client.fork(done, from_ref=2), 30)
             assert [chunk.value for chunk in client.stream(fork, "out")] == ["one"]
+
+
+def test_a_reference_counts_in_any_spelling_and_other_hashes_stay_private() -> None:
+    def check(instance: int, column: str, table: str = "pi_instance", owner: str = "id") -> None:
+        stored = node.client.sql(f"SELECT CAST({column} AS TEXT) AS text FROM {table} WHERE {owner} = ?1", instance)
+        assert re.findall(r'(?<="sha256:)\w+', stored[-1]["text"]) == sorted(hashes)
+        assert private[:32] not in stored[-1]["text"]
+
+    with Node() as node, serving(node, "Py", NEW), serving(node, "Js", NEW):
+        url, client = environment(node)["CLUSTERD_URL"], connect(node, NEW)
+        hashes = [node.client.transport.request("POST", "/v1/files", bytes([each]))["sha256"] for each in range(4)]
+        private = hashes[0][:20] + "0" * 44
+        value = [f"sha256:{hashes[0]}", {"SHA256": hashes[1].upper()}, json.dumps({"sha256": hashes[2]}, indent=1),
+                 f"\\u0022sha256\\u0022:\\n{hashes[3]}", f"sha256={private}"]
+        token = clusterctl(node, "token", "create", "app", "--role", "app", "--workflows", "PyKeep").split()[0]
+        many = [f"sha256:{number:03x}{number:061d}" for number in range(20000)]
+        started = [
+            clusterd.Client(url, token, codec=Encryption(NEW)).start(py_keep, value, delay=3600, release_files=True),
+            node.client.start(py_keep, [many, value], delay=3600, release_files=True),
+        ]
+        for size, keys in (0, [NEW]), (2 << 20, []):
+            command = ["node", os.environ["PROGRAM"], "refer", json.dumps(value), str(size)]
+            started.append(int(subprocess.check_output(command, env=environment(node, *keys))))
+        assert [row["instance"] for row in node.client.sql("SELECT instance FROM file_release")] == started
+        for instance in started:
+            check(instance, "args")
+        for prefix in "Py", "Js":
+            assert client.wait(instance := client.start(f"{prefix}Write", {"value": value}), PATIENCE) == value
+            check(instance, "result")
+            check(instance, "chunks", "stream_chunk", "instance")
+
+        client.schedule("yearly", "@yearly", py_write, value)
+        check(1, "source", "process", "name = 'yearly' AND version")
+        path, body = "/v1/workflows/PyKeep/start", json.dumps({"value": value}).encode()
+        in_outbox = Coder(Encryption(NEW)).seal_request(path, body)
+        assert client._coder.seal_request(path, in_outbox, is_wrapped=True) == client._coder.seal_request(path, body)
+        with pytest.warns(RuntimeWarning, match="cannot decrypt"):
+            node.client._coder.seal_request(path, in_outbox, is_wrapped=True)
 
 
 def test_a_plain_value_with_the_reserved_member_stays_as_it_is(tmp_path: Path) -> None:

@@ -551,7 +551,7 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		.metadata = result->lost && !result->left ? crashes_metadata(node, call)
 		                                          : exception_metadata(call, result->metadata),
 	};
-	sequencer_add(calls->sequencer, id.instance, &returned);
+	files_add_result(node, call, &returned);
 }
 
 void node_calls_heartbeat(struct node *node, struct call_id call)
