@@ -117,6 +117,8 @@ enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 	}
 	char *work = mem_format("%s/work", task->directory);
 	enum task_outcome outcome = read_result(task, work, ret_value);
+	if (task->order->call->warning.len != 0)
+		task_output_add_line(task->directory, to_slice(task->order->call->warning));
 	if (outcome == TASK_OUTCOME_VALUE && (task->secrets != NULL || task->secrets_lost) &&
 	    strstr(buffer_string(ret_value), MASK_REPLACEMENT) != NULL)
 		task_output_add_line(task->directory, SLICE(MASKED_RESULT_WARNING));

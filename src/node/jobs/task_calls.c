@@ -8,6 +8,7 @@
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
+#include "workflow/types/file_layout.h"
 
 static void add_inputs(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
@@ -25,6 +26,19 @@ static void add_inputs(const struct allocation *allocation, Clusterd__Wire__Task
 		file->hash = to_bytes(inputs[i].hash);
 		file->mode = inputs[i].mode;
 	}
+}
+
+static struct slice warn_of_inputs(const struct allocation *allocation, struct arena *arena)
+{
+	struct file_layout layout;
+	struct buffer text = BUFFER_EMPTY;
+	file_layout_init(&layout, allocation->definition->argument_files, text_slice(allocation->job->args));
+	if (file_layout_warn(&layout, &text))
+		buffer_append_char(&text, '\n');
+	const char *warning = arena_string(arena, slice_of(buffer_string(&text)));
+	buffer_finish(&text);
+	file_layout_finish(&layout);
+	return slice_of(warning);
 }
 
 static const struct call *call_of(struct node *node, const struct allocation *allocation)
@@ -60,7 +74,8 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
 	templates_pack(node, allocation, order, arena);
 	if (order->templates != NULL)
 		templates_ordered(node, allocation->job);
-	if (allocation->definition->argument_files.size != 0 && allocation->job->args != NULL)
+	bool has_inputs = allocation->definition->argument_files.size != 0 && allocation->job->args != NULL;
+	if (has_inputs)
 		add_inputs(allocation, order, arena);
 	const struct call *call = call_of(node, allocation);
 	const struct definition *process = call != NULL ? call->process : allocation->definition->job->step_of;
@@ -77,6 +92,8 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
 	packed->process = to_bytes(process->name);
 	packed->result_path = to_bytes(process->settings.result_path);
 	packed->result_files = to_bytes(process->result_files);
+	if (has_inputs)
+		packed->warning = to_bytes(warn_of_inputs(allocation, arena));
 	packed->output = (uint32_t)process_output_form(process) + 1;
 	/* A node that does not know `call` must not take stdout for the result; it reports none instead. */
 	order->output = packed->result_path.len == 0 ? packed->output : TASK_OUTPUT_NONE;

@@ -49,5 +49,13 @@ warning="several files s.bam, and s.bam.bai may lie beside the wrong one"
 has "a download warns if it cannot pair them" "$(ctl run unpaired.flow --output-dir unpaired \
 	'["tree/aligned/0/s.bam", "tree/aligned/2/s.bam", "tree/aligned/2/s.bam.bai"]' 2>&1)" "$warning"
 has "and so does the log of a step" "$(ctl workflow logs 4 2>&1)" "$warning"
+cat >in_job.flow <<'END'
+import File
+job use { parameters = {all: [File]}  exec = ["true"] }
+process UseInJob(all: [File]) -> () { job = use }
+workflow InJob(all: [File]) -> () { UseInJob(all) }
+END
+ctl run in_job.flow '["tree/aligned/0/s.bam", "tree/aligned/2/s.bam", "tree/aligned/2/s.bam.bai"]' >/dev/null || fail "no job"
+has "and that of a job" "$(ctl workflow logs 5 2>&1)" "$warning"
 stop_node
 finish
