@@ -2,7 +2,7 @@
 # The Debian package under systemd: `machine add`, `upgrade` and `recover` in namespaces, and cgroup v2 in a virtual machine (needs root).
 #
 # All parts use a minimal Debian, kept in build/systemd; remove that directory to get a new one. None has a network. Each is a
-# script in tests/systemd. In the parts `guest` and `apparmor`, QEMU emulates the CPU, so no virtualization support is needed; the
+# script in tests/systemd. In the parts `guest`, `steps` and `apparmor`, QEMU emulates the CPU, so no virtualization support is needed; the
 # guest installs the package, runs the script and powers off. `apparmor` uses Debian 13, and the others this machine's release.
 #   CLUSTERD_SYSTEMD_PARTS   the parts to run (default: all)
 #   CLUSTERD_PACKAGE         a package to test instead of building one; tests/systemd/make_package.sh makes one from any build
@@ -11,7 +11,7 @@
 . "$(dirname "$0")/../build_lib.sh"
 
 work=build/systemd
-parts=${CLUSTERD_SYSTEMD_PARTS:-machines clouds recovery guest apparmor}
+parts=${CLUSTERD_SYSTEMD_PARTS:-machines clouds recovery guest steps apparmor}
 
 in_root() { chroot "$root" env DEBIAN_FRONTEND=noninteractive LC_ALL=C "$@"; }
 
@@ -109,14 +109,23 @@ check_apparmor() {
 	boot_guest
 }
 
-check_guest() {
+need_guest() {
 	root=$work/root
 	if [ tools/checks/systemd.sh -nt "$root.kernel" ] || [ ! -d "$root" ]; then
 		echo "Preparing the guest"
 		quietly "$work/prepare.log" prepare_root
 	fi
-
 	cp "$package" "$root/root/clusterd.deb"
+}
+
+check_steps() {
+	need_guest
+	cp tests/systemd/steps.sh "$root/root/guest.sh"
+	boot_guest
+}
+
+check_guest() {
+	need_guest
 	[ build/servers/mariadb.tar -nt tests/servers/build_images.sh ] || quietly "$work/servers.log" tests/servers/build_images.sh build/servers
 	cp tests/systemd/{guest,networks_lib}.sh tests/servers/servers_lib.sh build/servers/*.tar "$root/root/"
 	boot_guest
