@@ -26,6 +26,7 @@ static const char *const tables[] = {
 	"SELECT * FROM request ORDER BY id",
 	"SELECT * FROM queue_entry ORDER BY instance",
 	"SELECT * FROM queue_limit ORDER BY is_prefix, name",
+	"SELECT * FROM paused_process ORDER BY name",
 	"SELECT * FROM instance_label ORDER BY instance, name",
 	"SELECT * FROM instance_deadline ORDER BY instance",
 	"SELECT * FROM instance_date ORDER BY instance, due_ms, ref",

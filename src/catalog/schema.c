@@ -28,6 +28,7 @@
 #include "catalog/schema10/files.h"
 #include "catalog/schema10/jobs.h"
 #include "catalog/schema10/steps.h"
+#include "catalog/schema10/waiting.h"
 
 #include <assert.h>
 
@@ -497,6 +498,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 10. The same holds for version 9. */
 	SCHEMA_10_STEPS
+	SCHEMA_10_WAITING
 	SCHEMA_10_FILES
 	SCHEMA_10_JOBS
 };

@@ -27,6 +27,7 @@ enum command_kind {
 	COMMAND_RETRY,
 	COMMAND_FORK,          /* these two since version 5 */
 	COMMAND_QUEUE_LIMIT,
+	COMMAND_PAUSE_PROCESS, /* since version 9 */
 	COMMAND_PROBLEMS,      /* changes the list of problems; since version 5 */
 	COMMAND_SIGNAL,
 	COMMAND_CONTROL,       /* pause, resume, terminate or delete an instance */
@@ -366,6 +367,10 @@ struct command {
 			struct slice pattern; /* a name, or a prefix and "*" */
 			uint32_t concurrency; /* 0: remove the limit */
 		} queue_limit;
+		struct {
+			struct slice name;
+			bool paused;
+		} pause_process;
 		struct {
 			const struct problem_row *rows;
 			size_t count;

@@ -652,16 +652,6 @@ msec dispatch_started(const struct dispatch *dispatch, struct call_id call)
 	return work != NULL && work->attempt == call.attempt && work->place != NULL ? work->since : MSEC_NEVER;
 }
 
-msec dispatch_oldest_queued(const struct dispatch *dispatch)
-{
-	msec oldest = MSEC_NEVER;
-	for (const struct work *work = dispatch->works; work != NULL; work = work->hh.next) {
-		if (work->entry.owner != NULL)
-			oldest = msec_earlier(oldest, work->since - work->options.waited);
-	}
-	return oldest;
-}
-
 struct slice dispatch_unserved(const struct dispatch *dispatch)
 {
 	for (const struct waiting *queue = dispatch->queues; queue != NULL; queue = queue->hh.next) {

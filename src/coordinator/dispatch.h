@@ -116,7 +116,7 @@ struct ready_options {
 	bool urgent;                     /* it may use one slot for `exec` more than a node has */
 	enum company company;
 	void *ticket;                    /* the caller's, or NULL; see dispatch_source */
-	msec waited;                     /* under earlier leaders; only for dispatch_oldest_queued */
+	msec waited;                     /* under earlier leaders; only for dispatch_each_wait */
 };
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
@@ -228,9 +228,13 @@ void dispatch_each_limited(const struct dispatch *dispatch, msec now, const stru
 void dispatch_clear(struct dispatch *dispatch);
 uint32_t dispatch_waiting(const struct dispatch *dispatch);
 uint32_t dispatch_running(const struct dispatch *dispatch);
-/* When a running attempt started, and when the oldest call that is not paused entered its queue; else MSEC_NEVER. */
+/* When a running attempt started; else MSEC_NEVER. */
 msec dispatch_started(const struct dispatch *dispatch, struct call_id call);
-msec dispatch_oldest_queued(const struct dispatch *dispatch);
+/* Those of dispatch_running that are at the scheduler, and whose jobs are not placed. */
+uint32_t dispatch_unplaced(const struct dispatch *dispatch);
+/* Visits each waiting or unplaced call with the time when it entered its queue, or MSEC_NEVER if it is paused. */
+typedef void dispatch_wait_visitor(void *context, const struct definition *process, msec since);
+void dispatch_each_wait(const struct dispatch *dispatch, dispatch_wait_visitor *each, void *context);
 /* A process that calls wait for and that no place serves at all: for `status`. Empty: none. */
 struct slice dispatch_unserved(const struct dispatch *dispatch);
 /* Visits the first call of each queue that no place serves, or in which that call has waited for a free place since

@@ -28,9 +28,10 @@ static const struct status_metric status_metrics[] = {
 	{"members_live", "clusterd_members_live", "Members that this node believes to be alive."},
 	{"members_dead", "clusterd_members_gone", "Members that have failed or left and are not yet forgotten."},
 	{"gossip_suspicions", "clusterd_gossip_suspicions_total", "Times that this node has suspected a member."},
-	{"calls_waiting", "clusterd_calls_waiting", "Calls that wait to be dispatched, on the leader."},
+	{"calls_waiting", "clusterd_calls_waiting", "Calls that wait to be dispatched or for their job, on the leader."},
 	{"calls_running", "clusterd_calls_running", "Calls that are running, on the leader."},
 	{"tasks", "clusterd_tasks_running", "Tasks of jobs that are running on this node."},
+	{"tasks_waiting", "clusterd_tasks_waiting", "Tasks of jobs that wait to be placed, on the leader."},
 	{"leases", "clusterd_leases", "Leases in the cluster."},
 	{"requests", "clusterd_requests_total", "Requests received, natively or over HTTP."},
 	{"requests_busy", "clusterd_requests_rejected_total", "Requests rejected by backpressure."},
@@ -233,9 +234,27 @@ static void write_work(struct buffer *out, const struct node *node)
 	               "outcome", task_outcomes, metrics->tasks, METRIC_OUTCOMES);
 	write_histogram(out, "clusterd_call_duration_seconds",
 	                "The time from dispatching an attempt to applying its result.", &metrics->call_duration);
+}
+
+static void write_waits(struct buffer *out, struct node *node)
+{
+	struct buffer text = BUFFER_EMPTY;
 	write_gauge(out, "clusterd_calls_oldest_wait_seconds",
 	            "How long the oldest queued call has waited, on the leader.",
-	            (double)node_longest_wait(node) / 1000);
+	            (double)node_measure_waits(node) / 1000);
+	write_gauge(out, "clusterd_jobs_oldest_wait_seconds",
+	            "How long the oldest batch job that runs no step has waited to start, on the leader.",
+	            (double)node_longest_job_wait(node) / 1000);
+	const struct named_metrics *table = node_metrics(node)->by_wait;
+	describe(out, "clusterd_step_calls_waiting", "gauge", "Calls of a step that wait to start, on the leader.");
+	for (const struct named_metrics *named = table; named != NULL; named = named->hh.next)
+		buffer_format(out, "clusterd_step_calls_waiting{%s} %" PRIu64 "\n",
+		              format_label(&text, "step", named->name), named->waiting);
+	describe(out, "clusterd_step_oldest_wait_seconds", "gauge", "How long the oldest of them has waited.");
+	for (const struct named_metrics *named = table; named != NULL; named = named->hh.next)
+		buffer_format(out, "clusterd_step_oldest_wait_seconds{%s} %.3f\n",
+		              format_label(&text, "step", named->name), (double)named->longest_wait / 1000);
+	buffer_finish(&text);
 }
 
 /* No character in the name of a job needs escaping. */
@@ -343,6 +362,7 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	write_versions(out, payload);
 	write_extensions(out, payload);
 	write_work(out, http->node);
+	write_waits(out, http->node);
 	write_by_name(out, node_metrics(http->node));
 	write_jobs(out, http->node);
 	write_usage(out, buffer_slice(http->options.usage));

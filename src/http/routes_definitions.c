@@ -6,6 +6,7 @@
 #include "wire/message.h"
 #include "workflow/code/declaration.h"
 #include "workflow/code/schedule.h"
+#include "workflow/version.h"
 
 #define BUNDLE_HELP "; the body is a .flow file, or a JSON object with files and attachments"
 #define DIAGNOSTICS "diagnostics:[" DIAGNOSTIC_SHAPE "]"
@@ -310,7 +311,9 @@ static void run_jobs(struct exchange *exchange)
 
 static void list_definitions(struct exchange *exchange)
 {
-	struct query query = query_begin(DEFINITION_LISTING);
+	struct query query = query_begin(node_has_feature(exchange->http->node, FEATURE_PAUSED_PROCESSES)
+	                                         ? DEFINITION_LISTING(PROCESS_IS_PAUSED)
+	                                         : DEFINITION_LISTING("0"));
 	query_filter(exchange, &query, "AND instr(lower(name), lower(?))", "search");
 	query_filter(exchange, &query, "AND kind = ?", "kind");
 	query_filter(exchange, &query, "AND name > ?", "after");
@@ -358,6 +361,14 @@ static void get_graph(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), reply_graph);
 }
 
+static void pause_process(struct exchange *exchange)
+{
+	Clusterd__Wire__PauseProcess *body = native_bind(exchange);
+	body->paused = true;
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
+#define PROCESS PATH("name", AS_TEXT, "The name of the process", .field = "name")
 #define SOURCE_PATH QUERY("path", AS_TEXT, "The file name to use in diagnostics")
 #define NAME PATH("name", AS_TEXT, "The name of the process, workflow or job")
 #define VERSION QUERY("version", AS_NUMBER, "The version; default: the newest")
@@ -375,7 +386,7 @@ const struct route definition_routes[] = {
 	 .response = REGISTRATION_SHAPE,
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"))},
 	{"GET", "/v1/definitions", "listDefinitions", "List the newest version of each definition", list_definitions,
-	 .request = BODY(QUERY), .response = LIST_OF("Definition{" DEFINITION ",registered_ms:integer}"),
+	 .request = BODY(QUERY), .response = LIST_OF("Definition{" DEFINITION ",registered_ms:integer,paused?:integer}"),
 	 .parameters = PARAMETERS(QUERY("kind", AS_TEXT, "process, workflow or job", .shape = DEFINITION_KIND_SHAPE),
 		QUERY("search", AS_TEXT, "Only names that contain this text, in any case"), PAGE(AS_TEXT))},
 	{"GET", "/v1/definitions/{name}", "getDefinition", "Show a definition with its source", get_definition,
@@ -387,6 +398,10 @@ const struct route definition_routes[] = {
 	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY,
 		QUERY("format", AS_TEXT, "json (the default), or dot or mermaid, which are sent as text/plain",
 		      .shape = "(json|dot|mermaid)"))},
+	{"POST", "/v1/definitions/{name}/pause", "pauseProcess", "Start no more calls of a process, in any version", pause_process,
+	 .request = BODY(PAUSE_PROCESS), .parameters = PARAMETERS(PROCESS)},
+	{"POST", "/v1/definitions/{name}/resume", "resumeProcess", "Resume a paused process", handle_native,
+	 .request = BODY(PAUSE_PROCESS), .parameters = PARAMETERS(PROCESS)},
 	{"GET", "/v1/limits", "getLimits", "Show the size above which an SDK moves a value to a file", get_limits,
 	 .request = BODY(INSPECT), .permission = PERMISSION_READ_OR_WORK, .response = "{value_max:integer}"},
 	{"POST", "/v1/jobs", "runJobs", "Register jobs and run them" BUNDLE_HELP, run_jobs,

@@ -100,7 +100,7 @@ struct bulk {
 	struct outcome *page;
 	size_t count, sent, answered, handled;
 	struct native natives[TOGETHER_MAX]; /* for the instances from `handled` to `sent` */
-	bool together;                       /* see action_count_awaited */
+	bool together;                       /* see is_independent and action_count_awaited */
 	bool more;                           /* after this page */
 	enum action_pass pass;
 };
@@ -264,6 +264,7 @@ static void page_read(struct exchange *exchange, const Clusterd__Wire__Response 
 	bulk->more = (response->rows->truncated && bulk->count > 0) ||
 	             (bulk->pass != PASS_REST && bulk->count == page_limit(exchange));
 	bulk->until = loop_now(exchange->http->loop) + PAGE_MS;
+	bulk->together = bulk->action->is_independent;
 	if (!bulk->action->ends || bulk->count - bulk->handled < 2) {
 		act_on_next(exchange);
 		return;

@@ -1,5 +1,6 @@
 /* The routes that start workflows, change their instances and show them. */
 #include "http/instance_filter.h"
+#include "queries/workflows.h"
 #include "wire/start.h"
 #include "workflow/version.h"
 
@@ -9,9 +10,9 @@
 #define BRIEF_INSTANCE_COLUMNS "id, key, process, version, state, " SHORT_VALUES ", error, started_ms, finished_ms"
 #define BRIEF_EVENT_COLUMNS "seq, instance, time_ms, kind, ref, process, " SHORT_VALUES ", error, " SHORT("detail")
 /* The state of a call, with all kinds of waiting as one. */
-#define CALL_PROGRESS                                                                                          \
-	"iif(state IN ('ready', 'backoff') OR state = 'running' AND kind NOT IN ('process', 'run', 'child'), " \
-	"'waiting', state)"
+#define PROGRESS_COLUMN                                                                                       \
+	"iif(state IN ('ready', 'backoff') OR state = 'running' AND (kind NOT IN ('process', 'run', 'child')" \
+	" OR " CALL_AWAITS_JOB "), 'waiting', state)"
 #define PARENT_COLUMN "(SELECT parent FROM instance_parent WHERE instance = pi_instance.id AND started)"
 /* The exception that has failed a function. Its checkpoint is a JSON array, which code_state.c writes. That has the sizes
  * of "TYPE" and of "TYPE: MESSAGE" in the instance's error, and ends with an object if there are details or a cause. */
@@ -297,7 +298,7 @@ static void list_calls(struct exchange *exchange)
 	struct query query = query_begin("");
 	buffer_format(&query.sql,
 	              "SELECT ref, instance, process, state, %s, error, attempts, node, called_ms, returned_ms, kind, "
-	              "version, attempt & 65535 AS attempt, step, started_ms, due_ms, lost, " CALL_PROGRESS
+	              "version, attempt & 65535 AS attempt, step, started_ms, due_ms, lost, " PROGRESS_COLUMN
 	              " AS progress "
 	              "FROM pi_call",
 	              parameter_number(exchange, "brief") ? SHORT_VALUES : "args, result");
@@ -313,7 +314,7 @@ static void list_calls(struct exchange *exchange)
 
 static void list_progress(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT " CALL_PROGRESS
+	struct query query = query_begin("SELECT " PROGRESS_COLUMN
 	                                 " AS progress, count(*) AS count, max(ref) AS last_ref FROM pi_call");
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND process = ?", "process");
@@ -497,7 +498,8 @@ const struct route workflow_routes[] = {
 	{"POST", "/v1/instances/{id}/release", "releaseFiles", "Release the intermediate files of a completed instance", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"GET", "/v1/instances/{id}/waiting", "explainInstance", "Explain why the calls of an instance wait", handle_native,
-	 .request = BODY(EXPLAIN_INSTANCE), .response = "{calls:[{ref:integer,reason:string,message:string}],no_retry?:string}",
+	 .request = BODY(EXPLAIN_INSTANCE),
+	 .response = "{calls:[{ref:integer,reason:string,cause?:string,message:string}],no_retry?:string}",
 	 .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/fork", "forkInstance", "Start a new instance with the arguments of this one", fork_instance,
 	 .request = BODY(FORK), .response = "{id:integer,warning?:string}",

@@ -27,11 +27,35 @@ static void call_has_changed(struct node *node, const struct effect *effect)
 		node_calls_ready(node, effect->instance, effect->ref);
 }
 
+static void pause_has_changed(struct node *node, const struct effect *effect)
+{
+	if (effect->kind == EFFECT_PAUSE_CHANGED) {
+		node_calls_pause_changed(node, effect->instance);
+		placing_pause_changed(node, effect->instance);
+	} else {
+		calls_process_pause_changed(node);
+		placing_process_pause_changed(node);
+	}
+}
+
 static void member_has_changed(struct node *node, const struct effect *effect)
 {
 	followers_members_changed(node);
 	sites_review_drain(node, effect->node);
 	placing_effect(node, effect);
+}
+
+/* To the clients that wait for an instance. */
+static void deliver_news(struct node *node, const struct effect *effect)
+{
+	if (effect->kind == EFFECT_FINISHED)
+		deliver_finished(node, effect);
+	if (effect->kind == EFFECT_REPLIED)
+		deliver_reply(node, effect);
+	else if (effect->kind == EFFECT_GROWN)
+		deliver_growth(node, effect);
+	else
+		deliver_chunks(node, effect->instance);
 }
 
 static void carry_out(struct node *node, const struct effect *effect)
@@ -51,20 +75,14 @@ static void carry_out(struct node *node, const struct effect *effect)
 			node_calls_failing(node, effect->instance);
 		break;
 	case EFFECT_PAUSE_CHANGED:
-		node_calls_pause_changed(node, effect->instance);
-		placing_pause_changed(node, effect->instance);
+	case EFFECT_PROCESS_PAUSE_CHANGED:
+		pause_has_changed(node, effect);
 		break;
 	case EFFECT_FINISHED:
-		deliver_finished(node, effect);
-		__attribute__((fallthrough));
 	case EFFECT_CHUNKS:
-		deliver_chunks(node, effect->instance);
-		break;
 	case EFFECT_REPLIED:
-		deliver_reply(node, effect);
-		break;
 	case EFFECT_GROWN:
-		deliver_growth(node, effect);
+		deliver_news(node, effect);
 		break;
 	case EFFECT_RESULTS_APPLIED:
 		calls_results_applied(node, effect->instance);

@@ -122,6 +122,7 @@ void metrics_finish(struct node_metrics *metrics)
 	free_named(&metrics->by_workflow);
 	free_named(&metrics->by_step);
 	free_named(&metrics->by_run);
+	free_named(&metrics->by_wait);
 }
 
 const struct node_metrics *node_metrics(const struct node *node)
@@ -129,8 +130,22 @@ const struct node_metrics *node_metrics(const struct node *node)
 	return &node->metrics;
 }
 
-msec node_longest_wait(const struct node *node)
+static void count_waits(void *table, struct slice process, uint64_t calls, msec waited)
 {
-	msec queued = dispatch_oldest_queued(calls_dispatcher(node));
-	return queued != MSEC_NEVER ? node->host->clock.now(node->context) - queued : 0;
+	struct named_metrics *named = find_named(table, process);
+	named->waiting += calls;
+	named->longest_wait = waited > named->longest_wait ? waited : named->longest_wait;
+}
+
+msec node_measure_waits(struct node *node)
+{
+	msec longest = 0;
+	for (struct named_metrics *named = node->metrics.by_wait; named != NULL; named = named->hh.next) {
+		named->waiting = 0;
+		named->longest_wait = 0;
+	}
+	calls_each_wait(node, count_waits, &node->metrics.by_wait);
+	for (const struct named_metrics *named = node->metrics.by_wait; named != NULL; named = named->hh.next)
+		longest = named->longest_wait > longest ? named->longest_wait : longest;
+	return longest;
 }

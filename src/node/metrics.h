@@ -30,6 +30,8 @@ struct named_metrics {
 	UT_hash_handle hh;
 	uint64_t outcomes[METRIC_OUTCOMES];
 	struct histogram duration;
+	uint64_t waiting; /* these two are only for by_wait */
+	msec longest_wait;
 	char name[];
 };
 
@@ -44,11 +46,14 @@ struct node_metrics {
 	struct named_metrics *by_step;
 	/* "WORKFLOW/NAME". Programs can compute these names, so they must not use up the table of steps. */
 	struct named_metrics *by_run;
+	struct named_metrics *by_wait; /* A name stays when none of its calls waits any more. */
 };
 
 const struct node_metrics *node_metrics(const struct node *node);
-/* How long the oldest call in the leader's queues has waited; 0 if there is none. */
-msec node_longest_wait(const struct node *node);
+/* Updates `by_wait`, and returns the longest wait in it. Only the leader has waiting calls. */
+msec node_measure_waits(struct node *node);
+/* How long ago the oldest batch job was submitted that has not started and runs no step; 0 if there is none. */
+msec node_longest_job_wait(const struct node *node);
 
 struct job_metrics {
 	struct slice name;

@@ -32,6 +32,7 @@ struct instance_action {
 	unsigned only;          /* see instance_query.h */
 	bool reaches_children;  /* so that a child which no longer matches counts as done */
 	bool ends;              /* the instance, so that the next one in its queue begins */
+	bool is_independent;    /* it affects no other instance, so its requests can be in progress together */
 	uint32_t request;       /* the type of its request, whose body has a field `instance` */
 	void (*fill)(void *body, const struct action_options *options); /* sets the other fields; may be NULL */
 };

@@ -4,19 +4,24 @@
 
 /* clang-format off */
 
-/* All versions of all definitions, and only the newest version of each. */
-#define DEFINITION_VERSIONS "SELECT name, version, kind, signature, registered_ms FROM process AS p"
-#define DEFINITION_LISTING DEFINITION_VERSIONS " WHERE version = (SELECT max(version) FROM process WHERE name = p.name)"
+/* All versions of all definitions, and only the newest version of each. `paused` is "0" for a server without that table. */
+#define HAS_PAUSED_PROCESSES "SELECT 1 FROM sqlite_schema WHERE name = 'paused_process'"
+#define PROCESS_IS_PAUSED "name IN (SELECT name FROM paused_process)"
+#define DEFINITION_VERSIONS(paused) "SELECT name, version, kind, signature, registered_ms, " paused " AS paused FROM process AS p"
+#define DEFINITION_LISTING(paused) DEFINITION_VERSIONS(paused) " WHERE version = (SELECT max(version) FROM process WHERE name = p.name)"
 
 /* Version ?2 of the definition ?1. Version 0 means the newest. */
 #define DEFINITION_OF_NAME \
 	"SELECT name, version, kind, signature, source, registered_ms FROM process" \
 	" WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) ORDER BY version DESC LIMIT 1"
 
+/* Of a row of pi_call in the state 'running': it has a job, of which no task has started. */
+#define CALL_AWAITS_JOB "(kind = 'process' AND started_ms IS NULL)"
+
 /* The calls of the instance ?1, counted by process and state. */
 #define CALL_PROGRESS \
-	"SELECT process, count(*), sum(state = 'done'), sum(state = 'running'), sum(state = 'backoff'), sum(state IN ('failed'," \
-	" 'cancelled')), max(CASE WHEN state = 'running' THEN coalesce(started_ms, called_ms) END), max(attempts) FROM pi_call" \
+	"SELECT process, count(*), sum(state = 'done'), sum(state = 'running' AND NOT " CALL_AWAITS_JOB ")," \
+	" sum(state = 'backoff'), sum(state IN ('failed', 'cancelled')) FROM pi_call" \
 	" WHERE instance = CAST(?1 AS INTEGER) GROUP BY process ORDER BY min(ref)"
 
 /* Each limit, and each queue that is not idle. */

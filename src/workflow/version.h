@@ -154,11 +154,13 @@ enum {
 	FEATURE_VOLUME_MOVES = 8,
 
 	/* Release 0.8 */
-	FEATURE_ARRAYS = 9,       /* `max_failures`, and `job retry` */
-	FEATURE_RESOURCES = 9,    /* `gpus` and other counted resources */
-	FEATURE_USAGE = 9,        /* the CPU time and peak memory of attempts */
+	FEATURE_ARRAYS = 9,    /* `max_failures`, and `job retry` */
+	FEATURE_RESOURCES = 9, /* `gpus` and other counted resources */
+	FEATURE_USAGE = 9,     /* the CPU time and peak memory of attempts */
+	FEATURE_PAUSED_PROCESSES = 9,
 	FEATURE_STARTUP_TIME = 9, /* job_setting has how long a project's service needed to become healthy */
-	FEATURE_STEP_RESOURCES = 9, /* `cpu` and `memory` of a process, the setting hold_jobs, and the timeout of a job step */
+	FEATURE_STEP_RESOURCES =
+		9, /* `cpu` and `memory` of a process, the setting hold_jobs, and the timeout of a job step */
 	FEATURE_STORED_FILES = 9, /* the table stored_file, and the release of intermediate files */
 };
 

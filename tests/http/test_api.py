@@ -754,6 +754,7 @@ class Api(NodeTest):
         in_test_code |= {name for name in documented if "Link" in name}  # test_links.py
         in_test_code |= {"listBuilds", "moveInstance"}  # test_worker_jobs.py
         in_test_code |= {"correctBuild"}  # test_builds.py
+        in_test_code |= {"pauseProcess", "resumeProcess"}  # test_backlogs.py
         in_test_code |= {"readLogs"}  # test_logs.py
         in_test_code |= {"readUsage"}  # test_usage.py
         in_test_code |= {"findFinished"}  # test_waits.py

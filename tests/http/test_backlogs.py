@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import unittest
 from typing import Any
@@ -12,6 +13,12 @@ MANY = 11000
 FLOWS = """
 process Remote(who: Number) -> () { rate = "1/1d"  limit_by = who }
 workflow Ask(who: Number) -> () { Remote(who) }
+"""
+PAUSABLE = """
+process Echo(n: Number) -> Json { pool = ["sed", "-un", "s/\\"input\\":/\\"output\\":/p"] }
+job once { exec = ["true"] }
+process Once() -> () { job = once }
+workflow Both() -> Json * () { (Echo(1), Once()) }
 """
 
 
@@ -45,6 +52,64 @@ class Backlogs(NodeTest):
         ended = [[int(line)] for line in node.ctl("workflow", "cancel", "--all").stdout.split()]
         until(lambda: not node.sql("SELECT 1 FROM pi_instance WHERE finished_ms IS NULL"))
         self.assertEqual(ended, node.sql("SELECT id FROM pi_instance WHERE state = 'cancelled' ORDER BY id"))
+
+    def test_pausing_many_instances_shares_the_writes_of_the_log(self) -> None:
+        node = self.start("e")
+        node.await_ready()
+        node.post("/v1/definitions", FLOWS)
+        node.post("/v1/workflows/Ask/starts", [{"args": {"who": 1}}] * 500)
+        for state, act in (("paused", lambda: node.ctl("workflow", "pause", "--all")),
+                           ("running", lambda: node.post("/v1/bulk/resume?limit=500"))):
+            before = node.get("/v1/status")["log_batches"]
+            act()
+            self.assertEqual(node.sql("SELECT state, count(*) FROM pi_instance GROUP BY 1"), [[state, 500]])
+            self.assertLess(node.get("/v1/status")["log_batches"] - before, 400)
+
+    def test_a_paused_process(self) -> None:
+        node = self.start("f")
+        node.await_ready()
+        node.post("/v1/definitions", PAUSABLE)
+        node.post("/v1/declarations", {"steps": [{"name": "Task"}]})
+        reader = {"Authorization": "Bearer " + node.ctl("token", "create", "r", "--role", "read").stdout.strip()}
+        self.assertEqual(node.request("POST", "/v1/definitions/Echo/pause", None, reader).status, 403)
+        for name, why in (("Both", "is a workflow"), ("once", "is a job"), ("No", "no process"), ("Echo@1", "all ver")):
+            self.assertIn(why, node.ctl("process", "pause", name).stderr)
+        for name in ("Echo", "Once", "Once", "Task"):
+            self.assertEqual(node.ctl("process", "pause", name).returncode, 0)
+        node.post("/v1/definitions/Task/resume")
+        listed = json.loads(node.ctl("process", "list", "-o", "json").stdout)
+        for rows in (node.get("/v1/definitions")["items"], listed):
+            self.assertEqual([row["name"] for row in rows if row["paused"]], ["Echo", "Once"])
+
+        node.post("/v1/workflows/Both/start")
+        self.assertEqual(sorted(call["message"] for call in node.get("/v1/instances/1/waiting")["calls"]),
+                         ["the process Echo is paused", "the process Once is paused"])
+        self.assertIn("the process of its step is paused", node.ctl("job", "status", "once").stdout)
+        node.ctl("process", "resume", "Echo")
+        node.post("/v1/definitions/Task/pause")
+        node.post("/v1/definitions/Once/resume")
+        self.assertEqual(node.get("/v1/instances/1?wait=30s")["state"], "completed")
+        self.assertEqual(node.sql("SELECT name FROM paused_process"), [["Task"]])
+        self.assertEqual(node.sql("SELECT DISTINCT action FROM audit WHERE object = 'Echo' ORDER BY 1"),
+                         [["process pause"], ["process resume"]])
+
+    def test_a_step_that_waits_for_its_job(self) -> None:
+        node = self.start("g")
+        node.await_ready()
+        node.post("/v1/definitions", 'job gpu { exec = ["true"]  on = "gpu" }\n'
+                                     "process Train() -> () { job = gpu }\nworkflow Learn() -> () { Train() }")
+        node.post("/v1/workflows/Learn/start")
+        until(lambda: node.get("/v1/instance-counts?waiting=no_node")["count"] == 1)
+        (wait,) = node.get("/v1/instances/1/waiting")["calls"]
+        self.assertEqual((wait["reason"], wait["cause"]), ("job", "no_node"))
+        self.assertIn('without "gpu"', wait["message"])
+        (call,) = node.get("/v1/instances/1/calls?progress=waiting")["items"]
+        self.assertEqual(call["state"], "running")
+        self.assertEqual(json.loads(node.ctl("workflow", "list", "-o", "json").stdout)[0]["held_up"], "no_node")
+        metrics = node.request("GET", "/metrics").body.decode()
+        for line in ("calls_waiting 1", "tasks_waiting 1", 'step_calls_waiting{step="Train"} 1'):
+            self.assertIn(f"\nclusterd_{line}\n", metrics)
+        self.assertIn('\nclusterd_step_oldest_wait_seconds{step="Train"} ', metrics)
 
     def test_the_oldest_wait_outlasts_a_leader(self) -> None:
         def oldest() -> float:

@@ -65,6 +65,18 @@ class TaskTokens(NodeTest):
         instance = self.node.post(f"/v1/workflows/{task.names[0]}/start")["id"]
         until(lambda: instance in task.poll())
 
+    def test_a_build_is_warned_of_a_new_limit_by(self) -> None:
+        def declaration(limit_by: str) -> Any:
+            settings = {"rate": "1/s", "limit_by": limit_by}
+            return {"steps": [{"name": "Mail", "parameters": [{"name": "to"}, {"name": "by"}], "settings": settings}]}
+
+        self.node.post("/v1/declarations", declaration("to"))
+        self.node.post("/v1/jobs", "job mails { type = worker\n"
+                       f'  exec = ["sh", "-c", "printenv CLUSTERD_TOKEN >{self.root}/token; exec sleep 200"] }}')
+        self.addCleanup(self.node.ctl, "job", "stop", "mails")
+        task = self.next_task(["Mail"])
+        self.assertIn("counted afresh", str(task.request("POST", "/v1/declarations", declaration("by")).json))
+
     def test_a_retiring_worker_serves_until_its_successor_does(self) -> None:
         old = self.deploy("retires", ["Work"], "count = {min: 1, max: 4}")
         old.poll(retiring=True)

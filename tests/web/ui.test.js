@@ -293,6 +293,20 @@ describe("the web UI", () => {
     await shows(".log", /hello world\s+The task has finished/);
   });
 
+  it("shows a step whose job has not started as waiting, with the reason", async () => {
+    const job = 'job gpu { exec = ["true"]  on = "gpu" }';
+    cluster.write("gpu.flow", `${job} process Train() -> () { job = gpu } workflow Learn() -> () { Train() }`);
+    await run("process", "register", "gpu.flow");
+    const id = (await run("workflow", "start", "Learn")).trim();
+    await open(`workflows/${id}?tab=timeline&state=waiting`);
+    await shows(".timeline .state.waiting", 'without "gpu"');
+    await run("process", "pause", "Train");
+    await shows(".timeline .state.waiting", "the process Train is paused");
+    await run("workflow", "cancel", id);
+    await open("definitions?name=Train");
+    await shows(".badge", "paused");
+  });
+
   it("takes a job's name to mean the active job, and shows the versions of the nodes", async () => {
     cluster.write("nap.flow", 'job nap { parameters = {seconds: 1}  exec = ["sleep", seconds]  stop_grace = 1s }');
     await run("process", "register", "nap.flow");

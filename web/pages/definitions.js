@@ -43,7 +43,7 @@ export const definitionsTable = (rows, address) => [
   table(
     rows,
     [
-      ["Name", ({ name }) => ui.clip(name)],
+      ["Name", ({ name, paused }) => [ui.clip(name), paused === 1 && [" ", ui.badge("paused")]]],
       ["Kind", ({ kind }) => h("span", { class: kind === "workflow" ? "chip accent" : "chip" }, kind)],
       ["Signature", ({ signature }) => h("code", {}, highlight(shorten(signature, 200))), "fill optional"],
       ["Version", ({ version }) => version, "number"],

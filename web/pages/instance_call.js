@@ -9,7 +9,7 @@ import { stepLogs } from "../components/logs.js";
 import * as ui from "../components/widgets.js";
 import { forkDialog } from "./instance_actions.js";
 import { explain } from "./instance_actions.js";
-import { hasAttempts, purposeChip } from "./instance_timeline.js";
+import { awaitsStart, hasAttempts, purposeChip } from "./instance_timeline.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
@@ -51,7 +51,7 @@ async function load(id, ref, details) {
     job: event("job")?.job,
     child: event("child")?.instance,
     purpose: event("call")?.purpose,
-    reason: call.state === "ready" ? (await explain(id)).reasons.get(ref)?.message : undefined,
+    reason: awaitsStart(call) ? (await explain(id)).reasons.get(ref)?.message : undefined,
   };
 }
 

@@ -7,6 +7,7 @@ import { href } from "../lib/view.js";
 import { NODES_MAX, drawGraph, isStep, loadGraph } from "../components/graph.js";
 import { live, once } from "../components/live.js";
 import { card, empty, muted, toneOf } from "../components/widgets.js";
+import { CALL_STATE } from "./instance_timeline.js";
 
 /** @typedef {import("../lib/view.js").View} View */
 /** @typedef {import("../lib/dataflow.js").Graph} Graph */
@@ -34,7 +35,8 @@ async function loadGraphs({ name: process, version, kind }) {
 async function loadCalls(id) {
   const rows = await sql(
     `SELECT process, kind, state, count(*) AS total, min(ref) AS ref
-      FROM (SELECT process, kind, state, ref, count(*) OVER (PARTITION BY process) AS siblings FROM pi_call WHERE instance = ?1)
+      FROM (SELECT process, kind, ${CALL_STATE} AS state, ref, count(*) OVER (PARTITION BY process) AS siblings
+        FROM pi_call AS c WHERE instance = ?1)
       GROUP BY process, kind, state, iif(siblings <= ${NODES_MAX}, ref, 0) ORDER BY 5`,
     id,
   );

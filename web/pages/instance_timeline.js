@@ -23,6 +23,13 @@ const MARKS = `SELECT ref, time_ms, iif(kind = 'call', json_extract(detail, '$.p
 /** Whether a call has attempts, unlike a sleep or a wait. @param {Row} call */
 export const hasAttempts = ({ kind }) => kind === "process" || kind === "run";
 
+/** SQL for the state of the row `c` of pi_call, in which a step whose job has not started is still ready. */
+export const CALL_STATE = "iif(c.state = 'running' AND c.kind = 'process' AND c.started_ms IS NULL, 'ready', c.state)";
+
+/** Whether a step waits to be dispatched, or for its job to start. @param {Row} call */
+export const awaitsStart = ({ kind, state, started_ms }) =>
+  state === "ready" || (state === "running" && kind === "process" && started_ms === null);
+
 /** @param {string | undefined} purpose "undo" or "finally". */
 export const purposeChip = (purpose) => purpose && h("span", { class: "chip accent purpose" }, icon("revert"), purpose);
 
@@ -37,7 +44,7 @@ async function load(view, id) {
   ]);
   const [marks, explanation] = await Promise.all([
     sql(MARKS, id, JSON.stringify(calls.map(({ ref }) => ref))),
-    calls.some(({ state }) => state === "ready") ? explain(id) : null,
+    calls.some(awaitsStart) ? explain(id) : null,
   ]);
   for (const call of calls) {
     const own = marks.filter(({ ref }) => ref === call.ref);
@@ -120,9 +127,10 @@ function callName(call) {
 }
 
 /** Why a call waits, or else its arguments. @param {Row} call */
-function callNote({ kind, state, args, due_ms, reason }) {
+function callNote(call) {
+  const { kind, state, args, due_ms, reason } = call;
   if (state === "backoff") return h("span", { class: "state waiting" }, `next attempt ${relative(due_ms)}`);
-  if (state === "ready" && reason) return h("span", { class: "state waiting", title: reason }, reason);
+  if (awaitsStart(call) && reason) return h("span", { class: "state waiting", title: reason }, reason);
   if (kind === "sleep")
     return ui.muted(state === "running" ? `ends ${relative(due_ms)}` : /^\d+$/.test(args) && duration(Number(args)));
   if (args === "null") return null;

@@ -8,6 +8,7 @@ import { live } from "../components/live.js";
 import { table } from "../components/table.js";
 import { badge, card, changeLink, clip, empty, muted, pageHeader } from "../components/widgets.js";
 import { loadActivity, rangeLinks, seriesOf } from "./activity.js";
+import { CALL_STATE } from "./instance_timeline.js";
 import { problemRow } from "./problems.js";
 import { recentKills } from "./usage.js";
 
@@ -20,7 +21,7 @@ const unfinished = (/** @type {string} */ name) =>
   `(SELECT count(*) FROM (SELECT 1 FROM ${name} WHERE finished_ms IS NULL LIMIT ${COUNTED_MAX + 1}))`;
 const atLeast = (/** @type {number} */ total) => (total > COUNTED_MAX ? `${count(COUNTED_MAX)}+` : count(total));
 
-const BY_NODE = "SELECT c.state, CASE c.state WHEN 'running' THEN c.node END AS node, count(*) AS total";
+const BY_NODE = `SELECT ${CALL_STATE} AS state, CASE ${CALL_STATE} WHEN 'running' THEN c.node END AS node, count(*) AS total`;
 const QUEUED_CALLS = `${BY_NODE} FROM call_queue AS q CROSS JOIN call_entry AS e ON e.queue = q.id
   CROSS JOIN pi_call AS c ON c.instance = e.instance AND c.ref = e.ref
   WHERE q.state = 'active' AND c.kind IN ('process', 'run') GROUP BY 1, 2

@@ -1,4 +1,4 @@
-/* The statements of instance_options.c, forks.c, queue_limits.c and activity.c, for the list in statement.h and the table
+/* The statements of instance_options.c, forks.c, queue_limits.c and other small files, for the list in statement.h and the table
  * in statement.c. */
 #ifndef CLUSTERD_CATALOG_OPERATING_STATEMENTS_H
 #define CLUSTERD_CATALOG_OPERATING_STATEMENTS_H
@@ -53,6 +53,9 @@
 	X(STATEMENT_QUEUE_LIMIT_DELETE, "DELETE FROM queue_limit WHERE is_prefix = ?1 AND name = ?2") \
 	X(STATEMENT_QUEUE_LIMIT_BELOW, \
 	  "SELECT name, concurrency FROM queue_limit WHERE is_prefix = ?1 AND name <= ?2 ORDER BY name DESC LIMIT 1") \
+	X(STATEMENT_PAUSED_PROCESSES, "SELECT name FROM paused_process ORDER BY name") \
+	X(STATEMENT_PROCESS_PAUSE, "INSERT INTO paused_process (name, paused_ms) VALUES (?1, ?2)") \
+	X(STATEMENT_PROCESS_RESUME, "DELETE FROM paused_process WHERE name = ?1") \
 	X(STATEMENT_QUEUE_LIMIT_COUNT, "SELECT count(*) FROM queue_limit") \
 	X(STATEMENT_QUEUE_FRONT, "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position LIMIT ?2") \
 	X(STATEMENT_QUEUE_FROM, "SELECT queue FROM queue_entry WHERE queue >= ?1 ORDER BY queue LIMIT 1") \

@@ -46,6 +46,8 @@ static const struct kind {
 		"Correct the cause, and the next attempt will succeed. See: clusterctl logs $J"},
 	[PROBLEM_JOB_UNPLACEABLE] = {"job_unplaceable", true, false,
 		"Provide what the job waits for, or let it ask for less. See: clusterctl job status $J"},
+	[PROBLEM_JOB_WAITING] = {"job_waiting", false, false,
+		"Add nodes, raise the job's priority, or stop the jobs that hang. See: clusterctl job status $J"},
 	[PROBLEM_SERVICE_UNHEALTHY] = {"service_unhealthy", true, false,
 		"Correct why the tasks exit or fail their health check; see `clusterctl job status $J`. Then run: "
 		"clusterctl job restart $J"},

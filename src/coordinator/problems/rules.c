@@ -62,6 +62,23 @@ void rule_calls(struct problem_list *list, const struct held_calls *calls)
 		               calls->instance, SLICE_ARGS(calls->job), calls->build);
 }
 
+/* Behind a backlog, no call may get as far as its third attempt. The next success ends this, so it is not certain. */
+void rule_failing_process(struct problem_list *list, const struct process_failures *failures)
+{
+	if (failures->count < FAILING_ATTEMPTS || !failures->is_recent ||
+	    problem_find(list, PROBLEM_STEP_FAILING, failures->name) != NULL)
+		return;
+	struct problem *problem = problem_add(list, PROBLEM_STEP_FAILING, failures->name,
+	                                      "its last %" PRIu64 " attempts have all failed: %.*s", failures->count,
+	                                      SLICE_ARGS(failures->error));
+	problem->instance = failures->instance;
+	problem->certain = false;
+	problem_remedy(list, problem,
+	               "Correct the cause. `clusterctl process pause %.*s` keeps its calls from using up their retries "
+	               "meanwhile. See: clusterctl workflow logs %" PRIu64,
+	               SLICE_ARGS(failures->name), failures->instance);
+}
+
 /* --- jobs --- */
 
 /* A cause has one line, but all lines matter: of the end of stderr, or of the reasons why nodes do not suit. */
@@ -144,6 +161,13 @@ void rule_crashes(struct problem_list *list, const struct job_facts *job, const 
 	            "its tasks have failed %d times or more, most recently: %s", CRASHES_COUNTED,
 	            in_one_line(list, last))
 		->job = job->id;
+}
+
+void rule_waiting_job(struct problem_list *list, struct slice name, uint64_t id, struct slice why)
+{
+	problem_add(list, PROBLEM_JOB_WAITING, name, "job %" PRIu64 " has waited for longer than problem_quiet: %s", id,
+	            in_one_line(list, why))
+		->job = id;
 }
 
 void rule_failed_service(struct problem_list *list, const struct catalog_failures *failures)

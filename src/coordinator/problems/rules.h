@@ -33,6 +33,17 @@ struct held_calls {
 };
 void rule_calls(struct problem_list *list, const struct held_calls *calls);
 
+/* A process of which calls wait, for their first attempt or for a retry. */
+struct process_failures {
+	struct slice name;
+	uint64_t count; /* attempts since the last one that succeeded */
+	bool is_recent; /* this and the next two are about the last of them */
+	uint64_t instance;
+	struct slice error;
+};
+/* Call it after rule_calls, whose cause names the calls. */
+void rule_failing_process(struct problem_list *list, const struct process_failures *failures);
+
 struct job_facts {
 	struct slice name;
 	uint64_t id;
@@ -52,6 +63,7 @@ void rule_blocked_project(struct problem_list *list, const struct catalog_failur
 /* `times`: of the last crashes, the newest first; 0: there was none. */
 void rule_crashes(struct problem_list *list, const struct job_facts *job, const msec times[CRASHES_COUNTED],
                   struct slice last, msec quiet, msec now);
+void rule_waiting_job(struct problem_list *list, struct slice name, uint64_t id, struct slice why);
 void rule_failed_service(struct problem_list *list, const struct catalog_failures *failures);
 void rule_failing_task(struct problem_list *list, const struct catalog_failures *failures);
 void rule_failed_job(struct problem_list *list, const struct catalog_failures *failures);

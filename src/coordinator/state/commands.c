@@ -12,6 +12,7 @@
 #include "coordinator/state/instances/chunks.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/fork.h"
+#include "coordinator/state/instances/paused_processes.h"
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/jobs/images.h"
 #include "coordinator/state/cluster/secrets.h"
@@ -153,6 +154,22 @@ static int execute_key(struct machine *machine, const struct command *command, s
 	}
 }
 
+/* What an operator does to workflows. */
+static int execute_operation(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                             struct error *error)
+{
+	switch (command->kind) {
+	case COMMAND_RETRY:
+		return apply_in_scope(machine, command, apply_retry, ret_answer, error);
+	case COMMAND_FORK:
+		return apply_fork(machine, command, ret_answer, error);
+	case COMMAND_PAUSE_PROCESS:
+		return apply_pause_process(machine, command, ret_answer, error);
+	default:
+		return apply_control(machine, command, ret_answer, error);
+	}
+}
+
 static int report_unwritten(const struct machine *machine, int code, struct error *error)
 {
 	return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
@@ -175,11 +192,10 @@ int command_execute(struct machine *machine, const struct command *command, stru
 		return apply_timers(machine, error);
 	case COMMAND_CANCEL:
 	case COMMAND_CONTROL:
-		return apply_control(machine, command, ret_answer, error);
 	case COMMAND_RETRY:
-		return apply_in_scope(machine, command, apply_retry, ret_answer, error);
 	case COMMAND_FORK:
-		return apply_fork(machine, command, ret_answer, error);
+	case COMMAND_PAUSE_PROCESS:
+		return execute_operation(machine, command, ret_answer, error);
 	case COMMAND_SIGNAL:
 		return apply_signal_or_warn(machine, command, ret_answer, error);
 	case COMMAND_QUEUE_LIMIT:

@@ -137,6 +137,7 @@ int register_unit(struct machine *machine, const struct command *command, struct
 		code = 0;
 	} else if (ret_registration->new_count > 0) {
 		schedules_warn(machine, ret_registration, command->kind != COMMAND_REGISTER, ret_diagnostics);
+		rates_warn(machine, ret_registration, ret_diagnostics);
 		code = store_unit(machine, command, ret_registration);
 		if (code != 0)
 			registration_finish(ret_registration);

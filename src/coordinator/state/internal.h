@@ -71,6 +71,8 @@ struct machine {
 	TAILQ_HEAD(, running) cache; /* see instances/cache.c */
 	size_t cache_bytes, trimmed_bytes;
 	struct call_queues queues;
+	struct process_pause *process_pauses;
+	struct process_facts *process_facts;
 	struct session *sessions;
 	struct lease *leases;
 	struct stored_secret *secrets;

@@ -14,6 +14,8 @@
 #include "catalog/tables/problems.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/paused_processes.h"
+#include "coordinator/state/instances/process_facts.h"
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/jobs/networks.h"
 #include "coordinator/state/jobs/images.h"
@@ -297,6 +299,8 @@ int machine_create(struct catalog *catalog, struct machine **ret_machine, struct
 	if (code == 0)
 		code = topics_load(machine, error);
 	if (code == 0)
+		code = paused_processes_load(machine, error);
+	if (code == 0)
 		code = call_queues_load(machine, error);
 	catalog_recent_begin(catalog, machine->applied_index);
 	if (code != 0) {
@@ -325,6 +329,8 @@ void machine_destroy(struct machine *machine)
 		running_destroy(machine, running);
 	}
 	call_queues_release(machine);
+	paused_processes_release(machine);
+	process_facts_release(machine);
 	sessions_release(machine);
 	leases_release(machine);
 	secrets_release(machine);

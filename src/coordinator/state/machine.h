@@ -96,6 +96,7 @@ struct call {
 	bool offered;                     /* it is ready, and this leader has taken it up, so it stays in memory */
 	size_t bytes;                     /* as counted in its instance */
 	struct call_entry entry;
+	struct job_wait *job_wait;        /* see instances/process_facts.h */
 	LIST_ENTRY(call) dirty_link;
 	LIST_ENTRY(call) trouble_link;    /* see problems.h; all zero while it is not in that list */
 	struct call *prev, *next;         /* in the running instance, by reference */
@@ -195,6 +196,7 @@ enum effect_kind {
 	EFFECT_CALL_CLOSED,    /* `attempt` of (instance, ref) is over: its result is committed or no longer wanted */
 	EFFECT_CALL_ABANDONED, /* a call that runs is to be stopped */
 	EFFECT_PAUSE_CHANGED,  /* the instance was paused or resumed */
+	EFFECT_PROCESS_PAUSE_CHANGED, /* some process was */
 	EFFECT_FINISHED,       /* the instance is finished: state, result, error */
 	EFFECT_GROWN,          /* its history has grown up to `seq` */
 	EFFECT_CHUNKS,         /* one of its streams has grown */

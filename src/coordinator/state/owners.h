@@ -24,5 +24,10 @@ int names_restore(struct machine *machine, const struct registration *registrati
  * that a step also starts. The registration may be a dry run. */
 int registration_warn(const struct machine *machine, const struct registration *registration, bool runs_jobs,
                       struct buffer *out);
+/* Warns if the `limit_by` of a new version makes its rate count afresh. `old` may be NULL. */
+void rate_warn(const struct machine *machine, const struct definition *old, const struct definition *new,
+               struct buffer *out);
+/* The same for each new version of a registration, which may be a dry run too. */
+void rates_warn(const struct machine *machine, const struct registration *registration, struct buffer *out);
 
 #endif

@@ -1,4 +1,5 @@
-/* Warnings for files that are registered outside a project, where nothing protects one file's names from another. */
+/* Warnings about what a registration changes. Most are for files that are registered outside a project, where nothing
+ * protects one file's names from another. */
 #include "coordinator/state/owners.h"
 
 #include "catalog/tables/jobs/projects.h"
@@ -120,6 +121,30 @@ static void warn_of_steps(const struct machine *machine, const struct registrati
 			              SLICE_ARGS(step->name), SLICE_ARGS(name));
 	}
 	name_map_finish(&steps);
+}
+
+void rate_warn(const struct machine *machine, const struct definition *old, const struct definition *new,
+               struct buffer *out)
+{
+	if (old == NULL || machine->version < FEATURE_PAUSED_PROCESSES)
+		return;
+	const struct process_settings *before = &definition_to_call(old)->settings;
+	const struct process_settings *after = &definition_to_call(new)->settings;
+	if (before->rate_count != 0 && after->rate_count != 0 && !slice_equal(before->limit_by, after->limit_by))
+		buffer_format(
+			out,
+			"warning: the `limit_by` of %.*s has changed, so its rate is counted afresh; more attempts "
+			"than the rate allows may start within one period\n",
+			SLICE_ARGS(new->name));
+}
+
+void rates_warn(const struct machine *machine, const struct registration *registration, struct buffer *out)
+{
+	for (uint32_t i = 0; i < registration->count; i++) {
+		const struct definition *new = registration->entries[i].definition;
+		if (registration->entries[i].is_new && new->version > 1)
+			rate_warn(machine, registry_find(machine->registry, new->name, new->version - 1), new, out);
+	}
 }
 
 int registration_warn(const struct machine *machine, const struct registration *registration, bool runs_jobs,

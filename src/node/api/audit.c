@@ -62,6 +62,8 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 		return message->change_volume->move_to[0] != '\0' ? "volume move" : action;
 	case BODY(HAND_OVER_FILES):
 		return message->hand_over_files->begin ? action : NULL;
+	case BODY(PAUSE_PROCESS):
+		return message->pause_process->paused ? action : "process resume";
 	case BODY(DRAIN_NODE):
 		return message->drain_node->cancel ? "node drain cancel" : action;
 	case BODY(SET_ELIGIBLE):

@@ -99,6 +99,7 @@ void request_retry(const struct request *request);
 void request_explain_instance(const struct request *request);
 void request_fork(const struct request *request);
 void request_set_queue_limit(const struct request *request);
+void request_pause_process(const struct request *request);
 void request_find_waiting(const struct request *request);
 
 /* requests_builds.c */

@@ -150,6 +150,7 @@ static bool check_registration(const struct request *request, const struct comma
 	} else if (code == 0) {
 		const Clusterd__Wire__Register *body = request->message->register_;
 		schedules_warn(node->machine, &registration, body->run_jobs || body->plan, &diagnostics);
+		rates_warn(node->machine, &registration, &diagnostics);
 		code = check_notice_names(request, &registration, &error);
 		if (code == 0)
 			code = node_check_zones(node, &registration, &error);

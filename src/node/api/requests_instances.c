@@ -7,6 +7,7 @@
 #include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/labels.h"
+#include "base/utf8.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/call_queues.h"
 #include "coordinator/state/instances/cleanup.h"
@@ -434,6 +435,18 @@ void request_set_queue_limit(const struct request *request)
 		request_propose(request, &command);
 }
 
+void request_pause_process(const struct request *request)
+{
+	const Clusterd__Wire__PauseProcess *body = request->message->pause_process;
+	struct slice name = slice_of(body->name);
+	struct command command = {.kind = COMMAND_PAUSE_PROCESS, .pause_process = {name, body->paused != 0}};
+	if (registry_find(machine_registry(request->node->machine), name, 0) == NULL)
+		request_refuse(request, ERR_NOT_FOUND, "there is no process \"%.*s\"; see `clusterctl process list`",
+		               SLICE_ARGS(utf8_cut(name, 100)));
+	else if (request_supported(request, FEATURE_PAUSED_PROCESSES, "pausing a process"))
+		request_propose(request, &command);
+}
+
 /* --- explaining --- */
 
 struct viewer {
@@ -455,9 +468,9 @@ void request_find_waiting(const struct request *request)
 	struct buffer answer = BUFFER_EMPTY;
 	if (request_is_scoped(request) && (viewer.credential = scope_credential(request)) == NULL)
 		return;
-	const struct waiting_request search = {body->reason,
-	                                       body->takes_queues && versions_current(node) >= FEATURE_CALL_INDEX,
-	                                       viewer.credential != NULL ? sees_workflow : NULL, &viewer};
+	const struct waiting_request search = {
+		body->reason, body->takes_queues && versions_current(node) >= FEATURE_CALL_INDEX,
+		viewer.credential != NULL ? sees_workflow : NULL, &viewer, job_explain_wait};
 	if (!call_index_is_complete(node->machine))
 		request_refuse(request, ERR_BUSY,
 		               "the leader is still indexing the workflows of the previous release; try again");
@@ -497,7 +510,7 @@ void request_explain_instance(const struct request *request)
 	if (!load_instance(request->node, request->message->explain_instance->instance, &running))
 		return;
 	if (running != NULL)
-		node_calls_explain(request->node, running, &json);
+		node_calls_explain(request->node, running, job_explain_wait, &json);
 	else if (!explain_finished(request->node, request->message->explain_instance->instance, &json))
 		return;
 	machine_trim(request->node->machine);

@@ -83,6 +83,7 @@ void status_print(struct node *node, struct buffer *out)
 	cluster_status_comparison(node, out);
 	replica_status_backlog(node, out);
 	calls_status_queues(node, out);
+	jobs_status_waiting(node, out);
 	status_requests(node, out);
 	calls_status_results(node, out);
 	replica_status_raft(node, out);

@@ -254,7 +254,7 @@ static void watch_timeout(struct node *node, const struct call *call)
 	msec timeout = call->process->settings.start_timeout;
 	msec *due = &node->calls->backlog.timeouts_at;
 	if (timeout != 0)
-		*due = msec_earlier(*due, deferred_since(node, call->entry.ready_ms) + timeout);
+		*due = msec_earlier(*due, deferred_since(node, call->process, call->entry.ready_ms) + timeout);
 }
 
 /* Takes the calls of a visit back from the dispatcher. One that an effect is about to withdraw is left to that effect. */

@@ -58,7 +58,8 @@ static inline bool call_is_deferred(const struct call *call)
 }
 bool call_became_ready_in_term(const struct node *node, const struct call *call);
 uint64_t deferred_count(const struct node *node);
-msec deferred_since(const struct node *node, msec ready_ms);                  /* on the dispatcher's clock */
+/* Since when a call of this process has waited, on the dispatcher's clock. */
+msec deferred_since(const struct node *node, const struct definition *process, msec ready_ms);
 msec deferred_earlier_wait(const struct node *node, const struct call *call); /* before this node began to lead */
 /* Loads the first call of the queue. NULL: the queue is empty, or the node has failed. */
 const struct call *deferred_sample(struct node *node, const struct call_queue *queue);

@@ -55,29 +55,10 @@ struct build_route builds_route(struct node *node, const struct call *call)
 	return route;
 }
 
-struct waiting_calls {
-	struct call_id *all;
-	size_t count, capacity;
-};
-
-static void note_waiting(void *context, uint64_t instance, uint32_t ref)
-{
-	struct waiting_calls *calls = context;
-	mem_grow(calls->all, calls->capacity, calls->count + 1);
-	calls->all[calls->count++] = (struct call_id){instance, ref, 0};
-}
-
 static void reroute(struct node *node)
 {
-	struct waiting_calls calls = {0};
 	trials_review(node);
-	dispatch_each_waiting(node->calls->dispatch, note_waiting, &calls);
-	for (size_t i = 0; i < calls.count; i++) {
-		const struct call *call = machine_call(node->machine, calls.all[i].instance, calls.all[i].ref);
-		if (call != NULL)
-			node_calls_review(node, call);
-	}
-	mem_free(calls.all);
+	calls_review_waiting(node);
 }
 
 /* The build of a stopped job that would get the call: that of its instance, or else the one that was promoted last. */

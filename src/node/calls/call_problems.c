@@ -5,6 +5,7 @@
 #include "catalog/tables/problems.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/cluster/problems.h"
+#include "coordinator/state/instances/process_facts.h"
 
 struct group {
 	struct held_calls calls;
@@ -103,6 +104,8 @@ static bool keeps_failing(const struct node *node, const struct call *call)
 static void take_troubled(struct search *search, const struct call *call, size_t count)
 {
 	struct held_calls calls = {.how = HELD_FAILING, .name = name_of(call), .count = count};
+	if (process_is_paused(search->node->machine, call->process))
+		return;
 	if (ref_is_activation(call->ref)) {
 		buffer_clear(&search->why);
 		const char *reason = code_obstacle(call, &search->why);
@@ -124,6 +127,30 @@ static void take_troubled(struct search *search, const struct call *call, size_t
 		return;
 	}
 	count_calls(search, call, calls);
+}
+
+static void take_process(const struct node *node, const struct process_facts *facts, struct problem_list *list)
+{
+	if (facts == NULL || facts->failures == 0 || process_is_paused(node->machine, facts->process))
+		return;
+	bool is_recent = node_time(node) - facts->failed_ms < machine_settings(node->machine)->problem_quiet;
+	rule_failing_process(list, &(struct process_failures){facts->process->name, facts->failures, is_recent,
+	                                                      facts->failed_instance, text_slice(facts->error)});
+}
+
+/* A process that has no calls left cannot succeed again, so its failures are no problem any more. */
+static void find_failing_processes(const struct node *node, struct problem_list *list)
+{
+	for (const struct call_queue *queue = machine_call_queues(node->machine); queue != NULL;
+	     queue = queue->hh.next) {
+		if ((queue->state == CALLS_READY || queue->state == CALLS_BACKOFF) && queue->calls != 0)
+			take_process(node, machine_facts_of(node->machine, queue->process->name), list);
+	}
+	for (const struct process_facts *facts = machine_process_facts(node->machine); facts != NULL;
+	     facts = facts->hh.next) {
+		if (facts->unpaused_waits.size != 0)
+			take_process(node, facts, list);
+	}
 }
 
 void calls_find_problems(struct node *node, struct problem_list *list)
@@ -149,5 +176,6 @@ void calls_find_problems(struct node *node, struct problem_list *list)
 			rule_calls(list, &group->calls);
 		HASH_CLEAR(hh, search.groups[how]);
 	}
+	find_failing_processes(node, list);
 	buffer_finish(&search.why);
 }

@@ -136,12 +136,12 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	rates_load(node, call);
 	struct code_affinity affinity = code_affinity_of(call);
 	struct build_route route = builds_route(node, call);
-	bool paused = route.held || call_is_paused(call) || stops_hold(node, call);
+	bool paused = route.held || call_is_paused(node->machine, call) || stops_hold(node, call);
 	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
 	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
 	                                call_is_of_notice(call),  crashes_company(call), ticket,      deferred_earlier_wait(node, call)};
 	options.group = is_scheduled ? admissions_group(call) : options.group;
-	msec since = ticket != NULL ? deferred_since(node, call->entry.ready_ms) : node->host->clock.now(node->context);
+	msec since = ticket != NULL ? deferred_since(node, call->process, call->entry.ready_ms) : node->host->clock.now(node->context);
 	dispatch_ready(node->calls->dispatch, since, id, call->process, options);
 }
 
@@ -179,7 +179,7 @@ void node_calls_review(struct node *node, const struct call *call)
 	if (!process_is_scheduled(&call->process->settings))
 		dispatch_regroup(dispatch, id.instance, id.ref, route.build);
 	dispatch_pause(dispatch, node->host->clock.now(node->context), id.instance, id.ref,
-	               route.held || call_is_paused(call) || stops_hold(node, call));
+	               route.held || call_is_paused(node->machine, call) || stops_hold(node, call));
 	if (stops_hold(node, call))
 		backlog_exempt(node, call);
 }

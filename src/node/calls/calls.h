@@ -9,6 +9,7 @@
 
 struct allocation;
 struct build;
+struct job;
 
 /* build_routes.c, trials.c and checks.c, on the leader */
 /* What the workers in a task of a build are doing. */
@@ -63,6 +64,10 @@ const struct dispatch *calls_dispatcher(const struct node *node); /* for metrics
 /* dispatch_backlogs, with the deferred calls. */
 void calls_backlogs(const struct node *node, void (*each)(void *context, const void *group, size_t calls),
                     void *context);
+/* Visits the calls that `calls_waiting` counts, in several parts for each process. `waited` is the longest wait among those
+ * that are not paused, as far as the leader has loaded them. */
+typedef void calls_wait_visitor(void *context, struct slice process, uint64_t calls, msec waited);
+void calls_each_wait(const struct node *node, calls_wait_visitor *each, void *context);
 void calls_status_queues(const struct node *node, struct buffer *out);
 void calls_status_results(const struct node *node, struct buffer *out);
 void calls_status_unserved(const struct node *node, struct buffer *out);
@@ -74,6 +79,7 @@ void calls_task_changed(struct node *node, uint64_t job_id);
 void calls_create(struct node *node, const struct node_config *config);
 void calls_destroy(struct node *node);
 void calls_registered(struct node *node); /* definitions have been added */
+void calls_process_pause_changed(struct node *node);
 void calls_withdraw(struct node *node, uint64_t instance, uint32_t ref);
 void calls_results_applied(struct node *node, uint64_t instance);
 /* The next timer must be looked up again. `may_propose`: no COMMAND_TIMERS is pending any more. */
@@ -98,8 +104,12 @@ void node_calls_cancel_warning(const struct node *node, const struct running *ru
 void node_calls_start_warning(const struct node *node, const struct definition *workflow, struct buffer *out);
 
 /* explain.c */
+/* Appends why the job of a step has not started, unless `why` is NULL. Returns the reason that a call without a job would
+ * give in its place, or NULL. The jobs part has this function. */
+typedef const char *job_explainer(const struct node *node, const struct job *job, struct buffer *why);
 /* Appends the payload of the response to ExplainInstance. `running` is NULL for a finished instance. */
-void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out);
+void node_calls_explain(const struct node *node, const struct running *running, job_explainer *explain_job,
+                        struct buffer *out);
 
 /* find_waiting.c */
 #define WAITING_FOUND_MAX 1000000
@@ -108,6 +118,7 @@ struct waiting_request {
 	bool takes_queues;                                        /* see FindWaiting */
 	bool (*sees)(const void *context, struct slice workflow); /* NULL: the client sees all */
 	const void *context;
+	job_explainer *explain_job;
 };
 /* Dispatches what can start, because a limit that an attempt has just left would not show as the reason of the calls behind
  * it. Returns false if the reasons are not known yet. */

@@ -37,6 +37,39 @@ void calls_registered(struct node *node)
 		backlog_limits_changed(node);
 }
 
+struct waiting_calls {
+	struct call_id *all;
+	size_t count, capacity;
+};
+
+static void note_waiting(void *context, uint64_t instance, uint32_t ref)
+{
+	struct waiting_calls *calls = context;
+	mem_grow(calls->all, calls->capacity, calls->count + 1);
+	calls->all[calls->count++] = (struct call_id){instance, ref, 0};
+}
+
+void calls_review_waiting(struct node *node)
+{
+	struct waiting_calls calls = {0};
+	dispatch_each_waiting(node->calls->dispatch, note_waiting, &calls);
+	for (size_t i = 0; i < calls.count; i++) {
+		const struct call *call = machine_call(node->machine, calls.all[i].instance, calls.all[i].ref);
+		if (call != NULL)
+			node_calls_review(node, call);
+	}
+	mem_free(calls.all);
+}
+
+/* The deferred calls wait behind those that the dispatcher has, so only their start_timeout needs a new look. */
+void calls_process_pause_changed(struct node *node)
+{
+	if (!node->leader || !node->ready)
+		return;
+	calls_review_waiting(node);
+	node->calls->backlog.timeouts_at = 0;
+}
+
 void calls_create(struct node *node, const struct node_config *config)
 {
 	struct calls *calls = mem_zero(sizeof *calls);

@@ -31,9 +31,10 @@ uint64_t deferred_count(const struct node *node)
 	return count;
 }
 
-/* A new leader begins the start_timeout again. */
-msec deferred_since(const struct node *node, msec ready_ms)
+/* A new leader begins the start_timeout again, and so does resuming the process. */
+msec deferred_since(const struct node *node, const struct definition *process, msec ready_ms)
 {
+	ready_ms = process_unpaused_since(node->machine, process, ready_ms);
 	msec now = node->host->clock.now(node->context);
 	msec waited = msec_earlier(node_time(node) - ready_ms, now - node->calls->sites.leading_since);
 	return waited > 0 ? now - waited : now;
@@ -44,7 +45,7 @@ msec deferred_earlier_wait(const struct node *node, const struct call *call)
 	if (call->state != CALL_READY || call->entry.ready_ms == 0 || call_became_ready_in_term(node, call))
 		return 0;
 	msec led = node->host->clock.now(node->context) - node->calls->sites.leading_since;
-	msec waited = node_time(node) - call->entry.ready_ms;
+	msec waited = node_time(node) - process_unpaused_since(node->machine, call->process, call->entry.ready_ms);
 	return waited > led ? waited - led : 0;
 }
 
@@ -82,7 +83,8 @@ static bool expire_row(void *context, const struct catalog_call_entry *row)
 	if (call != NULL && call->offered)
 		return true;
 	msec now = node->host->clock.now(node->context);
-	msec due = deferred_since(node, row->ready_ms) + search->queue->process->settings.start_timeout;
+	const struct definition *process = search->queue->process;
+	msec due = deferred_since(node, process, row->ready_ms) + process->settings.start_timeout;
 	if (due > now || search->expired == EXPIRE_AT_ONCE) {
 		msec *next = &node->calls->backlog.timeouts_at;
 		*next = msec_earlier(*next, due > now + EXPIRE_PAUSE_MS ? due : now + EXPIRE_PAUSE_MS);
@@ -117,7 +119,7 @@ void deferred_expire(struct node *node)
 	for (; queue != NULL && code >= 0 && !node->failed; queue = queue->hh.next) {
 		search.queue = queue;
 		if (queue->state == CALLS_READY && queue->process->settings.start_timeout != 0 &&
-		    queue->calls > queue->offered)
+		    queue->calls > queue->offered && !process_is_paused(node->machine, queue->process))
 			code = catalog_calls_by_age(node->catalog, queue->id, expire_row, &search);
 	}
 	calls_catalog_ok(node, code);

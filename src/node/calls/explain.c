@@ -3,6 +3,7 @@
 #include "node/calls/internal.h"
 
 #include "base/json_writer.h"
+#include "base/utf8.h"
 #include "coordinator/limit_value.h"
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/jobs/jobs.h"
@@ -10,6 +11,7 @@
 #include <inttypes.h>
 
 #define EXPLAINED_MAX 10000 /* calls in one response */
+#define JOB_REASONS_MAX 400 /* bytes for each of them */
 
 /* Returns false unless a node would take the process if it had no sandbox or image. */
 static bool explain_isolation(const struct node *node, const struct definition *process, struct buffer *message)
@@ -78,6 +80,17 @@ static const char *explain_hold(const struct call *call, struct buffer *message)
 	return "stopping";
 }
 
+/* Returns false if neither the call's instance nor its process is paused. */
+static bool explain_pause(const struct node *node, const struct call *call, struct buffer *message)
+{
+	bool by_process = process_is_paused(node->machine, call->process);
+	if (call->owner->paused)
+		buffer_format(message, "the workflow is paused%s", by_process ? ", and " : "");
+	if (by_process)
+		buffer_format(message, "the process %.*s is paused", SLICE_ARGS(call->process->name));
+	return call->owner->paused || by_process;
+}
+
 static enum dispatch_obstacle queue_obstacle(const struct node *node, const struct call *call)
 {
 	if (process_is_scheduled(&call->process->settings))
@@ -143,10 +156,8 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		              call->node != NULL ? call->node->data : "its node");
 		return "unreachable";
 	}
-	if (call->owner->paused) {
-		buffer_append_string(message, "the workflow is paused");
+	if (explain_pause(node, call, message))
 		return "paused";
-	}
 	if (!for_queue && stops_hold_retry(node, call)) {
 		buffer_append_string(message, "exit_when_stuck (exitWhenStuck) holds the retry: waiting for the last "
 		                              "attempt to end, or for its worker to exit");
@@ -238,19 +249,29 @@ static const char *explain_call(const struct node *node, const struct call *call
 	const struct job *job = machine_job_of(node->machine, call);
 	if (job == NULL)
 		return explain_dispatch(node, call, false, message);
-	if (call->owner->paused && job->live == 0) {
-		buffer_append_string(message, "the workflow is paused");
+	if (job->live == 0 && explain_pause(node, call, message))
 		return "paused";
-	}
-	if (call->started_ms != 0)
+	if (call->state == CALL_RUNNING && call->started_ms != 0)
 		return NULL;
 	if (job->live == 0 && stops_hold(node, call))
 		return explain_hold(call, message);
 	const char *secrets = secrets_explain_call(node, call, message);
 	if (secrets != NULL)
 		return secrets;
-	buffer_format(message, "job %" PRIu64 " has not started; see clusterctl job status %" PRIu64, job->id, job->id);
+	buffer_format(message, "job %" PRIu64 " has not started", job->id);
 	return "job";
+}
+
+/* Completes the reason "job". Returns its cause, or NULL. */
+static const char *explain_job_of(const struct node *node, const struct call *call, job_explainer *explain_job,
+                                  struct buffer *message)
+{
+	struct buffer why = BUFFER_EMPTY;
+	const char *cause = explain_job(node, machine_job_of(node->machine, call), &why);
+	if (why.size != 0)
+		buffer_format(message, ": %.*s", SLICE_ARGS(utf8_cut(buffer_slice(&why), JOB_REASONS_MAX)));
+	buffer_finish(&why);
+	return cause;
 }
 
 const char *explain_queue(const struct node *node, const struct call *call)
@@ -263,7 +284,7 @@ const char *explain_queue(const struct node *node, const struct call *call)
 	return reason;
 }
 
-bool node_calls_wait_for(const struct node *node, const struct running *running, const char *reason)
+bool node_calls_wait_for(const struct node *node, const struct running *running, const struct waiting_request *request)
 {
 	struct buffer message = BUFFER_EMPTY;
 	bool found = false;
@@ -271,13 +292,16 @@ bool node_calls_wait_for(const struct node *node, const struct running *running,
 		buffer_clear(&message);
 		bool is_open_step = call->kind == INSTANCE_CALL_PROCESS && call->state < CALL_DONE;
 		const char *own = is_open_step ? explain_call(node, call, &message) : NULL;
-		found = own != NULL && strcmp(own, reason) == 0;
+		if (own != NULL && strcmp(own, "job") == 0 && strcmp(own, request->reason) != 0)
+			own = request->explain_job(node, machine_job_of(node->machine, call), NULL);
+		found = own != NULL && strcmp(own, request->reason) == 0;
 	}
 	buffer_finish(&message);
 	return found;
 }
 
-void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out)
+void node_calls_explain(const struct node *node, const struct running *running, job_explainer *explain_job,
+                        struct buffer *out)
 {
 	struct json_writer json = {.out = out};
 	struct buffer message = BUFFER_EMPTY;
@@ -292,6 +316,10 @@ void node_calls_explain(const struct node *node, const struct running *running, 
 		json_begin_object(&json, NULL);
 		json_write_uint(&json, "ref", ref_is_activation(call->ref) ? 0 : call->ref);
 		json_write_string(&json, "reason", reason);
+		const char *cause = strcmp(reason, "job") == 0 ? explain_job_of(node, call, explain_job, &message)
+		                                               : NULL;
+		if (cause != NULL)
+			json_write_string(&json, "cause", cause);
 		json_write_slice(&json, "message", buffer_slice(&message));
 		json_end_object(&json);
 		count++;

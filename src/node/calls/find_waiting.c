@@ -115,7 +115,7 @@ static void list_loaded(struct search *search, struct json_writer *json, bool al
 	for (const struct running *running = machine_loaded(node->machine); running != NULL;
 	     running = running->hh.next) {
 		if ((all || is_offered_or_active(running)) && is_visible(search, running->workflow->name) &&
-		    node_calls_wait_for(node, running, search->request->reason) == waits) {
+		    node_calls_wait_for(node, running, search->request) == waits) {
 			json_write_uint(json, NULL, running->id);
 			search->found++;
 		}

@@ -137,6 +137,9 @@ msec node_calls_next_start(const struct node *node);
 void node_calls_note(struct node *node, struct site *site, struct call_id call, bool after_refusal);
 void node_calls_stop_at(struct node *node, const struct site *site, struct call_id call);
 
+/* calls_turn.c: node_calls_review for each call that waits in the dispatcher. */
+void calls_review_waiting(struct node *node);
+
 /* rates.c: reads the recent starts that count against the rate of this call, unless the dispatcher has them. */
 void rates_load(struct node *node, const struct call *call);
 
@@ -146,8 +149,8 @@ const char *explain_unserved(const struct node *node, const struct call *call, s
 const char *explain_queue(const struct node *node, const struct call *call);
 /* Whether a call of that queue that is at a limit reports the limit instead of this reason. */
 bool explain_prefers_limit(const struct node *node, const struct call *call, const char *reason);
-/* Whether node_calls_explain would give this reason for one of the steps or for the function. */
-bool node_calls_wait_for(const struct node *node, const struct running *running, const char *reason);
+/* Whether node_calls_explain would give this reason or cause for one of the steps or for the function. */
+bool node_calls_wait_for(const struct node *node, const struct running *running, const struct waiting_request *request);
 
 /* result_room.c */
 void result_room_note(struct node *node, size_t size); /* takes the size of a step's arguments or result */

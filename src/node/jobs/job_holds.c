@@ -1,7 +1,8 @@
 /* Decides whether the scheduler may place the tasks of a job. It may not while the job lacks a secret, or while the
- * workflow whose step it runs is paused or must delay its cleanup. A task that was placed just before the pause still starts. */
+ * step that it runs is paused or is a cleanup that must wait. A task that was placed just before the pause still starts. */
 #include "node/jobs/placing_internal.h"
 
+#include "coordinator/state/instances/paused_processes.h"
 #include "node/calls/calls.h"
 
 bool job_is_paused_step(const struct node *node, const struct job *job)
@@ -9,6 +10,8 @@ bool job_is_paused_step(const struct node *node, const struct job *job)
 	struct catalog_instance row;
 	if (job->call.of.ref == 0)
 		return false;
+	if (job_process_is_paused(node->machine, job) == 1)
+		return true;
 	const struct running *running = machine_find(node->machine, job->call.of.instance);
 	if (running != NULL)
 		return running->paused;
@@ -27,6 +30,15 @@ void job_review_hold(struct node *node, const struct job *job)
 	scheduler_job_hold(node->placing->scheduler, job->id,
 	                   job_lacks_secrets(node, job) || job_is_paused_step(node, job) ||
 	                           job_is_held_cleanup(node, job) || job_order_holds(node, job));
+}
+
+void placing_process_pause_changed(struct node *node)
+{
+	const struct job *job = node->placing->leading ? machine_jobs(node->machine) : NULL;
+	for (; job != NULL; job = job->hh.next) {
+		if (job->call.of.ref != 0)
+			job_review_hold(node, job);
+	}
 }
 
 void placing_pause_changed(struct node *node, uint64_t instance)

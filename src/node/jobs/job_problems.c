@@ -362,6 +362,7 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 			code = look_at_backups(node, job, list);
 	}
 	table_finish(&examined);
+	job_waits_find_problems(node, list);
 	if (code == 0)
 		code = volume_stamps_find_problems(node, list);
 	if (code == 0)

@@ -9,6 +9,12 @@
 /* job_problems.c, on the leader. Failures count from `since` on. Returns the code of the catalog. */
 int jobs_find_problems(struct node *node, msec since, struct problem_list *list);
 
+/* job_waits.c */
+/* A job_explainer of calls.h. */
+const char *job_explain_wait(const struct node *node, const struct job *job, struct buffer *why);
+void jobs_status_waiting(const struct node *node, struct buffer *out);
+void job_waits_find_problems(const struct node *node, struct problem_list *list); /* after job_unplaceable */
+
 /* job_secrets.c */
 void placing_secrets_changed(struct node *node);
 
@@ -27,6 +33,7 @@ void placing_peer_down(struct node *node, uint64_t member);
 void placing_member_changed(struct node *node, uint64_t member);
 void placing_registered(struct node *node); /* definitions have been added */
 void placing_pause_changed(struct node *node, uint64_t instance);
+void placing_process_pause_changed(struct node *node);
 void placing_effect(struct node *node, const struct effect *effect);
 void templates_effect(struct node *node, const struct effect *effect); /* takes effects of all kinds */
 void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports,

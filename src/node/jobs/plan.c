@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/instances/paused_processes.h"
 #include "coordinator/state/projects/changes.h"
 #include "lang/parser.h"
 #include "node/calls/calls.h"
@@ -309,7 +310,8 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 	}
 	if (reason == NULL && waiting > 0 && job_is_paused_step(node, job)) {
 		reason = "paused";
-		buffer_append_string(why, "its workflow is paused");
+		bool by_process = job_process_is_paused(node->machine, job) == 1;
+		buffer_append_string(why, by_process ? "the process of its step is paused" : "its workflow is paused");
 	}
 	if (reason == NULL && waiting > 0 && job_is_held_cleanup(node, job)) {
 		reason = "stopping";

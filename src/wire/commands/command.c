@@ -194,6 +194,7 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_RETRY] = CLUSTERD__LOG__ENTRY__COMMAND_RETRY,
 	[COMMAND_FORK] = CLUSTERD__LOG__ENTRY__COMMAND_FORK,
 	[COMMAND_QUEUE_LIMIT] = CLUSTERD__LOG__ENTRY__COMMAND_QUEUE_LIMIT,
+	[COMMAND_PAUSE_PROCESS] = CLUSTERD__LOG__ENTRY__COMMAND_PAUSE_PROCESS,
 	[COMMAND_PROBLEMS] = CLUSTERD__LOG__ENTRY__COMMAND_PROBLEMS,
 	[COMMAND_SIGNAL] = CLUSTERD__LOG__ENTRY__COMMAND_SIGNAL,
 	[COMMAND_CONTROL] = CLUSTERD__LOG__ENTRY__COMMAND_CONTROL,
@@ -250,23 +251,28 @@ static void encode_parts(const struct command *command, struct arena *arena, Clu
 	}
 }
 
+static void encode_common(const struct command *command, struct arena *scratch, Clusterd__Log__Entry *entry)
+{
+	entry->machine_version = command->machine_version;
+	entry->stamp = command->stamp;
+	entry->session = command->session;
+	entry->sequence = command->sequence;
+	entry->answered_below = command->answered_below;
+	entry->idempotency_key = to_bytes(command->idempotency_key);
+	entry->fingerprint = to_bytes(command->fingerprint);
+	entry->wants_reply = command->envelope.wants_reply;
+	entry->redeliver = command->envelope.redeliver;
+	entry->traceparent = to_bytes(command->envelope.traceparent);
+	entry->scope = to_bytes(command->scope);
+	if (command->audit.action.size != 0)
+		entry->audit = command_audit_encode(&command->audit, scratch);
+}
+
 void command_encode(const struct command *command, struct arena *scratch, struct buffer *out)
 {
 	struct encoder encoder = {.arena = scratch, .entry = CLUSTERD__LOG__ENTRY__INIT};
 	encode_parts(command, scratch, &encoder.entry);
-	encoder.entry.machine_version = command->machine_version;
-	encoder.entry.stamp = command->stamp;
-	encoder.entry.session = command->session;
-	encoder.entry.sequence = command->sequence;
-	encoder.entry.answered_below = command->answered_below;
-	encoder.entry.idempotency_key = to_bytes(command->idempotency_key);
-	encoder.entry.fingerprint = to_bytes(command->fingerprint);
-	encoder.entry.wants_reply = command->envelope.wants_reply;
-	encoder.entry.redeliver = command->envelope.redeliver;
-	encoder.entry.traceparent = to_bytes(command->envelope.traceparent);
-	encoder.entry.scope = to_bytes(command->scope);
-	if (command->audit.action.size != 0)
-		encoder.entry.audit = command_audit_encode(&command->audit, scratch);
+	encode_common(command, scratch, &encoder.entry);
 	encoder.entry.command_case = cases[command->kind];
 	switch (command->kind) {
 	case COMMAND_REGISTER:
@@ -285,6 +291,7 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 		break;
 	case COMMAND_FORK:
 	case COMMAND_QUEUE_LIMIT:
+	case COMMAND_PAUSE_PROCESS:
 		command_instances_encode(command, scratch, &encoder.entry);
 		break;
 	case COMMAND_PROBLEMS:

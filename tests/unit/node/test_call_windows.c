@@ -257,6 +257,52 @@ static void start_timeout_applies_outside_the_window(void **state)
 	assert_int_equal(node_fixture_status(&fixture, "calls_waiting"), 0);
 }
 
+static void set_paused(const char *process, bool paused)
+{
+	apply((struct command){.kind = COMMAND_PAUSE_PROCESS, .pause_process = {slice_of(process), paused}});
+	node_fixture_pass(&fixture, 100);
+}
+
+static void a_paused_process_holds_all_its_versions_and_no_other(void **state)
+{
+	(void)state;
+	start_many("DoLoose", 20);
+	define(FLOW("Loose", "concurrency = 8  limit_by = who"));
+	serve("Loose", 1);
+	set_paused("Loose", true);
+	start("DoLoose", 999, 999, 1);
+	assert_int_equal(finish_first(), 1);
+	assert_int_equal(fixture.call_count, 0);
+	restart();
+	serve("Loose", 1);
+	assert_int_equal(fixture.call_count, 0);
+	assert_int_equal(waiting_for("paused"), MANY);
+	assert_int_equal(node_fixture_status(&fixture, "calls_waiting"), MANY);
+	expect_loaded_at_most(CACHED);
+	node_fixture_offer(&fixture, WORKER + 1, "Plain", 1);
+	start("DoPlain", 777, 0, -1);
+	assert_int_equal(finish_first(), 777);
+	set_paused("Loose", false);
+	assert_int_equal(finish_first(), 999);
+	for (int n = 2; n <= MANY; n++)
+		finish_first();
+	assert_int_equal(node_fixture_status(&fixture, "calls_waiting"), 0);
+}
+
+static void resuming_a_process_restarts_its_start_timeout(void **state)
+{
+	(void)state;
+	start_many("DoHasty", 1);
+	set_paused("Hasty", true);
+	node_fixture_pass(&fixture, 20000);
+	set_paused("Hasty", false);
+	node_fixture_pass(&fixture, 9000);
+	assert_int_equal(node_fixture_status(&fixture, "calls_waiting"), MANY);
+	node_fixture_pass(&fixture, 1000);
+	node_fixture_pass(&fixture, 100);
+	assert_int_equal(node_fixture_status(&fixture, "calls_waiting"), 0);
+}
+
 static void reasons_are_unknown_until_a_new_leader_has_taken_over(void **state)
 {
 	(void)state;
@@ -284,6 +330,8 @@ int main(void)
 		TEST(a_new_limit_by_applies_to_the_whole_backlog),
 		TEST(paused_instances_hide_no_other),
 		TEST(start_timeout_applies_outside_the_window),
+		TEST(a_paused_process_holds_all_its_versions_and_no_other),
+		TEST(resuming_a_process_restarts_its_start_timeout),
 	};
 	window = 10000;
 	int failed = cmocka_run_group_tests_name("all in memory", tests, NULL, NULL);

@@ -56,6 +56,23 @@ static void problems_come_back(void **state)
 	arena_finish(&arena);
 }
 
+static void the_pause_of_a_process_comes_back(void **state)
+{
+	(void)state;
+	struct arena arena = {0};
+	struct buffer body = BUFFER_EMPTY;
+	struct command command = command_of(COMMAND_PAUSE_PROCESS);
+	command.pause_process.name = SLICE("Send");
+	command.pause_process.paused = true;
+	struct command back = there_and_back(&command, &arena);
+	assert_true(slice_is(back.pause_process.name, "Send") && back.pause_process.paused);
+	command.pause_process.name = SLICE("");
+	command_encode(&command, &arena, &body);
+	assert_int_equal(command_decode(buffer_slice(&body), &arena, &back, NULL), ERR_CORRUPT);
+	buffer_finish(&body);
+	arena_finish(&arena);
+}
+
 static void a_fork_and_a_queue_limit_come_back(void **state)
 {
 	(void)state;
@@ -480,6 +497,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(problems_come_back),
 		cmocka_unit_test(a_fork_and_a_queue_limit_come_back),
+		cmocka_unit_test(the_pause_of_a_process_comes_back),
 		cmocka_unit_test(a_command_without_content_comes_back),
 		cmocka_unit_test(a_start_comes_back_byte_for_byte),
 		cmocka_unit_test(results_come_back_in_order),

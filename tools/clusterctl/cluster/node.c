@@ -112,8 +112,8 @@ static int follow_members(struct context *context, const struct arguments *argum
 static void print_status_summary(struct context *context, struct slice status)
 {
 	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
-	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved",
-	                                    "last_plaintext_client", "version", "member_versions", "extension_store_damaged"};
+	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "tasks_waiting", "problem",
+	                                    "unserved", "last_plaintext_client", "version", "member_versions", "extension_store_damaged"};
 	struct buffer summary = BUFFER_EMPTY;
 	struct json_writer json = {.out = &summary};
 	json_begin_object(&json, NULL);

@@ -41,6 +41,8 @@ int run_workflow_simulate(struct context *context, const struct arguments *argum
 int run_retry(struct context *context, const struct arguments *arguments);
 int run_fork(struct context *context, const struct arguments *arguments);
 int run_workflow_count(struct context *context, const struct arguments *arguments);
+int run_process_pause(struct context *context, const struct arguments *arguments);
+int run_process_resume(struct context *context, const struct arguments *arguments);
 int run_queue_limit(struct context *context, const struct arguments *arguments);
 int run_queue_reset(struct context *context, const struct arguments *arguments);
 int run_queue_list(struct context *context, const struct arguments *arguments);

@@ -167,13 +167,6 @@ int run_workflow_graph(struct context *context, const struct arguments *argument
 	return code;
 }
 
-int run_process_list(struct context *context, const struct arguments *arguments)
-{
-	if (flag_given(arguments, "--all"))
-		return print_query(context, DEFINITION_VERSIONS " ORDER BY name, version", NULL, 0);
-	return print_query(context, DEFINITION_LISTING " ORDER BY name", NULL, 0);
-}
-
 static int inspect_instance(struct context *context, uint64_t id, const char *step)
 {
 	Clusterd__Wire__Inspect what = CLUSTERD__WIRE__INSPECT__INIT;

@@ -10,7 +10,8 @@
 #include <unistd.h>
 
 #define PAGE_SIZE 250
-#define PROGRESS_MS 2000 /* between lines of progress, unless they go to a terminal */
+#define INDEPENDENT_PAGE_SIZE 2000 /* A pause has to outrun the dispatcher, which goes on between the pages. */
+#define PROGRESS_MS 2000           /* between lines of progress, unless they go to a terminal */
 
 struct run {
 	struct context *context;
@@ -259,13 +260,14 @@ static bool none_is_awaited(struct context *context, const struct instance_filte
 
 static int act_on_page(struct run *run, struct instance_filter *page, struct slice rows)
 {
-	uint64_t ids[PAGE_SIZE];
-	struct sent_request *sent[PAGE_SIZE];
+	uint64_t ids[INDEPENDENT_PAGE_SIZE];
+	struct sent_request *sent[INDEPENDENT_PAGE_SIZE];
 	size_t size = 0;
 	int code = 0;
-	for (struct slice row = {0}; size < PAGE_SIZE && json_step(rows, &row);)
+	for (struct slice row = {0}; size < page->limit && json_step(rows, &row);)
 		ids[size++] = (uint64_t)cell_number(row, 0);
-	bool together = run->action->ends && size > 1 && none_is_awaited(run->context, page, ids[size - 1]);
+	bool together = run->action->is_independent ||
+	                (run->action->ends && size > 1 && none_is_awaited(run->context, page, ids[size - 1]));
 	run->next_match = 0;
 	for (size_t i = 0; i < size && together; i++)
 		sent[i] = send_action(run, ids[i]);
@@ -284,7 +286,7 @@ static int act_in_order(struct run *run, enum action_pass pass)
 	struct instance_filter page = action_filter_of_pass(&run->filter, pass);
 	int code = 0;
 	page.form = LIST_OLDEST_FIRST;
-	page.limit = PAGE_SIZE;
+	page.limit = run->action->is_independent ? INDEPENDENT_PAGE_SIZE : PAGE_SIZE;
 	for (bool more = run->total > 0; more && code == 0;) {
 		struct reply reply;
 		if ((code = ask_instances(run->context, &page, "id", &reply)) != 0)

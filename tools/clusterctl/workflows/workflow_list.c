@@ -62,7 +62,9 @@ static bool ask_holdup(struct context *context, uint64_t id, struct buffer *reas
 	if (!ask_reasons(context, id, &reply))
 		return false;
 	JSON_EACH (call, json_get(reply.payload, "calls")) {
-		if (is_holdup(json_get_text(call, "reason", reason)))
+		struct slice cause;
+		if (is_holdup(json_get_text(call, json_member(call, SLICE("cause"), &cause) ? "cause" : "reason",
+		                            reason)))
 			break;
 		buffer_clear(reason);
 	}

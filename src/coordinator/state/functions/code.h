@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_COORDINATOR_STATE_CODE_H
 #define CLUSTERD_COORDINATOR_STATE_CODE_H
 
+#include "coordinator/state/instances/paused_processes.h"
 #include "coordinator/state/machine.h"
 
 /* Activations are numbered from here on, so that they take no references from operations. */
@@ -20,9 +21,14 @@ static inline uint64_t worker_hint(uint64_t id)
 }
 
 /* A run that its worker has begun cannot be held back any more. */
-static inline bool call_is_paused(const struct call *call)
+static inline bool call_is_paused_by_instance(const struct call *call)
 {
 	return call->owner->paused && (call->process == NULL || call->process->duty != DUTY_STARTED);
+}
+
+static inline bool call_is_paused(const struct machine *machine, const struct call *call)
+{
+	return call_is_paused_by_instance(call) || process_is_paused(machine, call->process);
 }
 
 /* Whether the function has said that this step is part of a cleanup, or has been cancelled, so that it may be. */

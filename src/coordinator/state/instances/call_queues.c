@@ -9,6 +9,7 @@
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/call_limits.h"
+#include "coordinator/state/instances/process_facts.h"
 #include "coordinator/state/jobs/internal.h"
 
 #include <assert.h>
@@ -157,7 +158,8 @@ static enum call_queue_state state_of(const struct machine *machine, const struc
 		return CALLS_ACTIVE;
 	if (call->state == CALL_BACKOFF)
 		return CALLS_BACKOFF;
-	return call_is_paused(call) || code_call_awaits_answer(call) ? CALLS_HELD : CALLS_READY;
+	/* The pause of a process moves no call, because resuming it would have to load them all. */
+	return call_is_paused_by_instance(call) || code_call_awaits_answer(call) ? CALLS_HELD : CALLS_READY;
 }
 
 /* Everything by which node/calls/call_problems.c tells calls apart, other than the time. */
@@ -289,6 +291,7 @@ static void sort_call(struct machine *machine, struct call *call, bool is_new)
 	struct call_entry *entry = &call->entry;
 	uint64_t lane;
 	cache_count_call(machine, call);
+	process_facts_call_changed(machine, call);
 	if (!is_open_step(call))
 		return;
 	struct call_queue *queue = queue_of(machine, call, &lane);
@@ -353,6 +356,7 @@ int call_queues_attach(struct machine *machine, struct running *running)
 void call_queues_detach(struct machine *machine, struct call *call)
 {
 	struct call_entry *entry = &call->entry;
+	process_facts_call_gone(call);
 	if (entry->changed)
 		TAILQ_REMOVE(&machine->queues.changed, call, entry.changed_link);
 	if (entry->moved)

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "catalog/tables/replay.h"
 #include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/instances/process_facts.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/chunks.h"
 #include "coordinator/state/cluster/file_owners.h"
@@ -37,12 +38,12 @@ int call_ready(struct machine *machine, struct call *call)
 	int code = is_step ? files_give(machine, call->owner->id, call->process->name, text_slice(call->args)) : 0;
 	if (code != 0)
 		return code;
+	call_became_ready(machine, call);
 	if (call->process->settings.job != NULL && !call->owner->paused)
 		return job_call_begin(machine, call);
 	call->state = CALL_READY;
 	call->due_ms = 0;
 	call_dirty(machine, call);
-	call_became_ready(machine, call);
 	effect_add(machine, EFFECT_CALL_READY, call->owner->id)->ref = call->ref;
 	return 0;
 }
@@ -355,8 +356,11 @@ static int take_returned(struct machine *machine, struct running *running, const
 	call_over(machine, running->id, returned->ref, returned->attempt);
 	if (call == NULL || call->state >= CALL_DONE || call->kind != INSTANCE_CALL_PROCESS)
 		return 0;
+	if (returned->failed && !failure_counts(call, returned))
+		return 0;
+	process_facts_attempt_ended(machine, call, returned);
 	if (returned->failed)
-		return failure_counts(call, returned) ? call_failed(machine, call, returned) : 0;
+		return call_failed(machine, call, returned);
 	int superseded = chunks_supersede(machine, call, returned->attempt);
 	if (superseded != 0)
 		return superseded < 0 ? superseded : 0;
@@ -540,6 +544,9 @@ static int fire(struct machine *machine, const struct catalog_timer *timer, stru
 			return catalog_failed(machine, call_ready(machine, call), error);
 		assert(call_has_job(call) && call->state == CALL_RUNNING);
 		call->due_ms = 0;
+		call_dirty(machine, call);
+		if (call->started_ms == 0 && process_is_paused(machine, call->process))
+			return 0; /* Resuming the process restarts the start_timeout. */
 		return job_call_expired(machine, call, error);
 	}
 	assert(call->state == CALL_RUNNING);

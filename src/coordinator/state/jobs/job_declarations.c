@@ -359,7 +359,8 @@ static void warn_of_changes(const struct build *build, const struct build_declar
 	}
 }
 
-static void print_response(const struct build *build, const struct build_declaration *declaration, struct buffer *out)
+static void print_response(const struct machine *machine, const struct build *build,
+                           const struct build_declaration *declaration, struct buffer *out)
 {
 	struct buffer warnings = BUFFER_EMPTY;
 	struct json_writer json = {.out = out};
@@ -375,6 +376,9 @@ static void print_response(const struct build *build, const struct build_declara
 		json_write_slice(&json, "signature", name->declared->signature);
 		json_write_bool(&json, "is_new", false);
 		json_end_object(&json);
+		if (build->promoted == 0)
+			rate_warn(machine, registry_find(machine->registry, name->declared->name, 0), name->declared,
+			          &warnings);
 	}
 	json_end_array(&json);
 	if (build->promoted != 0)
@@ -401,7 +405,7 @@ int build_check_declaration(const struct machine *machine, const struct build *b
 	else if (!same)
 		code = check_owners(machine, build, declaration, error);
 	if (code == 0) {
-		print_response(build, declaration, out);
+		print_response(machine, build, declaration, out);
 		*ret_is_new = build->promoted == 0 && !same;
 	}
 	build_declaration_destroy(declaration);

@@ -32,7 +32,7 @@ static int admit(struct machine *machine, const struct command_assignment *admit
 {
 	struct call *call = machine_call(machine, admitted->instance, admitted->ref);
 	bool waits = awaits_admission(machine, call);
-	if (waits && admitted->attempt > call->attempt && !call_is_paused(call) && !call_is_unwanted(call))
+	if (waits && admitted->attempt > call->attempt && !call_is_paused(machine, call) && !call_is_unwanted(call))
 		return create_job(machine, call, admitted->attempt);
 	const struct job *job = call != NULL ? machine_job_of(machine, call) : NULL;
 	if (job == NULL || job->call.attempt != admitted->attempt)

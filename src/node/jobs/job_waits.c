@@ -1,0 +1,96 @@
+/* Describes the batch jobs that have not started, as node/calls does for the calls in its queues: why they wait, how many
+ * tasks do and for how long, and when that is a problem. Such a job may run a step of a workflow. */
+#include "node/jobs/placing_internal.h"
+
+#include "coordinator/problems/rules.h"
+#include "coordinator/state/instances/process_facts.h"
+
+static bool is_unstarted(const struct job *job)
+{
+	return job_kind(job) == JOB_BATCH && job->state == JOB_PENDING && job->started_ms == 0 &&
+	       !job_is_workflow_run(job);
+}
+
+/* NULL for a plain job, and for a step that a new leader has yet to load. */
+static const struct call *call_of(const struct node *node, const struct job *job)
+{
+	return machine_call(node->machine, job->call.of.instance, (uint32_t)job->call.of.ref);
+}
+
+static void append_reasons(const struct node *node, const struct job *job, struct buffer *out)
+{
+	struct buffer why = BUFFER_EMPTY;
+	plan_why(node, job, &why);
+	if (why.size == 0)
+		buffer_append_string(&why, "a node is starting its task");
+	buffer_append_in_one_line(out, buffer_slice(&why));
+	buffer_finish(&why);
+}
+
+const char *job_explain_wait(const struct node *node, const struct job *job, struct buffer *why)
+{
+	if (!node->placing->leading)
+		return NULL;
+	if (why != NULL)
+		append_reasons(node, job, why);
+	if (job->live == 0 && machine_settings(node->machine)->paused)
+		return "paused";
+	if (scheduler_without_room(node->placing->scheduler, job->id) == 0)
+		return NULL;
+	return scheduler_is_stuck(node->placing->scheduler, job->id) ? "no_node" : "capacity";
+}
+
+void jobs_status_waiting(const struct node *node, struct buffer *out)
+{
+	status_number(out, "tasks_waiting",
+	              node->placing->leading ? scheduler_waiting(node->placing->scheduler, 0) : 0);
+}
+
+/* Jobs are in the order of their submission. The waits of steps are measured with their processes. */
+msec node_longest_job_wait(const struct node *node)
+{
+	const struct job *job = node->placing->leading && node->ready ? machine_jobs(node->machine) : NULL;
+	while (job != NULL && (job->call.of.ref != 0 || !is_unstarted(job)))
+		job = job->hh.next;
+	return job != NULL && node_time(node) > job->submitted_ms ? node_time(node) - job->submitted_ms : 0;
+}
+
+/* --- problems --- */
+
+static void report_wait(const struct node *node, const struct job *job, const struct call *call,
+                        struct problem_list *list)
+{
+	struct buffer why = BUFFER_EMPTY;
+	append_reasons(node, job, &why);
+	if (call == NULL) {
+		rule_waiting_job(list, job->definition->name, job->id, buffer_slice(&why));
+	} else {
+		const struct process_facts *facts = machine_facts_of(node->machine, call->process->name);
+		size_t waits = facts != NULL ? facts->unpaused_waits.size : 0; /* 0 for a step with resources */
+		rule_calls(list, &(struct held_calls){.how = HELD_NO_SLOT,
+		                                      .name = call->process->name,
+		                                      .count = waits != 0 ? waits : 1,
+		                                      .instance = call->owner->id,
+		                                      .why = buffer_slice(&why)});
+	}
+	buffer_finish(&why);
+}
+
+void job_waits_find_problems(const struct node *node, struct problem_list *list)
+{
+	struct table reported = {0}; /* definitions, of which thousands of jobs may wait */
+	msec patience_from = node_time(node) - machine_settings(node->machine)->problem_quiet;
+	if (!node->placing->leading || machine_settings(node->machine)->paused)
+		return;
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		if (job->submitted_ms >= patience_from || !is_unstarted(job) ||
+		    scheduler_without_room(node->placing->scheduler, job->id) == 0 || job_is_paused_step(node, job) ||
+		    problem_find(list, PROBLEM_JOB_UNPLACEABLE, job->definition->name) != NULL)
+			continue;
+		const struct call *call = call_of(node, job);
+		if ((call == NULL || call_waits_since(node->machine, call) < patience_from) &&
+		    table_add(&reported, (uintptr_t)(call != NULL ? call->process : job->definition), 1) == 1)
+			report_wait(node, job, call, list);
+	}
+	table_finish(&reported);
+}
