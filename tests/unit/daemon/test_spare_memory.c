@@ -43,7 +43,7 @@ static void memory_is_given_back_only_when_idle(void **state)
 	spare_memory_review(&spare, 500000);
 	uint64_t idle = resident();
 	free(blocks[BLOCKS - 1]);
-#if !defined(__GLIBC__) || defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#ifndef __GLIBC__
 	skip_because("the allocator is not glibc's");
 #endif
 	assert_true(busy > full - HALF);
