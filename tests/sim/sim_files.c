@@ -10,6 +10,7 @@
 #include "node/calls/calls.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
+#include "sim/sim_jobs.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -115,6 +116,9 @@ static void drop_references(struct sim *sim, struct sim_client *client, struct i
 void files_want(struct sim *sim, struct sim_client *client)
 {
 	struct item *item = &items[sim_below(sim, ITEMS)];
+	const struct machine *machine = newest_machine(sim);
+	if (registration == UNREGISTERED && (machine == NULL || machine_version(machine) < FEATURE_STORED_FILES))
+		return; /* A new cluster has version 1 until the leader has heard from all its founders. */
 	if (registration == UNREGISTERED)
 		ask(client, items, REGISTER);
 	if (registration != REGISTERED) {
