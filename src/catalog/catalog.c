@@ -87,7 +87,9 @@ static int migrate(struct catalog *catalog, int64_t version)
 	int result = run(catalog, "BEGIN IMMEDIATE", "migrate");
 	if (result == 0 && version == 0)
 		result = run(catalog, SET_APPLICATION_ID, "migrate");
-	while (result == 0 && version < CATALOG_SCHEMA_VERSION)
+	if (result == 0 && version == 0)
+		result = run(catalog, schema_current, "migrate");
+	while (result == 0 && version != 0 && version < CATALOG_SCHEMA_VERSION)
 		result = run(catalog, schema_migration((int)++version), "migrate");
 	int code = result == 0 ? guard_install(catalog->database) : SQLITE_OK;
 	if (code != SQLITE_OK)

@@ -7,5 +7,7 @@
 
 /* SQL that takes a catalog from schema `version` − 1 to `version`; 1 … CATALOG_SCHEMA_VERSION. */
 const char *schema_migration(int version);
+/* SQL that gives an empty database the tables of all migrations at once. write_schema.c generates it. */
+extern const char schema_current[];
 
 #endif

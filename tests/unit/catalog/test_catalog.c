@@ -7,6 +7,7 @@
 #include "catalog_fixture.h"
 
 #include "base/memory.h"
+#include "catalog/schema.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -46,6 +47,26 @@ static void new_file_has_the_documented_form(void **state)
 }
 
 /* The public tables have these columns, in this order; more may follow. */
+static void new_file_has_the_same_schema_as_a_migrated_one(void **state)
+{
+	struct fixture *created = *state, migrated = {.path = mem_format("%s/old.db", created->directory)};
+	const char *sql = "SELECT group_concat(name || ': ' || ifnull(sql, ''), ';') FROM"
+			  " (SELECT name, sql FROM sqlite_schema ORDER BY name)";
+	char *first = mem_format("PRAGMA application_id = %d; %s; INSERT INTO meta VALUES ('schema_version', '1')",
+	                         SCHEMA_APPLICATION_ID, schema_migration(1));
+	sqlite3 *database = outside_open(&migrated, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
+	assert_int_equal(sqlite3_exec(database, first, NULL, NULL, NULL), SQLITE_OK);
+	sqlite3_close(database);
+	reopen(&migrated);
+	char *expected = outside_text(&migrated, sql), *found = outside_text(created, sql);
+	assert_string_equal(found, expected);
+	catalog_close(migrated.catalog);
+	mem_free(migrated.path);
+	mem_free(first);
+	mem_free(expected);
+	mem_free(found);
+}
+
 static void tables_begin_with_the_promised_columns(void **state)
 {
 	static const char *const promises[][2] = {
@@ -296,6 +317,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(new_file_has_the_documented_form),
+		TEST(new_file_has_the_same_schema_as_a_migrated_one),
 		TEST(tables_begin_with_the_promised_columns),
 		TEST(what_was_committed_is_there_after_opening_again),
 		TEST(what_was_not_committed_is_gone),
