@@ -3,12 +3,15 @@
 find_package(PkgConfig REQUIRED)
 
 # clusterd_dependency(NAME MODULE…) defines PkgConfig::NAME. A self-contained program names the libraries with -l, so that the
-# linker takes their archives.
+# linker takes their archives. A program with the property LINKS_ARCHIVES has those archives, but loads glibc.
 macro(clusterd_dependency name)
   pkg_check_modules(${name} REQUIRED IMPORTED_TARGET ${ARGN})
   set(is_self_contained $<BOOL:$<TARGET_PROPERTY:SELF_CONTAINED>>)
+  set(links_archives $<BOOL:$<TARGET_PROPERTY:LINKS_ARCHIVES>>)
+  set(is_usual $<NOT:$<OR:${is_self_contained},${links_archives}>>)
+  list(TRANSFORM ${name}_LINK_LIBRARIES REPLACE "\\.so$" ".a" OUTPUT_VARIABLE ${name}_ARCHIVES)
   set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES
-    "$<${is_self_contained}:${${name}_LDFLAGS};-lm>;$<$<NOT:${is_self_contained}>:${${name}_LINK_LIBRARIES}>")
+    "$<${is_self_contained}:${${name}_LDFLAGS};-lm>;$<${links_archives}:${${name}_ARCHIVES};-lm>;$<${is_usual}:${${name}_LINK_LIBRARIES}>")
 endmacro()
 
 clusterd_dependency(LIBEVENT libevent_core>=2.1.12)

@@ -11,4 +11,14 @@ endforeach()
 target_include_directories(clusterctl PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 target_compile_definitions(clusterctl PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
 target_link_libraries(clusterctl PRIVATE clusterd_apps clusterd_backup clusterd_client clusterd_coordinator clusterd_discovery clusterd_executor clusterd_ingress clusterd_queries clusterd_restore clusterd_wire clusterd_net clusterd_workflow clusterd_lang)
+# Loading its libraries takes half the time of a short command, and the tests run thousands.
+option(CLUSTERD_QUICK_CLUSTERCTL "Link the archives of clusterctl's libraries, if they are installed and need no others" OFF)
+if(CLUSTERD_QUICK_CLUSTERCTL)
+  include(CheckSourceCompiles)
+  set(CMAKE_REQUIRED_LIBRARIES ${LIBEVENT_HTTPS_ARCHIVES} ${LIBEVENT_ARCHIVES} ${PROTOBUF_C_ARCHIVES} ${SQLITE_ARCHIVES}
+    ${XXHASH_ARCHIVES} m)
+  check_source_compiles(C "int SSL_new(void), sqlite3_open(void); int main(void) { return SSL_new() + sqlite3_open(); }"
+    HAVE_ARCHIVES)
+  set_target_properties(clusterctl PROPERTIES LINKS_ARCHIVES "${HAVE_ARCHIVES}")
+endif()
 install(TARGETS clusterctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
