@@ -229,6 +229,13 @@ function deployments() {
     });
   });
 
+  test("a function calls a process with resources", async () => {
+    await client.register('process Share() -> Number { exec = ["printenv", "CLUSTERD_MEMORY_MB"]  memory = 48M }');
+    const worker = new Worker({ client });
+    worker.workflow("Shares", (ctx) => ctx.call("Share"));
+    assert.equal(await serving(worker, () => client.run("Shares")), 48);
+  });
+
   test("an old worker gets no call with a new signature", async () => {
     await client.register('process Mail(user: Text) -> Text  workflow Welcome() -> Text { Mail("ann") }');
     await serving(new Worker({ client }).process("Mail", () => "old").process("Mial", assert.fail), async () => {

@@ -542,6 +542,18 @@ def test_more_commands_and_bytes_than_one_answer_holds(client):
         assert client.run(wide, timeout=120 * SLOWNESS) == [5_400_000, sum(range(2100))]
 
 
+def test_a_function_calls_a_process_with_resources(client):
+    client.register("""process Share(n: Number) -> Text {
+        exec = ["sh", "-c", "[ $CLUSTERD_ATTEMPT = 2 ] && echo $0 $CLUSTERD_CPUS $CLUSTERD_MEMORY_MB", n]
+        stdout = text  cpu = 0.1  memory = [32M, 48M]  backoff = 1ms }""")
+
+    async def shares(ctx):
+        return await asyncio.gather(*(ctx.call("Share", {"n": n}) for n in range(10)))
+
+    with serving(worker_of(client, None, shares)):
+        assert client.run(shares, timeout=60 * SLOWNESS) == [f"{n} 1 48" for n in range(10)]
+
+
 def test_children_are_linked_signalled_and_cancelled_with_their_parent(client):
     client.register("workflow Flow(n: Number) -> Number { n + 1 }")
 
