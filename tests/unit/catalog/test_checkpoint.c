@@ -299,6 +299,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO published VALUES (1, 'n', 1, '1')",
 		"INSERT INTO queue_entry VALUES (1, 'q', 1)",
 		"INSERT INTO queue_limit VALUES (0, 'q', 2)",
+		"INSERT INTO paused_process VALUES ('P', 1)",
 		"INSERT INTO instance_label VALUES (1, 'n', 'v')",
 		"INSERT INTO instance_deadline VALUES (1, 1, 1, 0)",
 		"INSERT INTO instance_date VALUES (1, 1, 0)",
@@ -346,7 +347,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 75);
+	assert_int_equal(outside_number(fixture, tables), 76);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)
