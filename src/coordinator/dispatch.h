@@ -230,6 +230,9 @@ uint32_t dispatch_waiting(const struct dispatch *dispatch);
 uint32_t dispatch_running(const struct dispatch *dispatch);
 /* When a running attempt started; else MSEC_NEVER. */
 msec dispatch_started(const struct dispatch *dispatch, struct call_id call);
+/* The call of that queue that has waited at the scheduler for longest; its instance is 0 if there is none. */
+struct call_id dispatch_oldest_unplaced(const struct dispatch *dispatch, const struct definition *process,
+                                        const void *group);
 /* Those of dispatch_running that are at the scheduler, and whose jobs are not placed. */
 uint32_t dispatch_unplaced(const struct dispatch *dispatch);
 /* Visits each waiting or unplaced call with the time when it entered its queue, or MSEC_NEVER if it is paused. */

@@ -16,6 +16,17 @@ struct place *admission_place(const struct work *work)
 	return work->queue->places[0];
 }
 
+struct call_id dispatch_oldest_unplaced(const struct dispatch *dispatch, const struct definition *process,
+                                        const void *group)
+{
+	const struct waiting *queue = dispatch_queue_find(dispatch, process, group);
+	struct call_id oldest = {0};
+	for (const struct work *work = queue != NULL ? LIST_FIRST(&queue->unplaced) : NULL; work != NULL;
+	     work = LIST_NEXT(work, unplaced_link))
+		oldest = (struct call_id){work->key.instance, (uint32_t)work->key.ref, work->attempt};
+	return oldest;
+}
+
 void work_set_unplaced(struct work *work, bool unplaced)
 {
 	if (unplaced && !work->is_unplaced)

@@ -159,8 +159,9 @@ enum {
 	FEATURE_USAGE = 9,     /* the CPU time and peak memory of attempts */
 	FEATURE_PAUSED_PROCESSES = 9,
 	FEATURE_STARTUP_TIME = 9, /* job_setting has how long a project's service needed to become healthy */
-	FEATURE_STEP_RESOURCES =
-		9, /* `cpu` and `memory` of a process, the setting hold_jobs, and the timeout of a job step */
+	/* `cpu` and `memory` of a process, the setting hold_jobs, and the timeout of a job step */
+	FEATURE_STEP_RESOURCES = 9,
+	FEATURE_RATE_WARNINGS = 9,
 	FEATURE_STORED_FILES = 9, /* the table stored_file, and the release of intermediate files */
 };
 

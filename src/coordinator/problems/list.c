@@ -48,6 +48,10 @@ static const struct kind {
 		"Provide what the job waits for, or let it ask for less. See: clusterctl job status $J"},
 	[PROBLEM_JOB_WAITING] = {"job_waiting", false, false,
 		"Add nodes, raise the job's priority, or stop the jobs that hang. See: clusterctl job status $J"},
+	[PROBLEM_JOB_STARVING] = {"job_starving", false, false,
+		"To let it hold a node against them, run: clusterctl setting set hold_jobs true"},
+	[PROBLEM_HOLD_STALLED] = {"hold_stalled", false, false,
+		"Stop the tasks that hang on that node, or add a node. See: clusterctl job status $J"},
 	[PROBLEM_SERVICE_UNHEALTHY] = {"service_unhealthy", true, false,
 		"Correct why the tasks exit or fail their health check; see `clusterctl job status $J`. Then run: "
 		"clusterctl job restart $J"},

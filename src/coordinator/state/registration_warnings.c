@@ -126,7 +126,7 @@ static void warn_of_steps(const struct machine *machine, const struct registrati
 void rate_warn(const struct machine *machine, const struct definition *old, const struct definition *new,
                struct buffer *out)
 {
-	if (old == NULL || machine->version < FEATURE_PAUSED_PROCESSES)
+	if (old == NULL || machine->version < FEATURE_RATE_WARNINGS)
 		return;
 	const struct process_settings *before = &definition_to_call(old)->settings;
 	const struct process_settings *after = &definition_to_call(new)->settings;

@@ -48,6 +48,15 @@ const void *admissions_group(const struct call *call)
 	return group_of(call->process, call_memory_index(call));
 }
 
+const struct job *admissions_job_ahead(const struct node *node, const struct call *call)
+{
+	if (!process_is_scheduled(&call->process->settings))
+		return NULL;
+	struct call_id id = dispatch_oldest_unplaced(node->calls->dispatch, call->process, admissions_group(call));
+	const struct call *ahead = machine_call(node->machine, id.instance, id.ref);
+	return ahead != NULL ? machine_job_of(node->machine, ahead) : NULL;
+}
+
 bool admissions_adopt(struct node *node, const struct call *call)
 {
 	const struct job *job = process_is_scheduled(&call->process->settings) ? machine_job_of(node->machine, call)

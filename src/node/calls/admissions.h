@@ -22,5 +22,7 @@ void admissions_propose(struct node *node);
 bool admissions_adopt(struct node *node, const struct call *call);
 /* The dispatcher's group for a waiting call of a process with resources. It keeps calls with different `memory` apart. */
 const void *admissions_group(const struct call *call);
+/* The job behind which a call waits for its admission, or NULL. */
+const struct job *admissions_job_ahead(const struct node *node, const struct call *call);
 
 #endif

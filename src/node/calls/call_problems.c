@@ -72,7 +72,7 @@ static void take_unserved(void *context, uint64_t instance, uint32_t ref, size_t
 {
 	struct search *search = context;
 	const struct call *call = machine_call(search->node->machine, instance, ref);
-	if (call == NULL)
+	if (call == NULL || admissions_job_ahead(search->node, call) != NULL) /* That job has the better reason. */
 		return;
 	buffer_clear(&search->why);
 	struct held_calls calls = {.how = HELD_NO_SLOT, .name = name_of(call), .count = count};

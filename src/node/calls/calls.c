@@ -87,9 +87,6 @@ void node_calls_unlead(struct node *node)
 	node->calls->scanning = false;
 }
 
-static void add_failure(struct node *node, struct call_id call, enum failure_cause cause, bool final, const char *format, ...)
-	__attribute__((format(printf, 5, 6)));
-
 /* --- handing out --------------------------------------------------------------------------------------------------- */
 
 const struct call *node_calls_look(struct node *node, uint64_t instance, uint32_t ref)
@@ -116,7 +113,7 @@ const struct call *node_calls_open(struct node *node, uint64_t instance, uint32_
 /* Of a workflow that has failed nothing begins any more. The attempt is one that was not started in time. */
 static void give_up(struct node *node, struct call_id call)
 {
-	add_failure(node, call, CAUSE_TIMEOUT, true, "it was lost where it ran, and does not begin again: its workflow has failed");
+	node_calls_fail(node, call, CAUSE_TIMEOUT, true, "it was lost where it ran, and does not begin again: its workflow has failed");
 }
 
 static void offer_attempt(struct node *node, const struct call *call, struct call_id id, enum offer_cause cause, void *ticket)
@@ -360,7 +357,7 @@ void node_calls_propose_assigned(struct node *node)
 
 /* --- what comes back ----------------------------------------------------------------------------------------------- */
 
-static void add_failure(struct node *node, struct call_id call, enum failure_cause cause, bool final, const char *format, ...)
+void node_calls_fail(struct node *node, struct call_id call, enum failure_cause cause, bool final, const char *format, ...)
 {
 	struct error text;
 	va_list args;
@@ -402,15 +399,15 @@ static void take_output(struct node *node, const struct call *call, struct call_
 	int code = node_calls_accept(node, call, text_slice(value), &error);
 	if (code == ERR_LIMIT) {
 		/* A run is not retried, as when its result arrives in an activation's answer. */
-		add_failure(node, id, CAUSE_LIMIT, call->process->duty != DUTY_CALL, "%s", error.text);
+		node_calls_fail(node, id, CAUSE_LIMIT, call->process->duty != DUTY_CALL, "%s", error.text);
 		return;
 	}
 	if (fault != NULL) {
-		add_failure(node, id, CAUSE_TYPE, false, "%s", fault);
+		node_calls_fail(node, id, CAUSE_TYPE, false, "%s", fault);
 		return;
 	}
 	if (code != 0) {
-		add_failure(node, id, CAUSE_TYPE, false, "%s", error.text);
+		node_calls_fail(node, id, CAUSE_TYPE, false, "%s", error.text);
 		return;
 	}
 	bool same = slice_equal(buffer_slice(accepted), text_slice(value));
@@ -630,16 +627,6 @@ void node_calls_stop_at(struct node *node, const struct site *site, struct call_
 		frames_send_abandon(node, site->member, call, CLUSTERD__WIRE__ABANDON__STAGE__STOP);
 }
 
-static void stop_expired(struct node *node, struct call_id call)
-{
-	const struct place *place = dispatch_close(node->calls->dispatch, call);
-	const struct site *site = place != NULL ? ((const struct spot *)dispatch_place_context(place))->site : NULL;
-	if (site != NULL && site->own)
-		runner_time_out(node, call);
-	else if (site != NULL)
-		frames_send_timeout(node, site->member, call, CLUSTERD__WIRE__ABANDON__STAGE__STOP);
-}
-
 void node_calls_abandoned(struct node *node, struct call_id call)
 {
 	const struct place *place = dispatch_close(node->calls->dispatch, call);
@@ -649,55 +636,4 @@ void node_calls_abandoned(struct node *node, struct call_id call)
 	activation_closed(node, call);
 	sites_forget(node, call);
 	runner_abandon(node, call);
-}
-
-/* A worker that the cluster has killed falls silent before its node notices that it is gone. */
-static bool repeat_if_stopped(struct node *node, const struct call *call, struct call_id id)
-{
-	const struct place *place = dispatch_where(node->calls->dispatch, id);
-	if (!builds_repeat_if_stopped(node, call, id))
-		return false;
-	node_calls_stop_at(node, ((const struct spot *)dispatch_place_context(place))->site, id);
-	return true;
-}
-
-void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt)
-{
-	if (attempt <= call->attempt)
-		attempt = attempt_after(call->attempt, raft_term(node->raft));
-	machine_set_offered(node->machine, call, true);
-	add_failure(node, (struct call_id){call->owner->id, call->ref, attempt}, CAUSE_TIMEOUT, false,
-	            "it was not started within its start_timeout of %lld ms", (long long)call->process->settings.start_timeout);
-}
-
-/* Calls whose time has run out fail, and what runs of them is stopped. */
-void node_calls_expire(struct node *node)
-{
-	struct call_id id;
-	enum expiry expiry;
-	const struct definition *process;
-	deferred_expire(node);
-	while (dispatch_expired(node->calls->dispatch, node->host->clock.now(node->context), &id, &expiry, &process)) {
-		const struct call *call = machine_call(node->machine, id.instance, id.ref);
-		if (ref_is_trial(id.ref)) {
-			stop_expired(node, id);
-			trial_lost(node, id, true);
-		}
-		if (call == NULL || (expiry == EXPIRY_HEARTBEAT && repeat_if_stopped(node, call, id)))
-			continue;
-		if (crashes_postpone_expiry(node, id, expiry))
-			continue;
-		if (expiry == EXPIRY_START) {
-			dispatch_close(node->calls->dispatch, id);
-			node_calls_fail_unstarted(node, call, id.attempt);
-			continue;
-		}
-		stop_expired(node, id);
-		if (expiry == EXPIRY_HEARTBEAT)
-			add_failure(node, id, CAUSE_TIMEOUT, false, "no heartbeat came for %lld ms%s",
-			            (long long)process->settings.heartbeat, process->declared ? SILENCE_ADVICE : "");
-		else
-			add_failure(node, id, CAUSE_TIMEOUT, false, "it did not finish within its timeout of %lld ms",
-			            (long long)process->settings.timeout);
-	}
 }

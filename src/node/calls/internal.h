@@ -125,7 +125,8 @@ enum offer_cause { OFFER_READY, OFFER_AGAIN, OFFER_REFUSED };
 void node_calls_offer_after(struct node *node, const struct call *call, uint64_t last, enum offer_cause cause);
 void node_calls_offer_ready(struct node *node, const struct call *call, void *ticket); /* for backlog.c */
 uint32_t node_calls_unrecorded_results(const struct node *node);
-void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt); /* by its start_timeout */
+void node_calls_fail(struct node *node, struct call_id call, enum failure_cause cause, bool final, const char *format,
+                     ...) __attribute__((format(printf, 5, 6)));
 uint64_t node_calls_last_attempt(const struct node *node, const struct call *call);           /* recorded or not */
 /* Decides again whether a call that the dispatcher has may start, and which build gets it. */
 void node_calls_review(struct node *node, const struct call *call);
@@ -136,6 +137,9 @@ msec node_calls_next_start(const struct node *node);
 /* It is to be written down that it runs there. */
 void node_calls_note(struct node *node, struct site *site, struct call_id call, bool after_refusal);
 void node_calls_stop_at(struct node *node, const struct site *site, struct call_id call);
+
+/* call_timeouts.c: fails the call for its start_timeout. */
+void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt);
 
 /* calls_turn.c: node_calls_review for each call that waits in the dispatcher. */
 void calls_review_waiting(struct node *node);

@@ -5,6 +5,8 @@
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/instances/process_facts.h"
 
+#include <inttypes.h>
+
 static bool is_unstarted(const struct job *job)
 {
 	return job_kind(job) == JOB_BATCH && job->state == JOB_PENDING && job->started_ms == 0 &&
@@ -76,6 +78,22 @@ static void report_wait(const struct node *node, const struct job *job, const st
 	buffer_finish(&why);
 }
 
+static void report_large_request(const struct node *node, const struct job *job, struct problem_list *list)
+{
+	const struct scheduler_hold hold = scheduler_current_hold(node->placing->scheduler);
+	if (hold.job == job->id && hold.stalled)
+		problem_add(list, PROBLEM_HOLD_STALLED, job->definition->name,
+		            "job %" PRIu64 " holds a node on which no task has ended for ten minutes, so smaller work "
+		            "starts there again",
+		            job->id)
+			->job = job->id;
+	if (scheduler_is_starving(node->placing->scheduler, job->id))
+		problem_add(list, PROBLEM_JOB_STARVING, job->definition->name,
+		            "job %" PRIu64 " does not start, because smaller jobs take the room that comes free",
+		            job->id)
+			->job = job->id;
+}
+
 void job_waits_find_problems(const struct node *node, struct problem_list *list)
 {
 	struct table reported = {0}; /* definitions, of which thousands of jobs may wait */
@@ -83,6 +101,7 @@ void job_waits_find_problems(const struct node *node, struct problem_list *list)
 	if (!node->placing->leading || machine_settings(node->machine)->paused)
 		return;
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		report_large_request(node, job, list);
 		if (job->submitted_ms >= patience_from || !is_unstarted(job) ||
 		    scheduler_without_room(node->placing->scheduler, job->id) == 0 || job_is_paused_step(node, job) ||
 		    problem_find(list, PROBLEM_JOB_UNPLACEABLE, job->definition->name) != NULL)

@@ -21,6 +21,9 @@ static const char source[] =
 	"process Huge() -> () { job = huge }\nworkflow DoHuge() -> () { Huge() }\n"
 	"process Hasty() -> () { job = whole  start_timeout = 10s }\nworkflow DoHasty() -> () { Hasty() }\n"
 	"process Send() -> () { backoff = 1m  backoff_max = 1m }\nworkflow DoSend() -> () { Send() }\n"
+	"job small { exec = [\"s\"]  cpu = 1 }\n"
+	"process Small() -> () { exec = [\"s\"]  cpu = 1 }\nworkflow DoSmall() -> () { Small() }\n"
+	"process Wide() -> () { exec = [\"w\"]  cpu = 4 }\nworkflow DoWide() -> () { Wide() }\n"
 	"process Revoke() -> () {}\n"
 	"workflow Undoes() -> () { sent = Send() undo Revoke()\n sleep(1h) after sent }\n";
 
@@ -281,6 +284,48 @@ static void a_process_whose_attempts_all_fail_is_a_problem(void **state)
 	assert_string_equal(cause_of(PROBLEM_STEP_FAILING, "Send"), "");
 }
 
+static void dispatch(const char *job)
+{
+	apply((struct command){.kind = COMMAND_DISPATCH_JOB,
+	                       .dispatch_job = {.name = slice_of(job), .args = SLICE("{}")}});
+}
+
+static void a_job_that_smaller_jobs_overtake_is_a_problem(void **state)
+{
+	(void)state;
+	dispatch("small");
+	dispatch("plain");
+	node_fixture_pass(&fixture, 40000);
+	assert_string_equal(cause_of(PROBLEM_JOB_STARVING, "plain"), "");
+	dispatch("small");
+	node_fixture_pass(&fixture, 31000);
+	dispatch("small");
+	expect_in(cause_of(PROBLEM_JOB_STARVING, "plain"), "smaller jobs take the room");
+}
+
+static void a_hold_is_named_and_is_a_problem_once_it_stalls(void **state)
+{
+	(void)state;
+	start("DoSmall", 1);
+	start("DoWide", 1);
+	start("DoSmall", 1);
+	node_fixture_pass(&fixture, 32000);
+	start("DoSmall", 1);
+	expect_in(explain(2), "It holds node");
+	expect_in(explain(4), "held for the larger job 2");
+	assert_string_equal(cause_of(PROBLEM_HOLD_STALLED, "Wide"), "");
+	node_fixture_pass(&fixture, HOUR / 6);
+	expect_in(cause_of(PROBLEM_HOLD_STALLED, "Wide"), "job 2 holds a node");
+	assert_int_equal(fixture.task_count, 3);
+}
+
+static void a_call_without_a_job_gets_the_reason_of_the_one_ahead(void **state)
+{
+	(void)state;
+	start("DoWide", 2 + DISPATCH_UNPLACED_MAX);
+	expect_in(explain(2 + DISPATCH_UNPLACED_MAX), "other calls of its process, such as job 2: 1 of 1 nodes: cpu");
+}
+
 #define MAIL(settings) "process Mail(to: Text, from: Text) -> () { " settings " }"
 
 static void only_a_new_limit_by_of_a_rate_warns(void **state)
@@ -304,6 +349,9 @@ int main(void)
 		TEST(a_long_wait_for_room_is_a_problem),
 		TEST(a_pause_holds_jobs_and_their_start_timeout),
 		TEST(steps_with_resources_are_counted_and_paused_before_and_after_their_admission),
+		TEST(a_job_that_smaller_jobs_overtake_is_a_problem),
+		TEST(a_hold_is_named_and_is_a_problem_once_it_stalls),
+		TEST(a_call_without_a_job_gets_the_reason_of_the_one_ahead),
 		TEST(a_pause_holds_an_undo),
 		TEST(a_process_whose_attempts_all_fail_is_a_problem),
 		TEST(only_a_new_limit_by_of_a_rate_warns),
