@@ -127,6 +127,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 		.isolation = host->isolation,
 		.secret = network_secret(host->network),
 		.store = {host_transfer, host},
+		.step_logs = executor_logs(host->executor),
 		.kept = host->config->log_kept,
 		.kept_bytes = (uint64_t)host->config->log_kept_size,
 		.kept_count = (size_t)host->config->log_kept_count,

@@ -255,13 +255,6 @@ static struct file_handover host_hand_over_files(void *context, bool begin)
 static void host_task_start(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
 	struct host *host = context;
-	const Clusterd__Wire__TaskCall *call = order->call;
-	if (call != NULL && call->instance != 0) {
-		const struct step_log_entry entry = {
-			.instance = call->instance, .ref = call->ref, .attempt = call->attempt, .allocation = order->id};
-		step_logs_add_task(executor_logs(host->executor), entry, to_slice(call->process),
-		                   call->output == TASK_OUTPUT_UNIT || call->result_path.len != 0);
-	}
 	allocations_start(host->allocations, order, deadline);
 	allocations_take_templates(host->allocations, order);
 }

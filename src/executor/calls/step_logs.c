@@ -184,29 +184,49 @@ static void read_call_file(struct step_logs *logs, uint64_t id)
 	buffer_finish(&process);
 }
 
+/* Adds an open entry to the index. The result is valid until the next change. */
+static struct step_log_entry *open_entry(struct step_logs *logs, struct step_log_entry entry)
+{
+	uint64_t now = (uint64_t)loop_wall(logs->loop) * 1000;
+	entry.id = now > logs->last_id ? now : logs->last_id + 1;
+	entry.open = true;
+	if (logs->count >= logs->compact_at)
+		compact(logs);
+	add_entry(logs, &entry);
+	return &logs->entries[logs->count - 1];
+}
+
+static void drop_entry(struct step_logs *logs, struct step_log_entry *entry)
+{
+	mem_free(entry->process);
+	memmove(entry, entry + 1, (--logs->count - (size_t)(entry - logs->entries)) * sizeof *entry);
+}
+
+/* Returns the path, which the caller frees. If that fails, it drops the entry and returns NULL. */
+static char *create_directory(struct step_logs *logs, struct step_log_entry *entry)
+{
+	char *directory = step_logs_path(logs, entry->id);
+	if (mkdir(directory, 0700) == 0) {
+		logs->failing = !write_call_file(directory, entry);
+		return directory;
+	}
+	if (!logs->failing)
+		log_write(LOG_WARNING, "executor", "cannot create the step log %s: %s", directory, strerror(errno));
+	logs->failing = true;
+	mem_free(directory);
+	drop_entry(logs, entry);
+	return NULL;
+}
+
 struct step_log *step_log_open(struct step_logs *logs, const struct step_log_entry *entry)
 {
 	struct step_log *log = mem_zero(sizeof *log);
-	struct step_log_entry added = *entry;
-	uint64_t now = (uint64_t)loop_wall(logs->loop) * 1000;
-	added.id = now > logs->last_id ? now : logs->last_id + 1;
-	added.open = true;
+	struct step_log_entry *added = open_entry(logs, *entry);
 	log->logs = logs;
-	log->id = added.id;
-	log->directory = step_logs_path(logs, added.id);
-	if (mkdir(log->directory, 0700) != 0) {
-		if (!logs->failing)
-			log_write(LOG_WARNING, "executor", "cannot create the step log %s: %s", log->directory,
-			          strerror(errno));
-		logs->failing = true;
-		mem_free(log->directory);
-		log->directory = NULL;
+	log->id = added->id;
+	log->directory = create_directory(logs, added);
+	if (log->directory == NULL)
 		return log;
-	}
-	logs->failing = !write_call_file(log->directory, &added);
-	if (logs->count >= logs->compact_at)
-		compact(logs);
-	add_entry(logs, &added);
 	log->name = mem_format("%s/" STEP_LOG_NAME, log->directory);
 	log->output = (struct output){
 		.name = log->name, .pipe = -1, .file = -1, .log_size = LOG_SIZE, .log_files = LOG_FILES};
@@ -244,16 +264,41 @@ void step_logs_add_task(struct step_logs *logs, struct step_log_entry entry, str
 			return;
 	}
 	entry.process = mem_format("%.*s", SLICE_ARGS(process));
-	step_log_close(step_log_open(logs, &entry), false);
+	open_entry(logs, entry);
 	entry.standard_output = true;
 	if (with_stdout)
-		step_log_close(step_log_open(logs, &entry), false);
+		open_entry(logs, entry);
 	mem_free(entry.process);
+}
+
+static void store_task_entry(struct step_logs *logs, struct step_log_entry *entry)
+{
+	char *directory = create_directory(logs, entry);
+	if (directory == NULL)
+		return;
+	entry->open = false;
+	retention_add(logs->retention, entry->id, directory, loop_now(logs->loop));
+	mem_free(directory);
+}
+
+void step_logs_settle_task(struct step_logs *logs, uint64_t allocation, step_output_test *is_wanted,
+                           const void *context)
+{
+	for (size_t i = logs->count; i > 0; i--) {
+		struct step_log_entry *entry = &logs->entries[i - 1];
+		if (entry->allocation != allocation || !entry->open)
+			continue;
+		if (is_wanted == NULL || is_wanted(context, entry->standard_output ? "stdout" : "stderr"))
+			store_task_entry(logs, entry);
+		else
+			drop_entry(logs, entry);
+	}
 }
 
 void step_logs_task_failed(struct step_logs *logs, uint64_t allocation)
 {
 	struct step_log_entry last = {0};
+	step_logs_settle_task(logs, allocation, NULL, NULL);
 	for (size_t i = 0; i < logs->count; i++) {
 		if (logs->entries[i].allocation != allocation)
 			continue;
@@ -316,6 +361,10 @@ void step_logs_destroy(struct step_logs *logs)
 {
 	if (logs == NULL)
 		return;
+	for (size_t i = logs->count; i > 0; i--) { /* Tasks run on, and those who follow their logs know these ids. */
+		if (logs->entries[i - 1].open)
+			mem_free(create_directory(logs, &logs->entries[i - 1]));
+	}
 	for (size_t i = 0; i < logs->count; i++)
 		mem_free(logs->entries[i].process);
 	loop_timer_destroy(logs->prune);

@@ -38,8 +38,12 @@ struct step_log *step_log_open(struct step_logs *logs, const struct step_log_ent
 void step_log_write(struct step_log *log, struct slice bytes);
 /* The log of a failed attempt is kept longer than others. NULL is fine. */
 void step_log_close(struct step_log *log, bool failed);
-/* Records that the stderr of the entry's task is the log of that attempt. Repeating it has no effect. */
+/* Notes, in memory, that the stderr of the entry's task is the log of that attempt. Repeating it has no effect. */
 void step_logs_add_task(struct step_logs *logs, struct step_log_entry entry, struct slice process, bool with_stdout);
+/* Writes those notes to disk, but drops the one about "stdout" or "stderr" if `is_wanted` is given and says no. */
+typedef bool step_output_test(const void *context, const char *name);
+void step_logs_settle_task(struct step_logs *logs, uint64_t allocation, step_output_test *is_wanted,
+                           const void *context);
 /* The task has failed. If it ran a call, its log is kept longer, and includes its standard output. */
 void step_logs_task_failed(struct step_logs *logs, uint64_t allocation);
 /* Whether a log of the instance has been deleted. */

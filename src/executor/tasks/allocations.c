@@ -43,6 +43,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 		log_write(LOG_WARNING, "jobs", "%s/order is incomplete or damaged", task->directory);
 	task->stopping = task_reason_read(task->directory, task->text, sizeof task->text);
 	task->adopted = true;
+	task_call_log_begin(task);
 	task_volumes_check_identity(task);
 	task->supervised = supervised_adopt(allocations->supervisors, task->directory, &task_supervised_handler, task);
 	if (task->stopping) {

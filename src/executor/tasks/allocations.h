@@ -41,6 +41,7 @@ struct allocations_options {
 	uint16_t http_port;           /* in CLUSTERD_URL; see allocations_set_http */
 	const char *socket;           /* CLUSTERD_SOCKET: its Unix socket */
 	struct file_store store;      /* for File values and large attachments */
+	struct step_logs *step_logs;  /* learns which tasks run calls; may be NULL */
 	struct isolation_policy isolation;
 	const struct secret *secret; /* decrypts the secrets of tasks; may be NULL */
 	uint64_t log_size;           /* of one file; default 10 MiB */

@@ -255,6 +255,9 @@ void task_take_exit(struct task *task, const struct supervised_exit *how);
 void task_end_unstarted(struct task *task, const char *text);
 /* Hands the directory of a task whose end nobody waits for to the retention, and destroys the task. */
 void task_retire(struct task *task);
+/* task_call_log.c */
+void task_call_log_begin(const struct task *task);
+void task_call_log_end(const struct task *task);
 
 /* ---- task_launch.c ---- */
 

@@ -204,6 +204,7 @@ void allocations_start(struct allocations *allocations, const Clusterd__Wire__Ta
 		return;
 	task = task_add(allocations, order->id);
 	task_hold_order(task, order);
+	task_call_log_begin(task);
 	task->secrets = secrets;
 	task->deadline = deadline;
 	task->wants = task->order->program->path.len != 0;

@@ -94,6 +94,7 @@ void task_retire(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
 	task_secrets_remove(task);
+	task_call_log_end(task);
 	if (!task->put_by)
 		retention_add(allocations->retention, task->id, task->directory, loop_now(allocations->loop));
 	if (task->exit_code != 0 && !task->stopping)
