@@ -1,6 +1,7 @@
 #include "wire/frame.h"
 
 #include <assert.h>
+#include <endian.h>
 
 #define XXH_STATIC_LINKING_ONLY /* the state of a running checksum on the stack */
 #include <xxhash.h>
@@ -17,8 +18,8 @@ static uint32_t get_u32(const char *from)
 
 static void put_u32(char *to, uint32_t value)
 {
-	for (int i = 0; i < 4; i++)
-		to[i] = (char)(unsigned char)(value >> (8 * i));
+	value = htole32(value);
+	memcpy(to, &value, sizeof value);
 }
 
 const char *frame_type_name(unsigned type)

@@ -31,7 +31,7 @@ static const ProtobufCMessageDescriptor *narrow_to(const ProtobufCMessageDescrip
 	unsigned count = 0;
 	if (type->n_fields <= NARROW_FIELDS)
 		return type;
-	for (unsigned word = 0; word < FIELDS_MAX / 64; word++) {
+	for (unsigned word = 0; word * 64 < type->n_fields; word++) {
 		for (uint64_t rest = used[word]; rest != 0; rest &= rest - 1, count++) {
 			if (count == NARROW_FIELDS)
 				return type;
@@ -89,6 +89,10 @@ static int bad_field(const struct scan *scan, const ProtobufCMessageDescriptor *
 static bool varint(const struct scan *scan, size_t *at, size_t end, uint64_t *ret_value)
 {
 	uint64_t value = 0;
+	if (*at < end && (scan->bytes.data[*at] & 0x80) == 0) {
+		*ret_value = (uint64_t)scan->bytes.data[(*at)++];
+		return true;
+	}
 	for (unsigned shift = 0; shift < 70 && *at < end; shift += 7) {
 		unsigned char byte = (unsigned char)scan->bytes.data[(*at)++];
 		if (shift < 64)
@@ -186,30 +190,23 @@ static int count_elements(struct scan *scan, const ProtobufCMessageDescriptor *t
 	return 0;
 }
 
-static unsigned wire_type_of(ProtobufCType type)
-{
-	switch (type) {
-	case PROTOBUF_C_TYPE_STRING:
-	case PROTOBUF_C_TYPE_BYTES:
-	case PROTOBUF_C_TYPE_MESSAGE:
-		return PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;
-	case PROTOBUF_C_TYPE_FIXED32:
-	case PROTOBUF_C_TYPE_SFIXED32:
-	case PROTOBUF_C_TYPE_FLOAT:
-		return PROTOBUF_C_WIRE_TYPE_32BIT;
-	case PROTOBUF_C_TYPE_FIXED64:
-	case PROTOBUF_C_TYPE_SFIXED64:
-	case PROTOBUF_C_TYPE_DOUBLE:
-		return PROTOBUF_C_WIRE_TYPE_64BIT;
-	default:
-		return PROTOBUF_C_WIRE_TYPE_VARINT;
-	}
-}
+/* By ProtobufCType. The types that it omits are varints, whose wire type is 0. */
+static const unsigned char wire_types[PROTOBUF_C_TYPE_MESSAGE + 1] = {
+	[PROTOBUF_C_TYPE_STRING] = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
+	[PROTOBUF_C_TYPE_BYTES] = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
+	[PROTOBUF_C_TYPE_MESSAGE] = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
+	[PROTOBUF_C_TYPE_FIXED32] = PROTOBUF_C_WIRE_TYPE_32BIT,
+	[PROTOBUF_C_TYPE_SFIXED32] = PROTOBUF_C_WIRE_TYPE_32BIT,
+	[PROTOBUF_C_TYPE_FLOAT] = PROTOBUF_C_WIRE_TYPE_32BIT,
+	[PROTOBUF_C_TYPE_FIXED64] = PROTOBUF_C_WIRE_TYPE_64BIT,
+	[PROTOBUF_C_TYPE_SFIXED64] = PROTOBUF_C_WIRE_TYPE_64BIT,
+	[PROTOBUF_C_TYPE_DOUBLE] = PROTOBUF_C_WIRE_TYPE_64BIT,
+};
 
 /* Numbers of a repeated field behind one another. */
 static int scan_packed(struct scan *scan, const ProtobufCMessageDescriptor *type, const struct found *found)
 {
-	unsigned wire_type = wire_type_of(found->field->type);
+	unsigned wire_type = wire_types[found->field->type];
 	size_t size = found->end - found->begin;
 	size_t width = wire_type == PROTOBUF_C_WIRE_TYPE_32BIT ? 4 : 8;
 	size_t count = 0;
@@ -263,7 +260,7 @@ static int scan_field(struct scan *scan, const ProtobufCMessageDescriptor *type,
 {
 	const ProtobufCFieldDescriptor *field = found->field;
 	bool repeated = field->label == PROTOBUF_C_LABEL_REPEATED;
-	unsigned wire_type = wire_type_of(field->type);
+	unsigned wire_type = wire_types[field->type];
 	if (type == scan->outermost)
 		set_add(scan->used, (size_t)(field - type->fields));
 	if (repeated && found->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED && wire_type != found->wire_type)
@@ -367,26 +364,26 @@ enum { FIELD_OVERHEAD_MAX = 15 }; /* a tag, and a number or a length */
 
 static size_t size_bound(const ProtobufCMessage *message, uint64_t *used);
 
-/* For `count` values in an array. */
-static inline size_t values_bound(ProtobufCType type, const void *values, size_t count)
+/* The bytes that follow the lengths of `count` strings, byte arrays or messages. */
+static size_t contents_bound(ProtobufCType type, const void *values, size_t count)
 {
-	size_t size = count * FIELD_OVERHEAD_MAX;
+	size_t size = 0;
 	const ProtobufCBinaryData *bytes = values;
 	const char *const *strings = values;
 	const ProtobufCMessage *const *messages = values;
-	for (size_t i = 0; wire_type_of(type) == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED && i < count; i++) {
+	for (size_t i = 0; i < count; i++) {
 		if (type == PROTOBUF_C_TYPE_BYTES)
 			size += bytes[i].len;
-		else if (type == PROTOBUF_C_TYPE_STRING && strings[i] != NULL)
-			size += strlen(strings[i]);
-		else if (type == PROTOBUF_C_TYPE_MESSAGE && messages[i] != NULL)
+		else if (type == PROTOBUF_C_TYPE_STRING)
+			size += strings[i] != NULL ? strlen(strings[i]) : 0;
+		else if (messages[i] != NULL)
 			size += size_bound(messages[i], NULL);
 	}
 	return size;
 }
 
 /* The packed message is no larger than this. The exact size costs as much as packing does. Unless `used` is NULL, it gets
- * the fields other than the alternatives of a `oneof` that were not chosen. */
+ * the fields other than empty lists, absent messages and the alternatives of a `oneof` that were not chosen. */
 static size_t size_bound(const ProtobufCMessage *message, uint64_t *used)
 {
 	const ProtobufCMessageDescriptor *type = message->descriptor;
@@ -397,10 +394,23 @@ static size_t size_bound(const ProtobufCMessage *message, uint64_t *used)
 		if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && *(const uint32_t *)quantifier != field->id)
 			continue;
 		const void *value = (const char *)message + field->offset;
-		if (field->label == PROTOBUF_C_LABEL_REPEATED)
-			size += values_bound(field->type, *(const void *const *)value, *(const size_t *)quantifier);
-		else
-			size += values_bound(field->type, value, 1);
+		if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+			size_t count = *(const size_t *)quantifier;
+			if (count == 0)
+				continue;
+			size += (count - 1) * FIELD_OVERHEAD_MAX;
+			if (wire_types[field->type] == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
+				size += contents_bound(field->type, *(const void *const *)value, count);
+		} else if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
+			if (*(const void *const *)value == NULL)
+				continue;
+			size += size_bound(*(const ProtobufCMessage *const *)value, NULL);
+		} else if (field->type == PROTOBUF_C_TYPE_BYTES) {
+			size += ((const ProtobufCBinaryData *)value)->len;
+		} else if (field->type == PROTOBUF_C_TYPE_STRING) {
+			size += contents_bound(field->type, value, 1);
+		}
+		size += FIELD_OVERHEAD_MAX;
 		if (used != NULL)
 			set_add(used, (size_t)(field - type->fields));
 	}
