@@ -94,7 +94,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 				  COUNT_IN_RANGE("signal") ", " COUNT_IN_RANGE("pi_checkpoint") ", "
 				  COUNT_IN_RANGE("stream") ", " COUNT_IN_RANGE("stream_chunk") ", "
 				  COUNT_IN_RANGE("stream_writer") ", " COUNT_IN_RANGE("file_owner") ", "
-				  COUNT_IN_RANGE("instance_parent") ", " COUNT_IN_RANGE("published"),
+				  COUNT_IN_RANGE("instance_parent") ", " COUNT_IN_RANGE("published") ", "
+				  COUNT_IN_RANGE("call_usage"),
 	CODE_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call"),
 	[STATEMENT_RANGE_HISTORY] = "DELETE" IN_RANGE("pi_history"),
@@ -232,10 +233,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_JOB_VERSION] = "SELECT version, name = ?2 FROM job WHERE key = ?1",
 	[STATEMENT_JOB_STATE] = "SELECT state, coalesce(error, '') FROM job WHERE id = ?1",
 	[STATEMENT_JOBS_OPEN] = "SELECT " JOB_COLUMNS " FROM job WHERE finished_ms IS NULL ORDER BY id",
-	/* Of the oldest, those whose allocations are gone: not one after another until there are so many. */
-	[STATEMENT_JOBS_EXPIRE] = "DELETE FROM job WHERE id IN (SELECT id FROM (SELECT id FROM job INDEXED BY job_finished"
-				  " WHERE finished_ms < ?1" JOB_IS_NOT_KEPT " ORDER BY finished_ms, id LIMIT ?2) AS old"
-				  " WHERE NOT EXISTS (SELECT 1 FROM allocation WHERE job = old.id))",
+	[STATEMENT_JOBS_EXPIRE] = "DELETE FROM job WHERE id IN (" EXPIRED_JOBS ")",
 	[STATEMENT_JOB_EXPIRED] = "SELECT 1 FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT " LIMIT 1",
 	[STATEMENT_ALLOCATION_PUT] = "INSERT OR REPLACE INTO allocation (" ALLOCATION_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6,"
 				     " ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, ?24, ?25, ?26)",

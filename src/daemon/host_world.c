@@ -124,6 +124,8 @@ static void call_finished(void *context, const struct executor_result *result)
 	}
 	if (result->pool_calls != 0)
 		node_call_pool_credit(node, call_of(result->key), result->pool_calls);
+	if (result->usage.peak_memory != 0)
+		node_call_used(node, call_of(result->key), result->usage);
 	if (result->timed_out)
 		node_call_timed_out(node, call_of(result->key), result->value);
 	else

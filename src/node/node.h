@@ -5,6 +5,7 @@
 #define CLUSTERD_NODE_NODE_H
 
 #include "base/arena.h"
+#include "base/program_usage.h"
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/text.h"
@@ -437,6 +438,7 @@ bool node_workers_wait(const struct node *node);
 void node_call_finished(struct node *node, struct call_id call, bool failed, bool final, struct slice value,
                         struct slice metadata);
 void node_call_stopped(struct node *node, struct call_id call); /* an abandoned call has ended */
+void node_call_used(struct node *node, struct call_id call, struct program_usage usage); /* before node_call_finished */
 /* Before node_call_finished: the call's pool now accepts this number of calls. */
 void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool_calls);
 /* The call never left its pool's queue. The leader dispatches the same attempt again. */

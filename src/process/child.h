@@ -6,6 +6,7 @@
 #define CLUSTERD_PROCESS_CHILD_H
 
 #include "base/error.h"
+#include "base/program_usage.h"
 #include "net/loop.h"
 
 #include <stdint.h>
@@ -32,6 +33,7 @@ struct child_options {
 	const struct isolation_request *isolation; /* NULL: none */
 	struct child_limits limits;
 	bool no_core_dumps;             /* of the shim and all below it, because `env` has secrets */
+	bool expendable;                /* as in struct launch */
 	bool terminal;                  /* the first descriptor is the socket of process/terminal.h */
 	bool without_group;             /* no control group, even where one is allowed: the tree of processes must do */
 };
@@ -43,6 +45,7 @@ struct child_exit {
 	bool not_started;    /* it could not be executed; `text` says why */
 	bool refused;        /* not started: the machine could not give what that takes (ERR_BUSY of launch_error) */
 	char text[256];
+	struct program_usage usage;
 };
 
 typedef void child_exited(void *context, const struct child_exit *how);

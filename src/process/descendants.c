@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdint.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -16,12 +17,32 @@
 
 enum place { UNKNOWN, BELOW, ELSEWHERE }; /* the mark of a process */
 
+static uint64_t used_us, peak_kib;
+
+static void add_usage(const struct rusage *usage)
+{
+	used_us += (uint64_t)(usage->ru_utime.tv_sec + usage->ru_stime.tv_sec) * 1000000;
+	used_us += (uint64_t)(usage->ru_utime.tv_usec + usage->ru_stime.tv_usec);
+	if ((uint64_t)usage->ru_maxrss > peak_kib)
+		peak_kib = (uint64_t)usage->ru_maxrss;
+}
+
+struct program_usage descendants_take_usage(void)
+{
+	const struct program_usage usage = {used_us / 1000, peak_kib * 1024};
+	used_us = peak_kib = 0;
+	return usage;
+}
+
 /* __WALL: children whose end is told by another signal than SIGCHLD, too. */
 bool descendants_reap(descendants_reaped *reaped, void *context)
 {
 	for (;;) {
 		int status;
-		pid_t pid = waitpid(-1, &status, WNOHANG | __WALL);
+		struct rusage usage;
+		pid_t pid = wait4(-1, &status, WNOHANG | __WALL, &usage);
+		if (pid > 0)
+			add_usage(&usage);
 		if (pid > 0)
 			reaped(context, pid, status);
 		else if (pid == 0)

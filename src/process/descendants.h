@@ -3,6 +3,8 @@
 #ifndef CLUSTERD_PROCESS_DESCENDANTS_H
 #define CLUSTERD_PROCESS_DESCENDANTS_H
 
+#include "base/program_usage.h"
+
 #include <stdbool.h>
 #include <sys/types.h>
 
@@ -16,5 +18,8 @@ bool descendants_reap(descendants_reaped *reaped, void *context);
 bool descendants_await(int patience_ms, descendants_reaped *reaped, void *context);
 /* SIGKILL to all, again and again, until none is left (true) or patience is at its end. */
 bool descendants_end(descendants_reaped *reaped, void *context);
+/* What all that were collected since the last call have used, with the processes that they had collected. The memory is
+ * that of the largest one. */
+struct program_usage descendants_take_usage(void);
 
 #endif

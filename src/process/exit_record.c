@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FORM "clusterd-exit-1 %d %d %d %d %" PRId64 " %" PRId64 " %" PRIu64 "\n"
-#define FORM_READ "clusterd-exit-1 %d %d %d %d %" SCNd64 " %" SCNd64 " %" SCNu64 "\n%n"
+#define FORM "clusterd-exit-1 %d %d %d %d %" PRId64 " %" PRId64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n"
+#define FORM_READ "clusterd-exit-1 %d %d %d %d %" SCNd64 " %" SCNd64 " %" SCNu64 "%n"
 
 int exit_record_prepare(int place)
 {
@@ -36,7 +36,8 @@ int exit_record_write(int place, int file, const struct supervised_exit *how)
 			*at = ' ';
 	}
 	int size = snprintf(text, sizeof text, FORM "%s\n.\n", how->code, how->signal, how->not_started,
-	                    how->out_of_memory, how->started_ms, how->ended_ms, how->dropped, line);
+	                    how->out_of_memory, how->started_ms, how->ended_ms, how->dropped, how->usage.cpu_ms,
+	                    how->usage.peak_memory, line);
 	if (pwrite(file, text, (size_t)size, 0) != size || ftruncate(file, size) != 0)
 		return -1;
 	return renameat(place, EXIT_RECORD_FRESH, place, EXIT_RECORD);
@@ -67,6 +68,8 @@ static bool parse(const char *text, struct supervised_exit *ret_how)
 	           &how.ended_ms, &how.dropped, &at) != 7 ||
 	    at == 0)
 		return false;
+	if (text[at] == ' ') /* Release 0.7 neither writes nor reads the usage. */
+		sscanf(text + at, "%" SCNu64 " %" SCNu64, &how.usage.cpu_ms, &how.usage.peak_memory);
 	/* An empty line is white space to sscanf. */
 	const char *line = strchr(text, '\n');
 	const char *end = line != NULL ? strchr(line + 1, '\n') : NULL;

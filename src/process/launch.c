@@ -68,6 +68,19 @@ static void join_cgroup(int entrance)
 	close(file);
 }
 
+/* Any process may raise its own score. It does not change that of a parent that waits in vfork. */
+static void become_expendable(void)
+{
+	static const char highest[] = "1000";
+	int file = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+	if (file < 0)
+		return;
+	if (write(file, highest, sizeof highest - 1) < 0) {
+		/* then the kernel chooses by size alone */
+	}
+	close(file);
+}
+
 /* In the new process, which shares the caller's memory until it executes: system calls only. */
 int launch_prepare(const struct launch *launch, pid_t parent)
 {
@@ -80,6 +93,8 @@ int launch_prepare(const struct launch *launch, pid_t parent)
 		return errno;
 	if (launch->cgroup_entrance >= 0)
 		join_cgroup(launch->cgroup_entrance);
+	if (launch->expendable)
+		become_expendable();
 	for (int i = 0; i < 3; i++) {
 		if (launch->standard[i] >= 0 && dup2(launch->standard[i], i) < 0)
 			return errno;

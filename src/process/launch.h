@@ -23,6 +23,7 @@ struct launch {
 	uint64_t open_files;
 	uint64_t processes;
 	bool terminal; /* see process/terminal.h */
+	bool expendable; /* when memory runs out, the kernel kills its processes first */
 	const struct isolation_request *isolation; /* NULL: none */
 };
 

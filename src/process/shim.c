@@ -143,6 +143,7 @@ static void start(struct shim *shim, const struct order_file *order, const int d
 		.open_files = settings->limits.open_files,
 		.processes = settings->limits.processes,
 		.terminal = settings->terminal,
+		.expendable = settings->expendable,
 		.isolation = order->isolation,
 	};
 	int failure = 0;
@@ -182,6 +183,7 @@ static void run(struct shim *shim, const int descriptors[SHIM_DESCRIPTORS])
 		close(descriptors[i]);
 	if (shim->pid > 0)
 		watch_over(shim);
+	shim->report.exit.usage = descendants_take_usage();
 }
 
 /* False: the daemon has closed the socket. */

@@ -24,6 +24,7 @@ enum { SHIM_STDIN, SHIM_STDOUT, SHIM_STDERR, SHIM_ORDER, SHIM_DESCRIPTORS };
 struct shim_settings {
 	struct child_limits limits;
 	bool no_core_dumps;
+	bool expendable;
 	bool without_group;
 	bool terminal;
 };

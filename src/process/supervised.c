@@ -483,6 +483,7 @@ static int write_order(const struct supervised_options *options)
 	const struct supervisor_order settings = {
 		.stop_signal = options->stop_signal,
 		.stop_alone = options->stop_alone,
+		.expendable = options->expendable,
 		.attached = options->streams != NULL,
 		.terminal = options->streams != NULL && options->streams->terminal,
 		.secret_count = options->secret_count,

@@ -385,6 +385,7 @@ static void start_command(struct supervisor *supervisor)
 	char text[sizeof supervisor->exit.text];
 	int failure = 0;
 	launch.terminal = order->terminal;
+	launch.expendable = order->expendable;
 	if (order->attached) {
 		memcpy(launch.standard, supervisor->streams, sizeof launch.standard);
 	} else {
@@ -480,6 +481,7 @@ static void write_record(struct supervisor *supervisor)
 {
 	const struct timespec moment = {.tv_sec = 1};
 	supervisor->exit.ended_ms = wall_ms();
+	supervisor->exit.usage = descendants_take_usage();
 	supervisor->exit.out_of_memory = cgroup_was_out_of_memory(supervisor->cgroup);
 	for (int i = 0; i < OUTPUTS; i++)
 		supervisor->exit.dropped += supervisor->outputs[i].dropped;

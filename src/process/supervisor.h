@@ -22,6 +22,7 @@
 #define CLUSTERD_PROCESS_SUPERVISOR_H
 
 #include "base/error.h"
+#include "base/program_usage.h"
 #include "base/slice.h"
 #include "base/time.h"
 #include "net/loop.h"
@@ -61,6 +62,7 @@ struct supervised_options {
 	struct slice input; /* its standard input; empty: /dev/null */
 	int stop_signal;
 	bool stop_alone; /* it goes to the command, not to its process group */
+	bool expendable; /* as in struct launch */
 	msec stop_grace;
 	struct cgroup_limits limits; /* they apply only where cgroup_enable_limits has succeeded */
 	/* On loop_now's clock; 0: none. At that time the supervisor kills the task, with or without a daemon, and the task is lost. */
@@ -80,6 +82,7 @@ struct supervised_exit {
 	msec ended_ms;    /* since 1970; 0: not known */
 	uint64_t dropped; /* bytes of output that the disk did not take */
 	char text[320];   /* for people; may be empty */
+	struct program_usage usage; /* a supervisor of release 0.7 has none */
 };
 
 struct supervised_handler {

@@ -232,6 +232,11 @@
 	" FROM (SELECT state, healthy, max(id) FROM allocation AS a WHERE " OF_JOB_OR_RUN \
 	" GROUP BY job, task) HAVING count(*) > 0"
 
+#define INCOMPLETE_TASKS \
+	"SELECT first_task || iif(last_task > first_task, '-' || last_task, '') AS tasks," \
+	" (SELECT retried_by FROM job WHERE id = t.job) AS retried_by, error FROM incomplete_task AS t" \
+	" WHERE job = CAST(?1 AS INTEGER) ORDER BY error IS NULL, first_task LIMIT 40"
+
 /* Those that have something to say come first. */
 #define NEWEST_ATTEMPTS \
 	"SELECT a.id, a.job, a.task, a.attempt, coalesce(a.node_name, a.node) AS node, a.state, a.healthy, a.exit_code," \
@@ -299,6 +304,10 @@
 	" next_ms, submitted_ms" JOB_FILTERS " AND parent IS NULL AND (finished_ms IS NULL OR type IN ('batch', 'step')" \
 	" OR NOT EXISTS (SELECT 1 FROM job WHERE name = j.name AND parent IS NULL AND id > j.id))" \
 	" ORDER BY finished_ms IS NOT NULL, id DESC"
+
+/* With the same parameters, those whose id is above ?5. */
+#define JOBS_TO_STOP \
+	"SELECT id, name, version, type, state" JOB_FILTERS " AND state <> 'stopping' AND id > CAST(?5 AS INTEGER) ORDER BY id"
 
 /* A running allocation, and its node, of the task ?2 or of any task of the job ?1. The current build of a worker job
  * comes first, and so does the newest run of a periodic job. */

@@ -215,10 +215,13 @@ static void advance_programs(struct server *server)
 {
 	struct call_id calls[EXEC_SLOTS];
 	size_t call_count = server->call_count;
+	const struct program_usage usage = {.cpu_ms = 2, .peak_memory = 4 << 20};
 	memcpy(calls, server->calls, sizeof calls);
 	server->call_count = 0;
-	for (size_t i = 0; i < call_count; i++)
+	for (size_t i = 0; i < call_count; i++) {
+		node_call_used(server->node, calls[i], usage);
 		node_call_finished(server->node, calls[i], false, false, SLICE("1"), SLICE(""));
+	}
 	for (size_t i = server->task_count; i-- > 0;) {
 		struct allocation_report report = server->tasks[i];
 		if (report.state == ALLOCATION_STARTING) {
@@ -226,6 +229,7 @@ static void advance_programs(struct server *server)
 		} else {
 			report.state = ALLOCATION_ENDED;
 			report.ended_ms = host_wall(server);
+			report.usage = usage;
 			server->tasks[i] = server->tasks[--server->task_count];
 		}
 		node_task_report(server->node, &report);

@@ -1,7 +1,7 @@
 // The tasks of a job, and the panel that follows the output of one of them.
 import { consistency, getAll, getPage, getRow } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { bytes, elapsed, shorten } from "../lib/format.js";
+import { bytes, duration, elapsed, shorten } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { addressed, dependent, live } from "../components/live.js";
 import { taskLog } from "../components/logs.js";
@@ -73,6 +73,9 @@ const cpu = ({ usage }) => (typeof usage?.cpu === "number" ? `${Math.round(100 *
 
 /** @param {Row} allocation */
 const memory = ({ usage }) => (typeof usage?.memory === "number" ? bytes(usage.memory) : null);
+
+/** @param {string | null} amount */
+const requested = (amount) => (amount ? ` (${amount} requested)` : "");
 
 /** @param {Row} allocation */
 function volumes({ name: job, usage }) {
@@ -177,6 +180,11 @@ export function taskPanel(view, job, id) {
       ["Started", ui.time(row.started_ms)],
       ["CPU", cpu(row)],
       ["Memory", memory(row)],
+      ["CPU time", row.peak_memory ? `${duration(row.cpu_ms)}${requested(row.cpu && `${row.cpu / 1000} CPUs`)}` : null],
+      [
+        "Peak memory",
+        row.peak_memory ? `${bytes(row.peak_memory)}${requested(row.memory && bytes(row.memory))}` : null,
+      ],
       ["Image", row.usage?.image ? h("code", {}, row.usage.image) : null],
       ["Volumes", volumes(row)],
       ["Outcome", outcome(row) || null],

@@ -15,7 +15,18 @@
 	"CREATE TABLE incomplete_task (" \
 	"  job INTEGER NOT NULL, first_task INTEGER NOT NULL, last_task INTEGER NOT NULL, error TEXT," \
 	"  PRIMARY KEY (job, first_task)" \
-	") STRICT, WITHOUT ROWID;"
+	") STRICT, WITHOUT ROWID;" \
+	"CREATE TABLE call_usage (" \
+	"  instance INTEGER NOT NULL, ref INTEGER NOT NULL, attempt INTEGER NOT NULL, allocation INTEGER NOT NULL," \
+	"  cpu INTEGER, memory INTEGER, cpu_ms INTEGER NOT NULL, peak_memory INTEGER NOT NULL," \
+	"  PRIMARY KEY (instance, ref, attempt, allocation)" \
+	") STRICT, WITHOUT ROWID;" \
+	"CREATE VIEW attempt_usage AS" \
+	" SELECT c.process AS name, u.instance, u.ref, NULL AS job, NULL AS task, u.attempt & 65535 AS attempt," \
+	"  nullif(u.allocation, 0) AS allocation, u.cpu, u.cpu_ms, u.memory, u.peak_memory" \
+	" FROM call_usage AS u LEFT JOIN pi_call AS c ON c.instance = u.instance AND c.ref = u.ref" \
+	" UNION ALL SELECT j.name, NULL, NULL, a.job, a.task, a.attempt, a.id, a.cpu, a.cpu_ms, a.memory, a.peak_memory" \
+	" FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE j.ref IS NULL AND a.peak_memory IS NOT NULL;"
 /* clang-format on */
 
 #endif

@@ -39,6 +39,7 @@ struct call {
 	struct pool_child *lender; /* the child from whose directory files are being collected */
 	struct text *metadata;    /* of the result, meanwhile */
 	uint32_t pool_calls;      /* for its result */
+	struct program_usage usage; /* likewise */
 	struct step_log *log;     /* NULL: it has logged nothing */
 	struct piped *running_in; /* NULL: no child has the call, so its timeouts do not run */
 	struct {

@@ -73,6 +73,7 @@ static bool tell_result(struct exec_call *call, const struct child_exit *how)
 	struct buffer scratch = BUFFER_EMPTY;
 	struct error error;
 	struct slice value;
+	call->call.usage = how->usage;
 	if (call->too_much || how->code != 0) {
 		bool fatal = !how->not_started && process_exit_is_fatal(&call->call.process->settings, how->code);
 		describe_failure(call, how, &scratch);
@@ -203,6 +204,7 @@ static int execute(struct exec_call *call, struct error *error)
 		                                        executor->lineage};
 		options.env = secret_values_environment(call->call.secrets, command_line_environment(&environment, &arena), &arena);
 		options.no_core_dumps = call->call.secrets != NULL;
+		options.expendable = true;
 		options.directory = call->call.directory;
 		result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,
 		                     &handler, call, &call->child, error);

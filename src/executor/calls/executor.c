@@ -91,6 +91,7 @@ static void tell(struct call *call, struct executor_result *result)
 	bool abandoned = call->abandoned;
 	call->failed |= result->failed;
 	result->pool_calls = call->pool_calls;
+	result->usage = call->usage;
 	call_forget(call);
 	if (!abandoned)
 		executor->handler.finished(executor->context, result);

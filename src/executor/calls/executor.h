@@ -4,6 +4,7 @@
 #define CLUSTERD_EXECUTOR_CALLS_EXECUTOR_H
 
 #include "base/error.h"
+#include "base/program_usage.h"
 #include "base/text.h"
 #include "executor/calls/isolation_policy.h"
 #include "executor/files/transfer.h"
@@ -33,6 +34,7 @@ struct executor_result {
 	struct slice value;    /* the raw output, not yet checked against the type (stdout as stdout_form says, already turned
 	                          into JSON); failed: the message, plain UTF-8 */
 	struct slice metadata; /* JSON object, or empty */
+	struct program_usage usage; /* of an `exec` step whose program has exited */
 };
 
 struct executor_handler {

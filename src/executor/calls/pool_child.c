@@ -456,6 +456,7 @@ static int execute(struct pool_child *child, struct error *error)
 			.isolation = isolation,
 			.env = secret_values_environment(child->secrets, command_line_environment(&environment, &arena), &arena),
 			.no_core_dumps = child->secrets != NULL,
+			.expendable = true,
 			.directory = directory,
 		};
 		result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,

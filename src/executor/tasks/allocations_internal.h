@@ -251,6 +251,7 @@ void task_set_forgotten(struct task *task, bool forgotten);
 void task_stop(struct task *task);
 void task_stop_because(struct task *task, const char *what, const char *why);
 void task_exceeded(void *allocations, uint64_t id, bool of_memory, const char *what, const char *why); /* for task_limits_create */
+void task_note_usage(struct task *task, struct program_usage usage); /* it has used at least that much */
 void task_take_exit(struct task *task, const struct supervised_exit *how);
 void task_end_unstarted(struct task *task, const char *text);
 /* Hands the directory of a task whose end nobody waits for to the retention, and destroys the task. */
@@ -321,7 +322,7 @@ struct task {
 	int exit_code;
 	int exit_signal;
 	uint64_t dropped; /* bytes of its output that the disk did not take */
-	struct program_usage usage;
+	struct program_usage usage; /* the most that is known so far */
 	msec started_ms;
 	msec ended_ms;
 	char text[ALLOCATION_TEXT_SIZE];

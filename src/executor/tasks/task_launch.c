@@ -104,6 +104,7 @@ static int execute(struct task *task, struct error *error)
 			.streams = task->streams,
 			.input = to_slice(order->call->input),
 			.stop_alone = order->stop_alone,
+			.expendable = order->call->instance != 0,
 			.stop_grace = (msec)order->stop_grace_ms,
 			.limits = task_cgroup_limits(task),
 			.deadline = task->deadline,

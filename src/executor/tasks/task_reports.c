@@ -76,6 +76,7 @@ static void report(struct task *task)
 		.ended_ms = task->ended_ms,
 		.outcome = outcome,
 		.output = buffer_slice(&output),
+		.usage = task->usage,
 	};
 	task->allocations->handler.report(task->allocations->context, &report);
 	buffer_finish(&output);

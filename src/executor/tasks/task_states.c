@@ -119,6 +119,14 @@ static void set_ended(struct task *task)
 	task->timeout = NULL;
 }
 
+void task_note_usage(struct task *task, struct program_usage usage)
+{
+	if (usage.cpu_ms > task->usage.cpu_ms)
+		task->usage.cpu_ms = usage.cpu_ms;
+	if (usage.peak_memory > task->usage.peak_memory)
+		task->usage.peak_memory = usage.peak_memory;
+}
+
 void task_take_exit(struct task *task, const struct supervised_exit *how)
 {
 	/* A task that this node has stopped for a reason has failed, even if it exits with code 0. */
@@ -126,6 +134,9 @@ void task_take_exit(struct task *task, const struct supervised_exit *how)
 	task->exit_signal = how->signal;
 	task->lost = how->lost;
 	task->dropped = how->dropped;
+	task_note_usage(task, how->usage);
+	if (how->usage.peak_memory == 0) /* The samples alone would be too low. */
+		task->usage = how->usage;
 	if (how->started_ms != 0)
 		task->started_ms = how->started_ms;
 	task->ended_ms = how->ended_ms;
@@ -205,6 +216,8 @@ void task_exceeded(void *context, uint64_t id, bool of_memory, const char *what,
 	if (task == NULL || task->supervised == NULL)
 		return;
 	task->out_of_memory |= of_memory && !task->stopping;
+	if (of_memory)
+		task_note_usage(task, (struct program_usage){.peak_memory = task->order->memory});
 	task_stop_because(task, what, why);
 	supervised_kill(task->supervised);
 }

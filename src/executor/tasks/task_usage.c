@@ -95,6 +95,16 @@ void task_usage_sample(struct task_usage *all, size_t count)
 	sample(all, count, true);
 }
 
+void task_usage_keep(const struct allocations *allocations, const struct task_usage *all, size_t count)
+{
+	for (const struct task_usage *one = all; one < all + count; one++) {
+		struct task *task;
+		HASH_FIND(hh, allocations->tasks, &one->id, sizeof one->id, task);
+		if (task != NULL && task->supervised != NULL && one->supervisor > 1)
+			task_note_usage(task, (struct program_usage){one->cpu_ms, resident_total(&one->memory)});
+	}
+}
+
 uint64_t task_usage_cpu_since(const struct task_usage *task, const struct task_usage *earlier, size_t count)
 {
 	const struct task_usage *before = count > 0 ? bsearch(task, earlier, count, sizeof *task, by_supervisor) : NULL;

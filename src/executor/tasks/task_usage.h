@@ -23,6 +23,8 @@ struct task_usage {
 struct task_usage *task_usage_list(const struct allocations *allocations, struct arena *arena, size_t *ret_count);
 /* Fills in the measurements, and reorders the list. It blocks, on any thread. */
 void task_usage_sample(struct task_usage *all, size_t count);
+/* Counts samples towards what the tasks report when they end. The kernel knows the peak of only their largest process. */
+void task_usage_keep(const struct allocations *allocations, const struct task_usage *all, size_t count);
 /* The CPU time in ms that a task has used since an earlier sample. If that lacks it: since it started, or 0 if it was
  * adopted. */
 uint64_t task_usage_cpu_since(const struct task_usage *task, const struct task_usage *earlier, size_t count);

@@ -106,6 +106,8 @@ void frames_send_result(struct node *node, uint64_t member, const struct call_re
 	message.left = result->left;
 	message.refused = result->refused;
 	message.pool_calls = result->pool_calls;
+	message.cpu_ms = result->usage.cpu_ms;
+	message.peak_memory = result->usage.peak_memory;
 	if (result->metadata != NULL) {
 		message.metadata.data = (uint8_t *)result->metadata->data;
 		message.metadata.len = result->metadata->size;
@@ -272,6 +274,7 @@ static void take_result(struct node *node, uint64_t member, const Clusterd__Wire
 		.pool_calls = message->pool_calls,
 		.value = value,
 		.metadata = metadata,
+		.usage = {message->cpu_ms, message->peak_memory},
 	});
 	text_release(value);
 	text_release(metadata);

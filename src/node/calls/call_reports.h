@@ -40,6 +40,7 @@ struct call_result {
 	uint32_t pool_calls;     /* the new credit of its pool; 0: unchanged. With `refused`: dispatch the same attempt again */
 	struct text *value;      /* failed: the message, in whatever bytes. NULL: refused */
 	struct text *metadata;   /* NULL: none */
+	struct program_usage usage;
 };
 
 /* Who a worker says that it is. */

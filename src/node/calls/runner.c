@@ -113,6 +113,7 @@ static void tell_run(struct node *node, struct run *run)
 		.pool_calls = run->pool_calls,
 		.value = value,
 		.metadata = metadata,
+		.usage = run->usage,
 	});
 	text_release(value);
 	text_release(metadata);
@@ -428,6 +429,13 @@ void node_call_finished(struct node *node, struct call_id call, bool failed, boo
 	struct run *run = run_find(&node->calls->runner, call);
 	if (run != NULL && run->worker == NULL && run->state == RUN_RUNS)
 		run_done(node, run, failed, final, value, metadata);
+}
+
+void node_call_used(struct node *node, struct call_id call, struct program_usage usage)
+{
+	struct run *run = run_find(&node->calls->runner, call);
+	if (run != NULL)
+		run->usage = usage;
 }
 
 void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool_calls)

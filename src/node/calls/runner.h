@@ -46,6 +46,7 @@ struct run {
 	uint32_t pool_calls;   /* DONE: see call_result */
 	struct text *value;
 	struct text *metadata;
+	struct program_usage usage;
 	struct worker *worker; /* NULL: the executor, or a worker that is gone */
 	TAILQ_ENTRY(run) link; /* in its worker, or among those that wait */
 	TAILQ_ENTRY(run) untold_link; /* DONE, not told */

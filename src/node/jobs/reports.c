@@ -150,7 +150,8 @@ static struct slice plain(struct placing *placing, const void *data, size_t size
 
 static struct slice report_text(struct placing *placing, const Clusterd__Wire__TaskReport *report)
 {
-	return report->text.len != 0 ? plain(placing, report->text.data, report->text.len, ALLOCATION_TEXT_MAX) : SLICE("");
+	return report->text.len != 0 ? plain(placing, report->text.data, report->text.len, ALLOCATION_TEXT_MAX)
+	                             : SLICE("");
 }
 
 /* What a call's job has printed is looked at as any other output of a call. */
@@ -227,6 +228,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		what.exit_signal = report->exit_signal <= INT8_MAX ? (int)report->exit_signal : 0;
 		what.text = report_text(placing, report);
 		what.backup_stop = report->backup_stop != 0;
+		what.usage = (struct program_usage){report->cpu_ms, report->peak_memory};
 		const struct work_id id = {.job = allocation->job->id, .number = allocation->task};
 		if (what.exit_code == 0)
 			failing_nodes_note_success(node, member, id);

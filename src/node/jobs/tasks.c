@@ -23,6 +23,7 @@ struct task_report {
 	bool checked, healthy, outdated;
 	int exit_code, exit_signal;
 	bool told, declined, backup_stop;
+	struct program_usage usage;
 	struct text *text; /* NULL: none */
 	enum task_outcome outcome;
 	struct text *output; /* NULL: none */
@@ -118,6 +119,7 @@ void node_task_report(struct node *node, const struct allocation_report *report)
 				 .told = report->told,
 				 .declined = report->declined,
 				 .backup_stop = report->backup_stop,
+				 .usage = report->usage,
 				 .text = report->text.size != 0 ? text_create(report->text) : NULL,
 				 .outcome = report->outcome,
 				 .output = report->outcome != TASK_OUTCOME_NONE ? text_create(report->output) : NULL,
@@ -248,6 +250,8 @@ static Clusterd__Wire__TaskReport *pack(const struct task_report *report, struct
 	packed->told = report->told;
 	packed->declined = report->declined;
 	packed->backup_stop = report->backup_stop;
+	packed->cpu_ms = report->usage.cpu_ms;
+	packed->peak_memory = report->usage.peak_memory;
 	if (report->text != NULL) {
 		packed->text.data = (uint8_t *)report->text->data;
 		packed->text.len = report->text->size;

@@ -23,6 +23,8 @@ Clusterd__Log__Results *command_results_encode(const struct command *command, st
 		message->ref = command->results.returned->ref;
 		message->attempt = command->results.returned->attempt;
 		message->value = to_bytes(command->results.returned->value);
+		message->cpu_ms = command->results.returned->usage.cpu_ms;
+		message->peak_memory = command->results.returned->usage.peak_memory;
 		return message;
 	}
 	message->n_returned = command->results.count;
@@ -38,6 +40,8 @@ Clusterd__Log__Results *command_results_encode(const struct command *command, st
 		to->cause = (uint32_t)from->cause;
 		to->value = to_bytes(from->value);
 		to->metadata = to_bytes(from->metadata);
+		to->cpu_ms = from->usage.cpu_ms;
+		to->peak_memory = from->usage.peak_memory;
 	}
 	return message;
 }
@@ -80,8 +84,10 @@ int command_results_decode(const Clusterd__Log__Results *message, struct arena *
 	if (flat && message->n_returned != 0)
 		return error_set(error, ERR_CORRUPT, "a log entry has results in two forms");
 	if (flat)
-		*returned = (struct command_returned){message->ref, message->attempt, .final = true,
-		                                      .value = to_slice(message->value), .metadata = SLICE("")};
+		*returned = (struct command_returned){
+			message->ref,          message->attempt,
+			.final = true,         .value = to_slice(message->value),
+			.metadata = SLICE(""), .usage = {message->cpu_ms, message->peak_memory}};
 	for (size_t i = 0; i < message->n_returned; i++) {
 		const Clusterd__Log__Returned *from = message->returned[i];
 		if (from->cause >= CAUSE_END)
@@ -94,6 +100,7 @@ int command_results_decode(const Clusterd__Log__Results *message, struct arena *
 			.cause = (enum failure_cause)from->cause,
 			.value = to_slice(from->value),
 			.metadata = to_slice(from->metadata),
+			.usage = {from->cpu_ms, from->peak_memory},
 		};
 	}
 	command->kind = COMMAND_RESULTS;

@@ -47,6 +47,8 @@ static Clusterd__Log__Allocations *encode_allocations(const struct command *comm
 		to->output = (uint32_t)from->output;
 		to->cause = (uint32_t)from->cause;
 		to->value = to_bytes(from->value);
+		to->cpu_ms = from->usage.cpu_ms;
+		to->peak_memory = from->usage.peak_memory;
 	}
 	return allocations;
 }
@@ -201,6 +203,7 @@ static int decode_allocations(const Clusterd__Log__Allocations *allocations, str
 			.output = (enum command_output)from->output,
 			.cause = (enum failure_cause)from->cause,
 			.value = to_slice(from->value),
+			.usage = {from->cpu_ms, from->peak_memory},
 		};
 	}
 	command->kind = COMMAND_ALLOCATIONS;

@@ -8,6 +8,7 @@
 #ifndef CLUSTERD_WORKFLOW_SEQUENCER_H
 #define CLUSTERD_WORKFLOW_SEQUENCER_H
 
+#include "base/program_usage.h"
 #include "base/text.h"
 
 #include <stdbool.h>
@@ -24,6 +25,7 @@ struct returned {
 	uint8_t cause;          /* FAILED: enum failure_cause */
 	struct text *value;     /* RETURNED: JSON as type_accept made it. FAILED: the message, plain UTF-8. Owned */
 	struct text *metadata;  /* JSON object or NULL. Owned */
+	struct program_usage usage;
 };
 
 struct sequencer;

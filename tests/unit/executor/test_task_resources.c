@@ -1,6 +1,7 @@
 /* Memory limits, assigned ports and the deadline of fenced tasks, with real processes. The tasks that use memory are this program. */
 #include "allocations_fixture.h"
 
+#include "executor/tasks/task_usage.h"
 #include "net/address.h"
 
 #include <sys/mman.h>
@@ -52,6 +53,7 @@ static void memory_limit_counts_what_all_processes_use_together(void **state)
 	assert_non_null(strstr(fixture.told[2].text, "out of memory"));
 	assert_int_equal(fixture.told[2].code, -1);
 	run_for(200); /* both were measured in the same pass */
+	assert_true(fixture.told[2].usage.peak_memory >= 128 * MIB);
 	assert_true(runs(1));
 }
 
@@ -187,6 +189,42 @@ static void id_is_reused_only_after_its_last_user_has_exited(void **state)
 	assert_true(has_ended(1));
 }
 
+static bool is_sampled(uint64_t id)
+{
+	struct arena arena = {0};
+	size_t count;
+	struct task_usage *all = task_usage_list(fixture.allocations, &arena, &count);
+	task_usage_sample(all, count);
+	task_usage_keep(fixture.allocations, all, count);
+	bool complete = count == 1 && all->id == id && resident_total(&all->memory) >= 4 * 48 * MIB;
+	arena_finish(&arena);
+	return complete;
+}
+
+static void peak_memory_is_that_of_all_processes_once_they_were_sampled(void **state)
+{
+	(void)state;
+	start_memory_user(1, "own", 0);
+	wait_until(is_sampled, 1);
+	allocations_stop(fixture.allocations, 1);
+	wait_until(has_ended, 1);
+	assert_in_range(fixture.told[1].usage.peak_memory, 4 * 48 * MIB, 8 * 48 * MIB);
+}
+
+static void exit_record_of_release_0_7_has_no_usage(void **state)
+{
+	struct supervised_exit how = {.usage = {1, 1}};
+	char path[100];
+	(void)state;
+	snprintf(path, sizeof path, "%s/exit", fixture.top);
+	FILE *file = fopen(path, "w");
+	fputs("clusterd-exit-1 3 0 0 0 1 2 0\n12 34\n.\n", file);
+	fclose(file);
+	assert_int_equal(supervised_read_exit(fixture.top, &how), 0);
+	assert_int_equal(how.code, 3);
+	assert_int_equal(how.usage.peak_memory, 0);
+}
+
 int main(int argc, char **argv)
 {
 	child_shim_main(argc, argv);
@@ -199,6 +237,8 @@ int main(int argc, char **argv)
 		FACT(memory_limit_counts_what_all_processes_use_together),
 		FACT(memory_limit_survives_a_restart_of_the_daemon),
 		FACT(assigned_port_that_another_program_holds_is_given_back),
+		FACT(peak_memory_is_that_of_all_processes_once_they_were_sampled),
+		FACT(exit_record_of_release_0_7_has_no_usage),
 		FACT(id_is_reused_only_after_its_last_user_has_exited),
 		FACT(fenced_task_is_killed_at_its_deadline_without_a_daemon),
 		FACT(deadline_is_extended_before_the_start_and_after_a_restart),

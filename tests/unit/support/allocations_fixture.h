@@ -44,6 +44,7 @@ struct told {
 	enum task_outcome outcome;
 	char text[500];
 	char output[200];
+	struct program_usage usage;
 };
 
 static struct {
@@ -82,7 +83,8 @@ static inline void note_report(void *context, const struct allocation_report *re
 	                      report->job,
 	                      report->outcome,
 	                      "",
-	                      ""};
+	                      "",
+	                      report->usage};
 	snprintf(told->text, sizeof told->text, "%.*s", SLICE_ARGS(report->text));
 	snprintf(told->output, sizeof told->output, "%.*s", SLICE_ARGS(report->output));
 	if (report->state == ALLOCATION_ENDED && fixture.acknowledge)

@@ -161,46 +161,6 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 	return flag_given(arguments, "--wait") ? await_job(context, id, false) : EXIT_DONE;
 }
 
-/* The runs of a periodic job are jobs of their own. */
-static int await_tasks(struct context *context, const struct job_ref *job)
-{
-	struct waiting waiting = {.context = context, .interval = 50};
-	struct slice row;
-	int code;
-	do
-		code = ask_row(context, SQL(JOB_HAS_ACTIVE_RUN, job->text), &row);
-	while (row.size != 0 && (code = wait_more(&waiting, "the job is still stopping")) == 0);
-	return code;
-}
-
-static void warn_of_successor(struct context *context, const struct job_ref *job)
-{
-	struct slice row;
-	if (try_row(context, SQL(SUCCESSOR_OF_JOB, job->text), &row) != 0 || row.size == 0)
-		return;
-	const char *name = cell_text(context, row, 1);
-	print_error("warning: job %s has ended, but %s still runs as job %lld; to stop that, run: clusterctl job stop %s",
-	            job->text, name, cell_number(row, 0), name);
-}
-
-int run_job_stop(struct context *context, const struct arguments *arguments)
-{
-	struct job_ref job;
-	int code = find_job(context, arguments->values[0], &job);
-	if (code != 0)
-		return code;
-	if (job.ambiguous) {
-		fprintf(stderr,
-		        "clusterctl: several active jobs are named %s; specify an id\nSee: clusterctl job list\n",
-		        arguments->values[0]);
-		return EXIT_FAILED;
-	}
-	code = ask(context, REQUEST(stop_job, StopJob, .job = job.id), NULL);
-	if (code == 0)
-		warn_of_successor(context, &job);
-	return code != 0 || !flag_given(arguments, "--wait") ? code : await_tasks(context, &job);
-}
-
 int run_job_start(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__StartJob body = CLUSTERD__WIRE__START_JOB__INIT;
@@ -224,6 +184,28 @@ int run_job_start(struct context *context, const struct arguments *arguments)
 		output_json(reply.payload, stdout);
 	reply_finish(&reply);
 	return EXIT_DONE;
+}
+
+int run_job_retry(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request *request = REQUEST(start_job, StartJob, .job = unconst(arguments->values[0]), .retry = true,
+	                                           .version = UINT32_MAX);
+	struct slice started;
+	int code = check_text(arguments->values[0], "the job name") ? need_client(context) : EXIT_USAGE;
+	if (code != 0)
+		return code;
+	int known = cluster_has_feature(context, FEATURE_ARRAYS);
+	code = known < 0    ? report(context)
+	       : known == 0 ? FAIL_WITH(EXIT_FAILED, "job retry needs release 0.8 on every server")
+	                    : ask_json(context, request, &started);
+	if (code != 0)
+		return code;
+	if (context->form == OUTPUT_TABLE)
+		print_run(started);
+	else
+		output_json(started, stdout);
+	fflush(stdout);
+	return flag_given(arguments, "--wait") ? await_job(context, (uint64_t)json_get_number(started, "id"), false) : EXIT_DONE;
 }
 
 int run_job_scale(struct context *context, const struct arguments *arguments)
@@ -346,6 +328,8 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 		code = print_build_space(context, &job);
 	if (code == EXIT_DONE)
 		code = print_part(context, "Tasks by their newest attempt", TASK_COUNTS, parameters);
+	if (code == EXIT_DONE && cluster_has_feature(context, FEATURE_ARRAYS) == 1)
+		code = print_part(context, "Tasks that did not complete", INCOMPLETE_TASKS, parameters);
 	if (code == EXIT_DONE)
 		explain(context, job.id);
 	if (code == EXIT_DONE)

@@ -19,6 +19,14 @@ static bool check_choice(const struct arguments *arguments, const char *name, co
 	return valid;
 }
 
+bool check_job_filters(const struct arguments *arguments)
+{
+	return check_choice(arguments, "--type", "service,batch,periodic,system,worker,step") &&
+	       check_choice(arguments, "--state",
+	                    "pending,running,stopping,completed,failed,stopped," JOB_HEALTH_WORDS) &&
+	       check_text(flag_or(arguments, "--name", ""), "the name");
+}
+
 int with_listed_jobs(struct context *context, const char *sql, struct buffer *out)
 {
 	int code = need_client(context);
@@ -35,10 +43,7 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	bool is_table = context->form == OUTPUT_TABLE;
 	bool on_terminal = is_table && isatty(STDOUT_FILENO);
 	struct buffer sql = BUFFER_EMPTY;
-	if (!check_choice(arguments, "--type", "service,batch,periodic,system,worker,step") ||
-	    !check_choice(arguments, "--state",
-	                  "pending,running,stopping,completed,failed,stopped," JOB_HEALTH_WORDS) ||
-	    !check_text(parameters[0], "the name"))
+	if (!check_job_filters(arguments))
 		return EXIT_USAGE;
 	bool folds = on_terminal && !flag_given(arguments, "--all");
 	bool adds_health = on_terminal || flag_given(arguments, "--state"); /* scripts count columns */

@@ -14,6 +14,8 @@ struct job_ref {
  * looked up. */
 int find_job(struct context *context, const char *word, struct job_ref *ret_job);
 
+/* Checks --name, --type and --state. Returns false after printing the error. */
+bool check_job_filters(const struct arguments *arguments);
 /* Appends WITH_LISTED_JOBS for this cluster, and then `sql`. Returns an exit code. */
 int with_listed_jobs(struct context *context, const char *sql, struct buffer *out);
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */

@@ -1,6 +1,7 @@
 /* `workflow show`: an instance and its calls, with a time bar for each call and the reason why it waits. */
 #include "ask.h"
 #include "show_code.h"
+#include "show_usage.h"
 #include "timeline.h"
 
 #include "base/memory.h"
@@ -82,8 +83,8 @@ static void write_instance(struct json_writer *json, const struct timeline *time
 	timeline_write_time(json, keys[9], timeline->finished_ms);
 }
 
-static void print_json(struct timeline *timeline, struct slice signals, const struct code_details *details,
-                       enum output_form form)
+static void print_json(struct timeline *timeline, struct slice signals, struct slice usage,
+                       const struct code_details *details, enum output_form form)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
@@ -99,6 +100,7 @@ static void print_json(struct timeline *timeline, struct slice signals, const st
 	json_begin_array(&json, "unconsumed_signals");
 	write_signals(&json, timeline, signals, true);
 	json_end_array(&json);
+	usage_write(usage, &json);
 	json_begin_array(&json, "calls");
 	for (size_t i = 0; i < timeline->count; i++) {
 		const struct timeline_call *call = &timeline->calls[i];
@@ -271,18 +273,22 @@ int show_instance(struct context *context, uint64_t id, bool all)
 	int code = timeline_load(timeline_source_of(context), id, values, &timeline);
 	struct slice signals;
 	struct code_details details = {0};
+	struct buffer usage = BUFFER_EMPTY;
 	if (code == 0)
 		code = code_details_load(context, id, &details);
 	if (code == 0)
 		code = ask_signals(context, id, &signals);
+	if (code == 0)
+		code = usage_load(context, &timeline, &usage);
 	if (code != 0) {
+		buffer_finish(&usage);
 		timeline_finish(&timeline);
 		return code;
 	}
 	if (timeline.finished_ms == 0)
 		timeline_add_reasons(context, &timeline);
 	if (context->form != OUTPUT_TABLE) {
-		print_json(&timeline, signals, &details, context->form);
+		print_json(&timeline, signals, buffer_slice(&usage), &details, context->form);
 	} else {
 		struct buffer first_line = BUFFER_EMPTY;
 		const char *traceback = split_error(&timeline, &first_line);
@@ -293,10 +299,12 @@ int show_instance(struct context *context, uint64_t id, bool all)
 			putchar('\n');
 		}
 		print_calls(&timeline, all ? SIZE_MAX : CALLS_SHOWN);
+		usage_print(buffer_slice(&usage), all ? SIZE_MAX : CALLS_SHOWN);
 		print_signals(&timeline, signals);
 		code_details_print(&details, all);
 		buffer_finish(&first_line);
 	}
+	buffer_finish(&usage);
 	timeline_finish(&timeline);
 	return 0;
 }

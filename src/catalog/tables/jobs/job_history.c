@@ -67,6 +67,8 @@ int catalog_job_run_read(struct catalog *catalog, uint64_t id, struct catalog_jo
 		run->count = (uint32_t)column_number(statement, 3);
 		run->is_part = column_number(statement, 4) != 0;
 		run->paused = column_number(statement, 5) != 0;
+		run->parent = column_number(statement, 6);
+		run->instance = column_number(statement, 7);
 	}
 	statement_end(statement);
 	return result < 0 ? result : 0;

@@ -28,6 +28,7 @@ struct catalog_job_run {
 	uint32_t version, count;
 	bool is_part; /* of another job, or of a workflow */
 	bool paused;
+	uint64_t parent, instance;
 };
 
 /* Changes nothing if there is no such job. */

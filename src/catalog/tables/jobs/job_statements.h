@@ -3,7 +3,9 @@
 #ifndef CLUSTERD_CATALOG_JOB_STATEMENTS_H
 #define CLUSTERD_CATALOG_JOB_STATEMENTS_H
 
+#include "catalog/tables/call_usage.h"
 #include "catalog/tables/jobs/build_statements.h"
+#include "catalog/tables/jobs/incomplete_tasks.h"
 #include "catalog/tables/jobs/parts.h"
 #include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/upload_statements.h"
@@ -13,6 +15,8 @@
 #define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
 #define JOB_STATEMENTS(X) \
 	BUILD_STATEMENTS(X) \
+	CALL_USAGE_STATEMENTS(X) \
+	INCOMPLETE_TASK_STATEMENTS(X) \
 	PART_STATEMENTS(X) \
 	PROJECT_STATEMENTS(X) \
 	UPLOAD_STATEMENTS(X) \
@@ -49,7 +53,7 @@
 	  " WHERE name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1)" \
 	  " UNION ALL SELECT id, completed, 0 FROM expired_job WHERE name = ?1 ORDER BY 1 DESC LIMIT 1") \
 	X(STATEMENT_JOB_RUN, "SELECT name, args, coalesce(start_version, version), count," \
-	  " parent IS NOT NULL OR instance IS NOT NULL, start_paused FROM job WHERE id = ?1") \
+	  " parent IS NOT NULL OR instance IS NOT NULL, start_paused, parent, instance FROM job WHERE id = ?1") \
 	X(STATEMENT_JOB_SET_START, "UPDATE job SET start_version = nullif(?2, 0), start_paused = nullif(?3, 0) WHERE id = ?1") \
 	X(STATEMENT_JOBS_REMEMBER, "INSERT INTO expired_job SELECT name, id, state = 'completed' FROM" \
 	  " (SELECT name, id, state, parent FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT \

@@ -307,7 +307,8 @@ int catalog_jobs_expire(struct catalog *catalog, msec before, int count)
 	int allocations = expire(catalog, STATEMENT_ALLOCATIONS_EXPIRE, before, count);
 	if (allocations < 0)
 		return allocations;
-	int jobs = expire(catalog, STATEMENT_JOBS_EXPIRE, before, count);
+	int tasks = expire(catalog, STATEMENT_INCOMPLETE_EXPIRE, before, count);
+	int jobs = tasks < 0 ? tasks : expire(catalog, STATEMENT_JOBS_EXPIRE, before, count);
 	return jobs < 0 ? jobs : allocations + jobs;
 }
 

@@ -1,8 +1,10 @@
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/jobs/job_arrays.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/networks.h"
 #include "coordinator/state/jobs/step_jobs.h"
 #include "coordinator/state/jobs/task_ends.h"
+#include "coordinator/state/usage.h"
 
 #include "base/memory.h"
 #include "coordinator/assignment.h"
@@ -346,7 +348,7 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 		again = true;
 	}
 	if (!again || (newest->group && newest->group_policy == JOB_GROUP_STOP))
-		return job_stop(machine, job, failure_text(machine->version, ended, node));
+		return job_give_up_task(machine, job, ended->task, failure_text(machine->version, ended, node));
 	int code = newest->group ? group_ends(machine, job, ended->task) : 0;
 	return code == 0 ? task_again(machine, job, ended, backoff(settings, ended->failures)) : code;
 }
@@ -356,7 +358,7 @@ static int fail_as_lost(struct machine *machine, const struct allocation *ended,
 	struct buffer text = BUFFER_EMPTY;
 	buffer_format(&text, "task %u was lost on %s and is not repeated (on_lost = fail): ", ended->task, node);
 	allocation_print_exit(ended, &text);
-	int code = job_stop(machine, ended->job, text_create(buffer_slice(&text)));
+	int code = job_give_up_task(machine, ended->job, ended->task, text_create(buffer_slice(&text)));
 	buffer_finish(&text);
 	return code;
 }
@@ -480,6 +482,10 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation_dirty(machine, allocation);
 	emit(machine, EFFECT_ALLOCATION_ENDED, allocation);
 	int code = networks_remove_task(machine, allocation);
+	if (code == 0)
+		code = job_note_completed(machine, allocation);
+	if (code == 0)
+		code = usage_record_task(machine, allocation, change->usage);
 	if (code == 0)
 		code = task_ended(machine, allocation, node, change);
 	if (code != 0 || job_is_over(job->state))

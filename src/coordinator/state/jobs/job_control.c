@@ -3,6 +3,7 @@
 
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
+#include "coordinator/state/jobs/job_arrays.h"
 #include "coordinator/state/jobs/networks.h"
 
 int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer)
@@ -10,6 +11,8 @@ int apply_job_control(struct machine *machine, const struct command *command, st
 	const struct job_control *control = &command->job_control;
 	if (control->action == JOB_ACTION_START)
 		return job_start(machine, control, ret_answer);
+	if (control->action == JOB_ACTION_RETRY)
+		return job_retry(machine, control, ret_answer);
 	if (control->action == JOB_ACTION_PRUNE)
 		return job_prune(machine, control, ret_answer);
 	if (control->action >= JOB_ACTION_DECLARE_BUILD && control->action <= JOB_ACTION_MOVE_INSTANCE)

@@ -55,6 +55,14 @@ int apply_rollout(struct machine *machine, const struct command *command, struct
 /* job_start.c */
 int job_save_for_start(struct machine *machine, const struct job *job); /* when it begins to stop */
 int job_start(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+struct catalog_job_run;
+/* The job that the command names. Leaves `last` empty if it has never run, or has expired. */
+int job_read_last(struct machine *machine, const struct job_control *control, struct catalog_job_run *last,
+                  struct error *refusal);
+/* Sets `refusal` if this version can no longer run. */
+int job_check_start(struct machine *machine, const struct definition *definition, const struct catalog_job_run *last,
+                    struct error *refusal);
+void job_answer_start(const struct job *job, const char *change, struct slice warnings, struct answer *ret_answer);
 
 /* job_volumes.c */
 /* Binds the task's volumes to the node. `ret_bound` is false if they are elsewhere or in use. */

@@ -230,6 +230,10 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 		.failures = allocation->failures,
 		.window_ms = allocation->window_ms,
 		.backup_stop = allocation->exit.backup_stop,
+		.cpu = allocation->exit.cpu,
+		.memory = allocation->exit.memory,
+		.cpu_ms = allocation->exit.usage.cpu_ms,
+		.peak_memory = allocation->exit.usage.peak_memory,
 	};
 	struct buffer resources = BUFFER_EMPTY;
 	if (allocation->resources != NULL) {

@@ -31,9 +31,8 @@ static void warn_if_paused(const struct job *job, struct buffer *warnings)
 		              SLICE_ARGS(job->definition->name));
 }
 
-/* Leaves `last` empty if the job has never run, or has expired. */
-static int read_last(struct machine *machine, const struct job_control *control, struct catalog_job_run *last,
-                     struct error *refusal)
+int job_read_last(struct machine *machine, const struct job_control *control, struct catalog_job_run *last,
+                  struct error *refusal)
 {
 	struct catalog_job_outcome newest = {.id = control->job};
 	const struct job *active = job_named(machine, control->job_name);
@@ -46,16 +45,12 @@ static int read_last(struct machine *machine, const struct job_control *control,
 		code = catalog_job_run_read(machine->catalog, newest.id, last);
 	if (code == 0 && control->job != 0 && last->version == 0)
 		error_set(refusal, ERR_NOT_FOUND, "there is no job %" PRIu64, control->job);
-	else if (code == 0 && last->is_part)
-		error_set(refusal, ERR_INVALID,
-		          "job %" PRIu64 " was started by a schedule, a worker job or a workflow; start that instead",
-		          newest.id);
 	last->id = newest.id;
 	return code;
 }
 
-static int check(struct machine *machine, const struct definition *definition, const struct catalog_job_run *last,
-                 struct error *refusal)
+int job_check_start(struct machine *machine, const struct definition *definition, const struct catalog_job_run *last,
+                    struct error *refusal)
 {
 	const struct job_settings *settings = definition->job;
 	if (definition_check_unpruned(registry_find(machine->registry, definition->name, 0), refusal) != 0)
@@ -95,7 +90,7 @@ static int start(struct machine *machine, const struct definition *definition, c
 	return code;
 }
 
-static void respond(const struct job *job, const char *change, struct slice warnings, struct answer *ret_answer)
+void job_answer_start(const struct job *job, const char *change, struct slice warnings, struct answer *ret_answer)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
@@ -127,18 +122,18 @@ static int start_version(struct machine *machine, const struct job_control *cont
 		          SLICE_ARGS(name), job->definition->version);
 	} else if (job != NULL && job->state != JOB_STOPPING) {
 		warn_if_paused(job, &warnings);
-		respond(job, job_has_ended_tasks(machine, job) ? "started" : "unchanged", buffer_slice(&warnings),
-		        ret_answer);
+		job_answer_start(job, job_has_ended_tasks(machine, job) ? "started" : "unchanged",
+		                 buffer_slice(&warnings), ret_answer);
 		code = rollout_revive_tasks(machine, job);
 	} else if (version == 0 && last->id != 0 && definition->version > 1) {
 		error_set(refusal, ERR_CONFLICT,
 		          "job %.*s ended so long ago that its last version is unknown; name one, such as the newest: "
 		          "%.*s@%u",
 		          SLICE_ARGS(name), SLICE_ARGS(name), definition->version);
-	} else if ((code = check(machine, definition, last, refusal)) == 0 && refusal->code == 0 &&
+	} else if ((code = job_check_start(machine, definition, last, refusal)) == 0 && refusal->code == 0 &&
 	           (code = start(machine, definition, last, &job, &warnings)) == 0) {
 		warn_if_paused(job, &warnings);
-		respond(job, "started", buffer_slice(&warnings), ret_answer);
+		job_answer_start(job, "started", buffer_slice(&warnings), ret_answer);
 	}
 	buffer_finish(&warnings);
 	return code;
@@ -148,7 +143,11 @@ int job_start(struct machine *machine, const struct job_control *control, struct
 {
 	struct catalog_job_run last = {0};
 	struct error refusal = {0};
-	int code = read_last(machine, control, &last, &refusal);
+	int code = job_read_last(machine, control, &last, &refusal);
+	if (code == 0 && last.is_part)
+		error_set(&refusal, ERR_INVALID,
+		          "job %" PRIu64 " was started by a schedule, a worker job or a workflow; start that instead",
+		          last.id);
 	if (code == 0 && refusal.code == 0)
 		code = start_version(machine, control, &last, &refusal, ret_answer);
 	if (refusal.code != 0)

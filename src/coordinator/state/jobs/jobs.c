@@ -8,6 +8,7 @@
 #include "catalog/tables/problems.h"
 #include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/jobs/conflicts.h"
+#include "coordinator/state/jobs/job_arrays.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/projects/changes.h"
 #include "coordinator/state/projects/projects.h"
@@ -464,6 +465,9 @@ int job_end_if_done(struct machine *machine, struct job *job)
 		return job_finish(machine, job, job->error != NULL ? JOB_FAILED : JOB_STOPPED);
 	if (job_kind(job) == JOB_BATCH && job->completed >= job->count)
 		return job_finish(machine, job, JOB_COMPLETED);
+	if (job->definition->job->max_failures > 0 && job_kind(job) == JOB_BATCH && job->next_task == job->count &&
+	    job->waiting == NULL)
+		return job_fail_with_tasks(machine, job);
 	return 0;
 }
 
@@ -484,6 +488,8 @@ int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 		text_release(take_reason);
 	if (code == 0 && job->state != JOB_STOPPING)
 		code = job_save_for_start(machine, job);
+	if (code == 0 && job->state != JOB_STOPPING)
+		code = job_record_incomplete(machine, job);
 	if (job->state != JOB_STOPPING && job_has_name(job))
 		HASH_DELETE(by_name, machine->jobs_by_name, job);
 	machine->builds.revision += job_kind(job) == JOB_WORKER;

@@ -1,0 +1,42 @@
+/* The table incomplete_task has the tasks that a batch job has given up, and once the job is stopped also all others
+ * that it has not completed. Only the tasks that were never placed share a row. The rows expire with their job. */
+#ifndef CLUSTERD_CATALOG_INCOMPLETE_TASKS_H
+#define CLUSTERD_CATALOG_INCOMPLETE_TASKS_H
+
+#include "catalog/tables/columns.h"
+
+/* clang-format off */
+#define INCOMPLETE_TASK_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, job, number) \
+	NEXT(uint32_t, first_task, number) \
+	NEXT(uint32_t, last_task, number) \
+	NEXT(struct slice, error, text) /* why it was given up; NULL: it was not */
+struct catalog_incomplete_task { ROW_MEMBERS(INCOMPLETE_TASK_COLUMNS) };
+
+#define INCOMPLETE_TASK_STATEMENTS(X) \
+	X(STATEMENT_INCOMPLETE_PUT, "INSERT OR REPLACE INTO incomplete_task" ROW_INSERT(INCOMPLETE_TASK_COLUMNS)) \
+	X(STATEMENT_INCOMPLETE_DELETE, "DELETE FROM incomplete_task WHERE job = ?1 AND first_task = ?2") \
+	X(STATEMENT_INCOMPLETE_LIST, "SELECT " ROW_NAMES(INCOMPLETE_TASK_COLUMNS) \
+	  " FROM incomplete_task WHERE job = ?1 ORDER BY first_task") \
+	X(STATEMENT_INCOMPLETE_EXPIRE, "DELETE FROM incomplete_task WHERE job IN (" EXPIRED_JOBS ")") \
+	X(STATEMENT_JOB_RETRIED_BY, "SELECT retried_by FROM job WHERE id = ?1") \
+	X(STATEMENT_JOB_SET_RETRIED, "UPDATE job SET retried_by = ?2 WHERE id = ?1")
+
+/* Of the ?2 oldest jobs that finished before ?1, those whose allocations are gone. */
+#define EXPIRED_JOBS \
+	"SELECT id FROM (SELECT id FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT \
+	" ORDER BY finished_ms, id LIMIT ?2) AS old WHERE NOT EXISTS (SELECT 1 FROM allocation WHERE job = old.id)"
+/* clang-format on */
+
+struct catalog;
+
+int catalog_incomplete_put(struct catalog *catalog, const struct catalog_incomplete_task *row);
+int catalog_incomplete_delete(struct catalog *catalog, uint64_t job, uint32_t task);
+/* In the order of the tasks. */
+int catalog_incomplete_tasks(struct catalog *catalog, uint64_t job,
+                             void (*each)(void *context, const struct catalog_incomplete_task *row), void *context);
+/* The job that `job retry` has started for this one; 0: none. */
+int catalog_job_retried_by(struct catalog *catalog, uint64_t job, uint64_t *ret_retry);
+int catalog_job_set_retried(struct catalog *catalog, uint64_t job, uint64_t retry);
+
+#endif

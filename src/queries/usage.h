@@ -1,0 +1,20 @@
+/* The SQL about what attempts have used. See jobs.h for the conventions. */
+#ifndef CLUSTERD_QUERIES_USAGE_H
+#define CLUSTERD_QUERIES_USAGE_H
+
+/* clang-format off */
+
+/* The attempts of the instance ?1, with `cpu` in cores. */
+#define INSTANCE_USAGE \
+	"SELECT ref, name AS process, attempt, allocation, cpu / 1000.0 AS cpu, cpu_ms, memory, peak_memory" \
+	" FROM attempt_usage WHERE instance = CAST(?1 AS INTEGER)"
+/* Those of the calls after ?2, up to ?3. */
+#define INSTANCE_USAGE_PAGE \
+	INSTANCE_USAGE " AND ref > CAST(?2 AS INTEGER) AND ref <= CAST(?3 AS INTEGER) ORDER BY ref, attempt, allocation"
+#define INSTANCE_USAGE_RANKED \
+	"SELECT * FROM (SELECT row_number() OVER (ORDER BY peak_memory DESC, ref, attempt, allocation) AS rank, *" \
+	" FROM (" INSTANCE_USAGE "))"
+
+/* clang-format on */
+
+#endif
