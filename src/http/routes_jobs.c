@@ -98,6 +98,14 @@ static void dispatched(struct exchange *exchange, const Clusterd__Wire__Response
 		reply_outcome(exchange, exchange->id, "pending", SLICE(""), "");
 }
 
+static void retry_job(struct exchange *exchange)
+{
+	Clusterd__Wire__StartJob *body = native_bind(exchange);
+	body->retry = true;
+	body->version = UINT32_MAX; /* see wire.proto */
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
 static void dispatch(struct exchange *exchange)
 {
 	Clusterd__Wire__DispatchJob *body = native_bind(exchange);
@@ -410,6 +418,10 @@ const struct route job_routes[] = {
 	 .response = "{id:integer,name:string,version:integer,change:(started|unchanged),diagnostics:string}",
 	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "An id, or a name", .field = "job"),
 		MEMBER("version", AS_NUMBER, "Default: the one that it had", .field = "version"))},
+	{"POST", "/v1/jobs/{job}/retry", "retryJob", "Start a job with the tasks that a batch job did not complete",
+	 retry_job, .request = BODY(START_JOB),
+	 .response = "{id:integer,name:string,version:integer,change:string,diagnostics:string}",
+	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "An id, or a name", .field = "job"))},
 	{"POST", "/v1/jobs/{name}/prune", "pruneJob", "Release the files of up to 20 old versions of a job", handle_native,
 	 .request = BODY(PRUNE_JOB), .response = "{released:[integer],in_use:[integer],more:boolean}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the job", .field = "name"),

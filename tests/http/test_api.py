@@ -524,6 +524,24 @@ class Api(NodeTest):
         self.assertEqual(start["text"] + self.node.get(f"{path}/logs?offset={start['next']}")["text"], "é Ada\n")
         self.refused(404, "not_found", "POST", "/v1/jobs/nope/stop")
 
+    def test_retry_of_a_job(self) -> None:
+        source = 'job odd { count = 2  retries = 0  max_failures = 1  exec = ["sh", "-c", "exit $CLUSTERD_TASK"] }'
+        self.node.post("/v1/jobs", source)
+        failed = self.node.get("/v1/jobs/odd?wait=30s")
+        again = self.node.post("/v1/jobs/odd/retry")["id"]
+        self.assertEqual(self.node.get(f"/v1/jobs/{again}?wait=30s")["state"], "failed")
+        self.assertEqual([row["task"] for row in self.node.get(f"/v1/allocations?job={again}")["items"]], [1])
+        self.assertEqual(self.node.get(f"/v1/jobs/{failed['id']}")["retried_by"], again)
+        self.refused(409, "conflict", "POST", f"/v1/jobs/{failed['id']}/retry")
+
+    def test_usage_of_attempts(self) -> None:
+        instance = self.begin("Broken")
+        until(lambda: self.node.get(f"/v1/instances/{instance}")["state"] == "failed")
+        (row,) = self.node.get(f"/v1/instances/{instance}/usage")["items"]
+        self.assertEqual((row["process"], row["attempt"], row["memory"]), ("Break", 1, None))
+        self.assertGreater(row["peak_memory"], 0)
+        self.assertEqual(self.node.get(f"/v1/instances/{instance}/usage?after={row['rank']}")["items"], [])
+
     def test_service(self) -> None:
         def versions() -> list[int]:
             return [endpoint["version"] for endpoint in self.node.get("/v1/endpoints/web")["items"]]

@@ -136,6 +136,13 @@ describe("the pages of the web UI", () => {
     assert.ok((await page.locator("td.fill", { hasText: "no room" }).boundingBox()).width >= 200);
   });
 
+  it("shows what the attempts of an instance have used", async () => {
+    const [id] = await column("SELECT min(instance) FROM attempt_usage WHERE name = 'Say'");
+    await open(`/workflows/${id}`);
+    await page.getByLabel("Tab").getByRole("link", { name: "Usage" }).click();
+    await shows("tr", /Say.*[\d.]+ [KM]iB/);
+  });
+
   it("shows queues, phases and unconsumed signals, and builds a signal's form from its type", async () => {
     const first = await start("Review", "--queue", LONG_TEXT);
     await open("/start/Review");

@@ -27,6 +27,7 @@ import { links } from "./instance_links.js";
 import { requests } from "./instance_requests.js";
 import { streams } from "./instance_streams.js";
 import { timeline } from "./instance_timeline.js";
+import { instanceUsage } from "./instance_usage.js";
 import { instancesTable } from "./instances.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
@@ -319,6 +320,7 @@ function content(view, instance, definition) {
       : ["graph", "Graph", (child) => instanceGraph(child, id, definition)],
     ["logs", "Logs", (child) => stepLogs(child, id, null)],
     ["history", "History", (child) => history(child, id)],
+    ["usage", "Usage", (child) => instanceUsage(child, id)],
     ["requests", "Requests", (child) => requests(child, instance)],
     ["streams", "Streams", (child) => streams(child, id)],
     ["links", "Links", (child) => links(child, id)],

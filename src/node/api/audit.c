@@ -64,6 +64,8 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 		return message->hand_over_files->begin ? action : NULL;
 	case BODY(PAUSE_PROCESS):
 		return message->pause_process->paused ? action : "process resume";
+	case BODY(START_JOB):
+		return message->start_job->retry ? "job retry" : action;
 	case BODY(DRAIN_NODE):
 		return message->drain_node->cancel ? "node drain cancel" : action;
 	case BODY(SET_ELIGIBLE):

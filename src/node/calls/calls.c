@@ -385,39 +385,31 @@ static const char *metadata_fault(struct slice metadata)
 	return NULL;
 }
 
-static void take_output(struct node *node, const struct call *call, struct call_id id, struct text *value,
-                        struct text *metadata)
+static void take_output(struct node *node, const struct call *call, const struct call_result *result)
 {
+	struct call_id id = result->call;
+	struct slice value = text_slice(result->value);
 	struct error error = {0};
-	struct buffer *accepted = &node->scratch;
-	result_room_note(node, text_slice(value).size);
+	result_room_note(node, value.size);
 	if (ref_is_activation(id.ref)) {
-		activation_add_answer(node, call, id, value, metadata);
+		activation_add_answer(node, call, id, result->value, result->metadata);
 		return;
 	}
-	const char *fault = metadata != NULL ? metadata_fault(text_slice(metadata)) : NULL;
-	int code = node_calls_accept(node, call, text_slice(value), &error);
-	if (code == ERR_LIMIT) {
+	const char *fault = result->metadata != NULL ? metadata_fault(text_slice(result->metadata)) : NULL;
+	int code = node_calls_accept(node, call, value, &error);
+	struct returned returned = {.ref = id.ref, .attempt = id.attempt, .outcome = OUTCOME_RETURNED, .usage = result->usage};
+	if (code != 0 || fault != NULL) {
+		returned.outcome = OUTCOME_FAILED;
+		returned.cause = code == ERR_LIMIT ? CAUSE_LIMIT : CAUSE_TYPE;
 		/* A run is not retried, as when its result arrives in an activation's answer. */
-		node_calls_fail(node, id, CAUSE_LIMIT, call->process->duty != DUTY_CALL, "%s", error.text);
+		returned.retryable = code != ERR_LIMIT || call->process->duty == DUTY_CALL;
+		returned.value = text_create(slice_of(code != ERR_LIMIT && fault != NULL ? fault : error.text));
+		sequencer_add(node->calls->sequencer, id.instance, &returned);
 		return;
 	}
-	if (fault != NULL) {
-		node_calls_fail(node, id, CAUSE_TYPE, false, "%s", fault);
-		return;
-	}
-	if (code != 0) {
-		node_calls_fail(node, id, CAUSE_TYPE, false, "%s", error.text);
-		return;
-	}
-	bool same = slice_equal(buffer_slice(accepted), text_slice(value));
-	struct returned returned = {
-		.ref = id.ref,
-		.attempt = id.attempt,
-		.outcome = OUTCOME_RETURNED,
-		.value = same ? text_hold(value) : text_create(buffer_slice(accepted)),
-		.metadata = text_hold(metadata),
-	};
+	struct slice accepted = buffer_slice(&node->scratch);
+	returned.value = slice_equal(accepted, value) ? text_hold(result->value) : text_create(accepted);
+	returned.metadata = text_hold(result->metadata);
 	files_add_result(node, call, &returned);
 }
 
@@ -535,7 +527,7 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		return;
 	sites_note_result(node, member, call->process, result);
 	if (!result->failed) {
-		take_output(node, call, id, result->value, result->metadata);
+		take_output(node, call, result);
 		return;
 	}
 	struct returned returned = {
@@ -547,6 +539,7 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		.value = message_text(text_slice(result->value)),
 		.metadata = result->lost && !result->left ? crashes_metadata(node, call)
 		                                          : exception_metadata(call, result->metadata),
+		.usage = result->usage,
 	};
 	files_add_result(node, call, &returned);
 }
@@ -568,6 +561,7 @@ static void propose_results(struct node *node, uint64_t instance, const struct r
 			.cause = (enum failure_cause)returned[i].cause,
 			.value = text_slice(returned[i].value),
 			.metadata = returned[i].metadata != NULL ? text_slice(returned[i].metadata) : SLICE(""),
+			.usage = returned[i].usage,
 		};
 	}
 	struct command command = {.kind = COMMAND_RESULTS};

@@ -38,6 +38,18 @@ same "a step has its usage" \
 has "workflow show prints it" "$(of a workflow show 1)" "100.0 MiB"
 has "also as JSON" "$(of a workflow show 1 -o json)" '"memory":104857600,"peak_memory":'
 
+job_file execs "import File
+process Good() -> Number { $use }
+process WithFile() -> File { on = \"b\" files = [\"use.sh\"] exec = [\"sh\", \"-c\", \"./use.sh >out; echo out\"] stdout = text }
+process After(n: Number, f: File) -> Bool { $use retries = 1 backoff = 0s }
+workflow Execs() -> Bool { After(Good(), WithFile()) }"
+of a process register "$work/jobs/execs.flow" >/dev/null
+of a workflow start Execs --wait >/dev/null 2>&1 && fail "a number was taken for a Bool"
+same "so has each attempt of an exec step" \
+	"$(value_of a "SELECT name || attempt AS x FROM attempt_usage WHERE instance = 2 AND $measured ORDER BY 1" | xargs)" \
+	"After1 After2 Good1 WithFile1"
+same "which the kernel would kill first too" "$(value_of a "SELECT '' || result AS x FROM pi_call WHERE process = 'Good'")" 1000
+
 if can_sandbox; then
 	job_file boxed "job boxed { $use sandbox = true }"
 	of a job wait "$(run_job a boxed)" >/dev/null

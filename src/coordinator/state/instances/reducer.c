@@ -2,6 +2,7 @@
 
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/usage.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/step_jobs.h"
 #include "base/json.h"
@@ -445,7 +446,8 @@ int apply_results(struct machine *machine, const struct command *command, struct
 			call_over(machine, id, command->results.returned[i].ref, command->results.returned[i].attempt);
 		return 0;
 	}
-	return files_take_results(machine, running, command, error);
+	code = catalog_failed(machine, usage_record_results(machine, command), error);
+	return code != 0 ? code : files_take_results(machine, running, command, error);
 }
 
 /* The number of an attempt that is of no use: another one of this call must not have it, also when its workflow has failed meanwhile and is
