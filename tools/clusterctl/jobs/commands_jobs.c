@@ -198,7 +198,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "job revert",
 		.usage = "NAME|ID [VERSION]",
-		.summary = "roll a job back to its previous version, or to VERSION",
+		.summary = "roll a job back to its last good version, or to VERSION",
 		.example = "clusterctl job revert web",
 		.values_min = 1,
 		.values_max = 2,
