@@ -95,7 +95,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn placing_lose fences_expiry apply_stop_allocations node_use_set
-    place_job scheduler_next placing_turn job_update_share node_gained scheduler_task_waits volumes_stamp catalog_volume_set_stamp
+    place_job step_queue_update scheduler_next placing_turn job_update_share node_gained scheduler_task_waits volumes_stamp catalog_volume_set_stamp
     apply_job_due apply_allocations machine_apply sessions_granted request_shows_secret owned_sweep node_request catalog_recent_find
     machine_topic_turn request_catalog_list request_settled leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)
   target_link_options(clusterd-sim PRIVATE -Wl,--wrap=${function})

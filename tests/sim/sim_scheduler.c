@@ -87,6 +87,44 @@ static bool volumes_allow(const struct scheduler *scheduler, const struct job *j
 	return job->settings->volume_count == 0;
 }
 
+static bool are_steps(const struct job *one, const struct job *other)
+{
+	return one->role.instance != 0 && other->role.instance != 0;
+}
+
+static bool outranks(const struct job *one, const struct job *other)
+{
+	if (one->priority != other->priority)
+		return one->priority > other->priority;
+	return are_steps(one, other) && one->role.priority > other->role.priority;
+}
+
+static bool take_same_resource(const struct amounts *one, const struct amounts *other)
+{
+	for (uint32_t i = 0; i < one->count; i++) {
+		for (uint32_t k = 0; k < other->count; k++) {
+			if (one->items[i].kind == other->items[k].kind)
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Whether the hold may keep a task of the job off the node, because it would take something that the holder needs. */
+static bool is_restrained(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
+{
+	const struct hold *hold = &scheduler->hold;
+	if (hold->job == NULL || hold->node != slot || hold->job == job || hold->stalled || outranks(job, hold->job))
+		return false;
+	if (job->settings->step_of == NULL && !(hold->restrains_jobs && job->role.yields))
+		return false;
+	const struct request *needed = job_request(hold->job), *each = job_request(job);
+	const struct room *room = &scheduler->rooms[slot];
+	return (each->cpu != 0 && needed->cpu != 0 && each->cpu + needed->cpu > room->cpu) ||
+	       (each->memory != 0 && needed->memory != 0 && each->memory + needed->memory > room->memory) ||
+	       (each->port_count != 0 && needed->port_count != 0) || take_same_resource(&each->resources, &needed->resources);
+}
+
 /* What waits of the job has room as things are, without anybody going for it. The simulation has no jobs that name their nodes. */
 static bool has_room(const struct scheduler *scheduler, const struct job *job)
 {
@@ -96,7 +134,8 @@ static bool has_room(const struct scheduler *scheduler, const struct job *job)
 		const struct node *node = scheduler->nodes[slot];
 		struct slice tag;
 		if (node == NULL || !node_is_usable(node) || !node_fits(scheduler, request, slot) ||
-		    class_match(job->shape->class, node, &tag) != MATCHES || !volumes_allow(scheduler, job, node->id))
+		    class_match(job->shape->class, node, &tag) != MATCHES || !volumes_allow(scheduler, job, node->id) ||
+		    is_restrained(scheduler, job, slot))
 			continue;
 		if (job_is_system(job))
 			room += system_lacks(scheduler, job, slot);
@@ -127,6 +166,8 @@ static bool comes_before(const struct scheduler *scheduler, const struct taken *
 		return one->priority > other->priority;
 	if (passes != other_passes)
 		return other_passes;
+	if (other == scheduler->hold.job || are_steps(one, other))
+		return outranks(one, other);
 	if (share < than - least || share > than + least)
 		return share < than;
 	return taken[one->slot].count < taken[other->slot].count;
@@ -158,6 +199,57 @@ static struct claim passed_over(const struct scheduler *scheduler, const struct 
 	return claim;
 }
 
+/* --- the turns of steps -------------------------------------------------------------------------------------------- */
+
+/* Times are counted in events. The keys are made of addresses, because a deposed leader's scheduler may still run. */
+static uint32_t events;
+static struct table waiting_since, last_served;
+
+static uint64_t party_of(const struct job *job, bool with_instance)
+{
+	uint64_t definition = table_mix(table_mix((uintptr_t)job->settings) + (uint32_t)job->role.priority);
+	return with_instance ? definition + job->role.instance : definition;
+}
+
+void __real_step_queue_update(struct scheduler *scheduler, struct job *job, bool waits);
+void __wrap_step_queue_update(struct scheduler *scheduler, struct job *job, bool waits);
+
+void __wrap_step_queue_update(struct scheduler *scheduler, struct job *job, bool waits)
+{
+	if (!waits)
+		table_remove(&waiting_since, (uintptr_t)job);
+	else if (table_get(&waiting_since, (uintptr_t)job, 0) == 0)
+		table_put(&waiting_since, (uintptr_t)job, ++events);
+	__real_step_queue_update(scheduler, job, waits);
+}
+
+/* An equal step with room, which has waited since before the last turn of the chosen one's definition or instance. */
+static const struct job *skipped_step(const struct scheduler *scheduler, const struct job *chosen)
+{
+	for (uint32_t i = 0; i < scheduler->job_count && chosen != scheduler->hold.job; i++) {
+		const struct job *job = scheduler->jobs[i];
+		if (job == NULL || !job_wants(job) || !are_steps(job, chosen) || outranks(job, chosen) || outranks(chosen, job))
+			continue;
+		bool by_instance = job->settings == chosen->settings;
+		uint32_t turn = table_get(&last_served, party_of(chosen, by_instance), 0);
+		if (turn > table_get(&last_served, party_of(job, by_instance), 0) &&
+		    turn > table_get(&waiting_since, (uintptr_t)job, UINT32_MAX) && has_room(scheduler, job))
+			return job;
+	}
+	return NULL;
+}
+
+static void note_turn(const struct job *served, const struct job *skipped)
+{
+	if (skipped != NULL)
+		sim_fail(sim_running, "job %" PRIu64 " of workflow %" PRIu64 " is placed out of turn, before job %" PRIu64
+		         " of workflow %" PRIu64, served->id, served->role.instance, skipped->id, skipped->role.instance);
+	table_put(&last_served, party_of(served, false), ++events);
+	table_put(&last_served, party_of(served, true), events);
+}
+
+/* --- each placement ------------------------------------------------------------------------------------------------ */
+
 static bool deciding; /* and not planning */
 
 bool __real_place_job(struct scheduler *scheduler, struct job *job, uint32_t *ret_notice, uint64_t *ret_missing);
@@ -166,6 +258,8 @@ bool __wrap_place_job(struct scheduler *scheduler, struct job *job, uint32_t *re
 bool __wrap_place_job(struct scheduler *scheduler, struct job *job, uint32_t *ret_notice, uint64_t *ret_missing)
 {
 	struct claim claim = {0};
+	bool is_step = deciding && job->role.instance != 0;
+	const struct job *skipped = is_step ? skipped_step(scheduler, job) : NULL;
 	if (deciding)
 		claim = passed_over(scheduler, job);
 	bool placed = __real_place_job(scheduler, job, ret_notice, ret_missing);
@@ -174,6 +268,8 @@ bool __wrap_place_job(struct scheduler *scheduler, struct job *job, uint32_t *re
 		         "job %" PRIu64 " (priority %u, with %.4f of the cluster) gets a place, and job %" PRIu64
 		         " (priority %u, with %.4f) was to get it: it waits, and has room",
 		         job->id, job->priority, claim.than, claim.job->id, claim.job->priority, claim.share);
+	if (placed && is_step)
+		note_turn(job, skipped);
 	return placed;
 }
 
