@@ -60,6 +60,9 @@ add_executable(clusterd-sim
   sim_server.c
   sim_settings.c
   sim_snapshot.c
+  sim_step_bugs.c
+  sim_step_checks.c
+  sim_steps.c
   sim_storage.c
   sim_tasks.c
   sim_tell.c
@@ -92,6 +95,8 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     apply_project catalog_project_put catalog_project_read projects_turn job_run
     apply_rollout verdict_note_secrets verdict_reset verdict_judge verdict_undoes verdict_proof_time job_new_secrets
     request_mentions_ready file_records_propose file_mention_next catalog_file_release_put
+    dispatch_next apply_control scheduler_job_role fair_queue_remove dispatch_admitted dispatch_note_start process_is_paused
+    step_job_assign node_use_choose_ids
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn placing_lose fences_expiry apply_stop_allocations node_use_set
@@ -145,6 +150,12 @@ clusterd_seeds(4 100)
 add_test(NAME sim/files COMMAND clusterd-sim --files --seed ${first_seed} --seeds 100)
 set_tests_properties(sim/files_short sim/files_bites PROPERTIES TIMEOUT ${limit})
 set_tests_properties(sim/files PROPERTIES TIMEOUT ${long_limit})
+add_test(NAME sim/steps_short COMMAND clusterd-sim --steps --seeds 4)
+add_test(NAME sim/steps_bites COMMAND clusterd-sim --steps --bite 40)
+clusterd_seeds(1 200)
+add_test(NAME sim/steps COMMAND clusterd-sim --steps --seed ${first_seed} --seeds 200)
+set_tests_properties(sim/steps_short sim/steps_bites PROPERTIES TIMEOUT ${limit})
+set_tests_properties(sim/steps PROPERTIES TIMEOUT ${long_limit})
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
 set_tests_properties(sim/cluster_short sim/seeds_short PROPERTIES COST 100) # the longest of tools/test start first
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)

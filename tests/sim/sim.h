@@ -57,6 +57,7 @@ enum sim_count {
 	COUNT_COPIES, COUNT_INSTALLED, COUNT_PARTITION, COUNT_LOST, COUNT_LATE, COUNT_DOUBLED, COUNT_REORDERED, COUNT_BREAK,
 	COUNT_LEADERS, COUNT_MESSAGES, COUNT_DATAGRAMS, COUNT_WORKERS, COUNT_CLIENTS, COUNT_CONTESTED, COUNT_TOLD, COUNT_TURNED,
 	COUNT_AGENTS, COUNT_COMPARED, COUNT_RESET_SURVIVED, COUNT_LIMITS, COUNT_DEADLINES, COUNT_FORKS, COUNT_RESTORES,
+	COUNT_UNDER_HOLD,
 	COUNT_COUNT
 };
 extern const char *const sim_count_names[COUNT_COUNT];
@@ -399,6 +400,7 @@ bool server_has_log(const struct server *server); /* nor an agent */
 /* sim_calls.c */
 void calls_start(struct server *server, struct call_id call, const struct definition *process, struct text *args);
 void calls_abandon(struct server *server, struct call_id call);
+bool calls_is_running(const struct server *server, struct call_id call);
 void calls_down(struct server *server);
 void calls_finish(struct sim *sim);
 /* Each attempt is handed out once, whatever happens to the nodes. */

@@ -9,6 +9,7 @@
 #include "sim/sim_operator.h"
 #include "sim/sim_requests.h"
 #include "sim/sim_retries.h"
+#include "sim/sim_steps.h"
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
@@ -168,6 +169,9 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 		break;
 	case REQUEST_FILES:
 		files_answer(sim, request, response);
+		break;
+	case REQUEST_STEPS:
+		steps_answer(sim, request, response);
 		break;
 	case REQUEST_OPERATOR:
 		operator_answer(sim, request, response);

@@ -1,4 +1,5 @@
 #include "sim/sim_files.h"
+#include "sim/sim_steps.h"
 
 #include "base/memory.h"
 
@@ -79,6 +80,8 @@ static void tell_end(void *subject, uint64_t which, uint64_t unused)
 	call->ended = true;
 	if (sim->options.files)
 		files_compute(server, text_slice(call->args), &value);
+	else if (sim->options.steps)
+		steps_compute(text_slice(call->args), &value);
 	else
 		flows_compute(text_slice(call->process), text_slice(call->args), &value);
 	switch (call->ending) {
@@ -129,7 +132,7 @@ static void plan(struct server *server, size_t which)
 		takes = (msec)sim_below(sim, 1500);
 		dice = dice < 40 ? 0 : 100;
 	} else if (!sim_faulty(sim, SIM_CALLS)) {
-		takes = (msec)sim_below(sim, 60);
+		takes = (msec)sim_below(sim, sim->options.steps ? 1000 : 60);
 		dice = 100;
 	}
 	if (dice < 8 || server->programs_fail) {
@@ -226,7 +229,19 @@ void calls_start(struct server *server, struct call_id id, const struct definiti
 	check_slots(server, call);
 	check_cleanup(server, call);
 	check_files(server, process);
+	if (server->sim->options.steps)
+		step_checks_call_starts(server, id);
 	plan(server, server->call_count - 1);
+}
+
+bool calls_is_running(const struct server *server, struct call_id id)
+{
+	for (size_t i = 0; i < server->call_count && server_answers(server); i++) {
+		const struct sim_call *call = server->calls[i];
+		if (call->id.instance == id.instance && call->id.ref == id.ref && call->id.attempt == id.attempt)
+			return !call->ended && !call->abandoned;
+	}
+	return false;
 }
 
 void calls_abandon(struct server *server, struct call_id id)

@@ -20,6 +20,7 @@ enum request_kind {
 	REQUEST_PROJECTS, /* sim_projects.c */
 	REQUEST_DEPLOYMENTS, /* sim_deployments.c */
 	REQUEST_FILES, /* sim_files.c */
+	REQUEST_STEPS, /* sim_steps.c */
 	REQUEST_OPERATOR, /* sim_operator.c */
 	/* sim_jobs.c */
 	REQUEST_JOB_REGISTER, REQUEST_JOB_RUN, REQUEST_JOB_DISPATCH, REQUEST_JOB_STOP, REQUEST_JOB_SCALE, REQUEST_JOB_ROLLOUT,

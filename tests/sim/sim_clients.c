@@ -8,6 +8,7 @@
 #include "sim/sim_queues.h"
 #include "sim/sim_requests.h"
 #include "sim/sim_retries.h"
+#include "sim/sim_steps.h"
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
@@ -243,6 +244,9 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 	case REQUEST_FILES:
 		files_fill(sim, request, message);
 		break;
+	case REQUEST_STEPS:
+		steps_fill(sim, request, message);
+		break;
 	case REQUEST_OPERATOR:
 		operator_fill(sim, request, message);
 		break;
@@ -261,7 +265,7 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 static void send_request(struct sim *sim, struct sim_client *client, struct client_request *request)
 {
 	static const char *const words[] = {"start", "signal", "cancel", "retry", "register", "setting", "retries", "asks",
-	                                    "builds", "project", "deploy", "files", "operator", "register job",
+	                                    "builds", "project", "deploy", "files", "steps", "operator", "register job",
 	                                    "run job", "dispatch job", "stop job", "scale job", "rollout", "eligibility", "drain"};
 	_Static_assert(sizeof words / sizeof words[0] == REQUEST_DRAIN + 1, "each kind of request needs a word");
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
@@ -405,6 +409,10 @@ static void want(struct sim *sim, struct sim_client *client)
 {
 	if (sim->options.files) {
 		files_want(sim, client);
+		return;
+	}
+	if (sim->options.steps) {
+		steps_want(sim, client);
 		return;
 	}
 	if (sim->options.deployments) {
@@ -663,11 +671,12 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 
 void clients_init(struct sim *sim)
 {
-	bool is_special = sim->options.operated || sim->options.deployments || sim->options.files;
+	bool is_alone = sim->options.deployments || sim->options.files || sim->options.steps;
+	bool is_special = sim->options.operated || is_alone;
 	sim->sessions_short = !is_special && sim->founder_count > 1 && sim_chance(sim, 25);
 	sim->restless = sim_chance(sim, 10) || sim->options.restless;
 	sim->rate = (uint32_t[]){5, 10, 20, 60}[sim_below(sim, 4)];
-	sim->client_count = sim->options.liveness ? 0 : sim->options.deployments || sim->options.files ? 1 : sim->founder_count > 1 ? 5 : 3;
+	sim->client_count = sim->options.liveness ? 0 : is_alone ? 1 : sim->founder_count > 1 ? 5 : 3;
 	sim->clients = mem_array(sim->client_count, sizeof *sim->clients);
 	for (uint64_t i = 0; i < sim->client_count; i++) {
 		struct sim_client *client = &sim->clients[i];

@@ -1,4 +1,5 @@
 #include "sim/sim.h"
+#include "sim/sim_steps.h"
 
 #include "node/node_internal.h"
 #include "node/replication/internal.h"
@@ -268,10 +269,12 @@ static void trouble(void *subject, uint64_t unused1, uint64_t unused2)
 
 void faults_init(struct sim *sim)
 {
-	uint64_t choices = sim->options.operated || sim->options.files ? 2 : 4; /* these runs are short */
+	uint64_t choices = sim->options.operated || sim->options.files || sim->options.steps ? 2 : 4; /* these runs are short */
 	sim->trouble_pause = sim->founder_count == 1 ? 1500 : (msec[]){1000, 3000, 10000, 30000}[sim_below(sim, choices)];
 	if (sim->options.deployments) /* A rollout needs several seconds to make progress. */
 		sim->trouble_pause = 6000;
+	if (sim->options.steps && steps_are_crowded(sim)) /* A hold needs a leader that lasts. */
+		sim->undisturbed_until = STEPS_HOLD_BEGUN_MS;
 	for (uint32_t i = 0; i < sim->server_count && sim->founder_count > 1 && (sim->options.faults & SIM_CLOCK) != 0; i++) {
 		struct server *server = sim->servers[i];
 		if (sim_chance(sim, 30)) {

@@ -82,6 +82,7 @@ static void check_ports(struct server *server, const struct sim_ran *ran, const 
 void jobs_check_start(struct server *server, const struct sim_ran *ran)
 {
 	uint32_t cpu = ran->cpu;
+	uint64_t memory = ran->memory;
 	if (ran->server != server)
 		server_fail(server, "allocation %" PRIu64 " begins here, and was given to %s", ran->id, ran->server->name);
 	if (ran->running || (ran->starts > 0 && !ran->cut))
@@ -93,8 +94,13 @@ void jobs_check_start(struct server *server, const struct sim_ran *ran)
 		if (other->server != server)
 			continue;
 		check_ports(server, ran, other);
+		if ((ran->gpus & other->gpus) != 0)
+			server_fail(server, "allocation %" PRIu64 " begins with a GPU that %" PRIu64 " has", ran->id, other->id);
 		cpu += other->cpu;
+		memory += other->memory;
 	}
+	if (memory > SIM_MEMORY)
+		server_fail(server, "has %" PRIu64 " bytes of memory, and tasks that were promised %" PRIu64, SIM_MEMORY, memory);
 	if (cpu > SIM_CPU)
 		server_fail(server, "has %u thousandths of processors, and tasks that were promised %u", SIM_CPU, cpu);
 }
@@ -271,10 +277,14 @@ static const char *const always[] = {
 	" JOIN job AS j ON j.id = a.job WHERE a.error GLOB 'it makes room for job *'"
 	" AND j.priority + 10 > CAST(substr(a.error, instr(a.error, 'priority ') + 9) AS INTEGER)",
 	"SELECT 'an attempt of call ' || ref || ' of workflow ' || instance || ' has ' || count(*) || ' jobs' FROM job"
-	" WHERE ref IS NOT NULL GROUP BY instance, ref, attempt HAVING count(*) > 1",
+	" WHERE ref IS NOT NULL AND NOT (type = 'step' AND state = 'stopped'" /* withdrawn before it was placed */
+	" AND id NOT IN (SELECT job FROM allocation)) GROUP BY instance, ref, attempt HAVING count(*) > 1",
 	"SELECT 'job ' || j.id || ' is ' || j.state || ', and its call is ' || coalesce(c.state, 'not there') FROM job AS j"
 	" LEFT JOIN pi_call AS c ON c.instance = j.instance AND c.ref = j.ref WHERE j.ref IS NOT NULL"
-	" AND j.state IN ('pending', 'running') AND (c.state IS NOT 'running' OR c.attempt <> j.attempt)",
+	" AND j.state IN ('pending', 'running') AND CASE WHEN j.type <> 'step' THEN c.state IS NOT 'running' OR c.attempt <> j.attempt"
+	" WHEN j.id IN (SELECT job FROM allocation) THEN c.state IS NOT 'running'" /* each allocation is another attempt */
+	" OR c.attempt <> j.attempt - 1 + (SELECT max(attempt) FROM allocation WHERE job = j.id)"
+	" ELSE c.state IS NOT 'ready' OR c.attempt >= j.attempt END",
 	"SELECT 'allocation ' || a.id || ' is of no job' FROM allocation AS a LEFT JOIN job AS j ON j.id = a.job"
 	" WHERE j.id IS NULL",
 	"SELECT 'task ' || t.task || ' of job ' || t.job || ' waits, and was placed' FROM job_task AS t JOIN allocation AS a"

@@ -55,6 +55,9 @@ struct sim_ran {
 	uint32_t starts;
 	uint32_t completed; /* with an exit code of 0 */
 	uint32_t cpu;
+	uint64_t memory;
+	uint32_t gpus;      /* a bit for each id */
+	bool is_step;       /* with resources */
 	uint32_t port_count;
 	uint16_t ports[JOB_PORTS_MAX];
 	struct sim_health health;

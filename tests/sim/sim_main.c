@@ -18,7 +18,7 @@
 
 static const char usage[] =
 	"usage: clusterd-sim [--seed N] [--seeds COUNT] [--nodes N] [--seconds N | --ticks N] [--operations N]\n"
-	"                    [--faults LIST] [--restless | --operated | --liveness | --deployments | --files]\n"
+	"                    [--faults LIST] [--restless | --operated | --liveness | --deployments | --files | --steps]\n"
 	"                    [--plant NAME] [--trace | --tail N]\n"
 	"       clusterd-sim --bite COUNT [--seed N]\n"
 	"\n"
@@ -37,11 +37,12 @@ static const char usage[] =
 	"  --liveness      in place of the usual load and faults: one fault that does not heal, on at least 3 servers\n"
 	"  --deployments   in place of the usual load: random projects with health checks and secrets, and their verdicts\n"
 	"  --files         in place of the usual load: keys and workflows that refer to stored files\n"
+	"  --steps         in place of the usual load: steps with resources, priorities and limits, on at least 3 servers\n"
 	"  --plant NAME    a mistake to be made, to see that it is found\n"
 	"  --trace         tell on stderr what happens\n"
 	"  --tail N        of what happened before a failure, tell so much (40)\n"
 	"  --bite COUNT    make each mistake in up to COUNT seeds: each must be found. With --nodes: those of several servers.\n"
-	"                  With --liveness, --deployments or --files: those of that mode. With --plant: that one\n"
+	"                  With --liveness, --deployments, --files or --steps: those of that mode. With --plant: that one\n"
 	"\n"
 	"Exit code 0: all that must hold held. 1: it did not; the seed says where. 2: wrong usage.\n"
 	"\n"
@@ -143,6 +144,10 @@ static void parse(int count, char **words, struct arguments *ret)
 			ret->options.files = ret->several = true;
 			continue;
 		}
+		if (strcmp(word, "--steps") == 0) {
+			ret->options.steps = ret->several = true;
+			continue;
+		}
 		i++;
 		if (strcmp(word, "--seed") == 0)
 			ret->options.seed = number(value);
@@ -167,13 +172,15 @@ static void parse(int count, char **words, struct arguments *ret)
 		else
 			refuse("an unknown option");
 	}
-	if (ret->options.deployments + ret->options.files + (ret->options.liveness || ret->options.operated || ret->options.ticks != 0) > 1)
-		refuse("--deployments and --files cannot be combined with each other, --liveness, --operated or --ticks");
-	if (ret->options.liveness && ret->options.nodes < 3)
-		refuse("--liveness needs 3 to 7 nodes");
+	if (ret->options.deployments + ret->options.files + ret->options.steps +
+	    (ret->options.liveness || ret->options.operated || ret->options.ticks != 0) > 1)
+		refuse("--deployments, --files and --steps cannot be combined with each other, --liveness, --operated or --ticks");
+	if ((ret->options.liveness || ret->options.steps) && ret->options.nodes < 3)
+		refuse("--liveness and --steps need 3 to 7 nodes");
 }
 
-/* In a process of its own, for it ends at the first thing that is wrong. true: all held. */
+/* In a process of its own, for it ends at the first thing that is wrong. true: all held, or, if `quiet`, the injected bug
+ * was not found by its own check. */
 static bool run_seed(const struct sim_options *options, bool quiet)
 {
 	int status = 0;
@@ -195,7 +202,7 @@ static bool run_seed(const struct sim_options *options, bool quiet)
 		exit(3);
 	if (WIFSIGNALED(status))
 		fprintf(stderr, "seed %" PRIu64 " ended with signal %d\n", options->seed, WTERMSIG(status));
-	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+	return WIFEXITED(status) && (WEXITSTATUS(status) == 0 || (quiet && WEXITSTATUS(status) == SIM_OTHER_FINDING));
 }
 
 /* The same run fails again: this time with what happened before. */
@@ -220,6 +227,8 @@ static void tell_again(const struct arguments *arguments)
 /* Those of one server and those of several, and of the former those that several servers could hide. */
 static bool concerns(enum sim_plant plant, bool several, const struct sim_options *options)
 {
+	if (options->steps || plant >= PLANT_FIRST_OF_STEPS)
+		return options->steps && plant >= PLANT_FIRST_OF_STEPS;
 	if (options->files || plant >= PLANT_FIRST_OF_FILES)
 		return options->files && plant >= PLANT_FIRST_OF_FILES;
 	if (options->deployments || plant >= PLANT_FIRST_OF_DEPLOYMENTS)

@@ -4,6 +4,7 @@
 #include "coordinator/scheduler/scheduler_parts.h"
 #include "sim/sim.h"
 #include "sim/sim_bugs.h"
+#include "sim/sim_steps.h"
 
 #include <inttypes.h>
 
@@ -92,11 +93,17 @@ static bool are_steps(const struct job *one, const struct job *other)
 	return one->role.instance != 0 && other->role.instance != 0;
 }
 
+/* Only the run with --steps has a record of its own. */
+static int32_t instance_priority(const struct job *job)
+{
+	return sim_running->options.steps ? step_checks_priority(job->role.instance) : job->role.priority;
+}
+
 static bool outranks(const struct job *one, const struct job *other)
 {
 	if (one->priority != other->priority)
 		return one->priority > other->priority;
-	return are_steps(one, other) && one->role.priority > other->role.priority;
+	return are_steps(one, other) && instance_priority(one) > instance_priority(other);
 }
 
 static bool take_same_resource(const struct amounts *one, const struct amounts *other)
@@ -268,6 +275,7 @@ bool __wrap_place_job(struct scheduler *scheduler, struct job *job, uint32_t *re
 		         "job %" PRIu64 " (priority %u, with %.4f of the cluster) gets a place, and job %" PRIu64
 		         " (priority %u, with %.4f) was to get it: it waits, and has room",
 		         job->id, job->priority, claim.than, claim.job->id, claim.job->priority, claim.share);
+	sim_running->counts[COUNT_UNDER_HOLD] += placed && deciding && scheduler->hold.job != NULL;
 	if (placed && is_step)
 		note_turn(job, skipped);
 	return placed;
@@ -321,6 +329,8 @@ bool __wrap_scheduler_next(struct scheduler *scheduler, msec now, struct schedul
 	deciding = true;
 	bool found = __real_scheduler_next(scheduler, now, ret_placement);
 	deciding = false;
+	if (found && sim_running->options.steps)
+		step_checks_placed(scheduler, ret_placement->job);
 	if (!found && scheduler_age(scheduler) != seen) {
 		seen = scheduler_age(scheduler);
 		check_settled(scheduler);

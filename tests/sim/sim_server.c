@@ -3,6 +3,7 @@
 #include "sim/sim_files.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
+#include "sim/sim_steps.h"
 #include "sim/sim_net.h"
 #include "sim/sim_topics.h"
 
@@ -494,6 +495,7 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.call_window = sim_call_window(sim),
 		.cpu = SIM_CPU,
 		.memory = SIM_MEMORY,
+		.resources = sim->options.steps ? STEPS_NODE_RESOURCES : NULL,
 		.port_low = SIM_PORT_LOW,
 		.port_high = SIM_PORT_HIGH,
 		.agent = server->agent,

@@ -3,9 +3,11 @@
 #include "wire/bytes.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
+#include "sim/sim_steps.h"
 
 #include "base/memory.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +20,7 @@
  *   quick   completes soon        long    completes some seconds later      fails   ends with the exit code 3
  *   slow    takes up to 100 s, as long as something may fail
  *   gives   prints four times its second word, for a call, and completes soon
+ *   step    prints the same, and ends as sim_steps.c says
  *   serves  runs until it is stopped, or by bad luck ends                   deaf    likewise, and only SIGKILL ends it
  *   breaks  crashes soon after its start; once faults have stopped, it serves
  *   worksN  serves, as a task of a worker job (sim_build_tasks.c)
@@ -74,8 +77,9 @@ static void set_running(struct sim *sim, struct sim_ran *ran, bool running)
 
 static void report(struct server *server, const struct sim_task *task)
 {
-	bool prints = strcmp(task->kind, "gives") == 0 && task->exited && task->code == 0;
-	bool good = task->output[0] != '\0';
+	bool is_of_call = strcmp(task->kind, "gives") == 0 || strcmp(task->kind, STEPS_TASK_KIND) == 0;
+	bool prints = is_of_call && task->exited && (task->code == 0 || (task->ran->is_step && !task->lost));
+	bool good = task->output[0] != '\0' && task->code == 0;
 	const struct allocation_report report = {
 		.id = task->id,
 		.job = task->job,
@@ -89,7 +93,7 @@ static void report(struct server *server, const struct sim_task *task)
 		.exit_signal = task->signal,
 		.text = slice_of(task->text),
 		.outcome = !prints ? TASK_OUTCOME_NONE : good ? TASK_OUTCOME_VALUE : TASK_OUTCOME_FAULT,
-		.output = slice_of(!prints ? "" : good ? task->output : "it has printed no JSON"),
+		.output = slice_of(!prints ? "" : good ? task->output : task->code != 0 ? "it has failed" : "it has printed no JSON"),
 	};
 	node_task_report(server->node, &report);
 }
@@ -240,6 +244,8 @@ static void plan(struct server *server, struct sim_task *task)
 		build_task_begins(server, task);
 	if (group_kind(task->kind))
 		group_begins(server, task);
+	else if (strcmp(task->kind, STEPS_TASK_KIND) == 0)
+		steps_task_begins(server, task);
 	else if (strcmp(task->kind, "quick") == 0 || strcmp(task->kind, "gives") == 0)
 		sim_after(sim, (msec)sim_below(sim, 200), ends, event, unlucky ? 3 : 0);
 	else if (strcmp(task->kind, "long") == 0)
@@ -392,6 +398,12 @@ static void take_order(struct server *server, struct sim_task *task, const Clust
 	ran->attempt = order->attempt;
 	ran->server = server;
 	ran->cpu = order->cpu;
+	ran->memory = order->memory;
+	ran->is_step = order->call != NULL && order->call->is_step;
+	for (size_t i = 0; i < order->resources.len; i++) { /* "gpu=0,1" */
+		if (isdigit(order->resources.data[i]))
+			ran->gpus |= 1u << (order->resources.data[i] - '0');
+	}
 	ran->group = group_kind(task->kind);
 	ran->fenced = order->job_name.len > 5 && memcmp(order->job_name.data, "fence", 5) == 0;
 	ran->shares = (order->shared_volumes & 1) != 0;

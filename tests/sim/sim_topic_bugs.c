@@ -1,4 +1,5 @@
 #include "sim/sim_bugs.h"
+#include "sim/sim_steps.h"
 #include "sim/sim_topics.h"
 
 #include "coordinator/state/internal.h"
@@ -21,6 +22,8 @@ int __wrap_machine_apply(struct machine *machine, uint64_t index, uint64_t term,
 	                  command->kind == COMMAND_CLOSE_SESSION || command->kind == COMMAND_SWEEP;
 	if (code == 0 && may_change)
 		topics_applied(machine, index);
+	if (code == 0 && sim_running->options.steps)
+		step_checks_applied(machine, index, command);
 	return code;
 }
 

@@ -418,7 +418,7 @@ void workers_init(struct sim *sim)
 	sim->workers = mem_array(SIM_WORKERS_COUNT, sizeof *sim->workers);
 	for (uint64_t i = 0; i < SIM_WORKERS_COUNT; i++) {
 		sim->workers[i].id = sim->workers[i].sender.worker = i + 1;
-		if (!sim->options.liveness && !sim->options.deployments && !sim->options.files)
+		if (!sim->options.liveness && !sim->options.deployments && !sim->options.files && !sim->options.steps)
 			sim_after(sim, (msec)sim_below(sim, 300), act, i, 0);
 	}
 }

@@ -8,6 +8,7 @@
 #include "sim/sim_clock.h"
 #include "sim/sim_liveness.h"
 #include "sim/sim_operator.h"
+#include "sim/sim_steps.h"
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
@@ -34,6 +35,7 @@
 #define DEPLOYMENTS_MS 40000         /* of faults in a run with --deployments, at most */
 #define DEPLOYMENT_ROUNDS 3          /* after those faults */
 #define FILES_MS 90000               /* of faults in a run with --files, at most */
+#define STEPS_MS 40000               /* of faults in a run with --steps, at most */
 #define EPOCH_2023 1700000000000ll
 #define EPOCH_2026 1780000000000ll   /* a restore takes a clock that is before 2025 for a wrong one */
 
@@ -63,6 +65,19 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"socket-believed", "probe-small", "one-way-ignored", "no-redial", "no-relay", "relay-kept",
 	"verdict-kept", "one-task-suffices", "recovery-endless", "undo-skipped", "crash-unwatched", "secret-retried",
 	"key-before-file", "upload-unrecorded", "spaces-hide-file", "other-files-released",
+	"step-priority-lost", "turn-kept", "hold-ignored", "placed-uncounted", "rate-forgotten", "process-pause-ignored",
+	"loss-uses-retry", "id-shared",
+};
+
+const char *const sim_plant_findings[PLANT_COUNT] = {
+	[PLANT_STEP_PRIORITY_LOST] = "was to get it",
+	[PLANT_TURN_KEPT] = "out of turn",
+	[PLANT_HOLD_IGNORED] = "starves",
+	[PLANT_PLACED_UNCOUNTED] = "than its concurrency",
+	[PLANT_RATE_FORGOTTEN] = "than its rate",
+	[PLANT_PROCESS_PAUSE_IGNORED] = "a paused or cancelled step",
+	[PLANT_LOSS_USES_RETRY] = "has used a retry",
+	[PLANT_ID_SHARED] = "begins with a GPU",
 };
 
 /* --- what is to happen --------------------------------------------------------------------------------------------- */
@@ -175,6 +190,8 @@ static void explain(struct sim *sim)
 	machines_explain(sim);
 	if (sim->options.files)
 		sim_fail(sim, "%s", files_sent(sim) ? files_unsettled(sim) : "the client of files does not finish");
+	if (sim->options.steps)
+		steps_explain(sim);
 	if (sim->options.deployments)
 		verdicts_explain(sim);
 	if (sim->options.operated) {
@@ -446,6 +463,41 @@ static void run_files(struct sim *sim)
 	compare_all(sim, "when all is done");
 }
 
+/* --- steps --------------------------------------------------------------------------------------------------------- */
+
+static bool steps_trouble_over(const struct sim *sim)
+{
+	return sim->now >= msec_earlier(sim->options.duration_ms, STEPS_MS + (steps_are_crowded(sim) ? STEPS_HOLD_BEGUN_MS : 0));
+}
+
+static bool step_round_done(const struct sim *sim)
+{
+	static msec next_check;
+	if (sim->now < next_check || !converged(sim))
+		return false;
+	next_check = sim->now + 500;
+	return steps_done(sim_running) && jobs_done(sim);
+}
+
+static void run_step_rounds(struct sim *sim)
+{
+	sim->expired = true; /* The audits of the usual load do not know these workflows. */
+	steps_begin_round(16);
+	run_steps(sim, steps_trouble_over, MSEC_NEVER, "the faults");
+	sim->calm = true;
+	faults_end(sim);
+	sim_trace(sim, "--- nothing fails any more");
+	run_steps(sim, step_round_done, CALM_LIMIT_MS, "the first round");
+	steps_begin_round(8);
+	run_steps(sim, step_round_done, CALM_LIMIT_MS, "the second round");
+	if (sim->options.seed % 4 == 1) { /* It takes as long as all the rest. */
+		steps_begin_stream(sim);
+		run_steps(sim, step_round_done, CALM_LIMIT_MS, "the stream of small steps");
+	}
+	compare_all(sim, "when all is done");
+	step_checks_audit(sim, reference_now(sim));
+}
+
 /* --- the whole ----------------------------------------------------------------------------------------------------- */
 
 static void tell_summary(const struct sim *sim)
@@ -472,9 +524,11 @@ static bool is_operated(const struct sim_options *options)
 static void prepare(struct sim *sim, const struct sim_options *options)
 {
 	sim->options = *options;
-	sim->options.operated = !options->liveness && !options->deployments && !options->files && is_operated(options);
+	sim->options.operated = !options->liveness && !options->deployments && !options->files && !options->steps && is_operated(options);
 	if (options->files) /* A jump of the clocks ends the time in which an upload must be used. */
 		sim->options.faults &= ~(unsigned)SIM_CLOCK;
+	if (options->steps) /* Programs fail only as sim_steps.c says, and a rate is measured on the simulation's clock. */
+		sim->options.faults &= ~(unsigned)(SIM_CALLS | SIM_CLOCK);
 	if (options->liveness)
 		sim->options.faults = 0;
 	sim->random.state = options->seed * 0x9E3779B97F4A7C15u + 1;
@@ -493,7 +547,7 @@ static void prepare(struct sim *sim, const struct sim_options *options)
 	/* Small pages, but for some seeds, and for one node, whose catalog is the matter. */
 	pages_set_size(sim->founder_count > 1 && options->seed % 8 != 0 ? SMALL_PAGE : 0);
 	sim->forms = sim->founder_count > 1 && sim_chance(sim, 50);
-	sim->upgraded = sim_chance(sim, 30) && !options->liveness && !options->deployments && !options->files;
+	sim->upgraded = sim_chance(sim, 30) && !options->liveness && !options->deployments && !options->files && !options->steps;
 	sim->remote = options->seed % 8 == 5;
 	if (!sim->forms)
 		memcpy(sim->cluster_id, SIM_CLUSTER_ID, sizeof SIM_CLUSTER_ID);
@@ -588,6 +642,8 @@ void simulation_run(const struct sim_options *options)
 		run_deployments(sim);
 	} else if (sim->options.files) {
 		run_files(sim);
+	} else if (sim->options.steps) {
+		run_step_rounds(sim);
 	} else if (sim->options.operated) {
 		run_operated(sim);
 		sim = run_restored(sim);

@@ -148,6 +148,16 @@ enum sim_plant {
 	PLANT_UPLOAD_UNRECORDED,  /* the leader confirms a node's report of its files without recording it */
 	PLANT_SPACES_HIDE_FILE,   /* only compact JSON refers to a file */
 	PLANT_OTHER_FILES_RELEASED, /* a release also drops the files of another instance */
+	/* Found by --steps. */
+	PLANT_FIRST_OF_STEPS,
+	PLANT_STEP_PRIORITY_LOST = PLANT_FIRST_OF_STEPS, /* the scheduler is not told the priority of a step's instance */
+	PLANT_TURN_KEPT,          /* an instance that was served stays first */
+	PLANT_HOLD_IGNORED,       /* no step yields to a large request */
+	PLANT_PLACED_UNCOUNTED,   /* a step no longer counts against `concurrency` once it is placed */
+	PLANT_RATE_FORGOTTEN,     /* a new leader does not count the starts of the last one */
+	PLANT_PROCESS_PAUSE_IGNORED, /* the calls of a paused process are not held */
+	PLANT_LOSS_USES_RETRY,    /* a step whose task was lost or stopped has used a retry */
+	PLANT_ID_SHARED,          /* each task gets the first ids of its node */
 	PLANT_COUNT
 };
 
@@ -165,6 +175,7 @@ struct sim_options {
 	bool liveness;         /* the run of sim_liveness.c, in place of the usual load and faults */
 	bool deployments;      /* the run of sim_deployments.h, in place of the usual load */
 	bool files;            /* the run of sim_files.h, in place of the usual load */
+	bool steps;            /* the run of sim_steps.h, in place of the usual load */
 	enum sim_plant plant;
 	bool trace;            /* tell on stderr what happens */
 	uint32_t tail;         /* when it fails, tell the last things that happened, so many */
@@ -172,11 +183,14 @@ struct sim_options {
 
 static inline bool sim_has_usual_load(const struct sim_options *options)
 {
-	return !options->operated && !options->liveness && !options->deployments && !options->files;
+	return !options->operated && !options->liveness && !options->deployments && !options->files && !options->steps;
 }
 
 extern const char *const sim_fault_names[]; /* in the order of their bits; ends with NULL */
 extern const char *const sim_plant_names[PLANT_COUNT];
+/* Words of the message with which an injected bug must be found; NULL: any. Another failure exits with SIM_OTHER_FINDING. */
+extern const char *const sim_plant_findings[PLANT_COUNT];
+#define SIM_OTHER_FINDING 4
 
 void simulation_run(const struct sim_options *options);
 
