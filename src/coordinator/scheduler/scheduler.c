@@ -148,24 +148,10 @@ void scheduler_task_waits(struct scheduler *scheduler, uint64_t id, uint32_t tas
 	queue_update(scheduler, job);
 }
 
-void scheduler_job_hold(struct scheduler *scheduler, uint64_t id, bool held)
+/* Takes back the job's placements that scheduler_next has not returned yet. */
+static void take_back_unsent(struct scheduler *scheduler, const struct job *job)
 {
-	struct job *job = scheduler_job_find(scheduler, id);
-	if (job == NULL || job->settings == NULL || job->held == held)
-		return;
-	job->held = held;
-	queue_update(scheduler, job);
-	queue_wake(scheduler, job);
-}
-
-void scheduler_job_remove(struct scheduler *scheduler, uint64_t id)
-{
-	struct job *job = scheduler_job_find(scheduler, id);
-	if (job == NULL || job->settings == NULL)
-		return;
 	struct eviction *eviction;
-	job_close(scheduler, job);
-	job->live++; /* keeps it until the end */
 	for (size_t i = scheduler->outbox_head; i < scheduler->outbox_count; i++) {
 		uint32_t slot = scheduler->outbox[i];
 		if (slot != NO_SLOT && scheduler->allocations[slot].job == job->slot)
@@ -175,6 +161,29 @@ void scheduler_job_remove(struct scheduler *scheduler, uint64_t id)
 		if (eviction->placement_count > 0 && scheduler->allocations[eviction->placements[0]].job == job->slot)
 			placement_take_back(scheduler, eviction->placements[0]);
 	}
+}
+
+void scheduler_job_hold(struct scheduler *scheduler, uint64_t id, bool held)
+{
+	struct job *job = scheduler_job_find(scheduler, id);
+	if (job == NULL || job->settings == NULL || job->held == held)
+		return;
+	job->held = held;
+	/* A paused step must not start when the tasks that it has preempted end. A group preempts none. */
+	if (held && job->role.instance != 0 && !job->settings->group)
+		take_back_unsent(scheduler, job);
+	queue_update(scheduler, job);
+	queue_wake(scheduler, job);
+}
+
+void scheduler_job_remove(struct scheduler *scheduler, uint64_t id)
+{
+	struct job *job = scheduler_job_find(scheduler, id);
+	if (job == NULL || job->settings == NULL)
+		return;
+	job_close(scheduler, job);
+	job->live++; /* keeps it until the end */
+	take_back_unsent(scheduler, job);
 	for (uint32_t slot = 0; slot < scheduler->allocation_count && job->live > 1; slot++) {
 		const struct allocation *allocation = &scheduler->allocations[slot];
 		if (allocation->job == job->slot && allocation->id == 0)

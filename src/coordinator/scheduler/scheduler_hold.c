@@ -86,6 +86,9 @@ struct job *hold_choose(const struct scheduler *scheduler, struct job *first)
 		return first;
 	if (first == NULL)
 		return job;
+	const struct shape *steps = heap_top(&scheduler->queues[true]); /* They may be behind a plain job. */
+	if (steps != NULL && has_higher_priority(heap_top(&steps->jobs), job))
+		return first;
 	bool is_service_first = settings_last(first->settings) && first->priority == job->priority;
 	return is_service_first || has_higher_priority(first, job) ? first : job;
 }

@@ -130,7 +130,7 @@ static void overtake(struct fixture *fixture, const struct job_settings *small, 
 		add(fixture, job, small, instance, 0);
 		assert_int_equal(next(fixture), job);
 	}
-	add(fixture, LARGE, large, 0, 0);
+	add(fixture, LARGE, large, large->step_of != NULL ? 2 : 0, 0);
 	assert_int_equal(next(fixture), 0);
 	add(fixture, 5, small, instance, 0);
 	end(fixture, 1);
@@ -296,6 +296,45 @@ static void a_higher_priority_takes_the_hold_and_a_stop_ends_it(void **state)
 	assert_int_equal(next(fixture), 7);
 }
 
+static void a_hold_does_not_pass_a_higher_step_behind_a_job(void **state)
+{
+	struct fixture *fixture = *state;
+	overtake(fixture, step(fixture, 1), step(fixture, 4));
+	assert_int_equal(holder(fixture), LARGE);
+	add(fixture, 6, batch(fixture, 4), 0, 0);
+	add(fixture, 7, step(fixture, 4), 3, 1);
+	for (uint64_t job = 2; job <= 5; job++)
+		end(fixture, job);
+	assert_order(fixture, (const uint64_t[]){6, 7, LARGE, 0});
+}
+
+static void pause_while_preempting(struct fixture *fixture, bool victim_ends_first)
+{
+	struct job_settings *low = batch(fixture, 4);
+	struct scheduler_placement found;
+	low->priority -= 10;
+	node_add(fixture, 1);
+	add(fixture, 1, low, 0, 0);
+	assert_int_equal(next(fixture), 1);
+	add(fixture, 2, step(fixture, 4), 1, 0);
+	assert_true(scheduler_next(fixture->scheduler, fixture->now, &found));
+	assert_int_equal(found.victim_count, 1);
+	if (victim_ends_first)
+		end(fixture, 1);
+	scheduler_job_hold(fixture->scheduler, 2, true);
+	if (!victim_ends_first)
+		end(fixture, 1);
+	assert_int_equal(next(fixture), 0);
+	scheduler_job_hold(fixture->scheduler, 2, false);
+	assert_order(fixture, (const uint64_t[]){2, 0});
+}
+
+static void a_paused_step_does_not_take_the_place_of_its_victim(void **state)
+{
+	pause_while_preempting(*state, false);
+	pause_while_preempting(*state, true);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, scheduler_setup, scheduler_teardown)
 
 int main(void)
@@ -312,6 +351,8 @@ int main(void)
 		TEST(a_request_that_cannot_fit_holds_nothing),
 		TEST(a_hold_without_progress_lets_work_start),
 		TEST(a_higher_priority_takes_the_hold_and_a_stop_ends_it),
+		TEST(a_hold_does_not_pass_a_higher_step_behind_a_job),
+		TEST(a_paused_step_does_not_take_the_place_of_its_victim),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
