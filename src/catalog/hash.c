@@ -17,7 +17,7 @@ static const char *const tables[] = {
 	"SELECT * FROM process ORDER BY name, version",
 	"SELECT * FROM pi_instance ORDER BY id",
 	"SELECT * FROM pi_call ORDER BY instance, ref",
-	"SELECT * FROM call_usage ORDER BY instance, ref, attempt, allocation",
+	"SELECT * FROM pi_usage ORDER BY instance, ref, attempt, allocation",
 	"SELECT * FROM pi_history ORDER BY instance, seq",
 	"SELECT * FROM pi_checkpoint ORDER BY instance",
 	"SELECT * FROM instance_parent ORDER BY instance, parent, ref",

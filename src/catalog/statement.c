@@ -95,7 +95,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 				  COUNT_IN_RANGE("stream") ", " COUNT_IN_RANGE("stream_chunk") ", "
 				  COUNT_IN_RANGE("stream_writer") ", " COUNT_IN_RANGE("file_owner") ", "
 				  COUNT_IN_RANGE("instance_parent") ", " COUNT_IN_RANGE("published") ", "
-				  COUNT_IN_RANGE("call_usage"),
+				  COUNT_IN_RANGE("pi_usage"),
 	CODE_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call"),
 	[STATEMENT_RANGE_HISTORY] = "DELETE" IN_RANGE("pi_history"),
@@ -405,6 +405,7 @@ static enum rows_needed rows_needed(enum statement_id id)
 	case STATEMENT_RANGE_HISTORY:
 	case STATEMENT_RANGE_CHECKPOINTS:
 	case STATEMENT_RANGE_INSTANCES:
+	case STATEMENT_RANGE_USAGE:
 		return ROWS_FINISHED;
 	case STATEMENT_COMMIT:
 		return ROWS_ALL;

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/word_hash.h"
 #include "catalog/statement.h"
+#include "catalog/tables/call_usage.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -53,6 +54,12 @@ static const struct column event_columns[] = {
 	OF(U64, seq), OF(U64, instance), OF(U64, time), OF(NAME, kind), OF(REF, ref), OF(TEXT, detail),
 };
 #undef OF
+#define OF(type, field) {COLUMN_##type, offsetof(struct catalog_call_usage, field)}
+static const struct column usage_columns[] = {
+	OF(U64, instance), OF(U32, ref), OF(U64, attempt), OF(U64, allocation), OF(REF, cpu), OF(TIME, memory),
+	OF(U64, cpu_ms), OF(U64, peak_memory),
+};
+#undef OF
 
 #define COLUMNS(array) array, sizeof(array) / sizeof *(array)
 static const struct layout {
@@ -64,6 +71,7 @@ static const struct layout {
 	[PENDING_INSTANCE] = {STATEMENT_INSTANCES_INSERT, sizeof(struct catalog_instance), COLUMNS(instance_columns)},
 	[PENDING_CALL] = {STATEMENT_CALLS_PUT, sizeof(struct catalog_call), COLUMNS(call_columns)},
 	[PENDING_HISTORY] = {STATEMENT_HISTORY_APPEND, sizeof(struct pending_event), COLUMNS(event_columns)},
+	[PENDING_USAGE] = {STATEMENT_USAGE_PUT, sizeof(struct catalog_call_usage), COLUMNS(usage_columns)},
 };
 /* clang-format on */
 

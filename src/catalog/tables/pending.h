@@ -1,4 +1,4 @@
-/* Private to src/catalog. Rows of pi_instance, pi_call and pi_history that wait in memory to be inserted in batches.
+/* Private to src/catalog. Rows of pi_instance, pi_call, pi_history and pi_usage that wait to be inserted in batches.
  *
  * Starting and ending a statement costs SQLite more than inserting a row, and so does inserting into the middle of a
  * table. Rows are therefore collected by instance, and written with one statement for each table when enough instances
@@ -16,7 +16,7 @@
 /* The virtual table from which the INSERT statements select. Its columns are c1 to c19. */
 #define PENDING_ROWS "clusterd_pending_rows"
 
-enum pending_table { PENDING_INSTANCE, PENDING_CALL, PENDING_HISTORY, PENDING_TABLE_COUNT };
+enum pending_table { PENDING_INSTANCE, PENDING_CALL, PENDING_HISTORY, PENDING_USAGE, PENDING_TABLE_COUNT };
 
 struct pending_event {
 	uint64_t seq;
@@ -33,8 +33,8 @@ void pending_destroy(struct pending *pending);
 /* Frees the memory that was kept for further rows. */
 void pending_trim(struct pending *pending);
 
-/* Copies `row`, which is a struct catalog_instance, catalog_call or pending_event. Outside of a transaction it is
- * written immediately. */
+/* Copies `row`, which is a struct catalog_instance, catalog_call, pending_event or catalog_call_usage. Outside of a
+ * transaction it is written immediately. */
 int pending_add_row(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row);
 /* Returns NULL unless the instance's row is pending. The row is valid until the next write. */
 const struct catalog_instance *pending_instance(struct pending *pending, uint64_t id);

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_NODE_CALLS_CALL_REPORTS_H
 #define CLUSTERD_NODE_CALLS_CALL_REPORTS_H
 
+#include "base/program_usage.h"
 #include "base/text.h"
 #include "coordinator/dispatch.h"
 #include "wire/crypto/secret.h"

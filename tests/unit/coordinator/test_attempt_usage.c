@@ -56,7 +56,7 @@ static void usage_of_a_step_lasts_as_long_as_its_instance(void **state)
 	completes(fixture, instance, 2, "1");
 	idles(fixture, 2 * DAY);
 	expires(fixture);
-	assert_tells(fixture, "SELECT count(*) FROM call_usage", "0");
+	assert_tells(fixture, "SELECT count(*) FROM pi_usage", "0");
 }
 
 static void deleted_instance_leaves_no_row(void **state)
@@ -72,7 +72,7 @@ static void deleted_instance_leaves_no_row(void **state)
 	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, CONTROL_DELETE}});
 	assert_int_equal(fixture->answer.code, 0);
 	exits_with(fixture, 2, -1, (struct program_usage){7, 900});
-	assert_tells(fixture, "SELECT count(*) FROM call_usage", "0");
+	assert_tells(fixture, "SELECT count(*) FROM pi_usage", "0");
 }
 
 int main(void)
