@@ -250,6 +250,7 @@ static const uint64_t search_from[PLANT_COUNT] = {
 	[PLANT_OLD_VERSION_READY] = 2,
 	[PLANT_EQUALS_PUT_OUT] = 5,
 	[PLANT_VERSION_EARLY] = 18,
+	[PLANT_RATE_FORGOTTEN] = 5,
 };
 
 /* Every planted mistake is found. */

@@ -314,14 +314,14 @@ void step_checks_progress(struct sim *sim)
 		const struct fan_process *process = &fan_processes[kind];
 		msec *since = &record.had_room_since[kind];
 		uint32_t nodes = 0;
-		bool waits = false;
+		bool waits = false, is_first_look = *since == 0;
 		for (uint32_t i = 0; i < sim->server_count; i++)
 			nodes += has_room(sim->servers[i], process);
 		for (const struct fan *fan = fans; fan < fans + fan_count; fan++) {
 			waits |= fan->kind == kind && is_waiting(fan);
 			*since = fan->kind == kind && fan->started_at > *since ? fan->started_at : *since;
 		}
-		if (!waits || nodes < 2 || *since == 0)
+		if (!waits || nodes < 2 || is_first_look)
 			*since = sim->now;
 		if (sim->now - *since > IDLE_MS + (process->rate != 0 ? STEPS_RATE_PERIOD_MS : 0))
 			sim_fail(sim, "steps of %s wait although they have room", process->name);
