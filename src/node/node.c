@@ -255,7 +255,7 @@ static void lead(struct node *node)
 		placing_secrets_changed(node);
 	if (node->failed)
 		return; /* the catalog could not be read: nothing more is begun */
-	node_calls_expire(node);
+	node_calls_expire(node, job_explain_wait);
 	if (!node->failed)
 		node_calls_pump(node);
 	for (uint64_t instance; (instance = stops_next_changed(node)) != 0;)

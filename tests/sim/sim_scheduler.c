@@ -161,6 +161,29 @@ static double share_of(const struct scheduler *scheduler, const struct taken *ta
 	return cpu > memory ? cpu : memory;
 }
 
+static double share_of_steps(const struct scheduler *scheduler)
+{
+	struct taken all = {0};
+	for (uint32_t i = 0; i < scheduler->allocation_count; i++) {
+		if (scheduler->allocations[i].job != NO_SLOT && scheduler->allocations[i].of_step)
+			take(&all, &scheduler->allocations[i]);
+	}
+	return share_of(scheduler, &all);
+}
+
+static const struct job *first_of(const struct scheduler *scheduler, bool steps)
+{
+	const struct shape *shape = heap_top(&scheduler->queues[steps]);
+	return shape != NULL ? heap_top(&shape->jobs) : NULL;
+}
+
+/* Whether the first step has resources and the first plain job runs, so that all such steps count as one job. */
+static bool steps_count_together(const struct scheduler *scheduler)
+{
+	const struct job *step = first_of(scheduler, true), *plain = first_of(scheduler, false);
+	return step != NULL && plain != NULL && step->settings->step_of != NULL && plain->live > 0;
+}
+
 /* The first one is to be served before the other one. */
 static bool comes_before(const struct scheduler *scheduler, const struct taken *taken, const struct job *one, const struct job *other)
 {
@@ -175,6 +198,10 @@ static bool comes_before(const struct scheduler *scheduler, const struct taken *
 		return other_passes;
 	if (other == scheduler->hold.job || are_steps(one, other))
 		return outranks(one, other);
+	if (passes && one->role.instance != 0 && steps_count_together(scheduler))
+		return share_of_steps(scheduler) < than - least;
+	if (passes && other->role.instance != 0 && steps_count_together(scheduler))
+		return share < share_of_steps(scheduler) - least;
 	if (share < than - least || share > than + least)
 		return share < than;
 	return taken[one->slot].count < taken[other->slot].count;

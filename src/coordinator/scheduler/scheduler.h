@@ -191,7 +191,7 @@ void scheduler_job_wake(struct scheduler *scheduler, uint64_t job);
 bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t job);
 /* Whether the node suits this task, and has room for it now. max_per_node is not considered. */
 bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings, uint32_t task);
-/* Whether the settings allow a task on this node, and on no other that is up and eligible. Room is not considered. */
+/* Whether the settings allow a task on this node, and on no other that is up and eligible, if all were empty. */
 bool scheduler_needs_node(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings);
 /* Whether the node meets the constraints of these settings, whatever its state and its free capacity. */
 bool scheduler_node_matches(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings);

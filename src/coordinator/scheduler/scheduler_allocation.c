@@ -65,6 +65,10 @@ static void count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
 	job->cpu += sign * (int64_t)allocation->cpu;
 	job->memory += sign * allocation->memory;
 	job->live += (uint32_t)sign;
+	if (allocation->of_step) {
+		scheduler->steps.cpu += sign * (int64_t)allocation->cpu;
+		scheduler->steps.memory += sign * allocation->memory;
+	}
 	assert(node->cpu_used >= 0 && node->memory_used >= 0 && job->cpu >= 0 && job->memory >= 0);
 	table_add(&scheduler->tallies, pair_key(allocation->job, allocation->node), sign);
 	if (sign > 0)
@@ -183,6 +187,7 @@ uint32_t placement_make(struct scheduler *scheduler, struct job *job, uint32_t t
 	allocation->priority = (uint8_t)job->priority;
 	allocation->system = job_is_system(job);
 	allocation->lasts = settings_last(job->settings);
+	allocation->of_step = job->settings->step_of != NULL;
 	allocation->timeout_at = job->settings->timeout != 0 ? scheduler->now + job->settings->timeout : 0;
 	count(scheduler, slot, 1);
 	table_put(&scheduler->singles, key, slot);
@@ -327,6 +332,7 @@ static uint32_t allocation_make(struct scheduler *scheduler, struct job *job, co
 	allocation->priority = (uint8_t)settings->priority;
 	allocation->system = settings->type == JOB_SYSTEM;
 	allocation->lasts = settings_last(settings);
+	allocation->of_step = settings->step_of != NULL;
 	count(scheduler, slot, 1);
 	return slot;
 }

@@ -6,17 +6,20 @@
 
 #include <stdlib.h>
 
+#define TAG_BEFORE "clusterd.before-" /* see job_tag_before */
+
 enum reason {
 	REASON_ROOM, /* there is nothing against it */
 	REASON_DOWN,
 	REASON_INELIGIBLE,
-	REASON_DATACENTER,
+	REASON_DATACENTER, /* from here to REASON_LACKS_RESOURCE, the node does not suit the job at all */
 	REASON_NOT_LISTED,
 	REASON_LACKS_TAG,
 	REASON_HAS_TAG,
+	REASON_OLD_RELEASE,
+	REASON_LACKS_RESOURCE,
 	REASON_HAS_ONE,
 	REASON_AT_LIMIT,
-	REASON_LACKS_RESOURCE,
 	REASON_RESOURCE,
 	REASON_HELD,
 	REASON_CPU,
@@ -78,9 +81,14 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 	enum mismatch mismatch = class_match(job->shape->class, node, &group.tag);
 	bool distinct = job_is_system(job) || job->settings->placement == JOB_RANDOM;
 	group.reason = mismatches[mismatch];
+	if (group.reason == REASON_HAS_TAG && group.tag.size > strlen(TAG_BEFORE) &&
+ memcmp(group.tag.data, TAG_BEFORE, strlen(TAG_BEFORE)) == 0)
+		group.reason = REASON_OLD_RELEASE;
 	if (mismatch != MATCHES)
 		return group;
-	if (!node->up)
+	if (lacks_resource(node, job, SUPPLY_TOTAL, &group))
+		group.reason = REASON_LACKS_RESOURCE;
+	else if (!node->up)
 		group.reason = REASON_DOWN;
 	else if (!node->eligible)
 		group.reason = REASON_INELIGIBLE;
@@ -88,8 +96,6 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 		group.reason = REASON_HAS_ONE;
 	else if (own_quota(scheduler, job, slot) == 0)
 		group.reason = REASON_AT_LIMIT;
-	else if (lacks_resource(node, job, SUPPLY_TOTAL, &group))
-		group.reason = REASON_LACKS_RESOURCE;
 	else if (lacks_resource(node, job, SUPPLY_FREE, &group))
 		group.reason = REASON_RESOURCE;
 	else if (node->cpu - node->cpu_used < request->cpu)
@@ -126,9 +132,17 @@ static void groups_add(struct groups *groups, struct group group)
 	groups->items[groups->count++] = group;
 }
 
+static bool is_unsuitable(const struct group *group)
+{
+	return group->reason >= REASON_DATACENTER && group->reason <= REASON_LACKS_RESOURCE;
+}
+
+/* The nodes that could run the job come first, however few they are. */
 static int compare(const void *left, const void *right)
 {
 	const struct group *one = left, *other = right;
+	if (is_unsuitable(one) != is_unsuitable(other))
+		return is_unsuitable(one) ? 1 : -1;
 	if (one->nodes != other->nodes)
 		return one->nodes > other->nodes ? -1 : 1;
 	if (one->reason != other->reason)
@@ -208,6 +222,10 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		else
 			buffer_format(out, "tags: has \"%.*s\", which the job excludes", SLICE_ARGS(group->tag));
 		break;
+	case REASON_OLD_RELEASE:
+		buffer_format(out, "release: older than %.*s", (int)(group->tag.size - strlen(TAG_BEFORE)),
+		              group->tag.data + strlen(TAG_BEFORE));
+		break;
 	case REASON_DATACENTER:
 		buffer_format(out, "data centre: not in \"%.*s\"", SLICE_ARGS(job->settings->datacenter));
 		break;
@@ -244,7 +262,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 	buffer_append_char(out, '\n');
 }
 
-/* What can be done about the reason that most nodes have. */
+/* What can be done about the first reason. */
 static void write_help(struct buffer *out, const struct group *group)
 {
 	static const char *const help[REASON_COUNT] = {
@@ -254,6 +272,7 @@ static void write_help(struct buffer *out, const struct group *group)
 		[REASON_NOT_LISTED] = "more names in the job's nodes",
 		[REASON_LACKS_TAG] = "a node with that tag, or a job that does not ask for it",
 		[REASON_HAS_TAG] = "a node without that tag",
+		[REASON_OLD_RELEASE] = "upgrading those nodes",
 		[REASON_HAS_ONE] = "more nodes, or fewer tasks",
 		[REASON_AT_LIMIT] = "more nodes, fewer tasks, or a higher max_per_node",
 		[REASON_LACKS_RESOURCE] = "a node that declares enough of it with --resource",

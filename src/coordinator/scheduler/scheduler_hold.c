@@ -6,11 +6,12 @@
  * need, unless its timeout ends before the job could start anyway.
  *
  * A task that the job awaits may itself wait for restrained work. So after SCHEDULER_STALL_MS in which none has ended, the
- * hold restrains nothing until one does. */
+ * hold restrains nothing until one does, and a job of the same priority may take it for another node. */
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define REVIEW_MS 1000
@@ -240,7 +241,9 @@ static struct job *candidate_of(struct scheduler *scheduler, const struct shape 
 		return NULL;
 	if (due > scheduler->now)
 		review_by(&scheduler->hold, due);
-	bool is_free = scheduler->hold.job == NULL || has_higher_priority(job, scheduler->hold.job);
+	const struct hold *hold = &scheduler->hold;
+	bool is_free = hold->job == NULL || has_higher_priority(job, hold->job) ||
+	               (hold->stalled && job != hold->job && !has_higher_priority(hold->job, job));
 	return due <= scheduler->now && is_free ? job : NULL;
 }
 
@@ -255,9 +258,11 @@ static double lack(const struct room *room, const struct request *request)
 /* The node that lacks least, by the rooms as they really are; NO_SLOT if the job would fit on none. */
 static uint32_t best_node(const struct scheduler *scheduler, struct job *job, const struct room *rooms)
 {
+	const struct hold *hold = &scheduler->hold;
 	uint32_t best = NO_SLOT;
+	uint32_t stalled = hold->job != NULL && !has_higher_priority(job, hold->job) ? hold->node : NO_SLOT;
 	for (uint32_t node = 0; node < scheduler->slot_count; node++) {
-		if (may_go_to(scheduler, job, node) &&
+		if (node != stalled && may_go_to(scheduler, job, node) &&
 		    (best == NO_SLOT || lack(&rooms[node], job_request(job)) < lack(&rooms[best], job_request(job))))
 			best = node;
 	}
@@ -367,8 +372,10 @@ void hold_explain(const struct scheduler *scheduler, const struct job *job, stru
 		buffer_format(out, "It holds node %.*s, and starts when enough batch tasks have ended there.%s\n",
 		              SLICE_ARGS(scheduler->nodes[scheduler->hold.node]->name),
 		              hold.stalled ? " None has for ten minutes, so other work may start there again." : "");
+	else if (hold.job != 0 && job->overtaken_at != 0 && !scheduler_is_stuck(scheduler, job->id))
+		buffer_format(out, "Smaller work overtakes it, and it can hold a node only after job %" PRIu64 ".\n",
+		              hold.job);
 	if (scheduler_is_starving(scheduler, job->id))
-		buffer_append_string(out,
-		                     "Smaller jobs keep overtaking it. `clusterctl setting set hold_jobs true` lets it"
-		                     " hold a node against them.\n");
+		buffer_append_string(out, "Smaller jobs keep overtaking it. A hold restrains them only after "
+		                          "`clusterctl setting set hold_jobs true`.\n");
 }

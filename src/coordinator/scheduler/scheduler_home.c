@@ -70,14 +70,25 @@ bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct
 	return fits;
 }
 
+static bool is_large_enough(const struct node *node, const struct request *request)
+{
+	const struct amounts all = resources_supply(node, request, SUPPLY_TOTAL);
+	bool enough = node->cpu >= request->cpu && node->memory >= request->memory;
+	for (uint32_t i = 0; i < all.count; i++)
+		enough = enough && all.items[i].number >= request->resources.items[i].number;
+	return enough;
+}
+
 bool scheduler_needs_node(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings)
 {
 	uint32_t own = table_get(&scheduler->node_slots, node, NO_SLOT), end = scheduler->slot_count;
 	struct shape *shape = shape_hold(scheduler, settings);
 	const uint64_t *bits = shape->class->bits;
-	bool needs = own != NO_SLOT && bit_get(bits, own);
+	bool needs = own != NO_SLOT && bit_get(bits, own) &&
+	             is_large_enough(scheduler->nodes[own], &shape->key.request);
 	for (uint32_t slot = bits_next(bits, 0, end); needs && slot < end; slot = bits_next(bits, slot + 1, end))
-		needs = slot == own || settings->placement == JOB_PINNED || !node_is_usable(scheduler->nodes[slot]);
+		needs = slot == own || settings->placement == JOB_PINNED || !node_is_usable(scheduler->nodes[slot]) ||
+		        !is_large_enough(scheduler->nodes[slot], &shape->key.request);
 	shape_release(scheduler, shape);
 	return needs;
 }

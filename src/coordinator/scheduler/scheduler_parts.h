@@ -221,6 +221,7 @@ struct allocation {
 	uint8_t priority;
 	bool system;
 	bool lasts;                /* of a service or system job */
+	bool of_step;              /* with resources */
 	bool awaited;              /* by the hold */
 	msec timeout_at;           /* 0: never, or not known yet */
 	bool leaving;              /* a victim */
@@ -284,6 +285,9 @@ struct scheduler {
 	struct step_queue *step_queues;
 	uint64_t turns;
 	struct hold hold;
+	struct {
+		int64_t cpu, memory;
+	} steps; /* what all steps with resources use */
 	struct heap delays; /* of jobs */
 	struct shape **blocked;
 	size_t blocked_count;

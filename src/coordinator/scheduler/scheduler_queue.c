@@ -119,12 +119,36 @@ void queue_leave(struct scheduler *scheduler, struct job *job)
 		queue_leave_heap(scheduler, job);
 }
 
+static uint64_t part(int64_t used, int64_t all)
+{
+	__extension__ typedef unsigned __int128 wide;
+	if (used <= 0)
+		return 0;
+	return all <= 0 ? UINT64_MAX : (uint64_t)(((wide)(uint64_t)used << 32) / (uint64_t)all);
+}
+
+static uint64_t dominant_share(const struct scheduler *scheduler, int64_t cpu, int64_t memory)
+{
+	uint64_t of_cpu = part(cpu, scheduler->cpu), of_memory = part(memory, scheduler->memory);
+	return of_cpu > of_memory ? of_cpu : of_memory;
+}
+
+/* A step that waits uses nothing, so a fan-out would leave an array only one task. Against a batch job that runs, all steps
+ * with resources therefore count as one job. */
+static bool step_before(const struct scheduler *scheduler, const struct job *step, const struct job *job)
+{
+	if (step->settings->step_of == NULL || step->priority != job->priority || job_lasts(job) || job->live == 0)
+		return job_before(step, job);
+	return dominant_share(scheduler, scheduler->steps.cpu, scheduler->steps.memory) <= job->share;
+}
+
 /* Steps and other jobs have heaps of their own, because no single order agrees with both of theirs. */
 struct job *queue_first(const struct scheduler *scheduler)
 {
 	const struct shape *plain = heap_top(&scheduler->queues[false]), *steps = heap_top(&scheduler->queues[true]);
-	const struct shape *first = plain == NULL || (steps != NULL && shape_before(steps, plain)) ? steps : plain;
-	return first != NULL ? heap_top(&first->jobs) : NULL;
+	struct job *job = plain != NULL ? heap_top(&plain->jobs) : NULL;
+	struct job *step = steps != NULL ? heap_top(&steps->jobs) : NULL;
+	return job == NULL || (step != NULL && step_before(scheduler, step, job)) ? step : job;
 }
 
 void queue_enter_heap(struct scheduler *scheduler, struct job *job)
@@ -213,18 +237,9 @@ void queue_node_preemptible(struct scheduler *scheduler, uint32_t slot)
 	}
 }
 
-static uint64_t part(int64_t used, int64_t all)
-{
-	__extension__ typedef unsigned __int128 wide;
-	if (used <= 0)
-		return 0;
-	return all <= 0 ? UINT64_MAX : (uint64_t)(((wide)(uint64_t)used << 32) / (uint64_t)all);
-}
-
 void job_update_share(const struct scheduler *scheduler, struct job *job)
 {
-	uint64_t cpu = part(job->cpu, scheduler->cpu), memory = part(job->memory, scheduler->memory);
-	job->share = cpu > memory ? cpu : memory;
+	job->share = dominant_share(scheduler, job->cpu, job->memory);
 }
 
 void queue_reorder(struct scheduler *scheduler)

@@ -4,6 +4,7 @@
 
 #include "base/json_writer.h"
 #include "base/node_faults.h"
+#include "base/table.h"
 #include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/calls/calls.h"
@@ -63,6 +64,21 @@ static bool gossips(const struct node *node, uint64_t id, const char *key)
 	       gossip_value(&member, key, &value);
 }
 
+/* A process with resources is named once, however many jobs it has. */
+static void write_bound_jobs(const struct node *node, uint64_t member, struct json_writer *json)
+{
+	struct table named = {0};
+	json_begin_array(json, "bound_jobs");
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		const struct definition *process = job->definition->job->step_of;
+		if (drains_job_needs(node, job, member) &&
+		    (process == NULL || table_add(&named, (uintptr_t)process, 1) == 1))
+			json_write_slice(json, NULL, job->definition->name);
+	}
+	json_end_array(json);
+	table_finish(&named);
+}
+
 void request_list_holdings(const struct request *request)
 {
 	const struct node *node = request->node;
@@ -92,12 +108,7 @@ void request_list_holdings(const struct request *request)
 	}
 	json_end_array(json);
 	sites_write_steps(node, use->id, json);
-	json_begin_array(json, "bound_jobs");
-	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
-		if (drains_job_needs(node, job, use->id))
-			json_write_slice(json, NULL, job->definition->name);
-	}
-	json_end_array(json);
+	write_bound_jobs(node, use->id, json);
 	host_paths_write_of_node(node, use, json);
 	json_begin_array(json, "volumes");
 	bool replaced = !use->alive && find_node(node, use->name)->alive; /* volumes go with the name */

@@ -17,6 +17,7 @@
 
 #include "base/heap.h"
 #include "coordinator/state/instances/call_queues.h"
+#include "node/calls/calls.h"
 #include "node/node_internal.h"
 
 struct backlog {
@@ -63,7 +64,7 @@ msec deferred_since(const struct node *node, const struct definition *process, m
 msec deferred_earlier_wait(const struct node *node, const struct call *call); /* before this node began to lead */
 /* Loads the first call of the queue. NULL: the queue is empty, or the node has failed. */
 const struct call *deferred_sample(struct node *node, const struct call_queue *queue);
-void deferred_expire(struct node *node);
+void deferred_expire(struct node *node, job_explainer *explain_job);
 msec deferred_deadline(const struct node *node);
 bool calls_catalog_ok(struct node *node, int code); /* fails the node if `code` is an error of the catalog */
 

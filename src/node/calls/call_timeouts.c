@@ -21,23 +21,26 @@ static bool repeat_if_stopped(struct node *node, const struct call *call, struct
 	return true;
 }
 
-void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt)
+void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt, job_explainer *explain_job)
 {
+	struct buffer why = BUFFER_EMPTY;
 	if (attempt <= call->attempt)
 		attempt = attempt_after(call->attempt, raft_term(node->raft));
+	explain_job_of(node, call, explain_job, &why);
 	machine_set_offered(node->machine, call, true);
 	node_calls_fail(node, (struct call_id){call->owner->id, call->ref, attempt}, CAUSE_TIMEOUT, false,
-	                "it was not started within its start_timeout of %lld ms",
-	                (long long)call->process->settings.start_timeout);
+	                "it was not started within its start_timeout of %lld ms%s",
+	                (long long)call->process->settings.start_timeout, buffer_string(&why));
+	buffer_finish(&why);
 }
 
 /* Calls whose time has run out fail, and what runs of them is stopped. */
-void node_calls_expire(struct node *node)
+void node_calls_expire(struct node *node, job_explainer *explain_job)
 {
 	struct call_id id;
 	enum expiry expiry;
 	const struct definition *process;
-	deferred_expire(node);
+	deferred_expire(node, explain_job);
 	while (dispatch_expired(node->calls->dispatch, node->host->clock.now(node->context), &id, &expiry, &process)) {
 		const struct call *call = machine_call(node->machine, id.instance, id.ref);
 		if (ref_is_trial(id.ref)) {
@@ -50,7 +53,7 @@ void node_calls_expire(struct node *node)
 			continue;
 		if (expiry == EXPIRY_START) {
 			dispatch_close(node->calls->dispatch, id);
-			node_calls_fail_unstarted(node, call, id.attempt);
+			node_calls_fail_unstarted(node, call, id.attempt, explain_job);
 			continue;
 		}
 		stop_expired(node, id);

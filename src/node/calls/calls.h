@@ -47,7 +47,6 @@ void node_calls_pause_changed(struct node *node, uint64_t instance);
 void node_calls_closed(struct node *node, struct call_id call);
 void node_calls_abandoned(struct node *node, struct call_id call);
 void node_calls_pump(struct node *node);
-void node_calls_expire(struct node *node);
 void node_calls_propose_assigned(struct node *node);
 /* An open call of an atomic process, loaded when it is not in memory; NULL: it is over, or the node has failed. */
 const struct call *node_calls_look(struct node *node, uint64_t instance, uint32_t ref);
@@ -107,6 +106,7 @@ void node_calls_start_warning(const struct node *node, const struct definition *
 /* Appends why the job of a step has not started, unless `why` is NULL. Returns the reason that a call without a job would
  * give in its place, or NULL. The jobs part has this function. */
 typedef const char *job_explainer(const struct node *node, const struct job *job, struct buffer *why);
+void node_calls_expire(struct node *node, job_explainer *explain_job); /* call_timeouts.c */
 /* Appends the payload of the response to ExplainInstance. `running` is NULL for a finished instance. */
 void node_calls_explain(const struct node *node, const struct running *running, job_explainer *explain_job,
                         struct buffer *out);

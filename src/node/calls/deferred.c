@@ -50,6 +50,7 @@ msec deferred_earlier_wait(const struct node *node, const struct call *call)
 }
 
 struct search {
+	job_explainer *explain_job;
 	struct node *node;
 	const struct call_queue *queue;
 	const struct call *found;
@@ -94,7 +95,8 @@ static bool expire_row(void *context, const struct catalog_call_entry *row)
 	call = node_calls_open(node, row->instance, row->ref);
 	if (call != NULL && call_is_deferred(call))
 		node_calls_fail_unstarted(node, call,
-		                          attempt_after(node_calls_last_attempt(node, call), raft_term(node->raft)));
+		                          attempt_after(node_calls_last_attempt(node, call), raft_term(node->raft)),
+		                          search->explain_job);
 	return !node->failed;
 }
 
@@ -108,9 +110,9 @@ msec deferred_deadline(const struct node *node)
 	return node->ready && keeps_up && call_index_is_available(node->machine) ? backlog->timeouts_at : MSEC_NEVER;
 }
 
-void deferred_expire(struct node *node)
+void deferred_expire(struct node *node, job_explainer *explain_job)
 {
-	struct search search = {.node = node};
+	struct search search = {.node = node, .explain_job = explain_job};
 	if (deferred_deadline(node) > node->host->clock.now(node->context))
 		return;
 	node->calls->backlog.timeouts_at = MSEC_NEVER;

@@ -1,5 +1,6 @@
 /* What a drain means for `exec` and `pool` steps. The dispatcher gives a drained node only those that no other node can
- * run, and those that it has already go on. Workers are not affected, because they need not run on their node. */
+ * run, and those that it has already go on. Workers are not affected, because they need not run on their node.
+ * A step with resources is drained as a job. */
 #include "node/calls/internal.h"
 
 #include "base/json_writer.h"
@@ -26,7 +27,7 @@ struct listing {
 
 static bool can_run(const struct site *site, const struct definition *process)
 {
-	return site->reported && dispatch_site_suits(&site->on, process) &&
+	return site->reported && !process_is_scheduled(&process->settings) && dispatch_site_suits(&site->on, process) &&
 	       ((process->settings.exec_count > 0 && site->exec_slots > 0) ||
 	        (process->settings.pool_count > 0 && site->pool_calls > 0));
 }

@@ -192,7 +192,7 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		return "rate";
 	case OBSTACLE_CAPACITY:
 		buffer_append_string(message, process_is_scheduled(&call->process->settings)
-		                                      ? "waiting behind other calls of its process"
+		                                      ? "waiting for room"
 		                                      : "no free slot on the nodes or workers that can run it");
 		if (call->crashes > 0)
 			buffer_format(message, "; its last worker crashed, so it needs one that runs %s",
@@ -264,20 +264,14 @@ static const char *explain_call(const struct node *node, const struct call *call
 	return "job";
 }
 
-/* Completes a reason with what the scheduler says about the call's job, or about the one ahead of it. Returns the
- * cause, or NULL. */
-static const char *explain_job_of(const struct node *node, const struct call *call, const char *reason,
-                                  job_explainer *explain_job, struct buffer *message)
+const char *explain_job_of(const struct node *node, const struct call *call, job_explainer *explain_job,
+                           struct buffer *message)
 {
 	struct buffer why = BUFFER_EMPTY;
-	const struct job *job = strcmp(reason, "job") == 0        ? machine_job_of(node->machine, call)
-	                        : strcmp(reason, "capacity") == 0 ? admissions_job_ahead(node, call)
-	                                                          : NULL;
-	if (job == NULL)
-		return NULL;
-	if (job != machine_job_of(node->machine, call))
-		buffer_format(message, ", such as job %" PRIu64, job->id);
-	const char *cause = explain_job(node, job, &why);
+	const struct job *job = machine_job_of(node->machine, call);
+	if (job == NULL && (job = admissions_job_ahead(node, call)) != NULL)
+		buffer_format(message, ", behind job %" PRIu64, job->id);
+	const char *cause = job != NULL ? explain_job(node, job, &why) : NULL;
 	if (why.size != 0)
 		buffer_format(message, ": %.*s", SLICE_ARGS(utf8_cut(buffer_slice(&why), JOB_REASONS_MAX)));
 	buffer_finish(&why);
@@ -326,7 +320,8 @@ void node_calls_explain(const struct node *node, const struct running *running, 
 		json_begin_object(&json, NULL);
 		json_write_uint(&json, "ref", ref_is_activation(call->ref) ? 0 : call->ref);
 		json_write_string(&json, "reason", reason);
-		const char *cause = explain_job_of(node, call, reason, explain_job, &message);
+		bool lacks_room = strcmp(reason, "job") == 0 || strcmp(reason, "capacity") == 0;
+		const char *cause = lacks_room ? explain_job_of(node, call, explain_job, &message) : NULL;
 		if (cause != NULL)
 			json_write_string(&json, "cause", cause);
 		json_write_slice(&json, "message", buffer_slice(&message));

@@ -127,7 +127,7 @@ void node_calls_offer_ready(struct node *node, const struct call *call, void *ti
 uint32_t node_calls_unrecorded_results(const struct node *node);
 void node_calls_fail(struct node *node, struct call_id call, enum failure_cause cause, bool final, const char *format,
                      ...) __attribute__((format(printf, 5, 6)));
-uint64_t node_calls_last_attempt(const struct node *node, const struct call *call);           /* recorded or not */
+uint64_t node_calls_last_attempt(const struct node *node, const struct call *call); /* recorded or not */
 /* Decides again whether a call that the dispatcher has may start, and which build gets it. */
 void node_calls_review(struct node *node, const struct call *call);
 /* Counts an attempt that an earlier leader started, but did not record, against the rate of its process. */
@@ -139,7 +139,8 @@ void node_calls_note(struct node *node, struct site *site, struct call_id call, 
 void node_calls_stop_at(struct node *node, const struct site *site, struct call_id call);
 
 /* call_timeouts.c: fails the call for its start_timeout. */
-void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt);
+void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt,
+                               job_explainer *explain_job);
 
 /* calls_turn.c: node_calls_review for each call that waits in the dispatcher. */
 void calls_review_waiting(struct node *node);
@@ -149,6 +150,9 @@ void rates_load(struct node *node, const struct call *call);
 
 /* explain.c: why no place serves the call. Returns the code of the reason. */
 const char *explain_unserved(const struct node *node, const struct call *call, struct buffer *message);
+/* Appends what the scheduler says about the call's job, or about the one ahead of it. Returns the cause, or NULL. */
+const char *explain_job_of(const struct node *node, const struct call *call, job_explainer *explain_job,
+                           struct buffer *message);
 /* The code of the reason why the deferred calls of this call's queue wait, if their limits are left aside. */
 const char *explain_queue(const struct node *node, const struct call *call);
 /* Whether a call of that queue that is at a limit reports the limit instead of this reason. */

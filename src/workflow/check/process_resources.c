@@ -40,6 +40,19 @@ static struct span place_of(const struct setting_context *context, const char *c
 	return context->declared->syntax->name.span;
 }
 
+static void warn_of_unused_sizes(const struct setting_context *context)
+{
+	const struct process_settings *settings = &context->definition->settings;
+	const struct syntax_setting *memory = settings_get(context, "memory");
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	if (memory == NULL || settings->memory_count <= (uint64_t)settings->retries + 1)
+		return;
+	diagnostics_hint(diagnostics,
+	                 diagnostics_warning(diagnostics, memory->key.span,
+	                                     "`memory` has more sizes than the step has attempts"),
+	                 "set `retries = %u` to reach the last one", settings->memory_count - 1);
+}
+
 void process_check_resources(const struct setting_context *context)
 {
 	static const char *const names[] = {"rate", "cpu", "memory", "gpus", "resources", NULL};
@@ -71,4 +84,5 @@ void process_check_resources(const struct setting_context *context)
 		                  "`gpus` and `resources` may name up to %u resources together, and each only once",
 		                  RESOURCE_NAMES_MAX);
 	settings_check_gpus(context, &request);
+	warn_of_unused_sizes(context);
 }

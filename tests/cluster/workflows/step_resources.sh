@@ -20,6 +20,8 @@ refused 'exec = ["true"]  gpus = 1  rate = "1/s"' "cannot have a \`rate\`"
 refused 'exec = ["true"]  gpus = 1  resources = {gpu: 1}' "each only once"
 refused 'exec = ["true"]  gpus = 1  sandbox = true' "needs the GPU's devices"
 refused 'exec = ["true"]  memory = []' "a size for each attempt"
+echo 'process Few() -> () { exec = ["true"]  memory = [1G, 2G]  retries = 0 }' >few.flow
+has "a size that no attempt gets is a warning" "$(ctl process register few.flow 2>&1)" "retries = 1"
 
 # Each workflow runs its step without resources if its argument is false.
 cat >alike.flow <<'F'
@@ -70,10 +72,13 @@ F
 ctl process register gates.flow >/dev/null || fail "gates.flow is refused"
 impossible=$(ctl workflow start Impossible)
 until_true "only a few calls of a queue get a job" is "SELECT count(*) FROM job WHERE state = 'pending'" 8
-has "start_timeout spans the wait for room" "$(ctl workflow start Impatient --wait 2>&1)" "within its start_timeout"
+has "start_timeout spans the wait for room, and gives the cause" "$(ctl workflow start Impatient --wait 2>&1)" \
+	"within its start_timeout of 200 ms: 1 of 1 nodes: gpu: 3 requested"
+has "workflow show has the whole reason" "$(ctl workflow show "$impossible")" "declares enough of it with --resource"
 until_true "the reason is the scheduler's" shows "$impossible" "gpu"
 bulk=$(ctl workflow start Gates "[$(seq -s , 100 120)]")
 until_true "an impossible request blocks no other, and two GPUs run two steps" is "$running" "100 101"
+has "a drain would leave them without a node" "$(ctl node holdings test -o json)" '"bound_jobs":["Gate"]'
 urgent=$(ctl workflow start Gates '[1]' --priority 5)
 until_true "a higher priority is admitted beside a full queue" is "SELECT count(*) FROM job WHERE instance = $urgent" 1
 touch go100

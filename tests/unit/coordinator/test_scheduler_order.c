@@ -48,6 +48,7 @@ static uint64_t next(struct fixture *fixture)
 	allocation_of[found.job] = ++fixture->last_allocation;
 	const struct scheduler_allocation allocation = {.id = allocation_of[found.job],
 	                                                .job = found.job,
+	                                                .task = found.task,
 	                                                .node = found.node,
 	                                                .timeout_at = timeout != 0 ? fixture->now + timeout : 0};
 	scheduler_allocated(fixture->scheduler, &allocation, settings_of[found.job]);
@@ -335,6 +336,47 @@ static void a_paused_step_does_not_take_the_place_of_its_victim(void **state)
 	pause_while_preempting(*state, true);
 }
 
+static void steps_share_a_node_with_an_array(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *array = batch(fixture, 1);
+	const struct job_settings *small = step(fixture, 1);
+	uint32_t tasks = 0;
+	array->count = 10;
+	node_add(fixture, 1);
+	add(fixture, 1, array, 0, 0);
+	for (uint64_t job = 2; job <= 8; job++)
+		add(fixture, job, small, 1, 0);
+	for (uint64_t job; (job = next(fixture)) != 0;)
+		tasks += job == 1;
+	assert_int_equal(tasks, 2);
+}
+
+static void a_stalled_hold_passes_to_a_request_for_another_node(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *other = step(fixture, 4);
+	overtake(fixture, step(fixture, 1), step(fixture, 4));
+	other->memory = MIB;
+	node_add(fixture, 2);
+	add(fixture, 6, step(fixture, 1), 3, 1); /* which takes the new node before the large request does */
+	assert_int_equal(next(fixture), 6);
+	add(fixture, LARGE + 1, other, 2, 0);
+	assert_int_equal(next(fixture), 0);
+	add(fixture, 7, settings_of[2], 1, 0);
+	assert_int_equal(next(fixture), 7);
+	fixture->now += SCHEDULER_OVERTAKEN_MS;
+	assert_int_equal(next(fixture), 0);
+	assert_int_equal(holder(fixture), LARGE);
+	assert_non_null(strstr(explained(fixture, LARGE + 1), "only after job 1000"));
+	for (int i = 0; i < 2; i++) {
+		fixture->now += i == 0 ? SCHEDULER_STALL_MS : 1000;
+		assert_int_equal(next(fixture), 0);
+	}
+	assert_int_equal(holder(fixture), LARGE + 1);
+	assert_int_equal(scheduler_current_hold(fixture->scheduler).node, 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, scheduler_setup, scheduler_teardown)
 
 int main(void)
@@ -343,7 +385,9 @@ int main(void)
 		TEST(instances_take_turns_after_their_priorities),
 		TEST(definitions_take_turns),
 		TEST(an_instance_does_not_outrank_a_job),
+		TEST(steps_share_a_node_with_an_array),
 		TEST(a_large_request_holds_a_node),
+		TEST(a_stalled_hold_passes_to_a_request_for_another_node),
 		TEST(what_the_request_does_not_need_is_used),
 		TEST(work_that_ends_in_time_may_start),
 		TEST(some_work_is_never_restrained),

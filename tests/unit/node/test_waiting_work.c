@@ -323,7 +323,7 @@ static void a_call_without_a_job_gets_the_reason_of_the_one_ahead(void **state)
 {
 	(void)state;
 	start("DoWide", 2 + DISPATCH_UNPLACED_MAX);
-	expect_in(explain(2 + DISPATCH_UNPLACED_MAX), "other calls of its process, such as job 2: 1 of 1 nodes: cpu");
+	expect_in(explain(2 + DISPATCH_UNPLACED_MAX), "waiting for room, behind job 2: 1 of 1 nodes: cpu");
 }
 
 #define MAIL(settings) "process Mail(to: Text, from: Text) -> () { " settings " }"

@@ -168,6 +168,8 @@ void timeline_add_reasons(struct context *context, struct timeline *timeline)
 		struct timeline_call *call = timeline_find(timeline, (uint64_t)ref);
 		if (call == NULL && ref != 0)
 			continue;
+		if (call != NULL && json_member(item, SLICE("cause"), &value))
+			call->lacks_room = !slice_is(value, "\"paused\"");
 		if (json_member(item, SLICE("reason"), &value))
 			*(call != NULL ? &call->reason : &timeline->reason) = timeline_text(timeline, value);
 		if (json_member(item, SLICE("message"), &value))

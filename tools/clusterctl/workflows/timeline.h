@@ -17,7 +17,8 @@ struct timeline_call {
 	msec called_ms;
 	msec started_ms; /* of the running or last attempt */
 	msec returned_ms;
-	uint32_t cause; /* the call whose end led to this one; 0: none */
+	bool lacks_room; /* `waiting` has the reasons of the scheduler */
+	uint32_t cause;  /* the call whose end led to this one; 0: none */
 	bool critical;
 };
 

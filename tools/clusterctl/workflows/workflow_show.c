@@ -12,6 +12,7 @@
 #include <string.h>
 
 #define SIGNALS_SHOWN 100
+#define PROCESSES_EXPLAINED 10
 #define CALLS_SHOWN 20 /* in a table, unless all are asked for */
 
 /* A workflow value is embedded in JSON output, and is a text in a table. */
@@ -238,6 +239,28 @@ static size_t choose(const struct timeline *timeline, bool closed, const char *s
 	return count;
 }
 
+/* The scheduler's reasons are too long for their column, so the first one of each process follows the table. */
+static void print_reasons_of_jobs(const struct timeline *timeline, const bool *shown)
+{
+	struct buffer text = BUFFER_EMPTY;
+	const char *named[PROCESSES_EXPLAINED];
+	size_t count = 0;
+	for (size_t i = 0; i < timeline->count && count < PROCESSES_EXPLAINED; i++) {
+		const struct timeline_call *call = &timeline->calls[i];
+		size_t known = 0;
+		while (known < count && strcmp(named[known], call->process) != 0)
+			known++;
+		if (!shown[i] || !call->lacks_room || known < count)
+			continue;
+		named[count++] = call->process;
+		buffer_format(&text, "%s: %s\n", call->process, call->waiting);
+	}
+	if (count > 0)
+		fputs("\nwaiting for room:\n", stdout);
+	print_indented(buffer_slice(&text));
+	buffer_finish(&text);
+}
+
 /* The open calls come first. Among too many, those that explain most are chosen. */
 static void print_calls(const struct timeline *timeline, size_t limit)
 {
@@ -262,6 +285,7 @@ static void print_calls(const struct timeline *timeline, size_t limit)
 	print_rows(columns, buffer_slice(&rows));
 	if (count < timeline->count)
 		printf("(%zu of %zu calls; --all shows the others)\n", count, timeline->count);
+	print_reasons_of_jobs(timeline, shown);
 	buffer_finish(&rows);
 	mem_free(shown);
 }
