@@ -231,8 +231,7 @@ function deployments() {
 
   test("a function calls a process with resources", async () => {
     await client.register('process Share() -> Number { exec = ["printenv", "CLUSTERD_MEMORY_MB"]  memory = 48M }');
-    const worker = new Worker({ client });
-    worker.workflow("Shares", (ctx) => ctx.call("Share"));
+    const worker = await workerOf({ Shares: (ctx) => ctx.call("Share") });
     assert.equal(await serving(worker, () => client.run("Shares")), 48);
   });
 
