@@ -78,12 +78,12 @@ void usage_print(struct slice rows, size_t limit)
 	for (size_t i = 0; i < count && i < limit; i++)
 		json_write_raw(&json, NULL, attempts[i].row);
 	json_end_array(&json);
-	if (count > 0) {
-		putchar('\n');
+	if (count > 0)
 		print_rows(columns, buffer_slice(&shown));
-	}
 	if (count > limit)
 		printf("(the %zu of %zu attempts that used the most memory; --all shows the others)\n", limit, count);
+	if (count > 0)
+		putchar('\n');
 	buffer_finish(&shown);
 	mem_free(attempts);
 }

@@ -239,7 +239,7 @@ static size_t choose(const struct timeline *timeline, bool closed, const char *s
 	return count;
 }
 
-/* The scheduler's reasons are too long for their column, so the first one of each process follows the table. */
+/* The scheduler's reasons are too long for their column, so the first one of each process precedes the table. */
 static void print_reasons_of_jobs(const struct timeline *timeline, const bool *shown)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -255,9 +255,11 @@ static void print_reasons_of_jobs(const struct timeline *timeline, const bool *s
 		named[count++] = call->process;
 		buffer_format(&text, "%s: %s\n", call->process, call->waiting);
 	}
-	if (count > 0)
-		fputs("\nwaiting for room:\n", stdout);
-	print_indented(buffer_slice(&text));
+	if (count > 0) {
+		puts("waiting for room:");
+		print_indented(buffer_slice(&text));
+		putchar('\n');
+	}
 	buffer_finish(&text);
 }
 
@@ -282,10 +284,10 @@ static void print_calls(const struct timeline *timeline, size_t limit)
 		}
 	}
 	json_end_array(&json);
+	print_reasons_of_jobs(timeline, shown);
 	print_rows(columns, buffer_slice(&rows));
 	if (count < timeline->count)
 		printf("(%zu of %zu calls; --all shows the others)\n", count, timeline->count);
-	print_reasons_of_jobs(timeline, shown);
 	buffer_finish(&rows);
 	mem_free(shown);
 }
@@ -322,8 +324,8 @@ int show_instance(struct context *context, uint64_t id, bool all)
 			print_indented(slice_of(traceback));
 			putchar('\n');
 		}
-		print_calls(&timeline, all ? SIZE_MAX : CALLS_SHOWN);
 		usage_print(buffer_slice(&usage), all ? SIZE_MAX : CALLS_SHOWN);
+		print_calls(&timeline, all ? SIZE_MAX : CALLS_SHOWN);
 		print_signals(&timeline, signals);
 		code_details_print(&details, all);
 		buffer_finish(&first_line);
