@@ -19,6 +19,7 @@ static const struct {
 	{"stream", IS_VISIBLE("instance")},
 	{"pi_call", IS_VISIBLE("instance")},
 	{"pi_history", IS_VISIBLE("instance")},
+	{"pi_usage", IS_VISIBLE("instance")},
 	{"pi_event", IS_VISIBLE("instance")},
 	{"signal", IS_VISIBLE("instance")},
 	{"published", IS_VISIBLE("instance")},

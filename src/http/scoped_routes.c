@@ -14,7 +14,8 @@ static const char *const app_routes[] = {
 	"streamEvents",   "getKey",          "putKey",         "deleteKey",         "listKeys",
 	"watchKeys",      "transact",        "grantLease",     "renewLease",        "revokeLease",
 	"acquireLock",    "releaseLock",     "uploadFile",     "downloadFile",      "startWorkflows",
-	"getLimits",      "findFinished",    "releaseFiles",   "listFiles",         NULL};
+	"getLimits",      "findFinished",    "releaseFiles",   "listFiles",         "listAttemptUsage",
+	NULL};
 /* clang-format on */
 
 static const char *const worker_route_names[] = {

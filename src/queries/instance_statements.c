@@ -1,6 +1,8 @@
 /* Recognizes the statements of instance_statements.h. */
 #include "queries/instance_statements.h"
 
+#include "queries/usage.h"
+
 static const char *const list_columns[] = {"id", SQL_LIST_COLUMNS, SQL_LIST_TABLE_COLUMNS, SQL_LABELED_COLUMNS,
                                            SQL_LABELED_TABLE_COLUMNS};
 
@@ -19,6 +21,7 @@ static const char *const statements[] = {
 	SQL_PARENT,
 	SQL_WARNINGS,
 	SQL_STREAMS,
+	INSTANCE_USAGE_PAGE,
 	SQL_HAS_REQUESTS,
 	SQL_REQUESTS_OWED,
 	SQL_PUBLISHED(SQL_WHOLE_VALUE),

@@ -39,7 +39,7 @@ def status(node: Node, token: str, path: str = "/v1/status") -> int:
 
 
 def intended_roles(route: str) -> set[str]:
-    if route in ("GET /openapi.json", "GET /v1/status", "GET /v1/limits", "GET /v1/files/{sha256}"):
+    if route in ("GET /openapi.json", "GET /v1/status", "GET /v1/limits", "GET /v1/files", "GET /v1/files/{sha256}"):
         return set(ROLES)
     if route.startswith("POST /v1/workers/") or route in ("GET /v1/workers/journal", "POST /v1/files"):
         return {"work", "write", "admin"}
