@@ -13,8 +13,8 @@ enum task_output { TASK_OUTPUT_NONE, TASK_OUTPUT_JSON, TASK_OUTPUT_TEXT, TASK_OU
 /* What became of that. */
 enum task_outcome {
 	TASK_OUTCOME_NONE,
-	TASK_OUTCOME_VALUE, /* a JSON value */
-	TASK_OUTCOME_FAULT, /* why it is none, for a person */
+	TASK_OUTCOME_VALUE,   /* a JSON value */
+	TASK_OUTCOME_FAULT,   /* why it is none, for a person */
 	TASK_OUTCOME_TIMEOUT, /* the same, for a step with resources that has exceeded its timeout */
 };
 

@@ -30,7 +30,8 @@ void dispatch_backlogs(const struct dispatch *dispatch, void (*each)(void *conte
                        void *context)
 {
 	for (const struct waiting *queue = dispatch->queues; queue != NULL; queue = queue->hh.next) {
-		if (queue->group != NULL && queue->state != QUEUE_EMPTY && !process_is_scheduled(&queue->process->settings))
+		if (queue->group != NULL && queue->state != QUEUE_EMPTY &&
+		    !process_is_scheduled(&queue->process->settings))
 			each(context, queue->group, startable(dispatch, queue));
 	}
 }

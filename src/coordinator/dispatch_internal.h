@@ -48,7 +48,7 @@ struct work {
 	msec deadline; /* the earliest one, or MSEC_NEVER */
 	enum expiry expiry;
 	bool reported;
-	bool is_unplaced;       /* it is in its queue's `unplaced` */
+	bool is_unplaced; /* it is in its queue's `unplaced` */
 	LIST_ENTRY(work) unplaced_link;
 	bool is_aside;          /* it waits in the dispatcher's `suspects` */
 	size_t heap_index;      /* in `deadlines` */
@@ -66,9 +66,9 @@ enum queue_state {
 struct waiting {
 	const struct definition *process; /* the key, together with `group` */
 	const void *group;
-	struct heap lanes; /* those that are not throttled */
-	size_t count;      /* calls in all its lanes */
-	size_t deferred;   /* more that the caller holds back */
+	struct heap lanes;          /* those that are not throttled */
+	size_t count;               /* calls in all its lanes */
+	size_t deferred;            /* more that the caller holds back */
 	LIST_HEAD(, work) unplaced; /* those at the scheduler whose jobs wait */
 	struct limits *limits;
 	struct place **places;

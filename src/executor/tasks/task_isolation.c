@@ -87,7 +87,8 @@ void allocations_watch_tokens(struct allocations *allocations, allocations_token
 	struct error error;
 	allocations->token_changed = changed;
 	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised == NULL || task->order->call->is_step || !(task_is_isolated(task) || uses_http(task->order)))
+		if (task->supervised == NULL || task->order->call->is_step ||
+		    !(task_is_isolated(task) || uses_http(task->order)))
 			continue;
 		if (derive_token(task, &error) != 0)
 			log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 " has lost its token: %s", task->id,

@@ -64,7 +64,8 @@ static void describe_step(struct node *node, const struct allocation *allocation
 	buffer_finish(&input);
 	packed->lineage = to_bytes(slice_of(node_lineage(node)));
 	if (call != NULL)
-		packed->traceparent = to_bytes(slice_of(arena_string(arena, running_traceparent(node->machine, call->owner))));
+		packed->traceparent = to_bytes(
+			slice_of(arena_string(arena, running_traceparent(node->machine, call->owner))));
 }
 
 void task_order_complete(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,

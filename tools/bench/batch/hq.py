@@ -1,4 +1,7 @@
-"""Runs a load of comparisons/batch.sh in HyperQueue, and prints its milliseconds: `hq.py array|chains COUNT STEP`."""
+"""Runs a load of comparisons/batch.sh in HyperQueue, and writes its time to the file `ms`.
+
+    hq.py array|chains COUNT STEP
+"""
 
 from __future__ import annotations
 
@@ -27,13 +30,13 @@ def main(load: str, count: int, step: str) -> None:
     # The client finds the end of a job by polling, which would count against HyperQueue.
     os.mkfifo("finished")
     job.program(["sh", "-c", "echo >finished"], deps=ends, stdout=None, stderr=None)
-    with LocalCluster(Path.cwd(), WorkerConfig(cores=len(os.sched_getaffinity(0)))) as cluster:
+    with LocalCluster(os.getcwd(), WorkerConfig(cores=len(os.sched_getaffinity(0)))) as cluster:
         client = cluster.client()
         time.sleep(1)  # for the worker to connect
         began = time.monotonic()
         client.submit(job)
         Path("finished").read_text()
-        print(round(1000 * (time.monotonic() - began)))
+        Path("ms").write_text(str(round(1000 * (time.monotonic() - began))))
 
 
 if __name__ == "__main__":

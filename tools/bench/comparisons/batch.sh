@@ -40,7 +40,7 @@ measure_batch() { # array|chains clusterd|hyperqueue|snakemake
 	case $2 in
 	clusterd) run_batch_clusterd "$1" >log 2>&1 ;;
 	snakemake) XDG_CACHE_HOME=$PWD run_batch_snakemake "$1" "$count" >log 2>&1 ;;
-	hyperqueue) ms=$(python3 -B "$root/tools/bench/batch/hq.py" "$1" "$count" "$batch_step" 2>log) ;;
+	hyperqueue) python3 -B "$root/tools/bench/batch/hq.py" "$1" "$count" "$batch_step" >log 2>&1 && ms=$(<ms) ;;
 	esac || fail "$(tail -n 1 log)"
 	ms=${ms:-$(($(now_ms) - started))}
 	echo "$((steps * 1000 / ms)) $ms ${cpu:+$((($(servers_cpu_us) - cpu) / steps))}"

@@ -83,7 +83,8 @@ static const struct command_line commands[] = {
 			{
 				{"--name", NULL, "TEXT", "only jobs whose name contains this, in any case"},
 				{"--type", NULL, "TYPE",
-				 "only service, batch, periodic, system or worker jobs; step: those of steps with resources"},
+                                 "only service, batch, periodic, system or worker jobs; step: those of steps with "
+                                 "resources"},
 				{"--state", NULL, "STATE",
                                  "only jobs with this state or health, such as failed or crashing"},
 				{"--active", NULL, NULL, "only jobs that have not ended"},

@@ -21,8 +21,12 @@ void ended_attempts_add(struct machine *machine, const struct call *call, uint64
 	struct ended_attempts *attempts = &machine->ended_attempts;
 	bool is_run = call->process != NULL && call->process->duty != DUTY_CALL && call->own_name != NULL;
 	mem_grow(attempts->all, attempts->capacity, attempts->count + 1);
-	attempts->all[attempts->count++] = (struct ended_attempt){call->key.instance, call->ref, attempt, call->process,
-	                                                          is_run ? text_hold(call->own_name) : NULL, outcome};
+	attempts->all[attempts->count++] = (struct ended_attempt){call->key.instance,
+	                                                          call->ref,
+	                                                          attempt,
+	                                                          call->process,
+	                                                          is_run ? text_hold(call->own_name) : NULL,
+	                                                          outcome};
 }
 
 enum attempt_outcome attempt_outcome_of(const struct command_returned *returned)

@@ -93,7 +93,8 @@ static inline bool call_has_job(const struct call *call)
 /* The same, or its process has resources (jobs/step_jobs.h). */
 static inline bool call_runs_as_job(const struct call *call)
 {
-	return call_has_job(call) || (call->kind == INSTANCE_CALL_PROCESS && process_is_scheduled(&call->process->settings));
+	return call_has_job(call) ||
+	       (call->kind == INSTANCE_CALL_PROCESS && process_is_scheduled(&call->process->settings));
 }
 #define SIGNALS_AT_ONCE 256 /* of those that came before their wait; in one command */
 /* A signal that has come before its wait is taken from the catalog: it stands in ->result until signals_return_early, and sets `*early`.

@@ -107,9 +107,9 @@ static bool only_job_has_timeout(const struct definition *process)
 
 int process_leaves_timeout_to_job(struct catalog *catalog, const struct definition *process)
 {
-	return only_job_has_timeout(process)
-	               ? catalog_job_setting_exists(catalog, process->name, definition_version(process), JOB_TIMEOUT_ROW)
-	               : 0;
+	return only_job_has_timeout(process) ? catalog_job_setting_exists(catalog, process->name,
+	                                                                  definition_version(process), JOB_TIMEOUT_ROW)
+	                                     : 0;
 }
 
 int service_settings_store(struct catalog *catalog, const struct definition *definition, uint64_t machine_version)
