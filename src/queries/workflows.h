@@ -15,7 +15,7 @@
 	"SELECT name, version, kind, signature, source, registered_ms FROM process" \
 	" WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) ORDER BY version DESC LIMIT 1"
 
-/* Of a row of pi_call in the state 'running': it has a job, of which no task has started. */
+/* Whether a running row of pi_call has a job in which no task has started. */
 #define CALL_AWAITS_JOB "(kind = 'process' AND started_ms IS NULL)"
 
 /* The calls of the instance ?1, counted by process and state. */

@@ -8,7 +8,7 @@
 int usage_load(struct context *context, const struct timeline *timeline, struct buffer *rows);
 /* Writes the member "usage". */
 void usage_write(struct slice rows, struct json_writer *json);
-/* Of more than `limit` attempts, it prints those with the highest peaks. */
+/* If there are more than `limit` attempts, it prints those with the highest peaks. */
 void usage_print(struct slice rows, size_t limit);
 
 #endif

@@ -22,7 +22,7 @@ struct catalog_incomplete_task { ROW_MEMBERS(INCOMPLETE_TASK_COLUMNS) };
 	X(STATEMENT_JOB_RETRIED_BY, "SELECT retried_by FROM job WHERE id = ?1") \
 	X(STATEMENT_JOB_SET_RETRIED, "UPDATE job SET retried_by = ?2 WHERE id = ?1")
 
-/* Of the ?2 oldest jobs that finished before ?1, those whose allocations are gone. */
+/* The jobs without allocations among the ?2 oldest that finished before ?1. */
 #define EXPIRED_JOBS \
 	"SELECT id FROM (SELECT id FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT \
 	" ORDER BY finished_ms, id LIMIT ?2) AS old WHERE NOT EXISTS (SELECT 1 FROM allocation WHERE job = old.id)"
