@@ -11,8 +11,8 @@ from places import run
 DEFINITIONS = """
 process Work(n: Number) -> () { exec = ["sleep", "0.05"] }
 process Limited(n: Number) -> () { exec = ["true"]  concurrency = 1  rate = "5/s" }
-process Flaky(n: Number) -> () { exec = ["sh", "-c", "[ $CLUSTERD_ATTEMPT -gt 1 ]"] }
-workflow Order() -> () { do { each n in range(10) { Work(n) }  Flaky(0)  Limited(0) } }
+process Flaky(n: Number) -> () { exec = ["sh", "-c", "[ $CLUSTERD_ATTEMPT -gt $0 ]", n] }
+workflow Order() -> () { do { each n in range(10) { Work(n) }  each n in range(2) { Flaky(n) }  Limited(0) } }
 job crunch { exec = ["sleep", "1"]  cpu = 1 }
 """
 
