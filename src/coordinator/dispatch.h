@@ -141,8 +141,8 @@ void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, co
 
 /* Calls of processes with resources. Each queue has at most this many at the scheduler whose jobs are not placed. */
 #define DISPATCH_UNPLACED_MAX 8U
-/* The call is at this PLACE_SCHEDULER, whatever was known of it, and its job is placed or not. Of the options, only the
- * priority and the group count. */
+/* Records that the call has a job, and whether the scheduler has placed that job. This replaces any earlier state of the
+ * call. `place` must be a PLACE_SCHEDULER. Only the priority and the group are read from `options`. */
 void dispatch_admitted(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
                        struct place *place, struct ready_options options, bool placed);
 

@@ -121,7 +121,12 @@ static void rule_rollout(struct problem_list *list, const struct job_facts *job)
 void rule_job(struct problem_list *list, const struct job_facts *job)
 {
 	rule_rollout(list, job);
-	if (job->unplaced > 0)
+	if (job->waiting_calls > 1)
+		problem_add(list, PROBLEM_JOB_UNPLACEABLE, job->name,
+		            "%" PRIu64 " calls wait, and job %" PRIu64 " cannot start: %s", job->waiting_calls, job->id,
+		            in_one_line(list, job->why_unplaced))
+			->job = job->id;
+	else if (job->unplaced > 0)
 		problem_add(list, PROBLEM_JOB_UNPLACEABLE, job->name, "%u task%s cannot start: %s", job->unplaced,
 		            plural(job->unplaced), in_one_line(list, job->why_unplaced))
 			->job = job->id;

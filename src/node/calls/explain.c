@@ -288,6 +288,19 @@ const char *explain_queue(const struct node *node, const struct call *call)
 	return reason;
 }
 
+/* A call that has no job yet waits for whatever the job ahead of it waits for. */
+bool explain_matches(const struct node *node, const struct call *call, const char *reason,
+                     const struct waiting_request *request)
+{
+	const struct job *job = NULL;
+	if (strcmp(reason, "capacity") == 0)
+		job = admissions_job_ahead(node, call);
+	else if (strcmp(reason, "job") == 0 && strcmp(request->reason, "job") != 0)
+		job = machine_job_of(node->machine, call);
+	const char *cause = job != NULL ? request->explain_job(node, job, NULL) : NULL;
+	return strcmp(cause != NULL ? cause : reason, request->reason) == 0;
+}
+
 bool node_calls_wait_for(const struct node *node, const struct running *running, const struct waiting_request *request)
 {
 	struct buffer message = BUFFER_EMPTY;
@@ -296,9 +309,7 @@ bool node_calls_wait_for(const struct node *node, const struct running *running,
 		buffer_clear(&message);
 		bool is_open_step = call->kind == INSTANCE_CALL_PROCESS && call->state < CALL_DONE;
 		const char *own = is_open_step ? explain_call(node, call, &message) : NULL;
-		if (own != NULL && strcmp(own, "job") == 0 && strcmp(own, request->reason) != 0)
-			own = request->explain_job(node, machine_job_of(node->machine, call), NULL);
-		found = own != NULL && strcmp(own, request->reason) == 0;
+		found = own != NULL && explain_matches(node, call, own, request);
 	}
 	buffer_finish(&message);
 	return found;

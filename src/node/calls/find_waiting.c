@@ -81,7 +81,7 @@ static void search_queues(struct search *search)
 			continue;
 		const char *reason = explain_queue(node, call);
 		search->queue = queue;
-		search->matches = strcmp(reason, search->request->reason) == 0;
+		search->matches = explain_matches(node, call, reason, search->request);
 		search->exception_count = 0;
 		if (explain_prefers_limit(node, call, reason))
 			dispatch_each_limited(node->calls->dispatch, node->host->clock.now(node->context),

@@ -155,6 +155,9 @@ const char *explain_job_of(const struct node *node, const struct call *call, job
                            struct buffer *message);
 /* The code of the reason why the deferred calls of this call's queue wait, if their limits are left aside. */
 const char *explain_queue(const struct node *node, const struct call *call);
+/* Whether a call with this reason is among those that the request asks for. */
+bool explain_matches(const struct node *node, const struct call *call, const char *reason,
+                     const struct waiting_request *request);
 /* Whether a call of that queue that is at a limit reports the limit instead of this reason. */
 bool explain_prefers_limit(const struct node *node, const struct call *call, const char *reason);
 /* Whether node_calls_explain would give this reason or cause for one of the steps or for the function. */

@@ -336,6 +336,7 @@ static void look_at_batch(const struct node *node, const struct job *job, struct
 			job_awaits_others(node, job, &why);
 	}
 	facts.why_unplaced = buffer_slice(&why);
+	facts.waiting_calls = why.size != 0 ? job_waiting_calls(node, job) : 0;
 	if (why.size != 0)
 		rule_job(list, &facts);
 	buffer_finish(&why);

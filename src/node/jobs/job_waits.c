@@ -59,6 +59,32 @@ msec node_longest_job_wait(const struct node *node)
 
 /* --- problems --- */
 
+struct call_count {
+	struct slice process;
+	uint64_t calls;
+};
+
+static void count_calls(void *context, struct slice process, uint64_t calls, msec waited)
+{
+	struct call_count *count = context;
+	(void)waited;
+	count->calls += slice_equal(process, count->process) ? calls : 0;
+}
+
+uint64_t job_waiting_calls(const struct node *node, const struct job *job)
+{
+	const struct call *call = call_of(node, job);
+	if (call == NULL)
+		return 0;
+	struct call_count count = {.process = call->process->name};
+	const struct process_facts *facts = machine_facts_of(node->machine, count.process);
+	if (process_is_scheduled(&call->process->settings))
+		calls_each_wait(node, count_calls, &count);
+	else if (facts != NULL)
+		count.calls = facts->unpaused_waits.size;
+	return count.calls != 0 ? count.calls : 1;
+}
+
 static void report_wait(const struct node *node, const struct job *job, const struct call *call,
                         struct problem_list *list)
 {
@@ -67,11 +93,9 @@ static void report_wait(const struct node *node, const struct job *job, const st
 	if (call == NULL) {
 		rule_waiting_job(list, job->definition->name, job->id, buffer_slice(&why));
 	} else {
-		const struct process_facts *facts = machine_facts_of(node->machine, call->process->name);
-		size_t waits = facts != NULL ? facts->unpaused_waits.size : 0; /* 0 for a step with resources */
 		rule_calls(list, &(struct held_calls){.how = HELD_NO_SLOT,
 		                                      .name = call->process->name,
-		                                      .count = waits != 0 ? waits : 1,
+		                                      .count = job_waiting_calls(node, job),
 		                                      .instance = call->owner->id,
 		                                      .why = buffer_slice(&why)});
 	}

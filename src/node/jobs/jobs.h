@@ -12,6 +12,8 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 /* job_waits.c */
 /* A job_explainer of calls.h. */
 const char *job_explain_wait(const struct node *node, const struct job *job, struct buffer *why);
+/* The calls that wait for the process of a step's job, with or without a job of their own. 0 for any other job. */
+uint64_t job_waiting_calls(const struct node *node, const struct job *job);
 void jobs_status_waiting(const struct node *node, struct buffer *out);
 void job_waits_find_problems(const struct node *node, struct problem_list *list); /* after job_unplaceable */
 
@@ -84,6 +86,8 @@ void plan_warn_of_placement(const struct node *node, const struct registration *
 void plan_explain(const struct node *node, uint64_t id, struct buffer *out);
 
 /* schedule_times.c */
+/* The first scheduled time after `after`, or 0 if there has been none yet. */
+msec schedule_next_past_time(const struct node *node, const struct job_settings *settings, uint64_t after);
 /* The scheduled times of a periodic job from `from` to `to`. `ret_times` has room for BACKFILL_TIMES_MAX. */
 int schedule_backfill_times(const struct node *node, const struct job *job, msec from, msec to, uint64_t *ret_times,
                             size_t *ret_count, struct error *error);

@@ -86,3 +86,16 @@ int schedule_backfill_times(const struct node *node, const struct job *job, msec
 	*ret_count = count;
 	return 0;
 }
+
+msec schedule_next_past_time(const struct node *node, const struct job_settings *settings, uint64_t after)
+{
+	struct timetable timetable;
+	struct timetable_fault fault;
+	struct timetable_zone zone;
+	if (settings->type != JOB_PERIODIC || after >= (uint64_t)node_wall(node) ||
+	    !timetable_parse(settings->schedule, &timetable, &fault) ||
+	    node_zone(node, settings->timezone, &zone, &(struct error){0}) != 0)
+		return 0;
+	msec next = timetable_next(&timetable, &zone, (msec)after);
+	return next <= node_wall(node) ? next : 0;
+}

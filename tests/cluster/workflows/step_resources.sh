@@ -76,6 +76,13 @@ has "start_timeout spans the wait for room, and gives the cause" "$(ctl workflow
 	"within its start_timeout of 200 ms: 1 of 1 nodes: gpu: 3 requested"
 has "workflow show has the whole reason" "$(ctl workflow show "$impossible")" "declares enough of it with --resource"
 until_true "the reason is the scheduler's" shows "$impossible" "gpu"
+same "all its calls wait for a node" "$(ctl workflow count --waiting no_node) $(ctl workflow count --waiting capacity)" "1 0"
+behind=$(ctl workflow start Impossible)
+same "also in an instance without any job" "$(ctl workflow count --waiting no_node) $(ctl workflow count --waiting capacity)" "2 0"
+ctl setting set problem_after 1s >/dev/null
+reports() { [[ $(ctl problem list -o json) == *"$1"* ]]; }
+until_true "the problem counts the calls" reports "60 calls wait"
+ctl workflow cancel "$behind"
 bulk=$(ctl workflow start Gates "[$(seq -s , 100 120)]")
 until_true "an impossible request blocks no other, and two GPUs run two steps" is "$running" "100 101"
 has "a drain would leave them without a node" "$(ctl node holdings test -o json)" '"bound_jobs":["Gate"]'
