@@ -75,15 +75,23 @@
 	" json_extract(w.value, '$.schedule.cron') || coalesce(' ' || json_extract(w.value, '$.schedule.timezone'), '')," \
 	" NULL))" \
 	" FROM build AS b, json_each(b.declaration, '$.workflows') AS w WHERE b.job = ?1 AND b.state = 'current'"
+/* The name and `limit_by` of each step of that build which has a rate. */
+#define BUILD_RATES \
+	"SELECT s.value ->> '$.name' AS name, coalesce(s.value ->> '$.settings.limit_by', '') AS limit_by" \
+	" FROM build AS b, json_each(b.declaration) AS list, json_each(iif(list.type = 'array', list.value, '[]')) AS s" \
+	" WHERE b.job = ?1 AND b.state = 'current' AND iif(s.type = 'object', s.value ->> '$.settings.rate', NULL) NOTNULL"
+#define BUILD_SUMMARY \
+	"SELECT json_object('workflows', json((" BUILD_WORKFLOWS "))," \
+	" 'rates', json((SELECT json_group_object(name, limit_by) FROM (" BUILD_RATES "))))"
 #define BUILD_DIFFERENCE(order, verb, these, others) \
 	"SELECT " order " AS rank, key, '" verb " the workflow ' || key AS line FROM " these \
 	" WHERE key NOT IN (SELECT key FROM " others ")" \
 	" UNION ALL SELECT " order " + 2, key, printf('" verb " the schedule of %s (%s)', key, value) FROM " these \
 	" WHERE value IS NOT NULL AND (key, value) NOT IN (SELECT key, value FROM " others " WHERE value IS NOT NULL)"
 
-/* A JSON array of sentences on what has changed since ?2, an earlier result of BUILD_WORKFLOWS. */
+/* A JSON array of sentences on what has changed since ?2, an earlier result of BUILD_SUMMARY. */
 #define BUILD_CHANGES \
-	"WITH old AS MATERIALIZED (SELECT key, value FROM json_each(?2))," \
+	"WITH old AS MATERIALIZED (SELECT key, value FROM json_each(?2, '$.workflows'))," \
 	" new AS MATERIALIZED (SELECT key, value FROM json_each((" BUILD_WORKFLOWS ")))," \
 	" behind AS MATERIALIZED (SELECT build, instances, (SELECT count(*) FROM pi_instance AS i WHERE worker_job = ?1" \
 	"  AND i.build = b.build AND finished_ms IS NULL AND process IN (SELECT key FROM new)" \
@@ -95,6 +103,8 @@
 	"  iif(instances - unbegun = 1, ' stays', 's stay'), build) FROM behind WHERE instances > unbegun" \
 	" UNION ALL SELECT 4, build, printf('%d unfinished instance%s not begun, and will move from build %d if possible'," \
 	"  unbegun, iif(unbegun = 1, ' has', 's have'), build) FROM behind WHERE unbegun > 0" \
+	" UNION ALL SELECT 6, name, printf('warning: the `limit_by` of %s has changed, so its rate is counted afresh', name)" \
+	"  FROM (" BUILD_RATES "), json_each(?2, '$.rates') WHERE key = name AND value <> limit_by" \
 	" UNION ALL SELECT 5, key, printf('warning: it takes over %s from the stopped job %s, whose unfinished instances" \
 	" may now move to this code', key, job) FROM (SELECT DISTINCT new.key, b.job" \
 	"  FROM new, build AS b, json_each(b.declaration, '$.workflows') AS w" \

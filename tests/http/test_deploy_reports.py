@@ -54,6 +54,12 @@ class Deployments(NodeTest):
     def schedules(self) -> list[str]:
         return [name for [name] in self.node.sql("SELECT name FROM job WHERE type = 'periodic' AND state = 'running'")]
 
+    def test_a_new_limit_by_is_a_warning(self) -> None:
+        step = "@worker.{}(rate='2/s', limit_by='{}')\ndef {}(to: str, by: str) -> None: ...\n"
+        for by, warned in (("to", []), ("by", ["Fax", "Mail"]), ("by", [])):
+            done = self.deploy("post", step.format("step", by, "mail") + step.format("task", by, "fax"))
+            self.assertEqual(re.findall(r"`limit_by` of (\w+) has changed", done.stderr), warned, done.stderr)
+
     def test_changes_disk_space_and_the_end_of_schedules(self) -> None:
         write(self.root / "shop", {"data": "x" * 300 * 1024})
         first = waiting("invoice", "0 3 * * *") + waiting("order")

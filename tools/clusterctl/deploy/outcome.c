@@ -16,7 +16,7 @@ static void warn(const struct context *context, const char *what)
 const char *outcome_read_workflows(struct context *context, const char *job)
 {
 	struct slice row;
-	if (try_row(context, SQL(BUILD_WORKFLOWS, job), &row) != 0)
+	if (try_row(context, SQL(BUILD_SUMMARY, job), &row) != 0)
 		warn(context, "what the deployment changes");
 	return cell_text(context, row, 0);
 }
