@@ -162,7 +162,8 @@ enum {
 	/* `cpu` and `memory` of a process, the setting hold_jobs, and the timeout of a job step */
 	FEATURE_STEP_RESOURCES = 9,
 	FEATURE_RATE_WARNINGS = 9,
-	FEATURE_STORED_FILES = 9, /* the table stored_file, and the release of intermediate files */
+	FEATURE_OLD_FORK_WARNINGS = 9, /* a fork warns if it does not get the newest version */
+	FEATURE_STORED_FILES = 9,      /* the table stored_file, and the release of intermediate files */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

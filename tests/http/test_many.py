@@ -158,6 +158,16 @@ class Many(NodeTest):
             begun = f"SELECT instance FROM pi_history WHERE kind = 'begin' AND instance >= {first}"
             self.assertEqual(self.node.sql(begun), [[first]])
 
+    def test_a_fork_warns_of_a_newer_version(self) -> None:
+        def register(hours: int) -> None:
+            (self.root / "rests.flow").write_text(f"workflow Rests() -> () {{ sleep({hours}h) }}")
+            self.ctl("process", "register", str(self.root / "rests.flow"))
+
+        register(1)
+        fork = f"/v1/instances/{self.begin('Rests')}/fork"
+        register(2)
+        self.assertIn("not the newest version 2", self.node.post(fork, {"from": 1})["warning"])
+
     def test_fork_deadline_and_activity(self) -> None:
         old = int(self.ctl("workflow", "start", "Twice", self.label, "--deadline=1h"))
         self.ctl("workflow", "signal", str(old), "go", '"first"')

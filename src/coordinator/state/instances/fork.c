@@ -309,8 +309,24 @@ static int insert(struct fork *fork, struct slice args, struct running **ret_run
 	                                  "{\"origin\":%" PRIu64 ",\"from\":%u}", old->id, fork->from);
 }
 
+static void warn_of_newer_version(const struct fork *fork, struct buffer *warning)
+{
+	const struct definition *own = fork->workflow;
+	const struct definition *newest = registry_find(fork->machine->registry, own->name, 0);
+	if (fork->machine->version < FEATURE_OLD_FORK_WARNINGS || fork->from == 0 || own->duties != NULL ||
+	    newest == NULL || newest->version <= own->version)
+		return;
+	buffer_format(warning,
+	              "%sthe fork runs version %u of %.*s, as workflow %" PRIu64
+	              " did, and not the newest version %u; to run that and reuse the files of unchanged steps, start "
+	              "it with --resume",
+	              warning->size != 0 ? "; " : "", own->version, SLICE_ARGS(own->name), fork->origin.id,
+	              newest->version);
+}
+
 static struct text *join_warnings(const struct fork *fork, uint64_t id, struct buffer *warning)
 {
+	warn_of_newer_version(fork, warning);
 	struct text *of_links = fork_warn_of_links(fork, id);
 	if (of_links != NULL)
 		buffer_format(warning, "%s%.*s", warning->size != 0 ? "; " : "", SLICE_ARGS(text_slice(of_links)));
