@@ -45,6 +45,19 @@
 #define SQL_REQUESTS_OWED \
 	"SELECT id, name, datetime(created_ms / 1000, 'unixepoch') FROM request" \
 	" WHERE instance = ?1 AND received AND finished_ms IS NULL ORDER BY seq LIMIT 1000"
+/* The other kinds of call store the worker's command, of which only the user's value is of interest. */
+#define SQL_CALL_ARGS \
+	"iif(kind IN ('process', 'sleep', 'signal', 'restart'), args, coalesce(args -> '$.value', args -> '$.args'))"
+/* ?2 is a JSON array of refs. */
+#define SQL_VALUES_OF_CALLS \
+	"SELECT ref, " SQL_CALL_ARGS ", result FROM pi_call WHERE instance = CAST(?1 AS INTEGER)" \
+	" AND ref IN (SELECT value FROM json_each(?2)) ORDER BY ref"
+/* The calls that the instance's error names, if their process has other calls too. */
+#define SQL_FAILED_ITEMS \
+	"SELECT c.ref, c.process, c.args FROM pi_instance AS i JOIN pi_call AS c ON c.instance = i.id" \
+	" WHERE i.id = CAST(?1 AS INTEGER) AND c.state = 'failed' AND c.kind = 'process' AND c.args <> '{}'" \
+	" AND instr(i.error, ' (call ' || c.ref || ') failed')" \
+	" AND EXISTS (SELECT 1 FROM pi_call WHERE instance = i.id AND process = c.process AND ref <> c.ref) ORDER BY c.ref"
 #define SQL_WHOLE_VALUE "value"
 #define SQL_SHORT_VALUE "substr(value, 1, 256)"
 #define SQL_PUBLISHED(value) "SELECT name, " value " FROM published WHERE instance = ?1 ORDER BY name"
@@ -64,10 +77,7 @@
 	"SELECT " SQL_LIST_COLUMNS ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)" \
 	" FROM pi_instance WHERE id = " SQL_NUMBER " AND id >"
 #define SQL_WHOLE_CALL_VALUES ", args, result, error"
-/* The other kinds of call store the worker's command, of which only the user's value is of interest. */
-#define SQL_SHORT_CALL_VALUES \
-	", substr(iif(kind IN ('process', 'sleep', 'signal', 'restart'), args," \
-	" coalesce(args -> '$.value', args -> '$.args')), 1, 256), substr(result, 1, 256), substr(error, 1, 256)"
+#define SQL_SHORT_CALL_VALUES ", substr(" SQL_CALL_ARGS ", 1, 256), substr(result, 1, 256), substr(error, 1, 256)"
 #define SQL_TIMELINE_CALLS(values) \
 	"SELECT ref, process, kind, state, node, attempts, called_ms, iif(state IN ('ready', 'backoff'), NULL, started_ms)," \
 	" returned_ms" values " FROM pi_call WHERE instance = " SQL_NUMBER " AND ref >"

@@ -321,6 +321,8 @@
 	"SELECT coalesce((SELECT previous_version FROM rollout WHERE job = j.id AND state = 'failed'), version) FROM job AS j" \
 	" INDEXED BY job_finished WHERE finished_ms IS NULL AND name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1"
 
+#define JOB_NAME_AND_VERSION "SELECT name, version FROM job WHERE id = CAST(?1 AS INTEGER)"
+
 /* clang-format on */
 
 #endif

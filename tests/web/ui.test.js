@@ -205,6 +205,8 @@ describe("the web UI", () => {
     await stateIs("Completed");
     const [download] = await Promise.all([page.waitForEvent("download"), button("data.bin (5 B)").last().click()]);
     assert.deepEqual(fs.readFileSync(await download.path()), buffer);
+    await open("/workflows?process=Keep");
+    await shows("tbody", 'file: "data.bin"');
   });
 
   it("says why a call waits, and pauses and cancels its workflow", async () => {

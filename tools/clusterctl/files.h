@@ -51,6 +51,11 @@ int upload_job_arguments(struct context *context, const char *name, uint32_t ver
 
 /* file_results.c */
 
+/* Sends InspectProcess with `files`, and returns an ERR_ code. The JSON is in the arena, and may be empty. */
+int try_describe(struct context *context, Clusterd__Wire__InspectProcess *what, struct arena *arena,
+                 struct slice *ret_json);
+/* Whether the word for a File or Directory parameter is a plain path, as it is even if it looks like a number. */
+bool word_is_path(struct slice word);
 /* As await_end, and downloads the files of the result for --output-dir and --output-tree. Returns an exit code. */
 int await_end_with_files(struct context *context, uint64_t id, const struct arguments *arguments);
 

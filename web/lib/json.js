@@ -29,3 +29,15 @@ export function parseExcept(text, names) {
     entriesOf(text).map(([name, value]) => [name, names.includes(name) ? value : parse(name, value)]),
   );
 }
+
+/** Replaces each File in JSON text by its name, and each Directory by its name and a slash. @param {string} text @returns {string} */
+export function withFileNames(text) {
+  if (!/^\s*[[{]/.test(text) || !text.includes('"name"')) return text;
+  const entries = entriesOf(text);
+  if (/^\s*\[/.test(text)) return `[${entries.map(([, value]) => withFileNames(value))}]`;
+  const members = Object.fromEntries(entries);
+  const keys = members.name?.startsWith('"') ? Object.keys(members).sort().join() : "";
+  if (keys === "name,sha256,size" || keys === "mode,name,sha256,size") return members.name;
+  if (keys === "empty,files,name") return `${members.name.slice(0, -1)}/"`;
+  return `{${entries.map(([key, value]) => `${JSON.stringify(key)}:${withFileNames(value)}`)}}`;
+}

@@ -3,6 +3,7 @@ import { getPage, getRow, now, sql } from "../lib/api.js";
 import { h, svg } from "../lib/dom.js";
 import { tokenize } from "../lib/flow.js";
 import { capitalize, count, duration, elapsed, relative, shorten, sum, timestamp } from "../lib/format.js";
+import { withFileNames } from "../lib/json.js";
 import { icon } from "../components/icons.js";
 import { live } from "../components/live.js";
 import { numberedPager, pageOffset, table } from "../components/table.js";
@@ -135,7 +136,7 @@ function callNote(call) {
     return ui.muted(state === "running" ? `ends ${relative(due_ms)}` : /^\d+$/.test(args) && duration(Number(args)));
   if (args === "null") return null;
   // The names of parameters are the same in every call of a process, so only the values tell calls apart.
-  const values = tokenize(args.slice(0, 200)).filter(
+  const values = tokenize(withFileNames(args).slice(0, 200)).filter(
     ({ kind }, i, all) => kind !== "mark" && kind !== "space" && all[i + 1]?.text !== ":",
   );
   return h("code", { class: "muted", title: args }, values.map(({ text }) => text).join(" "));

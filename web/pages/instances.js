@@ -2,7 +2,7 @@
 import { consistency, getAll, getPage, getRow, optional } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { capitalize, elapsed, shorten } from "../lib/format.js";
-import { entriesOf } from "../lib/json.js";
+import { entriesOf, withFileNames } from "../lib/json.js";
 import { href } from "../lib/view.js";
 import { addressed, live, once } from "../components/live.js";
 import { cursorPager, table } from "../components/table.js";
@@ -48,7 +48,7 @@ const PERIODS = [
 function summary({ args, error }) {
   if (error) return h("span", { class: "muted", title: shorten(error, 1000) }, shorten(error, 300));
   if (args === "null") return ui.muted("Too long to show");
-  const text = entriesOf(args).map(([name, value]) => `${name}: ${value}`);
+  const text = entriesOf(args).map(([name, value]) => `${name}: ${withFileNames(value)}`);
   return h("code", { class: "muted" }, shorten(text.join(", "), 300));
 }
 

@@ -2,6 +2,8 @@
 
 #include "base/json.h"
 #include "base/json_writer.h"
+#include "node/jobs/jobs.h"
+#include "workflow/types/type_json.h"
 
 #include <inttypes.h>
 
@@ -118,6 +120,11 @@ int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *wha
 		json_write_slice(&json, "signature", definition->signature);
 		json_write_raw(&json, "arguments", definition->argument_files);
 		json_write_raw(&json, "result", definition->result_files);
+		if (what->parameters)
+			type_json_write_parameters(&json, "parameters", definition);
+		if (what->next_after_ms != 0 && definition->kind == DEFINITION_JOB)
+			json_write_int(&json, "next_ms",
+			               schedule_next_past_time(node, definition->job, what->next_after_ms));
 		json_end_object(&json);
 		return 0;
 	}

@@ -35,7 +35,8 @@ same "the kernel would kill a step first" "$(of a workflow start Steps --wait 2>
 same "a step has its usage" \
 	"$(value_of a "SELECT name || ifnull(cpu, '') AS x FROM attempt_usage WHERE instance = 1 AND $measured" | xargs)" \
 	"AsJob Sized200"
-has "workflow show prints it" "$(of a workflow show 1)" "100.0 MiB"
+has "workflow show prints it" "$(of a workflow show 1 --usage)" "100.0 MiB"
+same "only on request" "$(of a workflow show 1 | grep -c peak_memory)" 0
 has "also as JSON" "$(of a workflow show 1 -o json)" '"memory":104857600,"peak_memory":'
 
 job_file execs "import File

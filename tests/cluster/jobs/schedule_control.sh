@@ -57,6 +57,9 @@ of a job stop all
 daily=$(run daily "$load job daily { type = periodic schedule = \"0 2 29 2 *\" workflow = Load args = {n: 3} }")
 has "a backfill in the future is refused" "$(of a job backfill daily --from 2020-01-01 --to 2999-01-01 2>&1)" "in the past"
 has "and one without a time" "$(of a job backfill daily --from 2021-01-01 --to 2022-01-01 2>&1)" "no time in this period"
+has "a date that leaves out the day's run is a warning" "$(of a job backfill daily --from 2020-02-29 --to 2020-02-29 2>&1)" \
+	"leaves out that day's runs from 2020-02-29T02:00:00Z on"
+same "a day without a run is none" "$(of a job backfill daily --from 2020-02-01 --to 2020-02-28 2>&1 | grep -c warning)" 0
 same "a backfill queues its times" "$(of a job backfill daily --from 2012-02-29T02:00:00Z --to 2020-02-29T02:00:00Z)" \
 	"queued 3 runs"
 until_true "they run" is a 3 "SELECT completed FROM job WHERE id = $daily"
@@ -69,7 +72,7 @@ overlaps="SELECT count(*) AS n FROM job AS x JOIN job AS y ON x.parent = y.paren
 gate="process Gate() -> () { exec = [\"test\", \"-e\", \"$work/open\"] retries = 0 }"
 run daily "$gate workflow Held() -> () { sleep(1h) after Gate() }
 job daily { type = periodic schedule = \"0 2 29 2 *\" workflow = Held }" >/dev/null
-of a job backfill daily --from 2012-01-01 --to 2017-01-01 >/dev/null
+has "a backfill that is queued warns too" "$(of a job backfill daily --from 2012-01-01 --to 2020-02-29 2>&1)" "leaves out"
 until_true "two runs fail" is a 2 "SELECT failed FROM job WHERE id = $daily"
 read -r one two < <(value_of a "SELECT instance FROM job WHERE parent = $daily AND state = 'failed'" | xargs)
 touch "$work/open"

@@ -1,5 +1,6 @@
 /* The commands that control the schedule of a periodic job, and its part of `job status`. */
 #include "ask.h"
+#include "files.h"
 #include "job_query.h"
 #include "parse_time.h"
 
@@ -7,6 +8,7 @@
 
 #include <time.h>
 
+#define DAY_MS 86400000
 #define ACTION(name) CLUSTERD__WIRE__SCHEDULE_ACTION__SCHEDULE_##name
 
 static int control(struct context *context, const char *word, Clusterd__Wire__ControlSchedule *body)
@@ -45,6 +47,26 @@ static bool take_time(const char *text, const char *flag, uint64_t *ret_time)
 	return true;
 }
 
+/* A date means the beginning of that day. Only the node knows the job's time zone; one of release 0.7 does not answer. */
+static void warn_of_later_runs(struct context *context, const char *date, const Clusterd__Wire__ControlSchedule *body)
+{
+	Clusterd__Wire__InspectProcess what = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
+	struct slice row, json;
+	if (try_row(context, SQL(JOB_NAME_AND_VERSION, DECIMAL(body->job)), &row) != 0 || row.size == 0)
+		return;
+	what.name = cell_text(context, row, 0);
+	what.version = (uint32_t)cell_number(row, 1);
+	what.next_after_ms = body->to_ms;
+	msec later = try_describe(context, &what, &context->arena, &json) == 0
+	                     ? json_get_number(json, "next_ms") - (msec)body->to_ms
+	                     : 0;
+	if (later > 0 && later < DAY_MS)
+		print_error("warning: --to %s means 00:00 UTC, which leaves out that day's runs from "
+		            "%sT%02d:%02d:%02dZ on; "
+		            "to include them, give --to a time of day",
+		            date, date, (int)(later / 3600000), (int)(later / 60000 % 60), (int)(later / 1000 % 60));
+}
+
 int run_job_backfill(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__ControlSchedule body = CLUSTERD__WIRE__CONTROL_SCHEDULE__INIT;
@@ -56,7 +78,12 @@ int run_job_backfill(struct context *context, const struct arguments *arguments)
 	if (!cancel && (!take_time(from, "--from", &body.from_ms) || !take_time(to, "--to", &body.to_ms)))
 		return EXIT_USAGE;
 	body.action = cancel ? ACTION(CANCEL_BACKFILL) : ACTION(BACKFILL);
-	return control(context, arguments->values[0], &body);
+	int code = control(context, arguments->values[0], &body);
+	bool is_date = !cancel && strlen(to) == strlen("2026-03-01") && to[4] == '-';
+	/* Also after a refusal, because the period may be empty for this reason. */
+	if (is_date && body.job != 0 && code <= EXIT_USAGE)
+		warn_of_later_runs(context, to, &body);
+	return code;
 }
 
 int run_job_skipped(struct context *context, const struct arguments *arguments)

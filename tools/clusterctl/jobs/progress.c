@@ -1,4 +1,5 @@
 #include "ask.h"
+#include "workflows/show_values.h"
 #include "safe_streams.h"
 #include "interrupt.h"
 
@@ -149,7 +150,7 @@ static int wait_with_progress(struct context *context, uint64_t id, msec deadlin
 	return code;
 }
 
-static int print_end(uint64_t id, const struct reply *reply)
+static int print_end(struct context *context, uint64_t id, const struct reply *reply)
 {
 	const Clusterd__Wire__Finished *finished = reply->response->finished;
 	if (reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_FINISHED)
@@ -161,6 +162,8 @@ static int print_end(uint64_t id, const struct reply *reply)
 	bool says_more = strcmp(finished->error, finished->state) != 0;
 	fprintf(stderr, "clusterctl: workflow %" PRIu64 " %s%s%s%s\n", id, strcmp(finished->state, "failed") == 0 ? "" : "is ",
 	        finished->state, says_more ? ": " : "", says_more ? finished->error : "");
+	if (says_more)
+		print_failed_items(context, id, stderr);
 	fprintf(stderr, "See: clusterctl workflow history %" PRIu64 "\n", id);
 	return EXIT_FAILED;
 }
@@ -175,7 +178,7 @@ int await_end(struct context *context, uint64_t id)
 	int code = isatty(STDERR_FILENO) ? wait_with_progress(context, id, deadline, &reply)
 	                                 : wait_quietly(context, id, deadline, &reply);
 	if (code == 0) {
-		code = print_end(id, &reply);
+		code = print_end(context, id, &reply);
 		reply_finish(&reply);
 		return code;
 	}

@@ -10,6 +10,10 @@
 	{                                                                                                             \
 		"--args", NULL, "FILE", "read the arguments as a JSON object from FILE, or from standard input for -" \
 	}
+#define SHEET_FLAG                                                                                                  \
+	{                                                                                                           \
+		"--sheet", NULL, "PARAMETER=FILE", "read a list of records from a CSV or TSV file; may be repeated" \
+	}
 #define FORMAT_FLAG                                                                                   \
 	{                                                                                             \
 		"--format", NULL, "FORMAT", "table, json, csv, or html for a self-contained timeline" \
@@ -68,6 +72,7 @@ static const struct command_line commands[] = {
 				{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
+				SHEET_FLAG,
 				START_FLAGS,
 				EXCLUDE_FLAG,
 			},
@@ -143,6 +148,7 @@ static const struct command_line commands[] = {
 				{"--wait", NULL, NULL, "wait for the workflow to finish and print its result"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
+				SHEET_FLAG,
 				START_FLAGS,
 				{"--each", NULL, "FILE",
                                  "start one for each line of FILE (- for stdin), a JSON object of arguments; with "
@@ -188,6 +194,7 @@ static const struct command_line commands[] = {
                                  "show the engine's state, including what the workflow is waiting for"},
 				{"--step", NULL, "N", "show the engine's state after step N"},
 				{"--all", NULL, NULL, "list every call in the table, instead of the 20 most relevant"},
+				{"--usage", NULL, NULL, "show the CPU time and peak memory of each attempt"},
 			},
 		.run = run_workflow_show,
 	},
@@ -413,6 +420,7 @@ static const struct command_line commands[] = {
 				{"--file", NULL, "FILE", "read the value from FILE, or from standard input for -"},
 				{"--start", NULL, "NAME", "start this workflow if no unfinished one has the key ID"},
 				ARGS_FLAG,
+				SHEET_FLAG,
 			},
 		.run = run_request,
 	},

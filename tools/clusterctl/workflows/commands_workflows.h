@@ -55,7 +55,7 @@ int run_worker(struct context *context, const struct arguments *arguments);
 int find_instance(struct context *context, const char *word, uint64_t *ret_id);
 /* The ids of the instances that the command's values or filters select. The caller frees them, even after an error. */
 int select_instances(struct context *context, const struct arguments *arguments, uint64_t **ret_ids, size_t *ret_count);
-int show_instance(struct context *context, uint64_t id, bool all);
+int show_instance(struct context *context, uint64_t id, bool all, bool with_usage);
 /* Starts `name` with the command's values after the first, and its options such as --key and --args. Returns 0, or
  * an ERR_ code with the error in the context. */
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id);

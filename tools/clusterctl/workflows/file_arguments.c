@@ -18,28 +18,36 @@ static struct slice shape_in(struct slice object, const char *name, struct arena
 	return json_kind(shape) != JSON_NULL ? slice_of(arena_string(arena, shape)) : SLICE("");
 }
 
+int try_describe(struct context *context, Clusterd__Wire__InspectProcess *what, struct arena *arena,
+                 struct slice *ret_json)
+{
+	Clusterd__Wire__Inspect inspect = CLUSTERD__WIRE__INSPECT__INIT;
+	struct reply reply;
+	*ret_json = SLICE("");
+	what->files = true;
+	inspect.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
+	inspect.process = what;
+	int code = try_ask(context, REQUEST_WITH(inspect, &inspect), &reply);
+	if (code != 0)
+		return code;
+	/* A node that knows no files responds with the source. */
+	if (json_check(reply.payload, NULL) == 0)
+		*ret_json = slice_of(arena_string(arena, reply.payload));
+	reply_finish(&reply);
+	return 0;
+}
+
 int ask_file_shapes(struct context *context, const char *name, uint32_t version, struct arena *arena,
                     struct slice *ret_arguments, struct slice *ret_result)
 {
-	Clusterd__Wire__Inspect inspect = CLUSTERD__WIRE__INSPECT__INIT;
 	Clusterd__Wire__InspectProcess process = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
-	struct reply reply;
-	*ret_arguments = *ret_result = SLICE("");
+	struct slice json;
 	process.name = unconst(name);
 	process.version = version;
-	process.files = true;
-	inspect.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
-	inspect.process = &process;
-	int code = try_ask(context, REQUEST_WITH(inspect, &inspect), &reply);
-	if (code != 0)
-		return code == ERR_NOT_FOUND ? 0 : code;
-	/* A node that knows no files responds with the source. */
-	if (json_check(reply.payload, NULL) == 0 && json_kind(reply.payload) == JSON_OBJECT) {
-		*ret_arguments = shape_in(reply.payload, "arguments", arena);
-		*ret_result = shape_in(reply.payload, "result", arena);
-	}
-	reply_finish(&reply);
-	return 0;
+	int code = try_describe(context, &process, arena, &json);
+	*ret_arguments = shape_in(json, "arguments", arena);
+	*ret_result = shape_in(json, "result", arena);
+	return code == ERR_NOT_FOUND ? 0 : code;
 }
 
 /* ---- Arguments ---- */
@@ -87,16 +95,20 @@ static int upload_json(struct context *context, struct slice shape, struct slice
 	return code;
 }
 
-/* The word of a File or Directory parameter is a path, even if it looks like a number. What is malformed is left to the node. */
+bool word_is_path(struct slice word)
+{
+	enum json_kind kind = json_check(word, NULL) == 0 ? json_kind(json_trim(word)) : JSON_NULL;
+	return kind != JSON_OBJECT && kind != JSON_STRING;
+}
+
+/* What is malformed is left to the node. */
 static int upload_word(struct context *context, struct slice shape, struct arena *arena, const char *word,
                        char **ret_word)
 {
 	struct buffer out = BUFFER_EMPTY;
 	bool is_json = json_check(slice_of(word), NULL) == 0;
-	enum json_kind kind = is_json ? json_kind(json_trim(slice_of(word))) : JSON_NULL;
 	int code = 0;
-	if ((json_kind(shape) == JSON_TRUE || shape_is_directory(shape)) && kind != JSON_OBJECT &&
-	    kind != JSON_STRING) {
+	if ((json_kind(shape) == JSON_TRUE || shape_is_directory(shape)) && word_is_path(slice_of(word))) {
 		struct buffer quoted = BUFFER_EMPTY;
 		json_quote(&quoted, slice_of(word));
 		code = upload_json(context, shape, buffer_slice(&quoted), &out);

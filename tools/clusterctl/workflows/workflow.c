@@ -1,4 +1,5 @@
 #include "ask.h"
+#include "show_values.h"
 
 #include "base/memory.h"
 #include "queries/instance_statements.h"
@@ -191,7 +192,7 @@ int run_workflow_show(struct context *context, const struct arguments *arguments
 		return code;
 	if (flag_given(arguments, "--state") || flag_given(arguments, "--step"))
 		return inspect_instance(context, id, flag_value(arguments, "--step"));
-	return show_instance(context, id, flag_given(arguments, "--all"));
+	return show_instance(context, id, flag_given(arguments, "--all"), flag_given(arguments, "--usage"));
 }
 
 /* --- history ------------------------------------------------------------------------------------------------------- */
@@ -213,8 +214,11 @@ static int print_some_events(struct context *context, const char *id, uint64_t *
 		any = true;
 	}
 	*ret_more = any && reply.response->rows->truncated;
+	struct buffer shortened = BUFFER_EMPTY;
+	struct reply shown = shorten_column(context, &reply, "what", &shortened);
 	if (any || table->begun)
-		output_more_rows(context->form, table, &reply, *ret_more, stdout);
+		output_more_rows(context->form, table, &shown, *ret_more, stdout);
+	buffer_finish(&shortened);
 	fflush(stdout);
 	reply_finish(&reply);
 	return EXIT_DONE;

@@ -3,6 +3,7 @@
 #include "ask.h"
 #include "files.h"
 #include "parse_time.h"
+#include "sheet_arguments.h"
 #include "workflow_filter.h"
 
 #include "base/memory.h"
@@ -130,8 +131,8 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 	if (path != NULL && arguments->value_count > 1)
 		return error_set(error, ERR_INVALID,
 		                 "pass the arguments either on the command line or with --args, not both");
-	if (each_path(arguments) != NULL &&
-	    (path != NULL || arguments->value_count > 1 || flag_given(arguments, "--wait")))
+	if (each_path(arguments) != NULL && (path != NULL || flag_given(arguments, "--sheet") ||
+	                                     arguments->value_count > 1 || flag_given(arguments, "--wait")))
 		return error_set(error, ERR_INVALID, "--each cannot be combined with other arguments or with --wait");
 	body->key = unconst(key != NULL ? key : "");
 	body->priority = (int32_t)priority;
@@ -169,11 +170,13 @@ int start_workflow(struct context *context, const char *name, const struct argum
 	body.labels = unconst(buffer_string(&labels));
 	if (code == 0)
 		code = parse_version(name, &process, &body.version, &context->error);
+	body.process = process;
+	if (code == 0)
+		code = add_sheets(context, arguments, &body, &json);
 	struct slice payload = json.size != 0 ? buffer_slice(&json) : SLICE("");
 	if (code == 0)
 		code = upload_arguments(context, process, body.version, &uploaded, &body.words, body.n_words,
 		                        json.size != 0 ? &payload : NULL);
-	body.process = process;
 	start_attach(&request, &body);
 	const char *each = each_path(arguments);
 	if (code == 0)

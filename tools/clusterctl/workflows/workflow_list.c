@@ -1,5 +1,6 @@
 /* The commands that select instances: `workflow list`, `workflow count`, and the lookup of an instance by its key. */
 #include "ask.h"
+#include "show_values.h"
 #include "timeline.h"
 #include "workflow_filter.h"
 
@@ -116,7 +117,10 @@ int run_workflow_list(struct context *context, const struct arguments *arguments
 	selection_finish(&selection);
 	if (code != 0)
 		return code;
-	print_list(context, &reply);
+	struct buffer rows = BUFFER_EMPTY;
+	struct reply shown = shorten_column(context, &reply, "outcome", &rows);
+	print_list(context, &shown);
+	buffer_finish(&rows);
 	reply_finish(&reply);
 	return EXIT_DONE;
 }

@@ -1,5 +1,7 @@
 /* The command `workflow request`, which sends a request to an instance and prints the reply. */
 #include "ask.h"
+#include "files.h"
+#include "sheet_arguments.h"
 #include "interrupt.h"
 
 #include "base/memory.h"
@@ -39,6 +41,8 @@ static int check_usage(const struct arguments *arguments, struct error *error)
 		                 "pass the value either on the command line or with --file, not both");
 	if (flag_given(arguments, "--args") && !flag_given(arguments, "--start"))
 		return error_set(error, ERR_INVALID, "--args needs --start");
+	if (flag_given(arguments, "--sheet") && !flag_given(arguments, "--start"))
+		return error_set(error, ERR_INVALID, "--sheet needs --start");
 	long long id;
 	if (flag_given(arguments, "--start") && json_integer(slice_of(arguments->values[0]), 1, INT64_MAX, &id) == 0)
 		return error_set(error, ERR_INVALID, "--start needs the key of the instance, not an id; write key:%lld",
@@ -135,13 +139,28 @@ static int await_reply(struct context *context, uint64_t id, uint64_t instance)
 	return code;
 }
 
-static int send_question(struct context *context, struct question *question)
+static int read_sheets(struct context *context, const struct arguments *arguments, struct question *question)
+{
+	Clusterd__Wire__Start *start = &question->start;
+	int code = add_sheets(context, arguments, start, &question->args);
+	struct slice json = slice_of(arena_string(&context->arena, buffer_slice(&question->args)));
+	if (code == 0)
+		code = upload_arguments(context, start->process, start->version, &context->arena, &start->words, 0,
+		                        &json);
+	buffer_clear(&question->args);
+	buffer_append_slice(&question->args, json);
+	return code;
+}
+
+static int send_question(struct context *context, const struct arguments *arguments, struct question *question)
 {
 	const struct buffer *payload = question->workflow != NULL ? &question->args : &question->value;
 	struct reply reply;
 	int code = need_client(context);
 	if (code != 0)
 		return code;
+	if (flag_given(arguments, "--sheet") && read_sheets(context, arguments, question) != 0)
+		return report(context);
 	if (client_ask(context->client, &question->request, payload->size != 0 ? buffer_slice(payload) : SLICE(""),
 	               &reply, &context->error) != 0)
 		return report(context);
@@ -167,7 +186,7 @@ int run_request(struct context *context, const struct arguments *arguments)
 		code = address(arguments, &question, &context->error);
 	if (code == 0 && flag_given(arguments, "--idempotency-key"))
 		make_idempotent(arguments, &question);
-	code = code != 0 ? report(context) : send_question(context, &question);
+	code = code != 0 ? report(context) : send_question(context, arguments, &question);
 	buffer_finish(&question.value);
 	buffer_finish(&question.args);
 	buffer_finish(&question.idempotency_key);

@@ -2,6 +2,7 @@
 #include "ask.h"
 #include "show_code.h"
 #include "show_usage.h"
+#include "show_values.h"
 #include "timeline.h"
 
 #include "base/memory.h"
@@ -218,8 +219,8 @@ static void write_row(struct json_writer *json, const struct timeline *timeline,
 	json_write_int(json, NULL, timeline_call_end(timeline, call) - call->called_ms);
 	timeline_write_bar(json, timeline, call);
 	json_write_string(json, NULL, call->waiting);
-	json_write_string(json, NULL, call->args);
-	json_write_string(json, NULL,
+	write_short_value(json, call->args);
+	write_short_value(json,
 	                  call->result != NULL && strcmp(call->state, "failed") != 0 ? call->result : call->error);
 	json_end_array(json);
 }
@@ -264,7 +265,7 @@ static void print_reasons_of_jobs(const struct timeline *timeline, const bool *s
 }
 
 /* The open calls come first. Among too many, those that explain most are chosen. */
-static void print_calls(const struct timeline *timeline, size_t limit)
+static void print_calls(struct context *context, struct timeline *timeline, size_t limit)
 {
 	bool *shown = mem_zero(timeline->count + 1);
 	size_t count = choose(timeline, true, "failed", limit / 4, shown);
@@ -272,6 +273,7 @@ static void print_calls(const struct timeline *timeline, size_t limit)
 	count += choose(timeline, false, "running", limit / 4, shown);
 	count += choose(timeline, false, NULL, limit - count, shown);
 	count += choose(timeline, true, NULL, limit - count, shown);
+	reload_cut_values(context, timeline, shown);
 	static const char *const columns[] = {"ref",      "process", "state", "attempts", "ms",
 	                                      "timeline", "waiting", "args",  "outcome",  NULL};
 	struct buffer rows = BUFFER_EMPTY;
@@ -292,7 +294,7 @@ static void print_calls(const struct timeline *timeline, size_t limit)
 	mem_free(shown);
 }
 
-int show_instance(struct context *context, uint64_t id, bool all)
+int show_instance(struct context *context, uint64_t id, bool all, bool with_usage)
 {
 	struct timeline timeline;
 	enum timeline_values values = context->form == OUTPUT_TABLE ? VALUES_FOR_TABLE : VALUES_WHOLE;
@@ -304,7 +306,7 @@ int show_instance(struct context *context, uint64_t id, bool all)
 		code = code_details_load(context, id, &details);
 	if (code == 0)
 		code = ask_signals(context, id, &signals);
-	if (code == 0)
+	if (code == 0 && (with_usage || context->form != OUTPUT_TABLE))
 		code = usage_load(context, &timeline, &usage);
 	if (code != 0) {
 		buffer_finish(&usage);
@@ -324,8 +326,11 @@ int show_instance(struct context *context, uint64_t id, bool all)
 			print_indented(slice_of(traceback));
 			putchar('\n');
 		}
-		usage_print(buffer_slice(&usage), all ? SIZE_MAX : CALLS_SHOWN);
-		print_calls(&timeline, all ? SIZE_MAX : CALLS_SHOWN);
+		if (timeline.error != NULL && print_failed_items(context, id, stdout))
+			putchar('\n');
+		if (with_usage)
+			usage_print(buffer_slice(&usage), all ? SIZE_MAX : CALLS_SHOWN);
+		print_calls(context, &timeline, all ? SIZE_MAX : CALLS_SHOWN);
 		print_signals(&timeline, signals);
 		code_details_print(&details, all);
 		buffer_finish(&first_line);

@@ -1,0 +1,28 @@
+/* Reads a sheet, which is a CSV or TSV file with a header, as a list of records. The type decides what a cell means,
+ * and a cell that could mean two things is refused. docs/guides/pipelines.md has the rules. */
+#ifndef CLUSTERD_WORKFLOW_SHEET_H
+#define CLUSTERD_WORKFLOW_SHEET_H
+
+#include "workflow/types/type.h"
+
+struct sheet_paths {
+	/* Checks a path that the sheet has for a File or Directory, and appends the JSON that replaces it. */
+	int (*resolve)(void *context, const char *path, bool is_directory, struct buffer *out, struct error *error);
+	void *context;
+};
+
+/* The type of the rows if `type` is a list of records, and otherwise NULL. */
+const struct type *sheet_row_type(const struct type *type);
+/* Appends a JSON array to `out`, and a line to `warnings` for what it has ignored. An error names the row and column. */
+int sheet_read(const struct type *row_type, struct slice bytes, const struct sheet_paths *paths, struct buffer *out,
+               struct buffer *warnings, struct error *error);
+
+/* sheet_cell.c, for sheet.c */
+/* The field or label with this name, or else the only one that differs from it in case. A field may also differ in
+ * spaces, `_` and `-`. */
+const struct type_member *sheet_find_member(const struct type *type, struct slice name);
+/* Appends the JSON value of a cell that is not empty. */
+int sheet_read_cell(const struct type *type, struct slice text, char separator, const struct sheet_paths *paths,
+                    struct buffer *out, struct error *error);
+
+#endif

@@ -1,0 +1,74 @@
+#!/bin/bash
+# The option --sheet, and how failed items and files are shown. unit/sheet has the rules. sheets.sh CLUSTERD CLUSTERCTL
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=tests/cluster/lib/node.sh
+. "$(dirname "$0")/../lib/node.sh"
+cd "$work" || exit 1
+start_node
+
+mkdir -p lab/ref
+for name in a b ref/{1..9}; do echo "$name" >"lab/$name"; done
+printf 'id,reads\n007,a\nB,%s\n' "$work/lab/b" >lab/sheet.csv
+cat >main.flow <<'F'
+import File
+import Directory
+type Sample = {id: Text, reads: File}
+process Read(ref: Directory, sample: Sample) -> Text { exec = ["grep", ".", sample.reads]  stdout = text  retries = 0 }
+workflow Main(samples: [Sample], ref: Directory, more: [{n: Number}] = []) -> [Text] {
+  each sample in samples { f"{sample.id}={Read(ref, sample)}" }
+}
+workflow First(samples: [Sample]) -> File { samples[0].reads }
+workflow Asked(samples: [Sample]) -> Number { samples[0].reads.size after (signal("go") as ()) }
+F
+sheet=(--sheet samples=lab/sheet.csv)
+result='["007=a","B=b"]'
+same "paths are relative to the sheet, and words fill the other parameters" \
+	"$(ctl run main.flow lab/ref "${sheet[@]}" 2>/dev/null)" "$result"
+same "--args can have those" "$(ctl workflow start Main "${sheet[@]}" --args - --wait <<<'{"ref": "lab/ref"}')" "$result"
+has "what is ignored is a warning" "$(ctl workflow start Main lab/ref "${sheet[@]}" --sheet more=- --wait 2>&1 <<<$'n,x\n1,2')" \
+	"warning: standard input: column 2 is ignored"
+same "there can be several sheets" "$(sql "SELECT args -> 'more' FROM pi_instance WHERE id = 3")" '[{"n":1}]'
+
+refused() { has "refused: ${*:2}" "$(ctl workflow start Main "${@:2}" 2>&1)" "$1"; } # MESSAGE ARGUMENT...
+refused "PARAMETER=FILE" --sheet lab/sheet.csv
+refused "Main declares no parameter sample" --sheet sample=lab/sheet.csv
+refused "needs a list of records" --sheet ref=lab/sheet.csv
+refused "cannot read none.csv" --sheet samples=none.csv
+refused "given twice" "${sheet[@]}" --args - <<<'{"samples": []}'
+refused "no parameter left" "${sheet[@]}" lab/ref '[]' 3
+refused "--each cannot be combined" "${sheet[@]}" --each /dev/null
+refused "row 2, column 2 (reads): cannot read c" --sheet samples=- <<<$'id,reads\nC,c'
+refused "row 2, column 2 (reads): lab is not a file" --sheet samples=- <<<$'id,reads\nC,lab'
+same "none of those has started" "$(ctl workflow count)" 3
+
+: >lab/b
+item='Read (call 2) had the arguments {"ref":<ref/>,"sample":{"id":"B","reads":<b>}}'
+has "a failed step names its item" "$(ctl workflow start Main lab/ref "${sheet[@]}" --wait 2>&1)" "$item"
+has "also in workflow show" "$(ctl workflow show 4)" "$item"
+row='{"ref":<ref/>,"sample":{"id":"007","reads":<a>}}'
+has "the row of a call has its files' names" "$(ctl workflow show 1)" "$row"
+has "so has the history" "$(ctl workflow history 1)" "$row"
+ctl workflow start First "${sheet[@]}" --wait >/dev/null
+has "and the list" "$(ctl workflow list)" "<a>"
+same "JSON has whole values" "$(for words in 'show 1' 'history 1' list; do
+	# shellcheck disable=SC2086 # words
+	ctl workflow $words -o json
+done | grep -c '<a>')" 0
+
+ctl workflow request asked go --start Asked "${sheet[@]}" >/dev/null
+same "a request can start with a sheet" "$(ctl workflow wait asked)" 2
+
+ctl token create lab --role app --workflows Main 2>/dev/null | awk '{ print $1 }' >token
+chmod 600 token
+scoped() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file token "$@" 2>&1; }
+has "a scoped token can use a sheet, and sees the item" "$(scoped workflow start Main lab/ref "${sheet[@]}" --wait)" "$item"
+has "and the rows" "$(scoped workflow show 1)" "$row"
+
+same "a fork of the newest version does not warn" "$(ctl workflow fork 1 --from 2 2>&1 >/dev/null)" ""
+sed -i 's/}={/}:{/' main.flow
+ctl process register main.flow >/dev/null 2>&1
+warning=$(ctl workflow fork 1 --from 2 2>&1 >/dev/null)
+has "one of an older version does" "$warning" "version 1 of Main, as workflow 1 did, and not the newest version 2"
+has "and says what to do" "$warning" --resume
+same "unless it starts from the beginning" "$(ctl workflow fork 1 2>&1 >/dev/null)" ""
+finish

@@ -1,0 +1,179 @@
+/* Tests of sheets. The types take the same way as between a node and clusterctl. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "registry_fixture.h"
+#include "workflow/sheet.h"
+#include "workflow/types/type_json.h"
+
+static struct arena arena;
+static const struct type *row_type;
+static struct buffer value, warnings;
+static struct error error;
+
+static void use_fields(const char *fields)
+{
+	struct registry_fixture fixture;
+	struct buffer json = BUFFER_EMPTY;
+	char *source = mem_format(
+		"import File\nimport Directory\ntype Kind = tumor | normal\nprocess P(rows: [{%s}]) -> ()", fields);
+	registry_fixture_init(&fixture);
+	assert_int_equal(registry_fixture_register(&fixture, source, false), 0);
+	const struct definition *process = registry_find(fixture.registry, SLICE("P"), 0);
+	type_json_write_parameters(&(struct json_writer){.out = &json}, NULL, process);
+	const struct type *list = type_json_read(&arena, buffer_slice(&json))->members[0].type;
+	assert_true(type_equal(list, process->params[0].type));
+	row_type = sheet_row_type(list);
+	registry_fixture_finish(&fixture);
+	buffer_finish(&json);
+	mem_free(source);
+}
+
+static int resolve(void *context, const char *path, bool is_directory, struct buffer *out, struct error *unused)
+{
+	(void)context, (void)unused;
+	buffer_format(out, "\"/%s%s\"", path, is_directory ? "/" : "");
+	return 0;
+}
+
+/* Returns the value, or the error. */
+static const char *read_bytes(struct slice bytes)
+{
+	buffer_clear(&value);
+	buffer_clear(&warnings);
+	int code = sheet_read(row_type, bytes, &(struct sheet_paths){.resolve = resolve}, &value, &warnings, &error);
+	assert_true(code != 0 || json_check(buffer_slice(&value), NULL) == 0);
+	return code == 0 ? buffer_string(&value) : error.text;
+}
+
+static void expect(const char *sheet, const char *part)
+{
+	const char *got = read_bytes(slice_of(sheet));
+	if (strstr(got, part) == NULL)
+		fail_msg("%s\ngives %s\nwithout %s", sheet, got, part);
+}
+
+static void a_saved_sheet_equals_a_clean_one(void **state)
+{
+	static const char *const sheets[] = {
+		"sample_id,n\n007,1.5\na b,2\n",
+		"\xEF\xBB\xBFSample ID;N\r\n007;1,5\r\na b;2",
+		"n\tsample-id\r1.5\t007\r2\ta b\r",
+		"\n,,\n sample_id , n,\n,,\n007\xC2\xA0, +01.5,\n\n\"a b\" ,\"2\",,\n,,\n",
+		"sep=|\nsample_id|n\n007|1.5\na b|2\n",
+		"\"Run\" 5, n\nsample_id;note;n\n007;\"x;\ny\";1.5\na b;;2\n",
+	};
+	(void)state;
+	use_fields("sample_id: Text, n: Number");
+	for (size_t i = 0; i < sizeof sheets / sizeof sheets[0]; i++)
+		expect(sheets[i], "[{\"sample_id\":\"007\",\"n\":1.5},{\"sample_id\":\"a b\",\"n\":2}]");
+	assert_string_equal(buffer_string(&warnings), "column 2 is ignored, because no field has the name \"note\"\n"
+	                                              "row 1 is ignored, because it is above the header\n");
+	expect("sample_id,n\n", "[]");
+	assert_string_equal(buffer_string(&warnings), "no row follows the header\n");
+	use_fields("x: Text");
+	assert_string_equal(read_bytes(SLICE("\xFF\xFEX\0\n\0\xFC\0")), "[{\"x\":\"ü\"}]");
+}
+
+static void an_error_names_its_place(void **state)
+{
+	(void)state;
+	use_fields("id: Text, n: Number");
+	expect("", "begin the sheet with the row id,n");
+	expect("a,1\n", "no row is a header");
+	expect("PK\3\4\xFF", "save the sheet as CSV");
+	expect("\nid,m\n", "row 2: the header lacks the column n");
+	expect("id,n,ID\n", "row 1, column 3 (ID): column 1 names the same field");
+	expect("a,1\nid,n\nz,2\n", "row 1 could be a record");
+	expect("id,n\na,1\nID,N\n", "row 3 repeats the header");
+	expect("id,n\n\"a\nb\",1\n\nc,x\n", "row 4, column 2 (n): expected a number");
+	expect("id,n\n,1\n", "row 2, column 1 (id): the cell is empty");
+	expect("id,n\na\n", "row 2, column 2 (n): the row ends");
+	expect("id,n,\na,1,5\n", "row 2, column 3: the header has no such column");
+	expect("id,n\n\"a,1\nb,2\n", "row 2, column 1 (id): a cell that begins with a quote");
+	expect("id,n\nM\xFCller,1\n", "row 2, column 1 (id): the text is not UTF-8");
+	expect("id;n\na;1.234\n", "row 2, column 2 (n): 1.234 is ambiguous; write 1234 or 1.2340");
+}
+
+static void the_type_decides_what_a_cell_means(void **state)
+{
+	static const char *const cases[][3] = {
+		{"Text", "1e5", ":\"1e5\"}"},
+		{"Text?", "null", ":\"null\"}"},
+		{"Text", "\" a,\"\"b\"", ":\" a,\\\"b\"}"},
+		{"Text?", "", "[{\"id\":1}]"},
+		{"Number = 3", "", "[{\"id\":1}]"},
+		{"Number", "007", ":7}"},
+		{"Number", "-.5", ":-0.5}"},
+		{"Number", "1.234", ":1.234}"},
+		{"Number", "0,125", ":0.125}"},
+		{"Number", "1,5E+03", ":1.5E+03}"},
+		{"Number", "12345678901234567890", ":12345678901234567890}"},
+		{"Number", "1,234", "ambiguous"},
+		{"Number", "1,234.5", "expected a number"},
+		{"Number", "5%", "expected a number"},
+		{"Number", "-", "expected a number"},
+		{"Number", "e5", "expected a number"},
+		{"Bool", "TRUE", ":true}"},
+		{"Bool", "No", ":false}"},
+		{"Bool", "x", "expected true or false"},
+		{"Duration", "1m30s", ":90000}"},
+		{"Duration", "90", "expected a duration"},
+		{"Kind", "Tumor", ":\"tumor\"}"},
+		{"Kind", "tumor-", "row 2, column 2 (x)"},
+		{"File", "12", ":\"/12\"}"},
+		{"Directory?", "d", ":\"/d/\"}"},
+		{"[File]", "[\"a\",\"b\"]", ":[\"/a\",\"/b\"]}"},
+		{"[File]", "a", "row 2, column 2 (x)"},
+		{"[Number]", "[1,\"b\"]", "row 2, column 2 (x): at /1"},
+		{"{a: Number = 1}", "{}", ":{}}"},
+	};
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		char *fields = mem_format("id: Number, x: %s", cases[i][0]);
+		char *sheet = mem_format("id\tx\n1\t%s\n", cases[i][1]);
+		use_fields(fields);
+		expect(sheet, cases[i][2]);
+		mem_free(fields);
+		mem_free(sheet);
+	}
+	use_fields("id: Number, x: Text = \"a\", y: File?");
+	expect("id\n1\n", "[{\"id\":1}]");
+}
+
+static void any_short_text_gives_json_or_an_error(void **state)
+{
+	static const char alphabet[8] = {'"', ',', '\n', ' ', '1', '.', '\xC2', '\0'};
+	static const char header[4] = {'x', ',', 'y', '\n'};
+	(void)state;
+	use_fields("x: Text?, y: Number?");
+	char *sheet = mem_alloc(sizeof header + 5);
+	memcpy(sheet, header, sizeof header);
+	for (unsigned n = 0; n < 1U << 15; n++) {
+		for (unsigned i = 0; i < 5; i++)
+			sheet[sizeof header + i] = alphabet[n >> 3 * i & 7];
+		const char *got = read_bytes((struct slice){sheet, sizeof header + 5});
+		assert_true(got[0] == '[' || strncmp(got, "row ", 4) == 0);
+	}
+	mem_free(sheet);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_saved_sheet_equals_a_clean_one),
+		cmocka_unit_test(an_error_names_its_place),
+		cmocka_unit_test(the_type_decides_what_a_cell_means),
+		cmocka_unit_test(any_short_text_gives_json_or_an_error),
+	};
+	int failed = cmocka_run_group_tests(tests, NULL, NULL);
+	arena_finish(&arena);
+	buffer_finish(&value);
+	buffer_finish(&warnings);
+	return failed;
+}

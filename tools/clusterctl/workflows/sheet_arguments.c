@@ -1,0 +1,178 @@
+/* Asks the node for a workflow's parameters, and reads the sheets of a command by their types. */
+#include "sheet_arguments.h"
+
+#include "ask.h"
+#include "files.h"
+
+#include "base/line_ends.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "workflow/arguments.h"
+#include "workflow/types/file_value.h"
+#include "workflow/sheet.h"
+#include "workflow/types/type_json.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SHEET_SIZE_MAX (32U << 20)
+
+/* The parameters of a workflow, and their values so far. */
+struct assignment {
+	const char *workflow;
+	const struct type *parameters;
+	struct buffer *values;
+	struct error *error;
+};
+
+static int resolve_path(void *sheet, const char *path, bool is_directory, struct buffer *out, struct error *error)
+{
+	struct stat status;
+	const char *slash = path[0] != '/' ? strrchr(sheet, '/') : NULL;
+	char *whole = mem_format("%.*s%s", slash != NULL ? (int)(slash + 1 - (char *)sheet) : 0, (char *)sheet, path);
+	int code = 0;
+	if (stat(whole, &status) != 0 || access(whole, R_OK) != 0)
+		code = error_set(error, ERR_INVALID, "cannot read %s: %s", whole, strerror(errno));
+	else if (S_ISDIR(status.st_mode) != is_directory)
+		code = error_set(error, ERR_INVALID, "%s is not a %s", whole, is_directory ? "directory" : "file");
+	json_quote(out, slice_of(strcmp(whole, "-") == 0 ? "./-" : whole));
+	mem_free(whole);
+	return code;
+}
+
+static int read_sheet(const struct type *row_type, const char *path, struct buffer *out, struct error *error)
+{
+	struct buffer bytes = BUFFER_EMPTY;
+	struct buffer warnings = BUFFER_EMPTY;
+	const struct sheet_paths paths = {resolve_path, unconst(path)};
+	const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
+	int code = read_file_or_stdin(path, SHEET_SIZE_MAX, &bytes, error);
+	if (code == 0 && sheet_read(row_type, buffer_slice(&bytes), &paths, out, &warnings, error) != 0)
+		code = error_prefix(error, "%s", name);
+	for (struct slice rest = buffer_slice(&warnings); rest.size > 0;) {
+		struct slice line = line_take(&rest);
+		print_error("warning: %s: %.*s", name, SLICE_ARGS(line));
+	}
+	buffer_finish(&warnings);
+	buffer_finish(&bytes);
+	return code;
+}
+
+/* Returns the index of a parameter that has no value yet, or an ERR_ code. `key` is as in JSON, without its quotes. */
+static int find_unassigned(const struct assignment *assignment, struct slice key)
+{
+	for (uint32_t i = 0; i < assignment->parameters->member_count; i++) {
+		if (!json_key_equal(key, assignment->parameters->members[i].name))
+			continue;
+		if (assignment->values[i].size == 0)
+			return (int)i;
+		return error_set(assignment->error, ERR_INVALID, "the parameter %.*s is given twice", SLICE_ARGS(key));
+	}
+	return error_set(assignment->error, ERR_INVALID, "%s declares no parameter %.*s", assignment->workflow,
+	                 SLICE_ARGS(key));
+}
+
+static int assign_sheet(struct assignment *assignment, const char *option)
+{
+	struct slice name = {option, strcspn(option, "=\\")};
+	if (name.size == 0 || option[name.size] != '=' || option[name.size + 1] == '\0' ||
+	    !utf8_is_text(slice_of(option)))
+		return error_set(assignment->error, ERR_INVALID,
+		                 "--sheet must be PARAMETER=FILE, such as samples=samples.csv");
+	int index = find_unassigned(assignment, name);
+	if (index < 0)
+		return index;
+	const struct type *row_type = sheet_row_type(assignment->parameters->members[index].type);
+	if (row_type == NULL)
+		return error_set(assignment->error, ERR_INVALID,
+		                 "--sheet needs a list of records, but the parameter %.*s has another type",
+		                 SLICE_ARGS(name));
+	return read_sheet(row_type, option + name.size + 1, &assignment->values[index], assignment->error);
+}
+
+static int assign_members(struct assignment *assignment, struct slice object)
+{
+	struct json_iterator members;
+	struct slice key, value;
+	if (json_kind(object) != JSON_OBJECT)
+		return error_set(assignment->error, ERR_INVALID, "--args must be a JSON object");
+	for (json_iterate(&members, object); json_next(&members, &key, &value);) {
+		int index = find_unassigned(assignment, key);
+		if (index < 0)
+			return index;
+		buffer_append_slice(&assignment->values[index], value);
+	}
+	return 0;
+}
+
+static int assign_word(struct assignment *assignment, struct slice word)
+{
+	uint32_t index = 0;
+	while (index < assignment->parameters->member_count && assignment->values[index].size != 0)
+		index++;
+	if (index == assignment->parameters->member_count)
+		return error_set(assignment->error, ERR_INVALID, "%s has no parameter left for the argument \"%.*s\"",
+		                 assignment->workflow, SLICE_ARGS(word));
+	const struct type_member *parameter = &assignment->parameters->members[index];
+	if (type_is_stored(type_required(parameter->type)) && word_is_path(word)) {
+		json_quote(&assignment->values[index], word);
+		return 0;
+	}
+	struct buffer warning = BUFFER_EMPTY;
+	char *what = mem_format("the argument %.*s", SLICE_ARGS(parameter->name));
+	int code = argument_from_word(parameter->type, word, what, &assignment->values[index], &warning,
+	                              assignment->error);
+	if (warning.size != 0)
+		print_error("warning: %s", buffer_string(&warning));
+	buffer_finish(&warning);
+	mem_free(what);
+	return code;
+}
+
+/* Returns NULL after an error. */
+static const struct type *ask_parameters(struct context *context, const Clusterd__Wire__Start *start)
+{
+	struct slice json;
+	Clusterd__Wire__InspectProcess what = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
+	what.name = start->process;
+	what.version = start->version;
+	what.parameters = true;
+	if (try_describe(context, &what, &context->arena, &json) != 0)
+		return NULL;
+	if (json_kind(json_get(json, "parameters")) == JSON_OBJECT)
+		return type_json_read(&context->arena, json_get(json, "parameters"));
+	error_set(&context->error, ERR_UNSUPPORTED, "--sheet needs release 0.8 on the servers; use --args until then");
+	return NULL;
+}
+
+int add_sheets(struct context *context, const struct arguments *arguments, Clusterd__Wire__Start *start,
+               struct buffer *json)
+{
+	if (!flag_given(arguments, "--sheet"))
+		return 0;
+	const struct type *parameters = ask_parameters(context, start);
+	if (parameters == NULL)
+		return context->error.code;
+	struct buffer *values = arena_alloc(&context->arena, (parameters->member_count + 1) * sizeof *values);
+	struct assignment assignment = {start->process, parameters, values, &context->error};
+	int code = json->size != 0 ? assign_members(&assignment, json_trim(buffer_slice(json))) : 0;
+	FLAG_EACH (sheet, arguments, "--sheet")
+		code = code != 0 ? code : assign_sheet(&assignment, sheet->value);
+	for (size_t i = 0; i < start->n_words && code == 0; i++)
+		code = assign_word(&assignment, slice_of(start->words[i]));
+	start->n_words = 0;
+
+	struct json_writer writer = {.out = json};
+	buffer_clear(json);
+	json_begin_object(&writer, NULL);
+	for (uint32_t i = 0; i < parameters->member_count; i++) {
+		if (values[i].size != 0) {
+			json_write_key(&writer, parameters->members[i].name);
+			json_write_raw(&writer, NULL, buffer_slice(&values[i]));
+		}
+		buffer_finish(&values[i]);
+	}
+	json_end_object(&writer);
+	return code;
+}
