@@ -207,6 +207,13 @@ describe("the web UI", () => {
     assert.deepEqual(fs.readFileSync(await download.path()), buffer);
     await open("/workflows?process=Keep");
     await shows("tbody", 'file: "data.bin"');
+    const file = { name: "a", size: 1, sha256: "0", mode: "755" };
+    const value = JSON.stringify([
+      { name: "d", files: [{ path: "a", file }], empty: [] },
+      { name: "x", file },
+    ]);
+    const short = await page.evaluate(async (text) => (await import("/ui/lib/json.js")).withFileNames(text), value);
+    assert.equal(short, '["d/",{"name":"x","file":"a"}]');
   });
 
   it("says why a call waits, and pauses and cancels its workflow", async () => {

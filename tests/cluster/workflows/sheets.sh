@@ -58,9 +58,9 @@ done | grep -c '<a>')" 0
 ctl workflow request asked go --start Asked "${sheet[@]}" >/dev/null
 same "a request can start with a sheet" "$(ctl workflow wait asked)" 2
 
-ctl token create lab --role app --workflows Main 2>/dev/null | awk '{ print $1 }' >token
-chmod 600 token
-scoped() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file token "$@" 2>&1; }
+ctl token create lab --role app --workflows Main 2>/dev/null | awk '{ print $1 }' >lab.token
+chmod 600 lab.token
+scoped() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file lab.token "$@" 2>&1; }
 has "a scoped token can use a sheet, and sees the item" "$(scoped workflow start Main lab/ref "${sheet[@]}" --wait)" "$item"
 has "and the rows" "$(scoped workflow show 1)" "$row"
 

@@ -34,7 +34,7 @@ compare() { # WHAT
 }
 inputs=(data/genome.fa --sheet samples=data/samples.csv)
 timeout=$((90 * slowness))s
-run() { of w run example/variants.flow "${inputs[@]}" --output-dir out "$@" >/dev/null || fail "the pipeline fails"; }
+run() { of w run example/variants.flow "${inputs[@]}" --output-dir out >/dev/null || fail "the pipeline fails"; }
 
 # Steps inherit the node's PATH. This bwa delays the mapping while the file `hold` exists.
 mkdir bin
