@@ -27,6 +27,7 @@
 #include "catalog/schema9/verdicts.h"
 #include "catalog/schema10/files.h"
 #include "catalog/schema10/jobs.h"
+#include "catalog/schema10/reuse.h"
 #include "catalog/schema10/steps.h"
 #include "catalog/schema10/waiting.h"
 
@@ -500,6 +501,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_10_STEPS
 	SCHEMA_10_WAITING
 	SCHEMA_10_FILES
+	SCHEMA_10_REUSE
 	SCHEMA_10_JOBS
 };
 

@@ -20,6 +20,7 @@ static const struct {
 	{"pi_call", IS_VISIBLE("instance")},
 	{"pi_history", IS_VISIBLE("instance")},
 	{"pi_usage", IS_VISIBLE("instance")},
+	{"reused_call", IS_VISIBLE("instance")},
 	{"pi_event", IS_VISIBLE("instance")},
 	{"signal", IS_VISIBLE("instance")},
 	{"published", IS_VISIBLE("instance")},

@@ -95,7 +95,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 				  COUNT_IN_RANGE("stream") ", " COUNT_IN_RANGE("stream_chunk") ", "
 				  COUNT_IN_RANGE("stream_writer") ", " COUNT_IN_RANGE("file_owner") ", "
 				  COUNT_IN_RANGE("instance_parent") ", " COUNT_IN_RANGE("published") ", "
-				  COUNT_IN_RANGE("pi_usage"),
+				  COUNT_IN_RANGE("pi_usage") ", " COUNT_IN_RANGE("step_result"),
 	CODE_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call"),
 	[STATEMENT_RANGE_HISTORY] = "DELETE" IN_RANGE("pi_history"),

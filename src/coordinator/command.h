@@ -126,6 +126,10 @@ struct command_returned {
 	struct slice value;    /* JSON; failed: the message */
 	struct slice metadata; /* a JSON object, or empty */
 	struct program_usage usage; /* of an `exec` step; since FEATURE_USAGE */
+	/* Since FEATURE_REUSE. If the value is that of another call, `attempt` is the version of the process instead. */
+	uint64_t reused_instance;
+	uint32_t reused_ref;
+	uint64_t secrets_hash; /* reuse_secrets_hash when the attempt began; 0: unknown */
 };
 
 #define CHUNK_BATCHES_MAX 1000 /* in one command */
@@ -332,6 +336,7 @@ struct command {
 			msec debounce, debounce_max; /* 0: none. These and `many` since version 6 */
 			bool many;                   /* see log.proto */
 			bool release_files;          /* since version 9 */
+			struct slice reuse;          /* since version 9 */
 		} start;
 		struct {
 			uint64_t instance;

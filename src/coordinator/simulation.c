@@ -8,8 +8,6 @@
 
 #include <stdio.h>
 
-#define START_MS 1000000000000ll                 /* any time but 0, which the catalog stores as NULL */
-#define END_MS (START_MS + 1000 * 31557600000ll) /* a thousand years later; timestamps have 48 bits */
 #define VALUE_BYTES_MAX (256u << 20)
 #define TERM 1
 
@@ -224,13 +222,13 @@ static int advance(struct simulation *simulation, const char **stopped)
 	msec next = msec_earlier(timer, msec_earlier(dispatch_next_start(simulation->dispatch),
 	                                             dispatch_deadline(simulation->dispatch)));
 	struct event *event = heap_top(&simulation->events);
-	if (event != NULL && event->time <= next && event->time <= END_MS) {
+	if (event != NULL && event->time <= next && event->time <= SIMULATION_END_MS) {
 		heap_remove(&simulation->events, 0);
 		code = deliver(simulation, event);
 		mem_free(event);
 		return code;
 	}
-	if (next > END_MS) {
+	if (next > SIMULATION_END_MS) {
 		*stopped = next == MSEC_NEVER && event == NULL ? "it waits for a signal that never arrives"
 		                                               : "it would take more than 1000 years";
 		return 0;
@@ -245,7 +243,7 @@ static int advance(struct simulation *simulation, const char **stopped)
 	return 0;
 }
 
-static void simulation_finish(struct simulation *simulation)
+void simulation_finish(struct simulation *simulation)
 {
 	for (size_t i = 0; i < simulation->events.size; i++)
 		mem_free(simulation->events.items[i]);
@@ -260,19 +258,24 @@ static void simulation_finish(struct simulation *simulation)
 	machine_destroy(simulation->machine);
 }
 
+int simulation_open(struct simulation *simulation, struct catalog *catalog, msec now, struct error *error)
+{
+	*simulation = (struct simulation){
+		.catalog = catalog, .events = {.before = event_before}, .now = now, .error = error};
+	simulation->dispatch = dispatch_create();
+	dispatch_set_source(simulation->dispatch,
+	                    (struct dispatch_source){.arguments = arguments_of, .context = simulation});
+	dispatch_place_add(simulation->dispatch, PLACE_ANY, UINT32_MAX, NULL, NULL, NULL);
+	int code = machine_create(catalog, &simulation->machine, error);
+	return code != 0 ? code : machine_begin(simulation->machine, error);
+}
+
 int simulation_run(struct catalog *catalog, const struct simulation_options *options,
                    struct simulation_outcome *ret_outcome, struct buffer *diagnostics, struct error *error)
 {
-	struct simulation simulation = {
-		.catalog = catalog, .events = {.before = event_before}, .now = START_MS, .error = error};
+	struct simulation simulation;
 	const char *stopped = NULL;
-	simulation.dispatch = dispatch_create();
-	dispatch_set_source(simulation.dispatch,
-	                    (struct dispatch_source){.arguments = arguments_of, .context = &simulation});
-	dispatch_place_add(simulation.dispatch, PLACE_ANY, UINT32_MAX, NULL, NULL, NULL);
-	int code = machine_create(catalog, &simulation.machine, error);
-	if (code == 0)
-		code = machine_begin(simulation.machine, error);
+	int code = simulation_open(&simulation, catalog, SIMULATION_START_MS, error);
 	if (code == 0)
 		code = simulation_start(&simulation, options, diagnostics);
 	while (code == 0 && !simulation.finished && stopped == NULL) {

@@ -1,4 +1,4 @@
-/* The state of a simulation, private to simulation.c (the event loop) and simulation_setup.c. */
+/* The state of a simulation, private to simulation.c (the event loop), simulation_setup.c and forecast.c. */
 #ifndef CLUSTERD_COORDINATOR_SIMULATION_INTERNAL_H
 #define CLUSTERD_COORDINATOR_SIMULATION_INTERNAL_H
 
@@ -6,6 +6,10 @@
 #include "coordinator/dispatch.h"
 #include "coordinator/simulation.h"
 #include "coordinator/state/machine.h"
+
+#define SIMULATION_START_MS 1000000000000ll /* any time but 0, which the catalog stores as NULL */
+#define SIMULATION_END_MS \
+	(SIMULATION_START_MS + 1000 * 31557600000ll) /* a thousand years later; timestamps have 48 bits */
 
 /* The rules for one name, and their progress. */
 struct behavior {
@@ -36,7 +40,10 @@ struct simulation {
 	struct error *error;
 };
 
-/* simulation.c: applies a command at the current virtual time, and acts on its effects. */
+/* simulation.c */
+int simulation_open(struct simulation *simulation, struct catalog *catalog, msec now, struct error *error);
+void simulation_finish(struct simulation *simulation); /* also after a failure to open it */
+/* Applies a command at the current virtual time, and acts on its effects. */
 int simulation_apply(struct simulation *simulation, struct command *command);
 
 /* simulation_setup.c */

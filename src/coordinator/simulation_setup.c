@@ -192,6 +192,7 @@ static int start_workflow(struct simulation *simulation, const struct simulation
 	struct command command = {.kind = COMMAND_START};
 	command.start.process = simulation->workflow->name;
 	command.start.args = buffer_slice(&args);
+	command.start.reuse = SLICE("{\"no_cache\":true}");
 	if (code == 0)
 		code = simulation_apply(simulation, &command);
 	buffer_finish(&warning);

@@ -31,11 +31,15 @@
 	"?,due_ms:integer?,"                                                                         \
 	"parent:integer?,labels:{*:string},deadline_ms:integer?,forked_from:integer?,"               \
 	"build:string?,not_moved:string?,failure?:{type:string,message:string,details?:any,caused_by?:any}?}"
-#define CALL_SHAPE                                                                                          \
-	"Call{ref:integer,instance:integer,process:string,state:" CALL_STATE_SHAPE                          \
-	",args:any,result:any,error:string?,"                                                               \
-	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer," \
-	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?,lost:integer,progress:" PROGRESS_SHAPE "}"
+#define CALL_SHAPE                                                                                               \
+	"Call{ref:integer,instance:integer,process:string,state:" CALL_STATE_SHAPE                               \
+	",args:any,result:any,error:string?,"                                                                    \
+	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer,"      \
+	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?,lost:integer,progress:" PROGRESS_SHAPE \
+	",reused_from:{instance:integer,ref:integer}?}"
+#define REUSED_COLUMN                                                                               \
+	"(SELECT json_object('instance', source_instance, 'ref', source_ref) FROM reused_call AS r" \
+	" WHERE r.instance = pi_call.instance AND r.ref = pi_call.ref)"
 #define EVENT_SHAPE                                                                                                    \
 	"Event{seq:integer,instance:integer,time_ms:integer,kind:string,ref:integer?,process:string?,args:any,result:" \
 	"any,"                                                                                                         \
@@ -159,6 +163,11 @@ static bool check_start_options(struct exchange *exchange)
 	         !node_has_feature(exchange->http->node, FEATURE_STORED_FILES))
 		reply_error(exchange, ERR_UNSUPPORTED,
 		            "release_files needs release 0.8 on all servers; upgrade them first");
+	else if (!node_has_feature(exchange->http->node, FEATURE_REUSE) &&
+	         (parameter_number(exchange, "resume") != 0 || parameter_number(exchange, "no_cache") != 0 ||
+	          parameter_find(exchange, "rerun") != NULL))
+		reply_error(exchange, ERR_UNSUPPORTED,
+		            "reusing results needs release 0.8 on all servers; upgrade them first");
 	return exchange->request != NULL;
 }
 
@@ -179,7 +188,7 @@ static void start(struct exchange *exchange)
 	bool may_warn = body->key[0] != '\0' && (body->priority != 0 || parameter_find(exchange, "at") != NULL ||
 	                                         parameter_find(exchange, "delay") != NULL || body->labels[0] != '\0' ||
 	                                         body->deadline_ms != 0 || body->release_files);
-	body->wait = parameter_number(exchange, "wait") > 0 && !may_warn;
+	body->wait = parameter_number(exchange, "wait") > 0 && !may_warn && !start_has_reuse_options(body);
 	start_attach(&exchange->native.message, body);
 	if (body->wait)
 		native_wait(&exchange->native, exchange->body, started, split_at, split_start);
@@ -299,9 +308,9 @@ static void list_calls(struct exchange *exchange)
 	buffer_format(&query.sql,
 	              "SELECT ref, instance, process, state, %s, error, attempts, node, called_ms, returned_ms, kind, "
 	              "version, attempt & 65535 AS attempt, step, started_ms, due_ms, lost, " PROGRESS_COLUMN
-	              " AS progress "
-	              "FROM pi_call",
-	              parameter_number(exchange, "brief") ? SHORT_VALUES : "args, result");
+	              " AS progress, %s AS \"$reused_from\" FROM pi_call",
+	              parameter_number(exchange, "brief") ? SHORT_VALUES : "args, result",
+	              node_has_feature(exchange->http->node, FEATURE_REUSE) ? REUSED_COLUMN : "NULL");
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND process = ?", "process");
 	query_filter(exchange, &query, "AND kind = ?", "kind");
@@ -412,6 +421,9 @@ static void fork_instance(struct exchange *exchange)
 	QUERY("labels", AS_TEXT, "The instance's labels, as a JSON object of strings", .field = "labels"), \
 	QUERY("deadline", AS_DURATION, "Cancel the instance if it takes longer than this", .field = "deadline_ms"), \
 	QUERY("release_files", AS_BOOL, "Release its intermediate files when it completes", .field = "release_files"), \
+	QUERY("resume", AS_BOOL, "Reuse the earlier results of steps that take a file and return one", .field = "resume"), \
+	QUERY("rerun", AS_TEXT, "Reuse no result of these processes, separated by commas", .field = "rerun"), \
+	QUERY("no_cache", AS_BOOL, "Reuse no result", .field = "no_cache"), \
 	QUERY("at", AS_NUMBER, "Do not begin before this time, in ms since 1970", .field = "at_ms"), \
 	QUERY("delay", AS_DURATION, "Do not begin before this much time has passed", .field = "delay_ms")
 #define KEY_OPTIONS \

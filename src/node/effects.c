@@ -23,6 +23,8 @@ static void call_has_changed(struct node *node, const struct effect *effect)
 		node_calls_closed(node, call);
 	else if (effect->kind == EFFECT_CALL_ABANDONED)
 		node_calls_abandoned(node, call);
+	else if (effect->kind == EFFECT_HIT_APPLIED)
+		calls_hit_applied(node, effect->instance, effect->ref);
 	else if (node->ready && node->leader)
 		node_calls_ready(node, effect->instance, effect->ref);
 }
@@ -68,6 +70,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 	case EFFECT_CALL_WITHDRAWN:
 	case EFFECT_CALL_CLOSED:
 	case EFFECT_CALL_ABANDONED:
+	case EFFECT_HIT_APPLIED:
 		call_has_changed(node, effect);
 		break;
 	case EFFECT_FAILING:

@@ -35,6 +35,7 @@ static const char *const statements[] = {
 	SQL_TIMELINE_CALLS("") SQL_PAGE("ref"),
 	SQL_TIMELINE_CALLS(SQL_WHOLE_CALL_VALUES) SQL_PAGE("ref"),
 	SQL_TIMELINE_CALLS(SQL_SHORT_CALL_VALUES) SQL_PAGE("ref"),
+	SQL_TIMELINE_SOURCES SQL_PAGE("ref"),
 	SQL_TIMELINE_CAUSES SQL_PAGE("seq"),
 };
 /* NOLINTEND(bugprone-suspicious-missing-comma) */

@@ -81,6 +81,8 @@
 #define SQL_TIMELINE_CALLS(values) \
 	"SELECT ref, process, kind, state, node, attempts, called_ms, iif(state IN ('ready', 'backoff'), NULL, started_ms)," \
 	" returned_ms" values " FROM pi_call WHERE instance = " SQL_NUMBER " AND ref >"
+#define SQL_TIMELINE_SOURCES \
+	"SELECT ref, source_instance, source_ref FROM reused_call WHERE instance = " SQL_NUMBER " AND ref >"
 #define SQL_TIMELINE_CAUSES \
 	"SELECT seq, ref, kind = 'call' FROM pi_history WHERE instance = " SQL_NUMBER \
 	" AND kind IN ('call', 'return', 'call_failed') AND seq >"

@@ -21,7 +21,8 @@
 /* The calls of the instance ?1, counted by process and state. */
 #define CALL_PROGRESS \
 	"SELECT process, count(*), sum(state = 'done'), sum(state = 'running' AND NOT " CALL_AWAITS_JOB ")," \
-	" sum(state = 'backoff'), sum(state IN ('failed', 'cancelled')) FROM pi_call" \
+	" sum(state = 'backoff'), sum(state IN ('failed', 'cancelled'))," \
+	" sum(state = 'done' AND kind = 'process' AND attempts = 0) FROM pi_call" \
 	" WHERE instance = CAST(?1 AS INTEGER) GROUP BY process ORDER BY min(ref)"
 
 /* Each limit, and each queue that is not idle. */

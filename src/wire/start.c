@@ -1,6 +1,11 @@
 /* Chooses among the requests for a start. */
 #include "wire/start.h"
 
+bool start_has_reuse_options(const Clusterd__Wire__Start *start)
+{
+	return start->resume || start->no_cache || start->rerun[0] != '\0';
+}
+
 bool start_has_options(const Clusterd__Wire__Start *start)
 {
 	return start->queue[0] != '\0' || start->at_ms != 0 || start->delay_ms != 0 || start->reuse_key ||

@@ -16,5 +16,6 @@
 bool start_has_options(const Clusterd__Wire__Start *start);
 /* Makes `start`, whose fields are all set, the body of the request. */
 void start_attach(Clusterd__Wire__Request *request, Clusterd__Wire__Start *start);
+bool start_has_reuse_options(const Clusterd__Wire__Start *start);
 
 #endif

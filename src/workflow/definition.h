@@ -60,6 +60,7 @@ struct process_variable {
 };
 
 #define PROCESS_MEMORY_ENTRIES_MAX 16U
+#define CACHE_NEVER (-1) /* `cache = false` */
 
 /* Settings of an atomic process, defaults filled in. */
 struct process_settings {
@@ -96,6 +97,7 @@ struct process_settings {
 	uint32_t memory_count;
 	uint32_t gpus;
 	struct resource_request resources; /* without `gpus`, because `with` replaces each by itself */
+	msec cache;                        /* how long a result is reused; 0: not set; or CACHE_NEVER */
 };
 
 static inline bool process_asks_for_resources(const struct process_settings *settings)

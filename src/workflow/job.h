@@ -240,6 +240,7 @@ struct job_settings {
 	struct job_volume *volumes; /* they imply `update.stop_first` */
 	uint32_t volume_count;
 	uint64_t task_hash; /* see job_same_tasks */
+	struct slice key_settings; /* BATCH: those with KEY_ROLE_SETTING (step_key.h), as text */
 };
 #define JOB_UNLIMITED UINT32_MAX
 

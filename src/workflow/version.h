@@ -163,6 +163,7 @@ enum {
 	FEATURE_STEP_RESOURCES = 9,
 	FEATURE_RATE_WARNINGS = 9,
 	FEATURE_OLD_FORK_WARNINGS = 9, /* a fork warns if it does not get the newest version */
+	FEATURE_REUSE = 9,             /* `cache`, and starts that resume */
 	FEATURE_STORED_FILES = 9,      /* the table stored_file, and the release of intermediate files */
 };
 

@@ -1,7 +1,9 @@
 /* The client of the run with --files, and its checks; see sim_files.h.
  *
  * An item is a key or a workflow that refers to one upload. A workflow also makes an intermediate file and a result. The
- * checks know from the client's own actions which of those must be kept. */
+ * checks know from the client's own actions which of those must be kept.
+ *
+ * Each workflow reuses its own intermediate file, and a number from other instances, which are being released and deleted. */
 #include "sim/sim_files.h"
 
 #include "base/json_reader.h"
@@ -11,6 +13,7 @@
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"
+#include "workflow/step_key.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -34,11 +37,17 @@ static struct item {
 } items[ITEMS];
 static enum { UNREGISTERED, REGISTERING, REGISTERED } registration;
 
-static char source[] = "import File\n"
-		       "process Make(n: Number, earlier: Json) -> File {\n"
-		       "  exec = [\"make\"]  retries = 500  backoff = 20ms  backoff_max = 300ms  timeout = 2s\n"
-		       "}\n"
-		       "workflow Keep(n: Number, held: Json) -> File { Make(n + 2, Make(n + 1, 0).size) }\n";
+static char source[] =
+	"import File\n"
+	"process Make(n: Number, earlier: Json) -> File {\n"
+	"  exec = [\"make\"]  retries = 500  backoff = 20ms  backoff_max = 300ms  timeout = 2s  cache = 1h\n"
+	"}\n"
+	"process Triple(m: Number) -> Number {\n"
+	"  exec = [\"triple\"]  retries = 500  backoff = 20ms  backoff_max = 300ms  timeout = 2s  cache = 1h\n"
+	"}\n"
+	"workflow Keep(n: Number, held: Json) -> File {\n"
+	"  Make(n + 2, Make(n + 1, Make(n + 1, 0).size * 0).size + Triple(n % 4 + 1))\n"
+	"}\n";
 
 static uint32_t file_of(const struct item *item, enum role role)
 {
@@ -88,11 +97,24 @@ void files_uploaded(uint32_t file)
 		items[file / ROLES].state = UPLOADED;
 }
 
+static void check_reuse(struct sim *sim)
+{
+	if (audit_number(sim, reference_now(sim),
+	                 "SELECT count(*) FROM pi_call WHERE process = 'Triple'"
+	                 " AND CAST(result AS INTEGER) <> 3 * (args ->> 'm')") != 0)
+		sim_fail(sim, "a call has the result of other arguments");
+	if (audit_number(sim, reference_now(sim),
+	                 "SELECT count(*) FROM step_result LEFT JOIN pi_call USING (instance, ref)"
+	                 " WHERE state IS NOT 'done'") != 0)
+		sim_fail(sim, "a key has outlived its call");
+}
+
 static void notice_completion(struct sim *sim, struct item *item)
 {
 	char *sql = mem_format("SELECT state = 'completed' FROM pi_instance WHERE id = %" PRIu64, item->instance);
 	if (audit_number(sim, reference_now(sim), sql) != 0) {
 		item->state = WRITTEN;
+		check_reuse(sim);
 		expect_kept(sim, item, RESULT);
 		if (!item->releases)
 			expect_kept(sim, item, INTERMEDIATE);
@@ -223,6 +245,10 @@ void files_answer(struct sim *sim, const struct client_request *request, const C
 void files_compute(struct server *server, struct slice args, struct buffer *out)
 {
 	uint32_t file = (uint32_t)json_get_number(args, "n");
+	if (file == 0) {
+		buffer_append_decimal(out, 3 * json_get_number(args, "m"));
+		return;
+	}
 	struct file_id id = sim_file_id(file);
 	stores_add(server, file);
 	file_value_write(out, SLICE("made"), &id);
@@ -294,6 +320,15 @@ __typeof__(request_mentions_ready) __real_request_mentions_ready, __wrap_request
 __typeof__(file_records_propose) __real_file_records_propose, __wrap_file_records_propose;
 __typeof__(file_mention_next) __real_file_mention_next, __wrap_file_mention_next;
 __typeof__(catalog_file_release_put) __real_catalog_file_release_put, __wrap_catalog_file_release_put;
+__typeof__(step_key_compute) __real_step_key_compute, __wrap_step_key_compute;
+
+bool __wrap_step_key_compute(const struct step_key_input *input, struct step_key *ret_key)
+{
+	struct step_key_input changed = *input;
+	if (sim_planted == PLANT_KEY_WITHOUT_ARGUMENTS && slice_is(input->process->name, "Triple"))
+		changed.args = SLICE("{\"m\":1}");
+	return __real_step_key_compute(&changed, ret_key);
+}
 
 bool __wrap_request_mentions_ready(const struct request *request, const struct command *command)
 {

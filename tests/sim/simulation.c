@@ -64,7 +64,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",
 	"socket-believed", "probe-small", "one-way-ignored", "no-redial", "no-relay", "relay-kept",
 	"verdict-kept", "one-task-suffices", "recovery-endless", "undo-skipped", "crash-unwatched", "secret-retried",
-	"key-before-file", "upload-unrecorded", "spaces-hide-file", "other-files-released",
+	"key-before-file", "upload-unrecorded", "spaces-hide-file", "other-files-released", "key-without-arguments",
 	"step-priority-lost", "turn-kept", "hold-ignored", "placed-uncounted", "rate-forgotten", "process-pause-ignored",
 	"loss-uses-retry", "id-shared",
 };

@@ -148,6 +148,7 @@ enum sim_plant {
 	PLANT_UPLOAD_UNRECORDED,  /* the leader confirms a node's report of its files without recording it */
 	PLANT_SPACES_HIDE_FILE,   /* only compact JSON refers to a file */
 	PLANT_OTHER_FILES_RELEASED, /* a release also drops the files of another instance */
+	PLANT_KEY_WITHOUT_ARGUMENTS, /* a call reuses the result of other arguments */
 	/* Found by --steps. */
 	PLANT_FIRST_OF_STEPS,
 	PLANT_STEP_PRIORITY_LOST = PLANT_FIRST_OF_STEPS, /* the scheduler is not told the priority of a step's instance */

@@ -60,6 +60,7 @@ struct context {
 	struct slice last_json;       /* of try_json */
 	struct reply last_reply;      /* of try_send */
 	struct parts *parts;          /* see parts.h; NULL: each write is a request of its own */
+	const struct definition *dry_workflow; /* of a dry run: the cluster does not have it, and gets none of its files */
 };
 
 struct command_line {

@@ -15,7 +15,7 @@ static const char tables_sql[] =
 	"SELECT name, EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE name = 'instance') FROM sqlite_schema AS s"
 	" WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT IN ('kv_change', 'file', 'private_file', 'unit',"
 	" 'pi_history', 'session', 'allocation', 'definition_reference', 'stored_file', 'file_owner',"
-	" 'pi_usage', 'incomplete_task') ORDER BY name";
+	" 'pi_usage', 'step_result', 'incomplete_task') ORDER BY name";
 
 /* The first columns of a searched row say whose it is. */
 enum { ROW_INSTANCE, ROW_OWNER, ROW_INTERMEDIATE, ROW_REST };

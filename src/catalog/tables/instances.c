@@ -179,7 +179,7 @@ static int change_instance(struct catalog *catalog, enum statement_id id, uint64
 
 static int delete_instance(struct catalog *catalog, uint64_t id, int *rows)
 {
-	static const enum statement_id parts[] = {STATEMENT_REQUESTS_DELETE,
+	static const enum statement_id parts[] = {STATEMENT_STEP_RESULTS_DELETE, STATEMENT_REQUESTS_DELETE,
 	                                          STATEMENT_CALLS_DELETE, STATEMENT_HISTORY_DELETE, STATEMENT_SIGNALS_DELETE,
 	                                          STATEMENT_STREAMS_DELETE, STATEMENT_CHUNKS_DELETE, STATEMENT_WRITERS_DELETE,
 	                                          STATEMENT_FILE_OWNERS_DELETE, STATEMENT_USAGE_DELETE,

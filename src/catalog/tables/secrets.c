@@ -15,7 +15,12 @@ int catalog_secret_put(struct catalog *catalog, struct catalog_secret *row)
 	row->version = found == 1 ? column_number(statement, 0) + 1 : 1;
 	row->created_ms = found == 1 ? (msec)column_number(statement, 1) : row->updated_ms;
 	statement_end(statement);
-	return found < 0 ? found : STATEMENT_RUN(catalog, STATEMENT_SECRET_PUT, ROW_VALUES(SECRET_COLUMNS));
+	return found < 0 ? found : catalog_secret_write(catalog, row);
+}
+
+int catalog_secret_write(struct catalog *catalog, const struct catalog_secret *row)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_SECRET_PUT, ROW_VALUES(SECRET_COLUMNS));
 }
 
 int catalog_secret_delete(struct catalog *catalog, struct slice name)

@@ -17,6 +17,7 @@ struct catalog_secret { ROW_MEMBERS(SECRET_COLUMNS) };
 
 /* Creates or replaces a secret. It sets the row's `version` and `created_ms`. */
 int catalog_secret_put(struct catalog *catalog, struct catalog_secret *row);
+int catalog_secret_write(struct catalog *catalog, const struct catalog_secret *row); /* as it is */
 int catalog_secret_delete(struct catalog *catalog, struct slice name);
 /* Calls `each` for every secret, in the order of their names. */
 int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const struct catalog_secret *row),

@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/jobs/service_settings.h"
 #include "coordinator/state/owners.h"
@@ -144,6 +145,7 @@ int register_unit(struct machine *machine, const struct command *command, struct
 	}
 	if (code != 0 || ret_answer->code != 0)
 		return code;
+	reuse_warn_of_retention(machine, ret_registration, ret_diagnostics);
 	code = versions_restore_files(machine, command, ret_registration);
 	if (code == 0)
 		code = names_restore(machine, ret_registration);

@@ -94,6 +94,8 @@ struct call {
 	bool cleanup;                     /* a function has marked it so; not stored, and only the leader acts on it */
 	bool dirty;
 	bool offered;                     /* it is ready, and this leader has taken it up, so it stays in memory */
+	bool looked_up;                   /* this node has found no result to reuse; not stored, like the next two */
+	uint64_t secrets_attempt, secrets_hash; /* see reuse_note_dispatch */
 	size_t bytes;                     /* as counted in its instance */
 	struct call_entry entry;
 	struct job_wait *job_wait;        /* see instances/process_facts.h */
@@ -137,6 +139,9 @@ struct running {
 	struct text *traceparent; /* this and the next are read when they are first needed; see requests.c */
 	uint32_t open_requests;
 	bool knows_traceparent, knows_requests;
+	bool knows_reuse;
+	bool has_no_keys;        /* it certainly has no row in step_result */
+	struct text *reuse;      /* see reuse_options_of */
 	struct text *queue;      /* NULL: none */
 	enum phase phase;
 	msec due_ms;             /* the end of its delay; 0: it has none */
@@ -201,6 +206,7 @@ enum effect_kind {
 	EFFECT_GROWN,          /* its history has grown up to `seq` */
 	EFFECT_CHUNKS,         /* one of its streams has grown */
 	EFFECT_RESULTS_APPLIED, /* the results command of the instance is through */
+	EFFECT_HIT_APPLIED,    /* the call has taken the result of another one, or has refused it */
 	EFFECT_SESSION_CLOSED,
 	EFFECT_TIMERS_CHANGED,
 	EFFECT_REGISTERED,     /* definitions have been added */

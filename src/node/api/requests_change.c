@@ -1,4 +1,5 @@
 #include "node/api/access.h"
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/owners.h"
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
@@ -151,6 +152,7 @@ static bool check_registration(const struct request *request, const struct comma
 		const Clusterd__Wire__Register *body = request->message->register_;
 		schedules_warn(node->machine, &registration, body->run_jobs || body->plan, &diagnostics);
 		rates_warn(node->machine, &registration, &diagnostics);
+		reuse_warn_of_retention(node->machine, &registration, &diagnostics);
 		code = check_notice_names(request, &registration, &error);
 		if (code == 0)
 			code = node_check_zones(node, &registration, &error);

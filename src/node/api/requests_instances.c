@@ -1,6 +1,7 @@
 /* Requests that start and control workflow instances. Values are checked here, on the leader, before a command is
  * proposed, so the state machine only sees valid ones. */
 #include "node/api/access.h"
+#include "coordinator/state/instances/reuse.h"
 #include "node/api/handlers.h"
 #include "node/api/scope_rules.h"
 
@@ -113,9 +114,19 @@ static void propose_with_options(const struct request *request, const struct def
 	command->start.debounce_max = (msec)(body->debounce_max_ms != 0 ? body->debounce_max_ms
 	                                                                : DEBOUNCES_BY_DEFAULT * body->debounce_ms);
 	node_calls_start_warning(request->node, workflow, warning);
+	struct buffer reuse = BUFFER_EMPTY;
+	struct error error;
+	int code = reuse_options_write(machine_registry(request->node->machine), workflow,
+	                               (struct reuse_request){body->resume, body->no_cache, body->rerun}, &reuse,
+	                               warning, &error);
+	command->start.reuse = buffer_slice(&reuse);
 	if (versions_current(request->node) >= FEATURE_ARGUMENT_WARNINGS)
 		command->start.warning = buffer_slice(warning);
-	request_propose(request, command);
+	if (code == 0)
+		request_propose(request, command);
+	else
+		request_refuse(request, code, "%s", error.text);
+	buffer_finish(&reuse);
 }
 
 static void propose_start(const struct request *request, const struct definition *workflow)
@@ -291,6 +302,8 @@ static bool check_stored_options(const struct request *request)
 	else
 		return (body->labels[0] == '\0' || request_supported(request, FEATURE_LABELS, "a label")) &&
 		       (!body->release_files || request_supported(request, FEATURE_STORED_FILES, "releasing files")) &&
+		       (!start_has_reuse_options(body) ||
+		        request_supported(request, FEATURE_REUSE, "reusing results")) &&
 		       (body->deadline_ms == 0 || request_supported(request, FEATURE_DEADLINES, "a deadline"));
 	return false;
 }

@@ -65,6 +65,8 @@ void node_calls_finish(struct node *node)
 	}
 	while (calls->unrecorded != NULL)
 		unrecorded_remove(node, calls->unrecorded);
+	lookups_clear(node);
+	calls->admissions.count = 0;
 	calls->assigned_count = 0;
 }
 
@@ -133,7 +135,7 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	rates_load(node, call);
 	struct code_affinity affinity = code_affinity_of(call);
 	struct build_route route = builds_route(node, call);
-	bool paused = route.held || call_is_paused(node->machine, call) || stops_hold(node, call);
+	bool paused = lookups_hold(node, call) || route.held || call_is_paused(node->machine, call) || stops_hold(node, call);
 	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
 	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
 	                                call_is_of_notice(call),  crashes_company(call), ticket,      deferred_earlier_wait(node, call)};
@@ -176,7 +178,7 @@ void node_calls_review(struct node *node, const struct call *call)
 	if (!process_is_scheduled(&call->process->settings))
 		dispatch_regroup(dispatch, id.instance, id.ref, route.build);
 	dispatch_pause(dispatch, node->host->clock.now(node->context), id.instance, id.ref,
-	               route.held || call_is_paused(node->machine, call) || stops_hold(node, call));
+	               lookups_hold(node, call) || route.held || call_is_paused(node->machine, call) || stops_hold(node, call));
 	if (stops_hold(node, call))
 		backlog_exempt(node, call);
 }
@@ -194,8 +196,12 @@ void node_calls_pause_changed(struct node *node, uint64_t instance)
 void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
 {
 	const struct call *call = machine_call(node->machine, instance, ref);
-	if (call == NULL || call->state != CALL_READY || call->process->settings.job != NULL)
+	if (call == NULL || call->state != CALL_READY)
 		return;
+	if (call->process->settings.job != NULL) {
+		lookups_offer_job(node, call);
+		return;
+	}
 	machine_set_offered(node->machine, call, false);
 	backlog_admit(node, call);
 }
@@ -291,6 +297,8 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 	if (process->settings.secrets.count > 0) {
 		secrets_bundle(node, process->settings.secrets, &secrets);
 		order.secrets = buffer_slice(&secrets);
+		if (!is_trial)
+			reuse_note_dispatch(node->machine, call, assignment->call.attempt);
 	}
 	if (spot->site->own)
 		runner_order(node, &order);
@@ -317,12 +325,14 @@ void node_calls_pump(struct node *node)
 	long long until = node->host->clock.now_us(node->context) + FILL_STRETCH_US;
 	backlog_begin_turn(node);
 	backlog_fill(node, until);
+	lookups_run(node, until);
 	while (may_dispatch(node) && dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment)) {
 		if (assignment.place == calls->admissions.place)
 			admissions_add(node, assignment.call);
 		else
 			hand_out(node, &assignment);
 		backlog_fill(node, until);
+		lookups_run(node, until);
 	}
 	admissions_propose(node);
 	machine_trim(node->machine);
@@ -330,7 +340,8 @@ void node_calls_pump(struct node *node)
 
 msec node_calls_next_start(const struct node *node)
 {
-	if (build_checks_are_due(node) || adoptions_are_due(node) || (node->ready && node->calls->builds.reroute))
+	if (build_checks_are_due(node) || adoptions_are_due(node) || (node->ready && node->calls->builds.reroute) ||
+	    lookups_are_due(node) || (node->ready && node->calls->admissions.count > 0))
 		return 0;
 	return may_dispatch(node) ? dispatch_next_start(node->calls->dispatch) : MSEC_NEVER;
 }
@@ -562,6 +573,9 @@ static void propose_results(struct node *node, uint64_t instance, const struct r
 			.value = text_slice(returned[i].value),
 			.metadata = returned[i].metadata != NULL ? text_slice(returned[i].metadata) : SLICE(""),
 			.usage = returned[i].usage,
+			.reused_instance = returned[i].reused_instance,
+			.reused_ref = returned[i].reused_ref,
+			.secrets_hash = returned[i].secrets_hash,
 		};
 	}
 	struct command command = {.kind = COMMAND_RESULTS};

@@ -136,6 +136,9 @@ void sites_review_drain(struct node *node, uint64_t member);
 /* Writes "steps", "steps_known" and "only_here" of a member's holdings. */
 void sites_write_steps(const struct node *node, uint64_t member, struct json_writer *json);
 
+/* lookups.c */
+void calls_hit_applied(struct node *node, uint64_t instance, uint32_t ref);
+
 /* file_gate.c */
 /* Something that waits until files are on a majority of the voters. */
 struct file_wait {

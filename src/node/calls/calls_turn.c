@@ -86,6 +86,7 @@ void calls_create(struct node *node, const struct node_config *config)
 	runner_definitions(node);
 	sites_init(node);
 	admissions_init(node);
+	lookups_clear(node);
 }
 
 void calls_destroy(struct node *node)

@@ -173,6 +173,10 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		buffer_append_string(message, "the cluster is paused (setting paused)");
 		return "paused";
 	}
+	if (!for_queue && lookups_have(node, call)) {
+		buffer_append_string(message, "looking for a result to reuse, and checking its files");
+		return "dispatching";
+	}
 	bool lacks_worker = obstacle == OBSTACLE_NO_PLACE ||
 	                    (!for_queue && trial_is_open(node, call->owner->id, TRIAL_REF_MOVE));
 	const char *build = lacks_worker ? builds_explain(node, call, message) : NULL;

@@ -199,6 +199,7 @@ void files_add_result(struct node *node, const struct call *call, struct returne
 	struct file_ids files = {0};
 	struct report *report;
 	bool has_returned = take_returned->outcome == OUTCOME_RETURNED;
+	take_returned->secrets_hash = call->secrets_attempt == id.attempt ? call->secrets_hash : 0;
 	if (has_returned)
 		file_ids_add_values(&files, call->process->result_files, text_slice(take_returned->value));
 	file_ids_add_mentions(&files, text_slice(take_returned->value));

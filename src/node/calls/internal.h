@@ -7,6 +7,7 @@
 #include "node/calls/backlog.h"
 #include "node/calls/builds.h"
 #include "node/calls/calls.h"
+#include "node/calls/lookups.h"
 #include "node/cluster/cluster.h"
 #include "node/replication/replication.h"
 #include "node/calls/runner.h"
@@ -36,6 +37,7 @@ struct calls {
 	struct dispatch *dispatch;
 	struct backlog backlog;
 	struct admissions admissions;
+	struct lookups lookups;
 	struct sites sites;
 	struct stops stops;
 	struct calls_builds builds;

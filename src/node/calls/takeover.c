@@ -15,6 +15,9 @@ struct scan {
 static void take_over(struct node *node, const struct running *running)
 {
 	for (const struct call *call = running->calls; call != NULL; call = call->next) {
+		if (call->kind == INSTANCE_CALL_PROCESS && call->process->settings.job != NULL &&
+		    call->state == CALL_READY)
+			lookups_offer_job(node, call);
 		if (call->kind != INSTANCE_CALL_PROCESS || call->process->settings.job != NULL ||
 		    admissions_adopt(node, call))
 			continue;

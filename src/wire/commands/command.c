@@ -53,6 +53,7 @@ static void encode_start(struct encoder *encoder, const struct command *command)
 	message->debounce_max_ms = (uint64_t)command->start.debounce_max;
 	message->many = command->start.many;
 	message->release_files = command->start.release_files;
+	message->reuse = to_bytes(command->start.reuse);
 	encoder->entry.start = message;
 }
 
@@ -390,6 +391,7 @@ static void decode_start(const Clusterd__Log__Start *message, struct command *co
 	command->start.debounce_max = (msec)message->debounce_max_ms;
 	command->start.many = message->many;
 	command->start.release_files = message->release_files;
+	command->start.reuse = to_slice(message->reuse);
 }
 
 static void decode_signal(const Clusterd__Log__Signal *message, struct command *command)

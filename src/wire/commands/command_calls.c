@@ -10,7 +10,7 @@
 static bool is_plain(const struct command_returned *returned)
 {
 	return returned->ref != 0 && returned->final && !returned->failed && returned->cause == 0 &&
-	       returned->metadata.size == 0;
+	       returned->metadata.size == 0 && returned->reused_instance == 0 && returned->secrets_hash == 0;
 }
 
 Clusterd__Log__Results *command_results_encode(const struct command *command, struct arena *arena)
@@ -42,6 +42,9 @@ Clusterd__Log__Results *command_results_encode(const struct command *command, st
 		to->metadata = to_bytes(from->metadata);
 		to->cpu_ms = from->usage.cpu_ms;
 		to->peak_memory = from->usage.peak_memory;
+		to->reused_instance = from->reused_instance;
+		to->reused_ref = from->reused_ref;
+		to->secrets_hash = from->secrets_hash;
 	}
 	return message;
 }
@@ -101,6 +104,9 @@ int command_results_decode(const Clusterd__Log__Results *message, struct arena *
 			.value = to_slice(from->value),
 			.metadata = to_slice(from->metadata),
 			.usage = {from->cpu_ms, from->peak_memory},
+			.reused_instance = from->reused_instance,
+			.reused_ref = from->reused_ref,
+			.secrets_hash = from->secrets_hash,
 		};
 	}
 	command->kind = COMMAND_RESULTS;

@@ -289,6 +289,7 @@ static void check_together(const struct setting_context *context)
 	job_check_workflow(context);
 	job_check_overlap(context);
 	job_hash_tasks(context);
+	job_note_key_settings(context);
 	job_check_image(context);
 	settings_check_gpus(context, &job->resources);
 }

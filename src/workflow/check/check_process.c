@@ -378,6 +378,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "memory", .apply = process_memory, .since = FEATURE_STEP_RESOURCES},
 	{SCALAR_RULE(process_settings, gpus, INTEGER, 0, RESOURCE_IDS_MAX), .since = FEATURE_STEP_RESOURCES},
 	{.name = "resources", .apply = process_resources, .since = FEATURE_STEP_RESOURCES},
+	{.name = "cache", .apply = process_cache, .since = FEATURE_REUSE},
 };
 const size_t process_rule_count = sizeof process_rules / sizeof process_rules[0];
 
@@ -404,5 +405,6 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 	process_check_isolation(&context);
 	process_check_secrets(&context);
 	process_check_resources(&context);
+	process_check_cache(&context);
 	give_warnings(&context);
 }

@@ -109,6 +109,11 @@ void process_memory(struct setting_context *context, const struct syntax_setting
 void process_resources(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_resources(const struct setting_context *context); /* after all settings */
 
+/* check_cache.c */
+void process_cache(struct setting_context *context, const struct syntax_setting *setting);
+void process_check_cache(const struct setting_context *context);   /* after all settings */
+void job_note_key_settings(const struct setting_context *context); /* after all settings */
+
 /* check_word.c */
 /* Compiles a value of kind SYNTAX_VALUE_EXPR. False after an error. */
 bool setting_expression(const struct setting_context *context, const struct syntax_value *value,

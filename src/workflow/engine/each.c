@@ -72,7 +72,7 @@ void each_begin(struct instance *instance, struct frame *frame, const struct ter
 	struct task *task = task_create(instance, frame, term);
 	struct each *each = state_alloc(instance, sizeof *each);
 	const uint32_t *operands = &frame->program->operands[term->first];
-	uint32_t limit = operands[1];
+	uint32_t limit = instance->limits.each_window != EACH_WINDOW_ALL ? operands[1] : 0;
 	task->each = each;
 	each->task = task;
 	each->window = limit != 0 && limit < instance->limits.each_window ? limit : instance->limits.each_window;

@@ -25,7 +25,7 @@ static struct instance_limits limits_filled(const struct instance_limits *limits
 	if (filled.value_size == 0)
 		filled.value_size = VALUE_SIZE_DEFAULT;
 	if (filled.state_size == 0)
-		filled.state_size = STATE_SIZE_DEFAULT;
+		filled.state_size = (size_t)STATE_SIZE_DEFAULT * (filled.each_window == EACH_WINDOW_ALL ? 16 : 1);
 	return filled;
 }
 

@@ -71,6 +71,9 @@ enum instance_state {
 	INSTANCE_CANCELLED, /* instance_cancel is complete */
 };
 
+/* As `each_window`, for a dry run: all elements begin at once, whatever limit the `each` has, and the state may be larger. */
+#define EACH_WINDOW_ALL UINT32_MAX
+
 /* 0 stands for the default. Part of what makes steps the same: an instance is rebuilt under the limits it was made with. */
 struct instance_limits {
 	uint32_t reductions;  /* of one step; default 100,000. Taking JSON apart counts one more for each KiB scanned */
@@ -150,6 +153,7 @@ void instance_print_open(const struct instance *instance, struct buffer *out);
 bool instance_describe_call(const struct instance *instance, uint32_t ref, const struct call_options **ret_options,
                             enum instance_stop_kind *ret_stop);
 const char *instance_call_purpose(const struct instance *instance, uint32_t ref); /* as in instance_call */
+bool instance_call_has_undo(const struct instance *instance, uint32_t ref);
 bool instance_call_open(const struct instance *instance, uint32_t ref);
 uint32_t instance_open_count(const struct instance *instance);
 /* The result as JSON; one reference, the caller's. Only when COMPLETED. */

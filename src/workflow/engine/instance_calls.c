@@ -381,6 +381,12 @@ const char *instance_call_purpose(const struct instance *instance, uint32_t ref)
 	return task != NULL ? purpose_of(task) : NULL;
 }
 
+bool instance_call_has_undo(const struct instance *instance, uint32_t ref)
+{
+	const struct task *task = calls_find(instance, ref);
+	return task != NULL && is_undoable(task);
+}
+
 bool instance_handles_failure(const struct instance *instance, uint32_t ref)
 {
 	const struct task *task = calls_find(instance, ref);

@@ -123,7 +123,8 @@ static void drop_results(struct sequencer *sequencer, struct sequence *sequence)
 
 void sequencer_add(struct sequencer *sequencer, uint64_t instance, const struct returned *take_returned)
 {
-	struct result_key key = {instance, take_returned->attempt, take_returned->ref};
+	struct result_key key = {instance, take_returned->reused_instance != 0 ? UINT64_MAX : take_returned->attempt,
+	                         take_returned->ref};
 	struct returned returned = *take_returned;
 	struct result *result;
 	take_back(sequencer);

@@ -26,6 +26,12 @@ struct text *instance_timer_result(const struct instance *instance, uint32_t ref
 	return result;
 }
 
+bool instance_timer_is_clock(const struct instance *instance, uint32_t ref)
+{
+	const struct term *term = calls_find(instance, ref)->term;
+	return term->kind == TERM_SLEEP && term->index == SLEEP_CLOCK;
+}
+
 const struct definition *timers_adopt(struct instance *instance, const struct definition *called, uint32_t version)
 {
 	const struct definition *found = called;

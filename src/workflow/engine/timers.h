@@ -7,5 +7,6 @@
 /* What to post for an open INSTANCE_CALL_SLEEP that is due: null for `sleep`, the time at which it was opened for
  * now(), and the newest usable version for W@latest. One reference, the caller's. */
 struct text *instance_timer_result(const struct instance *instance, uint32_t ref, msec called_ms);
+bool instance_timer_is_clock(const struct instance *instance, uint32_t ref); /* it is that of now() */
 
 #endif

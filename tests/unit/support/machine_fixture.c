@@ -170,6 +170,7 @@ static void print_effect(struct machine_fixture *fixture, const struct effect *e
 	case EFFECT_GROWN:
 	case EFFECT_CHUNKS:
 	case EFFECT_RESULTS_APPLIED:
+	case EFFECT_HIT_APPLIED:
 	case EFFECT_SESSION_CLOSED:
 	case EFFECT_TIMERS_CHANGED:
 	case EFFECT_REGISTERED:

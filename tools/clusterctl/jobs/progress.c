@@ -49,6 +49,8 @@ static void draw_process(struct screen *screen, const long long *counts, const c
 		if (total > 1)
 			fprintf(stderr, " (%lld of %lld done)", done, total);
 	}
+	if (counts[5] > 0)
+		fprintf(stderr, ", %lld reused", counts[5]);
 	if (counts[3] > 0)
 		fprintf(stderr, ", %lld waiting to retry", counts[3]);
 	if (counts[4] > 0)
@@ -67,10 +69,10 @@ static void draw(struct context *context, struct screen *screen, uint64_t id)
 	screen->lines++;
 	JSON_EACH (row, reply.payload) {
 		struct buffer process = BUFFER_EMPTY;
-		long long counts[5];
+		long long counts[6];
 		if (screen->lines >= LINES_MAX)
 			break;
-		for (size_t i = 0; i < 5; i++)
+		for (size_t i = 0; i < 6; i++)
 			counts[i] = json_number(json_at(row, i + 1));
 		draw_process(screen, counts, json_text(json_at(row, 0), &process));
 		buffer_finish(&process);

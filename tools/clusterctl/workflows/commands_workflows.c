@@ -44,6 +44,9 @@
 	{"--label", NULL, "NAME=VALUE", "a label by which it can be found; repeat it for several"}, \
 	{"--deadline", NULL, "DURATION", "cancel it if it takes longer than DURATION"}, \
 	{"--release-files", NULL, NULL, "release its intermediate files when it completes"}, \
+	{"--resume", NULL, NULL, "reuse earlier results of steps that take and return files"}, \
+	{"--rerun", NULL, "PROCESS", "reuse no result of this process; repeat it for several"}, \
+	{"--no-cache", NULL, NULL, "reuse no result"}, \
 	{"--at", NULL, "TIME", "do not begin before TIME, such as 2026-03-01T14:30:00Z"}, \
 	{"--delay", NULL, "DURATION", "do not begin before DURATION has passed, such as 90s"}, \
 	{"--reuse-key", NULL, NULL, "start a new workflow if the one with --key has finished or is cleaning up"}, \
@@ -70,6 +73,7 @@ static const struct command_line commands[] = {
 				{"--key", NULL, "KEY", "idempotency key: the workflow starts only once for this key"},
 				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
 				{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"},
+				{"--dry-run", NULL, NULL, "only say which steps would be reused, and which would run"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
 				SHEET_FLAG,

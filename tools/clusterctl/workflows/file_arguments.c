@@ -5,6 +5,7 @@
 #include "ask.h"
 #include "files.h"
 #include "pack/pack.h"
+#include "workflow/types/type_json.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -18,11 +19,28 @@ static struct slice shape_in(struct slice object, const char *name, struct arena
 	return json_kind(shape) != JSON_NULL ? slice_of(arena_string(arena, shape)) : SLICE("");
 }
 
+static struct slice describe_locally(struct context *context, const struct definition *workflow)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_object(&json, NULL);
+	json_write_raw(&json, "arguments", workflow->argument_files);
+	type_json_write_parameters(&json, "parameters", workflow);
+	json_end_object(&json);
+	struct slice kept = slice_of(arena_string(&context->arena, buffer_slice(&text)));
+	buffer_finish(&text);
+	return kept;
+}
+
 int try_describe(struct context *context, Clusterd__Wire__InspectProcess *what, struct arena *arena,
                  struct slice *ret_json)
 {
 	Clusterd__Wire__Inspect inspect = CLUSTERD__WIRE__INSPECT__INIT;
 	struct reply reply;
+	if (context->dry_workflow != NULL) {
+		*ret_json = describe_locally(context, context->dry_workflow);
+		return 0;
+	}
 	*ret_json = SLICE("");
 	what->files = true;
 	inspect.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
@@ -59,7 +77,7 @@ static int upload_path(struct context *context, const char *path, struct buffer 
 	const char *slash = strrchr(path, '/');
 	struct slice name = slice_of(slash != NULL ? slash + 1 : path);
 	pack_warn_of_file(context, path);
-	int code = upload_file(context, path, false, &file);
+	int code = upload_file(context, path, context->dry_workflow != NULL, &file);
 	if (code == 0)
 		file_value_write_mode(out, name, &file,
 		                      stat(path, &status) == 0 && S_ISREG(status.st_mode) ? status.st_mode

@@ -1,6 +1,7 @@
 #include "registration.h"
 
 #include "ask.h"
+#include "dry_run.h"
 #include "parts.h"
 #include "files.h"
 
@@ -429,6 +430,23 @@ static int register_paths(struct context *context, const char *const *paths, siz
 	return code;
 }
 
+int local_unit_read(struct context *context, const char *path, struct local_unit *unit)
+{
+	struct parcel parcel;
+	parcel_init(&parcel, context, 1, REGISTRATION_CHECK);
+	int code = add_source(&parcel, path, &context->error);
+	if (code == 0)
+		code = add_attachments(&parcel, &context->error);
+	size_t count = parcel.message.n_attachments;
+	*unit = (struct local_unit){parcel.sources[0], mem_array(count + 1, sizeof *unit->attachments), count, parcel.arena};
+	for (size_t i = 0; i < count; i++) {
+		const Clusterd__Wire__Attachment *from = parcel.message.attachments[i];
+		unit->attachments[i] = (struct attachment){
+			slice_of(from->path), slice_of(from->hash), {(const char *)from->content.data, from->content.len}};
+	}
+	return code;
+}
+
 int register_files(struct context *context, const char *const *paths, int count, enum registration_mode mode,
                    struct buffer *ret_json)
 {
@@ -546,8 +564,10 @@ int run_job_check(struct context *context, const struct arguments *arguments)
 }
 
 /* The workflow that `run` means: the one that was named, the only one, or Main. NULL: said why not. */
-static char *choose_workflow(struct slice json, const char *named)
+char *choose_workflow(struct slice json, const struct arguments *arguments)
 {
+	const char *named = flag_value(arguments, "--process");
+	const char *done = flag_given(arguments, "--dry-run") ? "" : "; its processes were registered";
 	struct buffer list = BUFFER_EMPTY;
 	char *chosen = NULL;
 	bool main_found = false;
@@ -572,7 +592,7 @@ static char *choose_workflow(struct slice json, const char *named)
 	}
 	if (chosen == NULL && count == 0)
 		fprintf(stderr, "clusterctl: the file has no workflow%s\n",
-		        has_job ? "; to run its jobs, use `clusterctl job run FILE`" : "; its processes were registered");
+		        has_job ? "; to run its jobs, use `clusterctl job run FILE`" : done);
 	else if (chosen == NULL)
 		fprintf(stderr, "clusterctl: the file has several workflows (%s): choose one with -p\n", buffer_string(&list));
 	buffer_finish(&list);
@@ -586,12 +606,14 @@ int run_run(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
+	if (flag_given(arguments, "--dry-run"))
+		return run_dry(context, arguments);
 	if (register_files(context, arguments->values, 1, REGISTRATION_ONLY, &json) != 0) {
 		buffer_finish(&json);
 		return report(context);
 	}
 	print_warnings(buffer_slice(&json));
-	char *workflow = choose_workflow(buffer_slice(&json), flag_value(arguments, "--process"));
+	char *workflow = choose_workflow(buffer_slice(&json), arguments);
 	buffer_finish(&json);
 	if (workflow == NULL)
 		return EXIT_USAGE;

@@ -3,6 +3,7 @@
 #define CLUSTERCTL_WORKFLOWS_REGISTRATION_H
 
 #include "pack/pack.h"
+#include "workflow/registry.h"
 
 /* Each member may be NULL. The first two are for a text whose path is in the working directory. */
 struct project_files {
@@ -22,6 +23,16 @@ int register_project(struct context *context, const char *path, struct slice tex
 /* Sends the files of `apply`. The attachments of each are relative to its own directory. */
 int register_applied(struct context *context, const char *const *paths, size_t count,
                      Clusterd__Wire__ProjectChange *change, struct buffer *ret_json);
+/* A file with its attachments, as a registration would have them. The caller frees the list and the arena. */
+struct local_unit {
+	struct source_file source;
+	struct attachment *attachments;
+	size_t attachment_count;
+	struct arena arena;
+};
+int local_unit_read(struct context *context, const char *path, struct local_unit *unit); /* It uploads nothing. */
+/* The workflow that `run` means, in the response to a registration. Free it. NULL after printing an error. */
+char *choose_workflow(struct slice json, const struct arguments *arguments);
 /* Whether all servers are new enough for a feature of workflow/version.h. Returns 1, 0, or an ERR_ code. */
 int cluster_has_feature(struct context *context, int feature);
 

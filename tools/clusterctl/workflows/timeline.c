@@ -3,6 +3,7 @@
 #include "timeline.h"
 
 #include "ask.h"
+#include "registration.h"
 
 #include "base/memory.h"
 #include "queries/instance_statements.h"
@@ -145,6 +146,25 @@ struct timeline_call *timeline_find(const struct timeline *timeline, uint64_t re
 			high = middle;
 	}
 	return low < timeline->count && timeline->calls[low].ref == ref ? &timeline->calls[low] : NULL;
+}
+
+static void take_source(void *timeline, uint64_t ref, struct json_iterator *cells)
+{
+	struct timeline_call *call = timeline_find(timeline, ref);
+	if (call == NULL)
+		return;
+	call->source_instance = (uint64_t)next_number(cells);
+	call->source_ref = (uint32_t)next_number(cells);
+}
+
+int timeline_add_sources(struct context *context, struct timeline *timeline)
+{
+	char sql[200];
+	int known = cluster_has_feature(context, FEATURE_REUSE);
+	if (known <= 0)
+		return known < 0 ? report(context) : 0;
+	snprintf(sql, sizeof sql, SQL_TIMELINE_SOURCES, (unsigned long long)timeline->id);
+	return read_pages(timeline_source_of(context), sql, "ref", take_source, timeline);
 }
 
 /* Only the leader knows the reasons. If it cannot be asked, the rest is still worth showing. */

@@ -20,6 +20,8 @@ struct timeline_call {
 	bool lacks_room; /* `waiting` has the reasons of the scheduler */
 	uint32_t cause;  /* the call whose end led to this one; 0: none */
 	bool critical;
+	uint64_t source_instance; /* of a reused result; see timeline_add_sources */
+	uint32_t source_ref;
 };
 
 struct timeline {
@@ -54,6 +56,7 @@ int timeline_load(struct timeline_source source, uint64_t id, enum timeline_valu
 bool ask_reasons(struct context *context, uint64_t id, struct reply *ret_reply);
 /* Fills in `reason` and `waiting` of an unfinished instance and its calls. */
 void timeline_add_reasons(struct context *context, struct timeline *timeline);
+int timeline_add_sources(struct context *context, struct timeline *timeline);
 /* Marks the chain of calls that determined when the instance ended. */
 int timeline_mark_critical_path(struct timeline_source source, struct timeline *timeline);
 void timeline_finish(struct timeline *timeline);

@@ -1,6 +1,7 @@
 /* The commands that start a workflow and control it while it runs: start, wait, signal, pause, resume, cancel,
  * terminate, retry, fork and delete. */
 #include "ask.h"
+#include "dry_run.h"
 #include "files.h"
 #include "parse_time.h"
 #include "sheet_arguments.h"
@@ -148,44 +149,67 @@ uint64_t started_id(const Clusterd__Wire__Started *started)
 	return started->instance;
 }
 
+static int read_result_options(struct context *context, const struct arguments *arguments, Clusterd__Wire__Start *body)
+{
+	struct buffer names = BUFFER_EMPTY;
+	FLAG_EACH (rerun, arguments, "--rerun")
+		buffer_format(&names, "%s,", rerun->value);
+	body->rerun = arena_string(&context->arena, buffer_slice(&names));
+	buffer_finish(&names);
+	body->resume = flag_given(arguments, "--resume");
+	body->no_cache = flag_given(arguments, "--no-cache");
+	body->release_files = flag_given(arguments, "--release-files");
+	if (!utf8_is_text(slice_of(body->rerun)))
+		return error_set(&context->error, ERR_INVALID, "--rerun is not UTF-8 text");
+	if (body->release_files)
+		return check_file_records(context, "--release-files");
+	return start_has_reuse_options(body) ? check_file_records(context, "reusing results") : 0;
+}
+
+int prepare_start(struct context *context, const char *name, const struct arguments *arguments,
+                  Clusterd__Wire__Start *body, struct slice *ret_payload)
+{
+	struct buffer json = BUFFER_EMPTY;
+	struct buffer labels = BUFFER_EMPTY;
+	char *process = NULL;
+	int code = read_start_options(arguments, body, &json, &context->error);
+	if (code == 0)
+		code = read_waiting_options(arguments, body, &context->error);
+	if (code == 0)
+		code = read_signal_options(arguments, body, &context->error);
+	if (code == 0)
+		code = read_labels(arguments, &labels, &context->error);
+	if (code == 0)
+		code = read_result_options(context, arguments, body);
+	body->labels = arena_string(&context->arena, buffer_slice(&labels));
+	if (code == 0)
+		code = parse_version(name, &process, &body->version, &context->error);
+	if (code == 0) {
+		body->process = arena_string(&context->arena, slice_of(process));
+		code = add_sheets(context, arguments, body, &json);
+	}
+	*ret_payload = (struct slice){arena_string(&context->arena, buffer_slice(&json)), json.size};
+	if (code == 0)
+		code = upload_arguments(context, process, body->version, &context->arena, &body->words, body->n_words,
+		                        json.size != 0 ? ret_payload : NULL);
+	mem_free(process);
+	buffer_finish(&labels);
+	buffer_finish(&json);
+	return code;
+}
+
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Start body = CLUSTERD__WIRE__START__INIT;
-	struct buffer json = BUFFER_EMPTY;
-	struct arena uploaded = {0};
-	struct buffer labels = BUFFER_EMPTY;
+	struct slice payload;
 	struct reply reply;
-	char *process = NULL;
-	int code = read_start_options(arguments, &body, &json, &context->error);
-	if (code == 0)
-		code = read_waiting_options(arguments, &body, &context->error);
-	if (code == 0)
-		code = read_signal_options(arguments, &body, &context->error);
-	if (code == 0)
-		code = read_labels(arguments, &labels, &context->error);
-	body.release_files = flag_given(arguments, "--release-files");
-	if (code == 0 && body.release_files)
-		code = check_file_records(context, "--release-files");
-	body.labels = unconst(buffer_string(&labels));
-	if (code == 0)
-		code = parse_version(name, &process, &body.version, &context->error);
-	body.process = process;
-	if (code == 0)
-		code = add_sheets(context, arguments, &body, &json);
-	struct slice payload = json.size != 0 ? buffer_slice(&json) : SLICE("");
-	if (code == 0)
-		code = upload_arguments(context, process, body.version, &uploaded, &body.words, body.n_words,
-		                        json.size != 0 ? &payload : NULL);
+	int code = prepare_start(context, name, arguments, &body, &payload);
 	start_attach(&request, &body);
 	const char *each = each_path(arguments);
 	if (code == 0)
 		code = each != NULL ? start_each(context, &body, each)
 		                    : client_ask(context->client, &request, payload, &reply, &context->error);
-	mem_free(process);
-	arena_finish(&uploaded);
-	buffer_finish(&labels);
-	buffer_finish(&json);
 	if (code != 0 || each != NULL)
 		return code;
 	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)

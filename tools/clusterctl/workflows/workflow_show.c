@@ -120,6 +120,12 @@ static void print_json(struct timeline *timeline, struct slice signals, struct s
 		timeline_write_time(&json, "started_ms", call->started_ms);
 		json_write_string(&json, "reason", call->reason);
 		json_write_string(&json, "waiting", call->waiting);
+		if (call->source_instance != 0) {
+			json_begin_object(&json, "reused_from");
+			json_write_uint(&json, "instance", call->source_instance);
+			json_write_uint(&json, "ref", call->source_ref);
+			json_end_object(&json);
+		}
 		json_end_object(&json);
 	}
 	json_end_array(&json);
@@ -211,6 +217,9 @@ static void write_name(struct json_writer *json, const struct timeline_call *cal
 
 static void write_row(struct json_writer *json, const struct timeline *timeline, const struct timeline_call *call)
 {
+	char source[80];
+	snprintf(source, sizeof source, "reused from workflow %" PRIu64 ", call %u", call->source_instance,
+	         call->source_ref);
 	json_begin_array(json, NULL);
 	json_write_uint(json, NULL, call->ref);
 	write_name(json, call);
@@ -218,7 +227,7 @@ static void write_row(struct json_writer *json, const struct timeline *timeline,
 	json_write_uint(json, NULL, call->attempts);
 	json_write_int(json, NULL, timeline_call_end(timeline, call) - call->called_ms);
 	timeline_write_bar(json, timeline, call);
-	json_write_string(json, NULL, call->waiting);
+	json_write_string(json, NULL, call->source_instance != 0 ? source : call->waiting);
 	write_short_value(json, call->args);
 	write_short_value(json,
 	                  call->result != NULL && strcmp(call->state, "failed") != 0 ? call->result : call->error);
@@ -306,6 +315,8 @@ int show_instance(struct context *context, uint64_t id, bool all, bool with_usag
 		code = code_details_load(context, id, &details);
 	if (code == 0)
 		code = ask_signals(context, id, &signals);
+	if (code == 0)
+		code = timeline_add_sources(context, &timeline);
 	if (code == 0 && (with_usage || context->form != OUTPUT_TABLE))
 		code = usage_load(context, &timeline, &usage);
 	if (code != 0) {

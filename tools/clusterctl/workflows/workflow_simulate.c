@@ -1,5 +1,6 @@
 /* `workflow simulate`: runs a workflow in virtual time on a temporary catalog, and prints its timeline. */
 #include "timeline.h"
+#include "dry_run.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -102,38 +103,45 @@ static int print_outcome(struct query_reader *reader, const struct simulation_ou
 	return code;
 }
 
-static int simulate_in(struct context *context, const char *directory, const struct simulation_options *options,
-                       enum timeline_format format)
+struct simulation_request {
+	const struct simulation_options *options;
+	enum timeline_format format;
+};
+
+static int simulate(struct context *context, struct catalog *catalog, const char *path, const void *data)
 {
-	struct catalog *catalog = NULL;
+	const struct simulation_request *request = data;
 	struct query_reader *reader = NULL;
 	struct simulation_outcome outcome = {0};
 	struct buffer diagnostics = BUFFER_EMPTY;
-	char *path = mem_format("%s/catalog.db", directory);
-	int code = catalog_open(path, NULL, &catalog, &context->error);
-	if (code == 0)
-		code = simulation_run(catalog, options, &outcome, &diagnostics, &context->error);
+	int code = simulation_run(catalog, request->options, &outcome, &diagnostics, &context->error);
 	fputs(buffer_string(&diagnostics), stderr);
 	if (code == 0)
 		code = query_reader_open(path, &reader, &context->error);
-	int exit_code = code == 0 ? print_outcome(reader, &outcome, format) : report(context);
+	int exit_code = code == 0 ? print_outcome(reader, &outcome, request->format) : report(context);
 	if (reader != NULL)
 		query_reader_close(reader);
-	if (catalog != NULL)
-		catalog_close(catalog);
 	buffer_finish(&diagnostics);
-	mem_free(path);
 	return exit_code;
 }
 
-static int simulate(struct context *context, const struct simulation_options *options, enum timeline_format format)
+int with_scratch_catalog(struct context *context,
+                         int (*work)(struct context *context, struct catalog *catalog, const char *path,
+                                     const void *data),
+                         const void *data)
 {
 	const char *parent = getenv("TMPDIR");
 	char *directory = mem_format("%s/clusterd-simulation.XXXXXX",
 	                             parent != NULL && parent[0] != '\0' ? parent : "/tmp");
 	int code = EXIT_FAILED;
 	if (mkdtemp(directory) != NULL) {
-		code = simulate_in(context, directory, options, format);
+		struct catalog *catalog = NULL;
+		char *path = mem_format("%s/catalog.db", directory);
+		code = catalog_open(path, NULL, &catalog, &context->error) == 0 ? work(context, catalog, path, data)
+		                                                                : report(context);
+		if (catalog != NULL)
+			catalog_close(catalog);
+		mem_free(path);
 		file_remove_tree(directory);
 	} else {
 		print_error("cannot create %s: %s; set TMPDIR to a writable directory", directory, strerror(errno));
@@ -158,7 +166,7 @@ int run_workflow_simulate(struct context *context, const struct arguments *argum
 		const struct source_file file = {slice_of(arguments->values[0]), buffer_slice(&text)};
 		options.files = &file;
 		options.file_count = 1;
-		code = simulate(context, &options, format);
+		code = with_scratch_catalog(context, simulate, &(struct simulation_request){&options, format});
 	}
 	buffer_finish(&text);
 	mem_free(rules);

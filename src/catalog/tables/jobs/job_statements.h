@@ -10,12 +10,14 @@
 #include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/upload_statements.h"
 #include "catalog/tables/jobs/verdicts.h"
+#include "catalog/tables/step_results.h"
 
 /* clang-format off */
 #define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
 #define JOB_STATEMENTS(X) \
 	BUILD_STATEMENTS(X) \
 	CALL_USAGE_STATEMENTS(X) \
+	STEP_RESULT_STATEMENTS(X) \
 	INCOMPLETE_TASK_STATEMENTS(X) \
 	PART_STATEMENTS(X) \
 	PROJECT_STATEMENTS(X) \

@@ -9,6 +9,7 @@
 struct stored_secret {
 	struct text *name;
 	struct text *envelope;
+	struct secret_version version;
 	UT_hash_handle hh;
 };
 
@@ -29,12 +30,13 @@ static void forget(struct machine *machine, struct stored_secret *secret)
 	mem_free(secret);
 }
 
-static void remember(struct machine *machine, struct slice name, struct slice envelope)
+static void remember(struct machine *machine, struct slice name, struct slice envelope, struct secret_version version)
 {
 	struct stored_secret *secret = mem_zero(sizeof *secret);
 	forget(machine, find(machine, name));
 	secret->name = text_create(name);
 	secret->envelope = text_create(envelope);
+	secret->version = version;
 	HASH_ADD_KEYPTR(hh, machine->secrets, secret->name->data, name.size, secret);
 }
 
@@ -42,6 +44,12 @@ struct slice machine_secret(const struct machine *machine, struct slice name)
 {
 	const struct stored_secret *secret = find(machine, name);
 	return secret != NULL ? text_slice(secret->envelope) : SLICE("");
+}
+
+struct secret_version machine_secret_version(const struct machine *machine, struct slice name)
+{
+	const struct stored_secret *secret = find(machine, name);
+	return secret != NULL ? secret->version : (struct secret_version){0};
 }
 
 struct slice machine_next_secret(const struct machine *machine, struct slice name)
@@ -60,7 +68,8 @@ size_t machine_secret_count(const struct machine *machine)
 
 static void load_row(void *context, const struct catalog_secret *row)
 {
-	remember(context, row->name, row->envelope);
+	remember(context, row->name, row->envelope,
+	         (struct secret_version){row->version, row->created_ms, row->updated_ms});
 }
 
 int secrets_load(struct machine *machine, struct error *error)
@@ -84,9 +93,10 @@ static int put(struct machine *machine, struct slice name, struct slice envelope
 		                           USER_SECRETS_MAX);
 		return 0;
 	}
-	remember(machine, name, envelope);
 	struct catalog_secret row = {.name = name, .updated_ms = machine->now, .envelope = envelope};
-	return catalog_secret_put(machine->catalog, &row);
+	int code = catalog_secret_put(machine->catalog, &row);
+	load_row(machine, &row);
+	return code;
 }
 
 static int delete_secret(struct machine *machine, struct slice name, struct answer *ret_answer)
@@ -112,6 +122,6 @@ int apply_secrets(struct machine *machine, const struct command *command, struct
 	int replaced = catalog_envelope_replace(machine->catalog, command->secret.table, name, command->secret.previous,
 	                                        command->secret.envelope);
 	if (replaced == 1 && slice_is(command->secret.table, "secret"))
-		remember(machine, name, command->secret.envelope);
+		remember(machine, name, command->secret.envelope, machine_secret_version(machine, name));
 	return replaced < 0 ? replaced : 0;
 }

@@ -7,6 +7,11 @@
 /* The envelope of a secret, valid until the next command; empty if there is no such secret. It is read from memory, so
  * that dispatching never waits for a commit of the catalog. */
 struct slice machine_secret(const struct machine *machine, struct slice name);
+struct secret_version {
+	uint64_t number;
+	msec created_ms, updated_ms;
+};
+struct secret_version machine_secret_version(const struct machine *machine, struct slice name); /* zeros: none */
 /* The name of the secret after this one, or with an empty name of the first; empty at the end. */
 struct slice machine_next_secret(const struct machine *machine, struct slice name);
 size_t machine_secret_count(const struct machine *machine); /* without those of the ingress */

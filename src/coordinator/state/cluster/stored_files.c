@@ -2,6 +2,7 @@
  * anything: each server finds out by itself what is no longer referred to (catalog/tables/file_references.h). */
 #include "coordinator/state/cluster/stored_files.h"
 
+#include "catalog/tables/step_results.h"
 #include "coordinator/state/instances/internal.h"
 
 #include <inttypes.h>
@@ -64,8 +65,10 @@ int release_files(struct machine *machine, uint64_t instance, struct answer *ret
 	int code = catalog_instance_read(machine->catalog, instance, &row);
 	if (code != 0)
 		return code == ERR_NOT_FOUND ? refuse_finished(machine, instance, ret_answer) : code;
-	if (slice_is(row.state, "completed"))
-		return catalog_file_release_put(machine->catalog, instance);
+	if (slice_is(row.state, "completed")) {
+		code = catalog_file_release_put(machine->catalog, instance);
+		return code != 0 ? code : catalog_step_results_release(machine->catalog, instance);
+	}
 	*ret_answer = answer_error(
 		ERR_CONFLICT, "workflow %" PRIu64 " is %.*s, and only the files of a completed one can be released%s",
 		instance, SLICE_ARGS(row.state), row.finished_ms != 0 ? "; delete it instead" : "");

@@ -4,6 +4,7 @@
  * thus never changed from within its own change, and a deep tree of children needs no deep recursion. */
 #include "coordinator/state/functions/code_internal.h"
 
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/labels.h"
 #include "base/memory.h"
@@ -169,6 +170,7 @@ static int start_child(struct machine *machine, struct call *call, const struct 
 		.queue = command->queue,
 		.labels = command->labels,
 		.deadline = command->deadline,
+		.reuse = reuse_options_of(machine, call->owner),
 		.priority = command->priority != 0 ? command->priority : call->owner->priority,
 		.due_ms = command->ms > 0 ? machine->now + command->ms : 0,
 	};

@@ -3,6 +3,7 @@
  * can catch. */
 #include "coordinator/state/functions/code_internal.h"
 
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json.h"
 #include "base/json_writer.h"
@@ -210,7 +211,10 @@ static int begin_call(struct machine *machine, struct call *call, const struct c
 	}
 	keep_args(machine, call, call->process != NULL ? buffer_slice(&args) : command->value);
 	buffer_finish(&args);
-	return call->process != NULL ? call_ready(machine, call) : operation_refuse(machine, call, &why);
+	if (call->process == NULL)
+		return operation_refuse(machine, call, &why);
+	int code = reuse_note_cleanup(machine, call);
+	return code != 0 ? code : call_ready(machine, call);
 }
 
 /* --- sleeps and signals --- */

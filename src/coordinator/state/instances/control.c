@@ -7,6 +7,7 @@
 
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json_writer.h"
 #include "catalog/tables/control.h"
@@ -40,7 +41,9 @@ static int set_paused(struct machine *machine, struct running *running, bool pau
 		code = history(machine, running->id, paused ? "paused" : "resumed", 0, SLICE("{}"));
 	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
 		call->entry.ready_ms = machine->now;
-		if (call->state == CALL_READY && call_has_job(call) && !paused)
+		if (call->state == CALL_READY && call_has_job(call) && !paused && reuse_is_wanted(machine, call))
+			effect_add(machine, EFFECT_CALL_READY, running->id)->ref = call->ref;
+		else if (call->state == CALL_READY && call_has_job(call) && !paused)
 			code = job_call_begin(machine, call);
 		else if (call->state == CALL_RUNNING && call_has_job(call))
 			code = job_call_pause_changed(machine, call);
@@ -173,6 +176,12 @@ static int compare_stored_options(struct machine *machine, const struct command 
 		code = catalog_deadline_read(machine->catalog, answer->number, &deadline);
 	if (code == 0 && (!has_labels || deadline.duration != command->start.deadline))
 		warn_of_other_option(machine, command->start.key, has_labels ? "deadline" : "label", answer);
+	if (code == 0 && answer->text == NULL && command->start.reuse.size != 0) {
+		buffer_clear(&machine->scratch);
+		code = catalog_reuse_options(machine->catalog, answer->number, &machine->scratch);
+		if (!slice_equal(buffer_slice(&machine->scratch), command->start.reuse))
+			warn_of_other_option(machine, command->start.key, "choice about reusing results", answer);
+	}
 	if (code != 0 || answer->text != NULL || !command->start.release_files)
 		return code;
 	int releases = catalog_has_file_release(machine->catalog, answer->number);

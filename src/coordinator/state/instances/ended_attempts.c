@@ -44,7 +44,7 @@ void ended_attempts_begin(struct machine *machine, const struct command *results
 	ended_attempts_clear(&machine->ended_attempts);
 	for (size_t i = 0; i < results->results.count; i++) {
 		const struct command_returned *returned = &results->results.returned[i];
-		if (ref_is_activation(returned->ref))
+		if (ref_is_activation(returned->ref) || returned->reused_instance != 0)
 			continue;
 		const struct call closed = {.ref = returned->ref, .key = {results->results.instance, returned->ref}};
 		const struct call *call = machine_call(machine, results->results.instance, returned->ref);

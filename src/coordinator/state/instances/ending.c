@@ -3,6 +3,7 @@
 #include "coordinator/state/cluster/problems.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json.h"
 #include "base/memory.h"
@@ -260,6 +261,8 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	effect->elapsed = machine->now - running->started_ms;
 	effect->result = take_result;
 	effect->error = take_error;
+	if (code == 0 && !running->has_no_keys && slice_is(row.state, "completed"))
+		code = reuse_instance_completed(machine, running);
 	bool leaves_work = false;
 	if (code == 0 && running->queue != NULL)
 		code = find_work(machine, running, &leaves_work);

@@ -1,6 +1,7 @@
 /* Applies the command that forks an instance. fork.h describes the design. */
 #include "coordinator/state/instances/fork.h"
 
+#include "catalog/tables/step_results.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/utf8.h"
 #include "catalog/tables/forks.h"
@@ -254,6 +255,8 @@ int fork_write_call(struct fork *fork, const struct running *running, struct cat
 		row.attempt = 0;
 	}
 	int code = files_give(fork->machine, running->id, running->workflow->name, row.result);
+	if (code == 0 && reused)
+		code = catalog_step_result_copy(fork->machine->catalog, fork->origin.id, row.ref, running->id, row.ref);
 	return code != 0 ? code : catalog_call_put(fork->machine->catalog, &row);
 }
 
@@ -341,6 +344,7 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 	int code = insert(fork, args, &running);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
+	running->knows_reuse = running->has_no_keys = false; /* Both follow from its origin. */
 	*fork->answer = (struct answer){.number = running->id, .text = join_warnings(fork, running->id, warning)};
 	if (fork->from == 0)
 		return code_catalog_error(machine, running_begin_or_wait(machine, running), error);

@@ -139,6 +139,7 @@ void running_destroy(struct machine *machine, struct running *running)
 	text_release(running->error);
 	text_release(running->queue);
 	text_release(running->traceparent);
+	text_release(running->reuse);
 	mem_free(running);
 }
 

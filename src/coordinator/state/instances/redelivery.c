@@ -28,6 +28,8 @@ void redelivery_describe(const struct command *start, struct buffer *out)
 		json_write_int(&json, "deadline_ms", start->start.deadline);
 	if (start->start.release_files)
 		json_write_int(&json, "release_files", 1);
+	if (start->start.reuse.size != 0)
+		json_write_raw(&json, "reuse", start->start.reuse);
 	json_write_raw(&json, "args", start->start.args);
 	json_end_object(&json);
 }
@@ -76,6 +78,7 @@ static struct command start_of(struct arena *arena, const struct catalog_request
 	                  .signal_value = value},
 	};
 	json_member(row->start, SLICE("labels"), &command.start.labels);
+	json_member(row->start, SLICE("reuse"), &command.start.reuse);
 	json_member(row->start, SLICE("args"), &command.start.args);
 	return command;
 }

@@ -2,6 +2,7 @@
 
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/usage.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/step_jobs.h"
@@ -40,7 +41,7 @@ int call_ready(struct machine *machine, struct call *call)
 	if (code != 0)
 		return code;
 	call_became_ready(machine, call);
-	if (call->process->settings.job != NULL && !call->owner->paused)
+	if (call->process->settings.job != NULL && !call->owner->paused && !reuse_is_wanted(machine, call))
 		return job_call_begin(machine, call);
 	call->state = CALL_READY;
 	call->due_ms = 0;
@@ -353,6 +354,8 @@ static bool failure_counts(const struct call *call, const struct command_returne
 
 static int take_returned(struct machine *machine, struct running *running, const struct command_returned *returned)
 {
+	if (returned->reused_instance != 0)
+		return reuse_take_hit(machine, running, returned);
 	struct call *call = machine_call(machine, running->id, returned->ref);
 	call_over(machine, running->id, returned->ref, returned->attempt);
 	if (call == NULL || call->state >= CALL_DONE || call->kind != INSTANCE_CALL_PROCESS)
@@ -372,7 +375,8 @@ static int take_returned(struct machine *machine, struct running *running, const
 		effect->attempt = call->attempt;
 	}
 	running->pending = true;
-	return call_return(machine, call, text_create(returned->value), returned->metadata);
+	int code = step_has_keys(call->process) ? reuse_record(machine, call, returned) : 0;
+	return code != 0 ? code : call_return(machine, call, text_create(returned->value), returned->metadata);
 }
 
 /* A run whose worker could not reach it in a replay has not been attempted. Nor has a step that it could not decode. */
@@ -442,8 +446,13 @@ int apply_results(struct machine *machine, const struct command *command, struct
 	effect_add(machine, EFFECT_RESULTS_APPLIED, id);
 	ended_attempts_begin(machine, command);
 	if (running == NULL) {
-		for (size_t i = 0; i < command->results.count; i++)
-			call_over(machine, id, command->results.returned[i].ref, command->results.returned[i].attempt);
+		for (size_t i = 0; i < command->results.count; i++) {
+			const struct command_returned *returned = &command->results.returned[i];
+			if (returned->reused_instance != 0)
+				effect_add(machine, EFFECT_HIT_APPLIED, id)->ref = returned->ref;
+			else
+				call_over(machine, id, returned->ref, returned->attempt);
+		}
 		return 0;
 	}
 	code = catalog_failed(machine, usage_record_results(machine, command), error);

@@ -184,6 +184,8 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	running->priority = origin->priority;
 	running->queue = origin->queue.size != 0 ? text_create(origin->queue) : NULL;
 	running->due_ms = origin->due_ms;
+	running->reuse = origin->reuse.size != 0 ? text_create(origin->reuse) : NULL;
+	running->knows_reuse = running->has_no_keys = true;
 	buffer_clear(&machine->scratch);
 	limits_print(&running->limits, running->renewed, &machine->scratch);
 	const struct catalog_instance row = {
@@ -225,6 +227,10 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	if (origin->releases_files) {
 		machine->detail.size--;
 		buffer_append_string(&machine->detail, ",\"release_files\":true}");
+	}
+	if (origin->reuse.size != 0) {
+		machine->detail.size--;
+		buffer_format(&machine->detail, ",\"reuse\":%.*s}", SLICE_ARGS(origin->reuse));
 	}
 	return history(machine, running->id, "start", 0,
 	               requests_begin(machine, running, origin->traceparent, &machine->detail));
@@ -293,6 +299,7 @@ static int start_new(struct machine *machine, const struct command *command, uin
 		.labels = command->start.labels,
 		.deadline = command->start.deadline,
 		.releases_files = command->start.release_files,
+		.reuse = command->start.reuse,
 		.due_ms = command->start.delay != 0 ? machine->now + command->start.delay : command->start.at,
 	};
 	if (command->start.debounce != 0)

@@ -17,6 +17,7 @@ struct instance_origin {
 	struct slice labels;      /* empty, or accepted by labels_check */
 	msec deadline;            /* a duration; 0: none */
 	bool releases_files;      /* when it completes; since FEATURE_STORED_FILES */
+	struct slice reuse;       /* the options of reuse.h; empty: none */
 	const struct instance_limits
 		*limits; /* of a fork with results, which calls the newest versions; otherwise NULL */
 };

@@ -1,6 +1,7 @@
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/service_settings.h"
 #include "coordinator/state/jobs/step_jobs.h"
@@ -25,6 +26,7 @@ struct job_news {
 	struct call_key of;
 	uint64_t attempt;
 	uint64_t first; /* not 0: the job of a step with resources began with this attempt; see step_jobs.h */
+	msec submitted_ms;
 	enum news_kind kind;
 	enum failure_cause cause;
 	bool final;
@@ -38,6 +40,7 @@ static struct job_news *news_add(struct machine *machine, const struct job *job,
 	news->of = job->call.of;
 	news->attempt = job_is_step(job) ? job->call.ended_attempt : job->call.attempt;
 	news->first = job_is_step(job) ? job->call.attempt : 0;
+	news->submitted_ms = job->submitted_ms;
 	news->kind = kind;
 	if (machine->job_news_last != NULL)
 		machine->job_news_last->next = news;
@@ -223,7 +226,7 @@ static int cancel_instance(struct machine *machine, uint64_t instance, struct er
 static int settle(struct machine *machine, const struct job_news *news, struct error *error)
 {
 	struct running *running;
-	const struct command_returned returned = {
+	struct command_returned returned = {
 		.ref = (uint32_t)news->of.ref,
 		.attempt = news->attempt,
 		.failed = news->kind == NEWS_FAILED,
@@ -238,6 +241,10 @@ static int settle(struct machine *machine, const struct job_news *news, struct e
 	struct call *call = machine_call(machine, news->of.instance, returned.ref);
 	if (news->first != 0 && call == NULL)
 		return 0;
+	/* A task gets its secrets after it has been placed. */
+	if (news->kind == NEWS_RETURNED && call != NULL && step_has_keys(call->process))
+		returned.secrets_hash =
+			reuse_secrets_hash(machine, call->process, news->first != 0 ? call->started_ms : news->submitted_ms);
 	if (news->kind == NEWS_PLACED)
 		return code_catalog_error(machine, step_job_assign(machine, call, news->attempt, news->value), error);
 	if (news->first != 0)

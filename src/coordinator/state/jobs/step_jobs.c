@@ -27,10 +27,22 @@ static int create_job(struct machine *machine, struct call *call, uint64_t attem
 	                  &origin, &job);
 }
 
+/* A call with `job` is admitted only if it has waited for a look-up (node/calls/lookups.h). */
+static int begin_own_job(struct machine *machine, struct call *call)
+{
+	if (call->state != CALL_READY || call->owner->paused)
+		return 0;
+	if (call_is_unwanted(call))
+		effect_add(machine, EFFECT_FAILING, call->owner->id);
+	return job_call_begin(machine, call);
+}
+
 /* The call may have changed since the leader chose it. */
 static int admit(struct machine *machine, const struct command_assignment *admitted)
 {
 	struct call *call = machine_call(machine, admitted->instance, admitted->ref);
+	if (call != NULL && call_has_job(call))
+		return begin_own_job(machine, call);
 	bool waits = awaits_admission(machine, call);
 	if (waits && admitted->attempt > call->attempt && !call_is_paused(machine, call) && !call_is_unwanted(call))
 		return create_job(machine, call, admitted->attempt);

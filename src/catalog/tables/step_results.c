@@ -1,0 +1,82 @@
+/* See step_results.h. */
+#include "catalog/tables/step_results.h"
+
+#include "catalog/statement.h"
+
+int catalog_step_result_put(struct catalog *catalog, const struct step_result *row)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_STEP_RESULT_PUT, ROW_VALUES(STEP_RESULT_COLUMNS));
+}
+
+int catalog_step_result_copy(struct catalog *catalog, uint64_t from_instance, uint32_t from_ref, uint64_t instance,
+                             uint32_t ref)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_STEP_RESULT_COPY, sql_number(from_instance), sql_number(from_ref),
+	                     sql_number(instance), sql_number(ref));
+}
+
+int catalog_step_results_release(struct catalog *catalog, uint64_t instance)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_STEP_RESULTS_RELEASE, sql_number(instance));
+}
+
+int catalog_step_result_exists(struct catalog *catalog, uint64_t instance, uint32_t ref)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_STEP_RESULT_EXISTS, sql_number(instance), sql_number(ref));
+}
+
+static int read_row(struct catalog *catalog, sqlite3_stmt *statement, struct step_result *position)
+{
+	int found = statement_row(catalog, statement);
+	if (found == 1) {
+		ROW_READ(struct step_result, STEP_RESULT_COLUMNS);
+		row.key = position->key;
+		row.parts = SLICE("");
+		*position = row;
+	}
+	statement_end(statement);
+	return found;
+}
+
+int catalog_step_result_read(struct catalog *catalog, struct step_result *row)
+{
+	sqlite3_stmt *statement;
+	int code = STATEMENT_BIND(catalog, STATEMENT_STEP_RESULT_READ, &statement, sql_number(row->instance),
+	                          sql_number(row->ref));
+	return code != 0 ? code : read_row(catalog, statement, row);
+}
+
+int catalog_step_result_older(struct catalog *catalog, struct step_result *row)
+{
+	sqlite3_stmt *statement;
+	int code = STATEMENT_BIND(catalog, STATEMENT_STEP_RESULT_OLDER, &statement, sql_name(row->key),
+	                          sql_number(row->computed_ms), sql_number(row->source_instance),
+	                          sql_number(row->source_ref));
+	return code != 0 ? code : read_row(catalog, statement, row);
+}
+
+int catalog_step_result_next(struct catalog *catalog, struct step_result *row)
+{
+	sqlite3_stmt *statement;
+	int code = STATEMENT_BIND(catalog, STATEMENT_STEP_RESULT_NEXT, &statement, sql_name(row->key),
+	                          sql_number(row->instance), sql_number(row->ref));
+	return code != 0 ? code : read_row(catalog, statement, row);
+}
+
+int catalog_step_result_is_used(struct catalog *catalog, const struct step_result *row, uint64_t instance)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_STEP_RESULT_USED, sql_name(row->key), sql_number(row->computed_ms),
+	                         sql_number(row->source_instance), sql_number(row->source_ref), sql_number(instance));
+}
+
+int catalog_reuse_options(struct catalog *catalog, uint64_t instance, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int code = STATEMENT_BIND(catalog, STATEMENT_REUSE_OPTIONS, &statement, sql_number(instance));
+	if (code != 0)
+		return code;
+	if ((code = statement_row(catalog, statement)) == 1)
+		buffer_append_slice(out, column_text(statement, 0));
+	statement_end(statement);
+	return code < 0 ? code : 0;
+}

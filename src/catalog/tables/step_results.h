@@ -1,0 +1,80 @@
+/* The table step_result has the key (workflow/step_key.h) of each successful call that can be reused. The value is in
+ * pi_call. A call that has reused a result gets a copy of its row, so the result stays available when the instance that
+ * computed it is deleted. `computed_ms` and the source, which is the call that ran, identify a result among its copies.
+ *
+ * A row without a key is not reused: its files were released, or it marks a cleanup of a workflow function. */
+#ifndef CLUSTERD_CATALOG_STEP_RESULTS_H
+#define CLUSTERD_CATALOG_STEP_RESULTS_H
+
+#include "base/buffer.h"
+#include "base/time.h"
+#include "catalog/tables/columns.h"
+
+/* clang-format off */
+#define STEP_RESULT_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, instance, number) \
+	NEXT(uint32_t, ref, number) \
+	NEXT(struct slice, key, filled) \
+	NEXT(struct slice, parts, filled) \
+	NEXT(msec, computed_ms, number) \
+	NEXT(uint64_t, source_instance, number) \
+	NEXT(uint32_t, source_ref, number)
+
+/* A large instance loses its keys over several commands, but none may be used after the first. The table is `r`. */
+#define STEP_RESULT_IS_KEPT " NOT EXISTS (SELECT 1 FROM pi_instance WHERE id = r.instance AND (state = 'expired'" \
+	" OR (state = 'completed' AND EXISTS (SELECT 1 FROM file_release AS f WHERE f.instance = id))))"
+#define STEP_RESULT_NEWEST_FIRST " ORDER BY computed_ms DESC, source_instance DESC, source_ref DESC, instance DESC, ref DESC"
+#define STEP_RESULT_SELECT "SELECT " ROW_NAMES(STEP_RESULT_COLUMNS) " FROM step_result AS r"
+#define STEP_RESULT_STATEMENTS(X) \
+	X(STATEMENT_STEP_RESULT_PUT, "INSERT OR IGNORE INTO step_result" ROW_INSERT(STEP_RESULT_COLUMNS)) \
+	X(STATEMENT_STEP_RESULT_COPY, "INSERT OR IGNORE INTO step_result SELECT ?3, ?4, key, parts, computed_ms," \
+	  " source_instance, source_ref FROM step_result WHERE instance = ?1 AND ref = ?2") \
+	X(STATEMENT_STEP_RESULT_EXISTS, "SELECT 1 FROM step_result WHERE instance = ?1 AND ref = ?2") \
+	X(STATEMENT_STEP_RESULT_READ, STEP_RESULT_SELECT " WHERE instance = ?1 AND ref = ?2 AND key IS NOT NULL AND" \
+	  STEP_RESULT_IS_KEPT) \
+	X(STATEMENT_STEP_RESULT_OLDER, STEP_RESULT_SELECT " INDEXED BY step_result_age WHERE key = ?1" \
+	  " AND (computed_ms, source_instance, source_ref) < (?2, ?3, ?4) AND" STEP_RESULT_IS_KEPT \
+	  STEP_RESULT_NEWEST_FIRST " LIMIT 1") \
+	X(STATEMENT_STEP_RESULT_NEXT, STEP_RESULT_SELECT " INDEXED BY step_result_order" \
+	  " WHERE key = ?1 AND instance = ?2 AND ref > ?3 ORDER BY ref LIMIT 1") \
+	X(STATEMENT_STEP_RESULT_USED, "SELECT 1 FROM step_result INDEXED BY step_result_age WHERE key = ?1" \
+	  " AND computed_ms = ?2 AND source_instance = ?3 AND source_ref = ?4 AND instance = ?5") \
+	X(STATEMENT_STEP_RESULTS_RELEASE, "UPDATE step_result SET key = NULL WHERE instance = ?1 AND ref <=" \
+	  " (SELECT max(ref) FROM (SELECT ref FROM step_result WHERE instance = ?1 ORDER BY ref LIMIT 5000))") \
+	X(STATEMENT_STEP_RESULTS_TRIM, "DELETE FROM step_result AS r WHERE instance = ?1 AND ref <= ?2" \
+	  " AND NOT EXISTS (SELECT 1 FROM pi_call AS c WHERE c.instance = ?1 AND c.ref = r.ref)") \
+	X(STATEMENT_STEP_RESULTS_DELETE, "DELETE FROM step_result WHERE instance = ?1 AND ref <=" \
+	  " (SELECT max(ref) FROM (SELECT ref FROM step_result WHERE instance = ?1 ORDER BY ref LIMIT ?2))") \
+	X(STATEMENT_RANGE_STEP_RESULTS, "DELETE FROM step_result WHERE instance BETWEEN ?1 AND ?2") \
+	X(STATEMENT_REUSE_OPTIONS, "SELECT iif(EXISTS (SELECT 1 FROM instance_fork WHERE instance = ?1)," \
+	  " '{\"no_cache\":true}', detail -> '$.reuse') FROM pi_history WHERE instance = ?1 ORDER BY seq LIMIT 1")
+/* clang-format on */
+
+struct catalog;
+
+struct step_result {
+	ROW_MEMBERS(STEP_RESULT_COLUMNS)
+};
+
+/* These two do nothing if the call has a row. */
+int catalog_step_result_put(struct catalog *catalog, const struct step_result *row);
+int catalog_step_result_copy(struct catalog *catalog, uint64_t from_instance, uint32_t from_ref, uint64_t instance,
+                             uint32_t ref);
+int catalog_step_results_release(struct catalog *catalog, uint64_t instance);
+
+/* The following return 1, 0 or an ERR_ code. Those that change `row` keep its key, and do not read its parts. */
+int catalog_step_result_exists(struct catalog *catalog, uint64_t instance, uint32_t ref);
+/* Completes the row with this instance and ref, if it can be reused. */
+int catalog_step_result_read(struct catalog *catalog, struct step_result *row);
+/* Moves to the result with the same key that was computed before this one, in the newest instance that has it. */
+int catalog_step_result_older(struct catalog *catalog, struct step_result *row);
+/* Moves to the next call with the same key in the same instance. */
+int catalog_step_result_next(struct catalog *catalog, struct step_result *row);
+/* Whether the instance has this result, or a copy of it. */
+int catalog_step_result_is_used(struct catalog *catalog, const struct step_result *row, uint64_t instance);
+
+/* Appends the instance's options for reuse, if it has any (coordinator/state/instances/reuse.h). A fork exists to run steps
+ * again, so it has `no_cache`. */
+int catalog_reuse_options(struct catalog *catalog, uint64_t instance, struct buffer *out);
+
+#endif

@@ -1,0 +1,154 @@
+/* Which calls are looked up, and what a success and a hit write. See reuse.h. */
+#include "coordinator/state/instances/reuse.h"
+
+#include "base/json_reader.h"
+#include "catalog/tables/stored_files.h"
+#include "coordinator/limit_value.h"
+#include "coordinator/state/cluster/secrets.h"
+#include "coordinator/state/functions/code.h"
+#include "coordinator/state/instances/internal.h"
+#include "coordinator/state/jobs/internal.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+/* --- keys --- */
+
+uint64_t reuse_secrets_hash(const struct machine *machine, const struct definition *process, msec since)
+{
+	struct secret_uses uses = step_secrets(process);
+	struct buffer text = BUFFER_EMPTY;
+	bool has_changed = false;
+	for (uint32_t i = 0; i < uses.count; i++) {
+		struct secret_use use = uses.items[i];
+		if (slice_is(use.variable, IMAGE_SECRET_VARIABLE))
+			continue; /* The program does not get it. */
+		struct secret_version version = machine_secret_version(machine, use.name);
+		has_changed |= version.number == 0 || version.updated_ms >= since;
+		buffer_format(&text, "%.*s=%.*s %" PRIu64 " %" PRId64 "\n", SLICE_ARGS(use.variable),
+		              SLICE_ARGS(use.name), version.number, version.created_ms);
+	}
+	uint64_t hash = limit_hash(0, buffer_slice(&text)) | 1;
+	buffer_finish(&text);
+	return has_changed ? 0 : hash;
+}
+
+static bool compute_key(const struct call *call, uint64_t secrets, struct step_key *ret_key)
+{
+	const struct step_key_input input = {call->owner->workflow->name, call->process, text_slice(call->args),
+	                                     running_word_form(call->owner), secrets};
+	return step_key_compute(&input, ret_key);
+}
+
+bool reuse_key_now(const struct machine *machine, const struct call *call, struct step_key *ret_key)
+{
+	return compute_key(call, reuse_secrets_hash(machine, call->process, MSEC_NEVER), ret_key);
+}
+
+void reuse_note_dispatch(struct machine *machine, const struct call *call, uint64_t attempt)
+{
+	if (machine->version < FEATURE_REUSE || !step_has_keys(call->process))
+		return;
+	struct call *own = machine_call(machine, call->owner->id, call->ref);
+	own->secrets_attempt = attempt;
+	own->secrets_hash = reuse_secrets_hash(machine, call->process, MSEC_NEVER);
+}
+
+/* --- which calls --- */
+
+/* Only memory knows which calls of a function are cleanups, so those get a row that prevents a look-up and a key. */
+int reuse_note_cleanup(struct machine *machine, const struct call *call)
+{
+	if (machine->version < FEATURE_REUSE || !step_has_keys(call->process) || !code_call_is_cleanup(call))
+		return 0;
+	const struct step_result row = {.instance = call->owner->id,
+	                                .ref = call->ref,
+	                                .source_instance = call->owner->id,
+	                                .source_ref = call->ref};
+	return catalog_step_result_put(machine->catalog, &row);
+}
+
+static bool concerns_undo(struct machine *machine, const struct call *call)
+{
+	const struct running *running = call->owner;
+	if (running->code != NULL)
+		return catalog_step_result_exists(machine->catalog, running->id, call->ref) != 0;
+	if (!running->workflow->scoped)
+		return false;
+	/* After a limit was passed, only the servers that have loaded the instance again have its engine. */
+	return running->failing > FAILING_CALL || instance_call_has_undo(running->engine, call->ref) ||
+	       call_is_cleanup(call);
+}
+
+const char *reuse_why_not(struct machine *machine, const struct call *call)
+{
+	const struct definition *process = call->process;
+	bool has_cache = process->settings.cache != 0;
+	const char *why = has_cache ? step_why_never_reused(process) : step_why_not_resumed(process);
+	if (why != NULL)
+		return why;
+	struct slice options = reuse_options_of(machine, call->owner);
+	if (json_get_bool(options, "no_cache"))
+		return "--no-cache";
+	JSON_EACH (name, json_get(options, "rerun")) {
+		if (slice_equal((struct slice){name.data + 1, name.size - 2}, process->name))
+			return "--rerun";
+	}
+	if (!has_cache && !json_get_bool(options, "resume"))
+		return "the start has no --resume";
+	if (concerns_undo(machine, call))
+		return "it has an undo, or is an undo or cleanup";
+	if (!has_cache && step_arguments_have_location(process, text_slice(call->args)))
+		return "it gets a path or URL, and has no cache";
+	return call->attempts > call->lost + call->earlier ? "it has been attempted" : NULL;
+}
+
+/* --- successes and hits --- */
+
+/* A key that is not certainly that of the attempt is not stored. An earlier attempt may have run another version of the
+ * process, and a new leader does not know which version of a secret its predecessor has sent. */
+int reuse_record(struct machine *machine, const struct call *call, const struct command_returned *success)
+{
+	if (machine->version < FEATURE_REUSE || call->state != CALL_RUNNING ||
+	    (call->attempt != success->attempt && call->owner->renewed) || concerns_undo(machine, call))
+		return 0;
+	uint64_t secrets = success->secrets_hash != 0 ? success->secrets_hash
+	                                              : reuse_secrets_hash(machine, call->process, call->called_ms);
+	struct step_key key;
+	if (secrets == 0 || !compute_key(call, secrets, &key))
+		return 0;
+	const struct step_result row = {call->owner->id, call->ref,       slice_of(key.hash), slice_of(key.parts),
+	                                machine->now,    call->owner->id, call->ref};
+	call->owner->has_no_keys = false;
+	return catalog_step_result_put(machine->catalog, &row);
+}
+
+/* The call may have changed since the leader looked it up: an attempt of the previous leader may have turned up, or a
+ * retry may have given it another version of its process. The entry has the version in the place of an attempt. */
+int reuse_take_hit(struct machine *machine, struct running *running, const struct command_returned *hit)
+{
+	struct call *call = machine_call(machine, running->id, hit->ref);
+	struct step_result source = {.instance = hit->reused_instance, .ref = hit->reused_ref};
+	assert(machine->version >= FEATURE_REUSE);
+	effect_add(machine, EFFECT_HIT_APPLIED, running->id)->ref = hit->ref;
+	if (call == NULL || call->kind != INSTANCE_CALL_PROCESS || call->state != CALL_READY ||
+	    call->process->version != hit->attempt)
+		return 0;
+	int found = catalog_step_result_read(machine->catalog, &source);
+	if (found <= 0)
+		return found;
+	int code = catalog_step_result_copy(machine->catalog, source.instance, source.ref, running->id, call->ref);
+	if (code == 0)
+		code = history_format(machine, running->id, "reused", call->ref,
+		                      "{\"source_instance\":%" PRIu64 ",\"source_ref\":%u,\"computed_ms\":%" PRId64 "}",
+		                      source.source_instance, source.source_ref, source.computed_ms);
+	running->has_no_keys = false;
+	running->pending = true;
+	return code != 0 ? code : call_return(machine, call, text_create(hit->value), SLICE(""));
+}
+
+int reuse_instance_completed(struct machine *machine, const struct running *running)
+{
+	int releases = catalog_has_file_release(machine->catalog, running->id);
+	return releases <= 0 ? releases : catalog_step_results_release(machine->catalog, running->id);
+}

@@ -1,0 +1,154 @@
+"""Reuse on a real node: the ways to ask for it, where it is shown, and the dry run."""
+
+import json
+import os
+import pty
+import subprocess
+import unittest
+
+from file_cluster import FileTest
+from harness import CLUSTERCTL, until
+from test_code import op
+
+PROCESSES = """import File
+process Salt(file: File, note: Text = "") -> File {
+  exec = ["sh", "-c", "cat $0 /proc/sys/kernel/random/uuid >out && echo out", file]  stdout = text  retries = 0
+}
+process Join(files: [File]) -> File { exec = ["sh", "-c", "cat $@ >all && echo all", "sh", ...files]  stdout = text }
+process Size(file: File) -> Number { exec = ["stat", "-c", "%s", file] }
+process Draw() -> Text { exec = ["cat", "/proc/sys/kernel/random/uuid"]  stdout = text  cache = 1h }
+"""
+
+
+class Reuse(FileTest):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.node = cls.start("a")
+        cls.node.await_ready()
+        os.chdir(cls.root)
+        (cls.root / "processes.flow").write_text(PROCESSES)
+        assert cls.node.ctl("process", "register", "processes.flow").returncode == 0
+
+    def write(self, body, more="", result="File"):
+        self.name = self.id().split(".")[-1].title().replace("_", "")
+        self.command = ("run", f"{self.name}.flow", self.name)
+        (self.root / self.name).write_text(self.name)
+        text = f"import File\n{more}\nworkflow {self.name}(file: File) -> {result} {{ {body} }}\n"
+        (self.root / f"{self.name}.flow").write_text(text)
+
+    def last(self):
+        return self.node.sql("SELECT max(id) FROM pi_instance")[0][0]
+
+    def ran(self, *options):
+        """Runs the workflow, and returns the processes that were not reused."""
+        self.result = json.loads(self.run_ok(*self.command, *options))
+        calls = self.node.get(f"/v1/instances/{self.last()}/calls?kind=process")["items"]
+        self.assertEqual([call["attempts"] for call in calls], [int(not call["reused_from"]) for call in calls])
+        return [call["process"] for call in calls if not call["reused_from"]]
+
+    def plan(self, *options):
+        rows = self.rows(*self.command, "--dry-run", *options)
+        self.reasons = [row["reason"] for row in rows]
+        return [(row["action"], row["process"], row["calls"]) for row in rows]
+
+    def test_replicates_keep_their_places(self):
+        self.write("Join([Salt(file), Salt(file), Salt(file)])")
+        self.assertEqual(len(self.ran()), 4)
+        first, result = self.last(), self.result
+        self.assertEqual((self.ran("--resume"), self.result), ([], result))
+        self.assertIn(f"reused from workflow {first}, call 4", self.run_ok("workflow", "show", self.last()))
+        self.assertEqual(self.rows("workflow", "show", self.last())[0]["calls"][3]["reused_from"],
+                         {"instance": first, "ref": 4})
+        events = self.node.get(f"/v1/instances/{self.last()}/history?kind=reused")["items"]
+        self.assertEqual([event["detail"]["source_instance"] for event in events], [first] * 4)
+        self.assertEqual(self.ran("--resume", "--rerun", "Join"), ["Join"])
+        self.assertEqual(len(self.ran("--resume", "--rerun", "Join", "--rerun", "Salt")), 4)
+
+    def test_lost_file_is_computed_again(self):
+        self.write("Salt(file)")
+        self.ran()
+        (self.node.directory / "programs" / self.result["sha256"]).unlink()
+        self.assertEqual(self.ran("--resume"), ["Salt"])
+
+    def test_released_files_are_not_reused(self):
+        self.write("Salt(file)")
+        self.ran("--release-files")
+        self.plan("--resume")
+        self.assertEqual(self.reasons, [f"workflow {self.last()} has released its files"])
+        self.assertEqual(self.ran("--resume"), ["Salt"])
+
+    def test_cache_needs_no_option_and_a_fork_runs_again(self):
+        self.write("Draw()", result="Text")
+        self.assertEqual([self.ran(), self.ran(), self.ran("--no-cache")], [["Draw"], [], ["Draw"]])
+        fork = self.run_ok("workflow", "fork", self.last(), "--from", 1).strip()
+        self.assertNotEqual(json.loads(self.run_ok("workflow", "wait", fork)), self.result)
+
+    def test_options_without_effect_are_reported(self):
+        self.write("Size(file)", "process Long = Draw { cache = 30d }", "Number")
+        warnings = self.node.ctl(*self.command, "--resume").stderr
+        self.assertIn(f"no step of {self.name} can be resumed", warnings)
+        self.assertIn("the `cache` of Long is longer", warnings)
+        for options in ((), ("--dry-run",)):
+            self.assertIn("calls no process", self.node.ctl(*self.command, "--rerun", "Salt", *options).stderr)
+        self.ran("--key", "once")
+        self.assertIn("about reusing results", self.node.ctl(*self.command, "--key", "once", "--no-cache").stderr)
+
+    def test_progress_counts_reused_steps(self):
+        self.write('(Salt(file), signal("go") as Json)', result="File * Json")
+        self.ran("--key", "first", "--signal", "go", "--signal-value", "1")
+        reader, terminal = pty.openpty()
+        seen = bytearray()
+        command = [CLUSTERCTL, "--data-dir", self.node.directory, *self.command, "--resume"]
+        with subprocess.Popen(command, stderr=terminal) as client:
+            try:
+                until(lambda: seen.extend(os.read(reader, 4096)) or b"done, 1 reused" in seen)
+            finally:
+                client.kill()
+
+    def test_dry_run_only_reads(self):
+        self.write('Join([Salt(file), Salt(file, "/data/db"), if Size(file) > 0 { Join([file]) } else { file }])')
+        (self.root / "token").touch(0o600)
+        (self.root / "token").write_text(self.node.post("/v1/tokens", {"name": "reader", "role": "read"})["token"])
+        counts = "SELECT (SELECT count(*) FROM unit), (SELECT count(*) FROM stored_file), count(*) FROM pi_instance"
+        before = self.node.sql(counts)
+        command = [CLUSTERCTL, "--address", self.node.line("endpoint"), "--token-file", "token", *self.command]
+        self.assertIn(b"0 to reuse, 3 to run", subprocess.check_output([*command, "--resume", "--dry-run"]))
+        self.assertEqual(self.node.sql(counts), before)
+        self.ran()
+        self.assertEqual(self.plan("--resume"),
+                         [("reuse", "Salt", 1), ("run", "Salt", 1), ("run", "Size", 1), ("depends", "Join", None)])
+        self.assertEqual(self.reasons[1:3],
+                         ["it gets a path or URL, and has no cache", "it returns no file, and has no cache"])
+        self.assertEqual(self.ran("--resume"), ["Salt", "Size", "Join"])
+
+    def test_dry_run_names_what_has_changed(self):
+        self.node.ok("PUT", "/v1/secrets/word", b"first")
+        self.write("Own(file)", 'process Own = Salt { secrets = {WORD: "word"} }')
+        self.ran()
+        self.node.ok("PUT", "/v1/secrets/word", b"second")
+        self.write("Own(file)", 'process Own = Salt { secrets = {WORD: "word"}  env = {A: "1"} }')
+        self.plan("--resume")
+        self.assertEqual(self.reasons, [f"changed since workflow {self.last()}: environment, secrets"])
+
+    def test_dry_run_makes_up_no_time(self):
+        self.write("Salt(file, text(now()))")
+        self.assertEqual(self.plan("--resume"), [("depends", "Salt", 1)])
+
+    def test_function_resumes_steps_and_children_but_no_cleanup(self):
+        self.write("Salt(file)")
+        self.run_ok("process", "register", f"{self.name}.flow")
+        args = {"file": self.upload(self.node)}
+        name, outcomes = self.declare(), []
+        worker = self.worker(name)
+        for _ in range(2):
+            self.node.post(f"/v1/workflows/{name}/start?resume=true")
+            worker.turn(op("call", 1, "Salt", args=args))
+            outcomes.append(worker.turn(op("start", 2, self.name, args=args))
+                            + worker.turn(op("call", 3, "Draw", args={}, cleanup=True))
+                            + worker.turn(op("return", value=0)))
+        self.assertEqual([one == other for one, other in zip(*outcomes)], [True, True, False], outcomes)
+
+
+if __name__ == "__main__":
+    unittest.main()

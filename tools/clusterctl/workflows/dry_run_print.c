@@ -1,0 +1,103 @@
+/* Prints the steps of a dry run, each with its reason. See dry_run.h. */
+#include "dry_run.h"
+
+#include "ask.h"
+#include "show_values.h"
+
+#include <inttypes.h>
+
+static const char *const actions[] = {
+	[FORECAST_REUSE] = "reuse", [FORECAST_RUN] = "run", [FORECAST_DEPENDS] = "depends"};
+
+/* Compares the step with the newest call that had the same arguments. */
+static void explain_miss(const struct dry_run *run, const struct forecast_step *step, struct buffer *out)
+{
+	const char *found = name_map_get(&run->earlier, (struct slice){step->key.parts, KEY_PART_DIGITS});
+	struct slice earlier = slice_of(found != NULL ? found : "");
+	long long instance = json_get_number(earlier, "instance");
+	struct buffer parts = BUFFER_EMPTY;
+	if (found == NULL) {
+		buffer_append_string(out, "no result for these arguments");
+	} else if (strcmp(json_get_text(earlier, "parts", &parts), step->key.parts) != 0) {
+		buffer_format(out, "changed since workflow %lld: ", instance);
+		step_key_differences(slice_of(step->key.parts), buffer_slice(&parts), out);
+	} else if (json_get_number(earlier, "kept") == 0) {
+		buffer_format(out, "workflow %lld has released its files", instance);
+	} else {
+		buffer_append_string(out, step->process->settings.cache != 0 ? "the last result is older than its cache"
+		                                                             : "equal calls take all earlier results");
+	}
+	buffer_finish(&parts);
+}
+
+static void write_optional(struct json_writer *json, const char *key, uint64_t number)
+{
+	if (number != 0)
+		json_write_uint(json, key, number);
+	else
+		json_write_raw(json, key, SLICE("null"));
+}
+
+static void write_object(struct json_writer *json, const struct forecast_step *step, const char *reason)
+{
+	json_begin_object(json, NULL);
+	json_write_string(json, "action", actions[step->action]);
+	json_write_slice(json, "process", step->process->name);
+	write_optional(json, "calls", step->calls);
+	json_write_string(json, "reason", reason);
+	json_write_raw(json, "args", step->args != NULL ? text_slice(step->args) : SLICE("null"));
+	write_optional(json, "source_instance", step->source_instance);
+	write_optional(json, "source_ref", step->source_ref);
+	json_end_object(json);
+}
+
+static void write_row(struct json_writer *json, const struct forecast_step *step, const char *reason)
+{
+	json_begin_array(json, NULL);
+	json_write_string(json, NULL, actions[step->action]);
+	json_write_slice(json, NULL, step->process->name);
+	json_write_string(json, NULL, step->calls != 0 ? DECIMAL(step->calls) : "?");
+	json_write_string(json, NULL, reason);
+	write_short_value(json, step->args != NULL ? step->args->data : NULL);
+	json_end_array(json);
+}
+
+/* The steps that run come after the reused ones, so that a long list ends with what matters. */
+void dry_run_print(const struct dry_run *run)
+{
+	static const char *const columns[] = {"action", "process", "calls", "reason", "args", NULL};
+	enum output_form form = run->context->form;
+	struct buffer rows = BUFFER_EMPTY, reason = BUFFER_EMPTY;
+	struct json_writer json = {.out = &rows};
+	size_t totals[FORECAST_DEPENDS + 1] = {0};
+	bool is_open = false;
+	json_begin_array(&json, NULL);
+	for (enum forecast_action action = FORECAST_REUSE; action <= FORECAST_DEPENDS; action++) {
+		for (size_t i = 0; i < run->forecast.count; i++) {
+			const struct forecast_step *step = &run->forecast.steps[i];
+			if (step->action != action)
+				continue;
+			buffer_clear(&reason);
+			if (action == FORECAST_REUSE)
+				buffer_format(&reason, "from workflow %" PRIu64 ", call %u", step->source_instance,
+				              step->source_ref);
+			else if (step->reason == NULL)
+				explain_miss(run, step, &reason);
+			(form == OUTPUT_TABLE ? write_row : write_object)(
+				&json, step, step->reason != NULL ? step->reason : buffer_string(&reason));
+			totals[action] += step->calls;
+			is_open |= step->calls == 0;
+		}
+	}
+	json_end_array(&json);
+	if (form == OUTPUT_TABLE) {
+		print_rows(columns, buffer_slice(&rows));
+		printf("%zu to reuse, %zu to run, %zu%s depending on those\n", totals[FORECAST_REUSE],
+		       totals[FORECAST_RUN], totals[FORECAST_DEPENDS], is_open ? " or more" : "");
+	} else {
+		output_array(form, buffer_slice(&rows), stdout);
+	}
+	fflush(stdout);
+	buffer_finish(&reason);
+	buffer_finish(&rows);
+}
