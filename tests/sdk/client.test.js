@@ -36,6 +36,19 @@ test("a failed workflow gives its error's type, details and cause", async () => 
   await assert.rejects(client.wait(terminated), { state: "cancelled", type: "" });
 });
 
+test("the options for reuse reach the node", async () => {
+  await client.register(`
+    process Draw() -> Text { exec = ["cat", "/proc/sys/kernel/random/uuid"]  stdout = text  cache = 1h }
+    workflow Drawn() -> Text { Draw() }`);
+  const results = [];
+  for (const options of [{}, { noCache: true }, { rerun: "Draw" }, { rerun: ["Draw"] }])
+    results.push(await client.run("Drawn", {}, options));
+  assert.equal(new Set(results).size, 4);
+  const resumed = await client.start("Drawn", {}, { resume: true });
+  assert.equal(await client.wait(resumed), results.at(-1));
+  assert.match(JSON.stringify(await client.sql(`SELECT detail FROM pi_history WHERE instance = ${resumed}`)), /resume/);
+});
+
 test("a step sees the program's AsyncLocalStorage, whichever way it is called", async () => {
   const [own, tenant] = [new Worker(), new AsyncLocalStorage()];
   const look = () => tenant.getStore() ?? "none";

@@ -71,6 +71,17 @@ def client():
         yield node.client
 
 
+def test_options_for_reuse_reach_the_node(client):
+    client.register("""
+        process Draw() -> Text { exec = ["cat", "/proc/sys/kernel/random/uuid"]  stdout = text  cache = 1h }
+        workflow Drawn() -> Text { Draw() }""")
+    choices = [{}, {"no_cache": True}, {"rerun": "Draw"}, {"rerun": ["Draw"]}]
+    results = [client.run("Drawn", **options) for options in choices]
+    resumed = client.start("Drawn", resume=True)
+    assert len(set(results)) == 4 and client.wait(resumed) == results[-1]
+    assert '"resume":true' in str(client.sql(f"SELECT detail || '' FROM pi_history WHERE instance = {resumed}"))
+
+
 def test_the_set_fields_of_a_model_arrive_and_its_json_stays(client):
     patch = Patch(name='Ann" \t :')
     instance = client.start(update, patch, patch)

@@ -216,6 +216,16 @@ describe("many instances in the web UI", () => {
     await run("job", "stop", "night");
   });
 
+  it("links a reused step to its source", async () => {
+    await register(`process Once() -> () { exec = ["true"]  cache = 1h }  workflow Cached() -> () { Once() }`);
+    const source = await start("Cached", {}, {});
+    await run("workflow", "wait", `${source}`);
+    await open(`/workflows/${await start("Cached", {}, {})}?call=1`);
+    await shows(".chip", "reused");
+    await link(`#${source}, call 1`).click();
+    await page.waitForURL(new RegExp(`workflows/${source}\\?call=1$`));
+  });
+
   it("shows a backlog on the overview without counting its rows", async () => {
     await run("workflow", "terminate", "--all");
     await register(`process Unserved() -> () {}  workflow Stalls() -> () { Unserved() }

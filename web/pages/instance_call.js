@@ -76,8 +76,8 @@ const attempt = ({ attempt: number, cause, message, time_ms }) =>
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
 function render(view, { call, failures, job, child, purpose, reason }) {
   const { ref, process, version, kind, state, args, result, error, attempts, node } = call;
-  const { called_ms, started_ms, returned_ms, due_ms } = call;
-  const attempted = hasAttempts(call);
+  const { called_ms, started_ms, returned_ms, due_ms, reused_from: source } = call;
+  const attempted = hasAttempts(call) && !source;
   const traceback = state === "failed" ? JSON.parse(result)?.traceback : undefined;
   const open = returned_ms === null && state !== "cancelled";
   return [
@@ -98,6 +98,14 @@ function render(view, { call, failures, job, child, purpose, reason }) {
           : capitalize(kind),
       ],
       ["Node", node],
+      [
+        "Reused from",
+        source &&
+          ui.link(
+            href(["workflows", source.instance], { call: source.ref }),
+            `#${source.instance}, call ${source.ref}`,
+          ),
+      ],
       ["Job", job !== undefined && ui.link(href(["jobs", job]), `#${job}`)],
       ["Child", child !== undefined && ui.link(href(["workflows", child]), `#${child}`)],
       ["Attempts", attempted && attempts],
@@ -140,7 +148,7 @@ export function callPanel(view, id, ref) {
     once(
       view,
       () => optional(loadCall(id, ref, true)),
-      (call) => call && hasAttempts(call) && part("Log", stepLogs(view, id, ref)),
+      (call) => call && hasAttempts(call) && !call.reused_from && part("Log", stepLogs(view, id, ref)),
     ),
   );
 }

@@ -123,6 +123,7 @@ function callName(call) {
     purposeChip(call.purpose),
     !hasAttempts(call) && call.kind !== call.process && ui.muted(`${call.kind} `),
     ui.clip(call.process),
+    call.reused_from && h("span", { class: "chip" }, "reused"),
     call.attempts > 1 && h("span", { class: "chip waiting" }, `${call.attempts} attempts`),
   ];
 }

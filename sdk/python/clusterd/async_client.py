@@ -153,7 +153,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -162,7 +163,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -171,7 +173,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -180,7 +183,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -189,7 +193,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -198,7 +203,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> Any: ...
 
     @overload

@@ -5,7 +5,19 @@ import { encode } from "./values.js";
 
 const LABEL_NAME = /^[\w./:-]{1,64}$/;
 const LABEL_BYTES = 256;
-export const START_SETTINGS = ["version", "priority", "queue", "delayMs", "at", "labels", "deadlineMs", "releaseFiles"];
+export const START_SETTINGS = [
+  "version",
+  "priority",
+  "queue",
+  "delayMs",
+  "at",
+  "labels",
+  "deadlineMs",
+  "releaseFiles",
+  "resume",
+  "rerun",
+  "noCache",
+];
 const START_OPTIONS = ["workflow", "args", ...START_SETTINGS];
 const FILTERS = [
   "state",
@@ -48,6 +60,12 @@ export interface StartOptions {
   deadlineMs?: number;
   /** When the instance completes, drop the references of its steps to stored files. */
   releaseFiles?: boolean;
+  /** Reuse the earlier results of `.flow` processes that take a file and return one. */
+  resume?: boolean;
+  /** The names of processes whose results are not reused. */
+  rerun?: string | readonly string[];
+  /** Reuse no result, even of a process with `cache`. */
+  noCache?: boolean;
   /** Begin when no start with this key has come for this long, with the arguments of the last one. */
   debounceMs?: number;
   /** But at most this long after the first one. The default is ten times `debounceMs`. */
@@ -204,6 +222,9 @@ export function startQuery(options: StartOptions): Query {
     labels: labelsParameter(labels),
     deadline,
     release_files: options.releaseFiles ? "true" : undefined,
+    resume: options.resume ? "true" : undefined,
+    rerun: [options.rerun ?? []].flat().join(",") || undefined,
+    no_cache: options.noCache ? "true" : undefined,
     debounce: optionalDuration("debounceMs", options.debounceMs),
     debounce_max: optionalDuration("debounceMaxMs", options.debounceMaxMs),
   };

@@ -57,7 +57,8 @@ def prepare_start(
     workflow: Any, values: Sequence[Any], *, named: Arguments | None = None, key: str = "", version: int | None = None,
     priority: int | None = None, queue: str | None = None, delay: Seconds | None = None,
     at: datetime.datetime | None = None, labels: Mapping[str, str] | None = None, deadline: Seconds | None = None,
-    debounce: Seconds | None = None, debounce_max: Seconds | None = None, release_files: bool = False, **unknown: Any,
+    debounce: Seconds | None = None, debounce_max: Seconds | None = None, release_files: bool = False,
+    resume: bool = False, rerun: str | Sequence[str] = (), no_cache: bool = False, **unknown: Any,
 ) -> tuple[Target, dict[str, Any]]:
     """Also returns the query parameters that all routes which start an instance take."""
     for name in unknown:
@@ -69,6 +70,8 @@ def prepare_start(
         "at": None if at is None else timestamp(at),
         "labels": encode(checked_labels(labels)) if labels else None,
         "release_files": "true" if release_files else None,
+        "resume": "true" if resume else None, "no_cache": "true" if no_cache else None,
+        "rerun": (rerun if isinstance(rerun, str) else ",".join(rerun)) or None,
         **{name: duration(length) for name, length in lengths.items() if length is not None},
     }
 
@@ -84,7 +87,8 @@ class Starting(Generic[R]):
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> R: ...
 
     @overload
@@ -93,7 +97,8 @@ class Starting(Generic[R]):
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> R: ...
 
     @overload
@@ -102,7 +107,8 @@ class Starting(Generic[R]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> R: ...
 
     @overload
@@ -111,7 +117,8 @@ class Starting(Generic[R]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> R: ...
 
     @overload
@@ -120,7 +127,8 @@ class Starting(Generic[R]):
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> R: ...
 
     @overload
@@ -129,7 +137,8 @@ class Starting(Generic[R]):
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> R: ...
 
     @overload
@@ -158,6 +167,9 @@ class Starting(Generic[R]):
             debounce: Begin when no start with this key has come for this long, with the arguments of the last one.
             debounce_max: But at most this long after the first one. Default: ten times `debounce`.
             release_files: When the instance completes, drop the references of its steps to stored files.
+            resume: Reuse the earlier results of `.flow` processes that take a file and return one.
+            rerun: The names of processes whose results are not reused.
+            no_cache: Reuse no result, even of a process with `cache`.
 
         Returns:
             The id of the new instance, or of the one that has the key.
@@ -273,7 +285,8 @@ class Starts(Base, Starting[int]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -282,7 +295,8 @@ class Starts(Base, Starting[int]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -291,7 +305,8 @@ class Starts(Base, Starting[int]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -300,7 +315,8 @@ class Starts(Base, Starting[int]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -309,7 +325,8 @@ class Starts(Base, Starting[int]):
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
         signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> T: ...
 
     @overload
@@ -318,7 +335,8 @@ class Starts(Base, Starting[int]):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...
+        debounce_max: Seconds | None = ..., release_files: bool = ...,
+        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
     ) -> Any: ...
 
     @overload
