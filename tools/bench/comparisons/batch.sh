@@ -46,6 +46,32 @@ measure_batch() { # array|chains clusterd|hyperqueue|snakemake
 	echo "$((steps * 1000 / ms)) $ms ${cpu:+$((($(servers_cpu_us) - cpu) / steps))}"
 }
 
+# Runs chains whose results all exist. Snakemake's files are only created, so it has no metadata to read, which favors it.
+measure_resumed() { # clusterd|snakemake STEPS
+	local count=$(($2 / 3)) started stage ms
+	write_batch_flows
+	if [ "$1" = clusterd ]; then
+		sed -i 's/  cpu = 1$//' chains.flow
+		use_build build
+		start_node
+		{ ctl setting set value_max 8388608 && ctl run chains.flow first "$count"; } >log 2>&1 || fail "$(tail -n 1 log)"
+	else
+		for stage in 0 1 2; do seq -f "%.0f.stage$stage" 0 $((count - 1)) | xargs touch; done
+	fi
+	sync -f .
+	started=$(now_ms)
+	case $1 in
+	clusterd) ctl run chains.flow first "$count" --resume ;;
+	snakemake) XDG_CACHE_HOME=$PWD run_batch_snakemake chains "$count" ;;
+	esac >log 2>&1 || fail "$(tail -n 1 log)"
+	ms=$(($(now_ms) - started))
+	case $1 in
+	clusterd) [ "$(sql 'SELECT count(*) FROM reused_call')" = "$2" ] ;;
+	snakemake) [ -z "$(find . -maxdepth 1 -name '*.stage?' -size +0)" ] ;;
+	esac || fail "some steps have run"
+	echo "$(($2 * 1000 / ms)) $ms"
+}
+
 # One instance for each step. A service has reserved the node's CPUs, so all of them wait.
 measure_waiting_steps() {
 	use_build build
@@ -74,3 +100,9 @@ plan_hyperqueue() {
 
 plan_snakemake() { needs snakemake "pip install snakemake" snakemake && plan_batch_against Snakemake; }
 plan_waiting() { ratio "Peak MiB with $batch_waiting steps that wait for a CPU" memory waiting_steps ""; }
+
+plan_resume() {
+	needs resume "pip install snakemake" snakemake || return 0
+	ratio "Snakemake: ms to resume 3000 finished steps" latency "resumed clusterd 3000" "resumed snakemake 3000"
+	ratio "ms to resume 30000 steps, against 3000" latency "resumed clusterd 30000" "resumed clusterd 3000"
+}
