@@ -34,7 +34,7 @@ compare() { # WHAT
 }
 inputs=(data/genome.fa --sheet samples=data/samples.csv)
 timeout=$((90 * slowness))s
-run() { of w run example/variants.flow "${inputs[@]}" --output-dir out >/dev/null || fail "the pipeline fails"; }
+run() { of w run example/variants.flow "${inputs[@]}" --output-dir out "$@" >/dev/null || fail "the pipeline fails"; }
 
 # Steps inherit the node's PATH. This bwa delays the mapping while the file `hold` exists.
 mkdir bin
@@ -63,4 +63,19 @@ kill_member "$leader"
 rm hold
 of w workflow wait "$id" --output-dir out >/dev/null || fail "the pipeline fails without its leader"
 compare "after the leader was killed"
+
+resume() { # WHAT PROCESS...: the steps that must run
+	run --resume
+	same "$1 runs $(($# - 1)) steps" "$(value_of w "SELECT process FROM pi_call WHERE attempts > 0
+		AND instance = (SELECT max(id) FROM pi_instance) ORDER BY ref" | xargs)" "${*:2}"
+	compare "$1"
+}
+prepare ash birch cedar elm
+resume "a fourth sample" Map Sort IndexBam CallVariants Summarize
+sed -i 's/QUAL >= 20/QUAL >= 30/' example/summarize.sh
+resume "a changed last script" Summarize
+touch data/genome.fa data/reads/ash.fastq example/map.sh
+resume "a touched file"
+sed -i 's/256M/300M/' example/variants.flow
+resume "more memory"
 finish
