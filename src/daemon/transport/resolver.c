@@ -1,6 +1,7 @@
 #include "daemon/transport/resolver.h"
 
 #include "base/memory.h"
+#include "daemon/transport/reached_names.h"
 #include "net/jobs_watch.h"
 
 #include <assert.h>
@@ -16,6 +17,7 @@ struct name {
 	struct error error;
 	msec good_until;
 	bool looking;
+	msec asked_at;
 	UT_hash_handle hh;
 };
 
@@ -33,6 +35,7 @@ struct resolver {
 	struct jobs *jobs; /* NULL until a name comes: numbers need none */
 	struct loop_watch *watch;
 	struct name *names;
+	struct reached_names *reached; /* may be NULL */
 	struct {
 		void (*ended)(void *context);
 		void *context;
@@ -71,6 +74,19 @@ static struct name *name_find(const struct resolver *resolver, const char *addre
 	return name;
 }
 
+void resolver_remember(struct resolver *resolver, const char *path)
+{
+	assert(resolver->reached == NULL);
+	resolver->reached = reached_names_load(path);
+}
+
+void resolver_reached(struct resolver *resolver, const char *address)
+{
+	const struct name *name = name_find(resolver, address);
+	if (resolver->reached != NULL && name != NULL && name->count > 0)
+		reached_names_set(resolver->reached, address, name->addresses, name->count);
+}
+
 static void name_destroy(struct resolver *resolver, struct name *name)
 {
 	HASH_DELETE(hh, resolver->names, name);
@@ -102,7 +118,8 @@ static void looked_up(struct job *job)
 	if (name != NULL) {
 		name->looking = false;
 		name->error = lookup->error;
-		name->good_until = loop_now(resolver->loop) + (lookup->count > 0 ? RESOLVER_KEEP_MS : RESOLVER_FAILED_MS);
+		name->good_until = loop_now(resolver->loop) +
+		                   (lookup->count > 0 ? RESOLVER_KEEP_MS : RESOLVER_FAILED_MS);
 		if (lookup->count > 0) {
 			name->count = lookup->count;
 			memcpy(name->addresses, lookup->addresses, sizeof name->addresses);
@@ -131,8 +148,9 @@ void resolver_destroy(struct resolver *resolver)
 		return;
 	loop_watch_destroy(resolver->watch);
 	jobs_abandon(resolver->jobs, drop);
-	HASH_ITER(hh, resolver->names, name, next)
+	HASH_ITER (hh, resolver->names, name, next)
 		name_destroy(resolver, name);
+	reached_names_destroy(resolver->reached);
 	mem_free(resolver);
 }
 
@@ -146,7 +164,7 @@ static bool make_room(struct resolver *resolver)
 	msec now = loop_now(resolver->loop);
 	if (HASH_COUNT(resolver->names) < RESOLVER_NAMES_MAX)
 		return true;
-	HASH_ITER(hh, resolver->names, name, next) {
+	HASH_ITER (hh, resolver->names, name, next) {
 		if (!name->looking && name->good_until <= now)
 			name_destroy(resolver, name);
 	}
@@ -161,6 +179,7 @@ static void start(struct resolver *resolver, struct name *name)
 	lookup->resolver = resolver;
 	lookup->address = mem_string(name->address);
 	name->looking = true;
+	name->asked_at = loop_now(resolver->loop);
 	jobs_give(resolver->jobs, &lookup->job);
 }
 
@@ -168,7 +187,8 @@ int resolver_find(struct resolver *resolver, const char *address, struct address
                   size_t *ret_count, struct error *error)
 {
 	if (address_is_file(address))
-		return error_set(error, ERR_INVALID, "address \"%s\" is a path; the address of another node must be HOST:PORT", address);
+		return error_set(error, ERR_INVALID,
+		                 "address \"%s\" is a path; the address of another node must be HOST:PORT", address);
 	if (address_parse(address, &ret_addresses[0])) {
 		*ret_count = 1;
 		return 1;
@@ -186,6 +206,9 @@ int resolver_find(struct resolver *resolver, const char *address, struct address
 	}
 	if (!name->looking && name->good_until <= loop_now(resolver->loop))
 		start(resolver, name);
+	bool fails = name->error.code != 0 || loop_now(resolver->loop) - name->asked_at >= RESOLVER_SLOW_MS;
+	if (name->count == 0 && fails && resolver->reached != NULL)
+		name->count = reached_names_find(resolver->reached, address, name->addresses);
 	if (name->count > 0) {
 		memcpy(ret_addresses, name->addresses, name->count * sizeof *ret_addresses);
 		*ret_count = name->count;

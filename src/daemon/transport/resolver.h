@@ -12,8 +12,12 @@ struct resolver;
 #define RESOLVER_NAMES_MAX 1024
 #define RESOLVER_KEEP_MS 30000 /* then it is looked up again; until that is done, the old addresses serve */
 #define RESOLVER_FAILED_MS 1000
+#define RESOLVER_SLOW_MS 1000 /* a look-up that takes longer counts as failed, for resolver_remember */
 
 struct resolver *resolver_create(struct loop *loop);
+/* From now on, a name that cannot be looked up has the addresses that this file has for it (reached_names.h). */
+void resolver_remember(struct resolver *resolver, const char *path);
+void resolver_reached(struct resolver *resolver, const char *address); /* a node has answered there */
 /* Waits for no look-up. NULL is fine. */
 void resolver_destroy(struct resolver *resolver);
 /* Calls when a look-up has ended, well or not; several may be told. */

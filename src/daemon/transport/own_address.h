@@ -1,0 +1,30 @@
+/* Chooses the address that a node advertises when it listens on all interfaces and has no --advertise. */
+#ifndef CLUSTERD_DAEMON_TRANSPORT_OWN_ADDRESS_H
+#define CLUSTERD_DAEMON_TRANSPORT_OWN_ADDRESS_H
+
+#include "daemon/config.h"
+#include "net/address.h"
+
+#include <net/if.h>
+
+#define OWN_ADDRESS_FILE "advertised" /* in the data directory: the address of the last start */
+
+/* An address of this machine that is neither loopback nor an IPv6 link-local one. */
+struct own_address {
+	struct address address;
+	char interface[IF_NAMESIZE];
+	bool lasting;   /* not a temporary or deprecated IPv6 address, nor a self-assigned IPv4 address */
+	bool connected; /* its interface has a carrier */
+	bool routed;    /* the source of the route to --join */
+	bool former;    /* the node has been a member with it */
+};
+
+const struct own_address *own_address_choose(const struct own_address *all, size_t count); /* NULL if there are none */
+/* Looks at the machine, and may wait for a name server. `is_member`: the node has joined a cluster at an earlier start. */
+bool own_address_find(const struct config *config, bool ipv6, bool is_member, struct own_address *ret_address);
+
+/* The address from which this machine would send to the target. Sends nothing. */
+bool own_address_towards(const struct address *target, struct address *ret_source);
+bool own_address_is_local(const struct address *address); /* of this machine */
+
+#endif
