@@ -46,6 +46,8 @@ static const struct option options[] = {
          "address to listen on for clients, workers and other nodes; port 0 picks a free port (default 127.0.0.1:9189)"},
 	{"advertise", OPTION_TEXT, offsetof(struct config, advertise), 0, 0, "HOST:PORT",
          "address that others use to reach this node (default: the listen address; detected if that is 0.0.0.0 or [::])"},
+	{"outbound-only", OPTION_SWITCH, offsetof(struct config, outbound_only), 0, 0, "[true|false]",
+         "other nodes cannot connect to this agent, as behind NAT; it gets no task with `ports`, `network` or `group`"},
 	{"dns", OPTION_TEXT, offsetof(struct config, dns), 0, 0, "HOST:PORT",
          "answer DNS queries for JOB.service.clusterd on this address (UDP and TCP); port 0 picks a free port (default: no DNS server)"},
 	{"http", OPTION_TEXT, offsetof(struct config, http), 0, 0, "HOST:PORT|off",

@@ -20,6 +20,7 @@ struct config {
 	char *name;
 	char *listen;      /* HOST:PORT */
 	char *advertise;   /* NULL: as it listens */
+	bool outbound_only; /* no other machine can connect to this agent */
 	char *dns;         /* HOST:PORT of the DNS server; NULL: none */
 	char *http;        /* HOST:PORT or "off"; NULL: the default */
 	char *http_hosts;  /* NULL: none */

@@ -79,6 +79,9 @@ int config_check(const struct config *config, struct error *error)
 		                 CONFIG_ADDRESS_MAX);
 	if (config->cluster != NULL && !cluster_id_is_valid(config->cluster))
 		return error_set(error, ERR_INVALID, "cluster must be " CLUSTER_ID_RULE);
+	if (config->outbound_only && !config->agent)
+		return error_set(error, ERR_INVALID,
+		                 "other nodes must be able to connect to a server; outbound-only needs --role agent");
 	if (config->agent && config->expect != 0)
 		return error_set(error, ERR_INVALID, "an agent cannot bootstrap a cluster; expect is only for servers");
 	if (config->agent && config->join_count == 0)

@@ -28,7 +28,7 @@ static const struct {
 	const char *words;
 } groups[] = {
 	{"Node", " data name role datacenter tag resource "},
-	{"Cluster", " listen advertise join expect cluster secret kubernetes election connections "},
+	{"Cluster", " listen advertise outbound join expect cluster secret kubernetes election connections "},
 	{"HTTP and DNS", " http tls dns "},
 	{"Steps and tasks", " exec pool task drain kill program file "},
 	{"Sandboxes", " sandbox "},

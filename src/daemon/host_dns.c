@@ -56,7 +56,8 @@ static void reopen_for_tasks(struct host *host)
 
 int host_open_dns(struct host *host, uint64_t seed, struct error *error)
 {
-	int code = dns_create(host->loop, host->node, host->config->dns, seed, &host->dns, error);
+	int code = dns_create(host->loop, host->node, network_resolver(host->network), host->config->dns, seed,
+	                      &host->dns, error);
 	if (code != 0)
 		return code;
 	reopen_for_tasks(host);

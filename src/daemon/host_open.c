@@ -237,6 +237,7 @@ static int open_all(struct host *host, struct error *error)
 	node.secret = network_secret(host->network);
 	node.exec_slots = (uint32_t)config->exec_slots;
 	node.agent = config->agent;
+	node.outbound_only = config->outbound_only;
 	node.election_timeout = config->election_timeout;
 	node.cluster = config->cluster;
 	node.expect = config->cluster == NULL ? (uint32_t)config->expect : 0;

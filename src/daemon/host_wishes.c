@@ -161,6 +161,7 @@ static int host_snapshot_read(void *context, uint64_t offset, size_t size, struc
 
 static void host_chunk_write(void *context, const struct raft_snapshot *snapshot, uint64_t offset, struct slice bytes)
 {
+	node_note_snapshot_progress(((struct host *)context)->node, offset + bytes.size, snapshot->size);
 	snapshots_write(((struct host *)context)->snapshots, snapshot, offset, bytes);
 }
 
@@ -359,6 +360,11 @@ static void host_member(void *context, bool server, const char *name, const char
 	log_write(server ? LOG_INFO : LOG_DEBUG, "cluster", "%s at %s: %s", name, address, change);
 }
 
+static const char *host_diagnosis(void *context, uint64_t member)
+{
+	return peers_diagnosis(network_peers(((struct host *)context)->network), member);
+}
+
 static const char *host_apart(void *context)
 {
 	return peers_apart(network_peers(((struct host *)context)->network));
@@ -438,6 +444,7 @@ const struct node_host host_wishes = {
 	.peers.released = host_peer_released,
 	.peers.send_exchange = host_exchange_send,
 	.peers.apart = host_apart,
+	.peers.diagnosis = host_diagnosis,
 	.peers.member = host_member,
 	.clients.respond = host_respond,
 	.clients.send = host_send,

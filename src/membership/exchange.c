@@ -160,6 +160,8 @@ static struct flight *flight_begin(struct gossip *gossip, const char *address, m
 void exchange_ask(struct gossip *gossip, uint16_t slot, msec ends_at)
 {
 	const struct record *record = record_of(gossip, slot);
+	if (reach_of(gossip, record->id).no_exchanges)
+		return;
 	struct flight *flight = flight_begin(gossip, record->profile->address, ends_at);
 	if (flight == NULL)
 		return;
@@ -172,6 +174,17 @@ void exchange_ask(struct gossip *gossip, uint16_t slot, msec ends_at)
 	put_hashes(gossip, message, 1, 1);
 	put_self(gossip, message, slot);
 	outbox_exchange(gossip, flight->address, message);
+}
+
+void exchange_certificate(struct gossip *gossip, const char *address, const struct certificate *held)
+{
+	if (gossip->exchange_count >= FLIGHTS_MAX)
+		return;
+	struct gossip_message *message = outbox_message(gossip, GOSSIP_COMPARE);
+	message->sequence = ++gossip->sequence;
+	put_hashes(gossip, message, 1, 1);
+	put_certificate(gossip, message, held);
+	outbox_exchange(gossip, address, message);
 }
 
 void exchange_begin(struct gossip *gossip, const char *address, bool all)
@@ -210,6 +223,19 @@ static msec period(struct gossip *gossip)
 	return time * 3 / 4 + (msec)random_below(&gossip->random, (uint64_t)time / 2 + 1);
 }
 
+/* A random live member that a stream can be opened to, or NO_SLOT. */
+static uint16_t other_partner(struct gossip *gossip)
+{
+	const struct members *members = &gossip->members;
+	size_t first = (size_t)random_below(&gossip->random, members->live_count);
+	for (size_t i = 0; i < members->live_count; i++) {
+		uint16_t slot = members->live[(first + i) % members->live_count];
+		if (!reach_of(gossip, record_of(gossip, slot)->id).no_exchanges)
+			return slot;
+	}
+	return NO_SLOT;
+}
+
 void exchange_due(struct gossip *gossip)
 {
 	for (size_t i = 0; i < FLIGHTS_MAX; i++) {
@@ -225,7 +251,10 @@ void exchange_due(struct gossip *gossip)
 		slot = members_random(&gossip->members, &gossip->random);
 	gossip->reunited = 0;
 	gossip->next_exchange = gossip->now + period(gossip);
-	exchange_begin(gossip, record_of(gossip, slot)->profile->address, false);
+	if (reach_of(gossip, record_of(gossip, slot)->id).no_exchanges)
+		slot = other_partner(gossip);
+	if (slot != NO_SLOT)
+		exchange_begin(gossip, record_of(gossip, slot)->profile->address, false);
 }
 
 /* --- all members, for who is alone --------------------------------------------------------------------------------- */
@@ -447,6 +476,20 @@ static void hear_digest(struct gossip *gossip, const struct hearing *hearing, st
 		exchange_end(gossip, flight);
 }
 
+/* A member that was forgotten may be out of reach of datagrams. */
+static void answer_stranger(struct gossip *gossip, const struct hearing *hearing)
+{
+	const struct gossip_message *asked = hearing->message;
+	const struct certificate *held = members_certificate(&gossip->members, asked->from, gossip->now);
+	if (newcomer_refused(gossip, hearing) || held == NULL || held->left || held->generation != asked->generation)
+		return;
+	struct gossip_message *message = outbox_message(gossip, GOSSIP_ALL);
+	message->sequence = asked->sequence;
+	message->last = true;
+	put_certificate(gossip, message, held);
+	outbox_reply(gossip, message);
+}
+
 void hear_exchange(struct gossip *gossip, const struct hearing *hearing)
 {
 	const struct gossip_message *message = hearing->message;
@@ -454,7 +497,7 @@ void hear_exchange(struct gossip *gossip, const struct hearing *hearing)
 	if (asks) {
 		/* A newcomer that was not let in, or not yet, is told nothing of the cluster. */
 		if (hearing->sender == NO_SLOT)
-			newcomer_refused(gossip, hearing);
+			answer_stranger(gossip, hearing);
 		else if (message->kind == GOSSIP_ASK_ALL)
 			answer_all(gossip, hearing);
 		else

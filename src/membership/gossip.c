@@ -266,6 +266,11 @@ static void take(struct gossip *gossip, const struct gossip_event *event)
 	case GOSSIP_CLUSTER:
 		gossip->result = own_cluster(gossip, event->cluster_id);
 		break;
+	case GOSSIP_GREET:
+		slot = members_find(&gossip->members, event->member);
+		if (slot != NO_SLOT && !gossip->leaving)
+			join_greet(gossip, slot);
+		break;
 	case GOSSIP_DOUBT:
 		slot = members_find(&gossip->members, event->member);
 		if (slot != NO_SLOT)

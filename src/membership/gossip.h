@@ -42,6 +42,13 @@ struct gossip_shared;
 
 #define GOSSIP_PROBE_MS 200
 
+/* What the host knows of the way to a member, where one of the two accepts no connections. All false otherwise. */
+struct gossip_reach {
+	bool no_exchanges; /* no stream can be opened to its address */
+	bool no_udp;       /* datagrams travel on the members' connections, so only while the two know each other */
+	bool vouched_for;  /* a probe without an answer is no reason to suspect it */
+};
+
 struct gossip_config {
 	uint64_t id;             /* 1 … GOSSIP_ID_MAX */
 	uint64_t generation;     /* 1 … GOSSIP_ID_MAX; higher at each start of the node */
@@ -53,6 +60,8 @@ struct gossip_config {
 	uint64_t seed;           /* of all that is random: another one on every node and at every start */
 	struct clock *clock;     /* the node's; borrowed for life. NULL: messages carry no stamp, and theirs are not observed */
 	struct gossip_shared *shared; /* NULL, but for many cores in one process (gossip_shared_create); borrowed for life */
+	struct gossip_reach (*reach)(void *context, uint64_t member); /* may be NULL; it may look, but not step */
+	void *context;
 
 	/* Settings; 0: the default, which is for nodes of one site (round trips below 30 ms). */
 	msec probe_ms;           /* 200: a member is probed every so often (SWIM's protocol period), by a node in good health */
@@ -97,6 +106,7 @@ enum gossip_event_kind {
 	GOSSIP_DELETE,          /* it has none now. result: 0, ERR_NOT_FOUND */
 	GOSSIP_CLUSTER,         /* this node belongs to cluster_id now. result: 0, ERR_CONFLICT (it belongs to another) */
 	GOSSIP_DOUBT,           /* something else (a connection that broke) makes doubt `member`: it is probed next */
+	GOSSIP_GREET,           /* `member` may have lost track of this node: it gets a ping and an exchange */
 };
 
 struct gossip_event {
@@ -109,12 +119,13 @@ struct gossip_event {
 	struct slice key;                     /* SET, DELETE */
 	struct slice value;                   /* SET */
 	const char *cluster_id;               /* CLUSTER */
-	uint64_t member;                      /* DOUBT */
+	uint64_t member;                      /* DOUBT, GREET */
 };
 
 struct gossip_datagram {
 	const char *address;
 	const struct gossip_message *message;
+	uint64_t member; /* the recipient; 0: whoever is at the address */
 };
 
 struct gossip_exchange {

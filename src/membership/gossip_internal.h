@@ -111,7 +111,7 @@ struct gossip {
 	/* What does not change. */
 	uint64_t id;
 	uint64_t generation;
-	struct gossip_config settings; /* numbers only */
+	struct gossip_config settings; /* without its texts and pairs */
 	struct clock *clock;
 	struct gossip_shared *shared;
 
@@ -193,6 +193,12 @@ static inline bool is_live_state(unsigned state)
 	return state == GOSSIP_ALIVE || state == GOSSIP_SUSPECT;
 }
 
+static inline struct gossip_reach reach_of(const struct gossip *gossip, uint64_t member)
+{
+	const struct gossip_config *settings = &gossip->settings;
+	return settings->reach != NULL ? settings->reach(settings->context, member) : (struct gossip_reach){0};
+}
+
 /* hearing.c */
 void hear(struct gossip *gossip, const struct gossip_event *event);
 /* Where to answer: the address the sender advertises when it is known, else where the message came from. */
@@ -206,7 +212,7 @@ void outbox_end(struct gossip *gossip, struct gossip_effects *ret_effects);
 void gossip_outbox_finish(struct gossip *gossip);
 /* A message of this step, with its head. */
 struct gossip_message *outbox_message(struct gossip *gossip, enum gossip_message_kind kind);
-void outbox_send(struct gossip *gossip, const char *address, const struct gossip_message *message);
+void outbox_send(struct gossip *gossip, uint64_t member, const char *address, const struct gossip_message *message);
 void outbox_exchange(struct gossip *gossip, const char *address, const struct gossip_message *message);
 void outbox_reply(struct gossip *gossip, const struct gossip_message *message);
 void outbox_change(struct gossip *gossip, enum gossip_change_kind kind, uint16_t slot);
@@ -278,7 +284,7 @@ void rumour_end(struct gossip *gossip, uint16_t slot);
 void spread_due(struct gossip *gossip);
 /* Fills up a datagram with what is to be told and with wants, and sends it. `about`: first of all, what this node holds of it when it is
  * not well (the buddy system, Lifeguard, IV-C); NO_SLOT: nothing. */
-void spread_with(struct gossip *gossip, const char *address, struct gossip_message *message, uint16_t about);
+void spread_with(struct gossip *gossip, uint64_t member, const char *address, struct gossip_message *message, uint16_t about);
 void answer_wants(struct gossip *gossip, const struct hearing *hearing);
 uint32_t spread_limit(const struct gossip *gossip);
 
@@ -287,6 +293,8 @@ void exchange_due(struct gossip *gossip);
 void exchange_begin(struct gossip *gossip, const char *address, bool all);
 /* Asks a member for itself, to see whether it lives: its answer ends the probes of it. */
 void exchange_ask(struct gossip *gossip, uint16_t slot, msec ends_at);
+/* Tells a member as what it was forgotten, so that it can refute that. */
+void exchange_certificate(struct gossip *gossip, const char *address, const struct certificate *held);
 void hear_life(struct gossip *gossip, uint64_t member);
 /* With a member that was thought to have failed, and may know others that were. */
 void exchange_soon(struct gossip *gossip, uint64_t id);
@@ -297,6 +305,7 @@ void hear_exchange(struct gossip *gossip, const struct hearing *hearing);
 
 /* join.c */
 void join(struct gossip *gossip, const char *const *seeds, size_t count);
+void join_greet(struct gossip *gossip, uint16_t slot);
 void join_due(struct gossip *gossip);
 bool join_wanted(const struct gossip *gossip);
 void sight(struct gossip *gossip, const char *cluster_id, const char *source);

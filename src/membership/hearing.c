@@ -30,7 +30,7 @@ void refuse(struct gossip *gossip, const struct gossip_message *message, const c
 	if (stream)
 		outbox_reply(gossip, refusal);
 	else
-		outbox_send(gossip, source, refusal);
+		outbox_send(gossip, 0, source, refusal);
 }
 
 /* Whether it is of this cluster. Members that have not heard of their cluster's id yet are known all the same. */
@@ -108,7 +108,7 @@ static void tell_forgotten(struct gossip *gossip, const struct hearing *hearing)
 		return;
 	struct gossip_message *message = outbox_message(gossip, GOSSIP_SPREAD);
 	put_certificate(gossip, message, held);
-	outbox_send(gossip, hearing->source, message);
+	outbox_send(gossip, heard->from, hearing->source, message);
 }
 
 static void hear_refusal(struct gossip *gossip, const struct hearing *hearing)
@@ -167,8 +167,8 @@ static void hear_admitted(struct gossip *gossip, struct hearing *hearing)
 	if (!hearing->stream) {
 		answer_wants(gossip, hearing);
 		if (gossip->want_count > 0)
-			spread_with(gossip, answer_address(gossip, hearing), outbox_message(gossip, GOSSIP_SPREAD),
-			            hearing->sender);
+			spread_with(gossip, message->from, answer_address(gossip, hearing),
+			            outbox_message(gossip, GOSSIP_SPREAD), hearing->sender);
 	}
 }
 

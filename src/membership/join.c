@@ -117,6 +117,13 @@ static void reconnect(struct gossip *gossip)
 		send_ping(gossip, record->profile->address, record->id, ++gossip->sequence, slot);
 }
 
+void join_greet(struct gossip *gossip, uint16_t slot)
+{
+	const struct record *record = record_of(gossip, slot);
+	send_ping(gossip, record->profile->address, record->id, ++gossip->sequence, slot);
+	exchange_begin(gossip, record->profile->address, false);
+}
+
 void join_due(struct gossip *gossip)
 {
 	if (join_wanted(gossip) && gossip->now >= gossip->next_rejoin)

@@ -37,7 +37,7 @@ bool may_inquire(const struct gossip *gossip, uint64_t id, uint64_t generation, 
 }
 
 /* Others say that who was forgotten is there: it may be, and not know that it was given up here. It is told, and can refute that. */
-static void inquire(struct gossip *gossip, const struct gossip_update *update)
+static void inquire(struct gossip *gossip, const struct hearing *hearing, const struct gossip_update *update)
 {
 	address_text address;
 	if (!may_inquire(gossip, update->id, update->generation, update->state))
@@ -53,7 +53,9 @@ static void inquire(struct gossip *gossip, const struct gossip_update *update)
 	ping->sequence = ++gossip->sequence;
 	put_certificate(gossip, ping, held);
 	snprintf(address, sizeof address, "%.*s", SLICE_ARGS(update->profile->address));
-	outbox_send(gossip, address, ping);
+	outbox_send(gossip, update->id, address, ping);
+	if (hearing->stream && hearing->message->from == update->id && reach_of(gossip, update->id).no_udp)
+		exchange_certificate(gossip, address, held);
 }
 
 static void set_alive(struct gossip *gossip, uint16_t slot)
@@ -101,7 +103,7 @@ static void merge_new(struct gossip *gossip, const struct hearing *hearing, cons
 	bool departed = !is_live_state(update->state);
 	if (is_forgotten(gossip, update->id, update->generation, update->incarnation)) {
 		gossip->counts.refused_forgotten++;
-		inquire(gossip, update);
+		inquire(gossip, hearing, update);
 		return;
 	}
 	if (departed && (!hearing->stream || !worth_knowing(gossip, update->since_ms)))

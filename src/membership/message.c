@@ -26,6 +26,13 @@ bool gossip_name_valid(struct slice name)
 }
 
 /* Printable ASCII with a port at the end. Whether it leads anywhere only the host can say. */
+bool gossip_address_is_loopback(const char *address)
+{
+	if (strncmp(address, "127.", strlen("127.")) == 0)
+		return address[strspn(address, "0123456789.")] == ':';
+	return strncmp(address, "[::1]:", strlen("[::1]:")) == 0 || strncmp(address, "localhost:", strlen("localhost:")) == 0;
+}
+
 bool gossip_address_valid(struct slice address)
 {
 	if (address.size < 3 || address.size > GOSSIP_ADDRESS_MAX)

@@ -143,6 +143,7 @@ struct gossip_message {
 bool gossip_message_valid(const struct gossip_message *message);
 bool gossip_is_exchange(enum gossip_message_kind kind); /* false: goes as a datagram */
 bool gossip_name_valid(struct slice name);
+bool gossip_address_is_loopback(const char *address); /* on every machine, whatever its name server says */
 bool gossip_address_valid(struct slice address);
 bool gossip_cluster_id_valid(const char *cluster_id); /* "" is fine */
 bool gossip_key_valid(struct slice key);

@@ -82,10 +82,11 @@ struct gossip_message *outbox_message(struct gossip *gossip, enum gossip_message
 	return message;
 }
 
-void outbox_send(struct gossip *gossip, const char *address, const struct gossip_message *message)
+void outbox_send(struct gossip *gossip, uint64_t member, const char *address, const struct gossip_message *message)
 {
 	mem_grow(gossip->datagrams, gossip->datagram_capacity, gossip->datagram_count + 1);
 	gossip->datagrams[gossip->datagram_count++] = (struct gossip_datagram){
+		.member = member,
 		.address = arena_string(&gossip->arena, slice_of(address)),
 		.message = message,
 	};

@@ -181,7 +181,7 @@ void leave(struct gossip *gossip)
 		packing_begin(&packing, gossip, message, GOSSIP_DATAGRAM_MAX);
 		packing_add(&packing, gossip->self, false, 0, 0);
 		packing_end(&packing);
-		outbox_send(gossip, record_of(gossip, slot)->profile->address, message);
+		outbox_send(gossip, record_of(gossip, slot)->id, record_of(gossip, slot)->profile->address, message);
 	}
 }
 

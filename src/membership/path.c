@@ -65,6 +65,7 @@ void path_acknowledged(struct path *path, uint32_t bits)
 {
 	assert(path->connected);
 	path->state.silent_back = (bits & PATH_ACK_SILENT_BACK) != 0;
+	path->state.dialed_back = (bits & PATH_ACK_DIALED_BACK) != 0;
 	if ((bits & PATH_ACK_PROGRESS) == 0)
 		return;
 	path->waiting = path->state.silent = false;
@@ -73,7 +74,8 @@ void path_acknowledged(struct path *path, uint32_t bits)
 
 uint32_t path_acknowledgement(const struct path *path, bool progress)
 {
-	return (progress ? PATH_ACK_PROGRESS : 0u) | (path != NULL && path->state.silent ? PATH_ACK_SILENT_BACK : 0u);
+	return (progress ? PATH_ACK_PROGRESS : 0u) | (path != NULL && path->state.silent ? PATH_ACK_SILENT_BACK : 0u) |
+	       (path != NULL && path->state.relay == PATH_DIAL_BACK ? PATH_ACK_DIALED_BACK : 0u);
 }
 
 bool path_is_relayed(const struct path *path)
@@ -83,7 +85,14 @@ bool path_is_relayed(const struct path *path)
 
 bool path_accepts_relayed(const struct path *path)
 {
-	return (path->member.live || path->connected) && !path->state.silent && path->state.relay == 0;
+	return (path->member.live || path->connected) && !path->state.silent &&
+	       (path->state.relay == 0 || path->state.relay == PATH_DIAL_BACK);
+}
+
+bool path_needs_dial_back(const struct path *path)
+{
+	return path->member.may_dial_back &&
+	       (path->member.indirect || (path->state.relay == PATH_DIAL_BACK && !path->state.silent));
 }
 
 /* The servers that this node reaches directly take turns, in the order of their ids. */
@@ -98,6 +107,13 @@ static uint64_t next_relay(const struct paths *paths, struct path *path)
 			next = other->id;
 	}
 	return path->last_relay = next;
+}
+
+uint64_t path_route(const struct paths *paths, struct path *path)
+{
+	if (path_needs_dial_back(path))
+		return PATH_DIAL_BACK;
+	return path->member.indirect ? next_relay(paths, path) : 0;
 }
 
 struct path_actions path_tick(const struct paths *paths, struct path *path)
@@ -118,19 +134,29 @@ struct path_actions path_tick(const struct paths *paths, struct path *path)
 	if (path->state.silent) {
 		uint32_t ticks = path->ticks - paths->silence_ticks;
 		bool tries = ticks <= EAGER_TICKS || ticks % RETRY_TICKS == 0;
-		actions.try_direct = tries && path->connected; /* otherwise it is being dialed anyway */
+		actions.try_direct = tries && (path->connected ||
+		                               path->member.indirect); /* otherwise it is being dialed anyway */
+		actions.try_dial_back = tries;
 		/* Gossip may take the member for failed only because of this path, if UDP is blocked too. */
 		bool rests = !path->member.live && ticks > EAGER_TICKS && ticks % FAILED_RETRY_TICKS != 0;
 		actions.try_relay = tries && !rests ? next_relay(paths, path) : 0;
 	} else if (path_is_relayed(path)) {
 		actions.try_direct = path->age % DIRECT_RETRY_TICKS == 0;
+		actions.try_dial_back = actions.try_direct && path->state.relay != PATH_DIAL_BACK;
 	}
+	actions.try_direct &= !path->member.never_direct;
+	actions.try_dial_back &= path->member.may_dial_back;
 	return actions;
+}
+
+static int cost(uint64_t relay)
+{
+	return relay == 0 ? 0 : relay == PATH_DIAL_BACK ? 1 : 2;
 }
 
 bool path_prefers(const struct path *path, uint64_t relay)
 {
-	return path->state.silent || (path->state.relay != 0 && relay == 0);
+	return path->state.silent || cost(relay) < cost(path->state.relay);
 }
 
 bool path_take_change(struct path *path)
@@ -138,5 +164,5 @@ bool path_take_change(struct path *path)
 	struct path_state before = path->reported;
 	path->reported = path->state;
 	return before.silent != path->state.silent || before.silent_back != path->state.silent_back ||
-	       before.relay != path->state.relay;
+	       before.relay != path->state.relay || before.dialed_back != path->state.dialed_back;
 }

@@ -23,7 +23,7 @@ void send_ping(struct gossip *gossip, const char *address, uint64_t target, uint
 	struct gossip_message *ping = outbox_message(gossip, GOSSIP_PING);
 	ping->target = target;
 	ping->sequence = sequence;
-	spread_with(gossip, address, ping, slot);
+	spread_with(gossip, target, address, ping, slot);
 }
 
 static void start(struct gossip *gossip, struct probe *probe, uint16_t slot, bool second)
@@ -90,7 +90,8 @@ static void ask_others(struct gossip *gossip, struct probe *probe, uint16_t slot
 		request->target = target->id;
 		request->target_address = slice_of(target->profile->address);
 		request->sequence = probe->sequence;
-		spread_with(gossip, record_of(gossip, helper)->profile->address, request, helper);
+		spread_with(gossip, record_of(gossip, helper)->id, record_of(gossip, helper)->profile->address, request,
+		            helper);
 	}
 	/* Once more directly: one of two datagrams may have been lost. And over a stream, as memberlist does: none may come through at all,
 	 * where somebody has opened the port for TCP only. */
@@ -128,7 +129,10 @@ static void probes_due(struct gossip *gossip)
 		struct probe *probe = &gossip->probes[i];
 		if (probe->id == 0)
 			continue;
-		if (gossip->now >= probe->ends_at) {
+		if (gossip->now >= probe->indirect_at && reach_of(gossip, probe->id).vouched_for) {
+			*probe = (struct probe){0};
+			gossip->deaf = 0;
+		} else if (gossip->now >= probe->ends_at) {
 			fail_probe(gossip, probe);
 		} else if (!probe->indirect && gossip->now >= probe->indirect_at) {
 			uint16_t slot = members_find(&gossip->members, probe->id);
@@ -149,7 +153,7 @@ static void relays_due(struct gossip *gossip)
 			nack->target = relay->target;
 			nack->sequence = relay->origin_sequence;
 			relay->nack_at = MSEC_NEVER;
-			spread_with(gossip, relay->origin_address, nack, NO_SLOT);
+			spread_with(gossip, relay->origin, relay->origin_address, nack, NO_SLOT);
 		}
 		if (gossip->now >= relay->ends_at)
 			*relay = gossip->relays[--gossip->relay_count];
@@ -178,7 +182,7 @@ void hear_ping(struct gossip *gossip, const struct hearing *hearing)
 	struct gossip_message *ack = outbox_message(gossip, GOSSIP_ACK);
 	ack->target = gossip->id;
 	ack->sequence = ping->sequence;
-	spread_with(gossip, answer_address(gossip, hearing), ack, hearing->sender);
+	spread_with(gossip, ping->from, answer_address(gossip, hearing), ack, hearing->sender);
 }
 
 void hear_ping_request(struct gossip *gossip, const struct hearing *hearing)
@@ -241,7 +245,7 @@ static void ack_relay(struct gossip *gossip, const struct gossip_message *ack)
 		struct gossip_message *passed = outbox_message(gossip, GOSSIP_ACK);
 		passed->target = relay->target;
 		passed->sequence = relay->origin_sequence;
-		spread_with(gossip, relay->origin_address, passed, NO_SLOT);
+		spread_with(gossip, relay->origin, relay->origin_address, passed, NO_SLOT);
 		*relay = gossip->relays[--gossip->relay_count];
 		return;
 	}

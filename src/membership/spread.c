@@ -85,7 +85,7 @@ static void pack_wants(struct gossip *gossip, struct gossip_message *message)
 	gossip->want_count = 0;
 }
 
-void spread_with(struct gossip *gossip, const char *address, struct gossip_message *message, uint16_t about)
+void spread_with(struct gossip *gossip, uint64_t member, const char *address, struct gossip_message *message, uint16_t about)
 {
 	struct packing packing;
 	uint64_t receiver = about != NO_SLOT ? record_of(gossip, about)->id : 0;
@@ -95,7 +95,7 @@ void spread_with(struct gossip *gossip, const char *address, struct gossip_messa
 		packing_add(&packing, about, false, 0, gossip->id);
 	pack_rumours(&packing, receiver);
 	packing_end(&packing);
-	outbox_send(gossip, address, message);
+	outbox_send(gossip, member, address, message);
 }
 
 void spread_due(struct gossip *gossip)
@@ -116,8 +116,8 @@ void spread_due(struct gossip *gossip)
 		if (gossip->rumours.active == 0)
 			return;
 		told[count++] = slot;
-		spread_with(gossip, record_of(gossip, slot)->profile->address, outbox_message(gossip, GOSSIP_SPREAD),
-		            slot);
+		spread_with(gossip, record_of(gossip, slot)->id, record_of(gossip, slot)->profile->address,
+		            outbox_message(gossip, GOSSIP_SPREAD), slot);
 	}
 }
 
@@ -140,6 +140,6 @@ void answer_wants(struct gossip *gossip, const struct hearing *hearing)
 		packing_end(&packing);
 		if (!any)
 			return;
-		outbox_send(gossip, answer_address(gossip, hearing), message);
+		outbox_send(gossip, asked->from, answer_address(gossip, hearing), message);
 	}
 }

@@ -157,6 +157,8 @@ struct node_host {
 		void (*send_exchange)(void *context, const char *address, struct slice bytes);
 		/* With whom there was no connection a moment ago, and why ("10.0.0.1:9189: …"); "": all is well. May be NULL. */
 		const char *(*apart)(void *context);
+		/* Why the member cannot connect to this node, in its own words, or "". May be NULL. */
+		const char *(*diagnosis)(void *context, uint64_t member);
 		/* Another member, a server or an agent, has joined or come back, failed or left. May be NULL. */
 		void (*member)(void *context, bool server, const char *name, const char *address, const char *change);
 	} peers;
@@ -293,6 +295,7 @@ struct node_config {
 	uint64_t generation;      /* grows with each start */
 	uint64_t seed;            /* of all that is random: another one on every node and at every start */
 	bool agent;               /* only runs work: has no log and no catalog that counts */
+	bool outbound_only;       /* an agent that accepts no connections */
 	const char *const *seeds; /* HOST:PORT to join by; borrowed for the call */
 	size_t seed_count;
 	uint32_t cpu;              /* what tasks of jobs may have: thousandths of a processor */
@@ -486,8 +489,8 @@ msec node_locked_ms(const struct node *node);
 void node_refuse(struct node *node, const char *reason);
 enum node_room {
 	NODE_ROOM_AMPLE,
-	NODE_ROOM_TIGHT,     /* transactions are kept small, because a large one might not fit on the disk */
-	NODE_ROOM_SCARCE,    /* they are smaller still, and a step starts only if its result should fit in `spare_bytes` */
+	NODE_ROOM_TIGHT,  /* transactions are kept small, because a large one might not fit on the disk */
+	NODE_ROOM_SCARCE, /* they are smaller still, and a step starts only if its result should fit in `spare_bytes` */
 	NODE_ROOM_EXHAUSTED, /* and no step starts, so that the rest of the disk remains for deleting data */
 };
 void node_set_room(struct node *node, enum node_room room, uint64_t spare_bytes);
@@ -530,6 +533,15 @@ uint64_t node_leader_term(const struct node *node);
 const char *node_leader_name(const struct node *node); /* "": nobody, or its name is not known */
 /* For a person: why it is not ready, or takes nothing new; "": it is well, or elects a leader just now. In `ret_problem`. */
 const char *node_problem(const struct node *node, struct error *ret_problem);
+void node_note_snapshot_progress(struct node *node, uint64_t received,
+                                 uint64_t size); /* for that; allowed in a callback */
+/* Where a loopback address leads to the member of this name. */
+enum loopback_scope {
+	LOOPBACK_EVERYWHERE, /* the whole cluster is on loopback */
+	LOOPBACK_HERE,       /* on this machine */
+	LOOPBACK_ELSEWHERE,  /* only on the member's own machine */
+};
+enum loopback_scope node_loopback_scope(const struct node *node, const char *name);
 
 /* Committed entries wait to be applied, more than it should be: other nodes' messages are better left unread for now. Never because of what
  * others have yet to say, or nodes would wait for one another. */

@@ -44,6 +44,7 @@ void node_peer_up(struct node *node, uint64_t member)
 	if (contact_has(node, member))
 		contact_gained(node, member);
 	tasks_peer_up(node, member);
+	outbound_peer_up(node, member);
 }
 
 void node_peer_down(struct node *node, uint64_t member)
@@ -112,6 +113,9 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 		break;
 	case FRAME_TLS_POLICY:
 		tls_policy_take(node, (const Clusterd__Wire__TlsPolicy *)message);
+		break;
+	case FRAME_GOSSIP:
+		outbound_take_frame(node, member, stream, payload);
 		break;
 	case FRAME_FORM:
 		forming_message(node, member, (const Clusterd__Wire__Form *)message);

@@ -265,7 +265,7 @@ static int accept_introduction(struct connection *connection, const Clusterd__Wi
 	bool same = introduction->node == node->id;
 	if (same && introduction->generation == node->generation && strcmp(introduction->address, node->address) == 0)
 		return refused(connection, REFUSAL_ITSELF,
-		               error_set(error, ERR_CONFLICT, "node %llu connected to itself", (unsigned long long)node->id));
+		               error_set(error, ERR_CONFLICT, "node %llu " CONNECTION_TO_ITSELF, (unsigned long long)node->id));
 	if (same)
 		return refused(connection, REFUSAL_SAME_ID,
 		               error_set(error, ERR_CONFLICT,

@@ -32,6 +32,7 @@
 /* The node acknowledges what it receives, and knows spare and relayed connections (membership/path.h). */
 #define CONNECTION_FEATURE_PATHS (UINT64_C(1) << 33)
 
+#define CONNECTION_TO_ITSELF "connected to itself"
 #define CONNECTION_NO_TOKEN "authentication failed: a token is required"
 #define CONNECTION_WRONG_TOKEN "authentication failed: wrong token, or one that has expired or been revoked"
 #define CONNECTION_WRONG_SECRET "authentication failed: the peer has a different cluster secret (--secret-file)"

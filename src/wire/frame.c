@@ -39,6 +39,7 @@ const char *frame_type_name(unsigned type)
 		[FRAME_TLS_POLICY] = "TLS policy",
 		[FRAME_TOKENS] = "tokens",
 		[FRAME_PROBE] = "probe",           [FRAME_PROBE_ACK] = "probe ack",
+		[FRAME_GOSSIP] = "gossip",
 	};
 	_Static_assert(sizeof names / sizeof names[0] == FRAME_TYPE_END, "each type has a name");
 	return type != 0 && type < FRAME_TYPE_END ? names[type] : "unknown";

@@ -56,7 +56,8 @@ enum frame_type {
 	FRAME_TLS_POLICY,    /* TlsPolicy. Only for members that know it */
 	FRAME_TOKENS,        /* Tokens: the list of named tokens, or its confirmation. Only for members that know it */
 	FRAME_PROBE,         /* no message; payload: padding. Only with CONNECTION_FEATURE_PATHS */
-	FRAME_PROBE_ACK,     /* empty, on the connection whose bytes have arrived; its stream has the bits PATH_ACK_ */
+	FRAME_PROBE_ACK,     /* on the connection whose bytes have arrived; stream: PATH_ACK_ bits; payload: why it is silent back */
+	FRAME_GOSSIP,        /* no message; payload: see node/cluster/outbound.c. Only for members that know it */
 	FRAME_TYPE_END,
 };
 

@@ -544,6 +544,7 @@ const ProtobufCMessageDescriptor *message_of_frame(enum frame_type type)
 	case FRAME_RPC:
 	case FRAME_PROBE:
 	case FRAME_PROBE_ACK:
+	case FRAME_GOSSIP:
 	case FRAME_TYPE_END:
 		break;
 	}

@@ -155,6 +155,7 @@ enum {
 
 	/* Release 0.8 */
 	FEATURE_ARRAYS = 9,    /* `max_failures`, and `job retry` */
+	FEATURE_DIAL_BACK = 9, /* agents that accept no connections, and FRAME_GOSSIP */
 	FEATURE_RESOURCES = 9, /* `gpus` and other counted resources */
 	FEATURE_USAGE = 9,     /* the CPU time and peak memory of attempts */
 	FEATURE_PAUSED_PROCESSES = 9,

@@ -1,7 +1,9 @@
 #!/bin/bash
 # Measures the pauses that broken links, firewalls and bad networks cause, in namespaces. Needs root and an idle machine.
-# Run directly, it takes the names of the parts of tests/network/network.sh.
+# Run directly, it takes the names of the parts of tests/network/network.sh, or `nat` alone.
 . "$(dirname "$0")/../build_lib.sh"
 
 build dev clusterd clusterctl
-bash "$PWD/tests/network/network.sh" "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$@"
+programs=("$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl")
+[ "${1:-nat}" != nat ] || bash "$PWD/tests/network/nat.sh" "${programs[@]}" || exit
+[ "$*" = nat ] || bash "$PWD/tests/network/network.sh" "${programs[@]}" "$@"

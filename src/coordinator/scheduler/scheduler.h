@@ -33,6 +33,8 @@
 
 struct scheduler;
 
+#define TAG_NO_INBOUND "clusterd.no-inbound" /* a node with it gets no task with `ports`, `network` or `group` */
+
 struct scheduler_node {
 	uint64_t id;
 	struct slice name;
@@ -68,7 +70,7 @@ void scheduler_task_waits(struct scheduler *scheduler, uint64_t job, uint32_t ta
 struct scheduler_role {
 	uint64_t instance; /* whose step it runs; 0: none */
 	int32_t priority;  /* of that instance */
-	bool yields;       /* a hold may restrain it, if it is a step with resources or scheduler_restrain_jobs says so */
+	bool yields; /* a hold may restrain it, if it is a step with resources or scheduler_restrain_jobs says so */
 };
 void scheduler_job_role(struct scheduler *scheduler, uint64_t job, struct scheduler_role role);
 void scheduler_restrain_jobs(struct scheduler *scheduler, bool restrain);

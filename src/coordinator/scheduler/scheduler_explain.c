@@ -82,7 +82,7 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 	bool distinct = job_is_system(job) || job->settings->placement == JOB_RANDOM;
 	group.reason = mismatches[mismatch];
 	if (group.reason == REASON_HAS_TAG && group.tag.size > strlen(TAG_BEFORE) &&
- memcmp(group.tag.data, TAG_BEFORE, strlen(TAG_BEFORE)) == 0)
+	    memcmp(group.tag.data, TAG_BEFORE, strlen(TAG_BEFORE)) == 0)
 		group.reason = REASON_OLD_RELEASE;
 	if (mismatch != MATCHES)
 		return group;
@@ -217,6 +217,9 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		if (slice_is(group->tag, TAG_NO_IMAGES) || slice_is(group->tag, TAG_NO_SANDBOX))
 			buffer_format(out, "isolation: cannot run %s; the node's log says why",
 			              slice_is(group->tag, TAG_NO_IMAGES) ? "images" : "sandboxes");
+		else if (slice_is(group->tag, TAG_NO_INBOUND))
+			buffer_append_string(out,
+			                     "outbound only: `ports`, `network` and `group` need incoming connections");
 		else if (slice_is(group->tag, TAG_NO_NETWORKS))
 			buffer_append_string(out, "network: needs a root daemon with ip, nft and conntrack");
 		else

@@ -86,7 +86,7 @@ struct node {
 	struct stock *stocks;
 	size_t stock_count;
 	size_t stock_capacity;
-	struct level *levels;         /* by priority, rising */
+	struct level *levels; /* by priority, rising */
 	size_t level_count;
 	size_t level_capacity;
 };
@@ -102,6 +102,7 @@ struct class
 	struct slice datacenter; /* copies */
 	struct job_tag *on;
 	uint32_t on_count;
+	bool needs_inbound;
 	struct slice *nodes;
 	uint32_t node_count;
 	uint64_t *bits; /* by slot of the node: it suits, if it is up and has room */
@@ -125,8 +126,8 @@ struct shape {
 		bool of_steps;
 		/* A hold restrains all its jobs alike, except for their priorities. */
 		bool yields;
-		bool has_resources; /* of a step */
-		msec timeout;       /* only if it yields */
+		bool has_resources;     /* of a step */
+		msec timeout;           /* only if it yields */
 		struct request request; /* no padding that is not cleared */
 	} key;
 	uint32_t references;
@@ -158,7 +159,7 @@ struct home {
 };
 
 struct job {
-	struct fair_entry entry; /* in its `step_queue`; first, so that an entry can be cast to its job */
+	struct fair_entry entry;       /* in its `step_queue`; first, so that an entry can be cast to its job */
 	struct step_queue *step_queue; /* NULL: it is no step, or has no settings */
 	uint64_t turn;                 /* of that queue, when the job became its first */
 	struct scheduler_role role;
@@ -173,7 +174,7 @@ struct job {
 	struct range *ranges; /* tasks that wait and are due, rising, none touching the next */
 	size_t range_count;
 	size_t range_capacity;
-	uint32_t ready;       /* how many they are */
+	uint32_t ready;      /* how many they are */
 	struct heap delays;  /* of struct delay: tasks in backoff */
 	size_t delay_index;  /* in the scheduler's heap, by the first of them */
 	size_t heap_index;   /* in the shape's heap */
@@ -287,7 +288,7 @@ struct scheduler {
 	struct hold hold;
 	struct {
 		int64_t cpu, memory;
-	} steps; /* what all steps with resources use */
+	} steps;            /* what all steps with resources use */
 	struct heap delays; /* of jobs */
 	struct shape **blocked;
 	size_t blocked_count;
@@ -411,7 +412,8 @@ enum mismatch class_match(const struct class *class, const struct node *node, st
 void classes_node_changed(struct scheduler *scheduler, uint32_t slot);
 void classes_grow(struct scheduler *scheduler, uint32_t from, uint32_t to);
 struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings *settings);
-struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings, struct scheduler_role role);
+struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings,
+                             struct scheduler_role role);
 void shape_release(struct scheduler *scheduler, struct shape *shape);
 
 /* --- scheduler_queue.c ---------------------------------------------------------------------------------------------- */

@@ -33,6 +33,10 @@ enum mismatch class_match(const struct class *class, const struct node *node, st
 		name++;
 	if (class->node_count > 0 && name == class->node_count)
 		return NOT_LISTED;
+	if (class->needs_inbound && node_has_tag(node, SLICE(TAG_NO_INBOUND))) {
+		*ret_tag = SLICE(TAG_NO_INBOUND);
+		return HAS_TAG;
+	}
 	for (uint32_t i = 0; i < class->on_count; i++) {
 		if (node_has_tag(node, class->on[i].text) == class->on[i].without) {
 			*ret_tag = class->on[i].text;
@@ -72,10 +76,16 @@ static void key_add(struct buffer *key, struct slice slice)
 	buffer_append_slice(key, slice);
 }
 
+static bool needs_inbound(const struct job_settings *settings)
+{
+	return settings->port_count > 0 || settings->networks.count > 0 || settings->group;
+}
+
 /* All that makes a node suit, so that two that say the same are one. */
 static void class_key(const struct job_settings *settings, struct buffer *out)
 {
 	key_add(out, settings->datacenter);
+	buffer_append_char(out, needs_inbound(settings) ? 'i' : '-');
 	buffer_append_u32(out, settings->on_count);
 	for (uint32_t i = 0; i < settings->on_count; i++) {
 		buffer_append_char(out, settings->on[i].without ? '!' : '=');
@@ -101,6 +111,7 @@ static struct class *class_hold(struct scheduler *scheduler, const struct job_se
 		class->key = copy(buffer_slice(&key));
 		class->number = ++scheduler->class_number;
 		class->datacenter = copy(settings->datacenter);
+		class->needs_inbound = needs_inbound(settings);
 		class->on_count = settings->on_count;
 		class->on = mem_array(settings->on_count, sizeof *class->on);
 		for (uint32_t i = 0; i < settings->on_count; i++)
@@ -160,7 +171,8 @@ struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings 
 	return shape_hold_for(scheduler, settings, (struct scheduler_role){0});
 }
 
-struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings, struct scheduler_role role)
+struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings,
+                             struct scheduler_role role)
 {
 	bool own = settings->type == JOB_SYSTEM || settings->group || settings->placement == JOB_RANDOM ||
 	           settings->placement == JOB_PINNED || job_has_homes(settings) || settings->max_per_node != 0;

@@ -7,7 +7,9 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "daemon/dns/names.h"
+#include "daemon/transport/own_address.h"
 #include "daemon/transport/resolver.h"
+#include "membership/message.h"
 #include "net/dns_server.h"
 
 #include <stdio.h>
@@ -25,12 +27,13 @@
 
 /* The row without an address says that the job exists. */
 static const char endpoints_sql[] =
-	"SELECT address, port_name, port FROM endpoint WHERE lower(job) = ?1"
-	" UNION ALL SELECT DISTINCT NULL, NULL, NULL FROM job WHERE finished_ms IS NULL AND lower(name) = ?1"
+	"SELECT address, node, port_name, port FROM endpoint WHERE lower(job) = ?1"
+	" UNION ALL SELECT DISTINCT NULL, NULL, NULL, NULL FROM job WHERE finished_ms IS NULL AND lower(name) = ?1"
 	" AND type <> 'step'";
 
 struct endpoint {
 	char *address; /* HOST:PORT, with port 1 if the task has none */
+	char *node;
 	char *port_name;
 	uint16_t port;
 };
@@ -80,6 +83,7 @@ static void forget_result(struct service_entry *service)
 {
 	for (size_t i = 0; i < service->count; i++) {
 		mem_free(service->endpoints[i].address);
+		mem_free(service->endpoints[i].node);
 		mem_free(service->endpoints[i].port_name);
 	}
 	service->count = 0;
@@ -104,6 +108,21 @@ static void wake(void *context)
 
 /* ---- Replies ---- */
 
+/* Whether the client can use this address of the endpoint, which may be replaced. A host name that resolves to loopback names
+ * this machine, as in Debian's /etc/hosts. */
+static bool adapt_to_client(const struct dns *dns, const struct endpoint *endpoint, const struct dns_query *query,
+                            struct address *address)
+{
+	if (!address_is_loopback(address))
+		return true;
+	enum loopback_scope scope = node_loopback_scope(dns->node, endpoint->node);
+	if (scope == LOOPBACK_ELSEWHERE)
+		return false;
+	if (scope == LOOPBACK_EVERYWHERE || own_address_is_local(dns_query_client(query)))
+		return true;
+	return !gossip_address_is_loopback(endpoint->address) && own_address_towards(dns_query_client(query), address);
+}
+
 /* Returns the number of host names that are still being resolved. `ret_failed` is set if one of them cannot be resolved. */
 static size_t add_addresses(struct dns *dns, const struct service_entry *service, struct dns_query *query,
                             bool *ret_failed)
@@ -117,15 +136,17 @@ static size_t add_addresses(struct dns *dns, const struct service_entry *service
 		int found = resolver_find(dns->resolver, service->endpoints[i].address, addresses, &count, &error);
 		pending += found == 0;
 		resolved += found > 0;
-		for (size_t j = 0; found > 0 && j < count; j++)
-			dns_query_add_address(query, &addresses[j]);
+		for (size_t j = 0; found > 0 && j < count; j++) {
+			if (adapt_to_client(dns, &service->endpoints[i], query, &addresses[j]))
+				dns_query_add_address(query, &addresses[j]);
+		}
 	}
 	*ret_failed = service->count > 0 && resolved == 0;
 	return pending;
 }
 
 /* Returns false if the job has endpoints, but none with this port. */
-static bool add_ports(const struct service_entry *service, const struct waiter *waiter)
+static bool add_ports(const struct dns *dns, const struct service_entry *service, const struct waiter *waiter)
 {
 	char target[DNS_TARGET_SIZE + 1];
 	struct address address;
@@ -135,7 +156,10 @@ static bool add_ports(const struct service_entry *service, const struct waiter *
 		if (endpoint->port == 0 || !dns_label_matches(waiter->name.port, endpoint->port_name))
 			continue;
 		found = true;
-		if (address_parse(endpoint->address, &address))
+		bool is_number = address_parse(endpoint->address, &address);
+		if (is_number && !adapt_to_client(dns, endpoint, waiter->query, &address))
+			continue;
+		if (is_number)
 			dns_name_of_address(&address, target);
 		else
 			snprintf(target, sizeof target, "%.*s", (int)strcspn(endpoint->address, ":"),
@@ -175,7 +199,7 @@ static bool try_reply(struct dns *dns, struct service_entry *service, const stru
 	                       waiter->type == DNS_TYPE_ANY;
 	shuffle(dns, service);
 	if (exists && waiter->name.kind == DNS_NAME_PORT)
-		exists = add_ports(service, waiter);
+		exists = add_ports(dns, service, waiter);
 	else if (exists && waiter->name.kind == DNS_NAME_JOB && wants_addresses &&
 	         add_addresses(dns, service, waiter->query, &failed) > 0 && !overdue)
 		return false;
@@ -247,6 +271,7 @@ static void take_row(struct service_entry *service, struct slice row)
 		mem_grow(service->endpoints, service->capacity, service->count + 1);
 		struct endpoint *endpoint = &service->endpoints[service->count++];
 		endpoint->address = strchr(host, ':') != NULL ? mem_format("[%s]:1", host) : mem_format("%s:1", host);
+		endpoint->node = next_text(&cells);
 		endpoint->port_name = next_text(&cells);
 		if (json_next(&cells, &key, &cell))
 			json_integer(cell, 1, UINT16_MAX, &port);
@@ -363,8 +388,8 @@ static void on_query(void *context, struct dns_query *query, const char *text, i
 	wake(dns);
 }
 
-int dns_create(struct loop *loop, struct node *node, const char *address, uint64_t seed, struct dns **ret_dns,
-               struct error *error)
+int dns_create(struct loop *loop, struct node *node, struct resolver *resolver, const char *address, uint64_t seed,
+               struct dns **ret_dns, struct error *error)
 {
 	struct dns *dns = mem_zero(sizeof *dns);
 	int code = address != NULL ? dns_server_create(loop, address, DNS_ZONE, on_query, dns, &dns->server, error) : 0;
@@ -376,7 +401,7 @@ int dns_create(struct loop *loop, struct node *node, const char *address, uint64
 	dns->node = node;
 	dns->random.state = seed;
 	dns->timer = loop_timer_create(loop, on_timer, dns);
-	dns->resolver = resolver_create(loop);
+	dns->resolver = resolver;
 	resolver_watch(dns->resolver, wake, dns);
 	*ret_dns = dns;
 	return 0;
@@ -396,7 +421,6 @@ void dns_destroy(struct dns *dns)
 		remove_service(dns, service);
 	}
 	resolver_forget(dns->resolver, wake, dns);
-	resolver_destroy(dns->resolver);
 	loop_timer_destroy(dns->timer);
 	if (dns->server != NULL)
 		dns_server_destroy(dns->server);

@@ -9,9 +9,10 @@
 #define DNS_CONNECTION (NODE_HOST_CONNECTION + 53) /* its requests come from this connection id */
 
 struct dns;
+struct resolver;
 
-int dns_create(struct loop *loop, struct node *node, const char *address, uint64_t seed, struct dns **ret_dns,
-               struct error *error);
+int dns_create(struct loop *loop, struct node *node, struct resolver *resolver, const char *address, uint64_t seed,
+               struct dns **ret_dns, struct error *error);
 void dns_destroy(struct dns *dns);              /* NULL is allowed */
 const char *dns_address(const struct dns *dns); /* NULL if it was created with a NULL address */
 /* Listens on a second address, with the same answers. It must not have succeeded before. */

@@ -1,16 +1,22 @@
 /* Keeps the copy of a running member out. When an unknown process connects under a member's id, its connection is not
  * read until this node has dialed the member's known address. It is refused only if another process of that member
  * responds there, which cannot happen after a restart or a change of address. A starting node sends no datagram before
- * it has had a connection, so neither gossip nor Raft hears of a copy. */
+ * it has had a connection, so neither gossip nor Raft hears of a copy.
+ *
+ * A member that cannot be dialed is checked through a tunnel, which only the process that is already connected can open. */
 #include "daemon/transport/peers_internal.h"
 
 #define CHECK_MS 2000 /* a member whose former address is silent rejoins this much later */
 
-void copies_check(struct link *link, const struct peer *peer)
+void copies_check(struct link *link, struct peer *peer)
 {
 	msec now = loop_now(link->peers->loop);
 	struct link *check = peer_connection_create(link->peers, peer->address, NULL, now);
-	check->deadline = now + CHECK_MS;
+	check->relay = path_is_relayed(&peer->path) ? peer->path.state.relay
+	                                            : path_route(&link->peers->paths, &peer->path);
+	check->member = check->relay != 0 ? peer->id : 0;
+	check->hopeless = check->relay == 0 && peer->path.member.never_direct;
+	check->deadline = now + (check->relay != 0 ? 2 * CHECK_MS : CHECK_MS); /* a tunnel has a handshake too */
 	check->checking = link->checking = true;
 	check->partner = link;
 	link->partner = check;

@@ -9,7 +9,7 @@
 static struct link *find(const struct peers *peers, const char *address, uint64_t relay)
 {
 	struct link *link;
-	TAILQ_FOREACH(link, &peers->links, entry) {
+	TAILQ_FOREACH (link, &peers->links, entry) {
 		if (link->exchanges && link->outgoing && !link->over && !link->checking && link->relay == relay &&
 		    strcmp(link->address, address) == 0)
 			return link;
@@ -25,10 +25,12 @@ static void wait_for_answer(struct link *link)
 		loop_timer_set(link->timer, loop_now(link->peers->loop) + link->peers->answer_ms);
 }
 
+/* Agents that accept no connections may share an address, and begin their exchanges themselves. */
 static const struct peer *find_relayed(const struct peers *peers, const char *address)
 {
 	const struct peer *peer = peers->members;
-	while (peer != NULL && !(path_is_relayed(&peer->path) && strcmp(peer->address, address) == 0))
+	while (peer != NULL && !(path_is_relayed(&peer->path) && !peer->path.member.indirect &&
+	                         peer->path.state.relay != PATH_DIAL_BACK && strcmp(peer->address, address) == 0))
 		peer = peer->hh.next;
 	return peer;
 }

@@ -126,6 +126,8 @@ static void opened(struct link *link)
 	move(link, LINK_OPEN);
 	link->opened_at = loop_now(link->peers->loop);
 	loop_timer_set(link->timer, MSEC_NEVER);
+	if (link->relay == 0)
+		resolver_reached(link->peers->resolver, link->address);
 	probes_begin(link);
 	if (link->pending.size != 0) {
 		link->written += link->pending.size;
@@ -150,8 +152,8 @@ static void take_frame(struct link *link, const struct frame *frame, struct buff
 	peers->counts.frames_received++;
 	stream_set_bulk(link->stream, frame->type == FRAME_RPC && frame->payload.size >= STREAM_READ_SIZE);
 	if (message_of_frame(frame->type) == NULL && frame->message.size != 0) {
-		error_set(&error, ERR_INVALID, "%s frame with an unexpected message of %zu bytes", frame_type_name(frame->type),
-		          frame->message.size);
+		error_set(&error, ERR_INVALID, "%s frame with an unexpected message of %zu bytes",
+		          frame_type_name(frame->type), frame->message.size);
 		connection_fail(link->connection, &error, out);
 		ended_by_peer(link, CONNECTION_FAILED, &error, out);
 		return;
@@ -208,7 +210,8 @@ static void link_readable(void *context, struct stream *stream, struct buffer *i
 		arena_reset(&peers->arena);
 	}
 	link->busy = false;
-	buffer_consume(input, goes_on(link) ? taken : input->size);
+	buffer_consume(input,
+	               goes_on(link) || link->stream == NULL ? taken : input->size); /* a bridge may have the stream */
 	buffer_finish(&out);
 	if (link->doomed)
 		link_free(link);
@@ -303,9 +306,10 @@ int link_resolve(struct peers *peers, const char *address, struct address *ret_a
 {
 	int code = resolver_find(peers->resolver, address, ret_addresses, ret_count, error);
 	if (code > 0 && !may_connect(peers, ret_addresses, *ret_count)) {
-		code = error_set(error, ERR_DENIED,
-		                 "%s is on another host; connecting to remote nodes requires a cluster secret (--secret-file)",
-		                 address);
+		code = error_set(
+			error, ERR_DENIED,
+			"%s is on another host; connecting to remote nodes requires a cluster secret (--secret-file)",
+			address);
 		peers_refused(peers, REFUSAL_NO_SECRET, address, error->text);
 	}
 	return code;
@@ -319,6 +323,12 @@ static void dial(struct link *link)
 	size_t count = 0;
 	int descriptor = -1;
 	link->look = false;
+	if (link->peer != NULL)
+		link->relay = path_route(&peers->paths, &link->peer->path);
+	if (link->peer != NULL && link->relay == 0 && link->peer->path.member.never_direct) {
+		link_fail(link, "no server can relay the connection");
+		return;
+	}
 	if (link->deadline == MSEC_NEVER) /* Through a relay there are two handshakes, and the second has two hops. */
 		link->deadline = loop_now(peers->loop) + peers->connect_ms * (link->relay != 0 ? 3 : 1);
 	int code = link->relay != 0 ? relay_dial(link, &descriptor, &error)
@@ -433,15 +443,14 @@ struct link *link_take(struct peers *peers, struct stream *take_stream, struct c
 /* --- going out ----------------------------------------------------------------------------------------------------- */
 
 bool peer_connection_send(struct link *link, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,
-               const struct slice *payload, size_t payload_count)
+                          const struct slice *payload, size_t payload_count)
 {
 	struct buffer *out = &link->peers->out;
 	size_t size = 0;
 	buffer_clear(out);
 	for (size_t i = 0; i < payload_count; i++)
 		size += payload[i].size;
-	if (link->phase == LINK_ENDING ||
-	    message_frame_parts(out, type, stream, message, payload, payload_count) != 0)
+	if (link->phase == LINK_ENDING || message_frame_parts(out, type, stream, message, payload, payload_count) != 0)
 		return false;
 	size += out->size;
 	if (link->phase != LINK_OPEN) {

@@ -3,14 +3,11 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "daemon/transport/disk_alarm.h"
+#include "daemon/transport/own_address.h"
 #include "daemon/transport/secret_source.h"
 #include "net/address.h"
 #include "net/datagram.h"
 #include "os/file.h"
-
-#include <ifaddrs.h>
-#include <net/if.h>
-#include <netinet/in.h>
 
 #include <assert.h>
 #include <errno.h>
@@ -36,8 +33,8 @@ struct network {
 	struct secret_source *secret_source;
 	const struct secret *secret;
 	char token[SECRET_TOKEN_SIZE];
-	char *listening;       /* HOST:PORT */
-	char *address;         /* as others reach it */
+	char *listening; /* HOST:PORT */
+	char *address;   /* as others reach it */
 	struct buffer out;
 	uint64_t sent;
 	uint64_t received;
@@ -46,7 +43,8 @@ struct network {
 
 /* --- files that others read ---------------------------------------------------------------------------------------- */
 
-int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error)
+int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode,
+                       struct error *error)
 {
 	char *path = mem_format("%s/%s", network->config->data_dir, name);
 	if (line == NULL) {
@@ -57,7 +55,8 @@ int network_write_file(const struct network *network, const char *name, const ch
 	char *text = mem_format("%s\n", line);
 	int code = file_replace(AT_FDCWD, path, slice_of(text), mode, FILE_ATOMIC) != 0 ? errno : 0;
 	if (code != 0)
-		code = error_set(error, code == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot write %s: %s", path, strerror(code));
+		code = error_set(error, code == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot write %s: %s", path,
+		                 strerror(code));
 	mem_free(text);
 	mem_free(path);
 	return code;
@@ -67,6 +66,8 @@ int network_write_file(const struct network *network, const char *name, const ch
 static int write_files(const struct network *network, struct error *error)
 {
 	int code = network_write_file(network, "token", network->token, 0600, error);
+	if (code == 0)
+		code = network_write_file(network, OWN_ADDRESS_FILE, network->address, 0666, error);
 	return code != 0 ? code : network_write_file(network, "endpoint", network->listening, 0666, error);
 }
 
@@ -110,49 +111,24 @@ static char *with_port(const char *address, uint16_t port)
 	return mem_format("%.*s:%u", (int)(colon - address), address, port);
 }
 
-/* The better one is what more hosts can reach: IPv4 or IPv6 as it listens, not of this link only. */
-static bool is_guess(const struct ifaddrs *interface, bool ipv6, struct address *ret_address)
+static int choose_address(struct network *network, bool ipv6, bool is_member, uint16_t port, struct error *error)
 {
-	if (interface->ifa_addr == NULL || (interface->ifa_flags & IFF_UP) == 0 || (interface->ifa_flags & IFF_LOOPBACK) != 0)
-		return false;
-	memset(ret_address, 0, sizeof *ret_address);
-	if (interface->ifa_addr->sa_family == AF_INET) {
-		memcpy(&ret_address->storage, interface->ifa_addr, sizeof(struct sockaddr_in));
-		ret_address->size = sizeof(struct sockaddr_in);
-		return true;
+	struct own_address own;
+	char text[ADDRESS_TEXT_SIZE];
+	if (network->config
+	            ->outbound_only) { /* Only its own tasks use the address, and the machine may change networks. */
+		network->address = mem_format("127.0.0.1:%u", port);
+		return 0;
 	}
-	if (!ipv6 || interface->ifa_addr->sa_family != AF_INET6)
-		return false;
-	memcpy(&ret_address->storage, interface->ifa_addr, sizeof(struct sockaddr_in6));
-	ret_address->size = sizeof(struct sockaddr_in6);
-	return !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)(const void *)&ret_address->storage)->sin6_addr);
-}
-
-/* Listening everywhere says nothing about how others get here: the first interface that leads out is taken. */
-static int guess_address(struct network *network, bool ipv6, uint16_t port, struct error *error)
-{
-	struct ifaddrs *interfaces = NULL;
-	struct address address;
-	char text[ADDRESS_TEXT_SIZE] = "";
-	const char *name = "";
-	getifaddrs(&interfaces);
-	for (const struct ifaddrs *at = interfaces; at != NULL && text[0] == '\0'; at = at->ifa_next) {
-		if (is_guess(at, ipv6, &address)) {
-			address_format(&address, text);
-			name = at->ifa_name;
-		}
-	}
-	if (text[0] != '\0') {
-		network->address = with_port(text, port);
-		log_write(LOG_INFO, "network", "advertising %s (interface %s); override with --advertise",
-		          network->address, name);
-	}
-	if (interfaces != NULL)
-		freeifaddrs(interfaces);
-	if (network->address == NULL)
+	if (!own_address_find(network->config, ipv6, is_member, &own))
 		return error_set(error, ERR_INVALID,
-		                 "cannot determine an address to advertise for listen address \"%s\"; specify one with --advertise",
+		                 "cannot determine an address to advertise for listen address \"%s\"; specify one with "
+		                 "--advertise",
 		                 network->config->listen);
+	address_format(&own.address, text);
+	network->address = with_port(text, port);
+	log_write(LOG_INFO, "network", "advertising %s (interface %s); override with --advertise", network->address,
+	          own.interface);
 	return 0;
 }
 
@@ -173,15 +149,16 @@ static void warn_when_out_of_reach(const struct network *network)
 	struct address choices[ADDRESS_CHOICES];
 	struct error error;
 	size_t count = 0;
-	const char *other = far_away(network->config);
+	const char *other = network->config->outbound_only ? NULL : far_away(network->config);
 	if (other != NULL && address_resolve(network->address, false, choices, &count, &error) == 0 && count > 0 &&
 	    address_is_loopback(&choices[0]))
 		log_write(LOG_WARNING, "network",
-		          "%s cannot reach this node at the loopback address %s; specify a reachable address with --listen", other,
-		          network->address);
+		          "%s cannot reach this node at the loopback address %s; specify a reachable address with "
+		          "--listen",
+		          other, network->address);
 }
 
-static int find_address(struct network *network, struct error *error)
+static int find_address(struct network *network, bool is_member, struct error *error)
 {
 	const struct config *config = network->config;
 	uint16_t port = service_port(network->service);
@@ -194,7 +171,7 @@ static int find_address(struct network *network, struct error *error)
 			return error_set(error, ERR_INVALID,
 			                 "cannot advertise \"%s\": other nodes cannot connect to that address",
 			                 advertise);
-		return guess_address(network, address.any.sa_family == AF_INET6, port, error);
+		return choose_address(network, address.any.sa_family == AF_INET6, is_member, port, error);
 	}
 	network->address = strcmp(colon, ":0") == 0 ? with_port(advertise, port) : mem_string(advertise);
 	return 0;
@@ -208,7 +185,8 @@ static void received(void *context, const struct address *from, struct slice byt
 	struct slice message;
 	char text[ADDRESS_TEXT_SIZE];
 	address_format(from, text);
-	enum seal_refusal refusal = datagrams_open(network->datagrams, peers_plain_allowed(network->peers), text, bytes, &message);
+	enum seal_refusal refusal = datagrams_open(network->datagrams, peers_plain_allowed(network->peers), text, bytes,
+	                                           &message);
 	if (refusal != SEAL_INTACT) {
 		network->refused[refusal]++;
 		return;
@@ -240,7 +218,8 @@ void network_datagram(struct network *network, const char *address, struct slice
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
 /* One port for both. A given one must be free for both, of free ones some are tried. */
-static int listen_on_both(struct network *network, struct loop *loop, const struct service_options *options, struct error *error)
+static int listen_on_both(struct network *network, struct loop *loop, const struct service_options *options,
+                          struct error *error)
 {
 	const char *colon = strrchr(options->listen, ':');
 	bool any_port = strcmp(colon, ":0") == 0;
@@ -266,13 +245,17 @@ static void open_peers(struct network *network, struct loop *loop, const struct 
 		.cluster_id = options->cluster_id,
 		.name = network->config->name,
 		.address = network->address,
+		.listening = network->listening,
 		.secret = network->secret,
 		.secret_file = secret_source_path(network->secret_source),
 		.local = network->config->secret_file == NULL,
 		.seed = options->seed,
 		.election_timeout = network->config->election_timeout,
 	};
+	char *names = mem_format("%s/reached-names", network->config->data_dir);
 	network->resolver = resolver_create(loop);
+	resolver_remember(network->resolver, names);
+	mem_free(names);
 	network->peers = peers_create(loop, &peers, network->resolver, &network->handler->peers, network->context);
 	service_set_peers(network->service, network->peers);
 }
@@ -295,7 +278,7 @@ int network_open(struct loop *loop, const struct network_options *options, const
 	if (code == 0)
 		code = listen_on_both(network, loop, &service, error);
 	if (code == 0)
-		code = find_address(network, error);
+		code = find_address(network, options->generation > 1 && options->cluster_id[0] != '\0', error);
 	if (code == 0)
 		code = write_files(network, error);
 	if (code != 0) {
@@ -348,6 +331,11 @@ struct peers *network_peers(const struct network *network)
 	return network->peers;
 }
 
+struct resolver *network_resolver(const struct network *network)
+{
+	return network->resolver;
+}
+
 struct datagrams *network_datagrams(const struct network *network)
 {
 	return network->datagrams;
@@ -378,16 +366,20 @@ void network_status(const struct network *network, struct buffer *out)
 	buffer_format(out, ",\"connections\":%u,\"workers\":%u,\"connections_failed\":%" PRIu64, service->connections,
 	              service->workers, service->failed);
 	buffer_format(out, ",\"peers_connected\":%u,\"peers_incoming\":%u", peers->connected, peers->incoming);
-	buffer_format(out, ",\"peer_frames_sent\":%" PRIu64 ",\"peer_frames_received\":%" PRIu64 ",\"peer_frames_dropped\":%" PRIu64,
+	buffer_format(out,
+	              ",\"peer_frames_sent\":%" PRIu64 ",\"peer_frames_received\":%" PRIu64
+	              ",\"peer_frames_dropped\":%" PRIu64,
 	              peers->frames_sent, peers->frames_received, peers->frames_dropped);
-	buffer_format(out, ",\"peers_failed\":%" PRIu64 ",\"peers_stalled\":%" PRIu64 ",\"peers_replaced\":%" PRIu64, peers->failed,
-	              peers->stalled, peers->replaced);
+	buffer_format(out, ",\"peers_failed\":%" PRIu64 ",\"peers_stalled\":%" PRIu64 ",\"peers_replaced\":%" PRIu64,
+	              peers->failed, peers->stalled, peers->replaced);
 	service_tls_status(network->service, out);
 	buffer_append_string(out, ",\"handshakes_refused\":{");
 	for (int refusal = REFUSAL_NONE + 1; refusal < REFUSAL_COUNT; refusal++)
-		add_count(out, &first, connection_refusal_name((enum connection_refusal)refusal), peers->refused[refusal]);
-	buffer_format(out, "},\"datagrams_sent\":%" PRIu64 ",\"datagrams_received\":%" PRIu64 ",\"datagrams_refused\":{", network->sent,
-	              network->received);
+		add_count(out, &first, connection_refusal_name((enum connection_refusal)refusal),
+		          peers->refused[refusal]);
+	buffer_format(out,
+	              "},\"datagrams_sent\":%" PRIu64 ",\"datagrams_received\":%" PRIu64 ",\"datagrams_refused\":{",
+	              network->sent, network->received);
 	first = true;
 	for (int refusal = SEAL_INTACT + 1; refusal < SEAL_REFUSAL_COUNT; refusal++)
 		add_count(out, &first, seal_refusal_name((enum seal_refusal)refusal), network->refused[refusal]);

@@ -33,11 +33,13 @@ void network_close(struct network *network); /* NULL is fine */
 
 struct service *network_service(const struct network *network);
 struct peers *network_peers(const struct network *network);
+struct resolver *network_resolver(const struct network *network);
 struct datagrams *network_datagrams(const struct network *network);
 const char *network_address(const struct network *network); /* HOST:PORT, as others reach this node */
 const struct secret *network_secret(const struct network *network);
 /* Atomically replaces a one-line file in the data directory, or removes it if `line` is NULL. */
-int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error);
+int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode,
+                       struct error *error);
 /* Reads the secret file now; otherwise a change is noticed within a second. */
 void network_check_secret(struct network *network);
 void network_update_disk_alarm(struct network *network); /* every few seconds */

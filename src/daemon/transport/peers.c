@@ -180,7 +180,8 @@ void peers_send(struct peers *peers, uint64_t member, int frame_type, uint32_t s
 		return;
 	}
 	struct link *link = need_out(peers, peer);
-	bool full = frame_type == FRAME_RAFT && link->phase == LINK_OPEN && stream_queued(link->stream) > PEERS_QUEUE_MAX;
+	bool full = frame_type == FRAME_RAFT && link->phase == LINK_OPEN &&
+	            stream_queued(link->stream) > PEERS_QUEUE_MAX;
 	if (full || !peer_connection_send(link, (enum frame_type)frame_type, stream, message, payload, payload_count)) {
 		peers->counts.frames_dropped++;
 		return;
@@ -194,9 +195,12 @@ void peers_send(struct peers *peers, uint64_t member, int frame_type, uint32_t s
 	}
 }
 
+/* Every node may have the same list to join by, so finding itself there is no fault. */
 void peers_note_apart(struct peers *peers, const char *who, const char *reason)
 {
 	static const char repeated[] = "cannot connect to "; /* the status problem starts with these words too */
+	if (strstr(reason, CONNECTION_TO_ITSELF) != NULL)
+		return;
 	if (strncmp(reason, repeated, strlen(repeated)) == 0)
 		snprintf(peers->apart, sizeof peers->apart, "%s", reason + strlen(repeated));
 	else
@@ -228,9 +232,13 @@ void peers_link_open(struct link *link)
 	const struct peer *relay = peer_find(peers, link->relay);
 	link->peer->process = connection_peer_process(link->connection);
 	link->peer->is_up = true;
+	link->peer->failure[0] = '\0';
 	peers->counts.connected++;
 	log_write(LOG_INFO, "peers", "connected to %s at %s%s%s%s", connection_peer(link->connection), link->address,
-	          relay != NULL ? " through the server at " : "", relay != NULL ? relay->address : "",
+	          relay != NULL      ? " through the server at "
+	          : link->relay != 0 ? ", which has dialed back"
+	                             : "",
+	          relay != NULL ? relay->address : "",
 	          link->plain ? " without encryption, because that node has not been upgraded" : "");
 	peers->handler->up(peers->context, link->peer->id);
 }
@@ -246,7 +254,8 @@ void peers_link_frame(struct link *link, const struct frame *frame, const Protob
 	if (link->exchanges)
 		exchanges_link_frame(link, frame);
 	else if (link->peer != NULL)
-		peers->handler->message(peers->context, link->peer->id, (int)frame->type, frame->stream, message, frame->payload);
+		peers->handler->message(peers->context, link->peer->id, (int)frame->type, frame->stream, message,
+		                        frame->payload);
 }
 
 static void out_over(struct link *link, const char *reason)
@@ -256,9 +265,13 @@ static void out_over(struct link *link, const char *reason)
 	bool was_open = link->phase == LINK_OPEN;
 	bool steady = was_open && loop_now(peers->loop) - link->opened_at >= STEADY_MS;
 	uint64_t id = peer->id;
+	if (strstr(reason, CONNECTION_TO_ITSELF) != NULL)
+		reason = "that address leads to the dialing node's own machine";
 	log_write(was_open ? LOG_WARNING : LOG_DEBUG, "peers",
 	          was_open ? "lost connection to %s: %s" : "cannot reach %s: %s", link->address, reason);
 	if (!was_open)
+		snprintf(peer->failure, sizeof peer->failure, "%s", reason);
+	if (!was_open && !peer->path.member.never_direct)
 		peers_note_apart(peers, link->address, reason);
 	not_up(peers, peer);
 	link->peer = NULL;
@@ -312,8 +325,8 @@ void peers_link_due(struct link *link)
 		return;
 	}
 	peers->counts.stalled++;
-	error_set(&stalled, ERR_TIMEOUT, "the peer has read nothing for %lld ms (%zu bytes queued)", (long long)peers->stall_ms,
-	          stream_queued(link->stream));
+	error_set(&stalled, ERR_TIMEOUT, "the peer has read nothing for %lld ms (%zu bytes queued)",
+	          (long long)peers->stall_ms, stream_queued(link->stream));
 	log_write(LOG_WARNING, "peers", "%s: %s", link->address, stalled.text);
 	link_fail(link, stalled.text);
 }
@@ -335,7 +348,8 @@ static void take_member(struct peers *peers, struct link *link)
 	uint64_t generation = connection_peer_generation(link->connection);
 	struct peer *peer = peer_find(peers, id);
 	if (peer != NULL && generation < peer->generation) {
-		refuse(link, REFUSAL_GENERATION, ERR_CONFLICT, "connection rejected: stale generation (the node has restarted since)");
+		refuse(link, REFUSAL_GENERATION, ERR_CONFLICT,
+		       "connection rejected: stale generation (the node has restarted since)");
 		return;
 	}
 	bool has_room = peers->incoming_count < peers->connections_max || (peer != NULL && peer->in != NULL);
@@ -358,10 +372,11 @@ static void take_member(struct peers *peers, struct link *link)
 	peers->counts.incoming++;
 	if (!peers->reading)
 		stream_set_reading(link->stream, false);
+	dial_back_repeat(peers, peer);
 	struct link *out = peer->out;
 	if (out != NULL && out->phase == LINK_OPEN && connection_peer_generation(out->connection) < generation)
 		link_fail(out, "the peer restarted"); /* before the system notices that nobody is there any more */
-	peer = peer_find(peers, id); /* who was told of it may have let go of it all */
+	peer = peer_find(peers, id);                  /* who was told of it may have let go of it all */
 	if (peer != NULL && peer->out != NULL)
 		link_wake(peer->out); /* it is there again: no need to wait */
 }
@@ -369,8 +384,10 @@ static void take_member(struct peers *peers, struct link *link)
 void peers_take(struct peers *peers, struct stream *take_stream, struct connection *take_connection)
 {
 	struct link *link = link_take(peers, take_stream, take_connection);
-	const struct peer *peer = peer_find(peers, connection_peer_id(link->connection));
-	if (link->purpose.relay_to != 0)
+	struct peer *peer = peer_find(peers, connection_peer_id(link->connection));
+	if (link->purpose.relay_to == link->member)
+		dial_back_arrived(link);
+	else if (link->purpose.relay_to != 0)
 		relay_serve(link);
 	else if (peer != NULL && peer->address[0] != '\0' && peer->process != connection_peer_process(link->connection))
 		copies_check(link, peer);
@@ -405,7 +422,8 @@ void peers_refused(struct peers *peers, enum connection_refusal refusal, const c
 	peers->counts.refused[refusal]++;
 	if (refusal == REFUSAL_CLUSTER || refusal == REFUSAL_NO_SECRET || refusal == REFUSAL_PROOF)
 		peers_note_apart(peers, who, text);
-	bool again = refusal == REFUSAL_OTHER_NODE && strcmp(text, peers->other_node) == 0; /* until the one that was there is forgotten */
+	bool again = refusal == REFUSAL_OTHER_NODE &&
+	             strcmp(text, peers->other_node) == 0; /* until the one that was there is forgotten */
 	if (again || now < peers->quiet_until[refusal]) {
 		peers->unsaid[refusal]++;
 		return;
@@ -432,7 +450,7 @@ void peers_set_reading(struct peers *peers, bool reading)
 	if (peers->reading == reading)
 		return;
 	peers->reading = reading;
-	TAILQ_FOREACH(link, &peers->links, entry) {
+	TAILQ_FOREACH (link, &peers->links, entry) {
 		if (!link->outgoing && link->peer != NULL)
 			stream_set_reading(link->stream, reading);
 	}
@@ -455,7 +473,7 @@ static void names_changed(void *context)
 	struct peers *peers = context;
 	struct link *link;
 	/* Not at once: what comes of it may change the list. */
-	TAILQ_FOREACH(link, &peers->links, entry) {
+	TAILQ_FOREACH (link, &peers->links, entry) {
 		if (link->phase == LINK_WAITING && !link->look)
 			link_wake(link);
 	}
@@ -472,6 +490,7 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 	peers->cluster_id = mem_string(options->cluster_id);
 	peers->name = mem_string(options->name);
 	peers->address = mem_string(options->address);
+	peers->listening = mem_string(options->listening != NULL ? options->listening : options->address);
 	peers->secret_file = mem_string(options->secret_file);
 	peers->local = options->local;
 	peers->random.state = options->seed;
@@ -501,6 +520,7 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 		.node = &peers->self,
 	};
 	TAILQ_INIT(&peers->links);
+	TAILQ_INIT(&peers->requests);
 	paths_init(&peers->paths, options->election_timeout);
 	peers->tick = loop_timer_create(loop, probes_tick, peers);
 	peers_tls_init(peers);
@@ -518,9 +538,11 @@ void peers_destroy(struct peers *peers)
 	resolver_forget(peers->resolver, names_changed, peers);
 	while ((link = TAILQ_FIRST(&peers->links)) != NULL)
 		peer_connection_destroy(link);
-	HASH_ITER(hh, peers->members, peer, next)
+	HASH_ITER (hh, peers->members, peer, next)
 		peer_destroy(peers, peer);
+	dial_back_expire(peers, MSEC_NEVER);
 	bridges_close(&peers->bridges);
+	bridges_close(&peers->own_tunnels);
 	loop_timer_destroy(peers->tick);
 	peers_tls_finish(peers);
 	buffer_finish(&peers->out);
@@ -528,6 +550,7 @@ void peers_destroy(struct peers *peers)
 	mem_free(peers->cluster_id);
 	mem_free(peers->name);
 	mem_free(peers->address);
+	mem_free(peers->listening);
 	mem_free(peers->secret_file);
 	mem_free(peers);
 }

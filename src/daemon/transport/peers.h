@@ -24,8 +24,8 @@ struct peers_handler {
 	/* It is not any more, or could not be made: what was sent may be lost. Also without an `up` before. */
 	void (*down)(void *context, uint64_t member);
 	/* Messages and payloads are borrowed. `message` is NULL for frames without. */
-	void (*message)(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
-	                struct slice payload);
+	void (*message)(void *context, uint64_t member, int frame_type, uint32_t stream,
+	                const ProtobufCMessage *message, struct slice payload);
 	/* A piece of an exchange, from the node at this address. What is to be answered is appended to `reply` (empty: nothing). */
 	void (*exchange)(void *context, const char *from, struct slice bytes, struct buffer *reply);
 	/* What was given to peers_exchange for this address has not been answered, and will not be. */
@@ -40,10 +40,11 @@ struct peers_handler {
 
 struct peers_options {
 	uint64_t id;
-	uint64_t generation;         /* grows with each start */
-	const char *cluster_id;      /* "": none yet */
+	uint64_t generation;    /* grows with each start */
+	const char *cluster_id; /* "": none yet */
 	const char *name;
 	const char *address;         /* HOST:PORT, as others reach this node */
+	const char *listening;       /* HOST:PORT, as it reaches itself; NULL: the same */
 	const struct secret *secret; /* must outlive it */
 	const char *secret_file;     /* for people, whose secret is not the right one; NULL: there is nothing to say */
 	bool local;                  /* no peers but on loopback: nobody else has the secret */
@@ -58,19 +59,21 @@ struct peers_options {
 };
 
 #define PEERS_CONNECTIONS_MAX 1024
-#define PEERS_EXCHANGES_MAX 64       /* incoming connections for exchanges */
-#define PEERS_EXCHANGES_OUT_MAX 16   /* outgoing ones; more have failed at once */
-#define PEERS_RELAYED_MAX 256        /* connections that a server relays */
-#define PEERS_CONNECT_MS 5000        /* to connect and to be greeted */
-#define PEERS_ANSWER_MS 5000         /* a piece of an exchange is answered within */
-#define PEERS_EXCHANGE_IDLE_MS 10000 /* then its connection is closed by who made it; the other side waits three times as long */
-#define PEERS_RETRY_MIN_MS 50        /* between attempts to connect; doubled after each failure */
+#define PEERS_EXCHANGES_MAX 64     /* incoming connections for exchanges */
+#define PEERS_EXCHANGES_OUT_MAX 16 /* outgoing ones; more have failed at once */
+#define PEERS_RELAYED_MAX 256      /* connections that a server relays */
+#define PEERS_CONNECT_MS 5000      /* to connect and to be greeted */
+#define PEERS_ANSWER_MS 5000       /* a piece of an exchange is answered within */
+#define PEERS_EXCHANGE_IDLE_MS \
+	10000 /* then its connection is closed by who made it; the other side waits three times as long */
+#define PEERS_RETRY_MIN_MS 50 /* between attempts to connect; doubled after each failure */
 #define PEERS_RETRY_MAX_MS 1000
 #define PEERS_STALL_MS 10000         /* a connection whose peer takes nothing for so long is closed */
 #define PEERS_PENDING_MAX (1u << 20) /* bytes kept for a connection that is being made; more are dropped */
-#define PEERS_QUEUE_MAX (32u << 20)  /* bytes queued to a member: beyond, Raft's frames, which may be lost, are dropped */
+#define PEERS_QUEUE_MAX \
+	(32u << 20) /* bytes queued to a member: beyond, Raft's frames, which may be lost, are dropped */
 
-#define PEERS_TLS_REQUIRED                                                                                        \
+#define PEERS_TLS_REQUIRED                                                                                    \
 	"this cluster accepts only nodes that use TLS; upgrade the old node, or run `clusterctl setting set " \
 	"allow_plaintext_peers true`"
 
@@ -94,6 +97,8 @@ void peers_take(struct peers *peers, struct stream *take_stream, struct connecti
 void peers_refused(struct peers *peers, enum connection_refusal refusal, const char *who, const char *text);
 /* With whom there was no connection the last time, and why ("10.0.0.1:9189: …"), if that was within a minute; else "". */
 const char *peers_apart(const struct peers *peers);
+/* Why the member cannot connect to this node, in its own words; "" if it has not said so. */
+const char *peers_diagnosis(const struct peers *peers, uint64_t member);
 /* false: frames of members are not read, so that they feel it; until it is true again. */
 void peers_set_reading(struct peers *peers, bool reading);
 
@@ -118,9 +123,9 @@ struct peers_counts {
 	uint64_t frames_sent;
 	uint64_t frames_received;
 	uint64_t frames_dropped;
-	uint64_t failed;    /* connections that broke the rules after they were open */
-	uint64_t stalled;   /* outgoing connections whose peer took nothing any more */
-	uint64_t replaced;  /* incoming ones of a member that has connected anew */
+	uint64_t failed;   /* connections that broke the rules after they were open */
+	uint64_t stalled;  /* outgoing connections whose peer took nothing any more */
+	uint64_t replaced; /* incoming ones of a member that has connected anew */
 	uint64_t refused[REFUSAL_COUNT];
 };
 const struct peers_counts *peers_counts(const struct peers *peers);

@@ -13,28 +13,45 @@ static bool acknowledges(const struct link *link)
 }
 
 /* These frames are not the handler's, so they are not counted. */
-static void send_own(struct link *link, enum frame_type type, uint32_t stream, size_t size)
+static void send_own(struct link *link, enum frame_type type, uint32_t stream, struct slice payload)
 {
-	static const char padding[PATH_FIRST_PROBE_SIZE];
 	struct buffer *out = &link->peers->out;
 	buffer_clear(out);
-	frame_append(out, type, stream, SLICE(""), (struct slice){padding, size});
+	frame_append(out, type, stream, SLICE(""), payload);
 	link->written += out->size;
 	stream_write(link->stream, out->data, out->size);
 }
 
+static void send_probe(struct link *link, size_t size)
+{
+	static const char padding[PATH_FIRST_PROBE_SIZE];
+	send_own(link, FRAME_PROBE, 0, (struct slice){padding, size});
+}
+
 /* --- receiving --- */
+
+/* This is the only way to tell a member that cannot be dialed why. */
+static void send_acknowledgement(struct link *link, bool progress, uint32_t more_bits)
+{
+	const struct peer *peer = peer_find(link->peers, link->member);
+	send_own(link, FRAME_PROBE_ACK, path_acknowledgement(peer != NULL ? &peer->path : NULL, progress) | more_bits,
+	         slice_of(peer != NULL && peer->path.state.silent ? peer->failure : ""));
+}
+
+void probes_ask_for_tunnel(struct link *link)
+{
+	send_acknowledgement(link, false, PATH_ACK_WANTS_TUNNEL);
+}
 
 static void acknowledge(struct link *link)
 {
-	const struct peer *peer = peer_find(link->peers, link->member);
 	if (!link->probed)
 		return;
 	/* A node that has stopped reading on purpose is not silent. */
 	bool progress = link->unacknowledged || !link->peers->reading;
 	link->unacknowledged = false;
 	link->acknowledged_at = loop_now(link->peers->loop);
-	send_own(link, FRAME_PROBE_ACK, path_acknowledgement(peer != NULL ? &peer->path : NULL, progress), 0);
+	send_acknowledgement(link, progress, 0);
 }
 
 /* After a pause of this node the acknowledgement goes out at once, before any spare connection can get one. */
@@ -97,6 +114,8 @@ static void take_acknowledgement(struct link *link, uint32_t bits)
 		peers_replace_out(peer, link);
 	if (link->doomed) /* the handler has given up the member */
 		return;
+	if (bits & PATH_ACK_WANTS_TUNNEL)
+		relay_dial_back(link);
 	path_acknowledged(&peer->path, bits);
 	report(peers, peer);
 }
@@ -104,7 +123,7 @@ static void take_acknowledgement(struct link *link, uint32_t bits)
 void probes_begin(struct link *link)
 {
 	if (!link->exchanges && link->purpose.relay_to == 0 && acknowledges(link))
-		send_own(link, FRAME_PROBE, 0, PATH_FIRST_PROBE_SIZE);
+		send_probe(link, PATH_FIRST_PROBE_SIZE);
 }
 
 void probes_link_open(struct link *link)
@@ -119,9 +138,27 @@ void probes_link_open(struct link *link)
 	}
 }
 
+static void keep_diagnosis(struct peer *peer, struct slice text)
+{
+	size_t size = 0;
+	for (;
+	     size < text.size && size + 1 < sizeof peer->diagnosis && text.data[size] >= ' ' && text.data[size] <= '~';
+	     size++)
+		peer->diagnosis[size] = text.data[size];
+	peer->diagnosis[size] = '\0';
+}
+
+const char *peers_diagnosis(const struct peers *peers, uint64_t member)
+{
+	const struct peer *peer = peer_find(peers, member);
+	return peer != NULL ? peer->diagnosis : "";
+}
+
 void probes_link_frame(struct link *link, const struct frame *frame)
 {
 	if (frame->type == FRAME_PROBE_ACK) {
+		if (link->peer != NULL)
+			keep_diagnosis(link->peer, frame->payload);
 		take_acknowledgement(link, frame->stream);
 		return;
 	}
@@ -138,13 +175,16 @@ void probes_tick(void *context)
 			acknowledge(peer->in);
 		struct path_actions actions = path_tick(&peers->paths, &peer->path);
 		if (actions.probe != 0)
-			send_own(peer->out, FRAME_PROBE, 0, actions.probe);
+			send_probe(peer->out, actions.probe);
 		if (actions.try_direct)
 			try_spare(peers, peer, 0);
+		if (actions.try_dial_back && dial_back_is_possible(peer))
+			try_spare(peers, peer, PATH_DIAL_BACK);
 		if (actions.try_relay != 0)
 			try_spare(peers, peer, actions.try_relay);
 		report(peers, peer);
 	}
+	dial_back_expire(peers, peers->members != NULL ? loop_now(peers->loop) : MSEC_NEVER);
 	if (peers->members != NULL)
 		loop_timer_set(peers->tick, loop_now(peers->loop) + PATH_TICK_MS);
 }

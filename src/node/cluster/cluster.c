@@ -23,7 +23,7 @@ static void send_datagrams(struct node *node, const struct gossip_effects *effec
 		buffer_clear(&bytes);
 		gossip_encode(effects->datagrams[i].message, &node->encoding, &bytes);
 		arena_reset(&node->encoding);
-		node->host->peers.send_datagram(node->context, effects->datagrams[i].address, buffer_slice(&bytes));
+		outbound_send_datagram(node, &effects->datagrams[i], buffer_slice(&bytes));
 	}
 	buffer_finish(&bytes);
 }
@@ -73,7 +73,8 @@ static void note_server(struct node *node, const struct gossip_member *member)
 		.generation = member->generation,
 		.tags = SLICE("{}"),
 	};
-	if (remember(node, member->address) && machine_note_node(node->machine, &row, &error) != 0 && error.code != ERR_BUSY)
+	if (remember(node, member->address) && machine_note_node(node->machine, &row, &error) != 0 &&
+	    error.code != ERR_BUSY)
 		node_fail(node, &error);
 }
 
@@ -103,7 +104,7 @@ static void take_change(struct node *node, const struct gossip_change *change)
 		node->host->peers.address(node->context, member->id, "");
 		contact_forget(node, member->id);
 		/* It may have been cut off, and has forgotten this one as well: somebody has to go on asking. */
-		if (member->state == GOSSIP_FAILED) {
+		if (member->state == GOSSIP_FAILED && !gossip_value(member, KEY_OUTBOUND, &(struct slice){0})) {
 			remember(node, member->address);
 			node->cluster->seeds_due = true;
 		}
@@ -139,7 +140,8 @@ static void take_sighting(struct node *node, const struct gossip_sighting *sight
 		          identity->pledged_id, sighting->cluster_id, sighting->address);
 	} else if (cluster->wanted != NULL && !cluster_id_continues(sighting->cluster_id, cluster->wanted)) {
 		error_set(&cluster->problem, ERR_CONFLICT,
-		          "this node is configured for cluster %s but found cluster %s at %s; correct the option join or cluster",
+		          "this node is configured for cluster %s but found cluster %s at %s; correct the option join "
+		          "or cluster",
 		          cluster->wanted, sighting->cluster_id, sighting->address);
 	} else {
 		memcpy(identity->cluster_id, sighting->cluster_id, sizeof identity->cluster_id);
@@ -326,6 +328,13 @@ void cluster_doubt(struct node *node, uint64_t member)
 	gossip(node, &event, NULL);
 }
 
+void cluster_greet(struct node *node, uint64_t member)
+{
+	struct gossip_event event = event_of(node, GOSSIP_GREET);
+	event.member = member;
+	gossip(node, &event, NULL);
+}
+
 /* No two that live have one name, nor one address (gossip sees to it): of a voter and somebody without a vote who has either, the voter is
  * gone, though that may not be known yet. */
 bool cluster_is_replaced(const struct node *node, const struct gossip_member *voter)
@@ -351,7 +360,8 @@ struct cluster_voters cluster_voters(const struct node *node)
 			continue;
 		bool known = gossip_find(node->gossip, id, &member);
 		voters.count++;
-		voters.live += id == node->id || (known && gossip_is_live(&member) && !cluster_is_replaced(node, &member));
+		voters.live += id == node->id ||
+		               (known && gossip_is_live(&member) && !cluster_is_replaced(node, &member));
 		voters.left = voters.left || (known && member.state == GOSSIP_LEFT);
 		voters.self = voters.self || id == node->id;
 	}
@@ -439,9 +449,8 @@ void cluster_enter(struct node *node)
 	cluster->entering = replica_saving_vote(node);
 	if (cluster->entering)
 		return;
-	int code = identity->founder_count > 0
-	                   ? replica_found(node, cluster->bootstrap.forming_seed, &error)
-	                   : machine_join(node->machine, slice_of(identity->cluster_id), &error);
+	int code = identity->founder_count > 0 ? replica_found(node, cluster->bootstrap.forming_seed, &error)
+	                                       : machine_join(node->machine, slice_of(identity->cluster_id), &error);
 	if (code != 0) {
 		node_fail(node, &error);
 		return;
@@ -544,13 +553,17 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	snprintf(expect, sizeof expect, "%u", config->expect);
 	pairs[count++] = (struct gossip_pair){.key = SLICE(GOSSIP_KEY_ROLE),
 	                                      .value = config->agent ? SLICE("agent") : SLICE("server")};
-	pairs[count++] = (struct gossip_pair){.key = SLICE(GOSSIP_KEY_DATACENTER), .value = slice_of(config->datacenter)};
+	pairs[count++] = (struct gossip_pair){.key = SLICE(GOSSIP_KEY_DATACENTER),
+	                                      .value = slice_of(config->datacenter)};
 	pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_EXPECT), .value = slice_of(expect)};
 	if (config->identity.pledged_id[0] != '\0')
-		pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_PLEDGE), .value = slice_of(config->identity.pledged_id)};
+		pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_PLEDGE),
+		                                      .value = slice_of(config->identity.pledged_id)};
 	node->cluster->machine_known = config->machine_version != 0 ? config->machine_version : MACHINE_VERSION;
 	snprintf(machine, sizeof machine, "%u", node->cluster->machine_known);
 	pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_MACHINE), .value = slice_of(machine)};
+	if (config->outbound_only)
+		pairs[count++] = own_pair(KEY_OUTBOUND, OUTBOUND_BY_OPTION, &arena);
 	count += capacity_pairs(config, pairs + count, &arena);
 	size_t tags_max = GOSSIP_PAIRS_MAX - count;
 	count += tags_as_pairs(slice_of(config->tags), pairs + count, tags_max + 1, &arena);
@@ -579,6 +592,8 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 		.pair_count = count,
 		.seed = config->seed,
 		.clock = &node->cluster->gossip_clock,
+		.reach = outbound_reach,
+		.context = node,
 	};
 	int code = gossip_create(&settings, &node->gossip);
 	arena_finish(&arena);

@@ -4,6 +4,7 @@
 #define CLUSTERD_NODE_CLUSTER_CLUSTER_H
 
 #include "node/cluster/contact.h"
+#include "node/cluster/outbound.h"
 #include "node/node_internal.h"
 
 #define KEY_EXPECT "expect"           /* gossip: how many servers this one waits for to begin a cluster with */

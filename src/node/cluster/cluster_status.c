@@ -92,6 +92,55 @@ static void tell_connection(const struct node *node, struct error *problem)
 		error_set(problem, before.code, "%s. Cannot connect to %s", before.text, apart);
 }
 
+/* A server acknowledges this node's connection, and reports there that its own one fails. A node that has never heard from
+ * the leader does not know which server that is, so it quotes any. */
+static void tell_unreachable(const struct node *node, struct error *problem)
+{
+	struct gossip_member member;
+	struct gossip_member server = {0};
+	uint64_t leader = raft_leader(node->raft);
+	if (leader != 0 && contact_has(node, leader))
+		return;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		struct path_state path = contact_path(node, member.id);
+		if (node->agent && cluster_is_server(&member) && contact_has(node, member.id))
+			return; /* that server can relay for the others */
+		if (cluster_is_server(&member) && contact_is_connected(node, member.id) && !path.silent &&
+		    path.silent_back && (server.id == 0 || member.id == leader))
+			server = member;
+	}
+	if (server.id == 0)
+		return;
+	const char *reason = node->host->peers.diagnosis != NULL ? node->host->peers.diagnosis(node->context, server.id)
+	                                                         : "";
+	const char *other_way = node->agent ? "" : "; only an agent can join without accepting connections";
+	if (node->agent && versions_of_member(&server) < FEATURE_DIAL_BACK)
+		other_way = ", or upgrade the servers, so that this agent need not accept connections";
+	error_set(problem, ERR_BUSY, "the server %s cannot reach this node at %s (%s); %s%s", server.name,
+	          node->address, reason[0] != '\0' ? reason : "no response",
+	          gossip_address_is_loopback(node->address) ? "set --listen to an address other than loopback"
+	                                                    : "open that port for TCP and UDP, or correct --advertise",
+	          other_way);
+}
+
+void node_note_snapshot_progress(struct node *node, uint64_t received, uint64_t size)
+{
+	node->cluster->snapshot_received = received;
+	node->cluster->snapshot_size = size;
+}
+
+static void tell_snapshot(const struct node *node, struct error *problem)
+{
+	const double mib = 1 << 20;
+	const struct cluster *cluster = node->cluster;
+	if (node->installing)
+		error_set(problem, ERR_BUSY, "installing the leader's snapshot of %.1f MiB",
+		          (double)cluster->snapshot_size / mib);
+	else if (raft_receives_snapshot(node->raft) && raft_leader(node->raft) != 0 && node->refusal == NULL)
+		error_set(problem, ERR_BUSY, "receiving the leader's snapshot: %.1f of %.1f MiB",
+		          (double)cluster->snapshot_received / mib, (double)cluster->snapshot_size / mib);
+}
+
 /* Why it is of no cluster. */
 static void tell_outside(const struct node *node, struct error *problem)
 {
@@ -228,9 +277,11 @@ static void tell_paused(const struct node *node, struct error *problem)
 const char *node_problem(const struct node *node, struct error *ret_problem)
 {
 	static void (*const tell[])(const struct node *node, struct error *problem) = {
-		tell_mistake,    tell_hung_disks, tell_apart,        tell_held_up,
-		correction_tell, tell_paused,     slow_disks_problem};
+		tell_mistake, tell_hung_disks, tell_unreachable, tell_snapshot,     tell_apart,
+		tell_held_up, correction_tell, tell_paused,      slow_disks_problem};
 	*ret_problem = node->cluster->problem;
+	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
+		tell_unreachable(node, ret_problem);
 	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
 		tell_outside(node, ret_problem);
 	for (size_t i = 0; i < sizeof tell / sizeof tell[0] && ret_problem->code == 0; i++)

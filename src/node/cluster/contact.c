@@ -9,7 +9,7 @@
 
 #define RECONNECT_MS 5000 /* one broken connection must not cost a live node its work, even with lost_after = 0s */
 #define RELAYS_CONNECTED 5
-#define KEY_LINKS "links" /* gossip: for each broken link the target's id, and then 'r' if it is relayed or else 'x' */
+#define KEY_LINKS "links" /* gossip: for each broken link the target's id, and then its link_letter */
 #define LINK_SIZE 17
 #define ANNOUNCE_MS 1000
 #define LASTING_MS 3000 /* each announcement causes a write to the log */
@@ -64,7 +64,10 @@ void contact_set_connected(struct node *node, uint64_t member, bool connected)
 
 void contact_set_path(struct node *node, uint64_t member, struct path_state path)
 {
-	before_change(node, member)->path = path;
+	struct contact *contact = before_change(node, member);
+	if (path.dialed_back && !contact->path.dialed_back)
+		node->cluster->links_at = 0; /* gossip may not work until that is announced */
+	contact->path = path;
 }
 
 bool contact_has(const struct node *node, uint64_t member)
@@ -132,6 +135,7 @@ void contacts_members_changed(struct node *node)
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
 		struct path_member facts = {.live = gossip_is_live(&member), .server = cluster_is_server(&member)};
 		facts.connect = facts.live && (is_relay || (facts.server && member.id <= last_relay));
+		outbound_describe(node, &member, &facts);
 		if (!member.self)
 			node->host->peers.describe(node->context, member.id, facts);
 	}
@@ -159,6 +163,21 @@ bool contact_waits_for_disk(const struct node *node, uint64_t member)
 
 /* --- broken links --- */
 
+static char link_letter(struct path_state path)
+{
+	if (path.silent)
+		return 'x';
+	return path.relay == PATH_DIAL_BACK ? 'b' : 'r';
+}
+
+/* Of the links to an agent that accepts no connections, only those of servers are listed, and none if it has said so. */
+static bool is_expected(const struct node *node, const struct contact *contact, const struct gossip_member *member)
+{
+	struct path_member facts = {.server = cluster_is_server(member)};
+	outbound_describe(node, member, &facts);
+	return facts.indirect && !contact->path.silent;
+}
+
 void contacts_turn(struct node *node, msec now)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -166,14 +185,36 @@ void contacts_turn(struct node *node, msec now)
 	if (now < node->cluster->links_at)
 		return;
 	node->cluster->links_at = now + ANNOUNCE_MS;
+	outbound_review(node);
 	for (const struct contact *contact = node->cluster->contacts; contact != NULL; contact = contact->hh.next) {
 		if (is_broken(contact) && now - contact->broken_since >= LASTING_MS &&
 		    text.size + LINK_SIZE <= FAULT_DETAIL_MAX && gossip_find(node->gossip, contact->member, &member) &&
-		    gossip_is_live(&member))
-			buffer_format(&text, "%016" PRIx64 "%c", contact->member, contact->path.silent ? 'x' : 'r');
+		    gossip_is_live(&member) && !is_expected(node, contact, &member))
+			buffer_format(&text, "%016" PRIx64 "%c", contact->member, link_letter(contact->path));
 	}
 	node_set_fault_detail(node, KEY_LINKS, text.size != 0 ? buffer_string(&text) : "");
 	buffer_finish(&text);
+}
+
+static void add_link_problem(const struct gossip_member *from, const struct gossip_member *to, char letter,
+                             struct problem_list *list)
+{
+	const char *bypass = "no server can relay them";
+	if (letter == 'r')
+		bypass = "a server relays them, but not the traffic of tasks";
+	if (letter == 'b')
+		bypass = "the agent opens them instead, but not those to its tasks";
+	char *subject = mem_format("%s->%s", from->name, to->name);
+	struct problem *problem = problem_add(list, PROBLEM_LINK_BROKEN, slice_of(subject),
+	                                      "connections from %s to %s at %s get no response; %s", from->name,
+	                                      to->name, to->address, bypass);
+	if (letter == 'b')
+		problem_remedy(list, problem,
+		               "Check --listen, --advertise and the firewall of %s. If it is behind NAT, or is meant "
+		               "to accept "
+		               "no connections, start it with --outbound-only.",
+		               to->name);
+	mem_free(subject);
 }
 
 /* A node that the leader has no contact with is a problem itself, so its links are left out. */
@@ -183,13 +224,7 @@ void contacts_find_problems(const struct node *node, const struct gossip_member 
 	struct gossip_member to;
 	gossip_value(from, KEY_LINKS, &text);
 	for (size_t at = 0; at + LINK_SIZE <= text.size && contact_has(node, from->id); at += LINK_SIZE) {
-		if (!gossip_find(node->gossip, hex_number(text.data + at), &to) || !contact_has(node, to.id))
-			continue;
-		char *subject = mem_format("%s->%s", from->name, to.name);
-		problem_add(list, PROBLEM_LINK_BROKEN, slice_of(subject),
-		            "connections from %s to %s at %s get no response; %s", from->name, to.name, to.address,
-		            text.data[at + LINK_SIZE - 1] == 'r' ? "a server relays them, but not the traffic of tasks"
-		                                                 : "no server can relay them");
-		mem_free(subject);
+		if (gossip_find(node->gossip, hex_number(text.data + at), &to) && contact_has(node, to.id))
+			add_link_problem(from, &to, text.data[at + LINK_SIZE - 1], list);
 	}
 }

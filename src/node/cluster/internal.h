@@ -90,6 +90,11 @@ struct cluster {
 	} compared;
 	struct contact *contacts;
 	msec links_at; /* when to gossip its broken links next */
+	struct {
+		uint64_t sender;      /* of the one that is being handled; 0: none is */
+		uint64_t last_server; /* that was given one to pass on */
+	} gossip_frames;
+	uint64_t snapshot_received, snapshot_size; /* bytes of the last one from a leader */
 	struct failing_node *failing;
 	struct bootstrap bootstrap;
 	struct autopilot autopilot;
@@ -98,7 +103,8 @@ struct cluster {
 };
 
 /* cluster.c */
-void cluster_say_left(struct node *node); /* for good: it stops when enough others have heard it */
+void cluster_greet(struct node *node, uint64_t member); /* GOSSIP_GREET */
+void cluster_say_left(struct node *node);               /* for good: it stops when enough others have heard it */
 void cluster_say_last(struct node *node, const char *key,
                       const char *value); /* sent at once, by a node that has stopped */
 struct node_use;

@@ -98,13 +98,15 @@ static void tell_node(struct node *node, const struct node_use *use)
 	bool full = seen && !cluster_has_room(&member);
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
 	size_t capacity = tag_count;
-	mem_grow(tags, capacity, tag_count + MACHINE_VERSION + ISOLATION_TAGS_MAX);
+	mem_grow(tags, capacity, tag_count + MACHINE_VERSION + ISOLATION_TAGS_MAX + 1);
 	for (unsigned version = JOB_TAG_FIRST_VERSION; seen && version <= MACHINE_VERSION; version++) {
 		if (versions_of_member(&member) < version)
 			tags[tag_count++] = job_tag_before(version);
 	}
 	if (networks_are_unavailable(node, use->id))
 		tags[tag_count++] = SLICE(TAG_NO_NETWORKS);
+	if (seen && outbound_hides_tasks(node, &member))
+		tags[tag_count++] = SLICE(TAG_NO_INBOUND);
 	tag_count += isolation_level_tags(node, use->id, tags + tag_count);
 	struct scheduler_node known = {
 		.id = use->id,

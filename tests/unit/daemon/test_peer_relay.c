@@ -76,11 +76,9 @@ static void both_ends_must_be_members(void **state)
 	run_until(is_relayed, NULL);
 }
 
-static void a_target_that_does_not_read_slows_the_sender(void **state)
+static void send_to_slow_target(void)
 {
 	static char megabyte[1 << 20];
-	(void)state;
-	introduce(&server, TARGET, target.address);
 	introduce(&server, SENDER, sender.address);
 	run_until(is_relayed, NULL);
 	int downs = sender.downs;
@@ -98,11 +96,33 @@ static void a_target_that_does_not_read_slows_the_sender(void **state)
 	assert_int_equal(sender.downs, downs);
 }
 
+static void a_target_that_does_not_read_slows_the_sender(void **state)
+{
+	(void)state;
+	introduce(&server, TARGET, target.address);
+	send_to_slow_target();
+}
+
+static void so_does_one_that_dials_back(void **state)
+{
+	(void)state;
+	peers_address(server.peers, TARGET, sender.address); /* the two have the same private address */
+	peers_describe(
+		server.peers, TARGET,
+		(struct path_member){
+			.live = true, .connect = true, .may_dial_back = true, .indirect = true, .never_direct = true});
+	introduce(&target, SERVER, server.address);
+	send_to_slow_target();
+	assert_int_equal(server.paths[TARGET].relay, PATH_DIAL_BACK);
+	assert_int_equal(peers_counts(server.peers)->refused[REFUSAL_OTHER_NODE], 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(both_ends_must_be_members, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_target_that_does_not_read_slows_the_sender, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(so_does_one_that_dials_back, set_up, tear_down),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

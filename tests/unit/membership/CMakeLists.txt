@@ -1,4 +1,5 @@
 clusterd_unit_test(gossip gossip_fixture)
+clusterd_unit_test(gossip_reach gossip_fixture)
 clusterd_unit_test(own gossip_fixture)
 clusterd_unit_test(member_path clusterd_membership)
 clusterd_unit_test(newcomer gossip_fixture)

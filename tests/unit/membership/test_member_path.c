@@ -84,6 +84,34 @@ static void only_servers_with_a_direct_path_relay(void **state)
 	assert_int_equal(pass(1).try_relay, 0);
 }
 
+static void dialing_back_ranks_between_direct_and_relayed(void **state)
+{
+	(void)state;
+	path_sent(&target);
+	assert_false(pass(5).try_dial_back);
+	target.member.may_dial_back = true;
+	assert_true(pass(1).try_dial_back);
+	path_opened(&target, servers[0].id, true);
+	path_acknowledged(&target, PATH_ACK_PROGRESS);
+	assert_true(path_prefers(&target, PATH_DIAL_BACK));
+	path_opened(&target, PATH_DIAL_BACK, true);
+	assert_true(path_prefers(&target, 0));
+	assert_false(path_prefers(&target, servers[0].id));
+	assert_true(path_accepts_relayed(&target));
+	assert_int_equal(path_acknowledgement(&target, false), PATH_ACK_DIALED_BACK);
+}
+
+static void an_outbound_only_agent_is_never_dialed(void **state)
+{
+	(void)state;
+	target.member = (struct path_member){.live = true, .indirect = true, .never_direct = true};
+	assert_int_equal(path_route(&paths, &target), servers[0].id);
+	target.member.may_dial_back = true;
+	assert_int_equal(path_route(&paths, &target), PATH_DIAL_BACK);
+	for (int i = 0; i < 50; i++)
+		assert_false(pass(1).try_direct);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -91,6 +119,8 @@ int main(void)
 		cmocka_unit_test_setup(an_idle_connection_is_probed, set_up),
 		cmocka_unit_test_setup(an_older_member_is_never_probed_or_silent_while_connected, set_up),
 		cmocka_unit_test_setup(only_servers_with_a_direct_path_relay, set_up),
+		cmocka_unit_test_setup(dialing_back_ranks_between_direct_and_relayed, set_up),
+		cmocka_unit_test_setup(an_outbound_only_agent_is_never_dialed, set_up),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -53,8 +53,8 @@ static int teardown(void **state)
 static enum connection_event server_next(void)
 {
 	size_t size;
-	enum connection_event event =
-		connection_next(server, buffer_slice(&to_server), &to_client, &size, &frame, &error);
+	enum connection_event event = connection_next(server, buffer_slice(&to_server), &to_client, &size, &frame,
+	                                              &error);
 	buffer_consume(&to_server, size);
 	return event;
 }
@@ -62,8 +62,8 @@ static enum connection_event server_next(void)
 static enum connection_event client_next(void)
 {
 	size_t size;
-	enum connection_event event =
-		connection_next(client, buffer_slice(&to_client), &to_server, &size, &frame, &error);
+	enum connection_event event = connection_next(client, buffer_slice(&to_client), &to_server, &size, &frame,
+	                                              &error);
 	buffer_consume(&to_client, size);
 	return event;
 }
@@ -160,7 +160,8 @@ static void another_cluster_is_refused(void **state)
 	(void)state;
 	client_config.cluster_id = "c2";
 	create();
-	assert_server_refuses(ERR_CONFLICT, "frame 1 at byte 0: the connecting side expects cluster c2, but this is cluster c1");
+	assert_server_refuses(ERR_CONFLICT,
+	                      "frame 1 at byte 0: the connecting side expects cluster c2, but this is cluster c1");
 }
 
 static void node_without_a_cluster_takes_any(void **state)
@@ -208,9 +209,8 @@ static void wrong_magic_is_refused(void **state)
 	create();
 	buffer_clear(&to_server);
 	send_hello(0x12345678, 1, 1, "x", CLUSTERD__WIRE__ROLE__ROLE_CLIENT);
-	assert_server_refuses(ERR_INVALID,
-	                      "frame 1 at byte 0: not the clusterd protocol: the handshake magic is "
-	                      "0x12345678, not 0x64736c63");
+	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: not the clusterd protocol: the handshake magic is "
+	                                   "0x12345678, not 0x64736c63");
 }
 
 static void role_that_is_not_known_is_refused(void **state)
@@ -258,7 +258,10 @@ static void hello_that_is_malformed_is_refused(void **state)
 	(void)state;
 	create();
 	buffer_clear(&to_server);
-	frame_append(&to_server, FRAME_HELLO, 0, SLICE("\x22\x05" "abc"), SLICE(""));
+	frame_append(&to_server, FRAME_HELLO, 0,
+	             SLICE("\x22\x05"
+	                   "abc"),
+	             SLICE(""));
 	assert_server_refuses(ERR_INVALID,
 	                      "frame 1 at byte 0: Hello at byte 0: the field extends past the end of its message");
 }
@@ -362,21 +365,29 @@ static void role_decides_which_frames_may_come(void **state)
 	/* hello, welcome, request, response, cancel, goodbye, offer, assignment, abandon, result, taken, heartbeat, proof; from raft on:
 	 * exchange is the second of them */
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_CLIENT, false, true, letters);
-	assert_string_equal(letters, "nnynygnnnnnnn" "nnnnnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnynygnnnnnnn"
+	                             "nnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_WORKER, false, true, letters);
-	assert_string_equal(letters, "nnynygynnynyn" "nnnnnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnynygynnynyn"
+	                             "nnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, false, true, letters);
-	assert_string_equal(letters, "nnnnngnyyyyyn" "ynyyyyyyyyyyyyyyyyn");
+	assert_string_equal(letters, "nnnnngnyyyyyn"
+	                             "ynyyyyyyyyyyyyyyyyny");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, true, true, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnnngnnnnnnn"
+	                             "nynnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_CLIENT, false, false, letters);
-	assert_string_equal(letters, "nnnyngnnnnnnn" "nnnnnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnyngnnnnnnn"
+	                             "nnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_WORKER, false, false, letters);
-	assert_string_equal(letters, "nnnyngnyynynn" "nnnnnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnyngnyynynn"
+	                             "nnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, false, false, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nnnnnnnnnnnnnnnnnny");
+	assert_string_equal(letters, "nnnnngnnnnnnn"
+	                             "nnnnnnnnnnnnnnnnnnyn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, true, false, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnnngnnnnnnn"
+	                             "nynnnnnnnnnnnnnnnnnn");
 }
 
 static void frame_that_the_role_forbids_is_named(void **state)
@@ -453,7 +464,8 @@ static void damaged_frame_ends_the_connection_with_its_place(void **state)
 	assert_int_equal(server_next(), CONNECTION_FRAME);
 	assert_int_equal(server_next(), CONNECTION_FAILED);
 	assert_int_equal(error.code, ERR_CORRUPT);
-	assert_memory_equal(error.text, "frame 3 at byte 70: checksum mismatch in request frame of 26 bytes: expected ", 62);
+	assert_memory_equal(error.text, "frame 3 at byte 70: checksum mismatch in request frame of 26 bytes: expected ",
+	                    62);
 	assert_int_equal(client_next(), CONNECTION_GOODBYE);
 	assert_int_equal(error.code, ERR_CORRUPT);
 }
@@ -574,8 +586,9 @@ static void welcome_with_a_version_that_was_not_offered_is_refused(void **state)
 	assert_int_equal(message_frame(&to_client, FRAME_WELCOME, 0, &welcome.base, SLICE("")), 0);
 	assert_int_equal(client_next(), CONNECTION_FAILED);
 	assert_int_equal(error.code, ERR_VERSION);
-	assert_string_equal(error.text, "frame 1 at byte 0: protocol version mismatch: the node chose 9, this side supports "
-	                                "1 to 1");
+	assert_string_equal(error.text,
+	                    "frame 1 at byte 0: protocol version mismatch: the node chose 9, this side supports "
+	                    "1 to 1");
 }
 
 static void welcome_of_another_cluster_is_refused(void **state)

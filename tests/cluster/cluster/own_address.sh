@@ -1,0 +1,63 @@
+#!/bin/bash
+# Which address a node advertises, what its DNS tells other machines, and how it finds a name without a name server.
+#   own_address.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
+. "$(dirname "$0")/../lib/namespaces_lib.sh"
+CLUSTERD=$1 CLUSTERCTL=$2
+. "$(dirname "$0")/../lib/node.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
+namespaces_begin
+cd "$work" || exit 1
+patience=60 listen=0.0.0.0:9189
+hosts a b c
+
+# Each node has its own /etc/hosts, and no name server.
+echo 'hosts: files' >nsswitch.conf
+mount --bind nsswitch.conf /etc/nsswitch.conf || skip "cannot replace /etc/nsswitch.conf"
+launch() {
+	touch "$1.hosts"
+	# shellcheck disable=SC2016 # for the inner shell
+	exec nsenter --net="$networks/$1" unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec "$@"' "$1.hosts" "${@:2}"
+}
+echo "127.0.1.1 a.test" >a.hosts
+echo "$(address_in a) a.test" >b.hosts
+advertises() { [ "$(status_field "$1" address)" = "$2:9189" ]; }
+
+inside b sh -ec "ip -4 addr flush dev out; ip addr add 172.17.0.1/16 dev out; ip addr add $(address_in b)/16 dev out"
+start a --advertise a.test:9189 --dns 0.0.0.0:5353
+start b --role agent --join a.test:9189
+until_true "a new node takes the address of its route" advertises b "$(address_in b)"
+until_true "it joins" agree a b
+
+echo 'job web { type = service nodes = ["a"] ports = ["http"] exec = ["sleep", "999"] }' >web.flow
+of b job run web.flow >/dev/null || fail "the job is refused"
+is_told() { [ "$(inside "$1" dig +short "@$(address_in a)" -p 5353 web.service.clusterd)" = "$2" ]; }
+if installed dig; then
+	until_true "DNS gives another machine an address that it can reach" is_told b "$(address_in a)"
+	until_true "its own machine keeps its answer" is_told a 127.0.1.1
+fi
+
+stop_member b
+: >b.hosts
+start b --role agent --join a.test:9189
+until_true "a member keeps its address" advertises b "$(address_in b)"
+until_true "it reaches a name that no longer resolves" of b kv put colour blue
+
+stop_member b && rm b/advertised
+start b --role agent --join "$(address_in a):9189"
+until_true "a member of an earlier release keeps its first address" advertises b 172.17.0.1
+
+start c --expect 2 --join 127.0.0.1:9189
+has_met_itself() { [[ $(status_field c itself) -ge 2 ]]; }
+until_true "a node dials itself" has_met_itself
+same "its problem does not say so" "$(of c status | grep -c 'to itself')" 0
+kill_member c && rm -r c
+
+if inside c ip addr add fd00::1/64 dev out nodad; then
+	inside c sh -ec 'ip -4 addr flush dev out; ip addr add fd00::2/64 dev out nodad preferred_lft 0'
+	listen='[::]:9189' start c
+	until_true "an address that is about to expire is passed over" advertises c '[fd00::1]'
+else
+	echo "skipped: there is no IPv6"
+fi
+finish
