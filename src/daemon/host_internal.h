@@ -9,6 +9,7 @@
 #include "executor/tasks/allocations.h"
 #include "daemon/backups/local_backups.h"
 #include "daemon/forwarding/forwarder.h"
+#include "daemon/port_probes.h"
 #include "daemon/spare_memory.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/services/desk.h"
@@ -60,6 +61,7 @@ struct host {
 	struct snapshots *snapshots;
 	struct network *network;
 	struct discovery *discovery;
+	struct port_probes *port_probes; /* NULL until one is needed */
 	uint16_t task_http_port; /* 0 until a task of a worker job needs it */
 	struct http *http; /* NULL with --http off */
 	struct dns *dns; /* NULL without --dns */

@@ -277,6 +277,7 @@ void host_close(struct host *host)
 	host->dns = NULL;
 	router_control_destroy(host->router);
 	discovery_destroy(host->discovery);
+	port_probes_destroy(host->port_probes);
 	file_keeper_destroy(host->file_keeper);
 	log_service_destroy(host->logs);
 	host->logs = NULL;

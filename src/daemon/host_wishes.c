@@ -85,8 +85,7 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 	else if (connection == GATHER_CONNECTION)
 		gatherer_answered(host->gatherer, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)
-		peers_send(network_peers(host->network), connection & ~NODE_PEER_CONNECTION, FRAME_FORWARDED, stream,
-		           &response->base, &payload, payload.size != 0 ? 1 : 0);
+		node_respond_to_member(host->node, connection & ~NODE_PEER_CONNECTION, stream, response, payload);
 	else
 		service_respond(network_service(host->network), connection, stream, response, payload);
 }
@@ -184,6 +183,14 @@ static void host_peer_describe(void *context, uint64_t member, struct path_membe
 static void host_peer_renew(void *context, uint64_t member)
 {
 	peers_renew(network_peers(((struct host *)context)->network), member);
+}
+
+static void host_probe_port(void *context, uint64_t member, const char *address)
+{
+	struct host *host = context;
+	if (host->port_probes == NULL)
+		host->port_probes = port_probes_create(host->loop, network_resolver(host->network), host->node);
+	port_probes_start(host->port_probes, member, address);
 }
 
 static void host_peer_send(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
@@ -440,6 +447,7 @@ const struct node_host host_wishes = {
 	.peers.describe = host_peer_describe,
 	.peers.renew = host_peer_renew,
 	.peers.send = host_peer_send,
+	.peers.probe_port = host_probe_port,
 	.peers.send_datagram = host_datagram_send,
 	.peers.released = host_peer_released,
 	.peers.send_exchange = host_exchange_send,

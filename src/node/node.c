@@ -311,6 +311,7 @@ msec node_deadline(const struct node *node)
 	deadline = msec_earlier(deadline, msec_earlier(calls_deadline(node, now), placing_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(api_deadline(node), tasks_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(problems_deadline(node), projects_deadline(node)));
+	deadline = msec_earlier(deadline, bulk_deadline(node));
 	if (apply_deadline(node) > now) /* else node_applies */
 		deadline = msec_earlier(deadline, apply_deadline(node));
 	if (!node->installing)

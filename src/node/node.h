@@ -150,6 +150,8 @@ struct node_host {
 		 * NULL. */
 		void (*send)(void *context, uint64_t member, int frame_type, uint32_t stream,
 		             const ProtobufCMessage *message, const struct slice *payload, size_t payload_count);
+		/* Dials the address once; node_port_probed may follow. May be NULL. */
+		void (*probe_port)(void *context, uint64_t member, const char *address);
 		void (*send_datagram)(void *context, const char *address, struct slice bytes);
 		/* Whether the member at this address runs release 0.1, which cannot decrypt datagrams. May be NULL. */
 		void (*released)(void *context, uint64_t member, const char *address, bool released, bool forgotten);
@@ -355,6 +357,11 @@ void node_peer_down(struct node *node, uint64_t member);
 void node_peer_path(struct node *node, uint64_t member, struct path_state state); /* it has changed */
 void node_peer_message(struct node *node, uint64_t member, int frame_type, uint32_t stream,
                        const ProtobufCMessage *message, struct slice payload);
+/* The host's own response to a request that the member has forwarded. It may be called from a callback. */
+void node_respond_to_member(struct node *node, uint64_t member, uint32_t stream, const Clusterd__Wire__Response *response,
+                            struct slice payload);
+enum port_answer { PORT_SILENT, PORT_REFUSED, PORT_OPEN };
+void node_port_probed(struct node *node, uint64_t member, enum port_answer answer);
 /* Declared dead, or it has left: what it ran is handed out anew. Alive (again): it may run calls. */
 void node_member_dead(struct node *node, uint64_t member, const char *name);
 void node_member_alive(struct node *node, uint64_t member, const char *name);

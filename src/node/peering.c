@@ -57,6 +57,7 @@ void node_peer_down(struct node *node, uint64_t member)
 	/* Only the end of a direct connection that was answering suggests that the member has closed it. */
 	bool closed = contact_has(node, member) && contact_path(node, member).relay == 0;
 	contact_set_connected(node, member, false);
+	bulk_peer_down(node, member);
 	forward_peer_down(node, member);
 	tokens_peer_changed(node, member);
 	contact_lost(node, member, closed);
@@ -80,6 +81,12 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 	case FRAME_FORWARDED:
 	case FRAME_FORWARD_CANCEL:
 		forward_message(node, member, frame_type, stream, message, payload);
+		break;
+	case FRAME_PIECE:
+		bulk_take_piece(node, member, payload, node_peer_message);
+		break;
+	case FRAME_PIECE_ACK:
+		bulk_take_acknowledgement(node, member, payload);
 		break;
 	case FRAME_PRESENCE:
 		presence_heard(node, (const Clusterd__Wire__Presence *)message);

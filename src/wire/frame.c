@@ -40,6 +40,7 @@ const char *frame_type_name(unsigned type)
 		[FRAME_TOKENS] = "tokens",
 		[FRAME_PROBE] = "probe",           [FRAME_PROBE_ACK] = "probe ack",
 		[FRAME_GOSSIP] = "gossip",
+		[FRAME_PIECE] = "piece",           [FRAME_PIECE_ACK] = "piece ack",
 	};
 	_Static_assert(sizeof names / sizeof names[0] == FRAME_TYPE_END, "each type has a name");
 	return type != 0 && type < FRAME_TYPE_END ? names[type] : "unknown";

@@ -58,6 +58,8 @@ enum frame_type {
 	FRAME_PROBE,         /* no message; payload: padding. Only with CONNECTION_FEATURE_PATHS */
 	FRAME_PROBE_ACK,     /* on the connection whose bytes have arrived; stream: PATH_ACK_ bits; payload: why it is silent back */
 	FRAME_GOSSIP,        /* no message; payload: see node/cluster/outbound.c. Only for members that know it */
+	FRAME_PIECE,         /* no message; payload: see node/replication/bulk.h. Only for members that know it */
+	FRAME_PIECE_ACK,
 	FRAME_TYPE_END,
 };
 

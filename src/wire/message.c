@@ -545,6 +545,8 @@ const ProtobufCMessageDescriptor *message_of_frame(enum frame_type type)
 	case FRAME_PROBE:
 	case FRAME_PROBE_ACK:
 	case FRAME_GOSSIP:
+	case FRAME_PIECE:
+	case FRAME_PIECE_ACK:
 	case FRAME_TYPE_END:
 		break;
 	}

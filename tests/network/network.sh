@@ -10,7 +10,7 @@ CLUSTERD=$1 CLUSTERCTL=$2 CLUSTERD_ELECTION_TIMEOUT=250ms
 . "$root/tests/cluster/lib/nodes.sh"
 . "$root/tests/cluster/lib/firewall_lib.sh"
 parts=("${@:3}")
-[ ${#parts[@]} -gt 0 ] || parts=(links udp firewall loss delay busy snapshot unusable)
+[ ${#parts[@]} -gt 0 ] || parts=(links udp firewall loss delay busy snapshot bandwidth unusable)
 namespaces_begin
 cd "$work" || exit 1
 patience=90 timeout=90s missed=0
@@ -166,6 +166,25 @@ part_snapshot() {
 	[ "$(status_field e snapshots_installed)" -gt 0 ] || fail "the new server has received no snapshot"
 	shape delete
 	of e member leave >/dev/null || fail "the new server cannot leave"
+}
+
+has_caught_up() { [ "$(status_field "$1" applied_index)" -ge "$2" ]; }
+burst() { # SLOW WRITER
+	local began=$SECONDS term
+	term=$(status_field "$leader" term)
+	limit_bandwidth "$1" 10mbit
+	head -c 100000 /dev/urandom >value
+	inside "$2" curl -fsS --no-progress-meter --noproxy '*' --parallel --parallel-immediate --parallel-max 32 -X PUT --data-binary @value \
+		-H "Authorization: Bearer $(cat "$2/token")" "$(head -n 1 "$2/http-endpoint")/v1/kv/burst/[1-400]" >/dev/null || fail "cannot write"
+	until_true "$1 catches up" has_caught_up "$1" "$(status_field "$leader" commit_index)" >/dev/null
+	[[ -n $term && $(status_field "$leader" term) = "$term" ]] || fail "the writes have caused an election"
+	echo "# $1 had all values after $((SECONDS - began)) s"
+	limit_bandwidth "$1" 10gbit
+}
+# Reads on a follower wait until it has caught up, and 40 MB take 32 s.
+part_bandwidth() {
+	survives "40 MB with a follower behind 10 Mbit/s" 1 60000 burst "$follower" "$leader"
+	survives "40 MB with the leader behind 10 Mbit/s" 1 20000 burst "$leader" "$follower"
 }
 
 has_moved() { # FROM ASKED

@@ -14,6 +14,7 @@ add_executable(clusterd-sim
   sim_answers.c
   sim_audit.c
   sim_backlog.c
+  sim_bandwidth.c
   sim_bugs.c
   sim_build_tasks.c
   sim_builds.c
@@ -96,7 +97,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     apply_rollout verdict_note_secrets verdict_reset verdict_judge verdict_undoes verdict_proof_time job_new_secrets
     request_mentions_ready file_records_propose file_mention_next catalog_file_release_put step_key_compute
     dispatch_next apply_control scheduler_job_role fair_queue_remove dispatch_admitted dispatch_note_start process_is_paused
-    step_job_assign node_use_choose_ids
+    step_job_assign node_use_choose_ids send_window_size backpressure_admits_bulk
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn placing_lose fences_expiry apply_stop_allocations node_use_set

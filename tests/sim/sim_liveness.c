@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "node/node_internal.h"
 #include "sim/sim_audit.h"
+#include "sim/sim_bandwidth.h"
 #include "sim/sim_net.h"
 #include "wire/start.h"
 
@@ -23,10 +24,11 @@
 #define LOSS_MS 25000       /* that of an unusable node: lost_after and 5 s */
 #define WORKFLOW_TRIPS 40   /* messages in a row, for new connections, an election and a workflow */
 #define LARGE_PROBE_MS 5000 /* a node may work until its first large packet */
+#define BULK_MS 2000        /* for each follower: commits wait until a large value has been sent to all */
 #define WORKFLOWS_MAX 1024
 #define CONNECTION (UINT64_C(1) << 40)
 
-enum scenario { ONE_LINK, ALL_BUT_ONE_LINK, ALL_LINKS, FORGOTTEN, PROGRAMS_FAIL, SCENARIO_COUNT };
+enum scenario { ONE_LINK, ALL_BUT_ONE_LINK, ALL_LINKS, FORGOTTEN, PROGRAMS_FAIL, SLOW_LINK, SCENARIO_COUNT };
 enum run_phase { FORMING, WORKING, BROKEN, REPAIRED, DONE };
 
 static const char first_source[] =
@@ -83,7 +85,7 @@ static void open_session(void *subject, uint64_t unused1, uint64_t unused2)
 bool liveness_response(struct sim *sim, uint64_t connection, const Clusterd__Wire__Response *response)
 {
 	if (connection != CONNECTION)
-		return false;
+		return bandwidth_response(sim, connection, response);
 	if (response->error != NULL)
 		sim_trace(sim, "the client is refused: %s", response->error->text);
 	else if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_OPENED)
@@ -151,6 +153,8 @@ static void begin_fault(struct sim *sim)
 	run.earlier_calls = run.victim->call_count;
 	run.broken_at = sim->now;
 	sim_trace(sim, "--- scenario %d at %s; the client uses %s", run.scenario, run.victim->name, run.client->name);
+	if (run.scenario == SLOW_LINK)
+		bandwidth_begin(sim);
 	if (run.scenario == FORGOTTEN)
 		net_forget_connections(sim);
 	for (uint32_t i = 0; i < sim->server_count; i++) {
@@ -168,6 +172,7 @@ static void begin_fault(struct sim *sim)
 static void check_workflows(struct sim *sim)
 {
 	msec limit = (run.scenario == ALL_LINKS ? LOSS_MS : PAUSE_MS) + WORKFLOW_TRIPS * (msec)net_latency(sim);
+	limit += run.scenario == SLOW_LINK ? BULK_MS * (msec)(sim->founder_count - 1) : 0;
 	for (uint32_t x = run.completed_count; x < run.start_count; x++) {
 		uint64_t state = ask_catalog(
 			sim,
@@ -245,6 +250,7 @@ static void end_phase(struct sim *sim)
 	} else {
 		check_problems(sim);
 		check_jobs(sim);
+		bandwidth_end(sim);
 		net_heal(sim);
 		run.victim->programs_fail = false;
 		run_source("job again { count = 20 placement = spread exec = [\"quick\"] }");

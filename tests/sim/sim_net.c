@@ -1,6 +1,7 @@
 #include "sim/sim_net.h"
 
 #include "base/memory.h"
+#include "sim/sim_bandwidth.h"
 #include "wire/frame.h"
 #include "wire/message.h"
 
@@ -350,6 +351,7 @@ static void enqueue(struct server *server, struct server *to, struct packet *pac
 	struct sim *sim = server->sim;
 	struct link *link = link_of(sim, server, to);
 	packet->due = sim->now + latency(sim) + (link->relay != NULL ? latency(sim) : 0);
+	packet->due += bandwidth_delay(sim, packet->from, packet->to, packet->bytes.size + packet->probe_size);
 	if (packet->due < link->last_due)
 		packet->due = link->last_due;
 	link->last_due = packet->due;
@@ -507,7 +509,7 @@ void net_datagram(struct server *server, const char *address, struct slice bytes
 		struct packet *packet = packet_create(server->number, to->number);
 		buffer_append_slice(&packet->bytes, bytes);
 		packet->number = ++sim->net->datagrams;
-		fly(sim, packet, latency(sim));
+		fly(sim, packet, latency(sim) + bandwidth_delay(sim, packet->from, packet->to, bytes.size));
 	}
 }
 

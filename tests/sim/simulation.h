@@ -131,6 +131,8 @@ enum sim_plant {
 	PLANT_SOCKET_BELIEVED = PLANT_FIRST_OF_LIVENESS, /* an open connection counts as an answer */
 	PLANT_PROBE_SMALL,        /* a new connection is accepted without a packet of full size */
 	PLANT_ONE_WAY_IGNORED,    /* a member that cannot send counts as in contact */
+	PLANT_WINDOW_FIXED,       /* the window for bulk data ignores the rate of the link */
+	PLANT_BULK_ADMITTED,      /* the leader admits large writes faster than a majority takes them */
 	PLANT_NO_REDIAL,          /* a silent connection is not dialed again */
 	PLANT_NO_RELAY,           /* no relay is tried */
 	PLANT_RELAY_KEPT,         /* a relayed connection never returns to the direct path */

@@ -82,6 +82,8 @@ static const struct kind {
 	[PROBLEM_VOTER_STALLED] = {"voter_stalled", true, false,
 		"Stop no other server, because $S does not count towards a quorum. Check its log, disk and network. If "
 		"they work, move its data directory aside, and start it with --join."},
+	[PROBLEM_SERVER_LAGGING] = {"server_lagging", false, false,
+		"Reads on $S wait until it has caught up. Write less, give it a faster link or disk, or replace it with an agent."},
 	[PROBLEM_ANCESTOR_RUNNING] = {"ancestor_running", true, true,
 		"The old cluster may answer clients and run jobs. Stop each of its nodes with `clusterctl node stop`, move "
 		"its data directory aside, and start it with --join. Keep those directories if clients have written to it."},

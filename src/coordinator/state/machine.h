@@ -113,6 +113,7 @@ struct lease {
 	uint64_t id;
 	msec ttl;
 	bool ending;             /* has ended; keys of it are left, which the next commands delete */
+	uint64_t key_removed;    /* no later entry has removed a key from it. Not stored, so apply must not read it */
 	UT_hash_handle hh;
 };
 

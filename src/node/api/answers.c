@@ -24,8 +24,7 @@ static void respond_to_peer(struct node *node, uint64_t member, uint32_t stream,
 		response = &refusal;
 		payload = SLICE("");
 	}
-	node->host->peers.send(node->context, member, FRAME_FORWARDED, stream, &response->base, &payload,
-	                       payload.size != 0 ? 1 : 0);
+	node_respond_to_member(node, member, stream, response, payload);
 }
 
 void node_respond(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,

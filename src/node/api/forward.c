@@ -30,6 +30,7 @@ struct forwarding {
 	bool changed;     /* one of these has differed since */
 	bool again;       /* not all could be looked at */
 	uint64_t awaited; /* the lowest index that a parked request waits for; 0: none */
+	size_t held;      /* parked writes that wait for room in the log */
 	struct tentative *tentative;
 	struct arena arena;
 };
@@ -182,7 +183,7 @@ bool forward_withholds_refusal(struct node *node, uint64_t connection, uint32_t 
 	return tentative->refused;
 }
 
-void forward_serve(const struct request *request)
+static void serve_admitted(const struct request *request)
 {
 	const struct node *node = request->node;
 	enum request_kind kind = request_type_of(request->message)->kind;
@@ -192,6 +193,39 @@ void forward_serve(const struct request *request)
 		request_serve(request);
 	else if (kind == REQUEST_READ || replica_last_registration(node) > applied || !serve_tentatively(request))
 		serve_after(request, committed);
+}
+
+/* A small write does not wait for room in the log, unless an earlier one of its session does. */
+static bool must_be_held(const struct request *request)
+{
+	const struct forwarding *forwarding = request->node->api->forwarding;
+	const Clusterd__Wire__Request *message = request->message;
+	if ((forwarding->held == 0 && backpressure_admits_bulk(request->node)) || message->session == 0 ||
+	    request_type_of(message)->kind != REQUEST_WRITE)
+		return false;
+	for (const struct parked *parked = forwarding->parking.items; parked != NULL; parked = parked->hh.next) {
+		if (parked->held_session == message->session)
+			return true;
+	}
+	return request->payload.size + protobuf_c_message_get_packed_size(&message->base) > BULK_SMALL_MAX;
+}
+
+static bool awaits_room(const struct node *node, const struct parked *parked)
+{
+	return node->leader && parked->held_session != 0 && !backpressure_admits_bulk(node);
+}
+
+void forward_serve(const struct request *request)
+{
+	struct forwarding *forwarding = request->node->api->forwarding;
+	struct parked *parked;
+	if (!must_be_held(request)) {
+		serve_admitted(request);
+	} else if ((parked = park(request)) != NULL) {
+		parked->held_session = request->message->session;
+		forwarding->held++;
+		forwarding->again |= !awaits_room(request->node, parked);
+	}
 }
 
 /* --- giving to the leader ------------------------------------------------------------------------------------------ */
@@ -214,11 +248,16 @@ static bool was_given_to(const struct parked *parked, uint64_t leader)
 	return leader != 0 && parked->member == leader;
 }
 
+static void send_cancel(struct node *node, uint64_t member, uint32_t stream)
+{
+	bulk_cancel(node, member, BULK_REQUESTS, stream);
+	bulk_send(node, member, &(struct bulk_frame){.type = FRAME_FORWARD_CANCEL, .stream = stream});
+}
+
 static void cancel_at(struct node *node, const struct parked *parked)
 {
 	if (parked->member != 0 && !parked->refused && forward_reaches(node, parked->member))
-		node->host->peers.send(node->context, parked->member, FRAME_FORWARD_CANCEL, (uint32_t)parked->id, NULL,
-		                       NULL, 0);
+		send_cancel(node, parked->member, (uint32_t)parked->id);
 }
 
 /* What the other one may take; 0: as long as it likes. Who watches is answered when its time is out, too, and goes on from what that says:
@@ -249,8 +288,8 @@ static void give(struct node *node, struct parked *parked, const Clusterd__Wire_
 	parked->refused = false;
 	parked_rests(parked);
 	node->counts.forwarded++;
-	node->host->peers.send(node->context, leader, FRAME_FORWARD, (uint32_t)parked->id, &head.base, &payload,
-	                       payload.size != 0 ? 1 : 0);
+	bulk_send(node, leader, &(struct bulk_frame){FRAME_FORWARD, (uint32_t)parked->id, head.sequence != 0 ? head.session : 0,
+	                                                &head.base, &payload, payload.size != 0});
 }
 
 /* The request, which can be read: this node has packed it. */
@@ -281,6 +320,7 @@ static void take_out(struct node *node, struct parked *parked)
 {
 	struct waiter waiter;
 	waiters_take(node->waiters, WAIT_FORWARDED, parked->id, 0, &waiter);
+	node->api->forwarding->held -= parked->held_session != 0;
 	parked_take(&node->api->forwarding->parking, parked);
 }
 
@@ -299,6 +339,8 @@ static void carry_out(struct node *node, struct parked *parked)
 	request.message = unpack(node, parked, &request.payload);
 	if (parked->awaited != 0)
 		request_serve(&request);
+	else if (parked->held_session != 0)
+		serve_admitted(&request);
 	else
 		forward_serve(&request);
 	arena_reset(&node->api->forwarding->arena);
@@ -314,7 +356,7 @@ static void knock(struct node *node, struct parked *parked)
 		parked->until = msec_earlier(parked->deadline, now + REACH_MS);
 		parking->next = msec_earlier(parking->next, parked->until);
 	}
-	node->host->peers.send(node->context, parked->target, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
+	send_cancel(node, parked->target, 0);
 	parked_again(parking, parked, now + KNOCK_MS);
 }
 
@@ -336,6 +378,8 @@ static void look_at(struct node *node, struct parked *parked)
 		look_at_direct(node, parked);
 	else if (awaits_entry(node, parked))
 		await_entry(node, parked);
+	else if (awaits_room(node, parked))
+		parked_rests(parked);
 	else if (serves_arrival(node, parked->arrived))
 		carry_out(node, parked);
 	else if (is_peer(parked->connection) && !node->leader)
@@ -359,8 +403,8 @@ static void look_at_all(struct node *node)
 	forwarding->awaited = 0;
 	HASH_ITER (hh, forwarding->parking.items, parked, next) {
 		/* Those for members stay: to look at them costs nothing, and they would be looked at again without end. */
-		if (parked->target == 0 && !awaits_entry(node, parked) && ++taken > TAKEN_AT_ONCE &&
-		    forwarding->serves) {
+		if (parked->target == 0 && !awaits_entry(node, parked) && !awaits_room(node, parked) &&
+		    ++taken > TAKEN_AT_ONCE && forwarding->serves) {
 			forwarding->again = true;
 			return;
 		}
@@ -390,7 +434,8 @@ void forward_look(struct node *node)
 void forward_applied(struct node *node)
 {
 	uint64_t awaited = node->api->forwarding->awaited;
-	if (awaited != 0 && awaited <= machine_applied_index(node->machine))
+	bool has_room = node->api->forwarding->held > 0 && node->leader && backpressure_admits_bulk(node);
+	if (has_room || (awaited != 0 && awaited <= machine_applied_index(node->machine)))
 		look_at_all(node);
 }
 
@@ -432,6 +477,7 @@ void forward_forget(struct node *node, uint64_t id)
 	if (parked == NULL)
 		return;
 	cancel_at(node, parked);
+	node->api->forwarding->held -= parked->held_session != 0;
 	parked_take(&node->api->forwarding->parking, parked);
 	parked_destroy(parked);
 }
@@ -510,7 +556,7 @@ static void give_all_again(struct node *node, uint64_t member)
 	struct parking *parking = &node->api->forwarding->parking;
 	if (!forward_reaches(node, member))
 		return; /* they are given when it is reached */
-	node->host->peers.send(node->context, member, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
+	send_cancel(node, member, 0);
 	for (struct parked *parked = parking->items; parked != NULL; parked = parked->hh.next) {
 		if (parked->member != member)
 			continue;
@@ -529,8 +575,8 @@ void forward_peer_up(struct node *node, uint64_t member)
 {
 	Clusterd__Wire__Response lost = CLUSTERD__WIRE__RESPONSE__INIT;
 	forward_peer_down(node, member);
-	node->host->peers.send(node->context, member, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
-	node->host->peers.send(node->context, member, FRAME_FORWARDED, 0, &lost.base, NULL, 0);
+	send_cancel(node, member, 0);
+	node_respond_to_member(node, member, 0, &lost, SLICE(""));
 	if (member == other_leader(node)) {
 		look_at_all(node);
 		return;
@@ -617,6 +663,8 @@ void forward_message(struct node *node, uint64_t member, int frame_type, uint32_
                      const ProtobufCMessage *message, struct slice payload)
 {
 	uint64_t connection = NODE_PEER_CONNECTION | member;
+	if (frame_type == FRAME_FORWARD_CANCEL && stream != 0)
+		bulk_cancel(node, member, BULK_RESPONSES, stream);
 	if (frame_type == FRAME_FORWARD)
 		node_request(node, connection, stream, (const Clusterd__Wire__Request *)message, payload);
 	else if (frame_type == FRAME_FORWARDED && stream == 0)

@@ -102,6 +102,14 @@ void request_keep_lease_arrived(const struct request *request)
 		consistency_renew(request);
 }
 
+/* The holder of a lock stops when it sees its key deleted, or when renewals fail for two thirds of the TTL. A server that
+ * lags would show it the deletion too late, so the renewals that it forwards must fail. */
+static bool may_miss_deletion(const struct request *request, const struct lease *lease)
+{
+	return (request->connection & NODE_PEER_CONNECTION) != 0 && !lease->ending &&
+	       lag_may_hide(request->node, request->connection & ~NODE_PEER_CONNECTION, lease->key_removed, lease->ttl / 4);
+}
+
 void request_keep_lease(const struct request *request)
 {
 	struct node *node = request->node;
@@ -113,6 +121,12 @@ void request_keep_lease(const struct request *request)
 		return;
 	}
 	const struct lease *lease = machine_lease(node->machine, id);
+	if (lease != NULL && may_miss_deletion(request, lease)) {
+		request_refuse(request, ERR_BUSY,
+		               "cannot renew the lease: this server is behind the leader, and may have missed the "
+		               "deletion of one of its keys; try again, or use another server");
+		return;
+	}
 	if (lease == NULL || !lease_clock_keep(node->api->leases, id, node->host->clock.now(node->context))) {
 		request_refuse(request, ERR_NOT_FOUND,
 		               "there is no lease %" PRIu64 ": it expired, was revoked or was never granted", id);

@@ -27,6 +27,7 @@ struct parked {
 	uint64_t first;  /* whom it was given to at first */
 	uint64_t grown;  /* of a history that is watched: up to here it was told */
 	uint64_t awaited; /* the leader serves it when this entry is applied; 0: none */
+	uint64_t held_session; /* of a write that waits for room in the log; else 0 */
 	uint32_t attempt;
 	UT_hash_handle hh;
 };

@@ -10,7 +10,7 @@
 static void send(struct node *node, uint64_t member, int frame_type, const ProtobufCMessage *message, struct slice payload)
 {
 	if (!node->failed) /* which node_lineage may have caused */
-		node->host->peers.send(node->context, member, frame_type, 0, message, &payload, payload.size != 0 ? 1 : 0);
+		bulk_send(node, member, &(struct bulk_frame){frame_type, 0, 0, message, &payload, payload.size != 0});
 }
 
 /* --- of the leader -------------------------------------------------------------------------------------------------- */

@@ -602,7 +602,7 @@ void node_calls_propose_results(struct node *node)
 	uint64_t instance;
 	struct returned *returned;
 	uint32_t count;
-	while (sequencer_next(node->calls->sequencer, &instance, &returned, &count)) {
+	while (backpressure_admits_results(node) && sequencer_next(node->calls->sequencer, &instance, &returned, &count)) {
 		while (count > 0) {
 			uint32_t share = command_share(returned, count);
 			propose_results(node, instance, returned, share);

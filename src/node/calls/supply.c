@@ -75,7 +75,7 @@ void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetc
 			piece = (struct slice){content.data + fetch->offset, rest < PIECE_SIZE ? rest : PIECE_SIZE};
 		}
 	}
-	node->host->peers.send(node->context, member, FRAME_FETCHED, 0, &message.base, &piece, piece.size != 0 ? 1 : 0);
+	bulk_send(node, member, &(struct bulk_frame){FRAME_FETCHED, 0, 0, &message.base, &piece, piece.size != 0});
 	buffer_finish(&content);
 }
 

@@ -96,6 +96,7 @@ static void take_change(struct node *node, const struct gossip_change *change)
 	case GOSSIP_UPDATED:
 		node->host->peers.address(node->context, member->id, member->address);
 		tls_policy_send(node, member->id);
+		bulk_set_member(node, member->id, versions_of_member(member) >= BULK_FIRST_VERSION);
 		node_on_member_alive(node, member->id, member->name);
 		if (node->agent && cluster_is_server(member))
 			note_server(node, member);
@@ -103,6 +104,7 @@ static void take_change(struct node *node, const struct gossip_change *change)
 	case GOSSIP_FORGOTTEN:
 		node->host->peers.address(node->context, member->id, "");
 		contact_forget(node, member->id);
+		bulk_forget_member(node, member->id);
 		/* It may have been cut off, and has forgotten this one as well: somebody has to go on asking. */
 		if (member->state == GOSSIP_FAILED && !gossip_value(member, KEY_OUTBOUND, &(struct slice){0})) {
 			remember(node, member->address);

@@ -60,6 +60,9 @@ static void look_at_voter(const struct node *node, const struct gossip_member *m
 	    progress.match < raft_commit_index(node->raft) && progress.advanced_at < limit && member->since < limit)
 		problem_add(list, PROBLEM_VOTER_STALLED, slice_of(member->name),
 		            "the server is connected, but stores none of the log entries that it lacks");
+	else if (member->since < limit && lag_exceeds(node, member->id, STALLED_MS))
+		problem_add(list, PROBLEM_SERVER_LAGGING, slice_of(member->name),
+		            "the server has been behind the leader's log for more than %d s", STALLED_MS / 1000);
 }
 
 static void look_at_node(const struct node *node, const struct node_use *use, struct problem_list *list)

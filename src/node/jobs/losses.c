@@ -91,6 +91,8 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 	note_absence(tenant, use, now);
 	if (use->alive && contact_has(node, tenant->member) && use->fenced == 0)
 		return;
+	if (!contact_has(node, use->id))
+		placing->losses_at = msec_earlier(placing->losses_at, restarts_watch_machine(node, tenant, use, now));
 	bool abandoned = !use->alive && !TAILQ_EMPTY(&use->allocations);
 	const char *ended = abandoned ? restarts_ended_tasks(node, tenant, use) : NULL;
 	if (abandoned && networks_router_answers(node, use->id))

@@ -58,6 +58,16 @@ struct listed_copies {
 };
 
 /* A node, as far as it runs tasks. */
+/* What this leader knows of the port of a stopped daemon; see restarts.c. */
+struct stopped_port {
+	uint64_t generation; /* of that daemon */
+	uint64_t term;
+	msec probe_at;
+	bool refused;      /* at least once */
+	uint32_t silences; /* in a row, after that */
+	bool unlisted;
+};
+
 struct tenant {
 	uint64_t member;
 	bool whole;    /* it is to be told all */
@@ -80,6 +90,7 @@ struct tenant {
 	bool stop_announced;            /* its daemon waits for the confirmation of a planned stop */
 	uint64_t stop_entry;            /* the stamp of the entry that records the stop */
 	bool tasks_end;                 /* together with that daemon */
+	struct stopped_port port;
 	struct fence_request asked;     /* received */
 	struct fence_request confirmed; /* received before the entry `placing.fence_entry` was proposed */
 	struct fence_request granted;   /* answered in this turn */
@@ -276,6 +287,8 @@ void traffic_clear(struct placing *placing);
 
 /* restarts.c */
 void restarts_announced(struct node *node, uint64_t member, const Clusterd__Wire__DaemonStop *stop);
+/* For a node that is out of contact. Returns when to call it again. */
+msec restarts_watch_machine(struct node *node, struct tenant *tenant, const struct node_use *use, msec now);
 void restarts_confirm(struct node *node, struct tenant *tenant);
 /* Why the tasks of an absent node are known to have ended; NULL if they may still run. */
 const char *restarts_ended_tasks(const struct node *node, const struct tenant *tenant, const struct node_use *use);

@@ -1,25 +1,88 @@
 /* The leader's part in the planned stop of a daemon. Its tasks keep running, so the leader records the stop, and the
  * tasks remain endpoints until they are lost. In a container they end with the daemon instead, and are replaced as soon
- * as the node is gone. The daemon waits briefly for the confirmation before it exits (tasks.c). */
+ * as the node is gone. The daemon waits briefly for the confirmation before it exits (tasks.c).
+ *
+ * The machine may die while its daemon is stopped, so the leader dials the daemon's port. A machine that runs refuses the
+ * connection. Silence counts only after such a refusal, because a firewall may drop packets for closed ports. It takes
+ * the tasks out of the endpoints until the next refusal, and has no effect on when they are lost. */
 #include "node/jobs/placing_internal.h"
+
+#include "catalog/tables/jobs/verdicts.h"
+
+#define PROBE_MS 500
+#define SILENCES 2 /* one may be a pause of the leader */
+
+/* No daemon has generation 0, so that withdraws the record. Returns the stamp of the entry. */
+static uint64_t record_stop(struct node *node, uint64_t member, uint64_t generation)
+{
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	command.job_control = (struct job_control){
+		.action = JOB_ACTION_NODE_RESTARTS, .node = member, .generation = generation};
+	node_propose(node, &command, true);
+	return command.stamp;
+}
 
 void restarts_announced(struct node *node, uint64_t member, const Clusterd__Wire__DaemonStop *stop)
 {
 	struct tenant *tenant = tenant_of(node->placing, member);
 	const struct node_use *use = machine_node(node->machine, member);
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
 	tenant->stop_announced = true;
 	tenant->tasks_end = stop->tasks_end;
 	if (stop->tasks_end || use == NULL || TAILQ_EMPTY(&use->allocations) ||
 	    versions_current(node) < FEATURE_PLANNED_RESTARTS)
 		return;
-	command.job_control = (struct job_control){
-		.action = JOB_ACTION_NODE_RESTARTS,
-		.node = member,
-		.generation = stop->generation,
-	};
-	node_propose(node, &command, true);
-	tenant->stop_entry = command.stamp;
+	tenant->stop_entry = record_stop(node, member, stop->generation);
+	tenant->port = (struct stopped_port){0};
+}
+
+static bool has_reachable_tasks(const struct node_use *use)
+{
+	const struct allocation *allocation;
+	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
+		if (allocation->definition->job->port_count + allocation->definition->job->networks.count > 0)
+			return true;
+	}
+	return false;
+}
+
+msec restarts_watch_machine(struct node *node, struct tenant *tenant, const struct node_use *use, msec now)
+{
+	struct stopped_port *port = &tenant->port;
+	struct gossip_member member;
+	if (contact_path(node, use->id).relay != 0) /* behind NAT, its address may be that of another machine */
+		return MSEC_NEVER;
+	if (node->host->peers.probe_port == NULL || !has_reachable_tasks(use) ||
+	    !gossip_find(node->gossip, use->id, &member) || member.generation != use->generation)
+		return MSEC_NEVER;
+	if (port->generation != use->generation || port->term != raft_term(node->raft)) {
+		if (catalog_committing(node->catalog) ||
+		    catalog_node_is_restarting(node->catalog, use->id, use->generation) != 1)
+			return now + PROBE_MS;
+		*port = (struct stopped_port){.generation = use->generation, .term = raft_term(node->raft)};
+	}
+	if (port->unlisted != (port->silences >= SILENCES)) {
+		port->unlisted = !port->unlisted;
+		record_stop(node, use->id, port->unlisted ? 0 : port->generation);
+	}
+	if (now >= port->probe_at) {
+		port->probe_at = now + PROBE_MS;
+		node->host->peers.probe_port(node->context, use->id, member.address);
+	}
+	return port->probe_at;
+}
+
+void node_port_probed(struct node *node, uint64_t member, enum port_answer answer)
+{
+	if (!node->placing->leading)
+		return;
+	struct stopped_port *port = &tenant_of(node->placing, member)->port;
+	if (answer == PORT_REFUSED)
+		port->refused = true;
+	if (answer == PORT_SILENT)
+		port->silences += port->refused;
+	else if (answer == PORT_REFUSED || !port->unlisted) /* A daemon that starts after a reboot has no tasks. */
+		port->silences = 0;
+	node->placing->losses_at = 0;
 }
 
 void restarts_confirm(struct node *node, struct tenant *tenant)

@@ -3,19 +3,21 @@
 #define CLUSTERD_NODE_REPLICATION_INTERNAL_H
 
 #include "node/replication/replication.h"
+#include "node/replication/send_window.h"
 
-/* A batch for a member, whose entries are being read from the disk. */
+/* A batch for a member, whose entries are being read from the disk or wait for the link. */
 struct pending_send {
 	struct raft_message message;
 	STAILQ_ENTRY(pending_send) link;
 };
 
-/* What waits to be sent to a member until its entries have been read. */
+/* What waits to be sent to a member until its entries have been read, and the link has taken those before. */
 struct backlog {
 	uint64_t member;
 	STAILQ_HEAD(, pending_send) sends; /* each follows the one before: no more than Raft has under way */
 	uint64_t last;                     /* entry of them */
 	bool reading;
+	struct raft_message given; /* the last one that was given to bulk.c */
 	UT_hash_handle hh;
 };
 
@@ -25,6 +27,21 @@ struct pending_read {
 	uint64_t index; /* 0: not known yet */
 	msec asked_at;
 	UT_hash_handle hh;
+};
+
+struct lag {
+	uint64_t member;
+	uint64_t awaited; /* the commit index at `awaited_since` */
+	msec awaited_since;
+	msec complete_as_of; /* it has all that was committed at this time; 0: not known */
+	uint64_t caught_up;  /* its last entry when it was last not behind */
+};
+
+struct backpressure {
+	struct recent_bytes applied;
+	size_t just_applied;  /* bytes that `applied` does not count yet */
+	size_t result_bytes;  /* proposed since all results were last applied */
+	uint64_t last_result; /* an index */
 };
 
 struct replica {
@@ -59,11 +76,24 @@ struct replica {
 		uint64_t at;     /* the applied index … */
 		msec since;      /* … has been that, though something waits; MSEC_NEVER: nothing does */
 	} standstill;
+	struct bulk_peer *bulk_peers;
+	msec bulk_at;
+	struct backpressure backpressure;
+	struct lag lags[RAFT_MEMBERS_MAX];
+	uint32_t lag_count;
+	msec lags_at;
 };
+
+/* backpressure.c */
+void backpressure_proposed(struct node *node, const struct command *command, size_t size);
+void backpressure_applied(struct node *node);
 
 /* clocks.c */
 void clocks_heard(struct node *node, uint64_t member, msec wall);
 void clocks_destroy(struct node *node);
+
+/* lag.c */
+void lag_turn(struct node *node, msec now);
 
 /* log_forks.c */
 void log_forks_stop(struct node *node);
@@ -78,6 +108,7 @@ void reads_destroy(struct node *node);
 void sending_messages(struct node *node, const struct raft_effects *effects);
 /* Entries that it wanted to send to the member; none: they are gone from the log. */
 void sending_read(struct node *node, uint64_t member, const struct wal_record *records, size_t count);
+void sending_turn(struct node *node);
 void sending_stop(struct node *node); /* no longer leader: nothing waits any more */
 void sending_destroy(struct node *node);
 

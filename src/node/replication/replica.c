@@ -91,6 +91,7 @@ void node_propose(struct node *node, struct command *command, bool urgent)
 	struct buffer body = encode(node, command);
 	if (can_register(command))
 		node->replica->last_registration = raft_last_index(node->raft) + 1;
+	backpressure_proposed(node, command, body.size);
 	/* The entry before the event: what follows from it may already want to send it. */
 	keep_entry(node, raft_term(node->raft), body, false);
 	node->replica->urgent = node->replica->urgent || urgent;
@@ -151,6 +152,7 @@ void replica_applied(struct node *node)
 	uint64_t applied = machine_applied_index(node->machine);
 	uint64_t keep = raft_configuration(node->raft)->count > 1 ? KEPT_ENTRIES : 0;
 	uint64_t before = applied + 1 > keep ? applied + 1 - keep : 0;
+	backpressure_applied(node);
 	tail_drop_before(tail, before);
 	while (tail->bytes > node->replica->unapplied_bytes + KEPT_BYTES && tail->first <= applied)
 		tail_drop_before(tail, tail->first + 1);
@@ -216,6 +218,7 @@ static void take_last_entry(struct node *node, const struct wal_record *records,
 static void step_down(struct node *node)
 {
 	sending_stop(node);
+	node->replica->lag_count = 0;
 	node->leader = false;
 	node_on_stepped_down(node);
 }
@@ -308,6 +311,9 @@ int replica_step(struct node *node, const struct raft_event *event)
 
 void replica_turn(struct node *node, msec now)
 {
+	bulk_turn(node, now);
+	sending_turn(node);
+	lag_turn(node, now);
 	for (int i = 0; i < TICKS_AT_ONCE && raft_deadline(node->raft) <= now; i++)
 		replica_step(node, &(struct raft_event){.kind = RAFT_TICK});
 	if (raft_heartbeat_is_near(node->raft, now))
@@ -542,6 +548,7 @@ int replica_create(struct node *node, const struct node_config *config, struct e
 	replica->born_index = raft_last_index(node->raft);
 	replica->caught_up_at = UINT64_MAX;
 	replica->standstill.since = MSEC_NEVER;
+	replica->bulk_at = MSEC_NEVER;
 	return 0;
 }
 
@@ -572,6 +579,7 @@ int replica_found(struct node *node, uint64_t seed, struct error *error)
 void replica_destroy(struct node *node)
 {
 	sending_destroy(node);
+	bulk_destroy(node);
 	reads_destroy(node);
 	tail_finish(&node->replica->tail);
 	buffer_finish(&node->replica->made);

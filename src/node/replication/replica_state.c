@@ -53,6 +53,7 @@ const struct tail *replica_tail(const struct node *node)
 void replica_entry_applied(struct node *node, size_t size)
 {
 	node->replica->unapplied_bytes -= size;
+	node->replica->backpressure.just_applied += size;
 }
 
 bool replica_disk_busy(const struct node *node)

@@ -4,7 +4,12 @@
 #define CLUSTERD_NODE_REPLICATION_REPLICATION_H
 
 #include "node/node_internal.h"
+#include "node/replication/bulk.h"
 #include "node/replication/tail.h"
+
+/* backpressure.c: whether the leader may propose these now. Only applying entries makes room. */
+bool backpressure_admits_bulk(const struct node *node);
+bool backpressure_admits_results(const struct node *node);
 
 /* clocks.c */
 /* Since 1970: by this machine's clock, but no more than the setting `drift` ahead of most voters'. */
@@ -13,6 +18,11 @@ msec node_wall(const struct node *node);
 bool clocks_agree(const struct node *node, msec tolerance);
 /* How far the clock of a server is ahead of the median of the voters; 0 if it has not been heard. */
 msec clocks_ahead_of_most(const struct node *node, uint64_t member);
+
+/* lag.c, on the leader. Both are false for an agent. */
+bool lag_exceeds(const struct node *node, uint64_t member, msec time); /* it has not caught up for so long */
+/* Whether clients of the server may learn of the committed entry more than `time` late. */
+bool lag_may_hide(const struct node *node, uint64_t member, uint64_t index, msec time);
 
 /* reads.c */
 /* The result follows as node_on_read_ready, immediately or later. An id is never used twice. */

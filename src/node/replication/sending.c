@@ -7,10 +7,12 @@
 #include <assert.h>
 
 /* What Raft says to other members: with the entries that it names, in order, those that are not in memory any more once they have been
- * read from the disk. */
+ * read from the disk. Only one message for each member waits in bulk.c; later batches wait here, without their bodies. */
 
 #define MESSAGE_BYTES (1u << 20) /* a message takes no more entries once it has so many */
 #define CHUNK_BYTES (256u << 10) /* of a snapshot */
+
+static struct backlog *backlog_of(struct node *node, uint64_t member);
 
 static void send_packed(struct node *node, const struct raft_message *message, const struct raft_outgoing *entries,
                         const struct slice *payload, size_t payload_count)
@@ -22,7 +24,12 @@ static void send_packed(struct node *node, const struct raft_message *message, c
 	if (message->kind == RAFT_SNAPSHOT_CHUNK && message->chunk.offset == 0)
 		log_forks_describe_snapshot(node, packed);
 	standing_sign(node, packed);
-	node->host->peers.send(node->context, message->to, FRAME_RAFT, 0, &packed->base, payload, payload_count);
+	if (payload_count == 0) {
+		node->host->peers.send(node->context, message->to, FRAME_RAFT, 0, &packed->base, payload, 0);
+	} else {
+		backlog_of(node, message->to)->given = *message;
+		bulk_send(node, message->to, &(struct bulk_frame){FRAME_RAFT, 0, 0, &packed->base, payload, payload_count});
+	}
 	arena_reset(&node->encoding);
 }
 
@@ -77,6 +84,12 @@ static void backlog_clear(struct backlog *backlog)
 		backlog_pop(backlog);
 }
 
+static void backlog_cancel(struct node *node, struct backlog *backlog)
+{
+	backlog_clear(backlog);
+	bulk_cancel(node, backlog->member, BULK_LOG, 0);
+}
+
 /* So many entries of the first batch went out. */
 static void backlog_advance(struct backlog *backlog, const struct raft_outgoing *sent, uint32_t count)
 {
@@ -93,7 +106,8 @@ static void backlog_serve(struct node *node, struct backlog *backlog)
 {
 	struct raft_outgoing entries[RAFT_MESSAGE_ENTRIES_MAX];
 	const struct pending_send *first;
-	while ((first = STAILQ_FIRST(&backlog->sends)) != NULL && !backlog->reading) {
+	while ((first = STAILQ_FIRST(&backlog->sends)) != NULL && !backlog->reading &&
+	       !bulk_holds(node, backlog->member, BULK_LOG)) {
 		struct raft_message message = first->message;
 		const struct raft_append_request *request = &first->message.append_request;
 		uint32_t count = collect(node, &message, entries);
@@ -111,12 +125,20 @@ static void backlog_serve(struct node *node, struct backlog *backlog)
 }
 
 /* Batches wait that this one follows: going out before them it would be rejected. One that does not follow them says that Raft has begun
- * anew from there: what waits will be sent again. */
-static bool backlog_waits(struct backlog *backlog, const struct raft_append_request *request)
+ * anew from there: what waits will be sent again. Returns the first batch that still waits, or NULL. */
+static const struct raft_append_request *backlog_waits(struct node *node, struct backlog *backlog,
+                                                       const struct raft_append_request *request)
 {
-	if (!STAILQ_EMPTY(&backlog->sends) && backlog->last != request->prev_index)
-		backlog_clear(backlog);
-	return !STAILQ_EMPTY(&backlog->sends);
+	const struct pending_send *first = STAILQ_FIRST(&backlog->sends);
+	const struct raft_append_request *given = &backlog->given.append_request;
+	bool holds = bulk_holds(node, backlog->member, BULK_LOG);
+	if (first == NULL && !holds)
+		return NULL;
+	if ((!holds || backlog->given.kind == RAFT_APPEND_REQUEST) &&
+	    request->prev_index == (first != NULL ? backlog->last : given->prev_index + given->count))
+		return holds ? given : &first->message.append_request;
+	backlog_cancel(node, backlog);
+	return NULL;
 }
 
 /* Its entries are not in memory, or come behind others that are not: they are read, and sent then. */
@@ -136,7 +158,7 @@ void sending_read(struct node *node, uint64_t member, const struct wal_record *r
 	struct backlog *backlog = backlog_of(node, member);
 	const struct pending_send *first = STAILQ_FIRST(&backlog->sends);
 	backlog->reading = false;
-	if (first == NULL)
+	if (first == NULL || bulk_holds(node, member, BULK_LOG))
 		return;
 	struct raft_message message = first->message;
 	bool good = node->leader && message.term == raft_term(node->raft) && count > 0 &&
@@ -163,6 +185,12 @@ static void send_chunk(struct node *node, struct raft_message *message)
 	struct buffer bytes = BUFFER_EMPTY;
 	uint64_t left = message->chunk.snapshot->size - message->chunk.offset;
 	size_t size = left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES;
+	struct backlog *backlog = backlog_of(node, message->to);
+	/* Raft repeats a chunk when later heartbeats are answered, which they also are while the chunk is held back. */
+	if (bulk_holds(node, message->to, BULK_LOG) && backlog->given.kind == RAFT_SNAPSHOT_CHUNK &&
+	    backlog->given.chunk.offset == message->chunk.offset)
+		return;
+	backlog_cancel(node, backlog);
 	if (node->host->snapshots.read(node->context, message->chunk.offset, size, &bytes) == 0 && bytes.size > 0) {
 		struct slice part = buffer_slice(&bytes);
 		message->chunk.length = (uint32_t)bytes.size;
@@ -191,14 +219,13 @@ static void send_message(struct node *node, struct raft_message *message, struct
 	struct backlog *backlog = backlog_of(node, message->to);
 	struct raft_append_request *request = &message->append_request;
 	uint32_t wanted = request->count;
-	bool waits = backlog_waits(backlog, request);
-	uint32_t count = waits ? 0 : collect(node, message, entries);
+	const struct raft_append_request *first = backlog_waits(node, backlog, request);
+	uint32_t count = first != NULL ? 0 : collect(node, message, entries);
 	if (wanted > 0 && count == 0) {
 		backlog_add(node, backlog, message);
 		return;
 	}
-	if (waits) { /* without entries: it asks for what was sent so far */
-		const struct raft_append_request *first = &STAILQ_FIRST(&backlog->sends)->message.append_request;
+	if (first != NULL) { /* without entries: it asks for what was sent so far */
 		request->prev_index = first->prev_index;
 		request->prev_term = first->prev_term;
 	}
@@ -221,11 +248,17 @@ void sending_messages(struct node *node, const struct raft_effects *effects)
 		replica_step(node, &(struct raft_event){.kind = RAFT_SENT, .peer = sent[i].peer, .index = sent[i].index});
 }
 
+void sending_turn(struct node *node)
+{
+	for (struct backlog *backlog = node->replica->backlogs; backlog != NULL; backlog = backlog->hh.next)
+		backlog_serve(node, backlog);
+}
+
 void sending_stop(struct node *node)
 {
 	struct backlog *backlog, *next;
 	HASH_ITER(hh, node->replica->backlogs, backlog, next)
-		backlog_clear(backlog);
+		backlog_cancel(node, backlog);
 }
 
 void sending_destroy(struct node *node)

@@ -9,6 +9,15 @@ refuse_connections() { filter "$1" "$2" tcp dport 9189 reject with tcp reset; }
 drop_large_packets() { filter "$1" "$2" meta length \> 1400 drop; }
 cut_link() { partition "$1" "$2"; }
 
+# In both directions. `heal` does not end it.
+limit_bandwidth() { # NAME RATE
+	local i queue=(root tbf rate "$2" burst 32k latency 400ms)
+	inside "$1" tc qdisc replace dev out "${queue[@]}" || skip "the system cannot limit bandwidth (tc with tbf)"
+	for i in "${!host_names[@]}"; do
+		[ "${host_names[i]}" != "$1" ] || tc qdisc replace dev "to-$((i + 1))" "${queue[@]}" || fail "tc refuses $2"
+	done
+}
+
 # Each host gets a firewall that accepts only the packets of connections whose start it has seen.
 track_connections() {
 	local name

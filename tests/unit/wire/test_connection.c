@@ -366,28 +366,28 @@ static void role_decides_which_frames_may_come(void **state)
 	 * exchange is the second of them */
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_CLIENT, false, true, letters);
 	assert_string_equal(letters, "nnynygnnnnnnn"
-	                             "nnnnnnnnnnnnnnnnnnnn");
+	                             "nnnnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_WORKER, false, true, letters);
 	assert_string_equal(letters, "nnynygynnynyn"
-	                             "nnnnnnnnnnnnnnnnnnnn");
+	                             "nnnnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, false, true, letters);
 	assert_string_equal(letters, "nnnnngnyyyyyn"
-	                             "ynyyyyyyyyyyyyyyyyny");
+	                             "ynyyyyyyyyyyyyyyyynyyy");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, true, true, letters);
 	assert_string_equal(letters, "nnnnngnnnnnnn"
-	                             "nynnnnnnnnnnnnnnnnnn");
+	                             "nynnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_CLIENT, false, false, letters);
 	assert_string_equal(letters, "nnnyngnnnnnnn"
-	                             "nnnnnnnnnnnnnnnnnnnn");
+	                             "nnnnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_WORKER, false, false, letters);
 	assert_string_equal(letters, "nnnyngnyynynn"
-	                             "nnnnnnnnnnnnnnnnnnnn");
+	                             "nnnnnnnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, false, false, letters);
 	assert_string_equal(letters, "nnnnngnnnnnnn"
-	                             "nnnnnnnnnnnnnnnnnnyn");
+	                             "nnnnnnnnnnnnnnnnnnynnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, true, false, letters);
 	assert_string_equal(letters, "nnnnngnnnnnnn"
-	                             "nynnnnnnnnnnnnnnnnnn");
+	                             "nynnnnnnnnnnnnnnnnnnnn");
 }
 
 static void frame_that_the_role_forbids_is_named(void **state)

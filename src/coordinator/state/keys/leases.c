@@ -29,6 +29,7 @@ static void lease_add(struct machine *machine, uint64_t id, msec ttl, bool endin
 static int lease_loaded(void *context, const struct catalog_lease *row)
 {
 	lease_add(context, row->id, row->ttl, row->ending);
+	lease_find(context, row->id)->key_removed = machine_applied_index(context);
 	return 0;
 }
 
@@ -58,6 +59,9 @@ bool lease_holds(const struct machine *machine, uint64_t id)
 
 int lease_rebind(struct machine *machine, struct slice key, uint64_t before, uint64_t after)
 {
+	struct lease *former = lease_find(machine, before);
+	if (former != NULL)
+		former->key_removed = machine->applied_index;
 	int code = before != 0 ? catalog_lease_key_delete(machine->catalog, before, key) : 0;
 	return code == 0 && after != 0 ? catalog_lease_key_insert(machine->catalog, after, key) : code;
 }

@@ -1,0 +1,1 @@
+clusterd_cluster_test(slow_link 300)

@@ -1,0 +1,1 @@
+clusterd_cluster_test(stopped_machine 300)
