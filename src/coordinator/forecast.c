@@ -165,7 +165,10 @@ static void add_later_call(void *context, const struct definition *process, bool
 	}
 	struct forecast_step *step = add_step(forecast, FORECAST_DEPENDS, process);
 	step->calls = waits;
-	step->reason = "it waits for a result that is not known yet";
+	struct machine *machine = forecast->simulation->machine;
+	step->reason = reuse_why_no_call(machine, machine_find(machine, SIMULATION_INSTANCE), process) != NULL
+	                       ? "it comes later, and is not reused"
+	                       : "its inputs are not known yet";
 }
 
 int forecast_run(struct forecast *forecast, const struct definition *workflow, struct slice args, struct slice options)

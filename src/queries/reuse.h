@@ -13,6 +13,8 @@
 	" 'last_old_unit', (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'last_old_unit'))" REUSE_PAGE
 #define DRY_RUN_UNITS \
 	"SELECT json_object('id', id, 'files', json(files), 'attachments', json(attachments)) FROM unit ORDER BY id" REUSE_PAGE
+#define DRY_RUN_RERUNS \
+	"SELECT json_object('workflow', workflow, 'process', process, 'time_ms', time_ms) FROM rerun" REUSE_PAGE
 #define DRY_RUN_SECRETS \
 	"SELECT json_object('name', name, 'version', version, 'created_ms', created_ms) FROM secret ORDER BY name" REUSE_PAGE
 
@@ -27,7 +29,8 @@
 	                  " WHERE r.key = wanted.value AND" STEP_RESULT_IS_KEPT STEP_RESULT_NEWEST_FIRST " LIMIT 1)")
 /* The newest call with each of the hashes of arguments in ?2, which are the first of the `parts`. */
 #define DRY_RUN_EARLIER_CALLS \
-	"SELECT json_object('instance', max(instance), 'parts', parts, 'kept', key IS NOT NULL AND" STEP_RESULT_IS_KEPT ")" \
+	"SELECT json_object('instance', max(instance), 'parts', parts, 'computed_ms', computed_ms," \
+	" 'kept', key IS NOT NULL AND" STEP_RESULT_IS_KEPT ")" \
 	" FROM step_result AS r WHERE substr(parts, 1, 12) IN (SELECT value FROM json_each(?2))" \
 	" GROUP BY substr(parts, 1, 12)" REUSE_PAGE
 

@@ -25,6 +25,10 @@
 	" sum(state = 'done' AND kind = 'process' AND attempts = 0) FROM pi_call" \
 	" WHERE instance = CAST(?1 AS INTEGER) GROUP BY process ORDER BY min(ref)"
 
+#define REUSED_CALL_COUNT \
+	"SELECT count(source_ref), count(*) FROM pi_call LEFT JOIN reused_call USING (instance, ref)" \
+	" WHERE instance = CAST(?1 AS INTEGER) AND kind = 'process'"
+
 /* Each limit, and each queue that is not idle. */
 #define QUEUE_TABLE \
 	"SELECT name || iif(is_prefix, '*', '') AS queue, concurrency, NULL AS running, NULL AS waiting" \

@@ -65,6 +65,15 @@ class Reuse(FileTest):
         self.assertEqual(self.ran("--resume", "--rerun", "Join"), ["Join"])
         self.assertEqual(len(self.ran("--resume", "--rerun", "Join", "--rerun", "Salt")), 4)
 
+    def test_rerun_outdates_results_even_if_it_does_not_replace_them(self):
+        self.write("[Salt(file), Slow(file), Join([file])]", "process Slow = Salt { timeout = 2h }", "[File]")
+        self.ran()
+        self.run_ok("workflow", "start", self.name, self.name, "--rerun", "Salt", "--delay", "1h")
+        self.run_ok("workflow", "cancel", self.last())
+        self.plan("--resume")
+        self.assertEqual(self.reasons[1:], ["an earlier --rerun has outdated its result"] * 2)
+        self.assertEqual([self.ran("--resume"), self.ran("--resume")], [["Salt", "Slow"], []])
+
     def test_lost_file_is_computed_again(self):
         self.write("Salt(file)")
         self.ran()

@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_CATALOG_SCHEMA10_REUSE_H
 #define CLUSTERD_CATALOG_SCHEMA10_REUSE_H
 
-/* tables/step_results.h describes the table. */
+/* tables/step_results.h describes the tables. */
 /* clang-format off */
 #define SCHEMA_10_REUSE \
 	"CREATE TABLE step_result (" \
@@ -12,6 +12,9 @@
 	"CREATE INDEX step_result_age ON step_result (key, computed_ms, source_instance, source_ref, instance, ref)" \
 	" WHERE key IS NOT NULL;" \
 	"CREATE INDEX step_result_order ON step_result (instance, key, ref) WHERE key IS NOT NULL;" \
+	"CREATE TABLE rerun (" \
+	"  workflow TEXT NOT NULL, process TEXT NOT NULL, time_ms INTEGER NOT NULL, PRIMARY KEY (workflow, process)" \
+	") STRICT, WITHOUT ROWID;" \
 	"CREATE VIEW reused_call AS SELECT instance, ref, source_instance, source_ref, computed_ms FROM step_result" \
 	" WHERE source_instance <> instance OR source_ref <> ref;"
 /* clang-format on */

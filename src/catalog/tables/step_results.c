@@ -69,6 +69,19 @@ int catalog_step_result_is_used(struct catalog *catalog, const struct step_resul
 	                         sql_number(row->source_instance), sql_number(row->source_ref), sql_number(instance));
 }
 
+int catalog_rerun_put(struct catalog *catalog, struct slice workflow, struct slice process, msec time)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_RERUN_PUT, sql_name(workflow), sql_name(process), sql_number(time));
+}
+
+int catalog_rerun_read(struct catalog *catalog, struct slice workflow, struct slice process, msec *ret_time)
+{
+	uint64_t time = 0;
+	int code = STATEMENT_NUMBER(catalog, STATEMENT_RERUN_READ, &time, sql_name(workflow), sql_name(process));
+	*ret_time = (msec)time;
+	return code;
+}
+
 int catalog_reuse_options(struct catalog *catalog, uint64_t instance, struct buffer *out)
 {
 	sqlite3_stmt *statement;

@@ -2,7 +2,10 @@
  * pi_call. A call that has reused a result gets a copy of its row, so the result stays available when the instance that
  * computed it is deleted. `computed_ms` and the source, which is the call that ran, identify a result among its copies.
  *
- * A row without a key is not reused: its files were released, or it marks a cleanup of a workflow function. */
+ * A row without a key is not reused: its files were released, or it marks a cleanup of a workflow function.
+ *
+ * The table rerun has the time of the last `--rerun` of a process. Results from before it are outdated, also if the instance
+ * that was to replace them has failed or was deleted. */
 #ifndef CLUSTERD_CATALOG_STEP_RESULTS_H
 #define CLUSTERD_CATALOG_STEP_RESULTS_H
 
@@ -46,6 +49,8 @@
 	X(STATEMENT_STEP_RESULTS_DELETE, "DELETE FROM step_result WHERE instance = ?1 AND ref <=" \
 	  " (SELECT max(ref) FROM (SELECT ref FROM step_result WHERE instance = ?1 ORDER BY ref LIMIT ?2))") \
 	X(STATEMENT_RANGE_STEP_RESULTS, "DELETE FROM step_result WHERE instance BETWEEN ?1 AND ?2") \
+	X(STATEMENT_RERUN_PUT, "INSERT INTO rerun VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET time_ms = max(time_ms, ?3)") \
+	X(STATEMENT_RERUN_READ, "SELECT time_ms FROM rerun WHERE workflow = ?1 AND process = ?2") \
 	X(STATEMENT_REUSE_OPTIONS, "SELECT iif(EXISTS (SELECT 1 FROM instance_fork WHERE instance = ?1)," \
 	  " '{\"no_cache\":true}', detail -> '$.reuse') FROM pi_history WHERE instance = ?1 ORDER BY seq LIMIT 1")
 /* clang-format on */
@@ -72,6 +77,10 @@ int catalog_step_result_older(struct catalog *catalog, struct step_result *row);
 int catalog_step_result_next(struct catalog *catalog, struct step_result *row);
 /* Whether the instance has this result, or a copy of it. */
 int catalog_step_result_is_used(struct catalog *catalog, const struct step_result *row, uint64_t instance);
+
+int catalog_rerun_put(struct catalog *catalog, struct slice workflow, struct slice process, msec time);
+int catalog_rerun_read(struct catalog *catalog, struct slice workflow, struct slice process,
+                       msec *ret_time); /* 0: none */
 
 /* Appends the instance's options for reuse, if it has any (coordinator/state/instances/reuse.h). A fork exists to run steps
  * again, so it has `no_cache`. */

@@ -50,6 +50,7 @@ static const char *const updates[] = {
 	"UPDATE pi_call SET" EVENT(called_ms) "," EVENT(started_ms) "," EVENT(returned_ms)
 	" WHERE " OF_RECENT " AND (called_ms > ?1 OR started_ms > ?1 OR returned_ms > ?1)",
 	"UPDATE step_result SET" EVENT(computed_ms) " WHERE " OF_RECENT " AND computed_ms > ?1",
+	"UPDATE rerun SET" EVENT(time_ms),
 	"UPDATE stored_file SET" DEADLINE(kept_until_ms) " WHERE kept_until_ms > ?1",
 	"UPDATE call_entry SET" EVENT(ready_ms) " WHERE ready_ms > ?1",
 	"UPDATE pi_history SET" EVENT(time_ms) " WHERE " OF_RECENT " AND time_ms > ?1",

@@ -283,6 +283,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE job SET retried_by = 2",
 		"INSERT INTO incomplete_task VALUES (1, 0, 0, NULL)",
 		"INSERT INTO step_result VALUES (1, 1, NULL, NULL, 1, 1, 1)",
+		"INSERT INTO rerun VALUES ('W', 'P', 1)",
 		"INSERT INTO pi_usage VALUES (1, 1, 1, 0, NULL, NULL, 1, 1)",
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
 		"INSERT INTO rollout VALUES (1, 'update', 'running', 2, 1, NULL, 1, NULL, 0, 0, 1, 1)",

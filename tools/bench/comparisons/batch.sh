@@ -54,7 +54,8 @@ measure_resumed() { # clusterd|snakemake STEPS
 		sed -i 's/  cpu = 1$//' chains.flow
 		use_build build
 		start_node
-		{ ctl setting set value_max 8388608 && ctl run chains.flow first "$count"; } >log 2>&1 || fail "$(tail -n 1 log)"
+		{ ctl setting set value_max 8388608 && "$CLUSTERCTL" --data-dir "$data" run chains.flow first "$count"; } >log 2>&1 ||
+			fail "$(tail -n 1 log)"
 	else
 		for stage in 0 1 2; do seq -f "%.0f.stage$stage" 0 $((count - 1)) | xargs touch; done
 	fi

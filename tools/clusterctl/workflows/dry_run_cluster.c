@@ -146,6 +146,14 @@ static int copy_secret(struct dry_run *run, struct slice row)
 	return check_written(run, catalog_secret_write(run->catalog, &secret));
 }
 
+static int copy_rerun(struct dry_run *run, struct slice row)
+{
+	struct arena *arena = &run->context->arena;
+	return check_written(run, catalog_rerun_put(run->catalog, slice_of(json_keep(arena, json_get(row, "workflow"))),
+	                                            slice_of(json_keep(arena, json_get(row, "process"))),
+	                                            json_get_number(row, "time_ms")));
+}
+
 static int open_forecast(struct dry_run *run, struct slice cluster)
 {
 	run->forecast = (struct forecast){.fetch = fetch_results, .context = run};
@@ -161,6 +169,8 @@ int dry_run_open(struct dry_run *run)
 	int code = read_rows(run, DRY_RUN_UNITS, NULL, copy_unit);
 	if (code == 0)
 		code = read_rows(run, DRY_RUN_SECRETS, NULL, copy_secret);
+	if (code == 0)
+		code = read_rows(run, DRY_RUN_RERUNS, NULL, copy_rerun);
 	return code != 0 ? code : read_rows(run, DRY_RUN_CLUSTER, NULL, open_forecast);
 }
 

@@ -16,6 +16,8 @@ static void explain_miss(const struct dry_run *run, const struct forecast_step *
 	struct slice earlier = slice_of(found != NULL ? found : "");
 	long long instance = json_get_number(earlier, "instance");
 	struct buffer parts = BUFFER_EMPTY;
+	msec outdated;
+	catalog_rerun_read(run->catalog, run->context->dry_workflow->name, step->process->name, &outdated);
 	if (found == NULL) {
 		buffer_append_string(out, "no result for these arguments");
 	} else if (strcmp(json_get_text(earlier, "parts", &parts), step->key.parts) != 0) {
@@ -23,6 +25,8 @@ static void explain_miss(const struct dry_run *run, const struct forecast_step *
 		step_key_differences(slice_of(step->key.parts), buffer_slice(&parts), out);
 	} else if (json_get_number(earlier, "kept") == 0) {
 		buffer_format(out, "workflow %lld has released its files", instance);
+	} else if (json_get_number(earlier, "computed_ms") <= outdated) {
+		buffer_append_string(out, "an earlier --rerun has outdated its result");
 	} else {
 		buffer_append_string(out, step->process->settings.cache != 0 ? "the last result is older than its cache"
 		                                                             : "equal calls take all earlier results");

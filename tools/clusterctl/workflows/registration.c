@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "base/name_map.h"
+#include "queries/workflows.h"
 #include "wire/content.h"
 #include "workflow/registry.h"
 #include "queries/instance_statements.h"
@@ -599,6 +600,13 @@ char *choose_workflow(struct slice json, const struct arguments *arguments)
 	return chosen;
 }
 
+static void print_reused_count(struct context *context, uint64_t id)
+{
+	struct slice row;
+	if (try_row(context, SQL(REUSED_CALL_COUNT, DECIMAL(id)), &row) == 0)
+		print_error("%lld of %lld steps were reused", cell_number(row, 0), cell_number(row, 1));
+}
+
 int run_run(struct context *context, const struct arguments *arguments)
 {
 	struct buffer json = BUFFER_EMPTY;
@@ -619,5 +627,8 @@ int run_run(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	code = start_workflow(context, workflow, arguments, &id);
 	mem_free(workflow);
-	return code != 0 ? report(context) : await_end_with_files(context, id, arguments);
+	code = code != 0 ? report(context) : await_end_with_files(context, id, arguments);
+	if (code == EXIT_DONE && flag_given(arguments, "--resume"))
+		print_reused_count(context, id);
+	return code;
 }

@@ -171,6 +171,7 @@ static int start_child(struct machine *machine, struct call *call, const struct 
 		.labels = command->labels,
 		.deadline = command->deadline,
 		.reuse = reuse_options_of(machine, call->owner),
+		.reuse_since = call->owner->started_ms,
 		.priority = command->priority != 0 ? command->priority : call->owner->priority,
 		.due_ms = command->ms > 0 ? machine->now + command->ms : 0,
 	};

@@ -321,7 +321,8 @@ static void warn_of_newer_version(const struct fork *fork, struct buffer *warnin
 		return;
 	buffer_format(warning,
 	              "%sthe fork runs version %u of %.*s, as workflow %" PRIu64
-	              " did, and not the newest version %u; to run that and reuse the files of unchanged steps, start "
+	              " did, and not the newest version %u, although it calls the newest processes; to run that "
+	              "version and reuse the files of unchanged steps, start "
 	              "it with --resume",
 	              warning->size != 0 ? "; " : "", own->version, SLICE_ARGS(own->name), fork->origin.id,
 	              newest->version);

@@ -80,25 +80,31 @@ static bool concerns_undo(struct machine *machine, const struct call *call)
 	       call_is_cleanup(call);
 }
 
-const char *reuse_why_not(struct machine *machine, const struct call *call)
+const char *reuse_why_no_call(struct machine *machine, struct running *running, const struct definition *process)
 {
-	const struct definition *process = call->process;
 	bool has_cache = process->settings.cache != 0;
 	const char *why = has_cache ? step_why_never_reused(process) : step_why_not_resumed(process);
 	if (why != NULL)
 		return why;
-	struct slice options = reuse_options_of(machine, call->owner);
+	struct slice options = reuse_options_of(machine, running);
 	if (json_get_bool(options, "no_cache"))
 		return "--no-cache";
 	JSON_EACH (name, json_get(options, "rerun")) {
 		if (slice_equal((struct slice){name.data + 1, name.size - 2}, process->name))
 			return "--rerun";
 	}
-	if (!has_cache && !json_get_bool(options, "resume"))
-		return "the start has no --resume";
+	return has_cache || json_get_bool(options, "resume") ? NULL : "the start has no --resume";
+}
+
+const char *reuse_why_not(struct machine *machine, const struct call *call)
+{
+	const struct definition *process = call->process;
+	const char *why = reuse_why_no_call(machine, call->owner, process);
+	if (why != NULL)
+		return why;
 	if (concerns_undo(machine, call))
 		return "it has an undo, or is an undo or cleanup";
-	if (!has_cache && step_arguments_have_location(process, text_slice(call->args)))
+	if (process->settings.cache == 0 && step_arguments_have_location(process, text_slice(call->args)))
 		return "it gets a path or URL, and has no cache";
 	return call->attempts > call->lost + call->earlier ? "it has been attempted" : NULL;
 }

@@ -23,6 +23,8 @@ struct reuse_request {
 int reuse_options_write(const struct registry *registry, const struct definition *workflow,
                         struct reuse_request request, struct buffer *out, struct buffer *warning, struct error *error);
 struct slice reuse_options_of(struct machine *machine, struct running *running); /* empty: none */
+/* For a new instance: outdates the results of the processes that it reruns, up to this time. */
+int reuse_outdate(struct machine *machine, const struct running *running, msec time);
 /* Warns of a `cache` that is longer than the retention. */
 void reuse_warn_of_retention(const struct machine *machine, const struct registration *registration,
                              struct buffer *out);
@@ -30,6 +32,8 @@ void reuse_warn_of_retention(const struct machine *machine, const struct registr
 /* reuse.c */
 /* Why a ready call is not looked up, or NULL if it is. All servers give the same answer. */
 const char *reuse_why_not(struct machine *machine, const struct call *call);
+const char *reuse_why_no_call(struct machine *machine, struct running *running,
+                              const struct definition *process); /* of these */
 static inline bool reuse_is_wanted(struct machine *machine, const struct call *call)
 {
 	return step_has_keys(call->process) && reuse_why_not(machine, call) == NULL;

@@ -1,13 +1,16 @@
 /* Checks and reads what users ask of reuse: the options of a start, and `cache` against the retention. See reuse.h. */
 #include "coordinator/state/instances/reuse.h"
 
+#include "base/json_reader.h"
 #include "base/json_writer.h"
+#include "base/memory.h"
 #include "base/name_map.h"
 #include "coordinator/state/internal.h"
 #include "workflow/engine/outlook.h"
 
 struct callees {
-	struct name_map names;
+	const struct definition **all;
+	size_t count, capacity;
 	bool any_has_keys;
 };
 
@@ -15,7 +18,8 @@ static void add_callee(void *context, const struct definition *process, bool wai
 {
 	struct callees *callees = context;
 	(void)waits;
-	name_map_add(&callees->names, process->name, process);
+	mem_grow(callees->all, callees->capacity, callees->count + 1);
+	callees->all[callees->count++] = process;
 	callees->any_has_keys |= step_has_keys(process);
 }
 
@@ -23,6 +27,18 @@ static void add_if_process(void *callees, const struct definition *newest)
 {
 	if (definition_to_call(newest)->kind == DEFINITION_PROCESS)
 		add_callee(callees, definition_to_call(newest), false);
+}
+
+/* A variant usually runs the program of its base, so it counts. */
+static bool is_or_varies(const struct definition *process, struct slice name)
+{
+	while (process != NULL && !slice_equal(process->name, name)) {
+		const struct definition *base = NULL;
+		for (uint32_t i = 0; i < process->bound_count; i++)
+			base = process->bound[i]->kind == DEFINITION_PROCESS ? process->bound[i] : base;
+		process = base;
+	}
+	return process != NULL;
 }
 
 static int write_rerun(const struct definition *workflow, const struct callees *callees, const char *list,
@@ -34,12 +50,18 @@ static int write_rerun(const struct definition *workflow, const struct callees *
 	do {
 		list += strspn(list, " ");
 		struct slice name = {list, strcspn(list, ", ")};
-		if (name_map_get(&callees->names, name) == NULL)
+		bool found = false;
+		for (size_t i = 0; i < callees->count; i++) {
+			if (!is_or_varies(callees->all[i], name))
+				continue;
+			found = true;
+			if (name_map_add(&written, callees->all[i]->name, list))
+				json_write_slice(json, NULL, callees->all[i]->name);
+		}
+		if (!found)
 			code = error_set(error, ERR_INVALID,
 			                 "cannot rerun \"%.*s\": the workflow %.*s calls no process of that name",
 			                 SLICE_ARGS(name), SLICE_ARGS(workflow->name));
-		else if (name_map_add(&written, name, list))
-			json_write_slice(json, NULL, name);
 		list += name.size + strspn(list + name.size, ", ");
 	} while (code == 0 && *list != '\0');
 	json_end_array(json);
@@ -70,7 +92,7 @@ int reuse_options_write(const struct registry *registry, const struct definition
 		              "%sno step of %.*s can be resumed: that needs a process with `cache`, or a command that "
 		              "takes a file and returns one",
 		              warning->size != 0 ? "; " : "", SLICE_ARGS(workflow->name));
-	name_map_finish(&callees.names);
+	mem_free(callees.all);
 	return code;
 }
 
@@ -84,6 +106,17 @@ struct slice reuse_options_of(struct machine *machine, struct running *running)
 		buffer_finish(&options);
 	}
 	return running->reuse != NULL ? text_slice(running->reuse) : SLICE("");
+}
+
+int reuse_outdate(struct machine *machine, const struct running *running, msec time)
+{
+	int code = 0;
+	JSON_EACH (name, json_get(text_slice(running->reuse), "rerun")) {
+		if (code == 0)
+			code = catalog_rerun_put(machine->catalog, running->workflow->name,
+			                         (struct slice){name.data + 1, name.size - 2}, time);
+	}
+	return code;
 }
 
 void reuse_warn_of_retention(const struct machine *machine, const struct registration *registration, struct buffer *out)

@@ -85,11 +85,15 @@ int reuse_search(struct reuse_search *search, struct machine *machine, const str
 	msec cache = call->process->settings.cache;
 	struct step_result row = before_newest(key->hash);
 	struct text *value = NULL;
+	msec outdated;
+	int code = catalog_rerun_read(machine->catalog, call->owner->workflow->name, call->process->name, &outdated);
+	if (code != 0)
+		return code;
 	int found = cache != 0 ? catalog_step_result_older(machine->catalog, &row)
 	                       : claim_next(search, machine->catalog, call->owner->id, key->hash, &row);
-	if (found <= 0 || (cache != 0 && now - row.computed_ms >= cache))
+	if (found <= 0 || row.computed_ms <= outdated || (cache != 0 && now - row.computed_ms >= cache))
 		return found < 0 ? found : 0;
-	int code = catalog_call_read(machine->catalog, row.instance, row.ref, take_value, &value);
+	code = catalog_call_read(machine->catalog, row.instance, row.ref, take_value, &value);
 	if (code != 0 || value == NULL || value->size > machine->settings.value_max) {
 		text_release(value);
 		return code;

@@ -10,6 +10,7 @@
 #include "coordinator/state/instances/starts.h"
 
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json_reader.h"
 #include "base/json_writer.h"
@@ -209,6 +210,8 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 		code = files_give(machine, running->id, workflow->name, origin->args);
 	if (code == 0)
 		code = deadline_set(machine, running, origin->deadline);
+	if (code == 0 && running->reuse != NULL)
+		code = reuse_outdate(machine, running, origin->reuse_since != 0 ? origin->reuse_since : machine->now);
 	if (code == 0 && origin->releases_files)
 		code = catalog_file_release_put(machine->catalog, running->id);
 	if (code == 0)

@@ -18,6 +18,7 @@ struct instance_origin {
 	msec deadline;            /* a duration; 0: none */
 	bool releases_files;      /* when it completes; since FEATURE_STORED_FILES */
 	struct slice reuse;       /* the options of reuse.h; empty: none */
+	msec reuse_since;         /* when they were given, if they are inherited; else 0 */
 	const struct instance_limits
 		*limits; /* of a fork with results, which calls the newest versions; otherwise NULL */
 };
