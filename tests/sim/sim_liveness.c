@@ -28,7 +28,7 @@
 #define WORKFLOWS_MAX 1024
 #define CONNECTION (UINT64_C(1) << 40)
 
-enum scenario { ONE_LINK, ALL_BUT_ONE_LINK, ALL_LINKS, FORGOTTEN, PROGRAMS_FAIL, SLOW_LINK, SCENARIO_COUNT };
+enum scenario { ONE_LINK, ALL_BUT_ONE_LINK, ALL_LINKS, FORGOTTEN, PROGRAMS_FAIL, SLOW_LINK, NAT, SCENARIO_COUNT };
 enum run_phase { FORMING, WORKING, BROKEN, REPAIRED, DONE };
 
 static const char first_source[] =
@@ -49,6 +49,7 @@ static struct {
 	msec started[WORKFLOWS_MAX]; /* by the argument x */
 	uint32_t start_count, completed_count;
 	size_t earlier_calls; /* of the victim, before the fault */
+	uint64_t suspicions;  /* of all nodes, once they have adapted to NAT */
 	uint64_t session;
 	uint32_t streams;
 } run;
@@ -124,6 +125,74 @@ static void start_workflow(uint32_t x)
 	send_request(&message, slice_of(args));
 }
 
+/* --- NAT --- */
+
+bool liveness_has_nat(const struct sim *sim)
+{
+	return sim->options.liveness && sim->options.seed % SCENARIO_COUNT == NAT;
+}
+
+/* The seeds go through all combinations of the two agents. */
+bool liveness_is_outbound_only(const struct server *server)
+{
+	return server->agent && liveness_has_nat(server->sim) &&
+	       (server->sim->options.seed / SCENARIO_COUNT >> server->number % 2 & 1) != 0;
+}
+
+static uint64_t count_suspicions(const struct sim *sim)
+{
+	uint64_t count = 0;
+	for (uint32_t i = 0; i < sim->server_count; i++)
+		count += gossip_counts(sim->servers[i]->node->gossip)->suspicions;
+	return count;
+}
+
+/* One agent also connects to the other, as it does for logs. */
+static void routers_forget(void *subject, uint64_t one, uint64_t other)
+{
+	struct sim *sim = subject;
+	struct path_member facts = sim->net->links[one][other].path.member;
+	facts.connect = true;
+	net_describe(sim->servers[one], sim->servers[other]->vote.node_id, facts);
+	for (uint32_t from = 0; from < sim->server_count; from++) {
+		for (uint32_t to = 0; to < sim->server_count; to++) {
+			struct link *link = &sim->net->links[from][to];
+			link->forgotten = link->state == OPEN &&
+			                  (sim->net->behind_nat[from] || sim->net->behind_nat[to]);
+		}
+	}
+}
+
+static void nat_has_settled(void *subject, uint64_t unused1, uint64_t unused2)
+{
+	(void)unused1;
+	(void)unused2;
+	run.suspicions = count_suspicions(subject);
+}
+
+static void begin_nat(struct sim *sim)
+{
+	uint32_t agent = sim->founder_count;
+	sim->net->behind_nat[agent] = sim->net->behind_nat[agent + 1] = true;
+	sim_after(sim, BROKEN_MS / 4 + (msec)sim_below(sim, 5000), routers_forget, agent, agent + 1);
+	sim_after(sim, BROKEN_MS * 2 / 3, nat_has_settled, 0, 0);
+}
+
+static void check_nat(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->server_count; i++) {
+		struct gossip_statistics members;
+		gossip_statistics(sim->servers[i]->node->gossip, &members);
+		if (members.live != sim->server_count || members.deaf > 0)
+			sim_fail(sim, "%s sees %zu live members, and has missed %u datagrams", sim->servers[i]->name,
+			         members.live, members.deaf);
+	}
+	if (count_suspicions(sim) != run.suspicions)
+		sim_fail(sim, "members keep suspecting each other behind NAT");
+	if (!path_is_relayed(&sim->net->links[sim->founder_count][sim->founder_count + 1].path))
+		sim_fail(sim, "one agent does not reach the other");
+}
+
 /* --- faults --- */
 
 static void break_pair(struct sim *sim, const struct server *one, const struct server *other)
@@ -155,6 +224,8 @@ static void begin_fault(struct sim *sim)
 	sim_trace(sim, "--- scenario %d at %s; the client uses %s", run.scenario, run.victim->name, run.client->name);
 	if (run.scenario == SLOW_LINK)
 		bandwidth_begin(sim);
+	if (run.scenario == NAT)
+		begin_nat(sim);
 	if (run.scenario == FORGOTTEN)
 		net_forget_connections(sim);
 	for (uint32_t i = 0; i < sim->server_count; i++) {
@@ -209,7 +280,7 @@ static void check_link_problem(struct sim *sim, const struct server *from, const
 	char subject[48];
 	snprintf(subject, sizeof subject, "%s->%s", from->name, to->name);
 	bool listed = has_problem(sim, "link_broken", subject);
-	bool broken = !net_carries(from, to, SIZE_MAX);
+	bool broken = !net_carries(from, to, SIZE_MAX) && !liveness_is_outbound_only(to);
 	/* Agents do not talk to each other here, and a node without any link is a problem itself. */
 	bool required = broken && !(from->agent && to->agent) && run.scenario != ALL_LINKS;
 	if (listed ? !broken : required)
@@ -248,6 +319,8 @@ static void end_phase(struct sim *sim)
 		begin_fault(sim);
 		run.phase_ends = sim->now + BROKEN_MS;
 	} else {
+		if (run.scenario == NAT && run.phase == BROKEN)
+			check_nat(sim);
 		check_problems(sim);
 		check_jobs(sim);
 		bandwidth_end(sim);

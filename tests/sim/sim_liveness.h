@@ -7,6 +7,8 @@
 void liveness_init(struct sim *sim);
 /* false: the connection belongs to another client. */
 bool liveness_response(struct sim *sim, uint64_t connection, const Clusterd__Wire__Response *response);
+bool liveness_has_nat(const struct sim *sim); /* then it needs two agents */
+bool liveness_is_outbound_only(const struct server *server);
 bool liveness_done(const struct sim *sim);
 
 #endif

@@ -1,4 +1,5 @@
 #include "sim/sim_jobs.h"
+#include "sim/sim_liveness.h"
 
 #include "node/node_internal.h"
 #include "node/cluster/internal.h"
@@ -381,6 +382,8 @@ void machines_init(struct sim *sim)
 		return;
 	sim_after(sim, OPERATOR_MS, operate, 0, 0);
 	uint64_t agents = sim_chance(sim, 33) ? 1 + sim_below(sim, AGENTS_MAX) : 0;
+	if (liveness_has_nat(sim))
+		agents = AGENTS_MAX;
 	for (; agents > 0; agents--) {
 		if (sim->options.liveness || sim_chance(sim, 50))
 			add_agent(sim); /* it starts with the servers */

@@ -57,7 +57,7 @@ static bool passes_stream(const struct server *from, const struct server *to, si
 {
 	const struct sim_net *net = from->sim->net;
 	return passes_size(from, to, size) && net->faults[from->number][to->number] != NET_DROPS_CONNECTIONS &&
-	       net->faults[to->number][from->number] != NET_DROPS_ALL;
+	       net->faults[to->number][from->number] != NET_DROPS_ALL && !net->behind_nat[to->number];
 }
 
 bool net_carries(const struct server *from, const struct server *to, size_t size)
@@ -69,7 +69,10 @@ bool net_route_carries(const struct server *from, const struct server *relay, co
 {
 	if (relay == NULL)
 		return net_carries(from, to, size);
-	return server_answers(relay) && net_carries(from, relay, size) && net_carries(relay, to, size);
+	if (relay == to)
+		return net_carries(to, from, 0) && passes_size(from, to, size);
+	bool dials_back = link_of(from->sim, relay, to)->path.state.relay == PATH_DIAL_BACK;
+	return server_answers(relay) && net_carries(from, relay, size) && net_route_carries(relay, dials_back ? to : NULL, to, size);
 }
 
 static bool per_thousand(struct sim *sim, uint32_t share)
@@ -227,10 +230,11 @@ static void accept_link(struct sim *sim, struct server *to, struct server *from)
 	}
 }
 
-static void opened(struct sim *sim, struct server *from, struct server *to)
+static void opened(struct sim *sim, struct server *from, struct server *relay, struct server *to)
 {
 	struct link *link = link_of(sim, from, to);
 	link->state = OPEN;
+	link->relay = relay;
 	link->to_life = to->life;
 	sim_trace(sim, "%s is connected to %s", from->name, to->name);
 	from->touched = to->touched = true;
@@ -250,8 +254,7 @@ static void opened(struct sim *sim, struct server *from, struct server *to)
 void net_replace(struct server *from, struct server *relay, struct server *to)
 {
 	break_link(from->sim, from, to);
-	link_of(from->sim, from, to)->relay = relay;
-	opened(from->sim, from, to);
+	opened(from->sim, from, relay, to);
 }
 
 static void try_to_open(void *subject, uint64_t pair, uint64_t epoch)
@@ -266,14 +269,15 @@ static void try_to_open(void *subject, uint64_t pair, uint64_t epoch)
 		sim_after(sim, from->paused_until - sim->now, try_to_open, pair, epoch);
 		return;
 	}
-	bool passes = net_carries(from, to, 0);
+	struct server *relay = paths_route(from, to);
+	bool passes = net_route_carries(from, relay, to, 0) && paths_can_open(from, relay, to);
 	bool refused = passes ? !server_is_up(to) || to->vote.node_id != link->member : sim->net->refuses;
 	if (!server_is_up(from) || refused || sim->now - link->begun > OPENING_MS)
 		break_link(sim, from, to);
 	else if (!passes || !server_answers(to))
 		sim_after(sim, AGAIN_MS, try_to_open, pair, epoch);
 	else
-		opened(sim, from, to);
+		opened(sim, from, relay, to);
 }
 
 /* --- sending ------------------------------------------------------------------------------------------------------- */
@@ -497,7 +501,7 @@ void net_datagram(struct server *server, const char *address, struct slice bytes
 {
 	struct sim *sim = server->sim;
 	struct server *to = server_by_address(sim, address);
-	if (to == NULL)
+	if (to == NULL || sim->net->behind_nat[server->number] || sim->net->behind_nat[to->number])
 		return;
 	if (per_thousand(sim, sim->net->loss)) {
 		sim->counts[COUNT_LOST]++;
@@ -617,6 +621,7 @@ void net_heal(struct sim *sim)
 {
 	memset(sim->net->blocked, 0, sizeof sim->net->blocked);
 	memset(sim->net->faults, 0, sizeof sim->net->faults);
+	memset(sim->net->behind_nat, 0, sizeof sim->net->behind_nat);
 	sim->net->refuses = false;
 }
 

@@ -49,7 +49,7 @@ struct link {
 	bool forgotten;       /* by a firewall, which drops its packets */
 	bool untold;          /* that it broke */
 	msec stalled_since;   /* 0: not stalled */
-	struct server *relay; /* NULL: it is direct */
+	struct server *relay; /* NULL: it is direct; the target: it has dialed back */
 	struct path path;     /* its id is 0 while the other's address is not known */
 	bool probed, unacknowledged;
 	msec acknowledgement_due;
@@ -61,7 +61,8 @@ struct sim_net {
 	struct link links[SIM_SERVERS_MAX][SIM_SERVERS_MAX]; /* from, to */
 	bool blocked[SIM_SERVERS_MAX][SIM_SERVERS_MAX];
 	enum net_fault faults[SIM_SERVERS_MAX][SIM_SERVERS_MAX];
-	bool refuses; /* see net_refuse_blocked */
+	bool behind_nat[SIM_SERVERS_MAX]; /* no connection to it can be opened, and no UDP passes */
+	bool refuses;                     /* see net_refuse_blocked */
 	uint64_t known[SIM_SERVERS_MAX]
 		      [SIM_SERVERS_MAX]; /* which member a server believes to be at the address of the other; 0: none */
 	struct paths paths[SIM_SERVERS_MAX];
@@ -89,6 +90,9 @@ void net_replace(struct server *from, struct server *relay, struct server *to); 
 /* sim_paths.c */
 void paths_start(struct server *server);
 void paths_set_member(struct server *from, const struct server *to, uint64_t member); /* 0: none */
+/* The relay for a new connection, as in struct link, and whether the tunnels that it needs would be opened. */
+struct server *paths_route(struct server *from, struct server *to);
+bool paths_can_open(const struct server *from, const struct server *relay, const struct server *to);
 void paths_opened(struct server *from, struct server *to);
 void paths_delivered(struct server *from, struct server *to, bool is_probe);
 size_t paths_first_probe_size(void);

@@ -16,6 +16,36 @@ static msec trip(struct sim *sim, const struct server *relay)
 	return net_delay(sim) + (relay != NULL ? net_delay(sim) : 0);
 }
 
+static uint64_t relay_id(const struct server *relay, const struct server *to)
+{
+	if (relay == to)
+		return PATH_DIAL_BACK;
+	return relay != NULL ? relay->vote.node_id : 0;
+}
+
+struct server *paths_route(struct server *from, struct server *to)
+{
+	uint64_t route = path_route(&from->sim->net->paths[from->number], &link_between(from, to)->path);
+	return route == PATH_DIAL_BACK ? to : net_member(from, route);
+}
+
+/* The request for a tunnel travels on the agent's own connection. */
+static bool can_ask(const struct server *server, const struct server *agent)
+{
+	const struct link *link = link_between(agent, server);
+	return link->state == OPEN && !link->forgotten && net_route_carries(agent, link->relay, server, 0);
+}
+
+bool paths_can_open(const struct server *from, const struct server *relay, const struct server *to)
+{
+	if (relay == NULL)
+		return !link_between(from, to)->path.member.never_direct;
+	if (relay == to)
+		return can_ask(from, to);
+	const struct path *onward = &link_between(relay, to)->path;
+	return path_accepts_relayed(onward) && (!path_needs_dial_back(onward) || can_ask(relay, to));
+}
+
 static void acknowledge(struct server *from, struct server *to);
 
 static void report(struct server *from, struct server *to)
@@ -35,9 +65,12 @@ static void report(struct server *from, struct server *to)
 static void take_acknowledgement(struct server *from, struct server *to, uint32_t bits)
 {
 	struct link *link = link_between(from, to);
-	if (bits == PATH_ACK_PROGRESS)
+	if (sim_planted == PLANT_DIAL_BACK_UNTOLD)
+		bits &= ~(uint32_t)PATH_ACK_DIALED_BACK;
+	if ((bits & (PATH_ACK_PROGRESS | PATH_ACK_SILENT_BACK)) == PATH_ACK_PROGRESS)
 		link->answered_at = from->sim->now;
-	path_acknowledged(&link->path, sim_planted == PLANT_ONE_WAY_IGNORED ? bits & PATH_ACK_PROGRESS : bits);
+	path_acknowledged(&link->path,
+	                  sim_planted == PLANT_ONE_WAY_IGNORED ? bits & ~(uint32_t)PATH_ACK_SILENT_BACK : bits);
 	report(from, to);
 }
 
@@ -47,10 +80,10 @@ static void acknowledgement_arrives(void *subject, uint64_t pair, uint64_t epoch
 	struct server *from = sim->servers[pair >> 8];
 	struct server *to = sim->servers[pair & 255];
 	const struct link *link = link_between(from, to);
-	if (link->epoch != epoch_and_bits >> 2 || !server_is_up(from))
+	if (link->epoch != epoch_and_bits >> 8 || !server_is_up(from))
 		return;
 	if (server_answers(from) && !link->forgotten && net_route_carries(from, link->relay, to, 0))
-		take_acknowledgement(from, to, epoch_and_bits & 3);
+		take_acknowledgement(from, to, epoch_and_bits & 255);
 	else if (link->acknowledgement_due <= sim->now) /* TCP repeats it; only the last one matters */
 		link_between(from, to)->unacknowledged = true;
 }
@@ -68,7 +101,7 @@ static void acknowledge(struct server *from, struct server *to)
 	                                     link->unacknowledged || node_behind(to->node));
 	link->unacknowledged = false;
 	sim_after(sim, link->acknowledgement_due - sim->now, acknowledgement_arrives, from->number << 8 | to->number,
-	          (uint64_t)link->epoch << 2 | bits);
+	          (uint64_t)link->epoch << 8 | bits);
 }
 
 void paths_delivered(struct server *from, struct server *to, bool is_probe)
@@ -82,7 +115,7 @@ void paths_delivered(struct server *from, struct server *to, bool is_probe)
 void paths_opened(struct server *from, struct server *to)
 {
 	struct link *link = link_between(from, to);
-	path_opened(&link->path, link->relay != NULL ? link->relay->vote.node_id : 0, true);
+	path_opened(&link->path, relay_id(link->relay, to), true);
 	report(from, to);
 }
 
@@ -93,23 +126,22 @@ size_t paths_first_probe_size(void)
 
 /* --- spare connections --- */
 
-/* `through` is the target itself for a direct one. */
+/* `through` is the sender itself for a direct one. */
 static void spare_ends(void *subject, uint64_t target, uint64_t through)
 {
 	struct server *from = subject;
 	struct sim *sim = from->sim;
 	struct server *to = sim->servers[target];
-	struct server *relay = through != target ? sim->servers[through] : NULL;
+	struct server *relay = through != from->number ? sim->servers[through] : NULL;
 	struct link *link = link_between(from, to);
-	bool refused = relay != NULL && net_carries(from, relay, 0) &&
-	               !path_accepts_relayed(&link_between(relay, to)->path);
+	bool refused = relay != NULL && (relay == to || net_carries(from, relay, 0)) &&
+	               !paths_can_open(from, relay, to);
 	if (link->spare_until[through] <= sim->now)
 		return; /* it was closed */
 	if (!refused && (!server_answers(to) || !net_route_carries(from, relay, to, paths_first_probe_size())))
 		return; /* it times out */
 	link->spare_until[through] = 0;
-	if (refused || link->path.id != to->vote.node_id ||
-	    !path_prefers(&link->path, relay != NULL ? relay->vote.node_id : 0))
+	if (refused || link->path.id != to->vote.node_id || !path_prefers(&link->path, relay_id(relay, to)))
 		return;
 	memset(link->spare_until, 0, sizeof link->spare_until);
 	net_replace(from, relay, to);
@@ -120,7 +152,7 @@ static void spare_ends(void *subject, uint64_t target, uint64_t through)
 static void try_spare(struct server *from, const struct server *relay, const struct server *to)
 {
 	struct sim *sim = from->sim;
-	uint32_t through = (relay != NULL ? relay : to)->number;
+	uint32_t through = (relay != NULL ? relay : from)->number;
 	msec *until = &link_between(from, to)->spare_until[through];
 	msec time = 0;
 	if (*until > sim->now)
@@ -142,6 +174,8 @@ static struct path_actions decide(const struct paths *paths, struct path *path)
 		actions.try_direct = false;
 	if (sim_planted == PLANT_NO_RELAY)
 		actions.try_relay = 0;
+	if (sim_planted == PLANT_NO_DIAL_BACK)
+		actions.try_dial_back = false;
 	return actions;
 }
 
@@ -164,6 +198,8 @@ static void tick(void *subject, uint64_t number, uint64_t life)
 			net_probe(server, other, actions.probe);
 		if (actions.try_direct)
 			try_spare(server, NULL, other);
+		if (actions.try_dial_back)
+			try_spare(server, other, other);
 		if (actions.try_relay != 0)
 			try_spare(server, net_member(server, actions.try_relay), other);
 		report(server, other);

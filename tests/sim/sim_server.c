@@ -1,4 +1,5 @@
 #include "sim/sim_backlog.h"
+#include "sim/sim_liveness.h"
 #include "sim/sim_deployments.h"
 #include "sim/sim_files.h"
 #include "sim/sim_builds.h"
@@ -499,6 +500,7 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.port_low = SIM_PORT_LOW,
 		.port_high = SIM_PORT_HIGH,
 		.agent = server->agent,
+		.outbound_only = liveness_is_outbound_only(server),
 		.machine_version = server->machine_version,
 		.generation = server->vote.starts,
 		.dead_grace = DEAD_GRACE_MS,

@@ -63,7 +63,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
 	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",
 	"socket-believed", "probe-small", "one-way-ignored", "window-fixed", "bulk-admitted",
-	"no-redial", "no-relay", "relay-kept",
+	"no-redial", "no-relay", "relay-kept", "no-dial-back", "dial-back-untold",
 	"verdict-kept", "one-task-suffices", "recovery-endless", "undo-skipped", "crash-unwatched", "secret-retried",
 	"key-before-file", "upload-unrecorded", "spaces-hide-file", "other-files-released", "key-without-arguments",
 	"step-priority-lost", "turn-kept", "hold-ignored", "placed-uncounted", "rate-forgotten", "process-pause-ignored",

@@ -136,6 +136,8 @@ enum sim_plant {
 	PLANT_NO_REDIAL,          /* a silent connection is not dialed again */
 	PLANT_NO_RELAY,           /* no relay is tried */
 	PLANT_RELAY_KEPT,         /* a relayed connection never returns to the direct path */
+	PLANT_NO_DIAL_BACK,       /* a silent agent is not asked to dial back */
+	PLANT_DIAL_BACK_UNTOLD,   /* an agent does not learn that it cannot be dialed, so its gossip stays on UDP */
 	/* Found by --deployments. */
 	PLANT_FIRST_OF_DEPLOYMENTS,
 	PLANT_VERDICT_KEPT = PLANT_FIRST_OF_DEPLOYMENTS, /* a command does not reset the verdict */
