@@ -38,6 +38,10 @@ of x run "$here/flows/across_agents.flow" input --output-dir out >/dev/null || f
 printf 'x\ny\n' | cat input - | cmp - out/grown || fail "the file has changed on its way"
 ok "steps on both agents pass a file on"
 
+for name in a x y; do of $name extension load store >/dev/null || fail "$name cannot load the store"; done
+is_replicated() { of x store put things colour blue --level all && says y blue store get things colour; }
+until_true "the RPC of an extension reaches all nodes" is_replicated
+
 cat >jobs.flow <<'FLOW'
 job quiet_x { type = service on = ["x"] exec = ["sh", "-c", "echo from x; exec sleep 999"] }
 job quiet_y { type = service on = ["y"] exec = ["sh", "-c", "echo from y; exec sleep 999"] }

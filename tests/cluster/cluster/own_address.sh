@@ -50,7 +50,7 @@ until_true "a member of an earlier release keeps its first address" advertises b
 start c --expect 2 --join 127.0.0.1:9189
 has_met_itself() { [[ $(status_field c itself) -ge 2 ]]; }
 until_true "a node dials itself" has_met_itself
-same "its problem does not say so" "$(of c status | grep -c 'to itself')" 0
+same "neither its problem nor its log says so" "$(of c status | cat - c.log | grep -c 'to itself')" 0
 kill_member c && rm -r c
 
 if inside c ip addr add fd00::1/64 dev out nodad; then
