@@ -115,9 +115,7 @@ static enum task_rank rank_of(const struct allocation *allocation)
 		return RANK_STARTING;
 	if (allocation_is_unwanted(allocation) || !allocation->use->alive)
 		return RANK_DOUBTFUL;
-	bool healthy = allocation->definition->job->check.kind == JOB_CHECK_NONE ||
-	               (allocation->checked && allocation->healthy);
-	return healthy ? RANK_HEALTHY : RANK_RUNNING;
+	return allocation_passes_check(allocation) ? RANK_HEALTHY : RANK_RUNNING;
 }
 
 static void print_task(const struct network_maps *maps, const struct allocation *allocation,

@@ -1,5 +1,5 @@
-/* The rules that say whether a version of a job is ready, and whether it keeps crashing. They are pure functions, and
- * this file has their thresholds, except JOB_MONITOR_MS, which the translation of Compose files needs too.
+/* The rules that say what a rollout does next, whether its version is ready, and whether it keeps crashing.
+ * They are pure functions. This file has their thresholds, except JOB_MONITOR_MS, which Compose files need too.
  *
  * The leader collects the facts (node/jobs/verdicts.c) and records each change of a verdict in the table `verdict`
  * (state/jobs/job_verdicts.c), which clients read. docs/reference/deployments.md describes the result for users. */
@@ -48,24 +48,56 @@ const char *verdict_name(enum verdict verdict);
 const char *verdict_cause_name(enum verdict_cause cause);
 enum verdict_cause verdict_cause_named(struct slice name); /* BECAUSE_END if there is none of that name */
 
+/* The tasks of a rollout, as the part of the leader that replaces them counts them. A worker's new build is one task. */
+struct rollout_progress {
+	uint64_t purpose;     /* The deadline starts again when this changes. */
+	uint32_t tasks;       /* that have an allocation */
+	uint32_t missing;     /* that have none */
+	uint32_t outdated;    /* allocations; after a revert, also replacements */
+	uint32_t stranded;    /* of those: tasks of a system job on a node that gets no new ones */
+	uint32_t fresh;       /* tasks that have an allocation of the new version */
+	uint32_t proven;      /* of those: healthy for verdict_proof_time */
+	uint32_t canaries;    /* that must be promoted before the rollout goes on; 0: none */
+	bool lacks_tasks;     /* Some wait to be placed, and the rollout waits for them. */
+	bool is_moving;       /* An allocation is stopping, or is about to leave a draining node. */
+	bool is_excused;      /* The time does not count towards the deadline. */
+	const char *awaited;  /* What no task has done if the deadline passes, such as "became healthy". */
+	struct slice failure; /* Why it cannot go on; empty: it can. */
+};
+
 struct verdict_facts {
+	const struct rollout_progress *progress; /* NULL: the tasks were not counted, so it does not advance. */
+	const struct definition *version;        /* needed only with `progress` */
+	enum rollout_kind kind;
 	enum rollout_state rollout;
-	bool falls_back;                /* If the rollout fails, this version is not tried again. */
-	bool has_new_secret;            /* The rollout is a restart for a changed secret. */
-	bool has_data;                  /* A task has a writable mount. */
-	bool is_complete;               /* Every task that the job should have is healthy. */
-	bool runs;                      /* A task of any version runs. */
-	bool has_begun;                 /* A task of this version runs. */
-	bool is_locked_out;             /* Other projects hold one of its ports on every node that could run it. */
-	uint64_t unhealthy;             /* The oldest allocation of this version that fails its health check, or 0. */
-	msec unhealthy_age;             /* How long ago that one has started. */
-	msec previous_startup;          /* How long the version before this update needed to become healthy, or 0. */
+	bool falls_back;     /* If the rollout fails, this version is not tried again. */
+	bool is_tried_again; /* After a failure, new tasks still get this version. */
+	bool is_promoted;
+	bool is_frozen;        /* The cluster is paused. */
+	bool was_unhealthy;    /* It was undone with the cause `unhealthy`. */
+	bool is_crashing;      /* It has the problem service_crashing, and its restarted task has not lasted yet. */
+	msec crash_age;        /* How long ago the last of those crashes was. */
+	bool has_new_secret;   /* The rollout is a restart for a changed secret. */
+	bool has_data;         /* A task has a writable mount. */
+	bool is_complete;      /* Every task that the job should have is healthy. */
+	bool runs;             /* A task of any version runs. */
+	bool has_begun;        /* A task of this version runs. */
+	bool is_locked_out;    /* Other projects hold one of its ports on every node that could run it. */
+	uint64_t unhealthy;    /* The oldest allocation of this version that fails its health check, or 0. */
+	msec unhealthy_age;    /* How long ago that one has started. */
+	msec previous_startup; /* How long the version before this update needed to become healthy, or 0. */
 	struct catalog_awaited awaited; /* All of it is 0 unless a command of its project has asked for it. */
 	struct slice failure;           /* Why the rollout has failed, or else the last task. */
 	struct slice secrets;           /* The names of the changed secrets. */
 	struct slice check;             /* Why the health check fails. */
 	struct slice obstacle;          /* Why a task cannot start. */
 	struct slice absent;            /* What waits for absent nodes, if everything else is done. */
+};
+
+struct verdict_deadline {
+	uint64_t purpose;
+	uint32_t proven; /* the highest number so far */
+	msec since;      /* when one of these last changed */
 };
 
 /* What the caller keeps between two judgements. It starts as {cause, now}, and starts again with each user's command. */
@@ -78,18 +110,21 @@ struct verdict_watch {
 	msec locked_out_at;
 	uint64_t unhealthy;
 	msec unhealthy_at;
+	struct verdict_deadline deadline; /* It outlasts a command that starts no rollout. */
 };
 
-/* Sets `watch->cause`, and appends the reason as one line. */
-void verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now, struct buffer *reason);
-/* Whether an update that does not become healthy is undone, so that the previous version returns. */
-bool verdict_undoes(const struct verdict_facts *facts);
-/* Appends to the reason for a failure that the update is undone, and how to prevent that. */
-void verdict_explain_undo(const struct verdict_facts *facts, struct buffer *reason);
+enum rollout_step { NEXT_NOTHING, NEXT_COMPLETE, NEXT_PAUSE, NEXT_RESUME, NEXT_FAIL, NEXT_UNDO };
+
+/* Returns the rollout's next step, and sets `watch->cause` to the verdict. It appends one line: why the rollout fails, if
+ * that is the step, and otherwise the reason for the verdict. */
+enum rollout_step verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now,
+                                struct buffer *reason);
+/* Whether a rollout, or the check of a build, has made no progress within its deadline. Then it appends the reason. */
+bool verdict_is_late(const struct definition *version, const struct rollout_progress *progress,
+                     struct verdict_deadline *deadline, msec now, struct buffer *reason);
+/* Whether it has not ended, or has failed and may still complete. It needs `progress`. */
+bool verdict_is_open(const struct verdict_facts *facts);
 bool verdict_has_data(const struct job_settings *settings);
-/* Whether a failed update still completes if all tasks have the new version and become healthy. They may have migrated
- * their data, which the previous version could then not read. */
-bool verdict_accepts_late(const struct job_settings *settings, bool is_promoted);
 /* Whether a failed rollout is about to complete after all, because every task is new and healthy. */
 bool verdict_is_recovering(const struct verdict_facts *facts, bool has_outdated);
 

@@ -4,6 +4,7 @@ add_test(NAME layers/text COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_text.sh ${CM
 add_test(NAME layers/text_bites COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_text_bites.sh)
 add_test(NAME layers/arrows COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_arrows.sh ${CMAKE_SOURCE_DIR})
 add_test(NAME layers/arrows_bite COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_arrows_bite.sh)
+add_test(NAME layers/readers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_readers.sh ${CMAKE_SOURCE_DIR})
 add_test(NAME layers/options
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_options.py $<TARGET_FILE:clusterctl> ${CMAKE_SOURCE_DIR})
 add_test(NAME layers/node_order

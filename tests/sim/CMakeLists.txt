@@ -94,7 +94,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     apply_start apply_starts running_is_ending instance_key_check_retry schedule_adopt_retry
     requests_end request_reply redelivery_describe catalog_build_is_used
     apply_project catalog_project_put catalog_project_read projects_turn job_run
-    apply_rollout verdict_note_secrets verdict_reset verdict_judge verdict_undoes verdict_proof_time job_new_secrets
+    apply_rollout verdict_note_secrets verdict_reset verdict_judge verdict_proof_time job_new_secrets
     request_mentions_ready file_records_propose file_mention_next catalog_file_release_put step_key_compute
     dispatch_next apply_control scheduler_job_role fair_queue_remove dispatch_admitted dispatch_note_start process_is_paused
     step_job_assign node_use_choose_ids send_window_size backpressure_admits_bulk

@@ -11,28 +11,22 @@ int __wrap_verdict_reset(struct machine *machine, struct job *job)
 	return sim_planted == PLANT_VERDICT_KEPT ? 0 : __real_verdict_reset(machine, job);
 }
 
-void __real_verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now,
-                          struct buffer *reason);
-void __wrap_verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now,
-                          struct buffer *reason);
+enum rollout_step __real_verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now,
+                                       struct buffer *reason);
+enum rollout_step __wrap_verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now,
+                                       struct buffer *reason);
 
-void __wrap_verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now,
-                          struct buffer *reason)
+enum rollout_step __wrap_verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now,
+                                       struct buffer *reason)
 {
 	struct verdict_facts changed = *facts;
 	if (sim_planted == PLANT_ONE_TASK_SUFFICES)
 		changed.is_complete = facts->runs;
 	if (sim_planted == PLANT_RECOVERY_ENDLESS)
 		watch->troubled_at = now;
-	__real_verdict_judge(&changed, watch, now, reason);
-}
-
-bool __real_verdict_undoes(const struct verdict_facts *facts);
-bool __wrap_verdict_undoes(const struct verdict_facts *facts);
-
-bool __wrap_verdict_undoes(const struct verdict_facts *facts)
-{
-	return sim_planted != PLANT_UNDO_SKIPPED && __real_verdict_undoes(facts);
+	if (sim_planted == PLANT_UNDO_SKIPPED)
+		changed.awaited.undo = false;
+	return __real_verdict_judge(&changed, watch, now, reason);
 }
 
 msec __real_verdict_proof_time(const struct job_settings *settings, const struct job_update *policy, bool replaces);

@@ -12,6 +12,7 @@
 	"ALTER TABLE allocation ADD COLUMN cpu_ms INTEGER;" \
 	"ALTER TABLE allocation ADD COLUMN peak_memory INTEGER;" \
 	"ALTER TABLE job ADD COLUMN retried_by INTEGER;" \
+	"ALTER TABLE rollout ADD COLUMN was_unhealthy INTEGER;" \
 	"CREATE TABLE incomplete_task (" \
 	"  job INTEGER NOT NULL, first_task INTEGER NOT NULL, last_task INTEGER NOT NULL, error TEXT," \
 	"  PRIMARY KEY (job, first_task)" \

@@ -93,8 +93,7 @@ struct scaling_load build_tasks_review(struct node *node, const struct build *bu
 		struct task_load load = calls_task_load(node, one, true);
 		if (placing_stays(node->placing, one))
 			review_health(node, one, load, build->declaration != NULL, now);
-		bool passes = one->definition->job->check.kind == JOB_CHECK_NONE || one->healthy;
-		bool ready = load.polls && passes && build->declaration != NULL;
+		bool ready = load.polls && allocation_passes_check(one) && build->declaration != NULL;
 		total.ready += ready;
 		total.retiring += ready && load.retiring;
 		total.slots += ready && !load.retiring ? load.slots : 0;

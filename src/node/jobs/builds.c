@@ -5,7 +5,6 @@
 
 #include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
-#include "node/jobs/verdicts.h"
 
 #define REVIEW_MS 500
 #define ROLLOUT_REVIEW_MS 100
@@ -18,8 +17,7 @@ struct known_build {
 	struct scaling scaling;
 	uint64_t waiting; /* calls, as of this review */
 	msec ready_since; /* MSEC_NEVER: no task is ready */
-	msec progress_at; /* its rollout or check fails if no task is ready within the deadline from here */
-	uint64_t purpose; /* tells one rollout or check from the next */
+	struct verdict_deadline check_deadline;
 	msec retry_at;
 	UT_hash_handle hh;
 };
@@ -107,75 +105,66 @@ static void scale(const struct review *review, bool on_trial)
 
 /* --- rollouts and checks --- */
 
-static void decide(struct node *node, const struct job *job, enum rollout_action action, const char *reason)
+static bool advance(const struct review *review, const struct rollout_progress *progress)
 {
-	struct command command = {.kind = COMMAND_ROLLOUT};
-	command.rollout.job = job->id;
-	command.rollout.action = action;
-	command.rollout.revision = job->rollout.revision;
-	command.rollout.reason = slice_of(reason);
-	propose(node, &command);
+	bool is_open;
+	uint64_t stamp = verdicts_advance(review->node, review->job, progress, &is_open);
+	if (stamp != 0)
+		review->node->placing->builds.awaited = stamp;
+	return is_open;
 }
 
 /* A task that has been placed is getting its files or its image, which has a timeout of its own. */
-static bool is_late(const struct review *review, struct error *why)
+static struct rollout_progress progress_of(const struct review *review)
 {
 	const struct allocation *first = review->child != NULL ? review->child->allocations : NULL;
-	const struct definition *definition = review->build->definition;
-	struct known_build *known = review->known;
-	uint64_t purpose = review->job->rollout.revision + review->build->checked;
-	if (known->purpose != purpose || review->load.ready > 0 ||
-	    (first != NULL && first->phase == ALLOCATION_PLACED) ||
-	    job_awaits_others(review->node, review->child != NULL ? review->child : review->job, NULL))
-		known->progress_at = review->now;
-	known->purpose = purpose;
-	error_set(why, ERR_TIMEOUT, "no task of version %u %s within the deadline of %lld ms", definition->version,
-	          first == NULL                        ? "could be placed"
-	          : review->build->declaration == NULL ? "declared its steps and workflows"
-	                                               : "became healthy",
-	          (long long)definition->job->update.deadline);
-	return review->now - known->progress_at >= definition->job->update.deadline;
+	return (struct rollout_progress){
+		.purpose = review->job->rollout.revision + review->build->checked,
+		.tasks = 1,
+		.fresh = 1,
+		.is_excused = review->load.ready > 0 || (first != NULL && first->phase == ALLOCATION_PLACED) ||
+	                      job_awaits_others(review->node, review->child != NULL ? review->child : review->job,
+	                                        NULL),
+		.awaited = first == NULL                        ? "could be placed"
+	                   : review->build->declaration == NULL ? "declared its steps and workflows"
+	                                                        : "became healthy",
+	};
 }
 
 /* Only a new build that would replace a working one has to prove itself. */
-static void judge_candidate(const struct review *review)
+static void advance_candidate(const struct review *review)
 {
 	const struct rollout *rollout = &review->job->rollout;
 	const struct job_update *policy = &review->build->definition->job->update;
 	const struct build *current = machine_current_build(review->node->machine, review->build->definition->name);
 	bool replaces = current != NULL && current != review->build;
 	msec wait = replaces && review->build->promoted == 0 ? policy->min_healthy : 0;
-	bool proven = review->known->ready_since != MSEC_NEVER && review->now - review->known->ready_since >= wait;
-	bool pauses = replaces && policy->canary > 0 && rollout->kind <= ROLLOUT_KIND_UPDATE && !rollout->promoted;
-	struct error why;
-	if (rollout->state == ROLLOUT_PAUSED || review->now < review->known->retry_at)
-		return;
-	if (rollout->state != ROLLOUT_FAILED && is_late(review, &why))
-		review->node->placing->builds.awaited = verdicts_fail_late(review->node, review->job, why.text);
-	else if (proven)
-		decide(review->node, review->job, pauses ? ROLLOUT_PAUSE : ROLLOUT_COMPLETE, "");
-	if (proven && rollout->state == ROLLOUT_FAILED)
+	struct rollout_progress progress = progress_of(review);
+	progress.proven = review->known->ready_since != MSEC_NEVER && review->now - review->known->ready_since >= wait;
+	progress.canaries = replaces && policy->canary > 0 && rollout->kind <= ROLLOUT_KIND_UPDATE &&
+	                    !rollout->promoted;
+	if (review->now >= review->known->retry_at && advance(review, &progress) && progress.proven &&
+	    rollout->state == ROLLOUT_FAILED)
 		review->known->retry_at = review->now + PROMOTE_AGAIN_MS;
 }
 
 /* The rollout of a job whose version is already current waits only for the restarts of its builds. */
-static bool judge_current(const struct review *review)
+static bool advance_current(const struct review *review)
 {
 	const struct job *job = review->job;
 	const struct job *child;
+	struct rollout_progress progress = {.is_excused = true};
 	if (job->definition != review->build->definition ||
 	    (job->rollout.state != ROLLOUT_RUNNING && job->rollout.state != ROLLOUT_REVERTING))
 		return false;
 	LIST_FOREACH (child, &job->runs, of_periodic) {
 		if (job->rollout.kind != ROLLOUT_KIND_RESTART || child->rollout.started_ms < job->rollout.started_ms)
 			continue;
+		progress.outdated += child->rollout.state != ROLLOUT_COMPLETED;
 		if (child->rollout.state == ROLLOUT_FAILED)
-			decide(review->node, job, ROLLOUT_FAIL, child->rollout.reason->data);
-		if (child->rollout.state != ROLLOUT_COMPLETED)
-			return true;
+			progress.failure = text_slice(child->rollout.reason);
 	}
-	decide(review->node, job, ROLLOUT_COMPLETE, "");
-	return true;
+	return advance(review, &progress);
 }
 
 static void fail_check(struct node *node, const struct build *build, const char *reason)
@@ -183,6 +172,17 @@ static void fail_check(struct node *node, const struct build *build, const char 
 	control(node, build,
 	        (struct job_control){
 			.action = JOB_ACTION_FAIL_CHECK, .position = build->checked, .text = slice_of(reason)});
+}
+
+static void advance_check(const struct review *review)
+{
+	struct buffer why = BUFFER_EMPTY;
+	const struct rollout_progress progress = progress_of(review);
+	if (verdict_is_late(review->build->definition, &progress, &review->known->check_deadline, review->now, &why))
+		fail_check(review->node, review->build, buffer_string(&why));
+	else if (review->load.ready > 0)
+		calls_begin_check(review->node, review->build);
+	buffer_finish(&why);
 }
 
 /* --- reviews --- */
@@ -195,7 +195,6 @@ static msec review_build(struct review *review)
 	struct known_build *known = review->known;
 	bool checking = build->check == BUILD_CHECK_RUNNING;
 	bool rolling = build_is_rolling_out(node->machine, build);
-	struct error why;
 	if (review->child != NULL)
 		review->load = build_tasks_review(node, build, review->child, review->now);
 	review->load.waiting = known->waiting;
@@ -205,13 +204,11 @@ static msec review_build(struct review *review)
 	calls_set_build_failing(node, build->definition,
 	                        (review->load.crashing || lacks_secrets) && review->load.ready == 0);
 	scale(review, checking || rolling);
-	if (checking && is_late(review, &why))
-		fail_check(node, build, why.text);
-	else if (checking && review->load.ready > 0)
-		calls_begin_check(node, build);
+	if (checking)
+		advance_check(review);
 	if (rolling)
-		judge_candidate(review);
-	bool restarting = !rolling && build->state == BUILD_CURRENT && judge_current(review);
+		advance_candidate(review);
+	bool restarting = !rolling && build->state == BUILD_CURRENT && advance_current(review);
 	if (checking || restarting || (rolling && review->job->rollout.state == ROLLOUT_RUNNING))
 		return review->now + ROLLOUT_REVIEW_MS;
 	return review->child != NULL && review->child->count > 0 ? review->now + REVIEW_MS : MSEC_NEVER;

@@ -20,7 +20,7 @@ static bool may_move(const struct node *node, const struct job *job)
 	if (job->waiting != NULL || job->next_task < job->count)
 		return false;
 	for (allocation = job->allocations; allocation != NULL; allocation = allocation->by_task.next) {
-		if (!updates_is_healthy(node, allocation))
+		if (task_health(node, allocation) != HEALTH_GOOD)
 			return false;
 		homeless += !gets_tasks(allocation->use);
 	}

@@ -148,8 +148,8 @@ static bool explain_allocation(const struct node *node, const struct allocation 
 	if (wait != 0)
 		buffer_format(why, "the volume of task %u %s %s; %s", one->task, waits_on_node[wait].state,
 		              one->use->name, waits_on_node[wait].remedy);
-	else if (settings->volume_count > 0 && one->job->rollout.state == ROLLOUT_RUNNING &&
-	         allocation_is_outdated(one) && placing_stays(node->placing, one) && homes_hold(node, one) &&
+	else if (settings->volume_count > 0 && job_is_rolling_out(one->job) && allocation_is_outdated(one) &&
+	         placing_stays(node->placing, one) && homes_hold(node, one) &&
 	         !scheduler_can_stay(node->placing->scheduler, one->id, settings))
 		buffer_format(why, NO_ROOM, one->task, one->use->name);
 	if (wait == TASK_WAIT_VOLUME_MISSING)

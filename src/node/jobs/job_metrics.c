@@ -5,11 +5,6 @@
 #include "catalog/tables/jobs/services.h"
 #include "node/jobs/placing_internal.h"
 
-static bool serves(const struct node *node, const struct allocation *allocation)
-{
-	return allocation != NULL && !allocation_is_unwanted(allocation) && updates_is_healthy(node, allocation);
-}
-
 void job_count_tasks(const struct node *node, const struct job *job, struct job_metrics *metrics)
 {
 	bool system = job_kind(job) == JOB_SYSTEM;
@@ -23,7 +18,8 @@ void job_count_tasks(const struct node *node, const struct job *job, struct job_
 	                                     scheduler_waiting(node->placing->scheduler, job->id)
 	                           : job->count;
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next)
-		metrics->healthy += serves(node, one) || serves(node, one->replacement);
+		metrics->healthy += task_health(node, one) == HEALTH_GOOD ||
+		                    task_health(node, one->replacement) == HEALTH_GOOD;
 }
 
 size_t node_job_metrics(const struct node *node, struct job_metrics *ret_jobs, size_t limit)

@@ -13,21 +13,6 @@
 
 static const char has_failed[] = "has failed or was stopped; run it again";
 
-bool job_has_healthy_task(const struct node *node, const struct job *job)
-{
-	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		if (!allocation_is_unwanted(one) && updates_is_healthy(node, one) &&
-		    (one->serving || one->definition->job->serves.kind == JOB_CHECK_NONE))
-			return true;
-	}
-	return false;
-}
-
-static bool is_rolling_out(const struct job *job)
-{
-	return job->started_ms == 0 || job->rollout.state == ROLLOUT_RUNNING;
-}
-
 /* Why the need is not met, or NULL. A job that is already in service may restart its tasks after the batch job that it
  * needed has expired, or a later one has failed. */
 static const char *unmet(const struct node *node, const struct job *job, struct slice name)
@@ -38,9 +23,9 @@ static const char *unmet(const struct node *node, const struct job *job, struct 
 	if (needed != NULL && job_kind(needed) == JOB_PERIODIC)
 		return needed->completed > 0 ? NULL : "has not completed a run yet";
 	if (needed != NULL && job_kind(needed) == JOB_WORKER)
-		return needed->state == JOB_RUNNING ? NULL : "has no current build yet";
+		return job_as_need(node, needed, false) == NEED_MET ? NULL : "has no current build yet";
 	if (needed != NULL)
-		return job_has_healthy_task(node, needed)                       ? NULL
+		return job_as_need(node, needed, false) == NEED_MET             ? NULL
 		       : needed->definition->job->serves.kind != JOB_CHECK_NONE ? "has no healthy task that serves"
 		                                                                : "has no healthy task";
 	if (newest == NULL || newest->kind != DEFINITION_JOB || newest->job->type != JOB_BATCH)
@@ -49,7 +34,7 @@ static const char *unmet(const struct node *node, const struct job *job, struct 
 		return "has not completed yet";
 	if (last.id == 0)
 		return job->started_ms != 0 ? NULL : "has not been run";
-	return last.completed || !is_rolling_out(job) ? NULL : has_failed;
+	return last.completed || (job->started_ms != 0 && !job_is_rolling_out(job)) ? NULL : has_failed;
 }
 
 /* The same for the condition `started`, which stays met after the needed job has ended. */

@@ -141,23 +141,6 @@ static uint32_t count_unplaced(const struct node *node, const struct job *job)
 	return waiting > delayed && !machine_settings(node->machine)->paused ? waiting - delayed : 0;
 }
 
-static void describe_rollout(const struct node *node, const struct rollout *rollout, struct job_facts *facts)
-{
-	bool recent = node_time(node) - rollout->finished_ms < machine_settings(node->machine)->problem_quiet;
-	/* A restart has changed no version, and an automatic revert is already on its way back. */
-	if (rollout->previous != NULL && rollout->kind != ROLLOUT_KIND_RESTART && rollout->state != ROLLOUT_REVERTING)
-		facts->way_back = rollout->previous->version;
-	facts->why_rollout_failed = rollout->reason != NULL ? text_slice(rollout->reason) : SLICE("");
-	if (rollout->state == ROLLOUT_RUNNING)
-		facts->rolling = ROLLING_ON;
-	else if (rollout->state == ROLLOUT_PAUSED)
-		facts->rolling = ROLLING_PAUSED;
-	else if (rollout->state == ROLLOUT_FAILED || rollout->state == ROLLOUT_REVERTING)
-		facts->rolling = ROLLING_FAILED;
-	else if (rollout->state == ROLLOUT_REVERTED && recent)
-		facts->rolling = ROLLING_REVERTED;
-}
-
 struct planned_stops {
 	const struct node *node;
 	const struct job *job;
@@ -170,7 +153,7 @@ static void excuse_task(void *context, uint32_t task)
 	struct placing *placing = stops->node->placing;
 	const struct allocation *one;
 	HASH_FIND(by_task, stops->job->allocations, &task, sizeof task, one);
-	if (task >= stops->job->count || (one != NULL && updates_is_healthy(stops->node, one)))
+	if (task >= stops->job->count || (one != NULL && task_health(stops->node, one) == HEALTH_GOOD))
 		return;
 	bool placed = one != NULL && one->phase == ALLOCATION_PLACED;
 	stops->facts->desired--;
@@ -226,7 +209,7 @@ static void look_at_replicas(const struct node *node, const struct job *job, str
 	for (uint32_t task = 0; task < job->count && job->definition->job->volume_count > 0; task++) {
 		const struct allocation *one;
 		HASH_FIND(by_task, job->allocations, &task, sizeof task, one);
-		if ((one != NULL && updates_is_healthy(node, one)) ||
+		if ((one != NULL && task_health(node, one) == HEALTH_GOOD) ||
 		    machine_volume_home(node->machine, job->definition, task, &home) != 0 ||
 		    !is_drained(node, home.node))
 			continue;
@@ -235,21 +218,16 @@ static void look_at_replicas(const struct node *node, const struct job *job, str
 	}
 }
 
-/* Crashes before the end of the last rollout belong to that, or to other tasks than today's. */
 static int look_at_crashes(const struct node *node, const struct job *job, const struct job_facts *facts,
                            struct problem_list *list)
 {
 	struct buffer last = BUFFER_EMPTY;
 	msec times[CRASHES_COUNTED] = {0};
-	msec quiet = machine_settings(node->machine)->problem_quiet;
-	msec since = node_time(node) - CRASHES_COUNTED * quiet;
-	if (job->failed < CRASHES_COUNTED || facts->rolling == ROLLING_ON || facts->rolling == ROLLING_FAILED)
-		return 0;
-	int code = catalog_crashes(node->catalog, job->id,
-	                           since > job->rollout.finished_ms ? since : job->rollout.finished_ms, times, &last);
-	rule_crashes(list, facts, times, buffer_slice(&last), quiet, node_time(node));
+	int code = verdicts_find_crashes(node, job, times, &last);
+	rule_crashes(list, facts, times, buffer_slice(&last), machine_settings(node->machine)->problem_quiet,
+	             node_time(node));
 	buffer_finish(&last);
-	return code;
+	return code < 0 ? code : 0;
 }
 
 /* A build that is being deployed or checked has no work yet, and a deadline of its own. */
@@ -268,7 +246,7 @@ static void explain_checks(const struct node *node, const struct job *job, bool 
 	     one = allocation_next(one)) {
 		const char *cause = placing_check_cause(node->placing, one->id);
 		if (cause != NULL && one->use->alive && placing_stays(node->placing, one) &&
-		    (all_are_healthy || !updates_is_healthy(node, one)))
+		    (all_are_healthy || task_health(node, one) != HEALTH_GOOD))
 			buffer_format(out, "; task %u on %s: %s", one->task, one->use->name, cause);
 	}
 }
@@ -297,7 +275,7 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 	facts.why_unplaced = buffer_slice(&why);
 	explain_checks(node, job, facts.none_serves && facts.healthy + facts.unplaced >= facts.desired, &checks);
 	facts.why_unhealthy = buffer_slice(&checks);
-	describe_rollout(node, &job->rollout, &facts);
+	verdicts_describe(node, job, &facts);
 	rule_job(list, &facts);
 	buffer_finish(&checks);
 	buffer_finish(&why);

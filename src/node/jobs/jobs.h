@@ -51,8 +51,10 @@ bool placing_end_awaiting(struct node *node, const char *name);
 void placing_turn(struct node *node);
 msec placing_deadline(const struct node *node);
 
-/* job_order.c */
-bool job_has_healthy_task(const struct node *node, const struct job *job);
+/* verdicts.c: what a service, system job or worker job is to those that need it. With `is_changed`, they need its newest
+ * version. */
+enum need_state { NEED_WAITS, NEED_STARTED, NEED_MET, NEED_FAILED };
+enum need_state job_as_need(const struct node *node, const struct job *job, bool is_changed);
 /* Whether a service serves, and all that is left of its start or update waits for absent nodes, which have volumes of
  * its tasks. Then it appends what is left to `left`, unless that is NULL. */
 bool job_awaits_absent_nodes(const struct node *node, const struct job *job, struct buffer *left);

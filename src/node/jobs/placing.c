@@ -337,7 +337,7 @@ static void job_effect(struct node *node, uint64_t id)
 	                job->rollout.revision != known->rollout);
 	/* A restart may bring a corrected secret, so it does not wait for the backoff of a task that has failed. */
 	anew = anew || (known != NULL && job != NULL && job->waiting != NULL && job->rollout.restart &&
-	                job->rollout.state == ROLLOUT_RUNNING && job->rollout.revision != known->rollout);
+	                job_is_rolling_out(job) && job->rollout.revision != known->rollout);
 	if (known != NULL && !anew && job != NULL)
 		known->rollout = job->rollout.revision;
 	if (known != NULL && (job == NULL || job->state == JOB_STOPPING || anew || job->count < known->count)) {

@@ -31,6 +31,7 @@
 #include "node/jobs/jobs.h"
 #include "node/jobs/networks.h"
 #include "node/jobs/templates.h"
+#include "node/jobs/verdicts.h"
 #include "node/replication/replication.h"
 
 /* In TaskReport. */
@@ -119,11 +120,6 @@ struct known_job {
 	bool lacks_room;    /* the last replacement that was tried could not start */
 	uint64_t awaited;   /* the stamp of the last command proposed for it by updates.c */
 	msec retry_at;      /* a task failed: no replacement starts before this */
-	struct {
-		uint64_t revision; /* of the rollout */
-		uint32_t proven;   /* the highest number of new tasks that were healthy for min_healthy */
-		msec at;           /* when one of these last changed */
-	} progress;
 	UT_hash_handle hh;
 };
 
@@ -216,8 +212,6 @@ void drains_turn(struct node *node);
 /* updates.c */
 void updates_turn(struct node *node);
 void updates_wake(struct placing *placing, uint64_t job); /* examines the job in the next turn */
-/* It runs on a reachable node, is not about to stop, and passes its health check if it has one. */
-bool updates_is_healthy(const struct node *node, const struct allocation *allocation);
 #define STOPPED_BY_DRAIN "its node is drained"
 
 /* homes.c */

@@ -293,7 +293,7 @@ static bool explain_update(const struct node *node, const struct job *job, struc
 {
 	const struct known_job *known = job_known(node->placing, job->id);
 	struct scheduler_placement place;
-	if (known == NULL || !known->lacks_room || job->rollout.state != ROLLOUT_RUNNING)
+	if (known == NULL || !known->lacks_room || !job_is_rolling_out(job))
 		return false;
 	buffer_format(why, "no node has room for another task of version %u\n", job->definition->version);
 	scheduler_plan_update(node->placing->scheduler, job->id, job->definition->job, 1, &place, 1, why);
@@ -317,7 +317,7 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		reason = "stopping";
 		buffer_append_string(why, "its workflow waits for cancelled steps to stop");
 	}
-	bool needed = waiting > 0 || job->rollout.state == ROLLOUT_RUNNING;
+	bool needed = waiting > 0 || job_is_rolling_out(job);
 	if (reason == NULL && needed && job_awaits_others(node, job, why))
 		reason = "other_job";
 	if (reason == NULL && homes_explain(node, job, why))

@@ -9,8 +9,6 @@
  * last decision about it has been applied. */
 #include "node/jobs/placing_internal.h"
 
-#include "node/jobs/verdicts.h"
-
 #include <stdio.h>
 
 #define POLL_MS 100       /* for capacity, health and time */
@@ -29,29 +27,17 @@ struct review {
 	msec now;
 	msec time;         /* of stamps */
 	bool rolling;      /* outdated tasks may be replaced */
-	bool canary_phase; /* the rollout has to be promoted before it goes beyond its canaries */
 
-	uint32_t outdated;                     /* allocations; after a revert, also replacements */
-	uint32_t stranded;                     /* of those: tasks of a system job on a node that gets no new ones */
+	struct rollout_progress progress;
 	uint32_t busy;                         /* tasks that are being replaced, or are unavailable */
 	uint32_t warming;                      /* first attempts that are healthy, but not proven */
-	uint32_t fresh;                        /* tasks that have an allocation of the new version */
 	uint32_t leaving;                      /* outdated ones that were told to stop, and have no replacement yet */
-	uint32_t proven;                       /* of the fresh ones */
-	bool shutting_down;                    /* an outdated allocation is within its stop_grace */
 	bool in_flux;                          /* a task has two allocations, or one on a draining node */
-	bool moving;                           /* an allocation is stopping, or is about to leave a draining node */
 	bool any_new;                          /* this rollout has started an allocation that has not ended */
 	bool is_failing;                       /* the exit of such an allocation is proposed, and may fail the rollout */
 	bool any_candidate[TURNS];             /* to be replaced */
 	const struct allocation *candidate[TURNS]; /* the first of each after known->passed */
 };
-
-bool updates_is_healthy(const struct node *node, const struct allocation *allocation)
-{
-	return allocation_passes(allocation) && placing_stays(node->placing, allocation) && allocation->use->alive &&
-	       contact_has(node, allocation->node);
-}
 
 static bool is_proven(const struct node *node, const struct review *review, const struct allocation *allocation)
 {
@@ -59,9 +45,10 @@ static bool is_proven(const struct node *node, const struct review *review, cons
 	bool joined = !allocation->definition->job->group || allocation->registered;
 	const struct rollout *rollout = &review->job->rollout;
 	bool replaces = allocation->id >= rollout->first_allocation &&
-	                (rollout->kind == ROLLOUT_KIND_UPDATE || review->job->verdict.secrets != NULL || review->outdated > 0);
+	                (rollout->kind == ROLLOUT_KIND_UPDATE || review->job->verdict.secrets != NULL || review->progress.outdated > 0);
 	msec least = verdict_proof_time(allocation->definition->job, review->policy, replaces);
-	return joined && updates_is_healthy(node, allocation) && (least == 0 || review->time - since >= least);
+	return joined && task_health(node, allocation) == HEALTH_GOOD &&
+	       (least == 0 || review->time - since >= least);
 }
 
 static bool is_draining(const struct allocation *allocation)
@@ -93,16 +80,6 @@ static void stop_old(const struct review *review, const struct allocation *old)
 		stop(review, old, is_draining(old) ? STOPPED_BY_DRAIN : "");
 }
 
-static void decide(const struct review *review, enum rollout_action action, const char *reason)
-{
-	struct command command = {.kind = COMMAND_ROLLOUT};
-	command.rollout.job = review->job->id;
-	command.rollout.action = action;
-	command.rollout.revision = review->job->rollout.revision;
-	command.rollout.reason = slice_of(reason);
-	propose(review, &command);
-}
-
 static bool is_needed(const struct review *review, const struct allocation *old, const struct allocation *new)
 {
 	const struct job *job = review->job;
@@ -119,14 +96,14 @@ static void review_pair(struct review *review, const struct allocation *old, con
 	bool fresh = !allocation_is_outdated(new) && !new->stopping;
 	bool proven = is_proven(review->node, review, new);
 	review->in_flux = true;
-	review->fresh += fresh;
-	review->proven += fresh && proven;
+	review->progress.fresh += fresh;
+	review->progress.proven += fresh && proven;
 	review->busy++;
 	if (old->stopping || new->stopping)
 		return;
 	if (!is_needed(review, old, new))
 		stop(review, new, "this replacement is no longer needed");
-	else if (proven && review->canary_phase && !is_draining(old))
+	else if (proven && review->progress.canaries > 0 && !is_draining(old))
 		review->busy--;
 	else if (proven)
 		stop_old(review, old);
@@ -145,12 +122,12 @@ static void review_single(struct review *review, const struct allocation *alloca
 {
 	const struct node_use *use = allocation->use;
 	bool outdated = allocation_is_outdated(allocation);
-	bool healthy = updates_is_healthy(review->node, allocation);
+	bool healthy = task_health(review->node, allocation) == HEALTH_GOOD;
 	bool proven = !outdated && is_proven(review->node, review, allocation);
-	review->fresh += !outdated;
-	review->proven += proven;
+	review->progress.fresh += !outdated;
+	review->progress.proven += proven;
 	review->leaving += outdated && allocation->stopping;
-	review->stranded += outdated && job_kind(review->job) == JOB_SYSTEM &&
+	review->progress.stranded += outdated && job_kind(review->job) == JOB_SYSTEM &&
 	                    (!use->eligible || use->drain != DRAIN_NONE);
 	review->in_flux = review->in_flux || is_draining(allocation);
 	if (!placing_stays(review->placing, allocation) || !use->alive)
@@ -203,11 +180,11 @@ static bool has_image(const struct review *review, const struct allocation *old)
 {
 	struct error error;
 	enum image_state state = pulls_prepare(review->node, old, &error);
-	enum rollout_state rollout = review->job->rollout.state;
-	if (state == IMAGE_FAILED && (rollout == ROLLOUT_RUNNING || rollout == ROLLOUT_REVERTING))
-		decide(review, ROLLOUT_FAIL, error.text);
-	else if (state == IMAGE_PULLING)
-		review->known->progress.at = review->now;
+	struct rollout_progress progress = review->progress;
+	progress.is_excused = true;
+	progress.failure = state == IMAGE_FAILED ? slice_of(error.text) : SLICE("");
+	if (state != IMAGE_READY)
+		verdicts_advance(review->node, review->job, &progress, NULL);
 	return state == IMAGE_READY || (state == IMAGE_FAILED && is_draining(old) && !allocation_is_outdated(old));
 }
 
@@ -243,48 +220,19 @@ static void replace_next(const struct review *review)
 	while (turn < TURN_SERVING && !review->any_candidate[turn])
 		turn++;
 	const struct allocation *next = review->candidate[turn];
-	bool trial = review->rolling && review->outdated > 0; /* the new version still has to prove itself */
+	bool trial = review->rolling && review->progress.outdated > 0; /* the new version still has to prove itself */
 	uint32_t limit = review->job->definition->job->group ? 1 : review->policy->max_parallel;
 	/* The replicas that are left may be just enough for a quorum. */
 	bool counts_missing = review->job->definition->job->serves.kind != JOB_CHECK_NONE && turn != TURN_UNHEALTHY;
 	uint32_t down = review->busy + (counts_missing ? job_missing(review->job) : 0);
 	if (down + (trial ? review->warming : 0) >= limit || review->now < review->known->retry_at)
 		return;
-	if (trial && review->canary_phase && review->fresh + review->leaving >= review->policy->canary)
+	if (trial && review->progress.canaries > 0 &&
+	    review->progress.fresh + review->leaving >= review->progress.canaries)
 		return;
 	review->known->passed = next == NULL || replace(review, next) ? 0 : next->id;
 	if (next != NULL)
 		review->known->lacks_room = review->known->passed != 0;
-}
-
-static bool is_complete(const struct review *review)
-{
-	const struct job *job = review->job;
-	bool enough = job_missing(job) == 0 || (job->rollout.kind != ROLLOUT_KIND_START && review->proven > 0);
-	if (review->canary_phase && job->allocations != NULL)
-		return false; /* even if the canaries are all of its tasks */
-	return enough && review->outdated == review->stranded && review->proven == review->fresh &&
-	       !lacks_tasks(review->placing, review->known, job);
-}
-
-static uint32_t canaries_wanted(const struct review *review)
-{
-	uint32_t replaceable = HASH_CNT(by_task, review->job->allocations) - review->stranded;
-	return review->policy->canary < replaceable ? review->policy->canary : replaceable;
-}
-
-static bool canaries_are_ready(const struct review *review)
-{
-	return review->canary_phase && review->proven > 0 && review->proven >= canaries_wanted(review) &&
-	       !lacks_tasks(review->placing, review->known, review->job);
-}
-
-/* Other tasks are put back first, while the pause still gives them the previous version. */
-static bool canary_is_gone(const struct review *review)
-{
-	return review->fresh < canaries_wanted(review) && !review->moving &&
-	       !lacks_tasks(review->placing, review->known, review->job) &&
-	       versions_current(review->node) >= FEATURE_STOP_FIRST;
 }
 
 bool job_awaits_absent_nodes(const struct node *node, const struct job *job, struct buffer *left)
@@ -295,7 +243,7 @@ bool job_awaits_absent_nodes(const struct node *node, const struct job *job, str
 		.placing = node->placing, .job = job, .policy = &settings->update, .time = node_time(node)};
 	if (job_kind(job) != JOB_SERVICE || settings->volume_count == 0 || known == NULL ||
 	    (job->rollout.state != ROLLOUT_RUNNING && job->rollout.state != ROLLOUT_COMPLETED) ||
-	    !job_has_healthy_task(node, job))
+	    job_as_need(node, job, false) != NEED_MET)
 		return false;
 	struct buffer absent = BUFFER_EMPTY;
 	uint32_t outdated = 0;
@@ -329,19 +277,6 @@ static bool is_left_for_later(const struct review *review)
 	return review->job->definition->job->project.size != 0 && job_awaits_absent_nodes(review->node, review->job, NULL);
 }
 
-static bool is_late(const struct review *review)
-{
-	struct known_job *known = review->known;
-	if (known->progress.revision != review->job->rollout.revision || review->proven > known->progress.proven) {
-		known->progress.revision = review->job->rollout.revision;
-		known->progress.proven = review->proven;
-		known->progress.at = review->now;
-	}
-	if (review->shutting_down || job_awaits_others(review->node, review->job, NULL) || is_left_for_later(review))
-		known->progress.at = review->now;
-	return review->now - known->progress.at >= review->policy->deadline;
-}
-
 /* An update that waits for a failed job would keep the old version from restarting a task. Returns that job, if so. */
 static struct slice blocks_restart(const struct review *review)
 {
@@ -351,35 +286,26 @@ static struct slice blocks_restart(const struct review *review)
 	return waits ? job_failed_need(review->node, job) : SLICE("");
 }
 
-/* Proposes the next state of the rollout, if it has reached one. Returns whether it still has to be watched. */
-static bool judge(const struct review *review)
+/* Completes the counts, and has the rollout judged. Returns whether it still has to be watched. */
+static bool judge(struct review *review)
 {
 	const struct job *job = review->job;
-	enum rollout_state state = job->rollout.state;
-	bool active = state == ROLLOUT_RUNNING || state == ROLLOUT_REVERTING;
-	bool is_all_new = review->outdated == 0 && review->fresh > 0 && job_missing(job) == 0;
-	bool may_recover = state == ROLLOUT_FAILED && (job_placed_definition(job) == job->definition ||
-	    (is_all_new && verdict_accepts_late(job->definition->job, job->rollout.promoted)));
+	struct rollout_progress *progress = &review->progress;
 	struct slice failed = blocks_restart(review);
 	char reason[256];
-	if ((active || may_recover) && is_complete(review)) {
-		decide(review, ROLLOUT_COMPLETE, "");
-	} else if (state == ROLLOUT_RUNNING && canaries_are_ready(review)) {
-		decide(review, ROLLOUT_PAUSE, "");
-	} else if (state == ROLLOUT_PAUSED && canary_is_gone(review)) {
-		decide(review, ROLLOUT_RESUME, "");
-	} else if (failed.size != 0) {
-		snprintf(reason, sizeof reason, "a task had to restart while the update waited for job %.*s, which has failed",
-		         SLICE_ARGS(failed));
-		decide(review, ROLLOUT_FAIL, reason);
-	} else if (active && is_late(review)) {
-		snprintf(reason, sizeof reason, "no new task of version %u %s within the deadline of %lld ms",
-		         job->definition->version,
-		         review->fresh > review->proven ? "became healthy" : "could be placed",
-		         (long long)review->policy->deadline);
-		review->known->awaited = review->placing->last_update = verdicts_fail_late(review->node, job, reason);
-	}
-	return active || may_recover || state == ROLLOUT_PAUSED;
+	bool is_open;
+	progress->purpose = job->rollout.revision;
+	progress->tasks = HASH_CNT(by_task, job->allocations);
+	progress->missing = job_missing(job);
+	progress->lacks_tasks = lacks_tasks(review->placing, review->known, job);
+	progress->is_excused = progress->is_excused || job_awaits_others(review->node, job, NULL) || is_left_for_later(review);
+	progress->awaited = progress->fresh > progress->proven ? "became healthy" : "could be placed";
+	snprintf(reason, sizeof reason, "a task had to restart while the update waited for job %.*s, which has failed",
+	         SLICE_ARGS(failed));
+	struct rollout_progress judged = *progress;
+	judged.failure = failed.size != 0 ? slice_of(reason) : failed;
+	verdicts_advance(review->node, job, &judged, &is_open);
+	return is_open;
 }
 
 static void update_job(struct node *node, struct known_job *known, const struct job *job, msec now)
@@ -399,27 +325,29 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		.rolling = rollout->state != ROLLOUT_FAILED && rollout->state != ROLLOUT_PAUSED,
 	};
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		review.moving = review.moving || one->stopping || is_draining(one);
+		review.progress.is_moving |= one->stopping || is_draining(one);
 		review.any_new = review.any_new || one->id >= rollout->first_allocation;
 		review.is_failing = review.is_failing || (undecided && one->id >= rollout->first_allocation &&
 		                                          placing_is_ending(node->placing, one->id));
-		review.outdated += allocation_is_outdated(one);
-		review.shutting_down = review.shutting_down || (allocation_is_outdated(one) && one->stopping);
+		review.progress.outdated += allocation_is_outdated(one);
+		/* within its stop_grace */
+		review.progress.is_excused |= allocation_is_outdated(one) && one->stopping;
 	}
 	/* Running the old version again after a failed update replaces nothing, so there is nothing to promote. */
-	review.canary_phase = undecided && rollout->kind == ROLLOUT_KIND_UPDATE && policy->canary > 0 &&
-	                      !rollout->promoted && (rollout->previous != NULL || review.any_new);
+	if (undecided && rollout->kind == ROLLOUT_KIND_UPDATE && !rollout->promoted &&
+	    (rollout->previous != NULL || review.any_new || rollout->state == ROLLOUT_PAUSED))
+		review.progress.canaries = policy->canary;
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
 		if (one->replacement != NULL)
 			review_pair(&review, one, one->replacement);
 		else
 			review_single(&review, one);
 	}
-	known->lacks_room = known->lacks_room && review.outdated > 0;
+	known->lacks_room = known->lacks_room && review.progress.outdated > 0;
 	bool watched = judge(&review);
-	if (known->awaited == awaited && !lacks_tasks(review.placing, known, job))
+	if (known->awaited == awaited && !review.progress.lacks_tasks)
 		replace_next(&review);
-	known->updating = watched || review.in_flux || (review.rolling && review.outdated > 0);
+	known->updating = watched || review.in_flux || (review.rolling && review.progress.outdated > 0);
 	known->update_at = known->awaited != awaited ? 0 : now + (review.rolling ? POLL_MS : SLOW_POLL_MS);
 }
 

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/projects.h"
+#include "coordinator/problems/rules.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "node/jobs/placing_internal.h"
 
@@ -31,6 +32,12 @@ static struct verdict_facts rollout_facts(const struct node *node, const struct 
 	const struct rollout *rollout = &job->rollout;
 	struct verdict_facts facts = {
 		.rollout = rollout->state,
+		.version = job->definition,
+		.kind = rollout->kind,
+		.is_tried_again = job_kind(job) == JOB_WORKER || job_placed_definition(job) == job->definition,
+		.is_promoted = rollout->promoted,
+		.is_frozen = machine_settings(node->machine)->paused,
+		.was_unhealthy = rollout->was_unhealthy,
 		.falls_back = job_kind(job) == JOB_WORKER ||
 	                      (rollout->kind == ROLLOUT_KIND_UPDATE && rollout->previous != NULL),
 		.has_new_secret = job_secret_has_failed(job),
@@ -47,11 +54,95 @@ static struct verdict_facts rollout_facts(const struct node *node, const struct 
 	return facts;
 }
 
-/* This does not ask for contact with the node, so that an election does not change a verdict. */
-static bool is_up(const struct node *node, const struct allocation *one)
+enum task_health task_health(const struct node *node, const struct allocation *one)
 {
-	return one != NULL && one->phase == ALLOCATION_RUNS && !allocation_is_unwanted(one) && allocation_passes(one) &&
-	       (one->use->alive || catalog_node_is_restarting(node->catalog, one->node, one->use->generation) == 1);
+	if (one == NULL || one->phase != ALLOCATION_RUNS || allocation_is_unwanted(one))
+		return HEALTH_DOWN;
+	if (!allocation_passes(one))
+		return one->checked && contact_has(node, one->node) ? HEALTH_FAILING : HEALTH_UNKNOWN;
+	if (!one->use->alive)
+		return catalog_node_is_restarting(node->catalog, one->node, one->use->generation) == 1
+		               ? HEALTH_UNCONFIRMED
+		               : HEALTH_DOWN;
+	return placing_stays(node->placing, one) && contact_has(node, one->node) ? HEALTH_GOOD : HEALTH_UNCONFIRMED;
+}
+
+enum need_state job_as_need(const struct node *node, const struct job *job, bool is_changed)
+{
+	enum rollout_state rollout = job->rollout.state;
+	bool serves = false, has_outdated = false, has_started = job->started_ms != 0 && rollout != ROLLOUT_RUNNING;
+	if (is_changed && rollout >= ROLLOUT_FAILED &&
+	    (job_placed_definition(job) != job->definition || job->rollout.version != job->definition->version ||
+	     job_retries_build(job) || job_secret_has_failed(job)))
+		return NEED_FAILED;
+	if (job_kind(job) == JOB_WORKER)
+		return job->state == JOB_RUNNING && (!is_changed || rollout == ROLLOUT_COMPLETED) ? NEED_MET
+		                                                                                  : NEED_WAITS;
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		has_outdated |= allocation_is_outdated(one);
+		has_started |= one->phase == ALLOCATION_RUNS;
+		serves = serves || (task_health(node, one) == HEALTH_GOOD &&
+		                    (one->serving || one->definition->job->serves.kind == JOB_CHECK_NONE));
+	}
+	/* A completed rollout of a system job may leave tasks on disabled nodes. */
+	if (is_changed && has_outdated && rollout != ROLLOUT_COMPLETED && !job_awaits_absent_nodes(node, job, NULL))
+		return NEED_WAITS;
+	return serves ? NEED_MET : has_started ? NEED_STARTED : NEED_WAITS;
+}
+
+void verdicts_describe(const struct node *node, const struct job *job, struct job_facts *facts)
+{
+	const struct rollout *rollout = &job->rollout;
+	bool recent = node_time(node) - rollout->finished_ms < machine_settings(node->machine)->problem_quiet;
+	/* A restart has changed no version, and an automatic revert is already on its way back. */
+	if (rollout->previous != NULL && rollout->kind != ROLLOUT_KIND_RESTART && rollout->state != ROLLOUT_REVERTING)
+		facts->way_back = rollout->previous->version;
+	facts->why_rollout_failed = rollout->reason != NULL ? text_slice(rollout->reason) : SLICE("");
+	if (rollout->state == ROLLOUT_RUNNING)
+		facts->rolling = ROLLING_ON;
+	else if (rollout->state == ROLLOUT_PAUSED)
+		facts->rolling = ROLLING_PAUSED;
+	else if (rollout->state == ROLLOUT_FAILED || rollout->state == ROLLOUT_REVERTING)
+		facts->rolling = ROLLING_FAILED;
+	else if (rollout->state == ROLLOUT_REVERTED && recent)
+		facts->rolling = ROLLING_REVERTED;
+}
+
+/* Crashes before the end of the last rollout belong to that, or to other tasks than today's. */
+int verdicts_find_crashes(const struct node *node, const struct job *job, msec *ret_times, struct buffer *last)
+{
+	enum rollout_state state = job->rollout.state;
+	msec quiet = machine_settings(node->machine)->problem_quiet;
+	msec since = node_time(node) - CRASHES_COUNTED * quiet;
+	if (job->failed < CRASHES_COUNTED || state == ROLLOUT_RUNNING || state == ROLLOUT_FAILED ||
+	    state == ROLLOUT_REVERTING)
+		return 0;
+	int code = catalog_crashes(node->catalog, job->id,
+	                           since > job->rollout.finished_ms ? since : job->rollout.finished_ms, ret_times,
+	                           last);
+	return code != 0 ? code : verdict_crashes_repeat(ret_times, CRASHES_COUNTED, quiet, node_time(node));
+}
+
+/* A service needs its restarted tasks to last, and a system job or a build any one task. The crashes of a first start are
+ * forgiven for as long as those of its rollout would be. */
+static void note_crashes(const struct node *node, const struct job *job, const struct job *tasks,
+                         struct verdict_facts *facts)
+{
+	struct buffer last = BUFFER_EMPTY;
+	msec times[CRASHES_COUNTED] = {0};
+	msec now = node_time(node);
+	msec forgiven = job->rollout.kind == ROLLOUT_KIND_START ? job->rollout.started_ms + VERDICT_RECOVERY_MS
+	                                                        : job->rollout.finished_ms;
+	bool has_unstable = false, has_lasted = false;
+	for (const struct allocation *one = tasks->allocations; one != NULL; one = allocation_next(one)) {
+		msec uptime = one->phase == ALLOCATION_RUNS ? now - one->started_ms : 0;
+		has_unstable |= !allocation_is_unwanted(one) && verdict_is_unstable(one->failures, uptime);
+		has_lasted |= uptime >= VERDICT_STABLE_MS;
+	}
+	facts->is_crashing = has_unstable && (job_kind(job) == JOB_SERVICE || !has_lasted) &&
+	                     verdicts_find_crashes(node, tasks, times, &last) == 1 && times[0] > forgiven;
+	facts->crash_age = facts->is_crashing ? now - times[0] : 0;
+	buffer_finish(&last);
 }
 
 /* A node's report need not be valid text, which the catalog must be. */
@@ -78,12 +169,14 @@ static void count_tasks(const struct node *node, const struct job *job, struct v
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		bool is_new = one->phase == ALLOCATION_RUNS && !one->stopping && !allocation_is_outdated(one);
 		wanted += one->replaces == NULL;
-		up += one->replaces == NULL && (is_up(node, one) || is_up(node, one->replacement));
+		/* An unconfirmed task counts, so that an election does not change a verdict. */
+		enum task_health health = task_health(node, one);
+		up += one->replaces == NULL &&
+		      (health >= HEALTH_UNCONFIRMED || task_health(node, one->replacement) >= HEALTH_UNCONFIRMED);
 		crashes = crashes || (one->failures > 0 && !one->stopping);
 		facts->runs = facts->runs || one->phase == ALLOCATION_RUNS;
 		facts->has_begun = facts->has_begun || is_new;
-		if (is_new && one->checked && !one->healthy && contact_has(node, one->node) &&
-		    (facts->unhealthy == 0 || one->id < facts->unhealthy)) {
+		if (is_new && health == HEALTH_FAILING && (facts->unhealthy == 0 || one->id < facts->unhealthy)) {
 			facts->unhealthy = one->id;
 			facts->unhealthy_age = node_time(node) - one->started_ms;
 			describe_check(node, one, &texts->check);
@@ -124,9 +217,9 @@ static bool describe_revert(const struct node *node, const struct job *job, stru
 	return out->size != 0;
 }
 
-static struct verdict_facts collect(const struct node *node, const struct job *job, struct texts *texts)
+static struct verdict_facts collect(const struct node *node, const struct job *job, struct verdict_facts facts,
+                                    struct texts *texts)
 {
-	struct verdict_facts facts = rollout_facts(node, job);
 	bool has_failed = facts.rollout >= ROLLOUT_FAILED; /* The current build of a worker job then keeps the work. */
 	const struct build *build = has_failed ? machine_current_build(node->machine, job->definition->name)
 	                                       : machine_build(node->machine, job->definition);
@@ -135,11 +228,13 @@ static struct verdict_facts collect(const struct node *node, const struct job *j
 	                                                      : NULL;
 	facts.is_complete = true;
 	facts.runs = has_failed && build != NULL && job->state == JOB_RUNNING;
-	if (tasks != NULL)
+	if (tasks != NULL) {
 		count_tasks(node, tasks, &facts, texts);
+		note_crashes(node, job, tasks, &facts);
+	}
 	if (job->rollout.reason != NULL)
 		buffer_append_slice(&texts->failure, text_slice(job->rollout.reason));
-	else if (tasks != NULL && !facts.is_complete)
+	else if (tasks != NULL && (!facts.is_complete || facts.is_crashing))
 		catalog_last_failure(node->catalog, tasks->id, job->rollout.started_ms, &texts->failure);
 	else if (facts.rollout == ROLLOUT_COMPLETED && describe_revert(node, job, &texts->failure))
 		facts.rollout = ROLLOUT_REVERTED;
@@ -161,79 +256,75 @@ static void texts_finish(struct texts *texts)
 	buffer_finish(&texts->absent);
 }
 
-uint64_t verdicts_fail_late(struct node *node, const struct job *job, const char *what)
-{
-	struct texts texts = {0};
-	struct buffer reason = BUFFER_EMPTY;
-	const struct verdict_facts facts = collect(node, job, &texts);
-	struct slice cause = facts.obstacle.size != 0 ? facts.obstacle : facts.check;
-	buffer_format(&reason, "%s%s", what, cause.size != 0 ? ": " : "");
-	buffer_append_in_one_line(&reason, cause);
-	if (verdict_undoes(&facts))
-		verdict_explain_undo(&facts, &reason);
-	struct command command = {.kind = COMMAND_ROLLOUT,
-	                          .rollout = {job->id, verdict_undoes(&facts) ? ROLLOUT_UNDO : ROLLOUT_FAIL, 0,
-	                                      job->rollout.revision, buffer_slice(&reason)}};
-	node_propose(node, &command, true);
-	buffer_finish(&reason);
-	texts_finish(&texts);
-	return command.stamp;
-}
-
-static void judge(struct node *node, const struct job *job, struct judged_job *judged, msec now)
-{
-	struct texts texts = {0};
-	struct buffer reason = BUFFER_EMPTY;
-	const struct verdict_facts facts = collect(node, job, &texts);
-	if (judged->entry != job->verdict.entry)
-		judged->watch = (struct verdict_watch){.cause = (enum verdict_cause)job->verdict.cause, .since = now};
-	judged->entry = job->verdict.entry;
-	verdict_judge(&facts, &judged->watch, now, &reason);
-	enum verdict_cause cause = judged->watch.cause;
-	bool is_reworded = !slice_is(buffer_slice(&reason),
-	                             job->verdict.reason != NULL ? job->verdict.reason->data : "");
-	struct command command = {
-		.kind = COMMAND_ROLLOUT,
-		.rollout = {job->id, ROLLOUT_JUDGE, cause, job->verdict.entry, buffer_slice(&reason)}};
-	if (cause == BECAUSE_UNHEALTHY && verdict_undoes(&facts) && !machine_settings(node->machine)->paused) {
-		verdict_explain_undo(&facts, &reason);
-		command.rollout.reason = buffer_slice(&reason);
-		command.rollout.action = ROLLOUT_UNDO;
-		command.rollout.revision = job->rollout.revision;
-	}
-	if (!job->verdict.is_stored || cause != job->verdict.cause ||
-	    (is_reworded && now >= judged->recorded_at + REWORD_MS)) {
-		node_propose(node, &command, true);
-		judged->awaited = command.stamp;
-		judged->recorded_at = now;
-		struct known_job *known = job_known(node->placing, job->id);
-		if (command.rollout.action == ROLLOUT_UNDO && known != NULL)
-			known->awaited = command.stamp; /* No further task may be replaced in the meantime. */
-	}
-	judged->due = cause == BECAUSE_COMPLETE ? MSEC_NEVER : now + POLL_MS;
-	buffer_finish(&reason);
-	texts_finish(&texts);
-}
-
-static struct judged_job *find(const struct placing *placing, uint64_t id)
+static struct judged_job *judged_job_of(struct placing *placing, uint64_t id)
 {
 	struct judged_job *judged;
 	HASH_FIND(hh, placing->judged, &id, sizeof id, judged);
+	if (judged == NULL) {
+		judged = mem_zero(sizeof *judged);
+		*judged = (struct judged_job){.id = id, .entry = UINT64_MAX};
+		HASH_ADD(hh, placing->judged, id, sizeof judged->id, judged);
+	}
 	return judged;
+}
+
+static uint64_t propose(struct node *node, const struct job *job, struct judged_job *judged, enum rollout_action action,
+                        struct slice reason)
+{
+	uint64_t revision = action == ROLLOUT_JUDGE ? job->verdict.entry : job->rollout.revision;
+	struct command command = {.kind = COMMAND_ROLLOUT,
+	                          .rollout = {job->id, action, judged->watch.cause, revision, reason}};
+	node_propose(node, &command, true);
+	return judged->awaited = command.stamp;
+}
+
+/* Only verdicts_turn records a verdict, which limits how often that happens. */
+uint64_t verdicts_advance(struct node *node, const struct job *job, const struct rollout_progress *progress,
+                          bool *ret_is_open)
+{
+	static const enum rollout_action actions[] = {[NEXT_COMPLETE] = ROLLOUT_COMPLETE,
+	                                              [NEXT_PAUSE] = ROLLOUT_PAUSE,
+	                                              [NEXT_RESUME] = ROLLOUT_RESUME,
+	                                              [NEXT_FAIL] = ROLLOUT_FAIL,
+	                                              [NEXT_UNDO] = ROLLOUT_UNDO};
+	struct verdict_facts facts = rollout_facts(node, job);
+	facts.progress = progress;
+	if (ret_is_open != NULL && !(*ret_is_open = verdict_is_open(&facts)))
+		return 0;
+	struct judged_job *judged = judged_job_of(node->placing, job->id);
+	struct known_job *known = job_known(node->placing, job->id);
+	msec now = node->host->clock.now(node->context);
+	struct texts texts = {0};
+	struct buffer reason = BUFFER_EMPTY;
+	uint64_t stamp = 0;
+	facts = collect(node, job, facts, &texts);
+	if (judged->entry != job->verdict.entry)
+		judged->watch = (struct verdict_watch){.cause = (enum verdict_cause)job->verdict.cause,
+		                                       .since = now,
+		                                       .deadline = judged->watch.deadline};
+	judged->entry = job->verdict.entry;
+	enum rollout_step step = verdict_judge(&facts, &judged->watch, now, &reason);
+	bool is_reworded = !slice_is(buffer_slice(&reason),
+	                             job->verdict.reason != NULL ? job->verdict.reason->data : "");
+	if (step != NEXT_NOTHING && (step != NEXT_RESUME || versions_current(node) >= FEATURE_STOP_FIRST)) {
+		stamp = propose(node, job, judged, actions[step],
+		                step >= NEXT_FAIL ? buffer_slice(&reason) : SLICE(""));
+	} else if (progress == NULL && (!job->verdict.is_stored || judged->watch.cause != job->verdict.cause ||
+	                                (is_reworded && now >= judged->recorded_at + REWORD_MS))) {
+		propose(node, job, judged, ROLLOUT_JUDGE, buffer_slice(&reason));
+		judged->recorded_at = now;
+	}
+	if (stamp != 0 && known != NULL) /* No further task may be replaced in the meantime. */
+		known->awaited = node->placing->last_update = stamp;
+	buffer_finish(&reason);
+	texts_finish(&texts);
+	return stamp;
 }
 
 static void wake(struct node *node, const struct job *job)
 {
-	struct placing *placing = node->placing;
-	if (!job_has_verdict(node->machine, job))
-		return;
-	struct judged_job *judged = find(placing, job->id);
-	if (judged == NULL) {
-		judged = mem_zero(sizeof *judged);
-		*judged = (struct judged_job){.id = job->id, .entry = UINT64_MAX};
-		HASH_ADD(hh, placing->judged, id, sizeof judged->id, judged);
-	}
-	judged->due = placing->verdicts_at = 0;
+	if (job_has_verdict(node->machine, job))
+		judged_job_of(node->placing, job->id)->due = node->placing->verdicts_at = 0;
 }
 
 static void forget(struct placing *placing, struct judged_job *judged)
@@ -276,12 +367,14 @@ void verdicts_turn(struct node *node)
 	for (struct judged_job *judged = placing->judged; judged != NULL && !node->failed; judged = next) {
 		const struct job *job = machine_job(node->machine, judged->id);
 		next = judged->hh.next;
-		if (!job_has_verdict(node->machine, job)) {
+		if (job == NULL)
 			forget(placing, judged);
+		if (!job_has_verdict(node->machine, job))
 			continue;
+		if (judged->due <= now && machine_last_stamp(node->machine) >= judged->awaited) {
+			verdicts_advance(node, job, NULL, NULL);
+			judged->due = judged->watch.cause == BECAUSE_COMPLETE ? MSEC_NEVER : now + POLL_MS;
 		}
-		if (judged->due <= now && machine_last_stamp(node->machine) >= judged->awaited)
-			judge(node, job, judged, now);
 		placing->verdicts_at = msec_earlier(placing->verdicts_at, judged->due);
 	}
 }

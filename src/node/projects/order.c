@@ -7,7 +7,6 @@
 
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
-#include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/projects/projects.h"
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
@@ -16,25 +15,6 @@
 
 /* In rising order: a step gets the highest status of all that it waits for. */
 enum step_status { READY, AWAITS_STEP, AWAITS_JOB, FAILED };
-
-static bool has_outdated_task(const struct job *job)
-{
-	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		/* A completed rollout of a system job may leave tasks on disabled nodes. */
-		if (allocation_is_outdated(one) && job->rollout.state != ROLLOUT_COMPLETED)
-			return true;
-	}
-	return false;
-}
-
-static bool has_running_task(const struct job *job)
-{
-	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		if (one->phase == ALLOCATION_RUNS)
-			return true;
-	}
-	return false;
-}
 
 /* Whether the job of a service whose step is done has started, or with `ready` is healthy or has completed. */
 static enum step_status judge_job(const struct node *node, const struct project_service *service, bool ready)
@@ -45,25 +25,14 @@ static enum step_status judge_job(const struct node *node, const struct project_
 		return AWAITS_JOB; /* The row of a job that has just ended is written at the next commit. */
 	if (job == NULL)
 		return !ready || last.completed ? READY : FAILED;
-	enum rollout_state rollout = job->rollout.state;
-	bool is_changed = service->step != STEP_KEEP && service->step != STEP_START;
 	if (job_kind(job) == JOB_BATCH)
 		return !ready && job->started_ms != 0 ? READY : AWAITS_JOB;
 	if (job_kind(job) == JOB_PERIODIC)
 		return !ready || job->completed > 0 ? READY : AWAITS_JOB;
-	if (is_changed &&
-	    (job_placed_definition(job) != job->definition || job->rollout.version != job->definition->version ||
-	     job_retries_build(job) || job_secret_has_failed(job)) &&
-	    rollout >= ROLLOUT_FAILED)
-		return ready ? FAILED : READY;
-	if (job_kind(job) == JOB_WORKER)
-		return job->state == JOB_RUNNING && (!is_changed || rollout == ROLLOUT_COMPLETED) ? READY : AWAITS_JOB;
-	if (is_changed && has_outdated_task(job) && !job_awaits_absent_nodes(node, job, NULL))
-		return AWAITS_JOB;
+	enum need_state need = job_as_need(node, job, service->step != STEP_KEEP && service->step != STEP_START);
 	if (!ready)
-		return has_running_task(job) || (job->started_ms != 0 && rollout != ROLLOUT_RUNNING) ? READY
-		                                                                                     : AWAITS_JOB;
-	return job_has_healthy_task(node, job) ? READY : AWAITS_JOB;
+		return need != NEED_WAITS ? READY : AWAITS_JOB;
+	return need == NEED_FAILED ? FAILED : need == NEED_MET ? READY : AWAITS_JOB;
 }
 
 static enum step_status judge_need(const struct node *node, const struct project_service *needed, bool ready,

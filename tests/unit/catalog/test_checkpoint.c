@@ -286,7 +286,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO rerun VALUES ('W', 'P', 1)",
 		"INSERT INTO pi_usage VALUES (1, 1, 1, 0, NULL, NULL, 1, 1)",
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
-		"INSERT INTO rollout VALUES (1, 'update', 'running', 2, 1, NULL, 1, NULL, 0, 0, 1, 1)",
+		"INSERT INTO rollout VALUES (1, 'update', 'running', 2, 1, NULL, 1, NULL, 0, 0, 1, 1, NULL)",
 		"INSERT INTO job_port VALUES (1, 1, 0, 'http', 0)",
 		"INSERT INTO secret VALUES ('db', 1, 2, 3, x'01')",
 		"INSERT INTO kv VALUES ('k', 'v', 3, NULL, 3)",

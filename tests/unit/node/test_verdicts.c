@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "catalog/tables/problems.h"
 #include "coordinator/project_change.h"
 #include "coordinator/verdict.h"
 #include "placing_world.h"
@@ -266,6 +267,36 @@ static void a_verdict_from_before_a_command_is_ignored(void **state)
 	assert_int_not_equal(web(world)->verdict.cause, BECAUSE_COMPLETE);
 }
 
+static void a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute(void **state)
+{
+	struct placing_world *world = serve(state, WEB("old", CHECKED));
+	up(world, WEB("new", CHECKED), "");
+	PASS(world, 1000, 0);
+	assert_verdict(world, "complete", "ready");
+	while (web(world)->failed < CRASHES_COUNTED)
+		PASS(world, STEP_MS, .crashing = 2);
+	for (int second = 0; second < 90; second++) {
+		PASS(world, 1000, .crashing = 2);
+		assert_int_not_equal(web(world)->verdict.cause, BECAUSE_COMPLETE);
+	}
+	while (web(world)->allocations == NULL)
+		PASS(world, STEP_MS, 0);
+	PASS(world, VERDICT_STABLE_MS - 3000, 0);
+	assert_verdict(world, "not_recovered", "not ready after a minute");
+	PASS(world, 5000, 0);
+	assert_verdict(world, "complete", "ready");
+	assert_int_equal(running_version(world), 2);
+}
+
+static void a_first_start_may_crash_in_its_first_minute(void **state)
+{
+	struct placing_world *world = serve(state, WEB("old", CHECKED));
+	while (web(world)->failed < CRASHES_COUNTED)
+		PASS(world, STEP_MS, .crashing = 1);
+	PASS(world, 10000, 0);
+	assert_verdict(world, "complete", "ready");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup_upgraded, placing_world_teardown)
 
 int main(void)
@@ -283,6 +314,8 @@ int main(void)
 		TEST(a_restart_stops_at_its_first_failure_and_then_begins_with_that_task),
 		TEST(a_restart_does_not_wait_for_a_backoff),
 		TEST(a_port_of_another_project_fails_an_update_until_it_is_free),
+		TEST(a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute),
+		TEST(a_first_start_may_crash_in_its_first_minute),
 		TEST(a_verdict_from_before_a_command_is_ignored),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

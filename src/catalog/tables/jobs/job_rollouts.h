@@ -18,7 +18,8 @@
 	NEXT(bool, promoted, number) \
 	NEXT(bool, restart, number) \
 	NEXT(uint64_t, first_allocation, number) \
-	NEXT(uint64_t, revision, number)
+	NEXT(uint64_t, revision, number) \
+	NEXT(bool, was_unhealthy, optional)
 struct catalog_rollout { ROW_MEMBERS(ROLLOUT_COLUMNS) };
 /* clang-format on */
 

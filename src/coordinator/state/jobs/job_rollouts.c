@@ -1,5 +1,5 @@
 /* The replicated state of rollouts (struct rollout). The leader decides which task to replace next, and when a rollout
- * is complete or late (node/jobs/updates.c). The failure of a new task is handled here, in the command that records it,
+ * is complete or late (coordinator/verdict.h). The failure of a new task is handled here, in the command that records it,
  * so that no further task is replaced in between. Rollouts exist since state machine version 3. */
 #include "coordinator/state/jobs/internal.h"
 
@@ -52,6 +52,7 @@ static int load_row(void *context, const struct catalog_rollout *row)
 		.started_ms = row->started_ms,
 		.finished_ms = row->finished_ms,
 		.promoted = row->promoted,
+		.was_unhealthy = row->was_unhealthy,
 		.restart = row->restart,
 		.first_allocation = row->first_allocation,
 		.revision = row->revision,
@@ -79,6 +80,7 @@ static int save(struct machine *machine, struct job *job)
 		.started_ms = rollout->started_ms,
 		.finished_ms = rollout->finished_ms,
 		.promoted = rollout->promoted,
+		.was_unhealthy = rollout->was_unhealthy,
 		.restart = rollout->restart,
 		.first_allocation = rollout->first_allocation,
 		.revision = rollout->revision,
@@ -104,6 +106,7 @@ static int set_state(struct machine *machine, struct job *job, enum rollout_stat
 static void set_reason(struct rollout *rollout, struct slice reason)
 {
 	text_release(rollout->reason);
+	rollout->was_unhealthy = false;
 	rollout->reason = reason.size != 0 ? text_create(reason) : NULL;
 }
 
@@ -183,13 +186,15 @@ static int fail(struct machine *machine, struct job *job, struct slice reason)
 }
 
 /* The tasks that are stopped here start again with the previous version, as crashed ones do. */
-static int undo(struct machine *machine, struct job *job, struct slice reason)
+static int undo(struct machine *machine, struct job *job, uint32_t cause, struct slice reason)
 {
 	for (struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		if (one->definition == job->definition && !allocation_passes(one))
 			allocation_stop(machine, one);
 	}
-	return fail(machine, job, reason);
+	int code = fail(machine, job, reason);
+	job->rollout.was_unhealthy = cause == BECAUSE_UNHEALTHY && machine->version >= FEATURE_UNDO_CAUSES;
+	return code == 0 && job->rollout.was_unhealthy ? save(machine, job) : code;
 }
 
 /* Such a job would keep trying, and would take over the names and instances of the other job when that is stopped. */
@@ -271,7 +276,7 @@ static bool has_healthy_canary(const struct job *job)
 {
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		if (!allocation_is_outdated(one) && one->phase == ALLOCATION_RUNS && !one->stopping &&
-		    (one->healthy || one->definition->job->check.kind == JOB_CHECK_NONE))
+		    allocation_passes_check(one))
 			return true;
 	}
 	return job->allocations == NULL;
@@ -386,7 +391,7 @@ static int apply_decision(struct machine *machine, const struct command *command
 	if (command->rollout.action == ROLLOUT_RESUME)
 		return set_state(machine, job, ROLLOUT_RUNNING);
 	if (command->rollout.action == ROLLOUT_UNDO)
-		return undo(machine, job, command->rollout.reason);
+		return undo(machine, job, command->rollout.version, command->rollout.reason);
 	if (command->rollout.action == ROLLOUT_FAIL && job_kind(job) == JOB_WORKER)
 		return fail_worker(machine, job, command->rollout.reason);
 	if (command->rollout.action == ROLLOUT_FAIL)

@@ -103,6 +103,7 @@ struct rollout {
 	msec started_ms;
 	msec finished_ms;
 	bool promoted;
+	bool was_unhealthy; /* it was undone with the cause `unhealthy`; since FEATURE_UNDO_CAUSES */
 	bool restart;              /* allocations before `first_allocation` are outdated, whatever their version */
 	uint64_t first_allocation; /* the first id that was assigned after it started */
 	uint64_t revision;         /* the log index of its last change */
@@ -294,6 +295,11 @@ static inline const struct definition *job_placed_definition(const struct job *j
 	return rollout->previous;
 }
 
+static inline bool job_is_rolling_out(const struct job *job)
+{
+	return job->rollout.state == ROLLOUT_RUNNING;
+}
+
 /* Iterates from `job->allocations` over all unfinished allocations of a job, including replacements. */
 static inline struct allocation *allocation_next(const struct allocation *allocation)
 {
@@ -302,12 +308,16 @@ static inline struct allocation *allocation_next(const struct allocation *alloca
 	return (allocation->replaces != NULL ? allocation->replaces : allocation)->by_task.next;
 }
 
-/* Whether it passes its health check, or has none. A worker's polls count as one. */
+/* Whether it passes its health check, or has none. The leader uses task_health (node/jobs/verdicts.h) instead. */
+static inline bool allocation_passes_check(const struct allocation *allocation)
+{
+	return allocation->healthy || allocation->definition->job->check.kind == JOB_CHECK_NONE;
+}
+
+/* The same, but a worker's polls count as a check. */
 static inline bool allocation_passes(const struct allocation *allocation)
 {
-	const struct job_settings *settings = allocation->definition->job;
-	return (settings->check.kind == JOB_CHECK_NONE && !settings->worker.enabled) ||
-	       (allocation->checked && allocation->healthy);
+	return allocation->definition->job->worker.enabled ? allocation->healthy : allocation_passes_check(allocation);
 }
 
 /* Whether a rollout has to replace it. */

@@ -218,8 +218,7 @@ static bool stays_in_use(const struct node_use *use, const struct node_use *drai
 bool allocation_is_up(const struct allocation *allocation)
 {
 	return allocation->task < allocation->job->count && allocation->phase == ALLOCATION_RUNS &&
-	       !allocation->stopping && allocation->use->alive &&
-	       (allocation->healthy || allocation->definition->job->check.kind == JOB_CHECK_NONE);
+	       !allocation->stopping && allocation->use->alive && allocation_passes_check(allocation);
 }
 
 /* How many tasks of a service are down once all drains have ended, including that of `drained`, which may be NULL. */
