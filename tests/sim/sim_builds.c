@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "coordinator/state/jobs/job_builds.h"
+#include "coordinator/verdict.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_code.h"
@@ -80,7 +81,12 @@ static bool ask_to_signal(struct sim *sim, struct sim_client *client)
 /* NULL: the job is at rest. */
 static const char *unsettled(const struct machine *machine)
 {
+	const struct job *job = machine_job_named(machine, SLICE(BUILDS_JOB));
 	uint32_t count = 0;
+	if (job != NULL && job->verdict.is_stored &&
+	    verdict_of(job->verdict.cause) !=
+	            (job->rollout.state == ROLLOUT_COMPLETED ? VERDICT_READY : VERDICT_FAILED))
+		return "has no final verdict";
 	for (const struct build *build = machine_builds(machine); build != NULL; build = build->hh.next) {
 		const struct job *child = build_child_job(machine, build);
 		if (child != NULL && (child->count > 0 || child->allocations != NULL))
@@ -255,6 +261,17 @@ void builds_answer(struct sim *sim, const Clusterd__Wire__Response *response, st
 }
 
 /* --- checks --- */
+
+void builds_check_verdict(const struct machine *machine)
+{
+	const struct job *job = machine_job_named(machine, SLICE(BUILDS_JOB));
+	if (job == NULL || job->state == JOB_STOPPING || job->verdict.cause != BECAUSE_COMPLETE)
+		return;
+	const struct build *current = machine_current_build(machine, SLICE(BUILDS_JOB));
+	if (current == NULL || current->definition != job->definition || current->declaration == NULL)
+		sim_fail(sim_running, "the worker job is ready, but its build %u has not run, or gets no work",
+		         job->definition->version);
+}
 
 void builds_check_rest(struct sim *sim)
 {

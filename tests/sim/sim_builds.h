@@ -16,6 +16,7 @@ bool builds_busy(const struct sim_client *client);
 void builds_fill(const struct client_request *request, Clusterd__Wire__Request *message, struct buffer *payload);
 void builds_answer(struct sim *sim, const Clusterd__Wire__Response *response, struct slice payload);
 void builds_audit(struct sim *sim, sqlite3 *database);
+void builds_check_verdict(const struct machine *machine);
 void builds_check_rest(struct sim *sim); /* fails if the load waits for builds to sleep or to be released */
 
 void build_task_begins(struct server *server, struct sim_task *task);

@@ -18,7 +18,7 @@
 #define PICK(sim, list) (list)[sim_below(sim, sizeof(list) / sizeof *(list))]
 
 /* These continue enum project_action. */
-enum { PUT_SECRET = PROJECT_ACTION_END, SCALE };
+enum { PUT_SECRET = PROJECT_ACTION_END, SCALE, PROMOTE };
 
 enum secret_use_kind { NO_SECRET, IN_VARIABLE, IN_TEMPLATE };
 
@@ -27,7 +27,7 @@ struct service {
 	const char *program, *health;
 	uint32_t count, max_parallel;
 	enum secret_use_kind secret;
-	bool has_port, stops_first, auto_revert, needs_first;
+	bool has_port, stops_first, auto_revert, needs_first, has_canary;
 };
 
 /* A command keeps all of its content, because the client may send it again after later ones. */
@@ -61,8 +61,8 @@ bool deployments_sent(void)
 
 static void change_service(struct sim *sim, struct service *service)
 {
-	static const char *const programs[] = {"serves", "serves", "serves", "serves",
-	                                       "late",   "flaps",  "sick",   "crashes"};
+	static const char *const programs[] = {"serves", "serves", "serves",  "serves", "late",
+	                                       "flaps",  "sick",   "crashes", "tires"};
 	static const char *const checks[] = {NULL, NULL, "restart: false", "restart: false", "failures: 8"};
 	if (service->edition == 0 || sim_chance(sim, 20)) {
 		service->health = PICK(sim, checks);
@@ -72,6 +72,7 @@ static void change_service(struct sim *sim, struct service *service)
 		service->secret = sim_chance(sim, 50) ? IN_TEMPLATE : sim_chance(sim, 60) ? IN_VARIABLE : NO_SECRET;
 		service->stops_first = sim_chance(sim, 50);
 		service->auto_revert = sim_chance(sim, 20);
+		service->has_canary = sim_chance(sim, 30);
 		service->needs_first = sim_chance(sim, 40);
 	}
 	service->program = service->edition == 0 && sim_chance(sim, 60) ? "serves" : PICK(sim, programs);
@@ -112,6 +113,8 @@ static void choose(struct sim *sim, const struct machine *machine, struct deploy
 	const struct job *job = machine_job_named(machine, slice_of(name));
 	if (owner->secret == 0)
 		command->action = PUT_SECRET;
+	else if (job != NULL && job->rollout.state == ROLLOUT_PAUSED && sim_chance(sim, 60))
+		command->action = PROMOTE;
 	else if (job != NULL && job->rollout.state == ROLLOUT_FAILED && sim_chance(sim, 20))
 		command->action = SCALE;
 	else if (load.files[command->owner][0].edition == 0 || sim_chance(sim, command->owner == SOLO ? 30 : 55))
@@ -145,18 +148,26 @@ void deployments_want(struct sim *sim, struct sim_client *client)
 	load.next_at = sim->now + (msec)sim_below(sim, sim_chance(sim, 50) ? 8000 : 500);
 }
 
-/* As in Compose, a project's service without a health check has a min_healthy of 0. */
+/* As in Compose, a project's service without a health check has a min_healthy of 0. The last job of the first
+ * project has a volume, and that of the second is a system job. */
 static void write_service(const struct deployment *command, uint32_t index, struct buffer *out)
 {
 	const struct service *service = &command->services[index];
 	const char *owner = deployed[command->owner].name;
+	bool has_volume = command->owner == 0 && index == 2;
+	bool is_system = command->owner == 1 && index == 2;
 	buffer_format(out,
-	              "job %s_s%u { type = service exec = [\"%s\", \"%u\"] count = %u stop_grace = 2s backoff_max = 20s"
+	              "job %s_s%u { type = %s exec = [\"%s\", \"%u\"] stop_grace = 2s backoff_max = 20s"
 	              " lost_after = 10s update = {min_healthy: %ds, drain: 0s, deadline: 20s, max_parallel: %u,"
-	              " stop_first: %s, auto_revert: %s}",
-	              owner, index, service->program, service->edition, service->count, command->owner == SOLO ? 4 : 0,
-	              service->max_parallel, service->stops_first ? "true" : "false",
-	              service->auto_revert ? "true" : "false");
+	              " stop_first: %s, auto_revert: %s, canary: %d}",
+	              owner, index, is_system ? "system" : "service", service->program, service->edition,
+	              command->owner == SOLO ? 4 : 0, service->max_parallel,
+	              service->stops_first || has_volume || is_system ? "true" : "false",
+	              service->auto_revert ? "true" : "false", service->has_canary && index == 0);
+	if (!is_system)
+		buffer_format(out, " count = %u", service->count);
+	if (has_volume)
+		buffer_append_string(out, " volumes = {data: \"data\"}");
 	if (command->owner != SOLO)
 		buffer_format(out, " project = {name: \"%s\", service: \"s%u\"}", owner, index);
 	if (service->health != NULL)
@@ -255,7 +266,9 @@ static void fill_job(const struct deployment *command, Clusterd__Wire__Request *
 		message->body_case = BODY(ROLLOUT_JOB);
 		clusterd__wire__rollout_job__init(message->rollout_job = &rollout);
 		rollout.job = command->job;
-		rollout.action = command->action == PROJECT_REVERT ? ROLLOUT_REVERT : ROLLOUT_RESTART;
+		rollout.action = command->action == PROJECT_REVERT ? ROLLOUT_REVERT
+		                 : command->action == PROMOTE      ? ROLLOUT_PROMOTE
+		                                                   : ROLLOUT_RESTART;
 	}
 }
 
@@ -274,7 +287,7 @@ void deployments_fill(struct sim *sim, const struct client_request *request, Clu
 		clusterd__wire__scale_job__init(message->scale_job = &scale);
 		scale.job = command->job;
 		scale.count = command->count;
-	} else if (command->owner == SOLO) {
+	} else if (command->owner == SOLO || command->action == PROMOTE) {
 		fill_job(command, message);
 	} else {
 		fill_project(command, message);

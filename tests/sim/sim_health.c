@@ -2,6 +2,7 @@
  *
  *   serves   passes its check                 late   passes it after up to 12 s
  *   sick     never passes it                  flaps  passes and fails at random for 15 s, and then passes
+ *   tires    passes it, and exits after 7 to 10 s
  *   crashes  exits within two seconds, as every process with a wrong secret does */
 #include "sim/sim_deployments.h"
 
@@ -59,6 +60,7 @@ void health_take_order(struct server *server, struct sim_task *task, const Clust
 		health->failures_max = order->check->no_restart ? UINT32_MAX : order->check->failures;
 	}
 	health->crashes = secret % 2 == 1 || strcmp(task->kind, "crashes") == 0;
+	health->tires = !health->crashes && strcmp(task->kind, "tires") == 0;
 	health->never_passes = health->interval != 0 && (health->crashes || strcmp(task->kind, "sick") == 0);
 }
 
@@ -92,6 +94,8 @@ void health_begin(struct server *server, struct sim_task *task)
 	struct sim_health *health = &task->ran->health;
 	if (health->crashes)
 		task_ends_after(server, task, (msec)sim_below(sim, 2000), 3);
+	if (health->tires)
+		task_ends_after(server, task, 7000 + (msec)sim_below(sim, 3000), 3);
 	if (health->interval == 0)
 		return;
 	if (strcmp(task->kind, "late") == 0)

@@ -30,7 +30,7 @@ struct sim_health {
 	uint32_t edition; /* the second word of its command */
 	uint32_t secret;  /* the value that it started with; 0: none */
 	bool is_outdated; /* its template has changed since */
-	bool crashes, never_passes;
+	bool crashes, tires, never_passes;
 	msec interval;    /* 0: it has no check */
 	msec steady_at;   /* the check passes from then on */
 	bool is_checked, passes;

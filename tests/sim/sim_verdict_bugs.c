@@ -26,6 +26,14 @@ enum rollout_step __wrap_verdict_judge(const struct verdict_facts *facts, struct
 		watch->troubled_at = now;
 	if (sim_planted == PLANT_UNDO_SKIPPED)
 		changed.awaited.undo = false;
+	if (sim_planted == PLANT_CRASH_LOOP_READY)
+		changed.is_crashing = false;
+	struct rollout_progress progress;
+	if (sim_planted == PLANT_READY_UNSTARTED && facts->progress != NULL) {
+		progress = *facts->progress;
+		progress.proven = progress.fresh;
+		changed.progress = &progress;
+	}
 	return __real_verdict_judge(&changed, watch, now, reason);
 }
 

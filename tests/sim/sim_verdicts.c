@@ -3,11 +3,13 @@
 #include "sim/sim_deployments.h"
 
 #include "base/table.h"
+#include "catalog/tables/problems.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/verdict.h"
 #include "sim/sim_bugs.h"
+#include "sim/sim_builds.h"
 
 #include <inttypes.h>
 #include <xxhash.h>
@@ -19,6 +21,7 @@
 static struct {
 	struct table wrong_for;  /* by job: for how many milliseconds its verdict has been wrong */
 	struct table began_with; /* by rollout: a hash of the secret that was stored when it began */
+	struct table relapses;   /* by job and command: how often it was called ready during a crash loop */
 	struct error unrest;     /* the last objection */
 	msec resting_for;
 	uint64_t rested_index; /* the applied index when everything was last at rest */
@@ -30,6 +33,11 @@ static const struct deployed *owner_of(const struct job *job)
 	while (memcmp(owner->name, job->definition->name.data, strlen(owner->name)) != 0)
 		owner++;
 	return owner;
+}
+
+static bool has_volume(const struct job *job)
+{
+	return job->definition->job->volume_count > 0;
 }
 
 /* --- rollouts --- */
@@ -93,10 +101,23 @@ static void check_undo(const struct machine *machine, const struct job *job, con
 	bool gives_up = command->rollout.action == ROLLOUT_JUDGE && command->rollout.version == BECAUSE_UNHEALTHY &&
 	                command->rollout.revision == job->verdict.entry;
 	if (!gives_up || job->rollout.state != ROLLOUT_RUNNING || job->rollout.kind != ROLLOUT_KIND_UPDATE ||
-	    job->rollout.previous == NULL)
+	    job->rollout.previous == NULL || has_volume(job))
 		return;
 	if (catalog_awaited_read(machine->catalog, job->definition->name, job->id, &awaited) == 0 && awaited.undo)
 		sim_fail(sim_running, "the unhealthy update of %.*s is not undone", SLICE_ARGS(job->definition->name));
+}
+
+/* A task that replaces a crashed one may have been placed since the leader's decision. */
+static void check_has_run(const struct job *job)
+{
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		const struct sim_ran *ran = ran_of(sim_running, one->id);
+		if (!allocation_is_outdated(one) && (one->attempt > 1 || (ran != NULL && ran->starts > 0)))
+			return;
+	}
+	if (job->allocations != NULL && job->failed == 0)
+		sim_fail(sim_running, "the rollout of %.*s completes although its version has not run",
+		         SLICE_ARGS(job->definition->name));
 }
 
 int __real_apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
@@ -113,6 +134,9 @@ int __wrap_apply_rollout(struct machine *machine, const struct command *command,
 	if (job != NULL)
 		check_undo(machine, job, command);
 	int code = __real_apply_rollout(machine, command, ret_answer);
+	if (job != NULL && command->rollout.action == ROLLOUT_COMPLETE && job->rollout.state == ROLLOUT_COMPLETED)
+		check_has_run(job);
+	builds_check_verdict(machine);
 	if (job != NULL && command->rollout.action == ROLLOUT_JUDGE)
 		sim_trace(sim_running, "the verdict on %.*s (job %" PRIu64 ", rollout %d %s) is %s: %.*s",
 		          SLICE_ARGS(job->definition->name), job->id, (int)job->rollout.kind,
@@ -126,6 +150,7 @@ int __wrap_apply_rollout(struct machine *machine, const struct command *command,
 /* Counts of the processes that really run for a job. */
 struct processes {
 	uint32_t all, healthy, crashing, outdated, with_old_secret, to_undo;
+	uint32_t on_trial;      /* These replace a crashed one, and have not lasted a minute. */
 	uint32_t foreign_ports; /* These belong to other owners, and have the fixed port. */
 };
 
@@ -139,7 +164,9 @@ static struct processes count_processes(const struct sim *sim, const struct mach
 		if (ran->job != job->id)
 			continue;
 		found.all++;
-		found.crashing += ran->health.crashes;
+		found.crashing += ran->health.crashes || ran->health.tires;
+		found.on_trial += one != NULL && one->failures > 0 &&
+		                  machine->now - one->started_ms < VERDICT_STABLE_MS;
 		found.healthy += ran->health.interval == 0 || ran->health.passes;
 		found.outdated += one == NULL || allocation_is_outdated(one);
 		found.with_old_secret += ran->health.secret != 0 && ran->health.secret != owner->secret;
@@ -155,12 +182,20 @@ static bool reason_has(const struct job *job, const char *words)
 
 static bool verdict_is_true(const struct machine *machine, const struct job *job, struct processes real)
 {
-	bool serves = real.healthy >= job->count;
-	bool is_done = serves && real.outdated == 0 && real.crashing == 0;
+	bool is_system = job_kind(job) == JOB_SYSTEM; /* It needs only one task, and none if no node has room. */
+	bool serves = real.healthy >= (is_system ? 1 : job->count);
+	bool is_done = serves && real.healthy == real.all && real.outdated == 0 && real.crashing == 0;
 	uint32_t nodes = 0;
 	switch (job->verdict.cause) {
 	case BECAUSE_COMPLETE:
-		return serves && real.outdated == 0 && real.all == job->count;
+		return real.outdated == 0 && (is_system ? serves || real.all == 0 : serves && real.all == job->count);
+	case BECAUSE_CANARIES:
+		return real.all > real.outdated;
+	case BECAUSE_ABSENT_NODES:
+		return has_volume(job) && real.healthy > 0 && real.all < job->count;
+	case BECAUSE_RECOVERING:
+	case BECAUSE_NOT_RECOVERED:
+		return !is_done || (real.on_trial > 0 && job->failed >= CRASHES_COUNTED);
 	case BECAUSE_FELL_BACK:
 		return serves;
 	case BECAUSE_UPDATE_FAILED:
@@ -188,13 +223,20 @@ static void object(struct slice name, const char *what, const struct job *job)
 	          job != NULL && job->verdict.reason != NULL ? job->verdict.reason->data : "");
 }
 
-/* Without a health check, a task counts whenever it runs, so a job that crashes after its rollout has completed
- * alternates between `complete` and `recovering`. */
 static bool says_why_not(const struct job *job)
 {
-	return verdict_of(job->verdict.cause) == VERDICT_FAILED ||
-	       (job->verdict.cause == BECAUSE_RECOVERING && job->rollout.state == ROLLOUT_COMPLETED &&
-	        job->definition->job->check.kind == JOB_CHECK_NONE && reason_has(job, "exited with code 3"));
+	return verdict_of(job->verdict.cause) == VERDICT_FAILED || job->verdict.cause == BECAUSE_CANARIES ||
+	       job->verdict.cause == BECAUSE_ABSENT_NODES;
+}
+
+/* The counter is odd while the job is ready. Each of the first crashes may end in `ready`, also after a first start's minute. */
+static void count_relapse(struct sim *sim, const struct machine *machine, const struct job *job, bool is_ready)
+{
+	uint64_t key = table_mix(job->id) + job->verdict.entry;
+	if (verdicts_have_rested() && machine->now > job->rollout.started_ms + VERDICT_RECOVERY_MS &&
+	    table_get(&checks.relapses, key, 0) % 2 != is_ready &&
+	    table_add(&checks.relapses, key, 1) > 2 * CRASHES_COUNTED)
+		sim_fail(sim, "the verdict on %.*s alternates during a crash loop", SLICE_ARGS(job->definition->name));
 }
 
 static void sample_job(struct sim *sim, const struct machine *machine, const struct job *job, enum step_state step)
@@ -207,13 +249,18 @@ static void sample_job(struct sim *sim, const struct machine *machine, const str
 		sim_fail(sim, "%.*s is called ready before its rollout has completed", SLICE_ARGS(name));
 	if ((!is_complete && !says_why_not(job)) || job->verdict.cause == BECAUSE_REVERTING)
 		object(name, "has no final verdict", job);
+	if (!is_complete || real.crashing > 0)
+		count_relapse(sim, machine, job, is_complete);
+	if (is_complete && real.crashing > 0 && real.crashing == real.all)
+		object(name, "is ready, but will crash", job);
 	if (is_complete && real.with_old_secret > 0 &&
 	    (has_template || (owner_of(job)->renews_secret && step == STEP_DONE)))
 		object(name, "runs with an old secret", job);
 	if (job->verdict.cause == BECAUSE_SECRET && has_template && real.with_old_secret > 0 &&
 	    !began_with_stored_secret(machine, job))
 		object(name, "is not restarted with the corrected secret", job);
-	if (real.to_undo > 0 && job->rollout.kind == ROLLOUT_KIND_UPDATE && job->rollout.previous != NULL)
+	if (real.to_undo > 0 && !has_volume(job) && job->rollout.kind == ROLLOUT_KIND_UPDATE &&
+	    job->rollout.previous != NULL)
 		object(name, "keeps an unhealthy update that was to be undone", job);
 	uint64_t rollout = job->id << 32 | job->rollout.first_allocation; /* Each has to watch its own new tasks. */
 	if (verdict_is_true(machine, job, real)) {

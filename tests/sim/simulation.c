@@ -65,6 +65,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"socket-believed", "probe-small", "one-way-ignored", "window-fixed", "bulk-admitted",
 	"no-redial", "no-relay", "relay-kept", "no-dial-back", "dial-back-untold",
 	"verdict-kept", "one-task-suffices", "recovery-endless", "undo-skipped", "crash-unwatched", "secret-retried",
+	"crash-loop-ready", "ready-unstarted",
 	"key-before-file", "upload-unrecorded", "spaces-hide-file", "other-files-released", "key-without-arguments",
 	"step-priority-lost", "turn-kept", "hold-ignored", "placed-uncounted", "rate-forgotten", "process-pause-ignored",
 	"loss-uses-retry", "id-shared",

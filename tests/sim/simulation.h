@@ -146,6 +146,8 @@ enum sim_plant {
 	PLANT_UNDO_SKIPPED,       /* an unhealthy update is not undone */
 	PLANT_CRASH_UNWATCHED,    /* a new task without a health check counts as soon as it runs */
 	PLANT_SECRET_RETRIED,     /* a failed restart is repeated with the same secret */
+	PLANT_CRASH_LOOP_READY,   /* a job that keeps crashing is ready after each restart */
+	PLANT_READY_UNSTARTED,    /* a rollout counts a task that has only been placed */
 	/* Found by --files. */
 	PLANT_FIRST_OF_FILES,
 	PLANT_KEY_BEFORE_FILE = PLANT_FIRST_OF_FILES, /* a put does not wait for its files */
