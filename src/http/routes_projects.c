@@ -12,7 +12,7 @@
 	"services:[{service:string,job:string,version:integer}]}]}"
 #define CHANGE_MEMBERS                                                                                              \
 	"revision:integer,reverted_to?:integer,"                                                                    \
-	"services:[ServiceChange{service:string,job:string,previous_count?:integer,count?:integer,"                 \
+	"services:[ServiceChange{service:string,job:string,needs?:[string],previous_count?:integer,count?:integer," \
 	"change:(started|updated|retried|secret|restarted|unchanged|kept|stopped)}],diagnostics:[" DIAGNOSTIC_SHAPE \
 	"]"
 #define CHANGE_SHAPE "ProjectChange{" CHANGE_MEMBERS "," PLAN_MEMBERS "}"

@@ -123,7 +123,8 @@
 
 /* A worker job ends when its first build is refused. A client that waits for the rollout must still see it fail. */
 #define ROLLOUTS_AND_REFUSALS \
-	"(SELECT * FROM rollout UNION ALL SELECT id, 'start', 'failed', version, NULL, error, submitted_ms," \
+	"(SELECT job, kind, state, version, previous_version, reason, started_ms, finished_ms, promoted, restart," \
+	" first_allocation, revision FROM rollout UNION ALL SELECT id, 'start', 'failed', version, NULL, error, submitted_ms," \
 	" finished_ms, 0, 0, 0, 0 FROM job WHERE type = 'worker' AND state = 'failed' AND started_ms IS NULL)"
 
 /* For the space that the old builds of the job ?1 take. */

@@ -115,7 +115,6 @@
 	" FROM job AS j LEFT JOIN schedule AS s ON s.job = j.id" \
 	" WHERE j.id = CAST(?1 AS INTEGER) AND j.type = 'periodic' AND j.finished_ms IS NULL"
 
-#define JOB_VERSION "SELECT version FROM job WHERE id = CAST(?1 AS INTEGER)"
 #define RUN_OF_JOB RUN_OF("CAST(?1 AS INTEGER)")
 
 /* The newest allocation, and its node, of the task ?2 of that job, or of its first task if ?2 is empty. */
@@ -218,7 +217,7 @@
 	" CASE type WHEN 'periodic' THEN (SELECT count(*) FROM job AS r WHERE r.parent = job.id) END AS runs," \
 	" (SELECT max(id) FROM job AS r WHERE r.parent = job.id AND r.type <> 'build') AS last_run, finished_ms, error" \
 	more_columns " FROM listed_job AS job WHERE id = CAST(?1 AS INTEGER)"
-#define JOB_VERDICT "SELECT " VERDICT_OF_LISTED_JOB " FROM listed_job WHERE id = CAST(?1 AS INTEGER)"
+#define JOB_VERDICT "SELECT " VERDICT_OF_LISTED_JOB ", problem, state, version FROM listed_job WHERE id = CAST(?1 AS INTEGER)"
 
 #define OF_JOB_OR_RUN "a.job IN " JOB_AND_RUNS
 

@@ -256,7 +256,7 @@
 	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN" \
 	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation" \
 	" WHERE job = j.id AND task = a.task))," \
-	" (SELECT paused FROM schedule WHERE job = j.id), " verdict \
+	" (SELECT paused FROM schedule WHERE job = j.id), s.version, j.version, r.version, " verdict \
 	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" join \
 	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id"
 

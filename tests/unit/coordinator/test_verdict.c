@@ -27,7 +27,7 @@ static int begin(void **state)
 	                               .is_complete = true,
 	                               .runs = true};
 	watch = (struct verdict_watch){0};
-	reason = (struct buffer)BUFFER_EMPTY;
+	reason = BUFFER_EMPTY;
 	return 0;
 }
 
@@ -84,6 +84,8 @@ static void progress_and_excuses_renew_the_deadline(void **state)
 	                     "no new task of version 2 became healthy within the deadline of 10000 ms"));
 	facts.awaited.undo = true;
 	assert_int_equal(JUDGE(30000, .fresh = 3, .proven = 1), NEXT_UNDO);
+	facts.has_data = true;
+	assert_int_equal(JUDGE(30000, .fresh = 3, .proven = 1), NEXT_FAIL);
 }
 
 static void a_failed_update_completes_only_with_data(void **state)

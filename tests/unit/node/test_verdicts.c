@@ -193,8 +193,6 @@ static void only_a_writable_mount_that_outlives_a_task_prevents_an_undo(void **s
 	mount.read_only = true;
 	volume.read_only = false;
 	assert_true(verdict_has_data(&settings));
-	assert_false(verdict_undoes(&(struct verdict_facts){
-		.rollout = ROLLOUT_RUNNING, .falls_back = true, .awaited.undo = true, .has_data = true}));
 }
 
 static void a_new_service_has_a_minute_after_each_command(void **state)

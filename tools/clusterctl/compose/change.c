@@ -77,16 +77,11 @@ static void print_change(const char *service, struct slice item, bool waits)
 
 int compose_show(struct compose *compose, struct slice json, bool waits)
 {
-	struct arena *arena = &compose->arena;
-	struct compose_words changes = {0};
 	print_warnings(json);
 	compose->revision = (uint64_t)json_get_number(json, "revision");
-	JSON_EACH (item, json_get(json, "services")) {
-		print_change(json_keep(arena, json_get(item, "service")), item, waits);
-		compose_words_add(&changes, arena, json_keep(arena, json_get(item, "job")));
-		compose_words_add(&changes, arena, json_keep(arena, json_get(item, "change")));
-	}
-	return waits ? compose_follow(compose, &changes) : EXIT_DONE;
+	JSON_EACH (item, json_get(json, "services"))
+		print_change(json_keep(&compose->arena, json_get(item, "service")), item, waits);
+	return waits ? compose_follow(compose, json_get(json, "services")) : EXIT_DONE;
 }
 
 /* A variable has the values that its secrets had at the last `up` with its text. */

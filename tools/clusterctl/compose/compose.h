@@ -178,7 +178,7 @@ int compose_print_plan(struct compose *compose, struct slice plan);
 
 /* The value of `awaited` in a ProjectChange. */
 char *compose_awaited(struct compose *compose);
-/* Shows how services start and stop, until all have or one has failed. `changes` has pairs of a job name and its `change`. */
-int compose_follow(struct compose *compose, const struct compose_words *changes);
+/* Shows how services start and stop, and returns the exit code of waiter_run. `services` is that of the change's result. */
+int compose_follow(struct compose *compose, struct slice services);
 
 #endif

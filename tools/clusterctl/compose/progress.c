@@ -3,6 +3,7 @@
 
 #include "interrupt.h"
 #include "jobs/job_query.h"
+#include "jobs/waiter.h"
 #include "workflows/registration.h"
 
 #include "base/json_writer.h"
@@ -33,16 +34,21 @@ enum column {
 	AWAITS_PROMOTION,
 	HAS_STARTED,
 	IS_PAUSED,
+	STEP_VERSION,
+	VERSION,
+	ROLLOUT_VERSION,
 	VERDICT,
 	CAUSE,
 	VERDICT_REASON,
 	COLUMNS
 };
 
-enum outcome { WAITING, READY, FAILED };
-
 struct watched {
-	struct buffer shown;
+	struct awaited *job;
+	const char *name;
+	struct slice needs; /* a JSON array of names; older servers do not send it */
+	bool is_changed;
+	bool is_held;        /* It has failed, or cannot begin because another has. */
 	bool is_judged_here; /* The servers store no verdicts. The next three members are only for that case. */
 	struct catalog_awaited awaited;
 	struct verdict_watch watch;
@@ -52,6 +58,13 @@ struct watched {
 	bool only_starts;
 	bool has_warned;
 	bool is_left; /* it serves, and the rest waits for absent nodes */
+};
+
+struct following {
+	struct waiter waiter;
+	struct compose *compose;
+	struct watched *watched;
+	const char *sql, *names;
 };
 
 static bool is(const char *const *row, enum column column, const char *text)
@@ -94,8 +107,7 @@ static enum outcome read_verdict(const char *const *row, struct watched *watched
 	enum verdict_cause cause = watched->is_judged_here ? judge_here(row, watched, now, &reason)
 	                                                   : verdict_cause_named(slice_of(row[CAUSE]));
 	/* A newer server may have further causes. */
-	struct slice verdict = slice_of(watched->is_judged_here ? verdict_name(verdict_of(cause)) : row[VERDICT]);
-	enum outcome outcome = slice_is(verdict, "ready") ? READY : slice_is(verdict, "failed") ? FAILED : WAITING;
+	enum outcome outcome = waiter_outcome(watched->is_judged_here ? verdict_name(verdict_of(cause)) : row[VERDICT]);
 	watched->is_left = cause == BECAUSE_ABSENT_NODES;
 	if (watched->is_left)
 		fprintf(stderr, "warning: %s %s\n", row[SERVICE], buffer_string(&reason));
@@ -117,9 +129,21 @@ static enum outcome judge(const char *const *row, struct watched *watched, msec 
 		return say(out, READY, is(row, ERROR, "") ? "started" : "exited", row[ERROR]);
 	if (is(row, STATE, "failed") || (is(row, STATE, "stopping") && !is(row, ERROR, "")))
 		return say(out, FAILED, "failed", row[ERROR]);
+	if (is(row, STATE, "stopped") && (is(row, TYPE, "batch") || !watched->is_dependency))
+		return say(out, FAILED, "stopped", "");
 	if (is(row, STATE, "completed") || is(row, STATE, "stopped"))
-		return say(out, is(row, TYPE, "batch") && is(row, STATE, "stopped") ? FAILED : READY,
-		           serves ? "exited" : row[STATE], "");
+		return say(out, READY, serves ? "exited" : row[STATE], "");
+	if (is(row, STATE, "stopping"))
+		return WAITING;
+	if (is(row, STEP, "up") || is(row, STEP, "recreate"))
+		watched->job->version = strtoll(row[STEP_VERSION], NULL, 10);
+	if (!watched->is_dependency && !is(row, TYPE, "batch") &&
+	    waiter_is_replaced(watched->job, strtoll(row[VERSION], NULL, 10),
+	                       strtoll(row[ROLLOUT_VERSION], NULL, 10))) {
+		buffer_format(out, "another command has replaced version %lld with version %s", watched->job->version,
+		              row[VERSION]);
+		return FAILED;
+	}
 	if (is(row, TYPE, "periodic"))
 		return say(out, READY, is(row, IS_PAUSED, "1") ? "scheduled, but paused" : "scheduled", "");
 	if (is(row, TYPE, "batch"))
@@ -166,11 +190,8 @@ static enum outcome show(struct compose *compose, const char *const *row, struct
 		                                            (uint32_t)job->check.retries, false};
 	watched->only_starts = compose->only_starts && !(job != NULL && job->is_awaited);
 	enum outcome outcome = judge_step(row, watched, client_clock(compose->context->client), &line);
-	if (line.size > 0 && !slice_equal(buffer_slice(&line), buffer_slice(&watched->shown))) {
+	if (waiter_is_news(watched->job, buffer_slice(&line)))
 		fprintf(stderr, "%s: %s\n", row[SERVICE], buffer_string(&line));
-		buffer_clear(&watched->shown);
-		buffer_append_slice(&watched->shown, buffer_slice(&line));
-	}
 	if (outcome == FAILED && is(row, STEP_STATE, "done") && compose->is_applied)
 		fprintf(stderr, "See: clusterctl job logs %s\n", row[SERVICE]);
 	else if (outcome == FAILED && is(row, STEP_STATE, "done"))
@@ -185,22 +206,64 @@ static enum outcome show(struct compose *compose, const char *const *row, struct
 	return outcome;
 }
 
-static int show_all(struct compose *compose, const struct compose_words *changes, struct watched *watched,
-                    const struct compose_words *cells, bool explains, bool *ret_waits)
+/* The cluster keeps trying a first start that has failed, so what needs it may wait for ever. So may every start that waits
+ * for a removal which is held back. */
+static bool is_held(const struct following *following, const struct watched *watched)
 {
-	int code = EXIT_DONE;
-	for (const char *const *row = cells->all; row < cells->all + cells->count; row += COLUMNS) {
-		size_t at = 0;
-		while (at + 2 < changes->count && strcmp(changes->all[at], row[JOB_NAME]) != 0)
-			at += 2;
-		if (strtoull(row[REVISION], NULL, 10) != compose->revision && compose->input.one_off == NULL)
-			return FAIL_WITH(EXIT_FAILED, "another command has replaced this change with revision %s",
-			                 row[REVISION]);
-		enum outcome outcome = watched[at / 2].is_left ? READY : show(compose, row, &watched[at / 2], explains);
-		*ret_waits = *ret_waits || outcome == WAITING;
-		code = outcome == FAILED ? EXIT_FAILED : code;
+	for (const struct watched *other = following->watched; other < following->watched + following->waiter.count;
+	     other++) {
+		if (!other->is_held)
+			continue;
+		if (other->stops || watched->needs.size == 0)
+			return true;
+		JSON_EACH (need, watched->needs) {
+			if (json_is(need, other->name))
+				return true;
+		}
 	}
+	return false;
+}
+
+static void show_row(struct following *following, const char *const *row, bool explains)
+{
+	struct watched *watched = following->watched;
+	while (watched + 1 < following->watched + following->waiter.count && !is(row, JOB_NAME, watched->name))
+		watched++;
+	struct awaited *job = watched->job;
+	if (job->outcome != FAILED)
+		job->outcome = watched->is_left ? READY : show(following->compose, row, watched, explains);
+	bool has_begun = is(row, STEP_STATE, "done") &&
+	                 (watched->stops || (is(row, BEGUN, "1") && !is(row, CAUSE, "blocked")));
+	watched->is_held = job->outcome == FAILED ||
+	                   (job->outcome == WAITING && !has_begun && is_held(following, watched));
+	job->is_under_way = watched->is_changed && !watched->is_held;
+}
+
+static int look(struct waiter *waiter)
+{
+	struct following *following = (struct following *)waiter;
+	struct compose *compose = following->compose;
+	struct compose round = {.context = compose->context, .name = compose->name};
+	struct compose_words cells = {0};
+	bool explains = waiting_should_explain(&waiter->waiting);
+	int code = compose_query(&round, following->sql, following->names, &cells);
+	for (size_t i = 0; i < waiter->count; i++) /* A service that has been removed has no row. */
+		waiter->jobs[i].outcome = waiter->jobs[i].outcome == FAILED ? FAILED : READY;
+	for (size_t i = 0; i < cells.count && code == EXIT_DONE; i += COLUMNS) {
+		const char *const *row = cells.all + i;
+		if (strtoull(row[REVISION], NULL, 10) != compose->revision && compose->input.one_off == NULL)
+			code = FAIL_WITH(EXIT_FAILED, "another command has replaced this change with revision %s",
+			                 row[REVISION]);
+		else
+			show_row(following, row, explains);
+	}
+	arena_finish(&round.arena);
 	return code;
+}
+
+static int pause_following(struct waiter *waiter)
+{
+	return compose_pause(((struct following *)waiter)->compose, &waiter->waiting);
 }
 
 char *compose_awaited(struct compose *compose)
@@ -226,38 +289,39 @@ char *compose_awaited(struct compose *compose)
 	return kept;
 }
 
-int compose_follow(struct compose *compose, const struct compose_words *changes)
+int compose_follow(struct compose *compose, struct slice services)
 {
-	size_t count = changes->count / 2;
-	struct watched *watched = arena_alloc(&compose->arena, (count + 1) * sizeof *watched);
 	struct compose_words names = {0};
-	struct waiting waiting = COMPOSE_WAITING(compose);
 	int has_verdicts = cluster_has_feature(compose->context, FEATURE_VERDICTS);
-	int code = has_verdicts < 0 ? report(compose->context) : EXIT_DONE;
-	for (size_t i = 0; i < count; i++) {
-		compose_words_add(&names, &compose->arena, changes->all[2 * i]);
-		watched[i].is_judged_here = has_verdicts == 0;
-		watched[i].watch.since = client_clock(compose->context->client);
-		watched[i].is_dependency = strcmp(changes->all[2 * i + 1], "kept") == 0;
-		watched[i].stops = strcmp(changes->all[2 * i + 1], "stopped") == 0;
+	if (has_verdicts < 0)
+		return report(compose->context);
+	JSON_EACH (item, services)
+		compose_words_add(&names, &compose->arena, json_keep(&compose->arena, json_get(item, "job")));
+	struct awaited *jobs = arena_alloc(&compose->arena, (names.count + 1) * sizeof *jobs);
+	struct watched *watched = arena_alloc(&compose->arena, (names.count + 1) * sizeof *watched);
+	struct following following = {{COMPOSE_WAITING(compose), jobs, 0, look, pause_following},
+	                              compose,
+	                              watched,
+	                              has_verdicts ? PROJECT_PROGRESS : PROJECT_PROGRESS_OF_0_6,
+	                              compose_join(compose, names)};
+	JSON_EACH (item, services) {
+		struct slice change = json_get(item, "change");
+		size_t i = following.waiter.count++;
+		watched[i] = (struct watched){
+			&jobs[i],
+			names.all[i],
+			json_get(item, "needs"),
+			.is_changed = !json_is(change, "kept") &&
+		                      (!json_is(change, "unchanged") || json_get(item, "count").size != 0),
+			.is_judged_here = has_verdicts == 0,
+			.watch = {.since = client_clock(compose->context->client)},
+			.is_dependency = json_is(change, "kept"),
+			.stops = json_is(change, "stopped")};
 	}
 	interrupt_say("clusterctl: the cluster continues in the background\nSee: clusterctl %s%s\n",
 	              compose->is_applied ? "project show " : "compose ps", compose->is_applied ? compose->name : "");
-	for (bool waits = true; waits && code == EXIT_DONE;) {
-		struct compose round = {.context = compose->context, .name = compose->name};
-		struct compose_words cells;
-		bool explains = waiting_should_explain(&waiting);
-		waits = false;
-		code = compose_query(&round, has_verdicts ? PROJECT_PROGRESS : PROJECT_PROGRESS_OF_0_6,
-		                     compose_join(&round, names), &cells);
-		if (code == EXIT_DONE && cells.count > 0)
-			code = show_all(compose, changes, watched, &cells, explains, &waits);
-		arena_finish(&round.arena);
-		code = waits && code == EXIT_DONE ? compose_pause(compose, &waiting) : code;
-	}
-	for (size_t i = 0; i < count; i++) {
-		buffer_finish(&watched[i].shown);
+	int code = waiter_run(&following.waiter);
+	for (size_t i = 0; i < names.count; i++)
 		buffer_finish(&watched[i].obstacle);
-	}
 	return code;
 }

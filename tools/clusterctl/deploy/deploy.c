@@ -8,6 +8,7 @@
 
 #include "interrupt.h"
 #include "jobs/job_query.h"
+#include "jobs/waiter.h"
 #include "projects/plan.h"
 #include "workflows/registration.h"
 
@@ -158,27 +159,20 @@ static int follow_check(struct context *context, const char *name, struct slice 
 
 /* --- the command --- */
 
-/* A job has one rollout, so the one that has ended may be that of a later deployment. */
-static int confirm_build(struct context *context, const char *name, struct slice job)
-{
-	struct slice row;
-	int code = ask_row(context, SQL(JOB_VERSION, DECIMAL(json_get_number(job, "id"))), &row);
-	if (code == EXIT_DONE && cell_number(row, 0) != json_get_number(job, "version"))
-		return FAIL_WITH(EXIT_FAILED, "another deployment of %s has replaced build %lld with build %lld", name,
-		                 json_get_number(job, "version"), cell_number(row, 0));
-	return code;
-}
-
-static int follow_rollout(struct context *context, const char *name, struct slice job, const char *before)
+static int follow_build(struct context *context, const char *name, struct slice job, const char *before)
 {
 	struct job_ref ref = {.id = (uint64_t)json_get_number(job, "id")};
 	snprintf(ref.text, sizeof ref.text, "%lld", json_get_number(job, "id"));
 	if (json_is(json_get(job, "change"), "unchanged"))
 		fprintf(stderr, "%s: nothing has changed since build %lld\n", name, json_get_number(job, "version"));
-	int code = show_rollout(context, &ref, true);
-	if (code == EXIT_FAILED)
+	struct awaited build = {.version = json_get_number(job, "version")};
+	int code = follow_rollout(context, &ref, &build);
+	if (build.replacement != 0)
+		print_error("another deployment of %s has replaced build %lld with build %lld", name, build.version,
+		            build.replacement);
+	else if (code == EXIT_FAILED)
 		outcome_print_failure(context, name, json_get_number(job, "version"));
-	if (code == EXIT_DONE && (code = confirm_build(context, name, job)) == EXIT_DONE) {
+	if (code == EXIT_DONE) {
 		fflush(stdout);
 		outcome_print_changes(context, name, before);
 	}
@@ -224,7 +218,7 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
 		struct slice job = json_at(json_get(buffer_slice(&json), "jobs"), 0);
-		code = check ? follow_check(context, name, job) : follow_rollout(context, name, job, before);
+		code = check ? follow_check(context, name, job) : follow_build(context, name, job, before);
 	}
 	if (code == EXIT_DONE && !check)
 		remember_options(context, name, PASSING_OPTIONS);

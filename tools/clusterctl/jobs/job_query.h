@@ -44,6 +44,9 @@ void print_usage(struct context *context, const struct job_ref *job);
 void print_rollout_summary(struct context *context, const struct job_ref *job);
 /* job_rollout.c: prints the rollout, optionally after following it to its end. Returns its result as an exit code. */
 int show_rollout(struct context *context, const struct job_ref *job, bool wait);
+/* job_rollout.c: the same with `wait`, for a caller that wants a certain version. */
+struct awaited;
+int follow_rollout(struct context *context, const struct job_ref *job, struct awaited *awaited);
 /* job_rollout.c: restarts the tasks of a job, and follows that to its end. Returns an exit code. */
 int restart_job(struct context *context, const struct job_ref *job);
 

@@ -2,6 +2,7 @@
 #include "ask.h"
 #include "interrupt.h"
 #include "job_query.h"
+#include "waiter.h"
 
 #include "base/json_writer.h"
 #include "coordinator/verdict.h"
@@ -130,9 +131,8 @@ static void print_verdict(struct context *context, struct slice row)
 }
 
 /* Without verdicts, wait_more asks the leader for the obstacle. */
-static void describe_obstacle(struct waiting *waiting, const struct job_ref *job, struct buffer *out)
+static void describe_obstacle(struct waiting *waiting, const struct job_ref *job, struct slice row, struct buffer *out)
 {
-	struct slice row = read_verdict(waiting->context, job);
 	const char *obstacle = strstr(cell_text(waiting->context, row, 2), ": ");
 	waiting->job = cell_text(waiting->context, row, 0)[0] == '\0' ? job->id : 0;
 	if (obstacle != NULL && (cell_is(row, 1, "blocked") || cell_is(row, 1, "port_taken")))
@@ -164,56 +164,86 @@ static int read_rollout(struct context *context, const struct job_ref *job, stru
 	                 job->text);
 }
 
-static bool is_in_progress(struct slice row)
+static bool has_failed(struct slice row)
 {
-	return cell_is(row, STATE, "running") || cell_is(row, STATE, "reverting") || is_recovering(row);
+	return cell_is(row, STATE, "failed") || cell_is(row, STATE, "reverting") || cell_is(row, STATE, "reverted");
 }
 
-/* Reports progress on stderr until the rollout ends or pauses. `ret_undone`: a `job revert` replaced it meanwhile. */
-static int follow(struct context *context, const struct job_ref *job, struct slice *row, bool *ret_undone)
+struct following {
+	struct waiter waiter;
+	const struct job_ref *job;
+	struct slice row;
+};
+
+/* A task that is lost after the rollout has completed is not its failure, but a version that keeps crashing is. */
+static int look(struct waiter *waiter)
 {
+	struct following *following = (struct following *)waiter;
+	struct context *context = waiter->waiting.context;
+	struct awaited *job = waiter->jobs;
 	struct buffer line = BUFFER_EMPTY;
-	struct buffer shown = BUFFER_EMPTY;
-	struct waiting waiting = {.context = context, .interval = POLL_MS};
-	long long started = cell_number(*row, STARTED);
-	int code = 0;
+	int code = read_rollout(context, following->job, &following->row);
+	if (code != EXIT_DONE)
+		return code;
+	struct slice row = following->row, verdict = read_verdict(context, following->job);
+	waiter_is_replaced(job, cell_number(row, VERSION), cell_number(verdict, 5));
+	job->outcome = has_failed(row) ? FAILED : READY;
+	if (cell_is(row, STATE, "running") || cell_is(row, STATE, "reverting") || is_recovering(row)) {
+		job->outcome = WAITING;
+		describe_state(row, &line);
+		describe_obstacle(&waiter->waiting, following->job, verdict, &line);
+	} else if (job->outcome == READY && (cell_is(verdict, 4, "stopping") || cell_is(verdict, 4, "stopped"))) {
+		job->outcome = FAIL_WITH(FAILED, "job %s has been stopped", cell_text(context, row, NAME));
+	} else if (job->outcome == READY && cell_is(verdict, 3, "service_crashing") &&
+	           *cell_text(context, verdict, 0) != '\0' &&
+	           (job->outcome = waiter_outcome(cell_text(context, verdict, 0))) != READY) {
+		buffer_format(&line, "%s keeps crashing: %s\n", cell_text(context, row, NAME),
+		              cell_text(context, verdict, 2));
+	}
+	if (waiter_is_news(job, buffer_slice(&line)))
+		fputs(buffer_string(&line), stderr);
+	buffer_finish(&line);
+	return EXIT_DONE;
+}
+
+static int pause_following(struct waiter *waiter)
+{
+	return wait_more(&waiter->waiting, "the rollout continues in the background");
+}
+
+static int print_rollout(struct context *context, const struct job_ref *job, struct slice row)
+{
+	if (context->form != OUTPUT_TABLE)
+		return print_record(context, "job", job->text, ROLLOUT_SUMMARY);
+	print_described(row);
+	return EXIT_DONE;
+}
+
+int follow_rollout(struct context *context, const struct job_ref *job, struct awaited *awaited)
+{
+	struct following following = {{{.context = context, .interval = POLL_MS}, awaited, 1, look, pause_following},
+	                              .job = job};
 	interrupt_say("clusterctl: the rollout continues in the background\nSee: clusterctl job rollout %s\n",
 	              job->text);
-	while (code == 0 && is_in_progress(*row)) {
-		buffer_clear(&line);
-		describe_state(*row, &line);
-		describe_obstacle(&waiting, job, &line);
-		if (strcmp(buffer_string(&line), buffer_string(&shown)) != 0)
-			fputs(buffer_string(&line), stderr);
-		buffer_clear(&shown);
-		buffer_append_slice(&shown, buffer_slice(&line));
-		if ((code = wait_more(&waiting, "the rollout continues in the background")) != 0)
-			break;
-		code = read_rollout(context, job, row);
-		*ret_undone = *ret_undone || (cell_number(*row, STARTED) != started && cell_is(*row, KIND, "revert"));
-	}
-	waiting_finish(&waiting);
-	buffer_finish(&shown);
-	buffer_finish(&line);
-	return code;
+	awaited->is_under_way = true;
+	int code = waiter_run(&following.waiter);
+	int printed = awaited->outcome != WAITING ? print_rollout(context, job, following.row) : EXIT_DONE;
+	return printed != EXIT_DONE ? printed : code;
 }
 
 int show_rollout(struct context *context, const struct job_ref *job, bool wait)
 {
-	struct slice row = {0};
-	bool undone = false;
+	struct awaited awaited = {0};
+	struct slice row;
 	int code = need_row(context, "job", "job", job->text);
-	if (code == 0)
-		code = read_rollout(context, job, &row);
 	if (code == 0 && wait)
-		code = follow(context, job, &row, &undone);
-	if (code == 0 && context->form == OUTPUT_TABLE)
-		print_described(row);
-	else if (code == 0)
-		code = print_record(context, "job", job->text, ROLLOUT_SUMMARY);
-	if (code == 0 && (undone || cell_is(row, STATE, "failed") || cell_is(row, STATE, "reverting") ||
-	                  cell_is(row, STATE, "reverted")))
-		code = EXIT_FAILED;
+		code = follow_rollout(context, job, &awaited);
+	else if (code == 0 && (code = read_rollout(context, job, &row)) == 0 &&
+	         (code = print_rollout(context, job, row)) == 0)
+		code = has_failed(row) ? EXIT_FAILED : EXIT_DONE;
+	if (awaited.replacement != 0)
+		print_error("another command has replaced version %lld with version %lld", awaited.version,
+		            awaited.replacement);
 	return code;
 }
 

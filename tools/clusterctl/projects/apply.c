@@ -93,12 +93,7 @@ static int follow(struct context *context, const char *name, struct slice json)
 	                          .name = name,
 	                          .is_applied = true,
 	                          .revision = (uint64_t)json_get_number(json, "revision")};
-	struct compose_words changes = {0};
-	JSON_EACH (item, json_get(json, "services")) {
-		compose_words_add(&changes, &watcher.arena, json_keep(&watcher.arena, json_get(item, "job")));
-		compose_words_add(&changes, &watcher.arena, json_keep(&watcher.arena, json_get(item, "change")));
-	}
-	int code = compose_follow(&watcher, &changes);
+	int code = compose_follow(&watcher, json_get(json, "services"));
 	arena_finish(&watcher.arena);
 	return code;
 }

@@ -66,6 +66,12 @@ static void respond_with(struct plan *plan, const struct project_service *servic
 		json_write_uint(&plan->json, "previous_count", job->count);
 		json_write_uint(&plan->json, "count", definition->job->count);
 	}
+	if (plan->machine->version >= FEATURE_STEP_NEEDS) {
+		json_begin_array(&plan->json, "needs");
+		for (uint32_t i = 0; definition != NULL && i < definition->job->need_count; i++)
+			json_write_slice(&plan->json, NULL, definition->job->needs[i]);
+		json_end_array(&plan->json);
+	}
 	json_end_object(&plan->json);
 }
 

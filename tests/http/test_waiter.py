@@ -1,0 +1,98 @@
+"""The exit codes of the commands that wait for a deployment, when it fails in part or another command interferes."""
+
+import subprocess
+import unittest
+
+from harness import CLUSTERCTL, SLOWNESS, NodeTest, until
+
+
+class Waiter(NodeTest):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.node = cls.start("a")
+        cls.node.await_ready()
+
+    def begin(self, *words):
+        command = subprocess.Popen([CLUSTERCTL, "--data-dir", self.node.directory, "--timeout", f"{int(60 * SLOWNESS)}s", *words],
+                                   cwd=self.root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.addCleanup(command.kill)
+        return command
+
+    def end(self, command, code=0):
+        with command:
+            output = command.stdout.read()
+        self.assertEqual(command.returncode, code, output)
+        return output
+
+    def read_until(self, command, words):
+        self.assertTrue(any(words in line for line in command.stdout), words)
+
+    def service(self, name, gate="", script="sleep 300", more=""):
+        """It is healthy once the file `gate` exists."""
+        return (f'job {name} {{ type = service  exec = ["sh", "-c", "{script}"]  cpu = 0.01  backoff = 50ms  {more}\n'
+                f'health = {{exec: ["test", "-e", "{self.root / gate}"], interval: 100ms, restart: false}}\n'
+                'update = {min_healthy: 0s, drain: 0s} }\n')
+
+    def file(self, name, text):
+        (self.root / f"{name}.flow").write_text(text)
+        return f"{name}.flow"
+
+    def apply(self, project, text):
+        return self.begin("apply", "-p", project, self.file(project, text))
+
+    def test_an_apply_fails_if_its_version_is_reverted_or_stopped(self):
+        for verb, words in ("revert", "has replaced version 2 with version 1"), ("stop", "stopped"):
+            name = f"to_{verb}"
+            self.end(self.apply(name, self.service(name)))
+            waiting = self.apply(name, self.service(name, "never"))
+            self.read_until(waiting, f"{name}: running")
+            self.end(self.begin("job", verb, name))
+            self.assertIn(words, self.end(waiting, 1))
+
+    def test_a_wait_for_a_rollout_fails_if_its_version_is_replaced(self):
+        self.end(self.begin("job", "run", self.file("alone", self.service("alone", "never"))))
+        waiting = self.begin("job", "rollout", "alone", "--wait")
+        self.read_until(waiting, "is in progress")
+        self.end(self.begin("job", "run", self.file("alone", self.service("alone"))))
+        self.assertIn("has replaced version 1 with version 2", self.end(waiting, 1))
+        self.end(self.begin("job", "rollout", "alone", "--wait"))
+
+    def test_it_waits_for_every_changed_job_and_then_fails(self):
+        self.end(self.apply("parts", self.service("bad") + self.service("slow")))
+        waiting = self.apply("parts", self.service("bad", "never", "exit 1") + self.service("slow", "open")
+                             + self.service("last", more='needs = "slow"'))
+        self.read_until(waiting, "bad: the update has failed")
+        (self.root / "open").touch()
+        output = self.end(waiting, 1)
+        self.assertIn("slow: ready", output)
+        self.assertIn("last: ready", output)
+
+    def test_it_does_not_wait_for_what_a_failure_holds_back(self):
+        self.end(self.apply("held", self.service("base")))
+        text = self.service("base", "never") + self.service("middle", more='needs = "base"') + self.service("top", more='needs = "middle"')
+        waiting = self.apply("held", text)
+        self.read_until(waiting, "base: running")
+        self.end(self.begin("job", "stop", "base"))
+        self.assertNotIn("timed out", self.end(waiting, 1))
+
+    def test_a_crash_loop_is_not_a_success(self):
+        self.end(self.apply("loop", self.service("loop")))
+        text = self.service("loop", script=f"until rm {self.root}/crash 2>/dev/null; do sleep 0.1; done; exit 1")
+        self.end(self.apply("loop", text))
+        for _ in range(3):
+            (self.root / "crash").touch()
+            until(lambda: not (self.root / "crash").exists())
+        until(lambda: self.node.sql("SELECT 1 FROM problem WHERE kind = 'service_crashing' AND subject = 'loop'"))
+        until(lambda: self.node.sql("SELECT 1 FROM allocation AS a JOIN job ON job.id = a.job"
+                                    " WHERE name = 'loop' AND a.healthy AND a.finished_ms IS NULL"))
+        waiting = {"loop keeps crashing": self.begin("job", "rollout", "loop", "--wait"), "loop: recovering": self.apply("loop", text)}
+        for words, command in waiting.items():
+            self.read_until(command, words)
+        self.end(self.begin("job", "stop", "loop"))
+        for command in waiting.values():
+            self.end(command, 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
