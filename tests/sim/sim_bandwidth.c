@@ -35,7 +35,8 @@ static void write_all(void *subject, uint64_t session, uint64_t size)
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Put put = CLUSTERD__WIRE__PUT__INIT;
 	char key[] = "large";
-	(void)subject;
+	struct sim *sim = subject;
+	sim_trace(sim, "the large values have %" PRIu64 " bytes", size);
 	put.key = key;
 	message.session = session;
 	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_PUT;

@@ -148,11 +148,34 @@ static void await_entry(struct node *node, struct parked *parked)
 		forwarding->awaited = parked->awaited;
 }
 
+/* A small write does not wait for room in the log, unless an earlier one of its session does. */
+static bool needs_room(const struct request *request)
+{
+	const struct forwarding *forwarding = request->node->api->forwarding;
+	const Clusterd__Wire__Request *message = request->message;
+	if (message->session == 0 || request_type_of(message)->kind != REQUEST_WRITE)
+		return false;
+	const struct parked *parked = forwarding->held > 0 ? forwarding->parking.items : NULL;
+	for (; parked != NULL; parked = parked->hh.next) {
+		if (parked->held_session == message->session)
+			return true;
+	}
+	return request->payload.size + protobuf_c_message_get_packed_size(&message->base) > BULK_SMALL_MAX;
+}
+
+static void hold(const struct request *request, struct parked *parked)
+{
+	parked->held_session = request->message->session;
+	request->node->api->forwarding->held++;
+}
+
 static void serve_after(const struct request *request, uint64_t index)
 {
 	struct parked *parked = park(request);
 	if (parked == NULL)
 		return;
+	if (needs_room(request)) /* or all that wait for this entry would enter the log at once */
+		hold(request, parked);
 	parked->awaited = index;
 	await_entry(request->node, parked);
 }
@@ -195,21 +218,6 @@ static void serve_admitted(const struct request *request)
 		serve_after(request, committed);
 }
 
-/* A small write does not wait for room in the log, unless an earlier one of its session does. */
-static bool must_be_held(const struct request *request)
-{
-	const struct forwarding *forwarding = request->node->api->forwarding;
-	const Clusterd__Wire__Request *message = request->message;
-	if ((forwarding->held == 0 && backpressure_admits_bulk(request->node)) || message->session == 0 ||
-	    request_type_of(message)->kind != REQUEST_WRITE)
-		return false;
-	for (const struct parked *parked = forwarding->parking.items; parked != NULL; parked = parked->hh.next) {
-		if (parked->held_session == message->session)
-			return true;
-	}
-	return request->payload.size + protobuf_c_message_get_packed_size(&message->base) > BULK_SMALL_MAX;
-}
-
 static bool awaits_room(const struct node *node, const struct parked *parked)
 {
 	return node->leader && parked->held_session != 0 && !backpressure_admits_bulk(node);
@@ -219,11 +227,10 @@ void forward_serve(const struct request *request)
 {
 	struct forwarding *forwarding = request->node->api->forwarding;
 	struct parked *parked;
-	if (!must_be_held(request)) {
+	if ((forwarding->held == 0 && backpressure_admits_bulk(request->node)) || !needs_room(request)) {
 		serve_admitted(request);
 	} else if ((parked = park(request)) != NULL) {
-		parked->held_session = request->message->session;
-		forwarding->held++;
+		hold(request, parked);
 		forwarding->again |= !awaits_room(request->node, parked);
 	}
 }

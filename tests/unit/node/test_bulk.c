@@ -145,6 +145,29 @@ static void large_write_waits_for_room_in_the_log(void **state)
 	node_fixture_settle(&world->fixture);
 }
 
+static void writes_behind_a_registration_wait_for_room_too(void **state)
+{
+	struct world *world = *state;
+	struct node_fixture *fixture = &world->fixture;
+	struct source_request asked;
+	source_request_init(&asked, "process Other() -> Text {}");
+	asked.request.session = world->session;
+	asked.request.sequence = world->sequence++;
+	node_fixture_ask(fixture, CLIENT, &asked.request, SLICE(""));
+	do {
+		node_fixture_turn(fixture);
+	} while (node_fixture_hear_others(fixture));
+	uint64_t last = raft_last_index(fixture->node->raft);
+	uint32_t before = fixture->answered.count;
+	for (int i = 0; i < 3; i++)
+		assert_false(put(world, world->session, LARGE));
+	assert_true(node_fixture_disk(fixture));
+	node_fixture_turn(fixture);
+	assert_int_equal(raft_last_index(fixture->node->raft), last + 1);
+	node_fixture_settle(fixture);
+	assert_int_equal(fixture->answered.count, before + 4);
+}
+
 static void large_results_enter_the_log_in_turn(void **state)
 {
 	struct world *world = *state;
@@ -174,6 +197,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(incomplete_frame_does_not_spoil_the_next, setup, teardown),
 		cmocka_unit_test_setup_teardown(malformed_pieces_are_counted, setup, teardown),
 		cmocka_unit_test_setup_teardown(large_write_waits_for_room_in_the_log, setup, teardown),
+		cmocka_unit_test_setup_teardown(writes_behind_a_registration_wait_for_room_too, setup, teardown),
 		cmocka_unit_test_setup_teardown(large_results_enter_the_log_in_turn, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
