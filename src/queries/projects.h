@@ -256,6 +256,10 @@
 	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN" \
 	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation" \
 	" WHERE job = j.id AND task = a.task))," \
+	/* A service also becomes `stopped` when its last task succeeds. */ \
+	" j.state = 'stopped' AND EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state <> 'stopped'" \
+	"  AND exit_code = 0 AND finished_ms = (SELECT max(finished_ms) FROM allocation WHERE job = j.id AND version = j.version)" \
+	"  AND j.finished_ms = (SELECT max(finished_ms) FROM allocation WHERE job = j.id))," \
 	" (SELECT paused FROM schedule WHERE job = j.id), s.version, j.version, r.version, " verdict \
 	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" join \
 	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id"

@@ -33,6 +33,7 @@ enum column {
 	REVISION,
 	AWAITS_PROMOTION,
 	HAS_STARTED,
+	HAS_EXITED,
 	IS_PAUSED,
 	STEP_VERSION,
 	VERSION,
@@ -129,7 +130,8 @@ static enum outcome judge(const char *const *row, struct watched *watched, msec 
 		return say(out, READY, is(row, ERROR, "") ? "started" : "exited", row[ERROR]);
 	if (is(row, STATE, "failed") || (is(row, STATE, "stopping") && !is(row, ERROR, "")))
 		return say(out, FAILED, "failed", row[ERROR]);
-	if (is(row, STATE, "stopped") && (is(row, TYPE, "batch") || !watched->is_dependency))
+	if (is(row, STATE, "stopped") &&
+	    (is(row, TYPE, "batch") || !(watched->is_dependency || is(row, HAS_EXITED, "1"))))
 		return say(out, FAILED, "stopped", "");
 	if (is(row, STATE, "completed") || is(row, STATE, "stopped"))
 		return say(out, READY, serves ? "exited" : row[STATE], "");
