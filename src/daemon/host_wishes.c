@@ -374,7 +374,9 @@ static const char *host_diagnosis(void *context, uint64_t member)
 
 static const char *host_apart(void *context)
 {
-	return peers_apart(network_peers(((struct host *)context)->network));
+	struct host *host = context;
+	const char *failure = peers_apart(network_peers(host->network));
+	return failure[0] != '\0' ? failure : discovery_failure(host->discovery);
 }
 
 static int host_zone(void *context, struct slice name, struct timetable_zone *ret_zone, struct error *error)

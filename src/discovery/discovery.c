@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 struct discovery {
+	struct error failure; /* the result of discovery_failure */
 	discovery_found *found;
 	void *context;
 	struct source *sources;
@@ -108,6 +109,18 @@ static void print_source(const struct source *source, struct buffer *out)
 	buffer_format(out, "],\"looks\":%" PRIu64 ",\"errors\":%" PRIu64 ",\"problem\":", source->looks, source->errors);
 	json_quote(out, slice_of(source->problem.code != 0 ? source->problem.text : ""));
 	buffer_append_char(out, '}');
+}
+
+const char *discovery_failure(struct discovery *discovery)
+{
+	for (size_t i = 0; i < discovery->source_count; i++) {
+		const struct source *source = &discovery->sources[i];
+		if (source->problem.code == 0)
+			continue;
+		error_set(&discovery->failure, source->problem.code, "%s: %s", source->spelled, source->problem.text);
+		return discovery->failure.text;
+	}
+	return "";
 }
 
 void discovery_status(const struct discovery *discovery, struct buffer *out)

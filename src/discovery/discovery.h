@@ -42,6 +42,8 @@ int discovery_create(struct loop *loop, const struct discovery_options *options,
                      struct discovery **ret_discovery, struct error *error);
 void discovery_destroy(struct discovery *discovery); /* waits for nothing; NULL is fine */
 void discovery_start(struct discovery *discovery);
+/* The first source whose last lookup has failed, and why; "" if there is none. Valid until the next call. */
+const char *discovery_failure(struct discovery *discovery);
 /* Appends ,"discovery_errors":N,"discovery":[{"source":…,"found":[…],"looks":N,"errors":N,"problem":…},…]. */
 void discovery_status(const struct discovery *discovery, struct buffer *out);
 

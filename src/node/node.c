@@ -289,6 +289,8 @@ void node_turn(struct node *node)
 		supply_turn(node, now);
 	if (!node->failed && node->leader && !node->installing)
 		lead(node);
+	if (!node->failed && !node->leader && !node->installing)
+		restarts_follower_turn(node);
 	if (!node->failed && !node->installing)
 		cluster_turn(node, now);
 	if (!node->failed && !node->installing)

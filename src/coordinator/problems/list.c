@@ -71,6 +71,9 @@ static const struct kind {
 		"Start the node or repair its network. If it will not return, run: clusterctl member remove $W"},
 	[PROBLEM_LINK_BROKEN] = {"link_broken", false, false,
 		"Check the firewalls, routes and MTU between the two machines. TCP must pass with packets of full size."},
+	[PROBLEM_TASK_UNREACHABLE] = {"task_unreachable", false, false,
+		"Start that node with a reachable address and without --outbound-only, or move the task with: "
+		"clusterctl job restart $J"},
 	[PROBLEM_NODE_FAILING] = {"node_failing", false, false,
 		"Install or repair what the programs need on $S. The problem ends when a step or task succeeds there."},
 	[PROBLEM_NODE_DAMAGED] = {"node_damaged", true, true,

@@ -66,8 +66,6 @@ int network_write_file(const struct network *network, const char *name, const ch
 static int write_files(const struct network *network, struct error *error)
 {
 	int code = network_write_file(network, "token", network->token, 0600, error);
-	if (code == 0)
-		code = network_write_file(network, OWN_ADDRESS_FILE, network->address, 0666, error);
 	return code != 0 ? code : network_write_file(network, "endpoint", network->listening, 0666, error);
 }
 
@@ -111,14 +109,22 @@ static char *with_port(const char *address, uint16_t port)
 	return mem_format("%.*s:%u", (int)(colon - address), address, port);
 }
 
+/* A fallback is not kept, and does not replace what a member has kept: its network may just not be up yet. */
+static int remember_address(const struct network *network, bool keep, bool is_member, struct error *error)
+{
+	if (!keep && is_member)
+		return 0;
+	return network_write_file(network, OWN_ADDRESS_FILE, keep ? network->address : "", 0666, error);
+}
+
 static int choose_address(struct network *network, bool ipv6, bool is_member, uint16_t port, struct error *error)
 {
 	struct own_address own;
 	char text[ADDRESS_TEXT_SIZE];
-	if (network->config
-	            ->outbound_only) { /* Only its own tasks use the address, and the machine may change networks. */
+	if (network->config->outbound_only) {
+		/* Only its own tasks use the address, and the machine may change networks. */
 		network->address = mem_format("127.0.0.1:%u", port);
-		return 0;
+		return remember_address(network, false, is_member, error);
 	}
 	if (!own_address_find(network->config, ipv6, is_member, &own))
 		return error_set(error, ERR_INVALID,
@@ -129,7 +135,7 @@ static int choose_address(struct network *network, bool ipv6, bool is_member, ui
 	network->address = with_port(text, port);
 	log_write(LOG_INFO, "network", "advertising %s (interface %s); override with --advertise", network->address,
 	          own.interface);
-	return 0;
+	return remember_address(network, own.routed, is_member, error);
 }
 
 /* Others on other machines, as far as can be seen from what was said. */
@@ -174,7 +180,7 @@ static int find_address(struct network *network, bool is_member, struct error *e
 		return choose_address(network, address.any.sa_family == AF_INET6, is_member, port, error);
 	}
 	network->address = strcmp(colon, ":0") == 0 ? with_port(advertise, port) : mem_string(advertise);
-	return 0;
+	return remember_address(network, true, is_member, error);
 }
 
 /* --- datagrams ----------------------------------------------------------------------------------------------------- */
@@ -254,7 +260,7 @@ static void open_peers(struct network *network, struct loop *loop, const struct 
 	};
 	char *names = mem_format("%s/reached-names", network->config->data_dir);
 	network->resolver = resolver_create(loop);
-	resolver_remember(network->resolver, names);
+	resolver_remember(network->resolver, names, network->address);
 	mem_free(names);
 	network->peers = peers_create(loop, &peers, network->resolver, &network->handler->peers, network->context);
 	service_set_peers(network->service, network->peers);

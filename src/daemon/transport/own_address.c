@@ -191,12 +191,15 @@ bool own_address_find(const struct config *config, bool ipv6, bool is_member, st
 		count += describe(at, ipv6, &all[count]);
 	}
 	freeifaddrs(interfaces);
-	bool decided = count <= 1 || (is_member && mark_former(config->data_dir, all, count));
-	for (size_t i = 0; i < config->join_count && !decided; i++)
-		decided = mark_route(config->join[i], all, count);
+	bool decided = count == 0 || (is_member && mark_former(config->data_dir, all, count));
+	bool routed = false;
+	for (size_t i = 0; i < config->join_count && !decided && !routed; i++)
+		routed = mark_route(config->join[i], all, count);
 	const struct own_address *best = own_address_choose(all, count);
-	if (best != NULL)
+	if (best != NULL) {
 		*ret_address = *best;
+		ret_address->routed = routed;
+	}
 	mem_free(all);
 	return count > 0;
 }

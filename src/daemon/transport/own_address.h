@@ -7,7 +7,9 @@
 
 #include <net/if.h>
 
-#define OWN_ADDRESS_FILE "advertised" /* in the data directory: the address of the last start */
+/* In the data directory: the last address that came from an option or from the route, or else an empty line. A member that
+ * lacks the file joined with release 0.7 or earlier, and takes its first address at each start. */
+#define OWN_ADDRESS_FILE "advertised"
 
 /* An address of this machine that is neither loopback nor an IPv6 link-local one. */
 struct own_address {
@@ -20,7 +22,8 @@ struct own_address {
 };
 
 const struct own_address *own_address_choose(const struct own_address *all, size_t count); /* NULL if there are none */
-/* Looks at the machine, and may wait for a name server. `is_member`: the node has joined a cluster at an earlier start. */
+/* Looks at the machine, and may wait for a name server. `is_member`: the node has joined a cluster at an earlier start.
+ * The result is `routed` if the route has decided. */
 bool own_address_find(const struct config *config, bool ipv6, bool is_member, struct own_address *ret_address);
 
 /* The address from which this machine would send to the target. Sends nothing. */

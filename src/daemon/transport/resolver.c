@@ -36,6 +36,7 @@ struct resolver {
 	struct loop_watch *watch;
 	struct name *names;
 	struct reached_names *reached; /* may be NULL */
+	char *own_address;             /* set together with `reached` */
 	struct {
 		void (*ended)(void *context);
 		void *context;
@@ -74,10 +75,15 @@ static struct name *name_find(const struct resolver *resolver, const char *addre
 	return name;
 }
 
-void resolver_remember(struct resolver *resolver, const char *path)
+void resolver_remember(struct resolver *resolver, const char *path, const char *own_address)
 {
+	struct address addresses[ADDRESS_CHOICES];
+	struct error ignored;
+	size_t count;
 	assert(resolver->reached == NULL);
 	resolver->reached = reached_names_load(path);
+	resolver->own_address = mem_string(own_address);
+	resolver_find(resolver, own_address, addresses, &count, &ignored);
 }
 
 void resolver_reached(struct resolver *resolver, const char *address)
@@ -110,6 +116,11 @@ static void drop(struct job *job)
 	mem_free(job);
 }
 
+static bool has_own_host(const struct resolver *resolver, const char *address)
+{
+	return resolver->own_address != NULL && strncmp(resolver->own_address, address, strcspn(address, ":") + 1) == 0;
+}
+
 static void looked_up(struct job *job)
 {
 	struct lookup *lookup = (struct lookup *)job;
@@ -123,6 +134,8 @@ static void looked_up(struct job *job)
 		if (lookup->count > 0) {
 			name->count = lookup->count;
 			memcpy(name->addresses, lookup->addresses, sizeof name->addresses);
+			if (has_own_host(resolver, name->address))
+				resolver_reached(resolver, name->address);
 		}
 	}
 	drop(job);
@@ -151,6 +164,7 @@ void resolver_destroy(struct resolver *resolver)
 	HASH_ITER (hh, resolver->names, name, next)
 		name_destroy(resolver, name);
 	reached_names_destroy(resolver->reached);
+	mem_free(resolver->own_address);
 	mem_free(resolver);
 }
 

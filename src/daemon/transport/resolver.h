@@ -15,8 +15,9 @@ struct resolver;
 #define RESOLVER_SLOW_MS 1000 /* a look-up that takes longer counts as failed, for resolver_remember */
 
 struct resolver *resolver_create(struct loop *loop);
-/* From now on, a name that cannot be looked up has the addresses that this file has for it (reached_names.h). */
-void resolver_remember(struct resolver *resolver, const char *path);
+/* From now on, a name that cannot be looked up has the addresses that this file has for it (reached_names.h).
+ * A node does not dial `own_address`, so its name counts as reached whenever a look-up succeeds. */
+void resolver_remember(struct resolver *resolver, const char *path, const char *own_address);
 void resolver_reached(struct resolver *resolver, const char *address); /* a node has answered there */
 /* Waits for no look-up. NULL is fine. */
 void resolver_destroy(struct resolver *resolver);

@@ -65,6 +65,21 @@ static void look_at_voter(const struct node *node, const struct gossip_member *m
 		            "the server has been behind the leader's log for more than %d s", STALLED_MS / 1000);
 }
 
+/* The scheduler places no such task on the node, but those of its earlier starts keep running. */
+static void look_at_outbound_tasks(const struct node_use *use, struct problem_list *list)
+{
+	const struct allocation *allocation;
+	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
+		const struct job_settings *job = allocation->definition->job;
+		if (job->port_count == 0 && job->networks.count == 0 && !job->group)
+			continue;
+		struct problem *problem = problem_add(list, PROBLEM_TASK_UNREACHABLE, allocation->definition->name,
+		                                      "a task needs incoming connections, but its node %s accepts none",
+		                                      use->name);
+		problem->job = allocation->job->id;
+	}
+}
+
 static void look_at_node(const struct node *node, const struct node_use *use, struct problem_list *list)
 {
 	struct gossip_member member;
@@ -89,6 +104,8 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 		facts.clock_ahead = cluster_is_seated(node, use->id) ? clocks_ahead_of_most(node, use->id) : 0;
 		if (use->alive && facts.reached && !facts.disk_hangs)
 			look_at_voter(node, &member, list);
+		if (use->alive && outbound_hides_tasks(node, &member))
+			look_at_outbound_tasks(use, list);
 		if (use->alive) {
 			contacts_find_problems(node, &member, list);
 			failing_nodes_find_problem(node, &member, list);

@@ -110,4 +110,7 @@ bool tasks_quiet(const struct node *node);
 struct tasks *tasks_create(void);
 void tasks_destroy(struct node *node);
 
+/* restarts.c */
+void restarts_follower_turn(struct node *node);
+
 #endif

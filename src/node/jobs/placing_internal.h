@@ -58,8 +58,7 @@ struct listed_copies {
 	bool reviewed; /* its newer stamps have been proposed */
 };
 
-/* A node, as far as it runs tasks. */
-/* What this leader knows of the port of a stopped daemon; see restarts.c. */
+/* What this server knows of the port of a stopped daemon; see restarts.c. */
 struct stopped_port {
 	uint64_t generation; /* of that daemon */
 	uint64_t term;
@@ -69,6 +68,7 @@ struct stopped_port {
 	bool unlisted;
 };
 
+/* A node, as far as it runs tasks. */
 struct tenant {
 	uint64_t member;
 	bool whole;    /* it is to be told all */
@@ -152,6 +152,7 @@ struct placing {
 	struct ids groups;         /* jobs of which not all may have registered */
 	msec groups_at;            /* when one of them may be late */
 	msec drains_at;            /* when to look at nodes that are drained */
+	msec follower_probes_at; /* restarts.c */
 	msec losses_at;            /* when an allocation may be lost */
 	struct ids awaiting;       /* jobs that wait for other jobs */
 	msec order_at;             /* when to look at them again */

@@ -4,7 +4,11 @@
  *
  * The machine may die while its daemon is stopped, so the leader dials the daemon's port. A machine that runs refuses the
  * connection. Silence counts only after such a refusal, because a firewall may drop packets for closed ports. It takes
- * the tasks out of the endpoints until the next refusal, and has no effect on when they are lost. */
+ * the tasks out of the endpoints until the daemon returns: a later refusal may come from a machine that has rebooted. It has
+ * no effect on when they are lost.
+ *
+ * A firewall may treat each server differently, so the refusal is not in the log. Instead each follower dials until it has
+ * seen its own, in case it becomes the leader. */
 #include "node/jobs/placing_internal.h"
 
 #include "catalog/tables/jobs/verdicts.h"
@@ -58,11 +62,16 @@ msec restarts_watch_machine(struct node *node, struct tenant *tenant, const stru
 		if (catalog_committing(node->catalog) ||
 		    catalog_node_is_restarting(node->catalog, use->id, use->generation) != 1)
 			return now + PROBE_MS;
-		*port = (struct stopped_port){.generation = use->generation, .term = raft_term(node->raft)};
+		bool refused = port->refused && port->generation == use->generation;
+		*port = (struct stopped_port){
+			.generation = use->generation, .term = raft_term(node->raft), .refused = refused};
 	}
-	if (port->unlisted != (port->silences >= SILENCES)) {
-		port->unlisted = !port->unlisted;
-		record_stop(node, use->id, port->unlisted ? 0 : port->generation);
+	if (port->unlisted || (port->refused && !node->placing->leading))
+		return MSEC_NEVER;
+	if (port->silences >= SILENCES) {
+		port->unlisted = true;
+		record_stop(node, use->id, 0);
+		return MSEC_NEVER;
 	}
 	if (now >= port->probe_at) {
 		port->probe_at = now + PROBE_MS;
@@ -71,17 +80,25 @@ msec restarts_watch_machine(struct node *node, struct tenant *tenant, const stru
 	return port->probe_at;
 }
 
+/* It needs no timer, because the leader's heartbeats cause turns. */
+void restarts_follower_turn(struct node *node)
+{
+	msec now = node->host->clock.now(node->context);
+	if (node->agent || now < node->placing->follower_probes_at || catalog_committing(node->catalog))
+		return;
+	node->placing->follower_probes_at = now + PROBE_MS;
+	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
+		if (!use->alive && has_reachable_tasks(use))
+			restarts_watch_machine(node, tenant_of(node->placing, use->id), use, now);
+	}
+}
+
 void node_port_probed(struct node *node, uint64_t member, enum port_answer answer)
 {
-	if (!node->placing->leading)
-		return;
 	struct stopped_port *port = &tenant_of(node->placing, member)->port;
 	if (answer == PORT_REFUSED)
 		port->refused = true;
-	if (answer == PORT_SILENT)
-		port->silences += port->refused;
-	else if (answer == PORT_REFUSED || !port->unlisted) /* A daemon that starts after a reboot has no tasks. */
-		port->silences = 0;
+	port->silences = answer == PORT_SILENT ? port->silences + port->refused : 0;
 	node->placing->losses_at = 0;
 }
 

@@ -21,6 +21,7 @@ start a
 until_true "a node by itself leads" agree a
 start b --join "file:$work/nodes"
 until_true "a file that is not there is a problem that is told" has_problem b "No such file"
+has "the reason for waiting has the cause" "$(of b status | grep "^problem")" "No such file"
 same "of a node that waits" "$(status_field b state)" inactive
 has "the log tells it, too" "$(cat "$work/b.log")" "file:$work/nodes: lookup failed: $work/nodes: No such file or directory; keeping 0 known addresses"
 printf '# nodes\n127.0.0.1:9\n' >"$work/nodes"

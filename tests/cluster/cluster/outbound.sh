@@ -17,7 +17,7 @@ says() { of "$1" "${@:3}" 2>&1 | tr -s ' \n' ' ' | grep -qF -e "$2"; } # NODE TE
 
 has "a server cannot be outbound-only" "$("$CLUSTERD" --data-dir never --outbound-only 2>&1)" "needs --role agent"
 
-hosts a
+hosts a b
 hosts_behind_nat x y z
 join=(--join "$(address_in a):9189")
 start a --dns "$(address_in a):5353"
@@ -66,4 +66,18 @@ kill_member a && restart a
 until_true "the agents return to a restarted server" all_see 3 alive a x y
 power_off x
 until_true "the death of an agent is noticed" all_see 2 alive a y
+
+listen=0.0.0.0:9189 start b --role agent --tag b=1 "${join[@]}"
+until_true "an ordinary agent joins" agree a b
+echo 'job old { type = service on = ["b"] ports = ["http"] exec = ["sleep", "999"] }' >old.flow
+of a job run old.flow >/dev/null || fail "the job is refused"
+until_true "it runs a task with a port" says a "$(address_in b)" job endpoints old
+stop_member b && start b --role agent --tag b=1 --outbound-only "${join[@]}"
+unreachable_are() { [ "$(value "SELECT subject FROM problem WHERE kind = 'task_unreachable'")" = "$1" ]; }
+until_true "that task is a problem once its node is outbound-only" unreachable_are old
+listen=$(address_in a):9189
+stop_member a && start a --tag b=1
+until_true "the remedy is accepted" of a job restart old
+until_true "it moves the task" says a "$(address_in a)" job endpoints old
+until_true "the problem ends" unreachable_are ""
 finish

@@ -43,9 +43,29 @@ start b --role agent --join a.test:9189
 until_true "a member keeps its address" advertises b "$(address_in b)"
 until_true "it reaches a name that no longer resolves" of b kv put colour blue
 
+stop_member a
+: >a.hosts
+start a --advertise a.test:9189 --dns 0.0.0.0:5353
+! installed dig || until_true "DNS lists its node's tasks when its own name no longer resolves" is_told b "$(address_in a)"
+
 stop_member b && rm b/advertised
 start b --role agent --join "$(address_in a):9189"
 until_true "a member of an earlier release keeps its first address" advertises b 172.17.0.1
+[ ! -e b/advertised ] || fail "it would keep an address that is no longer its first"
+
+restart_c() { stop_member c && start c --role agent --join "$(address_in a):9189"; }
+lose_route() { inside c sh -ec 'ip -4 addr flush dev out; ip addr add 172.17.0.2/16 dev out'; }
+lose_route
+echo "$(address_in a) a.test" >c.hosts
+start c --role agent --join "$(address_in a):9189"
+until_true "a node without a route takes another address" advertises c 172.17.0.2
+inside c ip addr add "$(address_in c)/16" dev out
+until_true "it joins when the route appears" of c kv put colour red
+restart_c
+until_true "it does not keep that address" advertises c "$(address_in c)"
+lose_route && restart_c
+same "nor does that replace the address of the route" "$(cat c/advertised)" "$(address_in c):9189"
+kill_member c && rm -r c c.log
 
 start c --expect 2 --join 127.0.0.1:9189
 has_met_itself() { [[ $(status_field c itself) -ge 2 ]]; }

@@ -15,9 +15,9 @@ on_refusal() { # NAME VERDICT
 	inside "$1" nft "add chain inet faults output { type filter hook output priority 0; }
 		add rule inet faults output tcp sport 9189 tcp flags rst counter $2" || fail "nft refuses the rule"
 }
-has_refused_often() { inside b nft list chain inet faults output | grep -Eq 'packets [0-9]{2}'; }
+has_refused_often() { inside "$1" nft list chain inet faults output | grep -Eq 'packets [0-9]{2}'; }
 
-hosts a b c
+hosts a b c d e f
 start a
 for name in b c; do start $name --role agent --join "$(address_in a):9189"; done
 until_true "the cluster forms" agree a b c
@@ -31,12 +31,25 @@ stop_member c
 stop_member b
 until_true "the daemons are away" finds "SELECT name FROM node WHERE state = 'alive'" a
 on_refusal b accept
-until_true "the leader dials the port" has_refused_often
+until_true "the leader dials the port" has_refused_often b
 listed "a b c" || fail "the tasks of a machine that runs are not listed"
 
 isolate b
 until_true "silence unlists tasks, but only after a refusal" listed "a c"
 finds "SELECT state FROM allocation" "running running running" || fail "a task was given up"
 heal
-until_true "the next refusal lists them again" listed "a b c"
+
+# Now b refuses connections again, as it also would after a reboot.
+for name in d f; do start $name --join "$(address_in a):9189"; done
+start e --role agent --join "$(address_in a):9189"
+until_true "a refusal does not list them again" listed "a c d e f"
+stop_member e
+until_true "another daemon is away" finds "SELECT name FROM node WHERE state = 'alive' ORDER BY 1" "a d f"
+on_refusal e accept
+until_true "the servers dial its port" has_refused_often e
+inside e nft insert rule inet faults output ip daddr "$(address_in d)" drop || fail "nft refuses the rule"
+until_true "the follower takes over" of a leader transfer d
+until_true "a new leader unlists a machine that has been silent for its whole term" listed "a c d f"
+start b --role agent --join "$(address_in a):9189"
+until_true "the daemon's return lists its tasks again" listed "a b c d f"
 finish
