@@ -27,7 +27,11 @@ void backpressure_applied(struct node *node)
 		state->result_bytes = 0;
 	if (state->just_applied < ALWAYS_BYTES / 8) /* not worth reading the clock */
 		return;
-	recent_bytes_add(&state->applied, state->just_applied, span_of(node), node->host->clock.now(node->context));
+	msec now = node->host->clock.now(node->context);
+	msec span = span_of(node);
+	/* A large entry may have been on its way for longer than the span. */
+	msec took = now - state->applied.at > span ? now - state->applied.at : span;
+	recent_bytes_add(&state->applied, state->just_applied * (uint64_t)span / (uint64_t)took, span, now);
 	state->just_applied = 0;
 }
 
