@@ -27,6 +27,7 @@
 #include "catalog/schema9/verdicts.h"
 #include "catalog/schema10/files.h"
 #include "catalog/schema10/jobs.h"
+#include "catalog/schema10/projects.h"
 #include "catalog/schema10/reuse.h"
 #include "catalog/schema10/steps.h"
 #include "catalog/schema10/waiting.h"
@@ -503,6 +504,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_10_FILES
 	SCHEMA_10_REUSE
 	SCHEMA_10_JOBS
+	SCHEMA_10_PROJECTS
 };
 
 const char *schema_migration(int version)

@@ -7,8 +7,10 @@
 	"Project{name:string,kind:(compose|apply),definitions:[{name:string,kind:string,version:integer}]," \
 	"revision:integer,services:[{service:string,name:string,id:integer?,type:string?,"                  \
 	"state:string?,health:string?,problem:string?," VERDICT_MEMBERS ","                                 \
+	"error:string?,wanted_version:integer?,running_versions:[integer],skipped:boolean,"                 \
 	"version:integer?,running:integer,step:(done|waiting|blocked|cancelled)?,reason:string?}],"         \
 	"revisions:[{revision:integer,action:(adopt|up|down|revert|apply),time_ms:integer,"                 \
+	"message:string?,outcome:(pending|succeeded|failed|interrupted)?,"                                  \
 	"services:[{service:string,job:string,version:integer}]}]}"
 #define CHANGE_MEMBERS                                                                                              \
 	"revision:integer,reverted_to?:integer,"                                                                    \
@@ -21,6 +23,8 @@ static struct query begin_listing(const struct exchange *exchange)
 {
 	bool has_table = node_has_feature(exchange->http->node, FEATURE_APPLY);
 	struct query query = query_begin_jobs(exchange, has_table ? PROJECT_OWNED : PROJECT_OWNED_OF_0_6);
+	if (!node_has_feature(exchange->http->node, FEATURE_UNDO_CAUSES))
+		buffer_append_string(&query.sql, "," APPLIED_REVISION_OF_0_7);
 	buffer_append_string(&query.sql, PROJECT_LISTING);
 	return query;
 }
@@ -90,6 +94,7 @@ static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum pr
 	if (action == PROJECT_UP)
 		return body;
 	char *list = arena_string(&exchange->arena, slice_of(parameter_text(exchange, "abandon_volumes")));
+	body->commit = parameter_text(exchange, "message");
 	body->project->release = parameter_number(exchange, "release") != 0;
 	body->project->adopt = parameter_number(exchange, "adopt") != 0;
 	body->project->remove = arena_alloc(&exchange->arena, (strlen(list) + 1) * sizeof list);
@@ -98,19 +103,40 @@ static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum pr
 	return body;
 }
 
+static void *read_skipped(struct exchange *exchange, struct slice element)
+{
+	if (json_kind(element) == JSON_STRING)
+		return unquote(exchange, element);
+	reply_invalid(exchange, "skip must be an array of the names of jobs");
+	return NULL;
+}
+
+/* A leader of release 0.7 would ignore these options. */
+static void send_applied(struct exchange *exchange, const Clusterd__Wire__Register *body)
+{
+	if ((body->commit[0] != '\0' || body->project->n_services > 0) &&
+	    !node_has_feature(exchange->http->node, FEATURE_UNDO_CAUSES))
+		reply_error(exchange, ERR_UNSUPPORTED,
+		            "message and skip need release 0.8 on all servers; upgrade them first");
+	else
+		sources_send(exchange);
+}
+
 static void apply(struct exchange *exchange)
 {
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_APPLY);
 	body->project->remove_orphans = parameter_number(exchange, "prune") != 0;
 	if (sources_read(exchange, body, NULL))
-		sources_send(exchange);
+		send_applied(exchange, body);
 }
 
 static void revert_applied(struct exchange *exchange)
 {
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_REVERT);
 	body->project->revert_to = (uint64_t)parameter_number(exchange, "revision");
-	sources_send(exchange);
+	body->project->services = parameter_array(exchange, "skip", read_skipped, &body->project->n_services);
+	if (exchange->request != NULL)
+		send_applied(exchange, body);
 }
 
 static void up(struct exchange *exchange)
@@ -148,6 +174,7 @@ static void control(struct exchange *exchange)
 #define DRY_RUN QUERY("dry_run", AS_BOOL, "Only return the plan")
 #define ADOPT QUERY("adopt", AS_BOOL, "Also take names without an owner whose definitions differ")
 #define ABANDON QUERY("abandon_volumes", AS_TEXT, "The volumes that jobs may leave behind, separated by commas")
+#define MESSAGE QUERY("message", AS_TEXT, "A note to keep with the new revision, such as a commit")
 #define SERVICES MEMBER("services", AS_ARRAY, "The names of the services; default: all", .shape = "[string]")
 
 /* clang-format off */
@@ -168,14 +195,15 @@ const struct route project_routes[] = {
 	 "Make definitions a project; the body is a .flow file, or a JSON object with files and attachments", apply,
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
 	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE "}",
-	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT, ABANDON,
+	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT, ABANDON, MESSAGE,
 		QUERY("prune", AS_BOOL, "Remove the definitions that the body lacks"),
 		QUERY("release", AS_BOOL, "Instead leave them without an owner"),
 		QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
 	{"POST", "/v1/projects/{name}/apply/revert", "revertAppliedProject", "Apply the files of an earlier revision again",
 	 revert_applied, .request = BODY(APPLY_PROJECT), .response = CHANGE_SHAPE,
-	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT, ABANDON,
+	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT, ABANDON, MESSAGE,
 		QUERY("release", AS_BOOL, "Leave the definitions that it lacks without an owner, instead of pruning them"),
+		MEMBER("skip", AS_ARRAY, "The batch jobs that count as completed in this revision", .shape = "[string]"),
 		MEMBER("revision", AS_NUMBER, "The revision; default: the last good one"))},
 	{"POST", "/v1/projects/{name}/down", "downProject", "Stop and remove all services; volumes are kept", control,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED)},

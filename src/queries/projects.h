@@ -13,17 +13,35 @@
 	"SELECT p.name, revision, count(*) AS definitions, time_ms AS applied_ms FROM project AS p" \
 	" JOIN project_revision AS r USING (revision) JOIN project_definition USING (project)" \
 	" WHERE r.project = p.name AND NOT pruned GROUP BY 1 ORDER BY 1"
+/* Servers of release 0.7 lack that view. */
+#define APPLIED_REVISION_OF_0_7 " applied_revision (project, revision, message, outcome) AS (SELECT 0, 0, 0, 0 WHERE 0) "
 #define APPLIED_REVISIONS \
-	"SELECT revision, action, time_ms, summary AS changes FROM project_revision" \
+	"SELECT revision, action, time_ms, a.outcome, a.message, summary AS changes FROM project_revision" \
+	" LEFT JOIN applied_revision AS a USING (project, revision)" \
 	" JOIN project_source USING (project, revision) WHERE project = ?1 ORDER BY 1"
-/* After WITH_LISTED_JOBS. */
+/* The options that skip each batch job whose run for the revision ?2 has failed or was stopped. */
+#define APPLIED_SKIP_OPTIONS \
+	"SELECT group_concat(' --skip ' || job_name, '') FROM project_service AS s JOIN job AS j ON j.id = s.job" \
+	" WHERE project = ?1 AND target > 0 AND step <> 'keep' AND s.state = 'done' AND j.type = 'batch'" \
+	" AND j.state IN ('failed', 'stopping', 'stopped')" \
+	" AND (SELECT revision FROM project WHERE name = ?1) = CAST(?2 AS INTEGER)"
+/* The versions of the running tasks of the job `j`, and its own if it is an active schedule. */
+#define RUNNING_VERSIONS \
+	"(SELECT version FROM allocation WHERE state = 'running' AND job IN" \
+	" (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id AND finished_ms IS NULL)" \
+	" UNION SELECT j.version WHERE j.type = 'periodic' AND j.state = 'running' ORDER BY 1)"
+/* After WITH_LISTED_JOBS. A pruned job is listed while its removal is held back. */
 #define APPLIED_DEFINITIONS \
-	"SELECT d.name, kind, d.version, j.id AS job, j.version AS job_version," \
-	" iif(s.state IN ('waiting', 'blocked'), s.state, j.health) AS state," \
-	" iif(s.state = 'blocked', s.reason, iif(verdict_cause <> 'complete', verdict_reason, NULL)) AS reason" \
+	"SELECT d.name, kind, iif(pruned, NULL, d.version) AS version, j.id AS job, j.version AS job_version," \
+	" iif(s.state IN ('waiting', 'blocked'), s.state, iif(step = 'keep', 'skipped', j.health)) AS state," \
+	" (SELECT group_concat(version) FROM " RUNNING_VERSIONS ") AS running_versions," \
+	" (SELECT revision FROM project WHERE name = ?1) AS revision," \
+	" iif(s.state = 'blocked', s.reason, iif(verdict_cause <> 'complete', verdict_reason," \
+	"  iif(step <> 'keep' AND j.state = 'failed', j.error, NULL))) AS reason" \
 	" FROM project_definition AS d JOIN process USING (name, version)" \
-	" LEFT JOIN project_service AS s ON job_name = d.name AND target > 0 LEFT JOIN listed_job AS j" \
-	" ON j.id = " CURRENT_JOB " WHERE d.project = ?1 AND NOT pruned ORDER BY kind, d.name"
+	" LEFT JOIN project_service AS s ON job_name = d.name AND (target > 0 OR s.state IN ('waiting', 'blocked'))" \
+	" LEFT JOIN listed_job AS j" \
+	" ON j.id = " CURRENT_JOB " WHERE d.project = ?1 AND (NOT pruned OR step = 'remove') ORDER BY kind, d.name"
 /* The job of a row of project_service. `job start` makes one that the row does not know. */
 #define CURRENT_JOB \
 	"coalesce((SELECT max(id) FROM job WHERE name = job_name AND finished_ms IS NULL AND parent IS NULL), s.job)"
@@ -42,19 +60,23 @@
 	" CROSS JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'" \
 	" CROSS JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = 'project.service'" \
 	" WHERE j.finished_ms IS NULL AND j.parent IS NULL" \
-	" UNION ALL SELECT project, service, job_name, " CURRENT_JOB " FROM project_service AS s WHERE target > 0" \
+	" UNION ALL SELECT project, service, job_name, " CURRENT_JOB " FROM project_service AS s" \
+	" WHERE (target > 0 OR project IN applied AND state IN ('waiting', 'blocked'))" \
 	" AND (project IN applied OR NOT EXISTS (SELECT 1 FROM job WHERE name = job_name AND finished_ms IS NULL)))" \
 	" SELECT name, coalesce((SELECT revision FROM project WHERE name = p.name), 0) AS revision," \
 	" (SELECT json_group_array(json(item)) FROM (SELECT json_object('service', s.service, 'name', s.name," \
 	"  'id', j.id, 'type', j.type, 'state', j.state, 'version', j.version, 'step', t.state," \
-	"  'health', j.health, 'problem', j.problem," \
+	"  'health', j.health, 'problem', j.problem, 'error', j.error, 'wanted_version', nullif(t.target, 0)," \
+	"  'running_versions', json((SELECT json_group_array(version) FROM " RUNNING_VERSIONS "))," \
+	"  'skipped', json(iif(t.step = 'keep' AND t.project IN applied, 'true', 'false'))," \
 	"  'verdict', j.verdict, 'verdict_cause', j.verdict_cause, 'verdict_reason', j.verdict_reason," \
 	"  'reason', iif(t.state = 'blocked', t.reason, NULL), 'running', (SELECT count(*) FROM allocation" \
 	"   WHERE state = 'running' AND job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id))) AS item" \
 	"  FROM service AS s LEFT JOIN listed_job AS j ON j.id = s.id LEFT JOIN project_service AS t ON t.job_name = s.name" \
 	"  WHERE s.project = p.name ORDER BY s.service, s.id)) AS \"$services\"," \
 	" (SELECT json_group_array(json_object('revision', revision, 'action', action, 'time_ms', time_ms," \
-	"  'services', json(services))) FROM project_revision WHERE project = p.name) AS \"$revisions\"," \
+	"  'services', json(services), 'message', message, 'outcome', outcome)) FROM project_revision" \
+	"  LEFT JOIN applied_revision USING (project, revision) WHERE project = p.name) AS \"$revisions\"," \
 	" iif(name IN applied, 'apply', 'compose') AS kind," \
 	" (SELECT json_group_array(json_object('name', name, 'kind', kind, 'version', version))" \
 	"  FROM owned JOIN process USING (name, version) WHERE project = p.name AND NOT pruned) AS \"$definitions\"" \

@@ -42,13 +42,166 @@ class Apply(NodeTest):
     def jobs(self, name, columns="version, state"):
         return self.node.sql(f"SELECT {columns} FROM job WHERE name = '{name}' ORDER BY id")
 
-    def test_a_name_has_one_owner_even_after_a_restart(self):
-        text = "workflow Owned() -> Number { 1 }"
-        self.apply("first", text)
+    def restart(self):
         self.node.kill()
         (self.node.directory / "http-endpoint").unlink()
         type(self).node = self.start("a")
         self.node.await_ready()
+
+    def shown(self, project, name, *columns):
+        rows = json.loads(self.ctl("project", "show", project, "-o", "json"))
+        return next([row[column] for column in columns] for row in rows if row["name"] == name)
+
+    def revisions(self, project, column="outcome"):
+        return [row[column] for row in json.loads(self.ctl("project", "revisions", project, "-o", "json"))]
+
+    def migration(self, name, release):
+        """It succeeds while the file NAME-RELEASE exists, or with another gate."""
+        return f"""job {name} {{ parameters = {{gate: "{self.root}/{name}-{release}"}}
+            exec = ["test", "-e", gate]  retries = 0  cpu = 0.01 }}\n"""
+
+    def test_a_directory_has_its_own_attachments(self):
+        def release(number):
+            for name in "left", "right":
+                self.write(f"own/{name}/run.sh", f"echo {name}{number} $(cat lib/* conf) >{self.root}/said")
+                self.write(f"own/{name}/lib/{name}", f"{name}-lib ")
+                self.write(f"own/{name}/conf.in", f"{name}-conf")
+                self.write(f"own/{name}/job.flow", f"""job own_{name} {{ exec = ["sh", "run.sh"]
+                    files = ["run.sh", "lib"]  templates = {{conf: "conf.in"}} }}""")
+            self.ctl("apply", "-p", "own", "own")
+
+        def check(number):
+            for name in "left", "right":
+                self.ctl("job", "dispatch", f"own_{name}", "--wait")
+                self.assertEqual((self.root / "said").read_text(), f"{name}{number} {name}-lib {name}-conf\n")
+
+        release(1)
+        release(2)
+        self.restart()
+        check(2)
+        self.ctl("project", "revert", "own")
+        check(1)
+        release(1)
+        self.assertIn("no changes", self.ctl("apply", "-p", "own", self.root / "own"))
+        (self.root / "own/right/run.sh").unlink()
+        self.assertIn("`run.sh` was not included", self.ctl("apply", "-p", "own", "own", code=1))
+
+    def test_a_schedule_outlasts_a_failed_migration_but_keeps_its_other_needs(self):
+        def text(release):
+            return self.migration("alter", release) + f"""job base {{ {SERVES} }}
+                job bills {{ {RARELY}  needs = ["alter", "base"]  exec = ["true", "{release}"]  cpu = 0.01 }}
+                job same {{ {RARELY}  needs = "alter"  exec = ["true"]  cpu = 0.01 }}"""
+
+        def waits(name, need):
+            run = self.ctl("job", "dispatch", name).split()[0]
+            until(lambda: f"it needs job {need}" in self.ctl("job", "status", run))
+            self.ctl("job", "stop", run)
+
+        self.write("alter-1", "")
+        self.apply("bills", text(1))
+        self.ctl("job", "dispatch", "alter", "/absent", "--wait", code=1)
+        waits("bills", "alter")  # That failure is not the one of a release.
+        self.apply("bills", text(2), code=1)
+        until(lambda: self.shown("bills", "bills", "state") == ["blocked"])
+        for name in "bills", "same":
+            self.ctl("job", "dispatch", name, "--wait")
+            self.assertEqual(self.jobs(name)[-1], [1, "completed"])
+        self.assertEqual(self.shown("bills", "bills", "version", "running_versions", "revision"), [2, "1", 2])
+        self.ctl("job", "run", self.write("out.flow", f'job out {{ {RARELY}  needs = "alter"  exec = ["true"] }}'))
+        waits("out", "alter")
+        self.ctl("job", "stop", "base")
+        waits("bills", "base")
+
+    def test_only_the_wanted_migration_resumes_an_apply(self):
+        def text(release):
+            return self.migration("first", release) + self.migration("second", release) + "".join(
+                f'job {name} {{ {SERVES}  needs = {json.dumps(needs)}  env = {{R: "{release}"}} }}\n'
+                for name, needs in dict(goes="first", after_it="goes", halted="first", undone="first",
+                                        both=["first", "second"]).items())
+
+        def steps():
+            return dict(self.node.sql("SELECT job_name, state FROM project_service"
+                                      " WHERE project = 'resumed' AND state <> 'done'"))
+
+        for release in 1, 2:
+            self.write(f"first-{release}", "")
+            self.write(f"second-{release}", "")
+            self.apply("resumed", text(release))
+        self.apply("resumed", text(3), code=1)
+        until(lambda: list(steps().values()) == ["blocked"] * 5 and self.jobs("second")[-1] == [3, "failed"])
+        self.ctl("job", "stop", "halted")
+        self.ctl("job", "revert", "undone", "1")
+        before = steps()
+        self.ctl("job", "start", "first@2")
+        until(lambda: self.jobs("first")[-1] == [2, "completed"])
+        for name in "first", "second":
+            self.ctl("job", "dispatch", name, "/", "--wait")
+        self.assertEqual(steps(), before)
+        self.write("first-3", "")
+        self.ctl("job", "dispatch", "first", "--wait")
+        until(lambda: steps() == {"halted": "cancelled", "undone": "cancelled", "both": "blocked"})
+        self.write("second-3", "")
+        self.ctl("job", "dispatch", "second", "--wait")
+        for name, versions in dict(goes="3", after_it="3", both="3", undone="1", halted=None).items():
+            until(lambda: self.shown("resumed", name, "running_versions") == [versions])
+        self.assertEqual(self.revisions("resumed"), ["succeeded", "succeeded", "interrupted"])
+
+    def test_a_revert_skips_a_migration_for_one_revision(self):
+        def text(migration, release):
+            return self.migration("schema", migration) + f"""
+                job front {{ {SERVES}  needs = "schema"  env = {{R: "{release}"}} }}
+                job mails {{ {RARELY}  needs = "schema"  exec = ["true", "{release}"]  cpu = 0.01 }}"""
+
+        for release in 1, 2:
+            gate = self.root / self.write(f"schema-{release}", "")
+            self.apply("cross", text(release, release))
+            gate.unlink()
+        for name in "front", "absent":
+            self.assertIn(f"{name} cannot be skipped", self.ctl("project", "revert", "cross", "--skip", name, code=1))
+        self.assertEqual(self.node.request("POST", "/v1/projects/cross/apply/revert", {"skip": [1]}).status, 400)
+        command = self.ctl("project", "revert", "cross", code=1).split("clusterctl ")[-1]
+        self.assertEqual(command, "project revert cross 1 --skip schema\n")
+        self.ctl(*command.split())
+        self.assertEqual(self.shown("cross", "front", "version", "running_versions"), [3, "3"])
+        self.assertEqual(self.shown("cross", "schema", "state"), ["skipped"])
+        self.ctl("job", "dispatch", "mails", "--wait")
+        self.assertIn("schema is skipped", self.apply("cross", text(1, 1)))
+        self.apply("cross", text(1, 4), code=1)
+        self.assertIn("files of revision 3", self.ctl("project", "revert", "cross", "--skip", "schema"))
+        self.assertEqual(self.jobs("schema"), [[1, "completed"], [2, "completed"], [3, "failed"], [3, "failed"]])
+        self.assertEqual(self.revisions("cross"), ["succeeded"] * 3 + ["failed", "succeeded"])
+
+    def test_a_revision_keeps_its_message_and_outcome(self):
+        text = f'job slow {{ exec = ["sleep", "300"]  cpu = 0.01 }}  job late {{ {SERVES}  needs = "slow" }}'
+        message = "1a2b3c \"Größe\" isn't %s " + "x" * 300
+        self.assertIn("at most 1000", self.apply("noted", text, "-m", "x" * 1001, code=1))
+        self.apply("noted", text, "--no-wait", "-m", message)
+        until(lambda: self.jobs("slow") == [[1, "running"]])
+        self.assertIn("not kept", self.apply("noted", text, "--no-wait", "-m", "again"))
+        self.assertIn("while it is active", self.ctl("project", "revert", "noted", "1", "--skip", "slow", code=1))
+        self.node.post("/v1/projects/noted/apply?message=by%20HTTP", text + " process Noted() -> ()")
+        self.assertEqual(self.revisions("noted"), ["interrupted", "pending"])
+        self.assertEqual(self.revisions("noted", "message"), [message, "by HTTP"])
+        self.assertIn(message, self.ctl("project", "revisions", "noted"))
+        self.ctl("job", "stop", "slow")
+
+    def test_a_pruned_job_is_shown_while_a_migration_holds_it(self):
+        def text(release):
+            return self.migration("hold", release) + f'job held{release} {{ {SERVES}  needs = "hold" }}'
+
+        self.write("hold-1", "")
+        self.apply("held", text(1))
+        self.apply("held", text(2), "--prune", code=1)
+        until(lambda: self.shown("held", "held1", "version", "running_versions", "state") == [None, "1", "blocked"])
+        self.write("hold-2", "")
+        self.ctl("job", "dispatch", "hold", "--wait")
+        until(lambda: self.revisions("held") == ["succeeded"] * 2)
+        self.assertEqual(self.jobs("held1") + self.jobs("held2"), [[1, "stopped"], [1, "running"]])
+
+    def test_a_name_has_one_owner_even_after_a_restart(self):
+        text = "workflow Owned() -> Number { 1 }"
+        self.apply("first", text)
+        self.restart()
         other = self.write("other.flow", text.replace("1", "2") + ' job unowned { exec = ["true"] }')
         for command in "run", "process register", "job run", "job plan", "apply -p second --adopt":
             self.assertIn("project first", self.ctl(*command.split(), other, code=1))
@@ -159,7 +312,8 @@ class Apply(NodeTest):
         self.write("notes/draft/broken.flow", "{")
         self.apply("notes", "", "notes/below", "--exclude", "/draft")
         self.write("notes/draft/broken.flow", "")
-        self.assertIn("stands for both", self.apply("notes", text.format("Other"), code=1))
+        added = self.plan("notes", text.format("Other"))["definitions"]
+        self.assertEqual([row["name"] for row in added], ["ReadOther", "NoteOther"])
         self.write("notes/below/note", "private")
         plan = self.plan("notes", "")
         self.assertEqual(plan["definitions"][0]["attachments"], [{"path": "note", "change": "changed"}])

@@ -24,7 +24,7 @@ async function shows(...patterns) {
   const expected = new RegExp(`^${patterns.join("\n")}$`);
   let text;
   const read = async () => {
-    const lines = await page.locator("main h2, main tbody tr").allInnerTexts();
+    const lines = await page.locator("main h2, main tbody tr:visible").allInnerTexts();
     text = lines.map((line) => line.replace(/\s+/g, " ").trim()).join("\n");
     return expected.test(text);
   };
@@ -54,7 +54,7 @@ it("groups the jobs of each project", async () => {
   cluster.write("jobs.flow", jobs.join("\n"));
   await run("job", "run", "jobs.flow");
   const waiting = '<b>db</b> .* shop_db: waiting: .*without "absent".* 0';
-  await shows("blog", "web Running service blog_web 1", "shop( Unplaceable)?", waiting, "web .* shop_web 2");
+  await shows("blog", "web Running service blog_web v1 1", "shop( Unplaceable)?", waiting, "web .* shop_web v1 2");
   await open("<b>db</b>");
   await page.locator("h1", { hasText: "shop_db" }).waitFor();
 });
@@ -116,6 +116,35 @@ it("reverts a project that leaves a volume behind, once the volume is named", as
   await page.getByRole("button", { name: "Revert project" }).click();
   const reverted = "SELECT 1 FROM project WHERE name = 'kept' AND revision = 3";
   await until("the revert", async () => (await cluster.json("a", "sql", reverted)).length === 1);
+});
+
+it("shows what runs after a failed revert, and offers to skip its migration", async () => {
+  const migrate = "migrate_the_tables_of_orders_and_of_customers";
+  for (const release of [1, 2]) {
+    cluster.write(
+      "store.flow",
+      `job ${migrate} { exec = ["mkdir", "${cluster.directory}/schema-${release}"]  retries = 0 }
+      job store { ${SLEEPS}  cpu = 0.01  needs = "${migrate}"  env = {R: "${release}"}  update = {min_healthy: 0s, drain: 0s} }`,
+    );
+    await run("apply", "--project", "store", "store.flow", "--message", `<i>commit ${release}</i>`);
+  }
+  const store = page.locator("section", { has: page.locator("h2", { hasText: "store" }) });
+  await store.getByText("Revision 2 · succeeded · <i>commit 2</i>").click();
+  await run("project", "revert", "store", "--no-wait");
+  await store.getByRole("row", { name: /^store Blocked .* v3 v2 1$/ }).waitFor();
+  await store.getByRole("row", { name: "1: apply succeeded <i>commit 1</i>" }).waitFor();
+  const reason = store.getByRole("cell", { name: "which has failed or was stopped" });
+  for (const width of [400, 1280]) {
+    await page.setViewportSize({ width, height: 720 });
+    assert.ok(await reason.evaluate((cell) => cell.scrollWidth <= cell.clientWidth));
+  }
+  await shows("[^]*3: revert failed[^]*");
+  await store.getByRole("button", { name: `Skip ${migrate}` }).click();
+  await page.getByRole("button", { name: "Skip and revert" }).click();
+  await store.getByRole("row", { name: /^store Running .* v3 v3 1$/ }).waitFor();
+  await store.getByText("Revision 3 · succeeded").waitFor();
+  await store.getByText("Skipped").waitFor();
+  await run("project", "remove", "store");
 });
 
 it("shows the members of a network", async () => {

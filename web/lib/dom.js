@@ -57,6 +57,7 @@ function patchNode(current, wanted) {
     if (current.nodeValue !== wanted.nodeValue) current.nodeValue = wanted.nodeValue;
     return;
   }
+  if (current instanceof HTMLDetailsElement) wanted.toggleAttribute("open", current.open);
   for (const name of current.getAttributeNames()) if (!wanted.hasAttribute(name)) current.removeAttribute(name);
   for (const { name, value } of wanted.attributes)
     if (current.getAttribute(name) !== value) current.setAttribute(name, value);

@@ -64,7 +64,11 @@ function planText({ plan }) {
  */
 function revertDialog(view, { name, revision, isApplied }, earlier, send) {
   const options = earlier.map((row) =>
-    h("option", { value: row.revision }, `${row.revision}: ${row.action}, ${timestamp(row.time_ms)}`),
+    h(
+      "option",
+      { value: row.revision },
+      `${row.revision}: ${[row.action, timestamp(row.time_ms), row.outcome, row.message].filter(Boolean).join(", ")}`,
+    ),
   );
   const select = h("select", {}, h("option", { value: "" }, "The last good one"), options);
   const choice = () => (select.value ? { revision: Number(select.value) } : {});
@@ -107,10 +111,39 @@ function revertDialog(view, { name, revision, isApplied }, earlier, send) {
 }
 
 /**
+ * Offers to finish a revert without the batch jobs that have failed in it. The present revision has the reverted files.
+ * @param {View} view @param {Row} project
+ */
+function skipOffer(view, { name, kind, revision, revisions, services }) {
+  const skip = /** @type {Row[]} */ (services)
+    .filter(
+      (job) => job.type === "batch" && job.step === "done" && !job.skipped && ["failed", "stopped"].includes(job.state),
+    )
+    .map((job) => job.name);
+  if (kind !== "apply" || revisions.at(-1)?.action !== "revert" || skip.length === 0) return null;
+  const names = skip.join(", ");
+  const confirm = () =>
+    confirmAction(view, {
+      title: `Revert ${name} without ${names}`,
+      body: h(
+        "p",
+        {},
+        `Revision ${revision} is rolled out as if ${names} had completed. It must work with the data as it is now.`,
+      ),
+      label: "Skip and revert",
+      success: `Reverting ${name}`,
+      action: () =>
+        post(path`projects/${name}/apply/revert`, JSON.stringify({ revision, skip }), { expected: revision }),
+    });
+  return ui.changeButton(`Skip ${names}`, "revert", confirm, "small");
+}
+
+/**
  * Each request names the revision that was shown, so it cannot act on a later one.
  * @param {View} view @param {Row} project
  */
-function projectActions(view, { name, kind, revision, revisions, services }) {
+function projectActions(view, project) {
+  const { name, kind, revision, revisions, services } = project;
   const isApplied = kind === "apply";
   const base = isApplied ? path`projects/${name}/apply` : path`projects/${name}`;
   /** @param {string} action @param {object} [body] */
@@ -150,24 +183,29 @@ function projectActions(view, { name, kind, revision, revisions, services }) {
     { class: "actions" },
     !isApplied && hasStopped && ui.changeButton("Start", "play", start, "small"),
     !isApplied && ui.changeButton("Restart", "retry", restart, "small"),
+    skipOffer(view, project),
     earlier.length > 0 && ui.changeButton("Revert", "revert", revert, "small"),
     !isApplied && ui.changeButton("Down", "stop", down, "small danger"),
   );
 }
 
 /** @param {Row} service */
-const healthOf = ({ health, problem, step }) =>
-  !problem && ["waiting", "blocked"].includes(step) ? step : (health ?? "expired");
+const healthOf = ({ health, problem, step, skipped }) =>
+  skipped ? "skipped" : !problem && ["waiting", "blocked"].includes(step) ? step : (health ?? "expired");
 
 /** Why its step is blocked, or else the leader's verdict, unless all is well. @param {Row} service */
-function noteOf({ reason, verdict, verdict_cause, verdict_reason }) {
+function noteOf({ reason, state, error, skipped, verdict, verdict_cause, verdict_reason }) {
+  if (!reason && state === "failed" && !skipped) return error;
   if (reason || verdict_cause === "complete" || !verdict_reason) return reason;
   return verdict_reason.startsWith(`${verdict}: `) ? verdict_reason : `${verdict} (${verdict_reason})`;
 }
 
 /** A project has the badge of each problem that one of its services has. @param {Row[]} services */
 const projectBadges = (services) =>
-  [...new Set(services.filter(({ problem }) => problem).map(healthOf))].flatMap((word) => [" ", ui.badge(word)]);
+  [...new Set(services.filter(({ problem, skipped }) => problem && !skipped).map(healthOf))].flatMap((word) => [
+    " ",
+    ui.badge(word),
+  ]);
 
 /** @param {Row[]} services */
 const servicesTable = (services) =>
@@ -179,13 +217,36 @@ const servicesTable = (services) =>
       ["Type", ({ type }) => type && h("span", { class: "chip" }, type), "optional"],
       [
         "Job",
-        (service) => ui.muted(ui.clip([service.name, noteOf(service)].filter(Boolean).join(": "))),
-        "fill optional",
+        (service) => h("span", { class: "whole" }, [service.name, noteOf(service)].filter(Boolean).join(": ")),
+        "fill wide wrap",
+      ],
+      ["Wanted", ({ wanted_version }) => wanted_version && `v${wanted_version}`, "number"],
+      [
+        "Running",
+        ({ running_versions }) => running_versions.map((/** @type {number} */ n) => `v${n}`).join(", "),
+        "number",
       ],
       ["Tasks", ({ running }) => count(running), "number"],
     ],
     { key: ({ id, name }) => id ?? name, address: ({ id }) => (id === null ? "" : href(["jobs", id])) },
   );
+
+/** The newest revision, which opens into all that are kept. @param {Row[]} revisions */
+function revisionList(revisions) {
+  const rows = [...revisions].reverse();
+  const { revision, outcome, message } = rows[0];
+  return h(
+    "details",
+    { class: "revisions" },
+    h("summary", { class: "whole" }, [`Revision ${revision}`, outcome, message].filter(Boolean).join(" · ")),
+    table(rows, [
+      ["Revision", (row) => `${row.revision}: ${row.action}`],
+      ["Outcome", (row) => row.outcome],
+      ["Message", (row) => h("span", { class: "whole" }, row.message), "fill wrap"],
+      ["Time", (row) => timestamp(row.time_ms), "optional"],
+    ]),
+  );
+}
 
 /** @param {Row[]} definitions */
 const definitionsTable = (definitions) =>
@@ -211,6 +272,7 @@ export const projectsPage = (view) => [
             ui.card(
               [project.name, projectBadges(project.services)],
               [
+                project.revisions.length > 0 && revisionList(project.revisions),
                 project.services.length > 0 && servicesTable(project.services),
                 project.definitions.length > 0 && definitionsTable(project.definitions),
               ],

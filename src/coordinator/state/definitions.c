@@ -42,7 +42,8 @@ static void attachments_print(const struct command *command, const struct regist
 		append_field(out, "path", command->registering.attachments[i].path);
 		buffer_append_char(out, ',');
 		append_field(out, "hash", command->registering.attachments[i].hash);
-		if (registration_has_template(registration, command->registering.attachments[i].path)) {
+		if (registration_has_template(registration, command->registering.attachments[i].path,
+		                              command->registering.attachments[i].hash)) {
 			buffer_append_char(out, ',');
 			append_field(out, "text", command->registering.attachments[i].content);
 		}

@@ -78,9 +78,12 @@ void request_revert_applied(const struct request *request)
 	struct project_source source = {0};
 	struct error error = {0};
 	char *last_good = (char[]){PROJECT_LAST_GOOD};
-	change.services = &last_good;
-	change.n_services = change.revert_to == 0;
 	int code = catalog_project_read(request->node->catalog, slice_of(change.name), &project);
+	change.services = arena_alloc(&project.arena, (change.n_services + 1) * sizeof *change.services);
+	for (size_t i = 0; i < change.n_services; i++)
+		change.services[i] = body.project->services[i];
+	if (change.revert_to == 0)
+		change.services[change.n_services++] = last_good;
 	if (code != 0)
 		error_set(&error, code, "%s", catalog_error(request->node->catalog));
 	else if (!project.is_applied)

@@ -267,11 +267,11 @@ void request_register_as(const struct request *request, struct command command)
 	command.registering.attachments = attachments;
 	command.registering.attachment_count = body->n_attachments;
 	command.registering.check_build = body->run_jobs && body->check_build;
-	if (body->run_jobs && versions_current(request->node) >= FEATURE_BUILD_REPAIRS)
+	if (command_is_apply(&command) || (body->run_jobs && versions_current(request->node) >= FEATURE_BUILD_REPAIRS))
 		command.registering.commit = slice_of(body->commit);
 	command.registering.private_files = body->private_files && versions_current(request->node) >= FEATURE_PRIVATE_FILES;
 	struct buffer names = BUFFER_EMPTY;
-	if (check_commit(request) && check_contents(request) &&
+	if ((command_is_apply(&command) || check_commit(request)) && check_contents(request) &&
 	    check_line_ends(request, files, body->n_files) && check_registration(request, &command, &names) &&
 	    !body->check_only && !body->plan && request_attachments_ready(request)) {
 		if (command.audit.object.data == NULL)

@@ -4,11 +4,25 @@
 
 #include "coordinator/state/jobs/job_builds.h"
 #include "coordinator/state/jobs/jobs.h"
+#include "coordinator/state/projects/projects.h"
 #include "node/jobs/jobs.h"
+#include "workflow/owners.h"
 
 #include <inttypes.h>
 
 /* Requests of jobs; to register and run what files declare is a registration (requests_change.c). */
+
+/* The version with which a schedule goes on after its applied project has failed to update it, or else `newest`. A run
+ * of the newest would wait for the failed migration, and the scheduled times would be skipped as overlaps. */
+static const struct definition *version_in_use(const struct node *node, const struct definition *newest)
+{
+	const struct job *schedule = machine_job_named(node->machine, newest->name);
+	struct project_service service;
+	bool stays = schedule != NULL && job_kind(schedule) == JOB_PERIODIC && definition_owner(newest).size != 0 &&
+	             catalog_project_service_read(node->catalog, newest->name, &service) == 0 &&
+	             service.state != STEP_WAITING;
+	return stays ? schedule->definition : newest;
+}
 
 /* A repeat is compared with the first dispatch, so it must get the defaults that the first one got. */
 static const struct definition *version_to_dispatch(const struct request *request)
@@ -17,6 +31,8 @@ static const struct definition *version_to_dispatch(const struct request *reques
 	const struct registry *registry = machine_registry(request->node->machine);
 	const struct definition *job = registry_find(registry, slice_of(body->name), body->version);
 	uint64_t version = 0;
+	if (job != NULL && body->version == 0)
+		job = version_in_use(request->node, job);
 	if (job == NULL || body->key[0] == '\0' ||
 	    catalog_job_version(request->node->catalog, slice_of(body->key), job->name, &version) != 0)
 		return job;

@@ -3,6 +3,7 @@
 #include "node/api/requests_projects.h"
 
 #include "base/json_writer.h"
+#include "base/utf8.h"
 #include "coordinator/state/projects/projects.h"
 #include "workflow/job.h"
 
@@ -119,6 +120,18 @@ static const char *find_fault(const Clusterd__Wire__ProjectChange *body, const C
 	return files->n_secrets > 0 || body->n_recreate > 0 ? "`apply` cannot set secrets or recreate tasks" : NULL;
 }
 
+/* The message of a revision travels as the `commit` of its registration. */
+static bool check_message(const struct request *request)
+{
+	struct slice message = slice_of(request->message->apply_project->commit);
+	if (message.size <= PROJECT_MESSAGE_SIZE_MAX && utf8_is_text(message))
+		return message.size == 0 ||
+		       request_supported(request, FEATURE_UNDO_CAUSES, "the message of a revision");
+	request_refuse(request, ERR_INVALID, "the message must be UTF-8 text of at most %u bytes",
+	               PROJECT_MESSAGE_SIZE_MAX);
+	return false;
+}
+
 void request_project(const struct request *request)
 {
 	bool applies = request->message->body_case == BODY(APPLY_PROJECT);
@@ -144,8 +157,11 @@ void request_project(const struct request *request)
 		request_refuse(request, ERR_INVALID, "%s", fault);
 		return;
 	}
+	if (has_sources && !check_message(request))
+		return;
 	if (has_sources && body->action == PROJECT_REVERT) {
-		request_revert_applied(request);
+		if (body->n_services == 0 || request_supported(request, FEATURE_UNDO_CAUSES, "skipping a job"))
+			request_revert_applied(request);
 		return;
 	}
 	struct slice awaited = slice_of(versions_current(request->node) >= FEATURE_VERDICTS ? body->awaited : "");

@@ -13,6 +13,22 @@
 
 static const char has_failed[] = "has failed or was stopped; run it again";
 
+/* Whether an applied project lets its job do without its batch job `name`, which has no completed last run. Either a
+ * revert has skipped that, or it has held back a release, and the job is a run of a schedule that was started before. */
+static bool project_waives(const struct node *node, const struct job *job, struct slice name)
+{
+	struct name_owner owner = owner_of_name(node->machine, name);
+	struct project_service schedule;
+	if (owner.kind != OWNED_BY_APPLY ||
+	    !slice_equal(owner.name, registry_find(machine_registry(node->machine), job->definition->name, 0)->project))
+		return false;
+	int state = catalog_project_batch_state(node->catalog, name);
+	return state == PROJECT_BATCH_SKIPPED ||
+	       (state == PROJECT_BATCH_INCOMPLETE && job->definition->job->type == JOB_PERIODIC &&
+	        catalog_project_service_read(node->catalog, job->definition->name, &schedule) == 0 &&
+	        job->definition->version <= schedule.version);
+}
+
 /* Why the need is not met, or NULL. A job that is already in service may restart its tasks after the batch job that it
  * needed has expired, or a later one has failed. */
 static const char *unmet(const struct node *node, const struct job *job, struct slice name)
@@ -32,9 +48,11 @@ static const char *unmet(const struct node *node, const struct job *job, struct 
 		return "is not running";
 	if (catalog_job_newest(node->catalog, name, &last) != 0 || last.active)
 		return "has not completed yet";
+	if (last.completed || project_waives(node, job, name))
+		return NULL;
 	if (last.id == 0)
 		return job->started_ms != 0 ? NULL : "has not been run";
-	return last.completed || (job->started_ms != 0 && !job_is_rolling_out(job)) ? NULL : has_failed;
+	return job->started_ms != 0 && !job_is_rolling_out(job) ? NULL : has_failed;
 }
 
 /* The same for the condition `started`, which stays met after the needed job has ended. */
@@ -46,7 +64,8 @@ static const char *unstarted(const struct node *node, const struct job *job, str
 		return NULL;
 	if (needed != NULL)
 		return needed->started_ms != 0 ? NULL : "has not started yet";
-	return catalog_job_newest(node->catalog, name, &last) == 0 && last.id != 0 ? NULL : "has not been run";
+	bool has_run = catalog_job_newest(node->catalog, name, &last) == 0 && last.id != 0;
+	return has_run || project_waives(node, job, name) ? NULL : "has not been run";
 }
 
 /* Batch jobs of one name may run side by side, so only one that is stopping precedes another. */

@@ -35,8 +35,19 @@ static enum step_status judge_job(const struct node *node, const struct project_
 	return need == NEED_FAILED ? FAILED : need == NEED_MET ? READY : AWAITS_JOB;
 }
 
-static enum step_status judge_need(const struct node *node, const struct project_service *needed, bool ready,
-                                   bool updates)
+/* Whether the run that has completed is not the project's, which it would have become with the right version and
+ * arguments (coordinator/state/projects/resume.c). */
+static bool has_only_other_run(const struct node *node, const struct project_service *service)
+{
+	struct catalog_job_outcome last;
+	return machine_version(node->machine) >= FEATURE_UNDO_CAUSES &&
+	       machine_job(node->machine, service->job) == NULL &&
+	       catalog_job_newest(node->catalog, service->job_name, &last) == 0 && last.id != service->job &&
+	       catalog_project_batch_state(node->catalog, service->job_name) == PROJECT_BATCH_INCOMPLETE;
+}
+
+static enum step_status judge_need(const struct node *node, const struct project *project,
+                                   const struct project_service *needed, bool ready, bool updates)
 {
 	if (needed->state == STEP_WAITING)
 		return AWAITS_STEP;
@@ -45,7 +56,10 @@ static enum step_status judge_need(const struct node *node, const struct project
 	if ((needed->step == STEP_START || needed->step == STEP_RESTART) && needed->target > 0 &&
 	    needed->version != needed->target && updates)
 		return FAILED; /* Its update has failed, and it has been restarted with its old version since. */
-	return judge_job(node, needed, ready);
+	if (project_skips(project, needed))
+		return READY;
+	enum step_status status = judge_job(node, needed, ready);
+	return status == READY && ready && project->is_applied && has_only_other_run(node, needed) ? FAILED : status;
 }
 
 /* A service that is removed goes on serving until the batch jobs that it needs have completed, as it would for an update. */
@@ -85,7 +99,7 @@ static struct hold *find_holds(const struct node *node, struct project *project)
 			if (!needed[k] || batch->target == 0 || batch->entry < removed->entry || definition == NULL ||
 			    definition->job->type != JOB_BATCH || (job != NULL && job_kind(job) != JOB_BATCH))
 				continue;
-			enum step_status status = judge_need(node, batch, true, true);
+			enum step_status status = judge_need(node, project, batch, true, true);
 			if (status >= holds[i].status)
 				holds[i] = (struct hold){true, status, batch->name, false};
 			mark_needs(node, project, batch, first);
@@ -125,7 +139,7 @@ static enum step_status judge_start(const struct node *node, const struct projec
 		const struct project_service *needed = project_service_of(project, definition->job->needs[i]);
 		if (needed == NULL || needed->entry < service->entry)
 			continue;
-		enum step_status one = judge_need(node, needed, (definition->job->started_needs >> i & 1) == 0,
+		enum step_status one = judge_need(node, project, needed, (definition->job->started_needs >> i & 1) == 0,
 		                                  project_step_updates(service));
 		if (one > status && (one != FAILED || project_step_updates(service)))
 			status = one;

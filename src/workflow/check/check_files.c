@@ -1,5 +1,6 @@
 /* Checks `import`, and the setting `files`, whose entries name attachments or directories of them. */
 #include "base/memory.h"
+#include "workflow/local_attachments.h"
 #include "workflow/check/check_settings.h"
 #include "workflow/types/file_value.h"
 
@@ -55,6 +56,7 @@ struct file_list {
 	size_t capacity;
 	unsigned char *use;               /* of each attachment */
 	const struct attachment **sorted; /* by path, and then by position */
+	bool has_local;                   /* see attachment_local_path */
 };
 
 static int compare_attachments(const void *left, const void *right)
@@ -98,7 +100,8 @@ static void add_file(struct checker *checker, struct file_list *list, size_t ind
 	mem_grow(list->all, list->capacity, list->count + 1);
 	struct process_file *file = &list->all[list->count++];
 	file->mode = 0;
-	file->path = (struct slice){arena_string(&checker->unit->arena, attachment->path), attachment->path.size};
+	struct slice name = attachment_name(attachment->path);
+	file->path = (struct slice){arena_string(&checker->unit->arena, name), name.size};
 	file->hash = (struct slice){arena_string(&checker->unit->arena, attachment->hash), attachment->hash.size};
 	if (process_file_is_stored(file))
 		check_needs_version(checker, FEATURE_FILES, span, "a large file in `files`");
@@ -110,10 +113,12 @@ static void add_file(struct checker *checker, struct file_list *list, size_t ind
 static bool add_directory(struct checker *checker, struct file_list *list, struct slice path, struct span span)
 {
 	bool found = false;
+	size_t prefix = path.size - attachment_name(path).size;
 	for (size_t i = 0; i < checker->attachment_count; i++) {
 		struct slice inner = checker->attachments[i].path;
 		if (inner.size <= path.size || inner.data[path.size] != '/' ||
-		    memcmp(inner.data, path.data, path.size) != 0 || check_path_fault(inner) != NULL)
+		    memcmp(inner.data, path.data, path.size) != 0 ||
+		    check_path_fault((struct slice){inner.data + prefix, inner.size - prefix}) != NULL)
 			continue;
 		found = true;
 		if (checker->directory_files++ == DIRECTORY_FILES_MAX)
@@ -135,6 +140,21 @@ struct slice check_attachment_path(struct slice path)
 	return path;
 }
 
+/* False: it is neither an attachment nor a directory with some. */
+static bool add_path(struct checker *checker, struct file_list *list, struct slice path, struct span span)
+{
+	const struct attachment *found = find_attachment(checker, list, path);
+	if (found == NULL)
+		return add_directory(checker, list, path, span);
+	size_t i = (size_t)(found - checker->attachments);
+	if (list->use[i] == NAMED)
+		diagnostics_error(checker->diagnostics, span, "`%.*s` appears twice",
+		                  SLICE_ARGS(attachment_name(path)));
+	add_file(checker, list, i, span);
+	list->use[i] = NAMED;
+	return true;
+}
+
 static void add_entry(const struct setting_context *context, const struct syntax_name *key,
                       const struct syntax_value *value, struct file_list *list)
 {
@@ -148,16 +168,11 @@ static void add_entry(const struct setting_context *context, const struct syntax
 		diagnostics_error(checker->diagnostics, value->span, "this path %s", fault);
 		return;
 	}
-	const struct attachment *found = find_attachment(checker, list, path);
-	if (found != NULL) {
-		size_t i = (size_t)(found - checker->attachments);
-		if (list->use[i] == NAMED)
-			diagnostics_error(checker->diagnostics, value->span, "`%.*s` appears twice", SLICE_ARGS(path));
-		add_file(checker, list, i, value->span);
-		list->use[i] = NAMED;
-		return;
-	}
-	if (!add_directory(checker, list, path, value->span))
+	if (list->has_local &&
+	    add_path(checker, list, attachment_local_path(&checker->arena, value->span.source->path, path),
+	             value->span))
+		check_needs_version(checker, FEATURE_UNDO_CAUSES, value->span, ATTACHMENT_LOCAL_FEATURE);
+	else if (!add_path(checker, list, path, value->span))
 		diagnostics_error(checker->diagnostics, value->span, "the file `%.*s` was not included in the request",
 		                  SLICE_ARGS(path));
 }
@@ -172,8 +187,10 @@ void setting_files(const struct setting_context *context, const struct syntax_se
 	}
 	size_t count = context->checker->attachment_count;
 	struct file_list list = {.use = mem_zero(count + 1), .sorted = mem_array(count + 1, sizeof(void *))};
-	for (size_t i = 0; i < count; i++)
+	for (size_t i = 0; i < count; i++) {
 		list.sorted[i] = &context->checker->attachments[i];
+		list.has_local |= attachment_name(list.sorted[i]->path).size != list.sorted[i]->path.size;
+	}
 	qsort(list.sorted, count, sizeof(void *), compare_attachments);
 	for (uint32_t i = 0; i < value->item_count; i++)
 		add_entry(context, &setting->key, value->items[i], &list);

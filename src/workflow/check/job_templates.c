@@ -4,6 +4,7 @@
 
 #include "base/table.h"
 #include "base/utf8.h"
+#include "workflow/local_attachments.h"
 
 #include <assert.h>
 
@@ -179,18 +180,30 @@ static void compile(const struct setting_context *context, const struct syntax_e
 	template->expression = check_pure_expression(checker, &owner, expr);
 }
 
+/* The last one with this path, or NULL. */
+static const struct attachment *find_attachment(const struct checker *checker, struct slice path)
+{
+	for (size_t i = checker->attachment_count; i > 0; i--) {
+		if (slice_equal(checker->attachments[i - 1].path, path))
+			return &checker->attachments[i - 1];
+	}
+	return NULL;
+}
+
 static const struct source *find_source(const struct setting_context *context, const struct syntax_entry *entry,
                                         struct slice *ret_hash)
 {
 	struct checker *checker = context->checker;
-	const struct attachment *found = NULL;
 	struct slice name;
 	if (!setting_text(context, &entry->key, entry->value, "the name of a template file, in quotes", &name))
 		return NULL;
-	for (size_t i = 0; i < checker->attachment_count; i++) {
-		if (slice_equal(checker->attachments[i].path, name))
-			found = &checker->attachments[i];
-	}
+	struct span span = entry->value->span;
+	const struct attachment *found = find_attachment(
+		checker, attachment_local_path(&checker->arena, span.source->path, name));
+	if (found != NULL)
+		check_needs_version(checker, FEATURE_UNDO_CAUSES, span, ATTACHMENT_LOCAL_FEATURE);
+	else
+		found = find_attachment(checker, name);
 	const char *fault = check_path_fault(name);
 	if (fault == NULL && found == NULL)
 		fault = "was not included in the request";

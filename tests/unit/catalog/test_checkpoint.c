@@ -241,7 +241,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
 		"INSERT INTO task_build VALUES ('p', 1, 'j', 1)",
 		"INSERT INTO verdict VALUES (1, 1, 'ready', 'complete', NULL, 1, NULL, 1)",
-		"INSERT INTO project_source VALUES ('p', 1, '', '[]', '[]')",
+		"INSERT INTO project_source VALUES ('p', 1, '', '[]', '[]', NULL, NULL)",
 		"INSERT INTO project_definition VALUES ('n', 'p', 1, 0)",
 		"INSERT INTO route_order VALUES ('j', 2, 1)",
 		"INSERT INTO waiting_part VALUES (1, 1, 1, 1, 1, 'n', NULL, 't')",

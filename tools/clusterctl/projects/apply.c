@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "base/name_map.h"
+#include "catalog/tables/jobs/projects.h"
 
 #include <errno.h>
 #include <fts.h>
@@ -98,6 +99,38 @@ static int follow(struct context *context, const char *name, struct slice json)
 	return code;
 }
 
+/* It names the revision, because the last good one may now be the very one that the user wants to leave. The present
+ * revision has the same files, in case the other is no longer kept. */
+static void suggest_skip(struct context *context, const char *name, struct slice json)
+{
+	long long revision = json_get_number(json, "revision");
+	long long source = json_get_number(json, "reverted_to");
+	struct slice row;
+	if (cluster_has_feature(context, FEATURE_UNDO_CAUSES) != 1 ||
+	    try_row(context, SQL(APPLIED_SKIP_OPTIONS, name, DECIMAL((uint64_t)revision)), &row) != 0)
+		return;
+	JSON_EACH (options, row) {
+		if (json_kind(options) == JSON_STRING)
+			fprintf(stderr,
+			        "If this release works with the data as it is now, run: clusterctl project revert %s "
+			        "%lld%s\n",
+			        name, source > revision - PROJECT_REVISIONS_KEPT ? source : revision,
+			        json_keep(&context->arena, options));
+	}
+}
+
+/* A server of release 0.7 would ignore these. */
+static int check_options(struct context *context, const Clusterd__Wire__ProjectChange *change)
+{
+	if (change->n_services == 0 && !flag_given(context->arguments, "--message"))
+		return EXIT_DONE;
+	int supported = cluster_has_feature(context, FEATURE_UNDO_CAUSES);
+	if (supported == 0)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "--message and --skip need release 0.8 on every server; upgrade them first");
+	return supported < 0 ? report(context) : EXIT_DONE;
+}
+
 static int show(struct context *context, const Clusterd__Wire__ProjectChange *change, struct slice json)
 {
 	if (json_get_number(json, "reverted_to") != 0)
@@ -107,7 +140,10 @@ static int show(struct context *context, const Clusterd__Wire__ProjectChange *ch
 	        json_get_number(json, "revision"));
 	if (change->dry_run)
 		return code;
-	return flag_given(context->arguments, "--no-wait") ? EXIT_DONE : follow(context, change->name, json);
+	code = flag_given(context->arguments, "--no-wait") ? EXIT_DONE : follow(context, change->name, json);
+	if (code == EXIT_FAILED && change->action == PROJECT_REVERT)
+		suggest_skip(context, change->name, json);
+	return code;
 }
 
 static int send_change(struct context *context, Clusterd__Wire__ProjectChange *change, const char *const *paths,
@@ -125,6 +161,7 @@ static int send_change(struct context *context, Clusterd__Wire__ProjectChange *c
 			code = find_sources(context, paths[i], &sources);
 	}
 	code = code != EXIT_DONE ? code : read_revision(context, change->name, count == 0, &change->expected);
+	code = code != EXIT_DONE ? code : check_options(context, change);
 	if (code == EXIT_DONE && !flag_number(context->arguments, "--expected", &change->expected))
 		code = EXIT_USAGE;
 	if (code == EXIT_DONE && register_applied(context, sources.paths.all, sources.paths.count, change, &json) != 0)
@@ -170,6 +207,13 @@ int run_project_revert(struct context *context, const struct arguments *argument
 	change.name = unconst(arguments->values[0]);
 	change.release = flag_given(arguments, "--release");
 	change.revert_to = (uint64_t)revision;
+	struct compose_words skipped = {0};
+	FLAG_EACH (given, arguments, "--skip") {
+		if (!check_text(given->value, "the job"))
+			return EXIT_USAGE;
+		compose_words_add(&skipped, &context->arena, given->value);
+	}
+	change.services = compose_names(skipped, &change.n_services);
 	read_consent(context, &change);
 	return send_change(context, &change, NULL, 0);
 }
@@ -195,6 +239,7 @@ static int list(struct context *context, const struct arguments *arguments, cons
 	if (code != EXIT_DONE ||
 	    (code = ask_query(context, sql, arguments->values, (size_t)arguments->value_count, &reply)) != EXIT_DONE)
 		return code;
+	output_keep_cells_whole();
 	output_report(context->form, &reply, stdout);
 	reply_finish(&reply);
 	return EXIT_DONE;
@@ -215,5 +260,12 @@ int run_project_show(struct context *context, const struct arguments *arguments)
 
 int run_project_revisions(struct context *context, const struct arguments *arguments)
 {
-	return list(context, arguments, APPLIED_REVISIONS);
+	int code = need_client(context);
+	if (code != EXIT_DONE)
+		return code;
+	int has_view = cluster_has_feature(context, FEATURE_UNDO_CAUSES);
+	if (has_view < 0)
+		return report(context);
+	return list(context, arguments,
+	            has_view ? APPLIED_REVISIONS : "WITH" APPLIED_REVISION_OF_0_7 APPLIED_REVISIONS);
 }

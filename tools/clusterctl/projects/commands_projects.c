@@ -7,6 +7,7 @@
 #define CHANGE_FLAGS \
 	{"--dry-run", NULL, NULL, "only print the plan; exits 1 if there are changes, and 2 if it would be refused"}, \
 	{"--expected", NULL, "REVISION", "refuse unless the project is at this revision; 0 is a new project"}, \
+	{"--message", "-m", "TEXT", "keep this with the new revision, such as a commit"}, \
 	{"--no-wait", NULL, NULL, "do not wait until the services are ready"}
 #define CONSENT_FLAGS \
 	{"--abandon-volume", NULL, "NAME", "let a job stop mounting this volume; may be repeated"}, \
@@ -44,7 +45,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "project show",
 		.usage = "NAME",
-		.summary = "list the definitions of a project, and the state of its jobs",
+		.summary = "list the definitions of a project, and the state and running versions of its jobs",
 		.example = "clusterctl project show sales",
 		.values_min = 1,
 		.values_max = 1,
@@ -53,7 +54,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "project revisions",
 		.usage = "NAME",
-		.summary = "list the kept revisions of a project",
+		.summary = "list the kept revisions of a project, with their outcomes",
 		.example = "clusterctl project revisions sales",
 		.values_min = 1,
 		.values_max = 1,
@@ -67,6 +68,8 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 2,
 		.flags = {{"--release", NULL, NULL, "leave what those files lack running, without an owner"},
+                          {"--skip", NULL, "JOB",
+                           "count this batch job as completed instead of running it; may be repeated"},
                           CONSENT_FLAGS,
                           CHANGE_FLAGS},
 		.run = run_project_revert,

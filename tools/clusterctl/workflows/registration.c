@@ -9,6 +9,7 @@
 #include "base/name_map.h"
 #include "queries/workflows.h"
 #include "wire/content.h"
+#include "workflow/local_attachments.h"
 #include "workflow/registry.h"
 #include "queries/instance_statements.h"
 #include "lang/parser.h"
@@ -50,6 +51,7 @@ struct parcel {
 	size_t first, end; /* the sources whose attachments are being chosen */
 	bool is_applied;   /* Then that is one source at a time. */
 	struct name_map places; /* of `apply`: the first path that each attachment stands for */
+	bool has_local_names;   /* A name stands for several, so each directory gets its own attachments. */
 	Clusterd__Wire__Register message;
 };
 
@@ -182,12 +184,15 @@ int cluster_has_feature(struct context *context, int feature)
 static void choose_entry(struct parcel *parcel, const struct pack_entry *entry, bool is_named)
 {
 	struct item *item;
-	HASH_FIND_STR(parcel->items, entry->name, item);
+	const char *name = entry->name;
+	if (parcel->has_local_names && image_archive_path(slice_of(name)).data == NULL)
+		name = attachment_local_path(&parcel->arena, parcel->sources[parcel->first].path, slice_of(name)).data;
+	HASH_FIND_STR(parcel->items, name, item);
 	if (item != NULL || (entry->kind != PACK_FILE && entry->kind != PACK_LINK))
 		return;
 	item = arena_alloc(&parcel->arena, sizeof *item);
 	*item = (struct item){
-		.name = arena_string(&parcel->arena, slice_of(entry->name)),
+		.name = arena_string(&parcel->arena, slice_of(name)),
 		.path = arena_string(&parcel->arena, slice_of(entry->path)),
 		.target = entry->kind == PACK_LINK ? arena_string(&parcel->arena, slice_of(entry->target)) : NULL,
 		.size = (uint64_t)entry->status.st_size,
@@ -247,15 +252,23 @@ static int note_place(struct parcel *parcel, const char *name)
 	return 0;
 }
 
-/* The sources of a unit share their attachments, and an entry of `files` takes all that are below it. So neither a name
- * nor a directory above it may stand for something else in another source. */
+/* The sources of a unit share their attachments, and an entry of `files` takes all that are below it. So they need local
+ * names if a name or a directory above it stands for something else in another source. An image cannot have one. */
 static int check_place(struct parcel *parcel, const char *name)
 {
 	char *part = arena_string(&parcel->arena, slice_of(name));
 	for (char *end = part + strlen(part); end != NULL; end = strrchr(part, '/')) {
 		*end = '\0';
 		const char *other = name_map_get(&parcel->places, slice_of(part));
-		if (other != NULL && strcmp(other, place_of(parcel, part)) != 0)
+		if (other == NULL || strcmp(other, place_of(parcel, part)) == 0)
+			continue;
+		int is_possible = image_archive_path(slice_of(name)).data != NULL ? 0
+		                  : parcel->has_local_names                       ? 1
+		                                            : cluster_has_feature(parcel->context, FEATURE_UNDO_CAUSES);
+		if (is_possible < 0)
+			return is_possible;
+		parcel->has_local_names = true;
+		if (!is_possible)
 			return error_set(&parcel->context->error, ERR_CONFLICT,
 			                 "the attachment %s stands for both %s and %s; rename one, or apply them as two projects",
 			                 part, other, place_of(parcel, part));
@@ -421,6 +434,8 @@ static int register_paths(struct context *context, const char *const *paths, siz
 	parcel_init(&parcel, context, count, mode);
 	parcel.message.project = change;
 	parcel.is_applied = change != NULL;
+	if (change != NULL && flag_given(context->arguments, "--message"))
+		parcel.message.commit = unconst(flag_value(context->arguments, "--message"));
 	for (size_t i = 0; i < count && code == 0; i++)
 		code = add_source(&parcel, paths[i], &context->error);
 	if (code == 0)

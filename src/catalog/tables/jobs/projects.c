@@ -103,6 +103,13 @@ int catalog_project_service_read(struct catalog *catalog, struct slice job_name,
 	return end(row, result);
 }
 
+int catalog_project_batch_state(struct catalog *catalog, struct slice job_name)
+{
+	uint64_t state = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_PROJECT_BATCH_STATE, &state, sql_name(job_name));
+	return result < 0 ? result : (int)state;
+}
+
 int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_CANCEL, sql_name(job_name));
@@ -182,11 +189,17 @@ int catalog_project_source_put(struct catalog *catalog, const struct project *pr
 {
 	int result = STATEMENT_RUN(catalog, STATEMENT_PROJECT_SOURCE_PUT, sql_name(project->name),
 	                           sql_number(project->revision), sql_name(source->summary), sql_name(source->files),
-	                           sql_name(source->attachments));
+	                           sql_name(source->attachments), sql_filled(source->message));
 	if (result != 0)
 		return result;
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SOURCES_PRUNE, sql_name(project->name),
 	                     sql_number(project->revision), sql_number(PROJECT_REVISIONS_KEPT));
+}
+
+int catalog_project_keep_outcome(struct catalog *catalog, const struct project *project)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_KEEP_OUTCOME, sql_name(project->name),
+	                     sql_number(project->revision));
 }
 
 int catalog_project_definition_put(struct catalog *catalog, const struct project_definition *row)

@@ -19,7 +19,12 @@
 	  ", strict FROM project WHERE name = ?1") \
 	X(STATEMENT_PROJECT_SOURCE_READ, \
 	  "SELECT files, attachments FROM project_source WHERE project = ?1 AND revision = ?2") \
-	X(STATEMENT_PROJECT_SOURCE_PUT, "INSERT INTO project_source VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_PROJECT_SOURCE_PUT, "INSERT INTO project_source VALUES (?1, ?2, ?3, ?4, ?5, ?6, NULL)") \
+	X(STATEMENT_PROJECT_KEEP_OUTCOME, "UPDATE project_source SET outcome = (SELECT replace(outcome, 'pending', 'interrupted')" \
+	  " FROM applied_revision WHERE project = ?1 AND revision = ?2) WHERE project = ?1 AND revision = ?2") \
+	X(STATEMENT_PROJECT_BATCH_STATE, "SELECT coalesce((SELECT CASE WHEN step = 'keep' THEN 1 WHEN state = 'done' AND" \
+	  " (SELECT state FROM job WHERE id = s.job) = 'completed' THEN 2 END FROM project_service AS s" \
+	  " WHERE job_name = ?1 AND target > 0), 0)") \
 	X(STATEMENT_PROJECT_SOURCES_PRUNE, "DELETE FROM project_source WHERE project = ?1 AND revision <= ?2 - ?3") \
 	X(STATEMENT_PROJECT_DEFINITIONS, "SELECT * FROM project_definition") \
 	X(STATEMENT_PROJECT_DEFINITION_PUT, "INSERT OR REPLACE INTO project_definition VALUES (?1, ?2, ?3, ?4)") \
@@ -52,8 +57,8 @@ struct catalog;
 
 /* What a command has asked of a service. */
 enum project_step {
-	STEP_KEEP,     /* nothing, but the services that need it wait for it */
-	STEP_UP,       /* run the version `target`, with its count */
+	STEP_KEEP, /* nothing, but the services that need it wait for it; in an applied project, see project_skips */
+	STEP_UP,   /* run the version `target`, with its count */
 	STEP_RECREATE, /* the same with new tasks, even if nothing has changed; a batch job runs again */
 	STEP_START,    /* run `version` with `count` tasks */
 	STEP_RESTART,
@@ -103,6 +108,10 @@ int catalog_project_put(struct catalog *catalog, const struct project *project);
 int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *service);
 /* Reads only `job`, `version`, and whether `state` is STEP_WAITING. All are 0 if there is no such row. */
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service);
+/* What has become of the run that an applied project wants of a batch job. Returns one of these, or an error. It reads
+ * the table `job`, whose rows are written late, so it is only for the leader. */
+enum { PROJECT_BATCH_INCOMPLETE, PROJECT_BATCH_SKIPPED, PROJECT_BATCH_COMPLETED };
+int catalog_project_batch_state(struct catalog *catalog, struct slice job_name);
 /* Cancels the step of this job's service, unless it is done, and forgets its `reason`. */
 int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name);
 /* Replaces `name` by that of the next project with a waiting step, in the arena. After the last, its data is NULL. */
@@ -125,6 +134,7 @@ int catalog_project_revision_put(struct catalog *catalog, const struct project *
 struct project_source {
 	struct slice files, attachments;
 	struct slice summary; /* of its changes; only written */
+	struct slice message; /* of the user; only written */
 };
 
 /* The data of `files` is NULL if the revision is not kept. */
@@ -133,6 +143,8 @@ int catalog_project_source_read(struct catalog *catalog, struct project *project
 /* Adds that of `project->revision`, and deletes those that are too old. */
 int catalog_project_source_put(struct catalog *catalog, const struct project *project,
                                const struct project_source *source);
+/* Stores the outcome of `project->revision`. Call it before the steps of the next revision are written. */
+int catalog_project_keep_outcome(struct catalog *catalog, const struct project *project);
 
 struct project_definition {
 	struct slice name, project;

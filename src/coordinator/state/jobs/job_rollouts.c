@@ -8,6 +8,7 @@
 #include "coordinator/state/jobs/good_versions.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
+#include "coordinator/state/projects/projects.h"
 #include "coordinator/verdict.h"
 
 #include <inttypes.h>
@@ -340,6 +341,8 @@ static int revert(struct machine *machine, struct job *job, uint32_t version, st
 	const struct definition *target = registry_find(machine->registry, job->definition->name, version);
 	int code = version == 0 ? job_find_revert_target(machine, job, &target, &skipped) : 0;
 	code = code != 0 ? code : revert_to(machine, job, target, version, ret_answer);
+	if (code == 0 && ret_answer->code == 0)
+		code = project_job_reverted(machine, job);
 	if (ret_answer->code == 0 && skipped.size > 0)
 		ret_answer->text = text_create(buffer_slice(&skipped));
 	buffer_finish(&skipped);

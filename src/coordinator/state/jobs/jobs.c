@@ -454,6 +454,8 @@ int job_finish(struct machine *machine, struct job *job, enum job_state state)
 	int code = has_details ? catalog_job_details_delete(machine->catalog, job->id) : 0;
 	if (code == 0 && job_kind(job) == JOB_PERIODIC)
 		code = catalog_schedule_delete(machine->catalog, job->id);
+	if (code == 0 && state == JOB_COMPLETED)
+		code = project_job_completed(machine, job);
 	return code == 0 ? job_run_ended(machine, job) : code;
 }
 

@@ -1,6 +1,7 @@
 /* See service_settings.h. */
 #include "coordinator/state/jobs/service_settings.h"
 
+#include "workflow/local_attachments.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/services.h"
@@ -178,12 +179,14 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 	return code;
 }
 
-bool registration_has_template(const struct registration *registration, struct slice path)
+bool registration_has_template(const struct registration *registration, struct slice path, struct slice hash)
 {
 	for (uint32_t i = 0; i < registration->count; i++) {
 		const struct definition *definition = registration->entries[i].definition;
 		for (uint32_t k = 0; definition->kind == DEFINITION_JOB && k < definition->job->templates.count; k++) {
-			if (slice_equal(definition->job->templates.all[k].source, path))
+			if (slice_equal(definition->job->templates.all[k].source, path) ||
+			    (slice_equal(definition->job->templates.all[k].source, attachment_name(path)) &&
+			     slice_equal(definition->job->templates.all[k].hash, hash)))
 				return true;
 		}
 	}

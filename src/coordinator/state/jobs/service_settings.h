@@ -15,6 +15,6 @@ int process_leaves_timeout_to_job(struct catalog *catalog, const struct definiti
 int references_store(struct catalog *catalog, const struct definition *definition);
 int references_store_all(struct catalog *catalog, const struct registry *registry);
 /* Whether an attachment is a template, whose text is needed to compile the unit again. */
-bool registration_has_template(const struct registration *registration, struct slice path);
+bool registration_has_template(const struct registration *registration, struct slice path, struct slice hash);
 
 #endif

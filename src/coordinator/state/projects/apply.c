@@ -17,6 +17,7 @@ struct applying {
 	struct name_map declared;   /* the struct registered of each name in the files */
 	struct change_list missing; /* what the project has, and the files lack */
 	struct buffer *warnings;
+	bool makes_revision;
 };
 
 static bool is_own(const struct applying *applying, const struct definition *newest)
@@ -183,6 +184,55 @@ static int has_run(const struct plan *plan, struct project_service *service, con
 	                           (job != NULL ? job->state != JOB_STOPPING : last.completed);
 }
 
+static struct project_names jobs_to_skip(const struct plan *plan)
+{
+	bool may_skip = plan->machine->version >= FEATURE_UNDO_CAUSES && plan->reverted_to != 0;
+	return may_skip ? plan->change->services : (struct project_names){0};
+}
+
+/* A job stays skipped until the next revision. Nothing is updated under a migration, so it must not be running. */
+static bool plan_skip(const struct applying *applying, struct project_service *service,
+                      const struct definition *definition)
+{
+	struct plan *plan = applying->plan;
+	if (definition->job->type != JOB_BATCH ||
+	    (!project_names_have(jobs_to_skip(plan), service->name) &&
+	     (applying->makes_revision || !project_skips(plan->project, service))))
+		return false;
+	if (machine_job(plan->machine, service->job) != NULL)
+		changes_refuse(&plan->changes,
+		               "job %.*s cannot be skipped while it is active; let it finish, or stop it with "
+		               "`clusterctl job stop`",
+		               SLICE_ARGS(service->name));
+	else if (plan->trial != NULL)
+		buffer_format(applying->warnings, "warning: job %.*s is skipped in this revision\n",
+		              SLICE_ARGS(service->name));
+	service->target = definition->version;
+	service->entry = plan->entry;
+	service->step = STEP_KEEP;
+	service->state = STEP_DONE;
+	service->reason = SLICE("");
+	return true;
+}
+
+static void check_options(const struct applying *applying)
+{
+	struct plan *plan = applying->plan;
+	struct project_names names = jobs_to_skip(plan);
+	for (size_t i = 0; i < names.count; i++) {
+		const struct project_service *service = project_service_of(plan->project, names.all[i]);
+		if (!slice_is(names.all[i], PROJECT_LAST_GOOD) &&
+		    (service == NULL || !project_skips(plan->project, service)))
+			changes_refuse(&plan->changes,
+			               "%.*s cannot be skipped, because it is not a batch job that this revision needs",
+			               SLICE_ARGS(names.all[i]));
+	}
+	if (plan->machine->version >= FEATURE_UNDO_CAUSES && !applying->makes_revision &&
+	    plan->command->registering.commit.size != 0)
+		buffer_append_string(applying->warnings,
+		                     "warning: the message is not kept, because there is no new revision\n");
+}
+
 /* Gives a job its step, and then the batch jobs that it needs. */
 static int plan_job(const struct applying *applying, const struct definition *definition)
 {
@@ -196,12 +246,14 @@ static int plan_job(const struct applying *applying, const struct definition *de
 	if (job_check_run(plan->machine, definition, &error) != 0)
 		changes_refuse(&plan->changes, "%s", error.text);
 	service->job = job != NULL ? job->id : service->job;
+	bool is_skipped = plan_skip(applying, service, definition);
 	if (definition->job->type != JOB_BATCH)
 		plan_service(plan, service, definition);
-	else if ((code = has_run(plan, service, definition)) >= 0)
+	else if (!is_skipped && (code = has_run(plan, service, definition)) >= 0)
 		plan_batch(plan, service, definition, code == 0);
 	/* An unchanged job does not wait for others, so their failure cannot block it. */
-	if (code >= 0 && strcmp(plan->changes.jobs.all[plan->changes.jobs.count - 1].word, "unchanged") == 0) {
+	if (code >= 0 && !is_skipped &&
+	    strcmp(plan->changes.jobs.all[plan->changes.jobs.count - 1].word, "unchanged") == 0) {
 		service->state = STEP_DONE;
 		service->version = definition->version;
 	}
@@ -279,12 +331,16 @@ static int save_revision(struct plan *plan)
 	struct buffer files = BUFFER_EMPTY;
 	struct buffer attachments = BUFFER_EMPTY;
 	command_print_sources(plan->command, &files, &attachments);
+	bool has_notes = machine->version >= FEATURE_UNDO_CAUSES;
 	const struct project_source source = {buffer_slice(&files), buffer_slice(&attachments),
-	                                      buffer_slice(&plan->summary)};
+	                                      buffer_slice(&plan->summary),
+	                                      has_notes ? plan->command->registering.commit : SLICE("")};
+	int code = has_notes ? catalog_project_keep_outcome(machine->catalog, plan->project) : 0;
 	plan->project->revision++;
-	int code = catalog_project_revision_put(machine->catalog, plan->project,
-	                                        plan->reverted_to != 0 ? "revert" : "apply", machine->now,
-	                                        project_print_targets(plan->project));
+	if (code == 0)
+		code = catalog_project_revision_put(machine->catalog, plan->project,
+		                                    plan->reverted_to != 0 ? "revert" : "apply", machine->now,
+		                                    project_print_targets(plan->project));
 	code = code != 0 ? code : catalog_project_source_put(machine->catalog, plan->project, &source);
 	buffer_finish(&files);
 	buffer_finish(&attachments);
@@ -332,12 +388,17 @@ int plan_apply(struct plan *plan, struct buffer *diagnostics)
 	assert(answer.code == 0);
 	applying.declared = registration_names(applying.registration);
 	registry_each_newest(plan->machine->registry, find_missing, &applying);
+	applying.makes_revision = applying.missing.count > 0;
+	for (uint32_t i = 0; i < applying.registration->count; i++)
+		applying.makes_revision |= !is_own(&applying, applying.registration->entries[i].definition);
 	if (applying.registration->count == 0 && plan->project->revision == 0)
 		error_set(&plan->refusal, ERR_NOT_FOUND, "the files declare nothing, and there is no project %.*s",
 		          SLICE_ARGS(plan->project->name));
 	if (plan->trial != NULL)
 		code = plan_definitions(&applying);
 	code = code != 0 ? code : plan_jobs(&applying);
+	if (code == 0 && plan->trial != NULL)
+		check_options(&applying);
 	if (code == 0 && plan->trial == NULL)
 		code = save_owners(&applying);
 	mem_free(applying.missing.all);

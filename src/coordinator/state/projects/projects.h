@@ -16,7 +16,9 @@
 
 #define PROJECT_SERVICES_MAX 200U /* in one command of Compose */
 #define PROJECT_DEFINITIONS_MAX 1000U
-/* Among the `services` of an `apply`: the leader has chosen `revert_to`, so the response names the skipped revisions. */
+#define PROJECT_MESSAGE_SIZE_MAX 1000U
+/* The `services` of a revert are the batch jobs that it skips. This word among them says that the leader has chosen
+ * `revert_to`, so the response names the skipped revisions. */
 #define PROJECT_LAST_GOOD "(last good)"
 
 bool command_is_apply(const struct command *command);
@@ -31,6 +33,9 @@ int project_plan(struct machine *machine, const struct command *command, const s
 int apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
 /* The job has been run or stopped by another command, which a step that still waits must not undo. */
 int project_cancel_step(struct machine *machine, const struct definition *definition);
+/* resume.c: these ignore the jobs outside applied projects. */
+int project_job_completed(struct machine *machine, const struct job *job);
+int project_job_reverted(struct machine *machine, const struct job *job);
 /* For `job run`, which does not enforce PROJECT_SERVICES_MAX, because release 0.5 did not. */
 void projects_warn_of_size(const struct registration *registration, struct buffer *warnings);
 
@@ -50,6 +55,12 @@ int project_way_back(const struct machine *machine, struct project *project, uin
 
 /* Whether the service is a batch job with a task under way. An update waits for that, and never interrupts it. */
 bool project_batch_is_busy(const struct machine *machine, const struct project_service *service);
+
+/* Whether it is a batch job that counts as completed in the newest revision, without having run. */
+static inline bool project_skips(const struct project *project, const struct project_service *service)
+{
+	return project->is_applied && service->target != 0 && service->step == STEP_KEEP;
+}
 
 static inline bool project_step_stops(const struct project_service *service)
 {

@@ -136,7 +136,7 @@ static int is_rolled_out(const struct machine *machine, const struct project *pr
 	EACH_SERVICE (service, project) {
 		const struct job *job = machine_job(machine, service->job);
 		struct catalog_job_outcome last;
-		if (service->target == 0)
+		if (service->target == 0 || project_skips(project, service))
 			continue;
 		if (service->version != service->target ||
 		    (project_step_updates(service) ? service->state != STEP_DONE : service->reason.size != 0))

@@ -1,0 +1,68 @@
+/* Resumes an `apply` that a failed batch job has blocked, once another run of that job has completed. The blocked steps
+ * simply wait again, and the leader blocks those anew that have a further cause. A job that was stopped or reverted in
+ * the meantime has a cancelled step, and so stays as it is. */
+#include "coordinator/state/projects/internal.h"
+
+#include "coordinator/state/owners.h"
+
+/* Empty if there is none, or if the cluster does not have these rules yet. */
+static struct slice applied_project_of(const struct machine *machine, const struct job *job)
+{
+	if (machine->version < FEATURE_UNDO_CAUSES || job->parent != 0 || job->call.of.instance != 0)
+		return SLICE("");
+	struct name_owner owner = owner_of_name(machine, job->definition->name);
+	return owner.kind == OWNED_BY_APPLY ? owner.name : SLICE("");
+}
+
+/* Whether the job has done just what the project's own run, which is over, was to do. */
+static bool replaces_run(const struct machine *machine, const struct job *job, const struct project_service *service)
+{
+	struct buffer wanted = BUFFER_EMPTY;
+	if (service == NULL || service->target != job->definition->version || service->state == STEP_WAITING ||
+	    service->job == job->id || machine_job(machine, service->job) != NULL)
+		return false;
+	job_default_args(job->definition, &wanted, NULL);
+	bool is_same = job->definition->param_count == 0 ||
+	               (job->args != NULL && slice_equal(text_slice(job->args), buffer_slice(&wanted)));
+	buffer_finish(&wanted);
+	return is_same;
+}
+
+static int resume(struct machine *machine, struct project *project, const struct job *job)
+{
+	struct project_service *batch = project_service_of(project, job->definition->name);
+	if (!replaces_run(machine, job, batch))
+		return 0;
+	batch->job = job->id;
+	batch->version = batch->target;
+	batch->step = STEP_UP;
+	batch->state = STEP_DONE;
+	batch->reason = SLICE("");
+	EACH_SERVICE (service, project) {
+		if (service->state != STEP_BLOCKED)
+			continue;
+		service->state = STEP_WAITING;
+		service->reason = SLICE("");
+	}
+	project->entry =
+		machine->applied_index; /* This voids what the leader has decided without knowing of the run. */
+	effect_add(machine, EFFECT_PROJECT_CHANGED, 0);
+	return catalog_project_put(machine->catalog, project);
+}
+
+int project_job_completed(struct machine *machine, const struct job *job)
+{
+	struct slice name = applied_project_of(machine, job);
+	struct project project;
+	if (name.size == 0 || job_kind(job) != JOB_BATCH)
+		return 0;
+	int code = catalog_project_read(machine->catalog, name, &project);
+	code = code != 0 ? code : resume(machine, &project, job);
+	project_finish(&project);
+	return code;
+}
+
+int project_job_reverted(struct machine *machine, const struct job *job)
+{
+	return applied_project_of(machine, job).size != 0 ? project_cancel_step(machine, job->definition) : 0;
+}
