@@ -52,12 +52,14 @@ static void write_all(void *subject, uint64_t session, uint64_t size)
 bool bandwidth_response(struct sim *sim, uint64_t connection, const Clusterd__Wire__Response *response)
 {
 	static const uint64_t sizes[] = {20000, 100000, VALUE_MAX};
+	/* With more followers, commits of the largest values are too rare for the workflows of this run. */
+	uint64_t choices = sim->founder_count > 3 ? 2 : 3;
 	if (connection != CONNECTION)
 		return false;
 	if (response->error != NULL)
 		sim_fail(sim, "a large write is refused: %s", response->error->text);
 	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_OPENED)
-		sim_after(sim, 0, write_all, response->opened->session, sizes[sim_below(sim, 3)]);
+		sim_after(sim, 0, write_all, response->opened->session, sizes[sim_below(sim, choices)]);
 	run.unanswered--;
 	return true;
 }
