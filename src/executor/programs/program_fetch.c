@@ -11,7 +11,7 @@
 /* One that other nodes have: they are asked for it piece by piece, one after another when one fails. What is there already stays, since all
  * of them have the same bytes; when it does not have its hash in the end, it is begun anew with the next one. */
 
-#define ANSWER_MS 10000 /* a piece comes within */
+#define ANSWER_MS 10000 /* a piece comes within; the node waits longer while bytes arrive */
 #define ROUNDS 3        /* through all who may have it, until it cannot be had */
 #define ROUND_MS 500    /* before the next round; longer each time */
 #define FAILED_MS 30000 /* one that failed is known so long to who asks how far it is */
@@ -124,7 +124,7 @@ static void request_piece(struct fetch *fetch, uint64_t offset, uint32_t size)
 
 static void ask(struct fetch *fetch)
 {
-	move(fetch, FETCH_ASKS, 2 * ANSWER_MS);
+	move(fetch, FETCH_ASKS, MSEC_NEVER - loop_now(fetch->programs->loop));
 	request_piece(fetch, fetch->part->offset, PROGRAM_PIECE_MAX);
 }
 
@@ -165,7 +165,7 @@ static void is_written(struct job *job)
 	} else if (fetch->stream == 0 && fetch->ahead.size == 0) {
 		ask(fetch);
 	} else {
-		move(fetch, FETCH_ASKS, 2 * ANSWER_MS);
+		move(fetch, FETCH_ASKS, MSEC_NEVER - loop_now(fetch->programs->loop));
 		if (fetch->ahead.size != 0)
 			give(fetch, buffer_slice(&fetch->ahead));
 	}
@@ -284,10 +284,6 @@ static void tell(struct fetch *fetch)
 static bool look_at(struct fetch *fetch, msec now)
 {
 	switch (fetch->state) {
-	case FETCH_ASKS:
-		error_set(&fetch->error, ERR_TIMEOUT, "timed out waiting for a node");
-		move(fetch, FETCH_NEXT, 0);
-		break;
 	case FETCH_NEXT:
 		next_source(fetch);
 		break;

@@ -11,6 +11,7 @@
 #define TAKEN_AT_ONCE 256    /* of what has waited for a leader, in one turn */
 #define REACH_MS 5000        /* a member that a request is for is reached within, or it is refused */
 #define KNOCK_MS 500         /* between attempts to reach it */
+#define PIECE_MS 10000       /* between two pieces of a member's responses */
 #define ANSWER_MARGIN_MS 100 /* so long before this node gives up, whoever has the request is to answer */
 
 /* A write whose handler is running while committed entries are not applied yet. */
@@ -500,12 +501,21 @@ static void refuse_unreachable(struct node *node, struct parked *parked)
 	mem_free(text);
 }
 
+/* The host fetches files. While responses arrive over a slow link, asking again would only repeat their bytes. */
+static void extend_deadline(const struct node *node, struct parked *parked)
+{
+	msec last = parked->connection == NODE_HOST_CONNECTION ? bulk_last_piece(node, parked->member, BULK_RESPONSES) : 0;
+	if (parked->target != 0 && last > parked->arrived && last + PIECE_MS > parked->deadline)
+		parked->deadline = last + PIECE_MS;
+}
+
 static void expire(struct node *node, msec now)
 {
 	struct parking *parking = &node->api->forwarding->parking;
 	struct parked *parked;
 	struct parked *next;
 	HASH_ITER (hh, parking->items, parked, next) {
+		extend_deadline(node, parked);
 		if (parked->until <= now && parked->target != 0)
 			refuse_unreachable(node, parked);
 		else if (parked->until <= now)

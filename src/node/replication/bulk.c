@@ -32,6 +32,7 @@ struct bulk_peer {
 	size_t held_bytes;
 	unsigned turn; /* the queue that has sent the last piece */
 	struct buffer incoming[BULK_QUEUES];
+	msec last_piece[BULK_QUEUES];
 	UT_hash_handle hh;
 };
 
@@ -330,6 +331,12 @@ static void deliver_if_complete(struct node *node, struct bulk_peer *peer, enum 
 	buffer_finish(&bytes);
 }
 
+msec bulk_last_piece(const struct node *node, uint64_t member, enum bulk_queue queue)
+{
+	const struct bulk_peer *peer = find(node, member);
+	return peer != NULL ? peer->last_piece[queue] : 0;
+}
+
 void bulk_take_piece(struct node *node, uint64_t member, struct slice payload, bulk_deliver *deliver)
 {
 	uint64_t head[HEAD_NUMBERS] = {0};
@@ -341,6 +348,7 @@ void bulk_take_piece(struct node *node, uint64_t member, struct slice payload, b
 		return;
 	struct bulk_peer *peer = find_or_add(node, member);
 	struct buffer *incoming = &peer->incoming[head[HEAD_QUEUE]];
+	peer->last_piece[head[HEAD_QUEUE]] = node->host->clock.now(node->context);
 	/* The sender has cancelled the last frame, or pieces were lost with a connection. */
 	if (head[HEAD_OFFSET] != incoming->size)
 		buffer_clear(incoming);

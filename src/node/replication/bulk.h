@@ -48,6 +48,7 @@ void bulk_cancel(struct node *node, uint64_t member, enum bulk_queue queue, uint
 
 /* Calls `deliver` if the piece completes a frame. */
 void bulk_take_piece(struct node *node, uint64_t member, struct slice payload, bulk_deliver *deliver);
+msec bulk_last_piece(const struct node *node, uint64_t member, enum bulk_queue queue); /* its arrival; 0: none */
 void bulk_take_acknowledgement(struct node *node, uint64_t member, struct slice payload);
 
 void bulk_turn(struct node *node, msec now);

@@ -43,4 +43,10 @@ until_true "the problem ends" finds "SELECT subject FROM problem WHERE kind = 's
 [ "$(of "$slow" kv get large-20)" = "$(cat value)" ] || fail "a value has changed on its way"
 finds "SELECT state FROM allocation" "running running running" || fail "a fenced task was killed"
 ok "the server has kept its lock and its task"
+
+# One chunk takes longer than the timeout of a request.
+head -c 1000000 /dev/urandom >stored
+limit_bandwidth "$slow" 700kbit
+timeout=$((60 * slowness))s of "$slow" run keep.flow stored >/dev/null || fail "a file does not cross the slow link"
+ok "a fetch goes on while bytes arrive"
 finish
