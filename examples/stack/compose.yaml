@@ -1,4 +1,4 @@
-# A shop that survives the loss of any one of three machines. docs/guides/stack.md explains it.
+# A shop that survives the loss of any one of three machines. docs/guides/availability.md explains it.
 name: shop
 x-clusterd: {like_docker: true, strict: true}
 

@@ -60,7 +60,7 @@ COMMANDS = {
 
 KEYS = {
     "refused-keys": Difference(
-        "[Some keys](../guides/compose.md#keys), such as `network_mode: service:db`, are refused.",
+        "[Some keys](compose.md#keys), such as `network_mode: service:db`, are refused.",
         "Tasks are isolated, and placed independently.", "was refused, and nothing has changed"),
     "tty": Difference("`tty` has no effect.", "No client attaches to a service.", "has no input or terminal"),
     "unset": Difference(
@@ -120,7 +120,7 @@ INTRODUCTION = """# Differences from Docker
 `tools/check docker` runs the same Compose files and commands on Docker's engine and on a cluster of one node. It
 compares exit codes, the output that scripts read, and what containers see, and allows only the differences below.
 The guides cover [the other keys and `like_docker`](../guides/compose.md), and
-[mounts and limits](../guides/images.md#differences-from-docker).
+[mounts and limits](images.md#differences-from-docker).
 """
 
 

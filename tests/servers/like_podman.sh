@@ -59,7 +59,7 @@ stop_node
 diff <(sort theirs) <(sort ours) | grep '^[<>]' | sort -k 2 | sed 's/^</podman/; s/^>/task  /' | tee differences
 same "only the intended facts differ" "$(cut -c 8- differences | cut -d : -f 1 | sort -u)" "$(printf '%s\n' "${!intended[@]}" | sort)"
 for row in "${intended[@]}"; do
-	sed -n '/^## Differences from Docker/,/^## Users/p' "$servers/../../docs/guides/images.md" | grep -qF "| $row" ||
+	sed -n '/^## Differences from Docker/,/^## Users/p' "$servers/../../docs/reference/images.md" | grep -qF "| $row" ||
 		fail "the manual has no row for $row"
 done
 echo "$(comm -12 <(sort theirs) <(sort ours) | wc -l) facts are the same"

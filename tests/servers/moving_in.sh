@@ -1,5 +1,5 @@
 #!/bin/bash
-# An application that podman has run moves in by the steps of docs/guides/compose-files.md, with PostgreSQL, 20,000 uploads and an
+# An application that podman has run moves in by the steps of docs/guides/compose.md, with PostgreSQL, 20,000 uploads and an
 # absolute path. It then survives a failed migration, a reboot of every node, and an update of the database with its migration.
 #   moving_in.sh CLUSTERD CLUSTERCTL IMAGES
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
