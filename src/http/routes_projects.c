@@ -23,7 +23,7 @@ static struct query begin_listing(const struct exchange *exchange)
 {
 	bool has_table = node_has_feature(exchange->http->node, FEATURE_APPLY);
 	struct query query = query_begin_jobs(exchange, has_table ? PROJECT_OWNED : PROJECT_OWNED_OF_0_6);
-	if (!node_has_feature(exchange->http->node, FEATURE_UNDO_CAUSES))
+	if (!node_has_feature(exchange->http->node, FEATURE_APPLY_SKIPS))
 		buffer_append_string(&query.sql, "," APPLIED_REVISION_OF_0_7);
 	buffer_append_string(&query.sql, PROJECT_LISTING);
 	return query;
@@ -115,7 +115,7 @@ static void *read_skipped(struct exchange *exchange, struct slice element)
 static void send_applied(struct exchange *exchange, const Clusterd__Wire__Register *body)
 {
 	if ((body->commit[0] != '\0' || body->project->n_services > 0) &&
-	    !node_has_feature(exchange->http->node, FEATURE_UNDO_CAUSES))
+	    !node_has_feature(exchange->http->node, FEATURE_APPLY_SKIPS))
 		reply_error(exchange, ERR_UNSUPPORTED,
 		            "message and skip need release 0.8 on all servers; upgrade them first");
 	else

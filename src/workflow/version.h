@@ -166,6 +166,7 @@ enum {
 	FEATURE_OLD_FORK_WARNINGS = 9, /* a fork warns if it does not get the newest version */
 	FEATURE_REUSE = 9,             /* `cache`, and starts that resume */
 	FEATURE_UNDO_CAUSES = 9,       /* rollout.was_unhealthy */
+	FEATURE_APPLY_SKIPS = 9,       /* also resuming, the messages of revisions, and local attachments */
 	FEATURE_STEP_NEEDS = 9,        /* the result of a change of a project has the `needs` of each job */
 	FEATURE_STORED_FILES = 9,      /* the table stored_file, and the release of intermediate files */
 };

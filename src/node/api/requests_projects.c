@@ -126,7 +126,7 @@ static bool check_message(const struct request *request)
 	struct slice message = slice_of(request->message->apply_project->commit);
 	if (message.size <= PROJECT_MESSAGE_SIZE_MAX && utf8_is_text(message))
 		return message.size == 0 ||
-		       request_supported(request, FEATURE_UNDO_CAUSES, "the message of a revision");
+		       request_supported(request, FEATURE_APPLY_SKIPS, "the message of a revision");
 	request_refuse(request, ERR_INVALID, "the message must be UTF-8 text of at most %u bytes",
 	               PROJECT_MESSAGE_SIZE_MAX);
 	return false;
@@ -160,7 +160,7 @@ void request_project(const struct request *request)
 	if (has_sources && !check_message(request))
 		return;
 	if (has_sources && body->action == PROJECT_REVERT) {
-		if (body->n_services == 0 || request_supported(request, FEATURE_UNDO_CAUSES, "skipping a job"))
+		if (body->n_services == 0 || request_supported(request, FEATURE_APPLY_SKIPS, "skipping a job"))
 			request_revert_applied(request);
 		return;
 	}

@@ -171,7 +171,7 @@ static void add_entry(const struct setting_context *context, const struct syntax
 	if (list->has_local &&
 	    add_path(checker, list, attachment_local_path(&checker->arena, value->span.source->path, path),
 	             value->span))
-		check_needs_version(checker, FEATURE_UNDO_CAUSES, value->span, ATTACHMENT_LOCAL_FEATURE);
+		check_needs_version(checker, FEATURE_APPLY_SKIPS, value->span, ATTACHMENT_LOCAL_FEATURE);
 	else if (!add_path(checker, list, path, value->span))
 		diagnostics_error(checker->diagnostics, value->span, "the file `%.*s` was not included in the request",
 		                  SLICE_ARGS(path));

@@ -201,7 +201,7 @@ static const struct source *find_source(const struct setting_context *context, c
 	const struct attachment *found = find_attachment(
 		checker, attachment_local_path(&checker->arena, span.source->path, name));
 	if (found != NULL)
-		check_needs_version(checker, FEATURE_UNDO_CAUSES, span, ATTACHMENT_LOCAL_FEATURE);
+		check_needs_version(checker, FEATURE_APPLY_SKIPS, span, ATTACHMENT_LOCAL_FEATURE);
 	else
 		found = find_attachment(checker, name);
 	const char *fault = check_path_fault(name);

@@ -106,7 +106,7 @@ static void suggest_skip(struct context *context, const char *name, struct slice
 	long long revision = json_get_number(json, "revision");
 	long long source = json_get_number(json, "reverted_to");
 	struct slice row;
-	if (cluster_has_feature(context, FEATURE_UNDO_CAUSES) != 1 ||
+	if (cluster_has_feature(context, FEATURE_APPLY_SKIPS) != 1 ||
 	    try_row(context, SQL(APPLIED_SKIP_OPTIONS, name, DECIMAL((uint64_t)revision)), &row) != 0)
 		return;
 	JSON_EACH (options, row) {
@@ -124,7 +124,7 @@ static int check_options(struct context *context, const Clusterd__Wire__ProjectC
 {
 	if (change->n_services == 0 && !flag_given(context->arguments, "--message"))
 		return EXIT_DONE;
-	int supported = cluster_has_feature(context, FEATURE_UNDO_CAUSES);
+	int supported = cluster_has_feature(context, FEATURE_APPLY_SKIPS);
 	if (supported == 0)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "--message and --skip need release 0.8 on every server; upgrade them first");
@@ -263,7 +263,7 @@ int run_project_revisions(struct context *context, const struct arguments *argum
 	int code = need_client(context);
 	if (code != EXIT_DONE)
 		return code;
-	int has_view = cluster_has_feature(context, FEATURE_UNDO_CAUSES);
+	int has_view = cluster_has_feature(context, FEATURE_APPLY_SKIPS);
 	if (has_view < 0)
 		return report(context);
 	return list(context, arguments,

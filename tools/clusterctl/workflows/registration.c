@@ -264,7 +264,7 @@ static int check_place(struct parcel *parcel, const char *name)
 			continue;
 		int is_possible = image_archive_path(slice_of(name)).data != NULL ? 0
 		                  : parcel->has_local_names                       ? 1
-		                                            : cluster_has_feature(parcel->context, FEATURE_UNDO_CAUSES);
+		                                            : cluster_has_feature(parcel->context, FEATURE_APPLY_SKIPS);
 		if (is_possible < 0)
 			return is_possible;
 		parcel->has_local_names = true;

@@ -186,7 +186,7 @@ static int has_run(const struct plan *plan, struct project_service *service, con
 
 static struct project_names jobs_to_skip(const struct plan *plan)
 {
-	bool may_skip = plan->machine->version >= FEATURE_UNDO_CAUSES && plan->reverted_to != 0;
+	bool may_skip = plan->machine->version >= FEATURE_APPLY_SKIPS && plan->reverted_to != 0;
 	return may_skip ? plan->change->services : (struct project_names){0};
 }
 
@@ -227,7 +227,7 @@ static void check_options(const struct applying *applying)
 			               "%.*s cannot be skipped, because it is not a batch job that this revision needs",
 			               SLICE_ARGS(names.all[i]));
 	}
-	if (plan->machine->version >= FEATURE_UNDO_CAUSES && !applying->makes_revision &&
+	if (plan->machine->version >= FEATURE_APPLY_SKIPS && !applying->makes_revision &&
 	    plan->command->registering.commit.size != 0)
 		buffer_append_string(applying->warnings,
 		                     "warning: the message is not kept, because there is no new revision\n");
@@ -331,7 +331,7 @@ static int save_revision(struct plan *plan)
 	struct buffer files = BUFFER_EMPTY;
 	struct buffer attachments = BUFFER_EMPTY;
 	command_print_sources(plan->command, &files, &attachments);
-	bool has_notes = machine->version >= FEATURE_UNDO_CAUSES;
+	bool has_notes = machine->version >= FEATURE_APPLY_SKIPS;
 	const struct project_source source = {buffer_slice(&files), buffer_slice(&attachments),
 	                                      buffer_slice(&plan->summary),
 	                                      has_notes ? plan->command->registering.commit : SLICE("")};

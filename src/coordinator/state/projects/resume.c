@@ -8,7 +8,7 @@
 /* Empty if there is none, or if the cluster does not have these rules yet. */
 static struct slice applied_project_of(const struct machine *machine, const struct job *job)
 {
-	if (machine->version < FEATURE_UNDO_CAUSES || job->parent != 0 || job->call.of.instance != 0)
+	if (machine->version < FEATURE_APPLY_SKIPS || job->parent != 0 || job->call.of.instance != 0)
 		return SLICE("");
 	struct name_owner owner = owner_of_name(machine, job->definition->name);
 	return owner.kind == OWNED_BY_APPLY ? owner.name : SLICE("");
