@@ -167,6 +167,7 @@ enum {
 	FEATURE_REUSE = 9,             /* `cache`, and starts that resume */
 	FEATURE_UNDO_CAUSES = 9,       /* rollout.was_unhealthy */
 	FEATURE_APPLY_SKIPS = 9,       /* also resuming, the messages of revisions, and local attachments */
+	FEATURE_FINAL_DOWN = 9,        /* `start` and `restart` ignore a removed service that is still stopping */
 	FEATURE_STEP_NEEDS = 9,        /* the result of a change of a project has the `needs` of each job */
 	FEATURE_STORED_FILES = 9,      /* the table stored_file, and the release of intermediate files */
 };

@@ -8,6 +8,7 @@
 
 #include "catalog/tables/problems.h"
 #include "coordinator/project_change.h"
+#include "coordinator/state/projects/projects.h"
 #include "coordinator/verdict.h"
 #include "placing_world.h"
 
@@ -295,6 +296,20 @@ static void a_first_start_may_crash_in_its_first_minute(void **state)
 	assert_verdict(world, "complete", "ready");
 }
 
+static void a_start_does_not_keep_a_service_that_down_is_stopping(void **state)
+{
+	struct placing_world *world = serve(state, WEB("old", CHECKED));
+	struct project project;
+	uint64_t job = web(world)->id;
+	change(world, "", (struct project_change){.name = SLICE("shop"), .action = PROJECT_DOWN});
+	node_fixture_pass(&world->fixture, 500);
+	assert_int_equal(machine_job(world->fixture.node->machine, job)->state, JOB_STOPPING);
+	change(world, "", (struct project_change){.name = SLICE("shop"), .action = PROJECT_START});
+	assert_int_equal(catalog_project_read(world->fixture.node->catalog, SLICE("shop"), &project), 0);
+	assert_int_equal(project.services[0].step, STEP_REMOVE);
+	project_finish(&project);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup_upgraded, placing_world_teardown)
 
 int main(void)
@@ -314,6 +329,7 @@ int main(void)
 		TEST(a_port_of_another_project_fails_an_update_until_it_is_free),
 		TEST(a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute),
 		TEST(a_first_start_may_crash_in_its_first_minute),
+		TEST(a_start_does_not_keep_a_service_that_down_is_stopping),
 		TEST(a_verdict_from_before_a_command_is_ignored),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -488,6 +488,10 @@ static void plan_start(struct plan *plan, struct project_service *service, bool 
 /* The row of a service that has been removed remains, because an earlier revision may have it. */
 static bool is_present(const struct plan *plan, const struct project_service *service)
 {
+	bool starts = plan->change->action == PROJECT_START || plan->change->action == PROJECT_RESTART;
+	if (starts && service->step == STEP_REMOVE && service->state == STEP_DONE &&
+	    plan->machine->version >= FEATURE_FINAL_DOWN)
+		return service->target != 0;
 	return service->target != 0 || machine_job(plan->machine, service->job) != NULL || service->step == STEP_STOP;
 }
 
