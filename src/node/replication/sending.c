@@ -125,7 +125,7 @@ static void backlog_serve(struct node *node, struct backlog *backlog)
 }
 
 /* Batches wait that this one follows: going out before them it would be rejected. One that does not follow them says that Raft has begun
- * anew from there: what waits will be sent again. Returns the first batch that still waits, or NULL. */
+ * again from there: what waits will be sent again. Returns the first batch that still waits, or NULL. */
 static const struct raft_append_request *backlog_waits(struct node *node, struct backlog *backlog,
                                                        const struct raft_append_request *request)
 {

@@ -47,9 +47,11 @@ has "a failed step names its item" "$(ctl workflow start Main lab/ref "${sheet[@
 has "also in workflow show" "$(ctl workflow show 4)" "$item"
 row='{"ref":<ref/>,"sample":{"id":"007","reads":<a>}}'
 has "the row of a call has its files' names" "$(ctl workflow show 1)" "$row"
-has "so has the history" "$(ctl workflow history 1)" "$row"
+on_terminal() { script -qec "'$CLUSTERCTL' --data-dir '$data' $*" /dev/null </dev/null; }
+has "so has the history on a terminal" "$(on_terminal workflow history 1)" "$row"
 ctl workflow start First "${sheet[@]}" --wait >/dev/null
-has "and the list" "$(ctl workflow list)" "<a>"
+has "and the list" "$(on_terminal workflow list)" "<a>"
+same "a program still reads whole values from both" "$({ ctl workflow history 1 && ctl workflow list; } | grep -c '<a>')" 0
 same "JSON has whole values" "$(for words in 'show 1' 'history 1' list; do
 	# shellcheck disable=SC2086 # words
 	ctl workflow $words -o json

@@ -8,6 +8,8 @@
 #include "queries/instance_statements.h"
 #include "workflow/types/file_names.h"
 
+#include <unistd.h>
+
 #define SHOWN_MAX 1000 /* bytes of a value */
 #define CALLS_PER_QUERY 200
 #define ITEMS_TIMEOUT_MS 5000
@@ -27,7 +29,7 @@ struct reply shorten_column(const struct context *context, const struct reply *r
 	struct json_writer json = {.out = out};
 	struct buffer text = BUFFER_EMPTY;
 	const Clusterd__Wire__Rows *header = rows->response->rows;
-	if (context->form != OUTPUT_TABLE)
+	if (context->form != OUTPUT_TABLE || !isatty(STDOUT_FILENO))
 		return *rows;
 	json_begin_array(&json, NULL);
 	JSON_EACH (row, rows->payload) {

@@ -6,7 +6,7 @@
 
 /* Writes a cell of a table. `value` may be NULL. */
 void write_short_value(struct json_writer *json, const char *value);
-/* For a table, shortens the values in a column. The result points into `rows` and `out`, and is not released. */
+/* For a table on a terminal, shortens the values in a column. The result points into `rows` and `out`, and is not released. */
 struct reply shorten_column(const struct context *context, const struct reply *rows, const char *name,
                             struct buffer *out);
 /* VALUES_FOR_TABLE can cut a value within a file. This reads such values of the `shown` calls again, and shortens them. */

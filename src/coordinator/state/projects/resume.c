@@ -1,5 +1,5 @@
 /* Resumes an `apply` that a failed batch job has blocked, once another run of that job has completed. The blocked steps
- * simply wait again, and the leader blocks those anew that have a further cause. A job that was stopped or reverted in
+ * wait again, and the leader blocks those that have a further cause once more. A job that was stopped or reverted in
  * the meantime has a cancelled step, and so stays as it is. */
 #include "coordinator/state/projects/internal.h"
 
