@@ -161,6 +161,9 @@
 #define SKIPPED_TIMES "SELECT first_ms, last_ms, count, reason FROM (" SKIP_LISTING ") ORDER BY seq DESC"
 
 #define SCHEDULE_BACKLOG "SELECT paused, queued FROM (" SCHEDULE_OF_JOB ")"
+#define QUEUED_UPDATE \
+	"SELECT s.target, s.state, s.project FROM job AS j JOIN project_service AS s ON s.job_name = j.name" \
+	" WHERE j.id = CAST(?1 AS INTEGER) AND s.state IN ('waiting', 'blocked') AND s.target NOT IN (0, j.version)"
 #define ROLLOUT_SUMMARY \
 	"SELECT job, name, kind, state, version, previous_version, desired, updated, healthy," \
 	" outdated, started_ms, finished_ms, reason FROM (" ROLLOUT_OF_JOB ")"

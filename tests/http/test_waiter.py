@@ -14,8 +14,9 @@ class Waiter(NodeTest):
         cls.node.await_ready()
 
     def begin(self, *words):
-        command = subprocess.Popen([CLUSTERCTL, "--data-dir", self.node.directory, "--timeout", f"{int(60 * SLOWNESS)}s", *words],
-                                   cwd=self.root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        command = subprocess.Popen(
+            [CLUSTERCTL, "--data-dir", self.node.directory, "--timeout", f"{int(60 * SLOWNESS)}s", *words],
+            cwd=self.root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.addCleanup(command.kill)
         return command
 
@@ -40,6 +41,38 @@ class Waiter(NodeTest):
 
     def apply(self, project, text):
         return self.begin("apply", "-p", project, self.file(project, text))
+
+    def outcomes(self, project):
+        query = f"SELECT outcome FROM applied_revision WHERE project = '{project}' ORDER BY revision"
+        return [row[0] for row in self.node.sql(query)]
+
+    def test_a_rejected_canary_holds_back_what_needs_it(self):
+        def text(script):
+            return (self.service("first", script=script).replace("drain: 0s", "drain: 0s, canary: 1")
+                    + self.service("second", script=script, more='needs = "first"'))
+        self.end(self.apply("canary", text("sleep 300")))
+        self.assertIn("second: continues after the promotion", self.end(self.apply("canary", text("sleep 301"))))
+        self.assertIn("version 2 is waiting", self.end(self.begin("job", "rollout", "second", "--wait")))
+        self.end(self.begin("job", "revert", "first", "--wait"))
+        step = "SELECT state, version FROM project_service WHERE job_name = 'second' AND state <> 'waiting'"
+        self.assertEqual(until(lambda: self.node.sql(step)), [["blocked", 1]])
+
+    def test_a_revision_succeeds_with_its_promotion_and_stays_so(self):
+        text = self.service("kept").replace("drain: 0s", "drain: 0s, canary: 1")
+        self.end(self.apply("kept", text))
+        self.end(self.apply("kept", text.replace("sleep 300", "sleep 301")))
+        self.assertEqual(self.outcomes("kept"), ["succeeded", "pending"])
+        self.end(self.begin("job", "promote", "kept", "--wait"))
+        until(lambda: self.outcomes("kept") == ["succeeded"] * 2)
+        self.end(self.begin("job", "stop", "kept", "--wait"))
+        self.assertEqual(self.outcomes("kept"), ["succeeded"] * 2)
+
+    def test_failed_revisions_do_not_push_out_the_last_good_one(self):
+        self.end(self.apply("many", self.service("many")))
+        for code in range(1, 13):
+            self.end(self.apply("many", self.service("many", "never", f"exit {code}")), 1)
+        self.assertEqual(self.outcomes("many"), ["succeeded"] + ["failed"] * 10)
+        self.assertIn("files of revision 1\n", self.end(self.begin("project", "revert", "many")))
 
     def test_an_apply_fails_if_its_version_is_reverted_or_stopped(self):
         for verb, words in ("revert", "has replaced version 2 with version 1"), ("stop", "stopped"):
@@ -70,11 +103,13 @@ class Waiter(NodeTest):
 
     def test_it_does_not_wait_for_what_a_failure_holds_back(self):
         self.end(self.apply("held", self.service("base")))
-        text = self.service("base", "never") + self.service("middle", more='needs = "base"') + self.service("top", more='needs = "middle"')
-        waiting = self.apply("held", text)
+        text = self.service("base", "never") + self.service("middle", more='needs = "base"')
+        waiting = self.apply("held", text + self.service("top", more='needs = "middle"'))
         self.read_until(waiting, "base: running")
         self.end(self.begin("job", "stop", "base"))
-        self.assertNotIn("timed out", self.end(waiting, 1))
+        output = self.end(waiting, 1)
+        self.assertNotIn("timed out", output)
+        self.assertIn("top: not ", output)
 
     def test_a_crash_loop_is_not_a_success(self):
         self.end(self.apply("loop", self.service("loop")))
@@ -86,12 +121,14 @@ class Waiter(NodeTest):
         until(lambda: self.node.sql("SELECT 1 FROM problem WHERE kind = 'service_crashing' AND subject = 'loop'"))
         until(lambda: self.node.sql("SELECT 1 FROM allocation AS a JOIN job ON job.id = a.job"
                                     " WHERE name = 'loop' AND a.healthy AND a.finished_ms IS NULL"))
-        waiting = {"loop keeps crashing": self.begin("job", "rollout", "loop", "--wait"), "loop: recovering": self.apply("loop", text)}
+        waiting = {"loop keeps crashing": self.begin("job", "rollout", "loop", "--wait"),
+                   "loop: recovering": self.apply("loop", text)}
         for words, command in waiting.items():
             self.read_until(command, words)
+        self.assertEqual(self.outcomes("loop"), ["succeeded", "failed"])
         self.end(self.begin("job", "stop", "loop"))
         for command in waiting.values():
-            self.end(command, 1)
+            self.assertIn("stopped", self.end(command, 1))
 
 
 if __name__ == "__main__":

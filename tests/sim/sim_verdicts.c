@@ -184,7 +184,8 @@ static bool verdict_is_true(const struct machine *machine, const struct job *job
 {
 	bool is_system = job_kind(job) == JOB_SYSTEM; /* It needs only one task, and none if no node has room. */
 	bool serves = real.healthy >= (is_system ? 1 : job->count);
-	bool is_done = serves && real.healthy == real.all && real.outdated == 0 && real.crashing == 0;
+	bool is_done = serves && (!is_system || (real.healthy == real.all && job->waiting == NULL)) &&
+	               real.outdated == 0 && real.crashing == 0;
 	uint32_t nodes = 0;
 	switch (job->verdict.cause) {
 	case BECAUSE_COMPLETE:

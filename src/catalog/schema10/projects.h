@@ -9,13 +9,16 @@
 	"ALTER TABLE project_source ADD COLUMN message TEXT;" \
 	"ALTER TABLE project_source ADD COLUMN outcome TEXT;" \
 	"CREATE VIEW applied_revision AS SELECT project, revision, message," \
-	" iif(revision < (SELECT revision FROM project WHERE name = r.project), outcome, (SELECT CASE max(CASE" \
+	" iif(outcome IS NOT NULL OR revision < (SELECT revision FROM project WHERE name = r.project), outcome, (SELECT CASE max(CASE" \
 	"  WHEN s.state = 'blocked' THEN 3 WHEN s.state = 'cancelled' THEN 2 WHEN s.state = 'waiting' THEN 1" \
 	"  WHEN s.target = 0 OR s.step = 'keep' THEN 0" \
 	"  WHEN j.state = 'failed' OR v.verdict = 'failed' THEN 3" \
 	"  WHEN j.state = 'completed' THEN 0" \
 	"  WHEN j.id IS NULL THEN iif((SELECT completed FROM expired_job WHERE name = s.job_name), 0, 2)" \
 	"  WHEN j.state IN ('stopping', 'stopped') OR j.version <> s.target THEN 2" \
+	"  WHEN v.cause = 'canaries' THEN 1" \
+	"  WHEN v.cause = 'recovering' AND (SELECT state FROM rollout WHERE job = j.id) = 'completed' THEN 3 * EXISTS" \
+	"   (SELECT 1 FROM problem_record WHERE kind = 'service_crashing' AND subject = j.name AND ended_ms IS NULL)" \
 	"  ELSE j.type <> 'periodic' AND v.verdict IS NOT 'ready' END)" \
 	"  WHEN 3 THEN 'failed' WHEN 2 THEN 'interrupted' WHEN 1 THEN 'pending' ELSE 'succeeded' END" \
 	"  FROM project_service AS s LEFT JOIN job AS j ON j.id = coalesce((SELECT max(id) FROM job" \

@@ -64,6 +64,9 @@ static int find_revision(struct node *node, struct project *project, uint64_t *r
 		error_set(error, ERR_NOT_FOUND,
 		          "the project %.*s is at revision %" PRIu64 ", and has no such revision; the last %d are kept",
 		          SLICE_ARGS(project->name), project->revision, PROJECT_REVISIONS_KEPT);
+	char *last_line = strrchr(error->text, '\n'); /* A long list is cut between two lines. */
+	if (last_line != NULL)
+		last_line[1] = '\0';
 	buffer_finish(&skipped);
 	return error->code;
 }

@@ -29,6 +29,8 @@ static enum step_status judge_job(const struct node *node, const struct project_
 		return !ready && job->started_ms != 0 ? READY : AWAITS_JOB;
 	if (job_kind(job) == JOB_PERIODIC)
 		return !ready || job->completed > 0 ? READY : AWAITS_JOB;
+	if (ready && project_step_updates(service) && job->definition->version != service->target)
+		return FAILED; /* It has been reverted. */
 	enum need_state need = job_as_need(node, job, service->step != STEP_KEEP && service->step != STEP_START);
 	if (!ready)
 		return need != NEED_WAITS ? READY : AWAITS_JOB;

@@ -323,7 +323,11 @@ int compose_follow(struct compose *compose, struct slice services)
 	interrupt_say("clusterctl: the cluster continues in the background\nSee: clusterctl %s%s\n",
 	              compose->is_applied ? "project show " : "compose ps", compose->is_applied ? compose->name : "");
 	int code = waiter_run(&following.waiter);
-	for (size_t i = 0; i < names.count; i++)
+	for (size_t i = 0; i < names.count; i++) {
+		if (watched[i].is_held && watched[i].is_changed && jobs[i].outcome == WAITING)
+			fprintf(stderr, "%s: not changed yet, because of that failure\n",
+			        json_keep(&compose->arena, json_get(json_at(services, i), "service")));
 		buffer_finish(&watched[i].obstacle);
+	}
 	return code;
 }

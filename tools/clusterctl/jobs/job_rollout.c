@@ -150,13 +150,17 @@ void print_rollout_summary(struct context *context, const struct job_ref *job)
 	}
 }
 
-static int read_rollout(struct context *context, const struct job_ref *job, struct slice *ret_row)
+static int read_rollout(struct context *context, const struct job_ref *job, bool was_seen, struct slice *ret_row)
 {
 	int code = ask_row(context, SQL(ROLLOUT_SUMMARY, job->text), ret_row);
 	if (code != 0 || ret_row->size != 0 || (code = ask_row(context, SQL(WORKER_FAILURE, job->text), ret_row)) != 0)
 		return code;
 	if (ret_row->size != 0)
 		return FAIL_WITH(EXIT_FAILED, "%s", cell_text(context, *ret_row, 0));
+	if (was_seen)
+		return FAIL_WITH(EXIT_FAILED, "job %s has %s during its rollout\nSee: clusterctl job status %s",
+		                 job->text, cell_is(read_verdict(context, job), 4, "failed") ? "failed" : "stopped",
+		                 job->text);
 	return FAIL_WITH(EXIT_FAILED,
 	                 "job %s has no rollout: it is not an active service, system or worker job, or it has not "
 	                 "changed"
@@ -182,7 +186,7 @@ static int look(struct waiter *waiter)
 	struct context *context = waiter->waiting.context;
 	struct awaited *job = waiter->jobs;
 	struct buffer line = BUFFER_EMPTY;
-	int code = read_rollout(context, following->job, &following->row);
+	int code = read_rollout(context, following->job, job->version != 0, &following->row);
 	if (code != EXIT_DONE)
 		return code;
 	struct slice row = following->row, verdict = read_verdict(context, following->job);
@@ -238,9 +242,12 @@ int show_rollout(struct context *context, const struct job_ref *job, bool wait)
 	int code = need_row(context, "job", "job", job->text);
 	if (code == 0 && wait)
 		code = follow_rollout(context, job, &awaited);
-	else if (code == 0 && (code = read_rollout(context, job, &row)) == 0 &&
+	else if (code == 0 && (code = read_rollout(context, job, false, &row)) == 0 &&
 	         (code = print_rollout(context, job, row)) == 0)
 		code = has_failed(row) ? EXIT_FAILED : EXIT_DONE;
+	if (code == 0 && try_row(context, SQL(QUEUED_UPDATE, job->text), &row) == 0 && row.size != 0)
+		fprintf(stderr, "warning: the update to version %lld is %s in the project %s, and has no rollout yet\n",
+		        cell_number(row, 0), cell_text(context, row, 1), cell_text(context, row, 2));
 	if (awaited.replacement != 0)
 		print_error("another command has replaced version %lld with version %lld", awaited.version,
 		            awaited.replacement);

@@ -202,6 +202,11 @@ int catalog_project_keep_outcome(struct catalog *catalog, const struct project *
 	                     sql_number(project->revision));
 }
 
+int catalog_project_keep_success(struct catalog *catalog, struct slice project)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_KEEP_SUCCESS, sql_name(project));
+}
+
 int catalog_project_definition_put(struct catalog *catalog, const struct project_definition *row)
 {
 	if (row->project.size == 0)

@@ -14,6 +14,10 @@
 #define PROJECT_NEEDS_FAILED "it needs %.*s, which has failed or was stopped" /* the reason of a blocked step */
 
 /* clang-format off */
+/* The last revision of an applied project that was rolled out stays. Before FEATURE_APPLY_SKIPS, none has an outcome. */
+#define OF_PRUNED_REVISIONS \
+	" WHERE project = ?1 AND revision <= ?2 - ?3 AND revision IS NOT (SELECT max(revision) FROM project_source" \
+	" JOIN project_revision USING (project, revision) WHERE project = ?1 AND rolled_out AND outcome IS NOT NULL)"
 #define PROJECT_STATEMENTS(X) \
 	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes, EXISTS (SELECT 1 FROM project_source WHERE project = ?1)" \
 	  ", strict FROM project WHERE name = ?1") \
@@ -22,10 +26,12 @@
 	X(STATEMENT_PROJECT_SOURCE_PUT, "INSERT INTO project_source VALUES (?1, ?2, ?3, ?4, ?5, ?6, NULL)") \
 	X(STATEMENT_PROJECT_KEEP_OUTCOME, "UPDATE project_source SET outcome = (SELECT replace(outcome, 'pending', 'interrupted')" \
 	  " FROM applied_revision WHERE project = ?1 AND revision = ?2) WHERE project = ?1 AND revision = ?2") \
+	X(STATEMENT_PROJECT_KEEP_SUCCESS, "UPDATE project_source SET outcome = 'succeeded' WHERE project = ?1 AND outcome IS NULL" \
+	  " AND revision = (SELECT max(revision) FROM applied_revision WHERE project = ?1 AND outcome = 'succeeded')") \
 	X(STATEMENT_PROJECT_BATCH_STATE, "SELECT coalesce((SELECT CASE WHEN step = 'keep' THEN 1 WHEN state = 'done' AND" \
 	  " (SELECT state FROM job WHERE id = s.job) = 'completed' THEN 2 END FROM project_service AS s" \
 	  " WHERE job_name = ?1 AND target > 0), 0)") \
-	X(STATEMENT_PROJECT_SOURCES_PRUNE, "DELETE FROM project_source WHERE project = ?1 AND revision <= ?2 - ?3") \
+	X(STATEMENT_PROJECT_SOURCES_PRUNE, "DELETE FROM project_source" OF_PRUNED_REVISIONS) \
 	X(STATEMENT_PROJECT_DEFINITIONS, "SELECT * FROM project_definition") \
 	X(STATEMENT_PROJECT_DEFINITION_PUT, "INSERT OR REPLACE INTO project_definition VALUES (?1, ?2, ?3, ?4)") \
 	X(STATEMENT_PROJECT_DEFINITION_DELETE, "DELETE FROM project_definition WHERE name = ?1") \
@@ -50,7 +56,7 @@
 	  "  AND j.state <> 'completed' AND r.kind <> 'restart' AND r.state <> 'completed')") \
 	X(STATEMENT_PROJECT_REVISION_MARK, \
 	  "SELECT iif(rolled_out, '[]', crashing) FROM project_revision WHERE project = ?1 AND revision = ?2") \
-	X(STATEMENT_PROJECT_REVISIONS_PRUNE, "DELETE FROM project_revision WHERE project = ?1 AND revision <= ?2 - ?3")
+	X(STATEMENT_PROJECT_REVISIONS_PRUNE, "DELETE FROM project_revision" OF_PRUNED_REVISIONS)
 /* clang-format on */
 
 struct catalog;
@@ -145,6 +151,8 @@ int catalog_project_source_put(struct catalog *catalog, const struct project *pr
                                const struct project_source *source);
 /* Stores the outcome of `project->revision`. Call it before the steps of the next revision are written. */
 int catalog_project_keep_outcome(struct catalog *catalog, const struct project *project);
+/* The same, but only if it is `succeeded`. */
+int catalog_project_keep_success(struct catalog *catalog, struct slice project);
 
 struct project_definition {
 	struct slice name, project;

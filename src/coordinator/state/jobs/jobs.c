@@ -571,7 +571,9 @@ static int stop_as_asked(struct machine *machine, const struct command *command,
 	if (job == NULL || job->state == JOB_STOPPING || job_refuse_if_build(job, ret_answer))
 		return 0;
 	ret_answer->number = job->id;
-	int code = job->parent == 0 ? project_cancel_step(machine, job->definition) : 0;
+	int code = project_keep_success(machine, job);
+	if (code == 0 && job->parent == 0)
+		code = project_cancel_step(machine, job->definition);
 	return code != 0 ? code : job_stop(machine, job, reason.size != 0 ? text_create(reason) : NULL);
 }
 

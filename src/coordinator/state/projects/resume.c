@@ -62,6 +62,13 @@ int project_job_completed(struct machine *machine, const struct job *job)
 	return code;
 }
 
+int project_keep_success(struct machine *machine, const struct job *job)
+{
+	struct slice name = applied_project_of(machine, job);
+	int code = name.size != 0 ? jobs_flush(machine) : 0;
+	return code != 0 || name.size == 0 ? code : catalog_project_keep_success(machine->catalog, name);
+}
+
 int project_job_reverted(struct machine *machine, const struct job *job)
 {
 	return applied_project_of(machine, job).size != 0 ? project_cancel_step(machine, job->definition) : 0;

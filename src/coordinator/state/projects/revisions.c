@@ -227,8 +227,10 @@ int project_way_back(const struct machine *machine, struct project *project, uin
 		code = catalog_project_revision_read(machine->catalog, project, revision, &services);
 		if (code == 0 && project->is_applied)
 			code = catalog_project_source_read(machine->catalog, project, revision, &source);
-		if (code != 0 || services.data == NULL)
+		if (code != 0 || (services.data == NULL && !project->is_applied))
 			break;
+		if (services.data == NULL) /* An older one may have been kept. */
+			continue;
 		buffer_clear(&why);
 		if (project->is_applied ? revision == project->revision : slice_equal(services, present))
 			buffer_append_string(&why, "it has the present versions, and a revert restores no secret");
