@@ -180,7 +180,8 @@ static void host_watch(struct host *host)
 	loop_at_turn_end(host->loop, turn_end, host);
 }
 
-/* DISTURBED: another program changed or locked the catalog, which the next start deals with. WAITING: that start has to be repeated. */
+/* DISTURBED: another program changed or locked the catalog, or a new node needs another address. The next start deals with that.
+ * WAITING: that start has to be repeated. */
 enum ending { ENDED_UNOPENED, ENDED_WITHOUT_ROOM, ENDED_DISTURBED, ENDED_WAITING, ENDED_FOR_GOOD };
 
 /* What goes from one node of a process to the next. */
@@ -226,7 +227,8 @@ static enum ending live(struct daemon_state *state, struct error *error)
 		discovery_start(host.discovery);
 		extensions_start(host.extensions, buffer_slice(&config->extensions), buffer_slice(&config->extension_options));
 		notify_service_manager("READY=1"); /* it can be asked; a leader may take until others are started */
-		loop_run(host.loop);
+		if (host.failure.code != ERR_BUSY) /* discovery_start may already have asked for a restart */
+			loop_run(host.loop);
 		node_settle(host.node); /* unless it has failed: a start is quicker then, no more */
 		host_announce_damage(&host);
 		host_record_refusal(&host);

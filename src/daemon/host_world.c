@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "daemon/transport/own_address.h"
 
 #include <string.h>
 
@@ -370,8 +371,17 @@ void host_reader_answered(void *context, const struct reader_answer *answer)
 
 void host_found(void *context, const struct places *places)
 {
+	struct host *host = context;
 	const char *seeds[PLACES_MAX];
 	for (size_t i = 0; i < places->count; i++)
 		seeds[i] = places->places[i].address;
-	node_seeds(((struct host *)context)->node, seeds, places->count);
+	/* The restart comes before the seeds learn the wrong address. */
+	if (!host->stopping && host->failure.code == 0 && node_cluster_id(host->node)[0] == '\0' &&
+	    own_address_is_outdated(host->config, network_address(host->network), seeds, places->count)) {
+		error_set(&host->failure, ERR_BUSY, "the route to --join is now known, and needs another address than %s",
+		          network_address(host->network));
+		loop_stop(host->loop);
+		return;
+	}
+	node_seeds(host->node, seeds, places->count);
 }

@@ -203,3 +203,42 @@ bool own_address_find(const struct config *config, bool ipv6, bool is_member, st
 	mem_free(all);
 	return count > 0;
 }
+
+static bool took_fallback(const struct config *config)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct error ignored;
+	char *path = mem_format("%s/" OWN_ADDRESS_FILE, config->data_dir);
+	bool empty = whole_file_read(path, FILE_SIZE_MAX, &text, &ignored) == 0 &&
+	             strcspn(buffer_string(&text), "\n") == 0;
+	buffer_finish(&text);
+	mem_free(path);
+	return empty && !config->outbound_only;
+}
+
+static bool may_have_other_source(const char *seed, const struct address *current)
+{
+	struct address target;
+	struct address source;
+	if (!address_parse(seed, &target))
+		return true;
+	return !address_is_loopback(&target) && own_address_towards(&target, &source) &&
+	       !is_same_host(&source, current);
+}
+
+bool own_address_is_outdated(const struct config *config, const char *advertised, const char *const *seeds,
+                             size_t count)
+{
+	struct address current;
+	struct address listening;
+	struct own_address best = {0};
+	if (!took_fallback(config) || !address_parse(advertised, &current) ||
+	    !address_parse(config->listen, &listening))
+		return false;
+	for (size_t i = 0; i < count; i++) {
+		if (may_have_other_source(seeds[i], &current))
+			return own_address_find(config, listening.any.sa_family == AF_INET6, false, &best) &&
+			       best.routed && !is_same_host(&best.address, &current);
+	}
+	return false;
+}

@@ -25,6 +25,10 @@ const struct own_address *own_address_choose(const struct own_address *all, size
 /* Looks at the machine, and may wait for a name server. `is_member`: the node has joined a cluster at an earlier start.
  * The result is `routed` if the route has decided. */
 bool own_address_find(const struct config *config, bool ipv6, bool is_member, struct own_address *ret_address);
+/* For a node that has not joined yet: whether it advertises a fallback, and a start would now find a route from another
+ * address. `seeds` are what discovery has found. Waits for a name server only if one of them suggests such a route. */
+bool own_address_is_outdated(const struct config *config, const char *advertised, const char *const *seeds,
+                             size_t count);
 
 /* The address from which this machine would send to the target. Sends nothing. */
 bool own_address_towards(const struct address *target, struct address *ret_source);

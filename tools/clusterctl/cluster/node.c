@@ -157,6 +157,13 @@ int run_status(struct context *context, const struct arguments *arguments)
 	else
 		output_object(context->form, reply.payload, stdout);
 	code = json_get_bool(reply.payload, "ready") ? EXIT_DONE : EXIT_TIME;
+	if (code == EXIT_TIME && flag_given(arguments, "--wait")) {
+		struct buffer text = BUFFER_EMPTY;
+		const char *problem = json_get_text(reply.payload, "problem", &text);
+		fflush(stdout);
+		print_error("the node is not ready%s%s", problem[0] != '\0' ? ": " : "", problem);
+		buffer_finish(&text);
+	}
 	reply_finish(&reply);
 	return code;
 }
