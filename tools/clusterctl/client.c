@@ -48,6 +48,23 @@ void reply_finish(struct reply *reply)
 
 /* --- waiting ------------------------------------------------------------------------------------------------------- */
 
+static bool is_sent_write(const struct clusterd_request *request)
+{
+	return request != NULL && request->changes && request->first_sent != 0;
+}
+
+/* For a write that was sent. Adds a line to what client_whole_text returns. */
+static void explain_write_timeout(struct client *client)
+{
+	if (client->failure.code != ERR_TIMEOUT)
+		return;
+	char *text = mem_format("%s\nThe change was sent and may still take effect; check before you repeat it. "
+	                        "Use --timeout to wait longer.",
+	                        client_whole_text(client, &client->failure));
+	mem_free(client->refusal);
+	client->refusal = text;
+}
+
 static void give_up_when_none_serves(struct client *client)
 {
 	struct clusterd_request *request = client->request;
@@ -62,6 +79,10 @@ static void give_up_when_none_serves(struct client *client)
 		error_set(&client->failure, ERR_CLOSED, "no node responded");
 	if (request->changes && request->sends != 0)
 		client->failure.code = ERR_TIMEOUT; /* as the library says it: it may have been carried out */
+	mem_free(client->refusal);
+	client->refusal = NULL;
+	if (is_sent_write(request))
+		explain_write_timeout(client);
 	client->answered = true;
 	client->request = NULL;
 	clusterd_request_cancel(request);
@@ -202,6 +223,8 @@ static void take_answer(void *context, struct clusterd_reply *reply, const struc
 		client->failure = *error;
 		mem_free(client->refusal);
 		client->refusal = reply != NULL && reply->response->error != NULL ? mem_string(reply->response->error->text) : NULL;
+		if (is_sent_write(client->request))
+			explain_write_timeout(client);
 	}
 	if (error == NULL) {
 		mem_grow(client->replies, client->reply_capacity, client->reply_count + 1);
@@ -281,11 +304,13 @@ struct sent_request {
 	struct client *collector;         /* set while it is that client's current request */
 	struct clusterd_reply *reply;
 	struct error failure;
+	bool was_sent_write;
 };
 
 static void keep_answer(void *context, struct clusterd_reply *reply, const struct error *error)
 {
 	struct sent_request *sent = context;
+	sent->was_sent_write = is_sent_write(sent->request);
 	sent->request = NULL;
 	if (sent->collector != NULL)
 		take_answer(sent->collector, reply, error);
@@ -310,6 +335,8 @@ int client_collect(struct client *client, struct sent_request *take_sent, struct
 	take_sent->collector = client;
 	if (client->request == NULL)
 		take_answer(client, take_sent->reply, take_sent->reply == NULL ? &take_sent->failure : NULL);
+	if (take_sent->was_sent_write)
+		explain_write_timeout(client);
 	int code = await_reply(client, ret_reply, error);
 	client_abandon(take_sent);
 	return code;

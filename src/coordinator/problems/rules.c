@@ -317,6 +317,9 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 			list, PROBLEM_NODE_UNREACHABLE, node->name,
 			"the leader reaches the node at %.*s, but the node's connections to the leader get no response",
 			SLICE_ARGS(node->address));
+	else if (!node->responds && node->outbound && !node->excused)
+		problem_add(list, PROBLEM_NODE_UNREACHABLE, node->name,
+		            "the node does not respond; it accepts no connections, so it must connect to the servers");
 	else if ((!node->responds || !node->reached) && !node->excused)
 		problem_add(list, PROBLEM_NODE_UNREACHABLE, node->name, "%s at %.*s",
 		            node->responds ? "the node gossips, but the leader cannot connect to it"

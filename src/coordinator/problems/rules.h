@@ -80,6 +80,7 @@ struct node_facts {
 	bool refuses;  /* new work */
 	bool excused;  /* it was drained, and has not been away for long */
 	bool disk_hangs;
+	bool outbound; /* no other machine connects to its address */
 	unsigned faults;
 	struct slice disk_fault, network_fault, scarce_file;
 	msec sync_ms;     /* 0: its disk is not slow */

@@ -92,6 +92,7 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 	                           .one_way = path.silent_back && !path.silent};
 	if (gossip_find(node->gossip, use->id, &member)) {
 		facts.address = slice_of(member.address);
+		facts.outbound = outbound_hides_tasks(node, &member);
 		facts.refuses = !cluster_has_room(&member);
 		facts.faults = (unsigned)cluster_number(&member, KEY_FAULTS, UINT32_MAX);
 		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);

@@ -59,6 +59,9 @@ until_true "a group says why it waits" says a "outbound only" job status gang
 until_true "only the agent without the option is a problem" network_problems_are a "link_broken a->y"
 until_true "its remedy is the option" says a --outbound-only problems
 
+has "a leave from elsewhere is refused with the reason" \
+	"$(inside a "$CLUSTERCTL" --data-dir a member leave x 2>&1)" "needs a direct connection"
+
 copy_is_refused x z --role agent --outbound-only "${join[@]}"
 copy_is_refused y z --role agent "${join[@]}"
 
@@ -66,6 +69,7 @@ kill_member a && restart a
 until_true "the agents return to a restarted server" all_see 3 alive a x y
 power_off x
 until_true "the death of an agent is noticed" all_see 2 alive a y
+until_true "its problem names no address" says a "it must connect to the servers" problems
 
 listen=0.0.0.0:9189 start b --role agent --tag b=1 "${join[@]}"
 until_true "an ordinary agent joins" agree a b
@@ -80,4 +84,12 @@ stop_member a && start a --tag b=1
 until_true "the remedy is accepted" of a job restart old
 until_true "it moves the task" says a "$(address_in a)" job endpoints old
 until_true "the problem ends" unreachable_are ""
+inside b "$CLUSTERCTL" --data-dir b member leave b || fail "an outbound-only agent cannot leave from its own machine"
+
+# The link carries the request that opens a session, but is too slow for the value.
+inside y tc qdisc replace dev out root tbf rate 80kbit burst 16k latency 400ms || skip "the system cannot limit bandwidth"
+has "a write that times out may still take effect" \
+	"$(head -c 600000 input | base64 | timeout=$((2 * slowness))s of y kv put large 2>&1)" \
+	"may still take effect; check before you repeat it. Use --timeout"
+kill_member y
 finish

@@ -38,6 +38,7 @@ static int connect_to_member(struct context *context, const char *name)
 	const struct link_base *base = &client_library(context->client)->base;
 	const char *addresses[LINK_ADDRESSES_MAX + 1] = {NULL};
 	size_t last = base->address_count;
+	bool alive = false;
 	struct slice payload;
 	int code = ask_json(context, REQUEST(members, Members, NO_FIELDS), &payload);
 	if (code != 0)
@@ -46,8 +47,10 @@ static int connect_to_member(struct context *context, const char *name)
 		addresses[i] = arena_string(&context->arena, slice_of(base->addresses[i]));
 	JSON_EACH (member, payload) {
 		if (json_is(json_get(member, "name"), name) &&
-		    (addresses[last] == NULL || json_is(json_get(member, "state"), "alive")))
+		    (addresses[last] == NULL || json_is(json_get(member, "state"), "alive"))) {
 			addresses[last] = json_keep(&context->arena, json_get(member, "address"));
+			alive = json_is(json_get(member, "state"), "alive");
+		}
 	}
 	if (addresses[last] == NULL)
 		return FAIL_WITH(EXIT_FAILED, "there is no member %s; see clusterctl member list", name);
@@ -56,9 +59,14 @@ static int connect_to_member(struct context *context, const char *name)
 		if (found != NULL && strcmp(found, name) == 0)
 			return 0;
 	}
-	return FAIL_WITH(EXIT_UNREACHABLE,
-	                 "cannot reach %s at %s; run this on its machine, or use member remove if it will not return",
-	                 name, addresses[last]);
+	print_error("cannot reach %s at %s; run this on its machine, or use member remove if it will not return", name,
+	            addresses[last]);
+	if (alive)
+		fprintf(stderr,
+		        "%s counts as alive, but this command needs a direct connection, which an agent behind NAT or "
+		        "with --outbound-only does not accept. On its machine, run: clusterctl member leave %s\n",
+		        name, name);
+	return EXIT_UNREACHABLE;
 }
 
 /* The node checks its files again when it leaves. This first round shows progress, and changes nothing if it fails. */
