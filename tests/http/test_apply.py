@@ -171,6 +171,16 @@ class Apply(NodeTest):
         self.assertEqual(self.jobs("schema"), [[1, "completed"], [2, "completed"], [3, "failed"], [3, "failed"]])
         self.assertEqual(self.revisions("cross"), ["succeeded"] * 3 + ["failed", "succeeded"])
 
+    def test_a_skip_without_a_number_repeats_the_failed_revert(self):
+        for release in 1, 2:
+            gate = self.root / self.write(f"tables-{release}", "")
+            site = f'job pages {{ {SERVES}  needs = "tables"  env = {{R: "{release}"}} }}'
+            self.apply("again", self.migration("tables", release) + site)
+            gate.unlink()
+        self.ctl("project", "revert", "again", code=1)
+        self.assertIn("files of revision 3", self.ctl("project", "revert", "again", "--skip", "tables"))
+        self.assertEqual(self.shown("again", "pages", "version", "running_versions"), [3, "3"])
+
     def test_a_revision_keeps_its_message_and_outcome(self):
         text = f'job slow {{ exec = ["sleep", "300"]  cpu = 0.01 }}  job late {{ {SERVES}  needs = "slow" }}'
         message = "1a2b3c \"Größe\" isn't %s " + "x" * 300

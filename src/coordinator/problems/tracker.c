@@ -93,7 +93,10 @@ static void take_found(struct problem_tracker *tracker, struct tracker_moment mo
 static void take_absent(struct problem_tracker *tracker, struct tracker_moment moment, struct sighting *sighting,
                         size_t *ended, struct problem_rows *changes)
 {
-	bool may_flap = sighting->stored == NULL || !is_recorded_failure(sighting->stored);
+	/* Crashes end with a rollout, or after a quiet period of their own. */
+	bool may_flap = sighting->stored == NULL ||
+	                !(is_recorded_failure(sighting->stored) ||
+	                  slice_is(sighting->stored->kind, problem_kind_name(PROBLEM_SERVICE_CRASHING)));
 	if (may_flap && moment.now - sighting->last_seen < moment.after / 3)
 		return;
 	if (sighting->stored == NULL) {

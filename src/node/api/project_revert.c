@@ -85,6 +85,10 @@ void request_revert_applied(const struct request *request)
 	change.services = arena_alloc(&project.arena, (change.n_services + 1) * sizeof *change.services);
 	for (size_t i = 0; i < change.n_services; i++)
 		change.services[i] = body.project->services[i];
+	/* With jobs to skip, it repeats a revert that has failed, instead of returning to the release that this was to end. */
+	if (change.revert_to == 0 && change.n_services > 0 &&
+	    catalog_project_revert_failed(request->node->catalog, &project) == 1)
+		change.revert_to = project.revision;
 	if (change.revert_to == 0)
 		change.services[change.n_services++] = last_good;
 	if (code != 0)

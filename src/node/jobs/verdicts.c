@@ -114,7 +114,10 @@ int verdicts_find_crashes(const struct node *node, const struct job *job, msec *
 	enum rollout_state state = job->rollout.state;
 	msec quiet = machine_settings(node->machine)->problem_quiet;
 	msec since = node_time(node) - CRASHES_COUNTED * quiet;
-	if (job->failed < CRASHES_COUNTED || state == ROLLOUT_RUNNING || state == ROLLOUT_FAILED ||
+	const struct build *current = job_is_build(job) ? machine_current_build(node->machine, job->definition->name)
+	                                                : NULL;
+	bool is_replaced = current != NULL && current->definition != job->definition && job->count == 0;
+	if (job->failed < CRASHES_COUNTED || is_replaced || state == ROLLOUT_RUNNING || state == ROLLOUT_FAILED ||
 	    state == ROLLOUT_REVERTING)
 		return 0;
 	int code = catalog_crashes(node->catalog, job->id,

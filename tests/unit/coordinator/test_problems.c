@@ -250,6 +250,7 @@ static void the_list_is_bounded_and_its_texts_are_plain(void **state)
 
 struct world {
 	struct problem_tracker tracker;
+	bool crashes; /* the kind of its problem */
 	struct problem_rows table;
 	msec now;
 	bool notices;
@@ -279,7 +280,8 @@ static void pass(struct world *world, msec duration, const char *cause)
 		struct problem_list found = {0};
 		struct problem_rows changes = {0};
 		if (cause != NULL)
-			problem_add(&found, PROBLEM_NO_WORKER, SLICE("Step"), "%s", cause);
+			problem_add(&found, world->crashes ? PROBLEM_SERVICE_CRASHING : PROBLEM_NO_WORKER,
+			            SLICE("Step"), "%s", cause);
 		tracker_step(&world->tracker,
 		             (struct tracker_moment){world->now, EPOCH_MS + world->now, AFTER_MS, world->notices},
 		             &found, &world->table, &changes);
@@ -441,6 +443,19 @@ static void long_news_is_split_and_nothing_is_left_out(void **state)
 	finish(&world);
 }
 
+static void crashes_end_without_a_delay(void **state)
+{
+	(void)state;
+	for (int crashes = 0; crashes <= 1; crashes++) {
+		struct world world = {.crashes = crashes};
+		pass(&world, PROBLEM_SETTLE_MS + 2 * AFTER_MS, "signal 9");
+		assert_int_equal(world.table.count, 1);
+		pass(&world, 1000, NULL);
+		assert_int_equal(world.table.count, !crashes);
+		finish(&world);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -450,6 +465,7 @@ int main(void)
 		cmocka_unit_test(jobs),
 		cmocka_unit_test(a_failed_rollout_quotes_every_line),
 		cmocka_unit_test(a_remedy_reverts_only_to_a_named_version),
+		cmocka_unit_test(crashes_end_without_a_delay),
 		cmocka_unit_test(crashes_count_until_a_quiet_period),
 		cmocka_unit_test(nodes),
 		cmocka_unit_test(a_failed_backup_is_not_overdue_as_well),

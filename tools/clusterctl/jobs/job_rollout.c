@@ -219,7 +219,10 @@ static int print_rollout(struct context *context, const struct job_ref *job, str
 {
 	if (context->form != OUTPUT_TABLE)
 		return print_record(context, "job", job->text, ROLLOUT_SUMMARY);
+	struct slice verdict = read_verdict(context, job);
 	print_described(row);
+	if (cell_is(row, STATE, "completed") && cell_is(verdict, 0, "failed"))
+		fprintf(stderr, "warning: the job has failed since: %s\n", cell_text(context, verdict, 2));
 	return EXIT_DONE;
 }
 
@@ -246,7 +249,9 @@ int show_rollout(struct context *context, const struct job_ref *job, bool wait)
 	         (code = print_rollout(context, job, row)) == 0)
 		code = has_failed(row) ? EXIT_FAILED : EXIT_DONE;
 	if (code == 0 && try_row(context, SQL(QUEUED_UPDATE, job->text), &row) == 0 && row.size != 0)
-		fprintf(stderr, "warning: the update to version %lld is %s in the project %s, and has no rollout yet\n",
+		fprintf(stderr,
+		        "warning: the update to version %lld is %s in the project %s, and has no rollout yet; "
+		        "to wait for it, repeat the `apply` or `up`\n",
 		        cell_number(row, 0), cell_text(context, row, 1), cell_text(context, row, 2));
 	if (awaited.replacement != 0)
 		print_error("another command has replaced version %lld with version %lld", awaited.version,

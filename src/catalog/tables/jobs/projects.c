@@ -207,6 +207,14 @@ int catalog_project_keep_success(struct catalog *catalog, struct slice project)
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_KEEP_SUCCESS, sql_name(project));
 }
 
+int catalog_project_revert_failed(struct catalog *catalog, const struct project *project)
+{
+	uint64_t count = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_PROJECT_REVERT_FAILED, &count, sql_name(project->name),
+	                              sql_number(project->revision));
+	return result < 0 ? result : (int)count;
+}
+
 int catalog_project_definition_put(struct catalog *catalog, const struct project_definition *row)
 {
 	if (row->project.size == 0)

@@ -28,6 +28,8 @@
 	  " FROM applied_revision WHERE project = ?1 AND revision = ?2) WHERE project = ?1 AND revision = ?2") \
 	X(STATEMENT_PROJECT_KEEP_SUCCESS, "UPDATE project_source SET outcome = 'succeeded' WHERE project = ?1 AND outcome IS NULL" \
 	  " AND revision = (SELECT max(revision) FROM applied_revision WHERE project = ?1 AND outcome = 'succeeded')") \
+	X(STATEMENT_PROJECT_REVERT_FAILED, "SELECT count(*) FROM applied_revision JOIN project_revision USING (project, revision)" \
+	  " WHERE project = ?1 AND revision = ?2 AND action = 'revert' AND outcome <> 'succeeded'") \
 	X(STATEMENT_PROJECT_BATCH_STATE, "SELECT coalesce((SELECT CASE WHEN step = 'keep' THEN 1 WHEN state = 'done' AND" \
 	  " (SELECT state FROM job WHERE id = s.job) = 'completed' THEN 2 END FROM project_service AS s" \
 	  " WHERE job_name = ?1 AND target > 0), 0)") \
@@ -153,6 +155,8 @@ int catalog_project_source_put(struct catalog *catalog, const struct project *pr
 int catalog_project_keep_outcome(struct catalog *catalog, const struct project *project);
 /* The same, but only if it is `succeeded`. */
 int catalog_project_keep_success(struct catalog *catalog, struct slice project);
+/* 1 if its newest revision is a revert that has not succeeded. */
+int catalog_project_revert_failed(struct catalog *catalog, const struct project *project);
 
 struct project_definition {
 	struct slice name, project;
