@@ -103,7 +103,7 @@ on_terminal() { SHELL=$BASH script -qec "$(printf '%q ' "$CLUSTERCTL" --data-dir
 fields() { cut -d ' ' -f 1 | tr '\n' ' '; }
 summary=$(on_terminal status)
 same "a terminal gets a summary" "$(fields <<<"$summary")" \
-	"node address role state ready leader members_live members_dead calls_running calls_waiting tasks_waiting version member_versions Use  No "
+	"node address role state ready leader members_live members_dead calls_running calls_waiting version member_versions Use  No "
 same "with the node's values" "$(grep -cE '^(node +test|ready +true|No problems.)$' <<<"$summary")" 3
 has "a pipe gets every field" "$(ctl status | fields)" " gossip_probes "
 same "so does --all" "$(on_terminal status --all | fields)" "$(ctl status | fields)"

@@ -119,6 +119,8 @@ static void print_status_summary(struct context *context, struct slice status)
 	json_begin_object(&json, NULL);
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
 		struct slice value = json_get(status, names[i]);
+		if (strcmp(names[i], "tasks_waiting") == 0 && json_number(value) == 0)
+			continue;
 		if (json_kind(value) != JSON_NULL && !(json_is(value, "") && strcmp(names[i], "problem") == 0))
 			json_write_raw(&json, names[i], json_is(value, "") ? SLICE("\"none\"") : value);
 	}
