@@ -8,6 +8,9 @@
 
 /* clang-format off */
 
+/* The revert that has ended the revision ?2, unless that is the revision ?3. */
+#define EARLIER_REVERT \
+	"SELECT revision FROM project_revision WHERE project = ?1 AND action = 'revert' AND revision = ?2 + 1 AND revision <> ?3 + 0"
 #define APPLIED_REVISION "SELECT max(revision) FROM project_source WHERE project = ?1"
 #define APPLIED_PROJECTS \
 	"SELECT p.name, revision, count(*) AS definitions, time_ms AS applied_ms FROM project AS p" \

@@ -177,9 +177,10 @@ class Apply(NodeTest):
             site = f'job pages {{ {SERVES}  needs = "tables"  env = {{R: "{release}"}} }}'
             self.apply("again", self.migration("tables", release) + site)
             gate.unlink()
-        self.ctl("project", "revert", "again", code=1)
+        self.assertNotIn("undoes", self.ctl("project", "revert", "again", code=1))
         self.assertIn("files of revision 3", self.ctl("project", "revert", "again", "--skip", "tables"))
         self.assertEqual(self.shown("again", "pages", "version", "running_versions"), [3, "3"])
+        self.assertIn("undoes the revert in revision 3", self.ctl("project", "revert", "again", "--no-wait"))
 
     def test_a_revision_keeps_its_message_and_outcome(self):
         text = f'job slow {{ exec = ["sleep", "300"]  cpu = 0.01 }}  job late {{ {SERVES}  needs = "slow" }}'

@@ -135,6 +135,14 @@ static int show(struct context *context, const Clusterd__Wire__ProjectChange *ch
 {
 	if (json_get_number(json, "reverted_to") != 0)
 		fprintf(stderr, "using the files of revision %lld\n", json_get_number(json, "reverted_to"));
+	struct slice row;
+	long long target = change->revert_to == 0 ? json_get_number(json, "reverted_to") : 0;
+	long long own = change->dry_run ? 0 : json_get_number(json, "revision");
+	if (target != 0 &&
+	    try_row(context, SQL(EARLIER_REVERT, change->name, DECIMAL(target), DECIMAL(own)), &row) == 0 &&
+	    row.size != 0)
+		fprintf(stderr, "warning: this undoes the revert in revision %lld; to go further back, give a number\n",
+		        cell_number(row, 0));
 	int code = print_plan(context, json);
 	fprintf(stderr, "%s %s at revision %lld\n", change->name, change->dry_run ? "stays" : "is",
 	        json_get_number(json, "revision"));
