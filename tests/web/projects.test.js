@@ -80,7 +80,7 @@ it("restarts, reverts and takes down a project", async () => {
   await run("compose", "-p", "blog", "stop");
   await page.reload();
   await confirm("Start", "Start project");
-  await blog.getByText("Running", { exact: true }).waitFor();
+  await blog.locator("td").getByText("Running", { exact: true }).waitFor();
   await confirm("Down", "Take project down");
   await blog.waitFor({ state: "detached" });
 });
