@@ -46,10 +46,6 @@
 #define BACKUP_KEY_QUESTION "cluster_backup/question/"
 #define BACKUP_ATTENDED "attended-restore-"
 
-/* Followed by the name of a cluster in the repository. The value is the time of `backup take-over`, or BACKUP_NO_TAKE_OVER. */
-#define BACKUP_KEY_TAKE_OVER "cluster_backup/take_over/"
-#define BACKUP_NO_TAKE_OVER "none"
-
 #define BACKUP_POLL_MS 100
 #define BACKUP_STALL_MS 300000 /* for which the repository may take no data */
 #define WORDS PROGRAM_ARGV

@@ -143,6 +143,8 @@ struct clusterd_reply *reply_unpack(const struct frame *frame, struct error *err
 /* The key of a reply, whose value is at `at` of its payload, which moves behind it. false: without a value. */
 bool reply_key(const Clusterd__Wire__Key *message, const struct clusterd_reply *reply, size_t *at,
                struct clusterd_key *ret_key);
+/* Returns the error with which an RPC service has answered, or 0 for any other reply. */
+int reply_service_error(const struct clusterd_reply *reply, struct error *error);
 /* Nothing of the kind was asked. */
 int request_unexpected(struct error *error);
 

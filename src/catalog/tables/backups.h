@@ -6,6 +6,7 @@
 #include "base/buffer.h"
 #include "base/volume_stamp.h"
 
+#define BACKUP_KEY_PREFIX "cluster_backup/"
 #define BACKUP_KEY_CLUSTER "cluster_backup/cluster"   /* may take backups; a restored cluster has another id */
 #define BACKUP_KEY_ORIGIN "cluster_backup/origin"     /* restic's host name for them; it survives a restore */
 #define BACKUP_KEY_CURRENT "cluster_backup/current"   /* the id of the newest run; in a backup, therefore, its own */
@@ -15,6 +16,10 @@
 #define BACKUP_KEY_DAMAGE "cluster_backup/damage"     /* what a verification has found, until a full one passes */
 /* Followed by the cluster's id. The value is a backup that an ancestor has taken since `backup take-over`. */
 #define BACKUP_KEY_ANCESTOR "cluster_backup/ancestor/"
+
+/* Followed by the name of a cluster in the repository. The value is the time of `backup take-over`, or BACKUP_NO_TAKE_OVER. */
+#define BACKUP_KEY_TAKE_OVER "cluster_backup/take_over/"
+#define BACKUP_NO_TAKE_OVER "none"
 
 /* The digests of the jobs that an administrator has configured. A strict node runs no other. */
 #define BACKUP_APPROVAL_SETTING "backup_approval"
