@@ -212,6 +212,8 @@ session() {
 		# shellcheck disable=SC1090 # made above
 		source "$step.command" >"$step.output" 2>&1 </dev/null
 		status=$?
+		# The shell reports a killed background job during whichever command runs when it notices.
+		sed -i -E '/\.command: line [0-9]+: +[0-9]+ (Killed|Terminated) /d' "$step.output"
 		compare "$step" "$status" || exit 1
 	done
 	exit 0
