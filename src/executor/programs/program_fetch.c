@@ -253,6 +253,11 @@ void programs_answered(struct programs *programs, uint32_t stream, const Cluster
 		give(fetch, payload);
 		return;
 	}
+	/* A node that has not answered may have the file, so its timeout remains the round's error. */
+	if (fetch->source > 0 && fetch->error.code == ERR_TIMEOUT) {
+		move(fetch, FETCH_NEXT, 0);
+		return;
+	}
 	if (body != NULL && body->size != fetch->size)
 		error_set(&fetch->error, ERR_NOT_FOUND, "a node has this hash with another size");
 	else if (response->error != NULL && response->error->code != 0)

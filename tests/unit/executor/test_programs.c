@@ -44,6 +44,7 @@ static struct {
 	bool wanted;     /* a job refers to it; who does not have it knows that only … */
 	bool everywhere; /* … then */
 	bool lies;      /* what store 0 reads for others is altered */
+	bool hangs;     /* store 0 never answers */
 	unsigned silent; /* that many answers get lost as "not there" */
 	struct {
 		int count;
@@ -90,10 +91,10 @@ static void take_answer(void *context, uint64_t connection, uint32_t stream, con
 static void ask(void *context, uint32_t stream, const Clusterd__Wire__Request *request)
 {
 	size_t to = (size_t)request->read_program->node - 1;
-	if (fixture.silent > 0) {
+	if (fixture.silent > 0 || (fixture.hangs && to == 0)) {
 		Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 		Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
-		fixture.silent--;
+		fixture.silent -= fixture.silent > 0;
 		error.code = ERR_TIMEOUT;
 		error.text = (char *)(uintptr_t)"lost";
 		response.error = &error;
@@ -502,6 +503,10 @@ static void what_nobody_has_cannot_be_had(void **state)
 	assert_false(fixture.supplied.there);
 	assert_non_null(strstr(fixture.supplied.text, "from any of 2 nodes"));
 	upload_all();
+	fixture.hangs = true; /* The last store to be asked lacks it, but that is not the cause. */
+	want(1);
+	assert_non_null(strstr(fixture.supplied.text, "nodes: lost"));
+	fixture.hangs = false;
 	want(1); /* tried again */
 	assert_true(fixture.supplied.there);
 }
