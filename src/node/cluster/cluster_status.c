@@ -141,6 +141,13 @@ static void tell_snapshot(const struct node *node, struct error *problem)
 		          (double)cluster->snapshot_received / mib, (double)cluster->snapshot_size / mib);
 }
 
+static void tell_catching_up(const struct node *node, struct error *problem)
+{
+	if (!node->agent && !node->leader && raft_leader(node->raft) != 0 && !replica_caught_up(node))
+		error_set(problem, ERR_BUSY, "catching up with the leader's log: %" PRIu64 " entries are applied",
+		          machine_applied_index(node->machine));
+}
+
 /* Why it is of no cluster. */
 static void tell_outside(const struct node *node, struct error *problem)
 {
@@ -277,8 +284,8 @@ static void tell_paused(const struct node *node, struct error *problem)
 const char *node_problem(const struct node *node, struct error *ret_problem)
 {
 	static void (*const tell[])(const struct node *node, struct error *problem) = {
-		tell_mistake, tell_hung_disks, tell_unreachable, tell_snapshot,     tell_apart,
-		tell_held_up, correction_tell, tell_paused,      slow_disks_problem};
+		tell_mistake, tell_hung_disks, tell_unreachable, tell_snapshot,      tell_apart,
+		tell_held_up, correction_tell, tell_paused,      slow_disks_problem, tell_catching_up};
 	*ret_problem = node->cluster->problem;
 	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
 		tell_unreachable(node, ret_problem);
