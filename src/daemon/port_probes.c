@@ -18,6 +18,7 @@ struct attempt {
 struct probe {
 	struct port_probes *probes;
 	uint64_t member;
+	char *address;
 	enum port_answer answer;
 	struct attempt attempts[ADDRESS_CHOICES];
 	size_t count;
@@ -40,12 +41,15 @@ static void probe_destroy(struct probe *probe)
 		close(probe->attempts[i].socket);
 	}
 	loop_timer_destroy(probe->timer);
+	mem_free(probe->address);
 	mem_free(probe);
 }
 
 static void report(void *context)
 {
 	struct probe *probe = context;
+	if (probe->answer == PORT_SILENT)
+		resolver_expire(probe->probes->resolver, probe->address);
 	node_port_probed(probe->probes->node, probe->member, probe->answer);
 	probe_destroy(probe);
 }
@@ -97,7 +101,8 @@ void port_probes_start(struct port_probes *probes, uint64_t member, const char *
 	if (resolver_find(probes->resolver, address, addresses, &count, &error) != 1)
 		return;
 	probe = mem_alloc(sizeof *probe);
-	*probe = (struct probe){.probes = probes, .member = member, .answer = PORT_SILENT};
+	*probe = (struct probe){
+		.probes = probes, .member = member, .address = mem_string(address), .answer = PORT_SILENT};
 	LIST_INSERT_HEAD(&probes->running, probe, link);
 	probe->timer = loop_timer_create(probes->loop, report, probe);
 	loop_timer_set(probe->timer, loop_now(probes->loop) + SILENCE_MS);

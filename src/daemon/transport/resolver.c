@@ -93,6 +93,13 @@ void resolver_reached(struct resolver *resolver, const char *address)
 		reached_names_set(resolver->reached, address, name->addresses, name->count);
 }
 
+void resolver_expire(struct resolver *resolver, const char *address)
+{
+	struct name *name = name_find(resolver, address);
+	if (name != NULL)
+		name->good_until = 0;
+}
+
 static void name_destroy(struct resolver *resolver, struct name *name)
 {
 	HASH_DELETE(hh, resolver->names, name);

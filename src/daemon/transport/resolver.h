@@ -19,6 +19,8 @@ struct resolver *resolver_create(struct loop *loop);
  * A node does not dial `own_address`, so its name counts as reached whenever a look-up succeeds. */
 void resolver_remember(struct resolver *resolver, const char *path, const char *own_address);
 void resolver_reached(struct resolver *resolver, const char *address); /* a node has answered there */
+/* Nothing has answered there, so the next resolver_find looks the name up again. */
+void resolver_expire(struct resolver *resolver, const char *address);
 /* Waits for no look-up. NULL is fine. */
 void resolver_destroy(struct resolver *resolver);
 /* Calls when a look-up has ended, well or not; several may be told. */

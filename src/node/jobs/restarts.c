@@ -4,8 +4,7 @@
  *
  * The machine may die while its daemon is stopped, so the leader dials the daemon's port. A machine that runs refuses the
  * connection. Silence counts only after such a refusal, because a firewall may drop packets for closed ports. It takes
- * the tasks out of the endpoints until the daemon returns: a later refusal may come from a machine that has rebooted. It has
- * no effect on when they are lost.
+ * the tasks out of the endpoints until the next refusal, and has no effect on when they are lost.
  *
  * A firewall may treat each server differently, so the refusal is not in the log. Instead each follower dials until it has
  * seen its own, in case it becomes the leader. */
@@ -49,6 +48,26 @@ static bool has_reachable_tasks(const struct node_use *use)
 	return false;
 }
 
+/* Reads what the log says about the stop, at first and in each term as the leader. Returns false if no stop is known. */
+static bool load_stop(struct node *node, struct stopped_port *port, const struct node_use *use)
+{
+	uint64_t term = node->placing->leading ? raft_term(node->raft) : 0;
+	bool known = port->generation == use->generation;
+	if (known && port->term == term)
+		return true;
+	if (catalog_committing(node->catalog))
+		return false;
+	bool listed = catalog_node_is_restarting(node->catalog, use->id, use->generation) == 1;
+	if (!listed && !known)
+		return false;
+	*port = (struct stopped_port){.generation = use->generation,
+	                              .term = term,
+	                              .refused = known && port->refused,
+	                              .silences = listed ? 0 : SILENCES,
+	                              .unlisted = !listed};
+	return true;
+}
+
 msec restarts_watch_machine(struct node *node, struct tenant *tenant, const struct node_use *use, msec now)
 {
 	struct stopped_port *port = &tenant->port;
@@ -58,20 +77,13 @@ msec restarts_watch_machine(struct node *node, struct tenant *tenant, const stru
 	if (node->host->peers.probe_port == NULL || !has_reachable_tasks(use) ||
 	    !gossip_find(node->gossip, use->id, &member) || member.generation != use->generation)
 		return MSEC_NEVER;
-	if (port->generation != use->generation || port->term != raft_term(node->raft)) {
-		if (catalog_committing(node->catalog) ||
-		    catalog_node_is_restarting(node->catalog, use->id, use->generation) != 1)
-			return now + PROBE_MS;
-		bool refused = port->refused && port->generation == use->generation;
-		*port = (struct stopped_port){
-			.generation = use->generation, .term = raft_term(node->raft), .refused = refused};
-	}
-	if (port->unlisted || (port->refused && !node->placing->leading))
+	if (!load_stop(node, port, use))
+		return now + PROBE_MS;
+	if (port->refused && !node->placing->leading)
 		return MSEC_NEVER;
-	if (port->silences >= SILENCES) {
-		port->unlisted = true;
-		record_stop(node, use->id, 0);
-		return MSEC_NEVER;
+	if (node->placing->leading && port->unlisted != (port->silences >= SILENCES)) {
+		port->unlisted = !port->unlisted;
+		record_stop(node, use->id, port->unlisted ? 0 : port->generation);
 	}
 	if (now >= port->probe_at) {
 		port->probe_at = now + PROBE_MS;
@@ -98,7 +110,10 @@ void node_port_probed(struct node *node, uint64_t member, enum port_answer answe
 	struct stopped_port *port = &tenant_of(node->placing, member)->port;
 	if (answer == PORT_REFUSED)
 		port->refused = true;
-	port->silences = answer == PORT_SILENT ? port->silences + port->refused : 0;
+	if (answer == PORT_SILENT)
+		port->silences += port->refused;
+	else if (answer == PORT_REFUSED || !port->unlisted) /* A daemon that starts after a reboot has no tasks. */
+		port->silences = 0;
 	node->placing->losses_at = 0;
 }
 

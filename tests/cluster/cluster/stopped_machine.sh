@@ -38,18 +38,18 @@ isolate b
 until_true "silence unlists tasks, but only after a refusal" listed "a c"
 finds "SELECT state FROM allocation" "running running running" || fail "a task was given up"
 heal
+until_true "the next refusal lists them again" listed "a b c"
 
-# Now b refuses connections again, as it also would after a reboot.
 for name in d f; do start $name --join "$(address_in a):9189"; done
 start e --role agent --join "$(address_in a):9189"
-until_true "a refusal does not list them again" listed "a c d e f"
+until_true "the new nodes have endpoints" listed "a b c d e f"
 stop_member e
 until_true "another daemon is away" finds "SELECT name FROM node WHERE state = 'alive' ORDER BY 1" "a d f"
 on_refusal e accept
 until_true "the servers dial its port" has_refused_often e
 inside e nft insert rule inet faults output ip daddr "$(address_in d)" drop || fail "nft refuses the rule"
 until_true "the follower takes over" of a leader transfer d
-until_true "a new leader unlists a machine that has been silent for its whole term" listed "a c d f"
-start b --role agent --join "$(address_in a):9189"
-until_true "the daemon's return lists its tasks again" listed "a b c d f"
+until_true "a new leader unlists a machine that has been silent for its whole term" listed "a b c d f"
+until_true "another follower takes over" of d leader transfer f
+until_true "it lists what the last leader has unlisted, because the machine answers it" listed "a b c d e f"
 finish
