@@ -16,6 +16,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/time.h"
+#include "catalog/tables/columns.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -220,15 +221,16 @@ int catalog_signals_drop(struct catalog *catalog, uint64_t instance, uint32_t co
 
 /* --- sessions ----------------------------------------------------------------------------------------------------- */
 
+#define SESSION_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) NEXT(msec, opened_ms, number) NEXT(uint64_t, answered_below, number) \
+	NEXT(struct slice, answers, name) /* the state machine's own text */ \
+	NEXT(msec, ttl_ms, optional) \
+	NEXT(struct slice, proof, text) /* of its secret; NULL: none */ \
+	NEXT(uint64_t, node, optional) NEXT(uint64_t, job, optional) NEXT(uint64_t, allocation, optional)
 struct catalog_session {
-	uint64_t id;
-	msec opened_ms;
-	uint64_t answered_below;
-	struct slice answers; /* the state machine's own text */
-	msec ttl;             /* 0: NULL */
-	struct slice proof;   /* of its secret; NULL: none */
+	ROW_MEMBERS(SESSION_COLUMNS)
 };
-int catalog_session_put(struct catalog *catalog, const struct catalog_session *session);
+int catalog_session_put(struct catalog *catalog, const struct catalog_session *row);
 int catalog_session_delete(struct catalog *catalog, uint64_t id);
 /* By id. */
 int catalog_sessions(struct catalog *catalog, int (*each)(void *context, const struct catalog_session *session), void *context);
@@ -302,14 +304,14 @@ int catalog_changes_kept(struct catalog *catalog, struct catalog_change *ret_fir
 int catalog_change_find(struct catalog *catalog, uint64_t first, uint64_t last, uint64_t version, uint64_t *ret_seq);
 int catalog_changes_delete(struct catalog *catalog, uint64_t before); /* those below that seq */
 
+#define LEASE_ROW_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) NEXT(msec, ttl_ms, number) NEXT(struct slice, owner, name) NEXT(msec, granted_ms, number) \
+	NEXT(struct slice, state, name) /* "held", or "ending" while its keys are being deleted */ \
+	NEXT(uint64_t, node, optional) NEXT(uint64_t, job, optional) NEXT(uint64_t, allocation, optional)
 struct catalog_lease {
-	uint64_t id;
-	msec ttl;
-	struct slice owner;
-	msec granted_ms;
-	bool ending; /* its keys are being deleted */
+	ROW_MEMBERS(LEASE_ROW_COLUMNS)
 };
-int catalog_lease_put(struct catalog *catalog, const struct catalog_lease *lease);
+int catalog_lease_put(struct catalog *catalog, const struct catalog_lease *row);
 int catalog_lease_end(struct catalog *catalog, uint64_t id); /* from now on it is ending */
 int catalog_lease_delete(struct catalog *catalog, uint64_t id);
 int catalog_leases(struct catalog *catalog, int (*each)(void *context, const struct catalog_lease *lease), void *context);

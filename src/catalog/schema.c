@@ -25,6 +25,7 @@
 #include "catalog/schema8/builds.h"
 #include "catalog/schema9/calls.h"
 #include "catalog/schema9/verdicts.h"
+#include "catalog/schema10/coordination.h"
 #include "catalog/schema10/files.h"
 #include "catalog/schema10/jobs.h"
 #include "catalog/schema10/projects.h"
@@ -505,6 +506,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_10_REUSE
 	SCHEMA_10_JOBS
 	SCHEMA_10_PROJECTS
+	SCHEMA_10_COORDINATION
 };
 
 const char *schema_migration(int version)

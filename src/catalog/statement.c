@@ -168,10 +168,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_TOKEN_ENVELOPE_NEXT] = "SELECT name, envelope FROM token WHERE name > ?1 AND substr(envelope, 2, 8) <> ?2"
 					  " ORDER BY name LIMIT 1",
 	[STATEMENT_TOKEN_ENVELOPE_SET] = "UPDATE token SET envelope = ?3 WHERE name = ?1 AND substr(envelope, 1, length(?2)) = ?2",
-	[STATEMENT_SESSION_PUT] = "INSERT OR REPLACE INTO session (id, opened_ms, answered_below, answers, ttl_ms, proof)"
-				  " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+	[STATEMENT_SESSION_PUT] = "INSERT OR REPLACE INTO session" ROW_INSERT(SESSION_COLUMNS),
 	[STATEMENT_SESSION_DELETE] = "DELETE FROM session WHERE id = ?1",
-	[STATEMENT_SESSIONS] = "SELECT id, opened_ms, answered_below, answers, ttl_ms, proof FROM session ORDER BY id",
+	[STATEMENT_SESSIONS] = "SELECT " ROW_NAMES(SESSION_COLUMNS) " FROM session ORDER BY id",
 	[STATEMENT_IDEMPOTENCY_READ] = "SELECT fingerprint, created_ms, number, existed, text FROM idempotency_key WHERE key = ?1",
 	[STATEMENT_IDEMPOTENCY_INSERT] = "INSERT INTO idempotency_key (key, fingerprint, created_ms, number, existed, text)"
 					 " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
@@ -213,11 +212,10 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_CHANGE_LAST] = "SELECT version, seq, bytes FROM kv_change ORDER BY seq DESC LIMIT 1",
 	[STATEMENT_CHANGE_VERSION] = "SELECT version FROM kv_change WHERE seq = ?1",
 	[STATEMENT_CHANGES_DELETE] = "DELETE FROM kv_change WHERE seq < ?1",
-	[STATEMENT_LEASE_PUT] = "INSERT OR REPLACE INTO lease (id, ttl_ms, owner, granted_ms, state)"
-				" VALUES (?1, ?2, ?3, ?4, ?5)",
+	[STATEMENT_LEASE_PUT] = "INSERT OR REPLACE INTO lease" ROW_INSERT(LEASE_ROW_COLUMNS),
 	[STATEMENT_LEASE_END] = "UPDATE lease SET state = 'ending' WHERE id = ?1",
 	[STATEMENT_LEASE_DELETE] = "DELETE FROM lease WHERE id = ?1",
-	[STATEMENT_LEASES] = "SELECT id, ttl_ms, owner, granted_ms, state FROM lease ORDER BY id",
+	[STATEMENT_LEASES] = "SELECT " ROW_NAMES(LEASE_ROW_COLUMNS) " FROM lease ORDER BY id",
 	[STATEMENT_LEASE_OF_OWNER] = "SELECT 1 FROM lease WHERE id = ?1 AND instr(owner, ?2) = 1",
 	[STATEMENT_LEASE_KEY_INSERT] = "INSERT OR REPLACE INTO lease_key (lease, key) VALUES (?1, ?2)",
 	[STATEMENT_LEASE_KEY_DELETE] = "DELETE FROM lease_key WHERE lease = ?1 AND key = ?2",

@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "client/own_allocation.h"
 
 /* Leases, by hand and kept alive. */
 
@@ -18,6 +19,7 @@ static void grant_message(struct message *message, uint64_t ttl_ms, const char *
 	clusterd__wire__request__init(&message->request);
 	clusterd__wire__grant_lease__init(&message->grant);
 	message->grant.ttl_ms = ttl_ms;
+	message->grant.allocation = client_own_allocation();
 	message->grant.owner = (char *)(uintptr_t)(owner != NULL ? owner : "");
 	message->request.body_case = CLUSTERD__WIRE__REQUEST__BODY_GRANT_LEASE;
 	message->request.grant_lease = &message->grant;

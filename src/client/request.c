@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "client/own_allocation.h"
 #include "client/routing.h"
 #include "wire/message.h"
 #include "wire/request.h"
@@ -228,6 +229,7 @@ static void need_session(struct clusterd_client *client)
 	if (client->requests.own.asked)
 		return;
 	client->requests.own.asked = true;
+	body.allocation = client_own_allocation();
 	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_OPEN_SESSION;
 	message.open_session = &body;
 	request_begin(client, &message, SLICE(""), CLUSTERD_NO_TIMEOUT, session_opened, client);

@@ -1,6 +1,7 @@
 #include "client/session.h"
 
 #include "base/memory.h"
+#include "client/own_allocation.h"
 
 /* Sessions as leases. Whether one has ended the cluster alone says: while no node can be reached, it may live on, and who opened another
  * one meanwhile would find all published that it wants to publish. */
@@ -79,6 +80,7 @@ static void open_session(struct clusterd_session *session)
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__OpenSession body = CLUSTERD__WIRE__OPEN_SESSION__INIT;
 	body.ttl_ms = (uint64_t)session->ttl;
+	body.allocation = client_own_allocation();
 	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_OPEN_SESSION;
 	message.open_session = &body;
 	session->request = request_begin_in(&session->in, &message, CLUSTERD_NO_TIMEOUT, take_opened, session);

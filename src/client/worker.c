@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "client/own_allocation.h"
 #include "wire/message.h"
 
 #include <errno.h>
@@ -314,8 +315,7 @@ static void send_offer(struct clusterd_worker *worker)
 	message.credit = leader_link(worker->leader) != NULL ? 0 : worker->credit;
 	message.worker = worker->id;
 	message.reports_stops = true;
-	const char *allocation = getenv("CLUSTERD_ALLOCATION"); /* A planned stop of that task uses no retry. */
-	message.allocation = allocation != NULL ? strtoull(allocation, NULL, 10) : 0;
+	message.allocation = client_own_allocation(); /* A planned stop of that task uses no retry. */
 	message.held = arena_alloc(&arena, (HASH_COUNT(worker->calls) + 1) * sizeof *message.held);
 	for (const struct clusterd_call *call = worker->calls; call != NULL && message.n_held < CREDIT_MAX;
 	     call = call->hh.next) {

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "client/clusterd_workflows.h"
+#include "client/own_allocation.h"
 #include "wire/start.h"
 
 #include <stdlib.h>
@@ -546,11 +547,10 @@ struct clusterd_request *clusterd_job_stop_begin(struct clusterd_client *client,
 
 int clusterd_task_ready(struct clusterd_client *client, uint64_t allocation, int timeout_ms, struct clusterd_error *error)
 {
-	const char *own = getenv("CLUSTERD_ALLOCATION");
 	struct message message;
 	uint64_t job = 0;
-	if (allocation == 0 && own != NULL)
-		allocation = strtoull(own, NULL, 10);
+	if (allocation == 0)
+		allocation = client_own_allocation();
 	clusterd__wire__request__init(&message.request);
 	clusterd__wire__task_ready__init(&message.ready);
 	message.ready.allocation = allocation;

@@ -258,6 +258,13 @@ struct command_envelope {
 	uint32_t asker_ref;
 };
 
+/* Where the client of a session or a lease runs. It is only shown, and grants nothing. 0 stands for none. */
+struct client_origin {
+	uint64_t node; /* that of its task, or else the one that it is connected to */
+	uint64_t allocation;
+	uint64_t job; /* not in the log: the state machine looks it up */
+};
+
 struct command {
 	enum command_kind kind;
 	uint32_t machine_version;
@@ -304,6 +311,7 @@ struct command {
 		struct {
 			msec ttl;           /* 0: it lives as long as a connection it is used on, and for the setting session_ttl */
 			struct slice proof; /* SESSION_PROOF_SIZE; empty: it has no secret, and owns nothing */
+			struct client_origin origin;
 		} open_session;
 		struct {
 			const uint64_t *sessions;
@@ -438,6 +446,7 @@ struct command {
 		struct {
 			msec ttl;
 			struct slice owner; /* for people */
+			struct client_origin origin;
 		} grant_lease;
 		struct {
 			const uint64_t *leases;

@@ -169,6 +169,8 @@ enum {
 	FEATURE_APPLY_SKIPS = 9,       /* also resuming, the messages of revisions, and local attachments */
 	FEATURE_FINAL_DOWN = 9,        /* `start` and `restart` ignore a removed service that is still stopping */
 	FEATURE_STEP_NEEDS = 9,        /* the result of a change of a project has the `needs` of each job */
+	FEATURE_CLIENT_ORIGINS = 9,    /* sessions and leases have their node, job and allocation */
+	FEATURE_SCALED_GROUPS = 9,     /* `job scale` accepts a group, and warns of partitions otherwise */
 	FEATURE_STORED_FILES = 9,      /* the table stored_file, and the release of intermediate files */
 };
 

@@ -2,18 +2,9 @@
 #include "catalog/catalog.h"
 #include "catalog/statement.h"
 
-int catalog_lease_put(struct catalog *catalog, const struct catalog_lease *lease)
+int catalog_lease_put(struct catalog *catalog, const struct catalog_lease *row)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_LEASE_PUT, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, lease->id);
-	bind_number(statement, 2, (uint64_t)lease->ttl);
-	bind_name(statement, 3, lease->owner);
-	bind_number(statement, 4, (uint64_t)lease->granted_ms);
-	bind_text(statement, 5, lease->ending ? SLICE("ending") : SLICE("held"));
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_LEASE_PUT, ROW_VALUES(LEASE_ROW_COLUMNS));
 }
 
 static int change_lease(struct catalog *catalog, enum statement_id statement_id, uint64_t id)
@@ -43,14 +34,8 @@ int catalog_leases(struct catalog *catalog, int (*each)(void *context, const str
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {
-		struct catalog_lease lease = {
-			.id = column_number(statement, 0),
-			.ttl = (msec)column_number(statement, 1),
-			.owner = column_text(statement, 2),
-			.granted_ms = (msec)column_number(statement, 3),
-			.ending = slice_is(column_text(statement, 4), "ending"),
-		};
-		result = each(context, &lease);
+		ROW_READ(struct catalog_lease, LEASE_ROW_COLUMNS);
+		result = each(context, &row);
 		if (result != 0)
 			break;
 	}

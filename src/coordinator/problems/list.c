@@ -61,6 +61,9 @@ static const struct kind {
 		"Correct the cause, which `clusterctl logs $J` may show, and run the job again. `clusterctl job start $W` "
 		"does that with the same definition. If it is no longer needed, run: "
 		"clusterctl job stop $W"},
+	[PROBLEM_PARTITION_MISSING] = {"partition_missing", false, false,
+		"Subscribers wait for every partition. `clusterctl job status $J` shows whether a task is down. If the job "
+		"was scaled, run: clusterctl job restart $J"},
 	[PROBLEM_ROLLOUT_FAILED] = {"rollout_failed", false, true,
 		"Run a corrected version of the job. See: clusterctl job status $J"},
 	[PROBLEM_ROLLOUT_PAUSED] = {"rollout_paused", false, false,

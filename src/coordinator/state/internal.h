@@ -25,6 +25,7 @@ struct session {
 	msec opened_ms;
 	msec ttl;               /* 0: the setting's */
 	char proof[SESSION_PROOF_SIZE + 1]; /* "": it has no secret */
+	struct client_origin origin;
 	uint64_t answered_below;
 	struct kept_answer *answers; /* by sequence; the hash table links them in the order they were given */
 	struct heap lowest_answers;  /* the same ones, the lowest sequence first */
@@ -149,6 +150,7 @@ struct machine {
 int sessions_load(struct machine *machine, struct error *error);
 void sessions_release(struct machine *machine);
 int sessions_flush(struct machine *machine);
+struct client_origin origin_resolve(const struct machine *machine, struct client_origin given);
 void session_open(struct machine *machine, const struct command *command);
 int session_close(struct machine *machine, uint64_t id);
 /* NULL: there is none. */

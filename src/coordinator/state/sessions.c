@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/word_hash.h"
+#include "coordinator/state/jobs/jobs.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -169,10 +170,22 @@ void session_answer(struct machine *machine, struct session *session, const stru
 	session_dirty(machine, session);
 }
 
+/* An allocation that has ended is left out, because a process may outlive its task. */
+struct client_origin origin_resolve(const struct machine *machine, struct client_origin given)
+{
+	if (machine->version < FEATURE_CLIENT_ORIGINS)
+		return (struct client_origin){0};
+	const struct allocation *task = machine_allocation(machine, given.allocation);
+	if (task == NULL)
+		return (struct client_origin){.node = given.node};
+	return (struct client_origin){.node = task->node, .allocation = task->id, .job = task->job->id};
+}
+
 void session_open(struct machine *machine, const struct command *command)
 {
 	struct session *session = session_create(machine, machine->next_session++, machine->now);
 	session->ttl = command->open_session.ttl;
+	session->origin = origin_resolve(machine, command->open_session.origin);
 	if (command->open_session.proof.size != 0)
 		memcpy(session->proof, command->open_session.proof.data, command->open_session.proof.size);
 	session_dirty(machine, session);
@@ -228,7 +241,10 @@ int sessions_flush(struct machine *machine)
 			.opened_ms = session->opened_ms,
 			.answered_below = session->answered_below,
 			.answers = buffer_slice(&machine->scratch),
-			.ttl = session->ttl,
+			.ttl_ms = session->ttl,
+			.node = session->origin.node,
+			.job = session->origin.job,
+			.allocation = session->origin.allocation,
 		};
 		if (session->proof[0] != '\0')
 			row.proof = slice_of(session->proof);
@@ -273,7 +289,8 @@ static int session_loaded(void *context, const struct catalog_session *row)
 	struct slice text;
 	struct answer answer;
 	session->answered_below = row->answered_below;
-	session->ttl = row->ttl;
+	session->ttl = row->ttl_ms;
+	session->origin = (struct client_origin){.node = row->node, .allocation = row->allocation, .job = row->job};
 	if (row->proof.size > SESSION_PROOF_SIZE || json_check(row->answers, NULL) != 0)
 		return ERR_CORRUPT;
 	if (row->proof.size != 0)

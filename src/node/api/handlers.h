@@ -158,6 +158,8 @@ void request_open_ingress_secret(const struct request *request);
 
 /* requests_sessions.c */
 void request_open_session(const struct request *request);
+/* `claimed` is the allocation in which the client says that it runs. */
+struct client_origin request_origin(const struct request *request, uint64_t claimed);
 void request_close_session(const struct request *request);
 void request_keep_session_arrived(const struct request *request);
 void request_keep_session(const struct request *request);

@@ -81,6 +81,7 @@ void request_grant_lease(const struct request *request)
 	}
 	command.grant_lease.ttl = (msec)body->ttl_ms;
 	command.grant_lease.owner = slice_of(body->owner);
+	command.grant_lease.origin = request_origin(request, body->allocation);
 	request_propose(request, &command);
 }
 

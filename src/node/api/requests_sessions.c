@@ -49,6 +49,18 @@ bool request_shows_secret(const struct request *request)
 	return false;
 }
 
+struct client_origin request_origin(const struct request *request, uint64_t claimed)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	bool forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
+	if (versions_current(request->node) < FEATURE_CLIENT_ORIGINS)
+		return (struct client_origin){0};
+	return (struct client_origin){
+		.node = forwarded ? request->connection & ~NODE_PEER_CONNECTION : request->node->id,
+		.allocation = caller != NULL && caller->allocation != 0 ? caller->allocation : claimed,
+	};
+}
+
 void request_open_session(const struct request *request)
 {
 	struct node *node = request->node;
@@ -71,6 +83,7 @@ void request_open_session(const struct request *request)
 		command.open_session.proof = (struct slice){proof, SESSION_PROOF_SIZE};
 	}
 	command.open_session.ttl = (msec)ttl;
+	command.open_session.origin = request_origin(request, request->message->open_session->allocation);
 	node->api->next_nonce++;
 	request_wait(request, WAIT_ANSWER, 0, command.sequence, 0);
 	node_propose(node, &command, true);

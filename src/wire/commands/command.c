@@ -118,6 +118,8 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 		clusterd__log__open_session__init(entry->open_session = arena_alloc(arena, sizeof *entry->open_session));
 		entry->open_session->ttl_ms = (uint64_t)command->open_session.ttl;
 		entry->open_session->proof = to_bytes(command->open_session.proof);
+		entry->open_session->node = command->open_session.origin.node;
+		entry->open_session->allocation = command->open_session.origin.allocation;
 		break;
 	case COMMAND_CLOSE_SESSION:
 		clusterd__log__close_session__init(entry->close_session = arena_alloc(arena, sizeof *entry->close_session));
@@ -366,6 +368,7 @@ static int decode_open(const Clusterd__Log__OpenSession *message, struct command
 	command->kind = COMMAND_OPEN_SESSION;
 	command->open_session.ttl = (msec)message->ttl_ms;
 	command->open_session.proof = to_slice(message->proof);
+	command->open_session.origin = (struct client_origin){.node = message->node, .allocation = message->allocation};
 	return 0;
 }
 

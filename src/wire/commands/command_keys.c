@@ -78,6 +78,8 @@ void command_keys_encode(const struct command *command, struct arena *arena, Clu
 		clusterd__log__grant_lease__init(entry->grant_lease = arena_alloc(arena, sizeof *entry->grant_lease));
 		entry->grant_lease->ttl_ms = (uint64_t)command->grant_lease.ttl;
 		entry->grant_lease->owner = to_bytes(command->grant_lease.owner);
+		entry->grant_lease->node = command->grant_lease.origin.node;
+		entry->grant_lease->allocation = command->grant_lease.origin.allocation;
 		break;
 	case COMMAND_END_LEASES:
 		clusterd__log__end_leases__init(entry->end_leases = arena_alloc(arena, sizeof *entry->end_leases));
@@ -156,6 +158,7 @@ static int decode_grant(const Clusterd__Log__GrantLease *grant, struct command *
 	command->kind = COMMAND_GRANT_LEASE;
 	command->grant_lease.ttl = (msec)grant->ttl_ms;
 	command->grant_lease.owner = to_slice(grant->owner);
+	command->grant_lease.origin = (struct client_origin){.node = grant->node, .allocation = grant->allocation};
 	return 0;
 }
 

@@ -93,13 +93,13 @@ static int print_session(void *context, const struct catalog_session *session)
 {
 	buffer_format(context, "%llu %lld %llu %.*s %lld %.*s;", (unsigned long long)session->id,
 	              (long long)session->opened_ms, (unsigned long long)session->answered_below,
-	              SLICE_ARGS(session->answers), (long long)session->ttl, SLICE_ARGS(session->proof));
+	              SLICE_ARGS(session->answers), (long long)session->ttl_ms, SLICE_ARGS(session->proof));
 	return session->id == 3 ? 5 : 0;
 }
 
 static void puts_session(struct fixture *fixture, uint64_t id, msec opened, uint64_t below, struct slice answers)
 {
-	struct catalog_session session = {id, opened, below, answers, 0, {NULL, 0}};
+	struct catalog_session session = {id, opened, below, answers, 0, {NULL, 0}, 0, 0, 0};
 	must(fixture, catalog_session_put(fixture->catalog, &session));
 }
 
@@ -108,7 +108,7 @@ static void sessions_are_put_and_deleted(void **state)
 	struct fixture *fixture = *state;
 	struct buffer seen = BUFFER_EMPTY;
 	begin(fixture);
-	struct catalog_session kept = {3, 12, 6, SLICE("c"), 7000, SLICE("p")};
+	struct catalog_session kept = {3, 12, 6, SLICE("c"), 7000, SLICE("p"), 0, 0, 0};
 	puts_session(fixture, 2, 10, 1, SLICE("a"));
 	puts_session(fixture, 1, 11, 2, (struct slice){NULL, 0});
 	puts_session(fixture, 2, 10, 5, SLICE("b"));

@@ -140,8 +140,8 @@ static void changes_are_found_by_version_and_go_from_the_front(void **state)
 static int note_lease(void *context, const struct catalog_lease *lease)
 {
 	struct seen *seen = context;
-	buffer_format(&seen->text, "%d %lld %.*s%s;", (int)lease->id, (long long)lease->ttl, SLICE_ARGS(lease->owner),
-	              lease->ending ? " ends" : "");
+	buffer_format(&seen->text, "%d %lld %.*s%s;", (int)lease->id, (long long)lease->ttl_ms, SLICE_ARGS(lease->owner),
+	              slice_is(lease->state, "ending") ? " ends" : "");
 	return 0;
 }
 
@@ -150,8 +150,8 @@ static void leases_have_keys_of_their_own(void **state)
 	struct fixture *fixture = *state;
 	struct seen seen = {.limit = 0};
 	struct buffer key = BUFFER_EMPTY;
-	must(fixture, catalog_lease_put(fixture->catalog, &(struct catalog_lease){.id = 7, .ttl = 1000, .owner = SLICE("a")}));
-	must(fixture, catalog_lease_put(fixture->catalog, &(struct catalog_lease){.id = 3, .ttl = 2000, .granted_ms = 1}));
+	must(fixture, catalog_lease_put(fixture->catalog, &(struct catalog_lease){.id = 7, .ttl_ms = 1000, .owner = SLICE("a")}));
+	must(fixture, catalog_lease_put(fixture->catalog, &(struct catalog_lease){.id = 3, .ttl_ms = 2000, .granted_ms = 1}));
 	must(fixture, catalog_lease_key_insert(fixture->catalog, 7, SLICE("z")));
 	must(fixture, catalog_lease_key_insert(fixture->catalog, 7, SLICE("y")));
 	must(fixture, catalog_lease_key_insert(fixture->catalog, 7, SLICE("y")));

@@ -207,7 +207,7 @@ const char *job_type_name(enum job_type type); /* "batch", … */
 int job_check_run(const struct machine *machine, const struct definition *definition, struct error *error);
 /* Whether a new build can be checked: ERR_INVALID, ERR_CONFLICT. */
 int job_check_build(const struct machine *machine, const struct definition *definition, struct error *error);
-/* How many tasks a service has once it is updated to this version: what was scaled stays so, but for groups. */
+/* How many tasks a service has once it is updated to this version: what was scaled stays so, unless it becomes a group. */
 uint32_t job_next_count(const struct job *job, const struct definition *definition);
 /* Where the volumes of a task are. Bit i stands for the job's volume i. */
 struct volume_home {

@@ -28,7 +28,7 @@ static void lease_add(struct machine *machine, uint64_t id, msec ttl, bool endin
 
 static int lease_loaded(void *context, const struct catalog_lease *row)
 {
-	lease_add(context, row->id, row->ttl, row->ending);
+	lease_add(context, row->id, row->ttl_ms, slice_is(row->state, "ending"));
 	lease_find(context, row->id)->key_removed = machine_applied_index(context);
 	return 0;
 }
@@ -68,13 +68,18 @@ int lease_rebind(struct machine *machine, struct slice key, uint64_t before, uin
 
 int apply_grant_lease(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
+	struct client_origin origin = origin_resolve(machine, command->grant_lease.origin);
 	struct catalog_lease row = {
 		.id = machine->applied_index,
-		.ttl = command->grant_lease.ttl,
+		.ttl_ms = command->grant_lease.ttl,
 		.owner = command->grant_lease.owner,
 		.granted_ms = machine->now,
+		.state = SLICE("held"),
+		.node = origin.node,
+		.job = origin.job,
+		.allocation = origin.allocation,
 	};
-	lease_add(machine, row.id, row.ttl, false);
+	lease_add(machine, row.id, row.ttl_ms, false);
 	effect_add(machine, EFFECT_LEASE_GRANTED, 0)->lease = row.id;
 	ret_answer->number = row.id;
 	return catalog_lease_put(machine->catalog, &row);

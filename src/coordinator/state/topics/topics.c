@@ -72,6 +72,11 @@ static struct topic *topic_find(const struct machine *machine, struct slice name
 	return topic;
 }
 
+const struct topic *machine_topics(const struct machine *machine)
+{
+	return machine->topics;
+}
+
 const struct topic *machine_topic(const struct machine *machine, struct slice name)
 {
 	return topic_find(machine, name);

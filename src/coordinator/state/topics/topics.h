@@ -75,6 +75,8 @@ void topic_split(struct slice text, struct slice *ret_topic, bool *ret_all, uint
 /* Whether a topic may be called so. */
 bool topic_is_name(struct slice name);
 
+/* The first one; `hh.next` leads to the others, in an order that differs between servers. */
+const struct topic *machine_topics(const struct machine *machine);
 /* NULL: nobody publishes it. */
 const struct topic *machine_topic(const struct machine *machine, struct slice name);
 /* The number of the answer that has a worker of the keeper, from 0; nothing that is replicated depends on it. */
