@@ -6,5 +6,8 @@ if(NOT RDKAFKA_FOUND)
 endif()
 find_package(Threads REQUIRED)
 clusterd_extension(kafka USES PkgConfig::RDKAFKA Threads::Threads)
+foreach(name text_file buffer error memory utf8) # the reader of text files
+  target_sources(extension_kafka PRIVATE ${CMAKE_SOURCE_DIR}/src/base/${name}.c)
+endforeach()
 # The thread that closes a connection may outlive the extension (see connection.c), so the code must stay mapped.
 target_link_options(extension_kafka PRIVATE -Wl,-z,nodelete)

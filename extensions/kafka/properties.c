@@ -2,6 +2,7 @@
  * would break a guarantee or stop the bridge. Any part of the file may be a password, so an error gives the number of a
  * line, and at most a name that librdkafka knows. */
 #include "bridge.h"
+#include "base/text_file.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -207,15 +208,22 @@ static int read_properties(struct options *options, const char *path, struct clu
 	if (file == NULL)
 		return clusterd_error_set(error, CLUSTERD_ERR_IO, "cannot read the properties file %s: %s", path,
 		                          strerror(errno));
-	char *line = NULL;
-	size_t capacity = 0;
-	int code = 0;
-	for (int number = 1; code == 0 && getline(&line, &capacity, file) >= 0; number++) {
-		size_t mark = strncmp(line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-		code = read_property(options, trim(line + mark), number, error);
-	}
-	free(line);
+	struct buffer text = BUFFER_EMPTY;
+	text.size = fread(buffer_reserve(&text, PROPERTIES_MAX), 1, PROPERTIES_MAX, file);
+	int code = ferror(file) ? clusterd_error_set(error, CLUSTERD_ERR_IO, "cannot read the properties file %s", path)
+	                        : 0;
 	fclose(file);
+	text_file_to_utf8(&text);
+	buffer_append_char(&text, '\n');
+	char *line = text.data;
+	for (int number = 1; code == 0 && line < text.data + text.size; number++) {
+		char *end = rawmemchr(line, '\n');
+		*end = '\0';
+		code = read_property(options, trim(line + (text_without_mark(slice_of(line)).data - line)), number,
+		                     error);
+		line = end + 1;
+	}
+	buffer_finish(&text);
 	return code;
 }
 

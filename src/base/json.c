@@ -306,6 +306,13 @@ static int end_value(struct checker *checker)
 
 int json_check(struct slice text, struct error *error)
 {
+	size_t offset;
+	return json_check_until(text, &offset, error);
+}
+
+int json_check_until(struct slice text, size_t *ret_offset, struct error *error)
+{
+	*ret_offset = 0;
 	if (text.size >= UINT32_MAX)
 		return error_set(error, ERR_LIMIT, "a text of %zu bytes is larger than the limit of %u", text.size,
 		                 UINT32_MAX - 1);
@@ -324,5 +331,6 @@ int json_check(struct slice text, struct error *error)
 			result = end_value(&checker);
 	} while (result == VALUE_DUE);
 	json_keys_finish(&checker.keys);
+	*ret_offset = offset_of(&checker, checker.at);
 	return result;
 }

@@ -15,6 +15,8 @@ enum json_kind { JSON_NULL, JSON_FALSE, JSON_TRUE, JSON_NUMBER, JSON_STRING, JSO
 /* Checks that `text` is exactly one JSON value, white space around it allowed. 0, ERR_INVALID or ERR_LIMIT (depth);
  * the error's text names the byte offset and what is wrong. Linear in the size (duplicate keys included). */
 int json_check(struct slice text, struct error *error);
+/* The same, with the offset at which the check has stopped. */
+int json_check_until(struct slice text, size_t *ret_offset, struct error *error);
 
 /* The functions below take text that json_check accepted. */
 struct slice json_trim(struct slice text); /* without the white space around it */

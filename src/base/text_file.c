@@ -46,15 +46,51 @@ static void convert(const struct encoding *encoding, struct slice bytes, struct 
 	}
 }
 
+static const struct encoding *encoding_of(struct slice bytes)
+{
+	const struct encoding *encoding = encodings;
+	while (encoding->mark.size > 0 &&
+	       (bytes.size < encoding->mark.size || memcmp(bytes.data, encoding->mark.data, encoding->mark.size) != 0))
+		encoding++;
+	return encoding;
+}
+
+void text_file_to_utf8(struct buffer *text)
+{
+	struct buffer converted = BUFFER_EMPTY;
+	const struct encoding *encoding = encoding_of(buffer_slice(text));
+	if (encoding->width == 1)
+		return;
+	convert(encoding, buffer_slice(text), &converted);
+	buffer_finish(text);
+	*text = converted;
+}
+
+struct slice text_without_mark(struct slice text)
+{
+	const struct encoding *encoding = encoding_of(text);
+	if (encoding->width > 1 || encoding->mark.size == 0)
+		return text;
+	return (struct slice){text.data + encoding->mark.size, text.size - encoding->mark.size};
+}
+
+struct slice text_line_at(struct slice text, size_t offset, size_t *ret_number)
+{
+	struct slice rest = text.size > 0 ? text_without_mark(text) : SLICE("");
+	for (*ret_number = 1;; ++*ret_number) {
+		struct slice line = line_take(&rest);
+		if (rest.data == line.data + line.size || text.size - rest.size > offset)
+			return line;
+	}
+}
+
 int text_file_decode(struct slice bytes, struct buffer *out, struct error *error)
 {
 	struct buffer converted = BUFFER_EMPTY;
-	const struct encoding *encoding = encodings;
+	const struct encoding *encoding = encoding_of(bytes);
 	int code = 0;
 	if (bytes.size == 0)
 		return 0;
-	while (bytes.size < encoding->mark.size || memcmp(bytes.data, encoding->mark.data, encoding->mark.size) != 0)
-		encoding++;
 	struct slice text = {bytes.data + encoding->mark.size, bytes.size - encoding->mark.size};
 	if (encoding->width > 1) {
 		convert(encoding, text, &converted);

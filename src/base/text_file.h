@@ -13,4 +13,12 @@
  * parts, so a caller can name the place in its own terms. */
 int text_file_decode(struct slice bytes, struct buffer *out, struct error *error);
 
+/* The two steps of text_file_decode that leave line ends alone, for formats in which a CR can be data.
+ * The first converts UTF-16 and UTF-32, with their mark, and changes no byte of any other text. */
+void text_file_to_utf8(struct buffer *text);
+struct slice text_without_mark(struct slice text);
+
+/* The line that has the byte at `offset`, without its end and the file's mark. Lines are numbered from 1. */
+struct slice text_line_at(struct slice text, size_t offset, size_t *ret_number);
+
 #endif

@@ -2,8 +2,8 @@
 
 #include "base/arena.h"
 #include "base/json.h"
-#include "base/line_ends.h"
 #include "base/memory.h"
+#include "base/text_file.h"
 #include "daemon/backups/space.h"
 #include "daemon/config_options.h"
 #include "daemon/config_quotes.h"
@@ -363,6 +363,8 @@ static int read_file(const char *path, struct buffer *out, struct error *error)
 	fclose(file);
 	if (failed)
 		return error_set(error, ERR_IO, "cannot read the configuration file %s", path);
+	if (out->size > SYNTAX_SOURCE_SIZE_MAX)
+		return error_set(error, ERR_LIMIT, "%s is larger than the limit of %u bytes", path, SYNTAX_SOURCE_SIZE_MAX);
 	return 0;
 }
 
@@ -432,13 +434,14 @@ static int config_file(struct config *config, struct error *error)
 	struct syntax_settings settings;
 	int code = read_file(config->config_file, &text, error);
 	if (code == 0) {
-		for (size_t i = 0; i < text.size; i++) {
-			if (line_ends_in_lone_cr(buffer_slice(&text), i))
-				text.data[i] = '\n';
-		}
+		struct buffer bytes = text;
+		text = (struct buffer){0};
+		text_file_decode(buffer_slice(&bytes), &text, NULL); /* The parser shows where it is not text. */
+		buffer_finish(&bytes);
 		add_missing_quotes(&text);
 		struct source source = {slice_of(config->config_file), buffer_slice(&text), 0};
 		code = parser_parse_settings(&source, &arena, &settings, &diagnostics, error);
+		config_explain_errors(&source, &diagnostics);
 		for (uint32_t i = 0; code == 0 && i < settings.count; i++)
 			put_setting(config, &settings.entries[i], &diagnostics);
 		if (diagnostics.error_count != 0) {

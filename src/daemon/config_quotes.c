@@ -2,6 +2,7 @@
 #include "daemon/config_quotes.h"
 
 #include "base/json.h"
+#include "base/line_ends.h"
 #include "base/utf8.h"
 
 #include <ctype.h>
@@ -136,4 +137,56 @@ void config_add_quotes(struct slice text, struct buffer *out)
 		buffer_append_slice(out, after(line, code.size));
 		text = after(text, line.size);
 	}
+}
+
+static size_t first_error_offset(const struct diagnostics *diagnostics)
+{
+	size_t offset = SIZE_MAX;
+	for (size_t i = 0; i < diagnostics->count; i++) {
+		if (diagnostics->entries[i]->severity == SEVERITY_ERROR &&
+		    diagnostics->entries[i]->span.offset < offset)
+			offset = diagnostics->entries[i]->span.offset;
+	}
+	return offset;
+}
+
+static void replace_errors(const struct source *source, struct slice place, const char *message, const char *hint,
+                           struct diagnostics *diagnostics)
+{
+	struct span span = {source, (uint32_t)(place.data - source->text.data), (uint32_t)place.size};
+	diagnostics_finish(diagnostics);
+	diagnostics_hint(diagnostics, diagnostics_error(diagnostics, span, "%s", message), "%s", hint);
+}
+
+void config_explain_errors(const struct source *source, struct diagnostics *diagnostics)
+{
+	size_t offset = first_error_offset(diagnostics);
+	struct slice rest = source->text;
+	struct slice unfinished = {0}; /* a line that ends with its "="; the next one may have the value */
+	while (offset != SIZE_MAX && rest.size > 0 && source->text.size - rest.size <= offset) {
+		struct slice line = line_take(&rest);
+		struct slice code = json_trim((struct slice){line.data, find(line, "#")});
+		size_t equals = find(code, "=");
+		if (code.size == 0)
+			continue;
+		if (equals == code.size) {
+			unfinished.size = 0;
+			continue;
+		}
+		if (unfinished.size > 0)
+			break;
+		struct slice value = json_trim(after(code, equals + 1));
+		if (value.size == 0)
+			unfinished = code;
+		else if (value.data <= source->text.data + offset &&
+		         source->text.data + offset <= line.data + line.size && strchr("\"[{", value.data[0]) == NULL &&
+		         utf8_is_text(line))
+			replace_errors(
+				source, value, "this value is ambiguous without quotes",
+				"put it in double quotes, and each setting on its own line; comments begin with #",
+				diagnostics);
+	}
+	if (unfinished.size > 0)
+		replace_errors(source, unfinished, "this setting has no value", "give it one, or remove the line",
+		               diagnostics);
 }

@@ -1,6 +1,7 @@
 #include "discovery/lines.h"
 
 #include "base/line_ends.h"
+#include "base/text_file.h"
 
 #include <stdio.h>
 
@@ -38,12 +39,12 @@ int lines_read(struct slice text, struct places *ret_places, struct error *error
 	struct places places = {0};
 	size_t number = 0;
 	int code = 0;
-	if (text.size >= 2 && (memcmp(text.data, "\xFF\xFE", 2) == 0 || memcmp(text.data, "\xFE\xFF", 2) == 0))
-		return error_set(error, ERR_INVALID, "the file is in UTF-16; save it as UTF-8");
-	if (text.size >= 3 && memcmp(text.data, "\xEF\xBB\xBF", 3) == 0) /* a byte order mark */
-		text = (struct slice){text.data + 3, text.size - 3};
+	struct buffer decoded = BUFFER_EMPTY;
+	text_file_decode(text, &decoded, NULL); /* A comment may have any bytes. */
+	text = buffer_slice(&decoded);
 	while (text.size > 0 && code == 0)
 		code = read_line(trimmed(line_take(&text)), ++number, &places, error);
+	buffer_finish(&decoded);
 	if (code == 0)
 		*ret_places = places;
 	return code;

@@ -1,6 +1,7 @@
 #include "lang/diagnostic.h"
 
 #include "base/memory.h"
+#include "base/text_file.h"
 #include "lang/excerpt.h"
 
 #include <assert.h>
@@ -9,7 +10,7 @@
 
 uint32_t source_begin(const struct source *source)
 {
-	return source->text.size >= 3 && memcmp(source->text.data, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0;
+	return (uint32_t)(source->text.size - text_without_mark(source->text).size);
 }
 
 struct slice span_text(struct span span)
@@ -27,22 +28,15 @@ struct span span_join(struct span first, struct span last)
 
 void span_position(struct span span, uint32_t *ret_line, uint32_t *ret_column)
 {
-	uint32_t line = 1;
+	size_t line;
 	uint32_t column = 1;
 	struct slice text = span.source != NULL ? span.source->text : (struct slice){"", 0};
-	const char *line_start = text.data + (span.source != NULL ? source_begin(span.source) : 0);
+	const char *line_start = text_line_at(text, span.offset, &line).data;
 	const char *place = text.data + span.offset;
 	assert(span.offset <= text.size);
-	while (line_start < place) {
-		const char *end = memchr(line_start, '\n', (size_t)(place - line_start));
-		if (end == NULL)
-			break;
-		line_start = end + 1;
-		line++;
-	}
-	for (; line_start < place; line_start++)
+	for (; span.offset > 0 && line_start < place; line_start++)
 		column += ((unsigned char)*line_start & 0xC0) != 0x80; /* the first byte of a character */
-	*ret_line = line;
+	*ret_line = (uint32_t)line;
 	*ret_column = column;
 }
 

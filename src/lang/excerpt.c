@@ -1,5 +1,6 @@
 #include "lang/excerpt.h"
 
+#include "base/text_file.h"
 #include "base/utf8.h"
 
 #define REPLACEMENT "\xEF\xBF\xBD"
@@ -54,18 +55,12 @@ void excerpt_append_plain(struct slice text, struct buffer *out)
 /* The line a span begins on, without its end of line. */
 static struct slice line_of(struct span span, size_t *ret_offset)
 {
-	struct slice text = span.source->text.size != 0 ? span.source->text : SLICE("");
-	const char *newline = memrchr(text.data, '\n', span.offset);
-	const char *first = newline != NULL ? newline + 1 : text.data + source_begin(span.source);
-	const char *place = text.data + span.offset;
-	const char *last = memchr(place, '\n', text.size - span.offset);
-	if (last == NULL)
-		last = text.data + text.size;
-	if (last > first && last[-1] == '\r')
-		last--;
-	place = place < last ? place : last;
-	*ret_offset = place > first ? (size_t)(place - first) : 0;
-	return (struct slice){first, (size_t)(last - first)};
+	size_t number;
+	struct slice line = text_line_at(span.source->text, span.offset, &number);
+	size_t start = span.offset > 0 ? (size_t)(line.data - span.source->text.data) : 0;
+	size_t offset = span.offset > start ? span.offset - start : 0;
+	*ret_offset = offset < line.size ? offset : line.size;
+	return line;
 }
 
 /* Where in the line to begin, so that the caret is in view: of a long line `before` columns to its left stay. */

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/line_ends.h"
+#include "base/text_file.h"
 #include "lang/lexer.h"
 #include "lang/ast.h"
 
@@ -36,11 +37,10 @@ int hidden_lines_check(struct slice path, struct slice text, struct error *error
 	}
 	if (hidden == NULL)
 		return 0;
-	unsigned number = 0;
-	for (; text.data <= hidden; number++)
-		line_take(&text);
+	size_t number;
+	text_line_at(text, (size_t)(hidden - text.data), &number);
 	return error_set(
 		error, ERR_INVALID,
-		"%.*s:%u: a comment that ends in CR alone hides this line; save the file with LF or CRLF line endings",
+		"%.*s:%zu: a comment that ends in CR alone hides this line; save the file with LF or CRLF line endings",
 		SLICE_ARGS(path), number);
 }

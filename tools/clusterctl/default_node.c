@@ -5,6 +5,7 @@
 #include "machines/saved_context.h"
 
 #include "base/memory.h"
+#include "base/text_file.h"
 #include "store/lock.h"
 
 #include <limits.h>
@@ -87,19 +88,22 @@ static char *find_address(const char *address, const char *data_dir)
 
 static int read_token(const char *path, char **ret_token)
 {
-	char line[512] = "";
+	struct buffer line = BUFFER_EMPTY;
 	FILE *file = fopen(path, "re");
 	if (file == NULL)
 		return ERR_NOT_FOUND;
-	bool got = fgets(line, sizeof line, file) != NULL;
+	/* Only the first line is read, because the file may be a pipe that stays open. */
+	for (int byte; line.size < 2048 && (byte = getc(file)) != EOF && byte != '\n';)
+		buffer_append_char(&line, (char)byte);
 	fclose(file);
-	line[strcspn(line, "\r\n")] = '\0';
-	const char *token = line + (strncmp(line, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0); /* a byte order mark */
+	text_file_to_utf8(&line);
+	const char *token = text_without_mark(slice_of(buffer_string(&line))).data;
 	token += strspn(token, " \t");
-	if (!got || token[0] == '\0')
-		return ERR_INVALID;
-	*ret_token = mem_format("%.*s", (int)strcspn(token, " \t"), token);
-	return 0;
+	size_t size = strcspn(token, " \t\r\xFF"); /* The last stands for the first half of a line end in UTF-16. */
+	if (size > 0)
+		*ret_token = mem_format("%.*s", (int)size, token);
+	buffer_finish(&line);
+	return size > 0 ? 0 : ERR_INVALID;
 }
 
 char *token_beside_socket(const char *address)

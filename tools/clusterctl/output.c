@@ -1,4 +1,5 @@
 #include "output.h"
+#include "safe_streams.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -128,16 +129,16 @@ static void print_cell(const struct table *table, size_t column, const char *bef
 	size_t width = text_width(text);
 	size_t room = table->widths[column] > width ? table->widths[column] - width : 0;
 	pad(file, table->numbers[column] ? room : 0);
-	fputs(before, file);
+	safe_streams_payload(before, strlen(before));
 	fwrite(text.size > 0 ? text.data : "", 1, text.size, file);
-	fputs(behind, file);
+	safe_streams_payload(behind, strlen(behind));
 	pad(file, last || table->numbers[column] ? 0 : room);
 	fputs(last ? "\n" : "  ", file);
 }
 
 static void table_print_header(const struct table *table, size_t end, FILE *file)
 {
-	bool colour = output_colour(file);
+	bool colour = file == stdout && output_colour(file);
 	for (size_t c = 0; c < end; c++) {
 		if (!table->hidden[c])
 			print_cell(table, c, colour ? "\033[1m" : "", slice_of(table->names[c]), colour ? "\033[0m" : "", c + 1 == end,

@@ -15,9 +15,13 @@
 
 struct filter {
 	int descriptor;
-	bool colours;
+	bool installed;
+	bool colours;          /* and carriage returns */
 	struct buffer pending; /* the start of a character or colour that the next write completes */
 };
+
+static struct filter output = {.descriptor = STDOUT_FILENO};
+static struct filter errors = {.descriptor = STDERR_FILENO};
 
 /* The size of the sequence "ESC [ digits ; digits m" that `text` starts with. 0: there is none; SIZE_MAX: it is incomplete. */
 static size_t colour_size(struct slice text)
@@ -44,6 +48,16 @@ static bool is_incomplete_character(struct slice text)
 	return true;
 }
 
+/* How many bytes at the start of the text pass although they are control characters; SIZE_MAX: the next write decides. */
+static size_t kept_size(const struct filter *filter, struct slice text)
+{
+	if (filter->colours)
+		return text.data[0] == '\r' ? 1 : colour_size(text);
+	if (text.data[0] != '\r')
+		return 0;
+	return text.size == 1 ? SIZE_MAX : text.data[1] == '\n'; /* CR LF hides nothing. */
+}
+
 static ssize_t write_filtered(void *context, const char *bytes, size_t size)
 {
 	struct filter *filter = context;
@@ -51,7 +65,7 @@ static ssize_t write_filtered(void *context, const char *bytes, size_t size)
 	buffer_append(&filter->pending, bytes, size);
 	struct slice text = buffer_slice(&filter->pending);
 	while (text.size > 0) {
-		size_t kept = !filter->colours ? 0 : text.data[0] == '\r' ? 1 : colour_size(text);
+		size_t kept = kept_size(filter, text);
 		if (kept == SIZE_MAX || is_incomplete_character(text))
 			break;
 		if (kept == 0) {
@@ -73,16 +87,33 @@ static void replace(FILE **stream, struct filter *filter, int buffering)
 	if (filtered == NULL)
 		return;
 	setvbuf(filtered, NULL, buffering, 0);
+	fflush(*stream);
 	*stream = filtered;
+	filter->installed = true;
 }
 
 void safe_streams_install(void)
 {
-	static struct filter output = {.descriptor = STDOUT_FILENO, .colours = true};
-	static struct filter errors = {.descriptor = STDERR_FILENO};
 	if (isatty(STDOUT_FILENO))
 		replace(&stdout, &output, _IOLBF);
 	replace(&stderr, &errors, _IONBF);
+}
+
+void safe_streams_begin_report(void)
+{
+	if (!output.installed)
+		replace(&stdout, &output, _IOFBF);
+}
+
+bool safe_streams_payload(const void *bytes, size_t size)
+{
+	if (size == 0 || !output.installed)
+		return size == 0 || fwrite(bytes, 1, size, stdout) == size;
+	fflush(stdout);
+	output.colours = true;
+	bool written = fwrite(bytes, 1, size, stdout) == size && fflush(stdout) == 0;
+	output.colours = false;
+	return written;
 }
 
 void safe_streams_control(const char *sequence)

@@ -1,6 +1,7 @@
 #include "executor/calls/output.h"
 
 #include "base/json.h"
+#include "base/text_file.h"
 #include "base/utf8.h"
 #include "executor/files/file_io.h"
 
@@ -32,12 +33,6 @@ static struct slice without_last_newline(struct slice text)
 	return text;
 }
 
-struct slice output_without_mark(struct slice text)
-{
-	bool marked = text.size >= 3 && memcmp(text.data, "\xEF\xBB\xBF", 3) == 0;
-	return marked ? (struct slice){text.data + 3, text.size - 3} : text;
-}
-
 static void quote_lines(struct slice text, struct buffer *out)
 {
 	const char *at = text.data;
@@ -49,7 +44,7 @@ static void quote_lines(struct slice text, struct buffer *out)
 		if (at != text.data)
 			buffer_append_char(out, ',');
 		/* Files that were concatenated each have their byte order mark. */
-		json_quote(out, output_without_mark(without_last_newline((struct slice){at, (size_t)(line_end - at)})));
+		json_quote(out, text_without_mark(without_last_newline((struct slice){at, (size_t)(line_end - at)})));
 		at = newline != NULL ? newline + 1 : end;
 	}
 	buffer_append_char(out, ']');
@@ -93,7 +88,7 @@ static int convert(const char *source, enum stdout_form form, struct slice print
                    struct slice *ret_value, struct error *error)
 {
 	int result;
-	printed = output_without_mark(printed);
+	printed = text_without_mark(printed);
 	if (form == STDOUT_JSON)
 		return json_value(source, printed, ret_value, error);
 	if (form == STDOUT_NONE) {

@@ -16,8 +16,6 @@ int output_value(enum stdout_form form, struct slice printed, struct buffer *scr
  * `out`. `mask` may be NULL. */
 int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct mask *mask,
                       struct buffer *out, struct error *error);
-/* Without a UTF-8 byte order mark at its start. */
-struct slice output_without_mark(struct slice text);
 /* Appends ": " and the end of stderr, if there is any. */
 void output_stderr(struct buffer *out, struct slice complaints);
 /* Appends bytes as text that is UTF-8 and without NUL. */

@@ -2,6 +2,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/text_file.h"
 #include "executor/calls/command_line.h"
 #include "executor/calls/output.h"
 #include "executor/calls/pool.h"
@@ -361,7 +362,7 @@ static void take_stray(struct pool_child *child, struct slice line)
  * would otherwise wait until its timeout. */
 static void take_line(struct pool_child *child, struct slice line)
 {
-	line = output_without_mark(line);
+	line = text_without_mark(line);
 	if (line.size > 0 && line.data[line.size - 1] == '\r')
 		line.size--;
 	if (line.size == 0)

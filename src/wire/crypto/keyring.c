@@ -2,6 +2,7 @@
 #include "wire/crypto/keyring.h"
 
 #include "base/hex.h"
+#include "base/text_file.h"
 
 #include <openssl/crypto.h>
 
@@ -10,7 +11,6 @@
 #include <stdio.h>
 
 #define HEADER "#clusterd-keys"
-#define BYTE_ORDER_MARK_SIZE 3
 
 _Static_assert(sizeof HEADER - 1 < SECRET_SIZE_MIN, "a part of the header must not be a valid secret");
 
@@ -91,8 +91,7 @@ static struct slice next_word(struct slice *rest)
 
 static bool skip_header(struct slice *file)
 {
-	if (secret_has_byte_order_mark(*file))
-		*file = (struct slice){file->data + BYTE_ORDER_MARK_SIZE, file->size - BYTE_ORDER_MARK_SIZE};
+	*file = text_without_mark(*file);
 	return file->size != 0 && slice_is(next_word(file), HEADER);
 }
 

@@ -17,7 +17,7 @@ same "an argument leaves the input unread" "$(echo rest | { ctl sql 'SELECT 1' >
 same "an argument may begin with a comment" "$(ctl sql $'-- a=b\nSELECT 1 AS n' -o jsonl)" '{"n":1}'
 has "JSON warns of a repeated column" "$(piped 'SELECT 1 AS a, 2 AS b, 3 AS a' -o json)" 'columns 1 and 3 have the same name'
 has "empty input is a usage error" "$(piped ' \n')" "exit 2"
-has "UTF-16 is refused" "$(piped '\xff\xfeS\0')" "save the file as UTF-8"
+same "UTF-16 is read" "$(echo 'SELECT 1 AS n' | iconv -t UTF-16 | ctl sql -o jsonl)" '{"n":1}'
 has "NUL does not cut a statement short" "$(piped 'SELECT 1\0 + 2')" "not UTF-8 text"
 has "two statements are refused" "$(piped 'SELECT 1; SELECT 2')" "more than one statement"
 

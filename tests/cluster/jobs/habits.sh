@@ -100,7 +100,7 @@ ctl process register main.flow >/dev/null
 same "blank lines are skipped" "$(printf '\xef\xbb\xbf{"n": 1}\r\n \r\n{"n": 2}\n\n' | ctl workflow start Main --each - --key k | wc -l)" 2
 same "and keys have the numbers of lines" "$(sql "SELECT group_concat(key) FROM (SELECT key FROM pi_instance ORDER BY id)")" k-1,k-3
 has "a refusal names the line" "$(printf '{"n": 1}\n\n{"m": 1}\n' | ctl workflow start Main --each - 2>&1)" "line 3: "
-has "and the encoding" "$(echo '{"n": 1}' | iconv -t UTF-16 | ctl workflow start Main --each - 2>&1)" "save the file as UTF-8"
+has "and the encoding" "$(echo '{"n": 1}' | iconv -t UTF-16LE | ctl workflow start Main --each - 2>&1)" "save the file as UTF-8"
 same "Temporal's option names an instance" "$(ctl workflow wait --workflow-id k-3)" 2
 truncate -s 300M large
 has "a large file is refused" "$(ctl workflow start Main --each large 2>&1)" "larger than the limit"

@@ -31,6 +31,17 @@ long=$(printf '€%.0s' $(seq 9000))
 of a kv put long "$long" >/dev/null
 same "a character that spans two writes is intact" "$(on_terminal kv get long | tr -d '\r')" "$long"
 
+of a kv put bar $'10%\r90%' >/dev/null
+has "a value keeps its carriage return" "$(on_terminal kv get bar)" $'10%\r90%'
+printf 'process P() -> () {\n exec = ["true"]\n}\n' >"$work/p.flow"
+of a apply --project p "$work/p.flow" >/dev/null 2>&1
+printf 'process P() -> () {\r\n exec = ["false"]\r retries = 1\r\n}\r\n' >"$work/p.flow"
+for how in on_terminal 'of a'; do
+	plan=$($how apply --project p --dry-run "$work/p.flow")
+	has "a carriage return cannot hide a line of a plan ($how)" "$plan" '"false"]� retries'
+	same "CRLF is a line end there" "$(grep -c � <<<"$plan")" 1
+done
+
 said=$("$CLUSTERD" --data-dir "/dev/null/$hostile"$'\nforged' --listen 127.0.0.1:0 2>&1)
 has "the daemon's log is filtered, and its further lines are indented" "$said" "$shown"$'\n  forged'
 finish

@@ -22,9 +22,8 @@ echo 'printf "\"%s\"" "$1"' >"a b/ü/x y.sh"
 same "a byte order mark, CRLF, and names with spaces" "$(ctl run "a b/ü/w.flow" "é 1")" '"é 1"'
 tr -d '\r' <"a b/ü/w.flow" | tail -c +4 >"a b/ü/plain.flow"
 same "without them it is the same" "$(ctl process register "a b/ü/plain.flow" | grep -c unchanged)" 2
-iconv -f utf-8 -t utf-16 errors.flow >wide.flow
-ctl process register wide.flow 2>said
-same "UTF-16 is one error" "$(grep -c error: said) $(grep -c 'save it as UTF-8' said)" "1 1"
+iconv -f utf-8 -t utf-16 "a b/ü/plain.flow" >"a b/ü/wide.flow"
+same "and in UTF-16" "$(ctl process register "a b/ü/wide.flow" | grep -c unchanged)" 2
 echo 'process P(a: Text) -> Text { files = ["gone.sh"] exec = ["cat"] } workflow V(a: Text) -> Text { Missing(a) }' >"a b/gone.flow"
 ctl process register "a b/gone.flow" 2>said
 has "a file that is not there: which one" "$(cat said)" "cannot read a b/gone.sh: No such file or directory"

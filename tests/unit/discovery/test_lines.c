@@ -23,8 +23,8 @@ static void a_line_is_an_address(void **state)
 	assert_int_equal(places.count, 2);
 	assert_int_equal(lines_read(SLICE("\xEF\xBB\xBF# nodes\r\n10.0.0.1:1"), &places, &error), 0);
 	assert_int_equal(places.count, 1);
-	assert_int_equal(lines_read(SLICE("\xFF\xFE#\0"), &places, &error), ERR_INVALID);
-	assert_non_null(strstr(error.text, "save it as UTF-8"));
+	assert_int_equal(lines_read(SLICE("\xFF\xFE#\0\r\0x\0"), &places, &error), ERR_INVALID);
+	assert_non_null(strstr(error.text, "line 2 is \"x\""));
 	assert_int_equal(lines_read(SLICE("# none\n"), &places, &error), 0);
 	assert_int_equal(places.count, 0);
 	assert_int_equal(lines_read(SLICE(""), &places, &error), 0);

@@ -1,5 +1,6 @@
 /* Commands for extensions and RPC. Each is a call of an RPC service, most of them of the node's own. */
 #include "ask.h"
+#include "safe_streams.h"
 
 #include "extension/clusterd_extension.h"
 
@@ -124,7 +125,7 @@ int run_rpc_call(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	struct slice answer = context->last_reply.payload;
-	fwrite(answer.data, 1, answer.size, stdout);
+	safe_streams_payload(answer.data, answer.size);
 	if (isatty(STDOUT_FILENO) && answer.size > 0 && answer.data[answer.size - 1] != '\n')
 		putchar('\n');
 	return EXIT_DONE;

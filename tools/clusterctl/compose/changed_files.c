@@ -3,6 +3,7 @@
 #include "storage.h"
 
 #include "ask.h"
+#include "input.h"
 #include "wire/content.h"
 
 #include <unistd.h>

@@ -3,6 +3,7 @@
 #include "stage.h"
 
 #include "ask.h"
+#include "input.h"
 #include "executor/files/file_io.h"
 #include "queries/cluster.h"
 
@@ -361,7 +362,7 @@ static int read_given(struct compose *compose, const char *path, struct buffer *
 	    flag_given(arguments, "--project-name"))
 		return FAIL_WITH(EXIT_USAGE, "with --json, give --file, --profile, --env-file and --project-name to "
 		                             "Docker Compose instead");
-	return read_file_or_stdin(path, COMPOSE_SIZE_MAX, ret_json, &compose->context->error) == 0
+	return read_text_file(path, COMPOSE_SIZE_MAX, ret_json, &compose->context->error) == 0
 	               ? EXIT_DONE
 	               : report(compose->context);
 }

@@ -136,7 +136,7 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "service call",
-		.usage = "NAME [JSON]",
+		.usage = "NAME [JSON|-]",
 		.summary = "send a request to a service and print the response",
 		.example = "clusterctl service call echo '{\"n\": 1}'",
 		.values_min = 1,

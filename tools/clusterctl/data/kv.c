@@ -2,6 +2,7 @@
 #include "files.h"
 #include "values.h"
 #include "markers.h"
+#include "safe_streams.h"
 
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -243,7 +244,7 @@ int run_kv_get(struct context *context, const struct arguments *arguments)
 		return code;
 	struct slice value = reply.payload;
 	if (context->form == OUTPUT_TABLE) {
-		fwrite(value.data, 1, value.size, stdout);
+		safe_streams_payload(value.data, value.size);
 		if (isatty(STDOUT_FILENO))
 			putchar('\n');
 	} else if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_KEYS && reply.response->keys->n_keys == 1) {

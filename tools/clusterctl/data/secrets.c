@@ -2,6 +2,7 @@
  * and stays in the shell's history. */
 #include "ask.h"
 
+#include "base/text_file.h"
 #include "base/json_writer.h"
 #include "client/client.h"
 #include "wire/crypto/user_secret.h"
@@ -12,7 +13,6 @@
 #include <termios.h>
 #include <unistd.h>
 
-#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
 #define READ_MAX (USER_SECRET_SIZE_MAX + 6) /* more than a value with a byte order mark and CRLF */
 #define TERMINAL_LINE_MAX 4095              /* The terminal driver silently drops the rest of a longer line. */
 #define PASTE_WAIT_MS 50
@@ -74,8 +74,7 @@ static int read_value(const char *name, const char *user, struct buffer *value, 
 	int code = terminal ? prompt(name, user, value, error) : read_stdin(false, value, error);
 	if (code != 0)
 		return code;
-	if (value->size >= 3 && memcmp(value->data, BYTE_ORDER_MARK, 3) == 0)
-		buffer_consume(value, 3);
+	buffer_consume(value, value->size - text_without_mark(buffer_slice(value)).size);
 	if (value->size > 0 && value->data[value->size - 1] == '\n')
 		value->size -= value->size > 1 && value->data[value->size - 2] == '\r' ? 2 : 1;
 	if (user != NULL && value->size > 0) {

@@ -1,7 +1,9 @@
 #include "command.h"
+#include "input.h"
 #include "interrupt.h"
 #include "listed_name.h"
 #include "listen_options.h"
+#include "safe_streams.h"
 
 #include "base/duration.h"
 #include "base/memory.h"
@@ -332,6 +334,12 @@ int run_service_call(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
+	struct buffer json = BUFFER_EMPTY;
+	code = read_json_word(request, &json, &context->error);
+	request = arena_string(&context->arena, buffer_slice(&json));
+	buffer_finish(&json);
+	if (code != 0)
+		return report(context);
 	options.topic = arguments->values[0];
 	options.schema = flag_value(arguments, "--schema");
 	options.wait = flag_given(arguments, "--wait");
@@ -342,7 +350,7 @@ int run_service_call(struct context *context, const struct arguments *arguments)
 	clusterd_binding_destroy(binding);
 	if (code != 0)
 		return report_failure(context, &error);
-	fwrite(result, 1, size, stdout);
+	safe_streams_payload(result, size);
 	putchar('\n');
 	clusterd_free(result);
 	return EXIT_DONE;

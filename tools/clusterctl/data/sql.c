@@ -1,6 +1,7 @@
 /* `clusterctl sql`: takes one statement from the command line or standard input, and prints its rows. */
 #include "ask.h"
 #include "csv.h"
+#include "input.h"
 
 #include "base/json.h"
 #include "base/name_map.h"
@@ -44,11 +45,8 @@ static int read_statement(struct context *context, const struct arguments *argum
 		buffer_append_string(out, given);
 		return 0;
 	}
-	if ((given != NULL || !isatty(STDIN_FILENO)) &&
-	    read_file_or_stdin("-", STATEMENT_MAX, out, &context->error) != 0)
+	if ((given != NULL || !isatty(STDIN_FILENO)) && read_text_file("-", STATEMENT_MAX, out, &context->error) != 0)
 		return report(context);
-	if (strncmp(buffer_string(out), "\xEF\xBB\xBF", 3) == 0)
-		buffer_consume(out, 3);
 	if (json_trim(buffer_slice(out)).size == 0)
 		return FAIL_WITH(
 			EXIT_USAGE,

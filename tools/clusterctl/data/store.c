@@ -1,5 +1,6 @@
 /* `clusterctl store`: a client of the store extension's RPC service, whose requests and replies are netstrings. */
 #include "ask.h"
+#include "safe_streams.h"
 #include "values.h"
 
 #include "base/json_writer.h"
@@ -101,7 +102,7 @@ static int print_value(const struct context *context, const struct arguments *ar
 	if (!take_netstring(&entries, &key) || !take_netstring(&entries, &value))
 		return FAIL_WITH(EXIT_FAILED, "keyspace %s has no key %s", arguments->values[0], arguments->values[1]);
 	if (context->form == OUTPUT_TABLE) {
-		fwrite(value.data, 1, value.size, stdout);
+		safe_streams_payload(value.data, value.size);
 		if (isatty(STDOUT_FILENO))
 			putchar('\n');
 		return 0;

@@ -1,5 +1,6 @@
 #include "command.h"
 #include "markers.h"
+#include "safe_streams.h"
 
 #include "base/json.h"
 #include "client/client.h"
@@ -47,7 +48,7 @@ static void print_as_json(struct printer *printer, const struct clusterd_message
 static void flush(struct printer *printer)
 {
 	if (printer->out.size != 0)
-		fwrite(printer->out.data, 1, printer->out.size, stdout);
+		safe_streams_payload(printer->out.data, printer->out.size);
 	buffer_clear(&printer->out);
 }
 

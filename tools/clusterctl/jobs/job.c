@@ -1,5 +1,6 @@
 #include "ask.h"
 #include "files.h"
+#include "safe_streams.h"
 #include "memory_limits.h"
 #include "interrupt.h"
 #include "build_space.h"
@@ -321,6 +322,7 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	buffer_finish(&sql);
 	if (code != EXIT_DONE || context->form != OUTPUT_TABLE)
 		return code;
+	safe_streams_begin_report();
 	print_problems_of_job(context, job.text);
 	print_rollout_summary(context, &job);
 	code = print_builds(context, &job);

@@ -1,5 +1,6 @@
 #include "logs.h"
 #include "ask.h"
+#include "safe_streams.h"
 
 #include "base/json.h"
 #include "queries/jobs.h"
@@ -76,7 +77,7 @@ static int print_from(const struct source *source, int64_t offset, int64_t end)
 			return report(context);
 		size_t size = reply.payload.size;
 		tell_gap(offset, reply.response->output->offset);
-		bool written = fwrite(reply.payload.data, 1, size, stdout) == size && fflush(stdout) == 0;
+		bool written = safe_streams_payload(reply.payload.data, size) && fflush(stdout) == 0;
 		offset = (int64_t)(reply.response->output->offset + size);
 		over = !written || reply.response->output->ended || offset >= end || (size == 0 && end != INT64_MAX);
 		reply_finish(&reply);

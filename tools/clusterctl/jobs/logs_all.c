@@ -4,6 +4,7 @@
 #include "os/clock.h"
 
 #include "parse_time.h"
+#include "safe_streams.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -32,7 +33,10 @@ static void print_line(const struct context *context, const struct log_query *qu
 		buffer_append_slice(out, line->text);
 		buffer_append_char(out, '\n');
 	}
-	fwrite(out->data, 1, out->size, file);
+	if (file == stdout)
+		safe_streams_payload(out->data, out->size);
+	else
+		fwrite(out->data, 1, out->size, file);
 }
 
 static void read_more(struct context *context, struct log_merge *merge, Clusterd__Wire__Request *request, bool follow)

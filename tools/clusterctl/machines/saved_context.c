@@ -3,6 +3,7 @@
 
 #include "ask.h"
 #include "files.h"
+#include "input.h"
 
 #include "base/cluster_id.h"
 #include "base/json_writer.h"
@@ -130,15 +131,11 @@ int saved_context_apply(struct context *context, struct arena *arena)
 /* Sets a field to the content of a file, or of standard input for "-". */
 static int read_field(const char *path, struct arena *arena, const char **ret_text)
 {
-	char *text = NULL;
-	size_t size = 0;
-	FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-	bool got = file != NULL && getdelim(&text, &size, '\0', file) > 0;
+	struct buffer text = BUFFER_EMPTY;
+	bool got = read_text_file(path, INT32_MAX, &text, NULL) == 0 && text.size > 0;
 	if (got)
-		*ret_text = arena_string(arena, slice_of(text));
-	if (file != NULL && file != stdin)
-		fclose(file);
-	free(text);
+		*ret_text = arena_string(arena, buffer_slice(&text));
+	buffer_finish(&text);
 	return got ? EXIT_DONE : FAIL_WITH(EXIT_USAGE, "cannot read %s, or it is empty", path);
 }
 
@@ -160,7 +157,7 @@ static int set_fields(const struct arguments *arguments, struct arena *arena, co
 		return EXIT_USAGE;
 	if (ca != NULL && strstr(fields[SAVED_CA], "-----BEGIN CERTIFICATE-----") == NULL)
 		return FAIL_WITH(EXIT_USAGE, "%s has no certificate in PEM format", ca);
-	token = fields[SAVED_TOKEN] + strspn(fields[SAVED_TOKEN], "\xEF\xBB\xBF \t"); /* also a byte order mark */
+	token = fields[SAVED_TOKEN] + strspn(fields[SAVED_TOKEN], " \t");
 	fields[SAVED_TOKEN] = arena_string(arena, (struct slice){token, strcspn(token, " \t\r\n")});
 	fields[SAVED_ADDRESS] = address != NULL ? address : fields[SAVED_ADDRESS];
 	fields[SAVED_URL] = url != NULL ? url : fields[SAVED_URL];

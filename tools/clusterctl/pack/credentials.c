@@ -2,6 +2,7 @@
 #include "credentials.h"
 
 #include "base/memory.h"
+#include "base/text_file.h"
 #include "catalog/schema.h"
 #include "executor/files/file_io.h"
 #include "net/secret_file.h"
@@ -133,7 +134,7 @@ static size_t derive_tokens(struct slice content, char ret_tokens[2 * SECRET_KEY
 /* Without a byte order mark and the blanks around it. `text` is followed by NUL. */
 static struct slice trim(struct slice text)
 {
-	const char *start = text.data + (secret_has_byte_order_mark(text) ? strlen("\xEF\xBB\xBF") : 0);
+	const char *start = text_without_mark(text).data;
 	const char *end = text.data + text.size;
 	start += strspn(start, BLANKS);
 	while (end > start && end[-1] != '\0' && strchr(BLANKS, end[-1]) != NULL)

@@ -1,5 +1,6 @@
 /* See plan.h. coordinator/state/projects/changes.c writes the JSON. */
 #include "plan.h"
+#include "safe_streams.h"
 
 #include "workflows/registration.h"
 
@@ -107,6 +108,7 @@ static void print_held(struct arena *arena, const char *kind, struct slice items
 void print_plan_lines(struct slice plan)
 {
 	struct arena arena = {0};
+	safe_streams_begin_report();
 	JSON_EACH (item, json_get(plan, "definitions"))
 		print_definition(&arena, item);
 	JSON_EACH (item, json_get(plan, "jobs"))

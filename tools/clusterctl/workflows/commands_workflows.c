@@ -52,7 +52,7 @@
 	{"--reuse-key", NULL, NULL, "start a new workflow if the one with --key has finished or is cleaning up"}, \
 	{"--signal", NULL, "NAME", \
 	"signal the unfinished workflow with --key, starting it if there is none"}, \
-	{"--signal-value", NULL, "JSON", "value of that signal"}, \
+	{"--signal-value", NULL, "JSON", "value of that signal, or - for standard input"}, \
 	{"--redeliver", NULL, NULL, "if the workflow ends without receiving that signal, send it to a new one, once"}, \
 	{"--signal-key", NULL, "KEY", "key of that signal"}, \
 	{"--debounce", NULL, "DURATION", "begin when no start with --key has come for DURATION, with the last arguments"}, \
@@ -394,7 +394,7 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "workflow signal",
-		.usage = "ID NAME [JSON] | --all NAME [JSON]",
+		.usage = "ID NAME [JSON|-] | --all NAME [JSON|-]",
 		.summary = "send a signal to a workflow",
 		.example = "clusterctl workflow signal 12 decision '\"yes\"'",
 		.values_min = 1,
@@ -411,7 +411,7 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "workflow request",
-		.usage = "ID NAME [JSON]",
+		.usage = "ID NAME [JSON|-]",
 		.summary = "send a request to a workflow, wait for its reply and print it",
 		.example = "clusterctl workflow request cart-7 add '\"lamp\"' --start Cart",
 		.values_min = 2,

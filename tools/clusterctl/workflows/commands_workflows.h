@@ -63,9 +63,5 @@ int start_workflow(struct context *context, const char *name, const struct argum
 uint64_t started_id(const Clusterd__Wire__Started *started);
 /* Sends `body` for each line of the file, and prints the ids. Returns 0 or an ERR_. */
 int start_each(struct context *context, Clusterd__Wire__Start *body, const char *path);
-/* Reads a whole file, or standard input for "-". */
-int read_file_or_stdin(const char *path, size_t limit, struct buffer *out, struct error *error);
-/* The same for a JSON value, which it checks. */
-int read_json(const char *path, struct buffer *out, struct error *error);
 
 #endif

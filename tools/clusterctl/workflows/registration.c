@@ -4,6 +4,7 @@
 #include "dry_run.h"
 #include "parts.h"
 #include "files.h"
+#include "input.h"
 
 #include "base/memory.h"
 #include "base/name_map.h"
@@ -70,7 +71,7 @@ static void add_text(struct parcel *parcel, const char *path, struct slice text)
 static int add_source(struct parcel *parcel, const char *path, struct error *error)
 {
 	struct buffer text = BUFFER_EMPTY;
-	int code = read_file_or_stdin(path, REGISTRY_SOURCE_SIZE_MAX, &text, error);
+	int code = read_source_file(path, REGISTRY_SOURCE_SIZE_MAX, &text, error);
 	if (code == 0)
 		add_text(parcel, path, buffer_slice(&text));
 	buffer_finish(&text);

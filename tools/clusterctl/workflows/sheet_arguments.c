@@ -3,6 +3,7 @@
 
 #include "ask.h"
 #include "files.h"
+#include "input.h"
 
 #include "base/line_ends.h"
 #include "base/memory.h"

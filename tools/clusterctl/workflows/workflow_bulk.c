@@ -3,6 +3,7 @@
  * their order. It takes each instance at most once, and none that was started after it began. */
 #include "ask.h"
 #include "files.h"
+#include "safe_streams.h"
 #include "workflow_filter.h"
 
 #include "base/json_writer.h"
@@ -30,7 +31,7 @@ struct run {
 static void clear_progress(struct run *run)
 {
 	if (run->shows_progress)
-		fputs("\r\033[K", stderr);
+		safe_streams_control("\r\033[K");
 	run->shows_progress = false;
 }
 

@@ -3,6 +3,7 @@
 #include "ask.h"
 #include "dry_run.h"
 #include "files.h"
+#include "input.h"
 #include "parse_time.h"
 #include "sheet_arguments.h"
 #include "workflow_filter.h"
@@ -12,42 +13,8 @@
 #include "lang/parser.h"
 #include "wire/start.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
-
-#define VALUE_SIZE_MAX (8u << 20) /* the largest value that the setting value_max can allow */
-
-int read_file_or_stdin(const char *path, size_t limit, struct buffer *out, struct error *error)
-{
-	bool is_stdin = strcmp(path, "-") == 0;
-	const char *name = is_stdin ? "standard input" : path;
-	FILE *file = is_stdin ? stdin : fopen(path, "re");
-	if (file == NULL)
-		return error_set(error, ERR_IO, "cannot read %s: %s", name, strerror(errno));
-	while (out->size <= limit && !feof(file) && !ferror(file))
-		out->size += fread(buffer_reserve(out, 65536), 1, 65536, file);
-	int failure = ferror(file) ? errno : 0;
-	if (!is_stdin)
-		fclose(file);
-	if (failure != 0)
-		return error_set(error, ERR_IO, "cannot read %s: %s", name, strerror(failure));
-	if (out->size > limit)
-		return error_set(error, ERR_LIMIT, "%s is larger than the limit of %zu bytes", name, limit);
-	return 0;
-}
-
-int read_json(const char *path, struct buffer *out, struct error *error)
-{
-	int code = read_file_or_stdin(path, VALUE_SIZE_MAX, out, error);
-	if (code != 0)
-		return code;
-	if (out->size >= 3 && memcmp(out->data, "\xEF\xBB\xBF", 3) == 0)
-		buffer_consume(out, 3);
-	if (json_check(buffer_slice(out), error) == 0)
-		return 0;
-	return error_prefix(error, "%s is not valid JSON", strcmp(path, "-") == 0 ? "standard input" : path);
-}
 
 /* An empty text is most likely an unset variable, so it is not taken for an absent option. */
 static int read_text_option(const struct arguments *arguments, const char *option, char **ret_text, struct error *error)
@@ -93,16 +60,20 @@ static int read_waiting_options(const struct arguments *arguments, Clusterd__Wir
 	return read_text_option(arguments, "--queue", &body->queue, error);
 }
 
-static int read_signal_options(const struct arguments *arguments, Clusterd__Wire__Start *body, struct error *error)
+static int read_signal_options(const struct arguments *arguments, struct arena *arena, Clusterd__Wire__Start *body,
+                               struct error *error)
 {
+	struct buffer json = BUFFER_EMPTY;
 	char *value = NULL;
 	int code = read_text_option(arguments, "--signal", &body->signal, error);
 	if (code == 0)
 		code = read_text_option(arguments, "--signal-key", &body->signal_key, error);
 	if (code == 0)
 		code = read_text_option(arguments, "--signal-value", &value, error);
-	if (value != NULL)
-		body->signal_value = (ProtobufCBinaryData){strlen(value), (uint8_t *)value};
+	if (code == 0)
+		code = read_json_word(value, &json, error);
+	body->signal_value = (ProtobufCBinaryData){json.size, (uint8_t *)arena_string(arena, buffer_slice(&json))};
+	buffer_finish(&json);
 	body->reuse_key = flag_given(arguments, "--reuse-key");
 	body->redeliver = flag_given(arguments, "--redeliver");
 	return code;
@@ -176,7 +147,7 @@ int prepare_start(struct context *context, const char *name, const struct argume
 	if (code == 0)
 		code = read_waiting_options(arguments, body, &context->error);
 	if (code == 0)
-		code = read_signal_options(arguments, body, &context->error);
+		code = read_signal_options(arguments, &context->arena, body, &context->error);
 	if (code == 0)
 		code = read_labels(arguments, &labels, &context->error);
 	if (code == 0)
@@ -308,13 +279,12 @@ int run_signal(struct context *context, const struct arguments *arguments)
 	if (options.idempotency_key != NULL &&
 	    (options.idempotency_key[0] == '\0' || !utf8_is_text(slice_of(options.idempotency_key))))
 		return FAIL_WITH(EXIT_USAGE, "--idempotency-key must be UTF-8 text and not empty");
-	if (path == NULL)
-		buffer_append_string(&value, given == 2 ? arguments->values[name_at + 1] : "null");
-	int code = path != NULL && read_json(path, &value, &context->error) != 0 ? report(context) : 0;
+	int code = path != NULL ? read_json(path, &value, &context->error)
+	                        : read_json_word(given == 2 ? arguments->values[name_at + 1] : "null", &value,
+	                                         &context->error);
 	options.signal = arguments->values[name_at];
 	options.value = buffer_slice(&value);
-	if (code == 0)
-		code = run_action(context, &target, "signal", &options);
+	code = code == 0 ? run_action(context, &target, "signal", &options) : report(context);
 	buffer_finish(&value);
 	return code;
 }

@@ -1,5 +1,6 @@
 /* `workflow logs`: prints what the steps of a workflow have logged, on whichever nodes they ran. */
 #include "ask.h"
+#include "safe_streams.h"
 
 #include "base/memory.h"
 #include "queries/instance_statements.h"
@@ -29,11 +30,13 @@ static struct slice unquoted(struct slice string)
 
 static void print_text(struct printer *printer, const char *label, struct slice text)
 {
-	for (size_t i = 0; i < text.size; i++) {
+	for (size_t at = 0, size; at < text.size; at += size) {
+		const char *end = memchr(text.data + at, '\n', text.size - at);
+		size = (end != NULL ? (size_t)(end + 1 - text.data) : text.size) - at;
 		if (!printer->in_line && printer->labelled)
 			fputs(label, stdout);
-		printer->in_line = text.data[i] != '\n';
-		putchar(text.data[i]);
+		printer->in_line = end == NULL;
+		safe_streams_payload(text.data + at, size);
 	}
 }
 

@@ -1,6 +1,7 @@
 /* The command `workflow request`, which sends a request to an instance and prints the reply. */
 #include "ask.h"
 #include "files.h"
+#include "input.h"
 #include "sheet_arguments.h"
 #include "interrupt.h"
 
@@ -54,9 +55,9 @@ static int read_values(const struct arguments *arguments, struct question *quest
 {
 	const char *file = flag_value(arguments, "--file");
 	const char *args = flag_value(arguments, "--args");
-	if (file == NULL)
-		buffer_append_string(&question->value, arguments->value_count > 2 ? arguments->values[2] : "null");
-	int code = file != NULL ? read_json(file, &question->value, error) : 0;
+	int code = file != NULL ? read_json(file, &question->value, error)
+	                        : read_json_word(arguments->value_count > 2 ? arguments->values[2] : "null",
+	                                         &question->value, error);
 	return code == 0 && args != NULL ? read_json(args, &question->args, error) : code;
 }
 

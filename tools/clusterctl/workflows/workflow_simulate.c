@@ -1,6 +1,7 @@
 /* `workflow simulate`: runs a workflow in virtual time on a temporary catalog, and prints its timeline. */
 #include "timeline.h"
 #include "dry_run.h"
+#include "input.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -159,8 +160,7 @@ int run_workflow_simulate(struct context *context, const struct arguments *argum
 	int code = timeline_format_of(context, arguments, &format) && read_options(arguments, rules, &options)
 	                   ? 0
 	                   : EXIT_USAGE;
-	if (code == 0 &&
-	    read_file_or_stdin(arguments->values[0], REGISTRY_SOURCE_SIZE_MAX, &text, &context->error) != 0)
+	if (code == 0 && read_source_file(arguments->values[0], REGISTRY_SOURCE_SIZE_MAX, &text, &context->error) != 0)
 		code = report(context);
 	if (code == 0) {
 		const struct source_file file = {slice_of(arguments->values[0]), buffer_slice(&text)};

@@ -1,8 +1,10 @@
 /* `workflow start --each`, which starts an instance for each line of a file, many in each request. */
 #include "ask.h"
 #include "files.h"
+#include "input.h"
 
 #include "base/json_writer.h"
+#include "base/text_file.h"
 #include "base/utf8.h"
 #include "wire/start.h"
 
@@ -24,7 +26,7 @@ struct starts {
 	const char *key; /* the prefix; empty: none */
 	bool has_files;
 	FILE *file;
-	struct buffer line;
+	struct buffer line, converted;
 	size_t number, size;            /* of the last line that was read, and of the file up to there */
 	size_t numbers[START_MANY_MAX]; /* of the lines in a request */
 	size_t taken, answered, refused;
@@ -53,10 +55,27 @@ static int take_line(struct starts *starts, FILE *copy, struct slice *ret_line)
 		if (line.size > LINE_SIZE_MAX)
 			return error_set(error, ERR_LIMIT, "line %zu is longer than the limit of %u bytes",
 			                 starts->number, LINE_SIZE_MAX);
-		if (starts->number == 1 && strncmp(line.data, "\xEF\xBB\xBF", 3) == 0)
-			line = (struct slice){line.data + 3, line.size - 3};
-		*ret_line = json_trim(line);
+		*ret_line = json_trim(starts->number == 1 ? text_without_mark(line) : line);
 	}
+	return 0;
+}
+
+/* A file that cannot be UTF-8 is converted in memory. */
+static int convert_encoding(struct starts *starts)
+{
+	struct buffer *text = &starts->converted;
+	int first = ungetc(getc(starts->file), starts->file);
+	if (first < 0xFE)
+		return 0;
+	int code = read_stream(starts->file, "the file", FILE_SIZE_MAX, text, &starts->context->error);
+	if (code != 0)
+		return code;
+	text_file_to_utf8(text);
+	FILE *memory = fmemopen(text->data, text->size, "r");
+	if (memory == NULL)
+		return error_set(&starts->context->error, ERR_IO, "cannot convert the file: %s", strerror(errno));
+	fclose(starts->file);
+	starts->file = memory;
 	return 0;
 }
 
@@ -78,7 +97,9 @@ static int check_lines(struct starts *starts)
 			continue;
 		code = error_set(
 			error, ERR_INVALID, "line %zu is not %s; nothing was started", starts->number,
-			utf8_is_text(line)
+			memchr(line.data, '\r', line.size) != NULL
+				? "a JSON object, and has a CR alone; save the file with LF or CRLF line endings"
+			: utf8_is_text(line)
 				? "a JSON object; write one object on each line, as `jq -c '.[]'` does for an array"
 				: "UTF-8 text; save the file as UTF-8");
 		break;
@@ -179,7 +200,9 @@ int start_each(struct context *context, Clusterd__Wire__Start *body, const char 
 	starts.file = strcmp(path, "-") == 0 ? fdopen(dup(STDIN_FILENO), "r") : fopen(path, "re");
 	if (starts.file == NULL)
 		return error_set(&context->error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
-	int code = check_lines(&starts);
+	int code = convert_encoding(&starts);
+	if (code == 0)
+		code = check_lines(&starts);
 	if (code == 0)
 		code = ask_file_shapes(context, body->process, body->version, &arena, &arguments, &result);
 	starts.has_files = arguments.size != 0;
@@ -191,6 +214,7 @@ int start_each(struct context *context, Clusterd__Wire__Start *body, const char 
 		                 starts.answered);
 	fclose(starts.file);
 	buffer_finish(&starts.line);
+	buffer_finish(&starts.converted);
 	arena_finish(&arena);
 	return code;
 }

@@ -1,6 +1,7 @@
 /* `workflow stream`: prints the chunks of a stream. For people, strings are joined as they were written, and any other
  * value gets a line of JSON. */
 #include "ask.h"
+#include "safe_streams.h"
 
 #include "queries/instance_statements.h"
 
@@ -48,7 +49,7 @@ static void print_for_people(struct printer *printer, struct slice chunk)
 		buffer_format(&text, "%.*s\n", SLICE_ARGS(value));
 	}
 	if (text.size != 0) {
-		fwrite(text.data, 1, text.size, stdout);
+		safe_streams_payload(text.data, text.size);
 		printer->in_line = text.data[text.size - 1] != '\n';
 	}
 	buffer_finish(&text);

@@ -1,0 +1,1 @@
+clusterd_cluster_test(text_input 120)

@@ -1,0 +1,47 @@
+#!/bin/bash
+# The files that the programs parse: their encodings, the lines and causes in their errors, and "-" for JSON.
+#   text_input.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2154 # variables of the sourced file
+CLUSTERD=$1 CLUSTERCTL=$2
+. "$(dirname "$0")/../lib/node.sh"
+cd "$work" || exit 1
+wide() { printf %b "$1" | iconv -f UTF-8 -t UTF-16; }
+
+refusal() { printf %b "$1" >a.conf && "$CLUSTERD" --data-dir /dev/null/none --config a.conf 2>&1 | head -n 1; }
+for end in '\n' '\r\n' '\r'; do
+	has "an empty value has its own line" "$(refusal "name = a${end}datacenter = # later$end${end}exec_slots = 3")" \
+		"a.conf:2:1: error: this setting has no value"
+done
+has "also at the end" "$(refusal 'name =\n')" "a.conf:1:1: error: this setting has no value"
+for value in 'grep --color=never error' 'sh -c "cat"'; do
+	has "a bare value needs quotes" "$(refusal "name =\n \"a\"\nlog_command = $value\nexec_slots = 3")" \
+		"a.conf:3:15: error: this value is ambiguous without quotes"
+done
+
+wide '# ü\r\ndatacenter = east\r\n' >a.conf
+start_node --config a.conf
+has "a configuration in UTF-16 is read" "$(ctl member list)" east
+printf 'workflow A() -> Number {\r  missing\r}\r' >a.flow
+has "CR alone counts as a line end in an error" "$(ctl process register a.flow 2>&1)" "a.flow:2:3"
+
+wide 'workflow Echo(n: Text) -> Text { n }\r\nworkflow Wait() -> Text { signal("go") as Text }\r\n' >a.flow
+ctl process register a.flow >/dev/null || fail "a source in UTF-16 is refused"
+same "arguments in UTF-16 are read" "$(wide '{"n":\r\n"ü"}' | ctl workflow start Echo --args - --wait)" '"ü"'
+wide '{"n": "a"}\r\n{"n": "ü"}\r\n' >starts
+ctl workflow start Echo --each starts --key k >/dev/null
+same "so is a file of starts" "$(ctl workflow wait key:k-2)" '"ü"'
+has "an error in JSON names its line" "$(printf '{\r\n\r\n"n": }' | ctl workflow start Echo --args - 2>&1)" "(line 3)"
+wide "$(cat "$data/token")\r\n" >token
+has "a token in UTF-16 is read" "$("$CLUSTERCTL" --address "$(cat "$data/endpoint")" --token-file token member list)" east
+
+id=$(ctl workflow start Wait)
+echo '"piped"' | ctl workflow signal "$id" go - || fail "a signal does not take -"
+same "a signal's value comes from the input" "$(ctl workflow wait "$id")" '"piped"'
+same "also with a start" "$(echo '"first"' | ctl workflow start Wait --key w --signal go --signal-value - --wait)" '"first"'
+has "a request reads it too" "$(echo '{' | ctl workflow request "$id" go - 2>&1)" "standard input is not valid JSON"
+has "but only once" "$(echo '{}' | ctl workflow start Wait --key v --args - --signal go --signal-value - 2>&1)" "only one value"
+"$CLUSTERCTL" --data-dir "$data" service serve mirror -- cat 2>/dev/null &
+server=$!
+same "a service's request comes from the input" "$(printf '[1,\n2]\n' | ctl service call mirror - --wait | tr -d ' ')" '[1,2]'
+kill $server
+finish
