@@ -48,6 +48,11 @@ static bool has_reachable_tasks(const struct node_use *use)
 	return false;
 }
 
+static bool is_ip_address(const char *address)
+{
+	return address[0] == '[' || address[strspn(address, "0123456789.")] == ':';
+}
+
 /* Reads what the log says about the stop, at first and in each term as the leader. Returns false if no stop is known. */
 static bool load_stop(struct node *node, struct stopped_port *port, const struct node_use *use)
 {
@@ -72,10 +77,11 @@ msec restarts_watch_machine(struct node *node, struct tenant *tenant, const stru
 {
 	struct stopped_port *port = &tenant->port;
 	struct gossip_member member;
-	if (contact_path(node, use->id).relay != 0) /* behind NAT, its address may be that of another machine */
-		return MSEC_NEVER;
 	if (node->host->peers.probe_port == NULL || !has_reachable_tasks(use) ||
 	    !gossip_find(node->gossip, use->id, &member) || member.generation != use->generation)
+		return MSEC_NEVER;
+	/* Behind NAT, its IP address may be that of another machine here. A name belongs to one machine. */
+	if (contact_path(node, use->id).relay != 0 && is_ip_address(member.address))
 		return MSEC_NEVER;
 	if (!load_stop(node, port, use))
 		return now + PROBE_MS;
