@@ -40,7 +40,7 @@ same "a signal's value comes from the input" "$(ctl workflow wait "$id")" '"pipe
 same "also with a start" "$(echo '"first"' | ctl workflow start Wait --key w --signal go --signal-value - --wait)" '"first"'
 has "a request reads it too" "$(echo '{' | ctl workflow request "$id" go - 2>&1)" "standard input is not valid JSON"
 has "but only once" "$(echo '{}' | ctl workflow start Wait --key v --args - --signal go --signal-value - 2>&1)" "only one value"
-"$CLUSTERCTL" --data-dir "$data" service serve mirror -- cat 2>/dev/null &
+"$CLUSTERCTL" --data-dir "$data" service announce mirror -- cat &
 server=$!
 same "a service's request comes from the input" "$(printf '[1,\n2]\n' | ctl service call mirror - --wait | tr -d ' ')" '[1,2]'
 kill $server
