@@ -65,8 +65,16 @@ int read_json(const char *path, struct buffer *out, struct error *error)
 
 int read_json_word(const char *word, struct buffer *out, struct error *error)
 {
-	if (strcmp(word, "-") == 0)
-		return read_json(word, out, error);
-	buffer_append_string(out, word);
-	return 0;
+	if (strcmp(word, "-") != 0) {
+		buffer_append_string(out, word);
+		return 0;
+	}
+	int code = read_json(word, out, error);
+	while (out->size > 0 && strchr("\r\n", out->data[out->size - 1]) != NULL)
+		out->size--;
+	for (size_t i = 0; i < out->size; i++) { /* In valid JSON, a line end is always between two tokens. */
+		if (out->data[i] == '\r' || out->data[i] == '\n')
+			out->data[i] = ' ';
+	}
+	return code;
 }

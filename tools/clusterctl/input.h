@@ -17,7 +17,7 @@ int read_source_file(const char *path, size_t limit, struct buffer *out, struct 
 int read_text_file(const char *path, size_t limit, struct buffer *out, struct error *error);
 /* A JSON value, which it checks. */
 int read_json(const char *path, struct buffer *out, struct error *error);
-/* JSON on the command line: the word itself, or standard input for "-". */
+/* JSON on the command line: the word itself, or for "-", standard input on one line. */
 int read_json_word(const char *word, struct buffer *out, struct error *error);
 
 #endif
