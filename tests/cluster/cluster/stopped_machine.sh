@@ -17,7 +17,7 @@ on_refusal() { # NAME VERDICT
 }
 has_refused_often() { inside "$1" nft list chain inet faults output | grep -Eq 'packets [0-9]{2}'; }
 
-hosts a b c d e f
+hosts a b c d e f g
 start a
 for name in b c; do start $name --role agent --join "$(address_in a):9189"; done
 until_true "the cluster forms" agree a b c
@@ -52,4 +52,17 @@ until_true "the follower takes over" of a leader transfer d
 until_true "a new leader unlists a machine that has been silent for its whole term" listed "a b c d f"
 until_true "another follower takes over" of d leader transfer f
 until_true "it lists what the last leader has unlisted, because the machine answers it" listed "a b c d e f"
+
+echo "$(address_in g) g.test" >"$work/hosts"
+mount --bind "$work/hosts" /etc/hosts || skip "cannot replace /etc/hosts"
+listen=0.0.0.0:9189 start g --role agent --advertise g.test:9189 --join "$(address_in a):9189"
+until_true "a node with a name has an endpoint" listed "a b c d e f g"
+inside g sh -ec "ip -4 addr flush dev out; ip addr add $(address_in g)0/16 dev out"
+echo "$(address_in g)0 g.test" >"$work/hosts"
+until_true "it works at another address" of g kv put moved yes
+stop_member g
+on_refusal g accept
+until_true "the servers dial that address" has_refused_often g
+isolate g
+until_true "its silence unlists the task" listed "a b c d e f"
 finish
