@@ -225,6 +225,18 @@ class Scopes(NodeTest):
         for each in others:
             self.leader.post(f"/v1/leases/{each['id']}/renew")
 
+    def test_the_keys_of_backups_are_read_only(self) -> None:
+        token, key = self.create("short-prefix", "app", keys="c"), "cluster_backup/take_over/a"
+        self.leader.ok("PUT", f"/v1/kv/{key}", "none")
+        self.ok(self.agent, "PUT /v1/kv/cluster_backups", "v", token=token)
+        self.assertEqual(self.ask(self.agent, f"PUT /v1/kv/{key}", "v", token=token).status, 403)
+        self.assertEqual(self.ask(self.agent, f"DELETE /v1/kv/{key}", token=token).status, 403)
+        for branch in ("then", "else"):
+            body = {branch: [{"key": key, "value": "v"}]}
+            self.assertEqual(self.ask(self.agent, "POST /v1/transactions", body, token=token).status, 403)
+        self.assertEqual(self.ask(self.agent, f"GET /v1/kv/{key}", token=token).body, b"none")
+        self.assertEqual(self.leader.sql("SELECT * FROM audit WHERE action = 'backup take-over'"), [])
+
     def test_clusterctl(self) -> None:
         for node in (self.follower, self.agent):
             key = f"shop/ctl-{node.name}"

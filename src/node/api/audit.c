@@ -4,6 +4,7 @@
 #include "node/api/access.h"
 
 #include "base/utf8.h"
+#include "catalog/tables/backups.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/api/handlers.h"
@@ -22,8 +23,15 @@ static struct slice audit_text(struct slice text)
 	return text;
 }
 
+/* `backup take-over` only puts a key, in every release. */
+static bool is_take_over(const struct request *request)
+{
+	return strncmp(request->message->put->key, BACKUP_KEY_TAKE_OVER, strlen(BACKUP_KEY_TAKE_OVER)) == 0 &&
+	       !slice_is(request->payload, BACKUP_NO_TAKE_OVER);
+}
+
 /* Some request types stand for several actions. NULL: this request is not audited. */
-static const char *action_of(const Clusterd__Wire__Request *message)
+static const char *action_of(const struct request *request)
 {
 	static const char *const rollouts[] = {"job promote", "job revert", "job restart", "job rebalance", "job env"};
 	static const char *const schedules[] = {"job pause", "job resume", "job backfill", "job backfill cancel",
@@ -32,8 +40,11 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 	                                      "volume adopt"};
 	static const char *const projects[] = {"compose up",    "compose down",    "compose stop",
 	                                       "compose start", "compose restart", "compose revert"};
+	const Clusterd__Wire__Request *message = request->message;
 	const char *action = request_handler_of(message)->audit.action;
 	switch (message->body_case) {
+	case BODY(PUT):
+		return is_take_over(request) ? action : NULL;
 	case BODY(REGISTER):
 		return message->register_->run_jobs ? "job run" : action;
 	case BODY(APPLY_PROJECT):
@@ -121,15 +132,16 @@ static const char *token_of(const Clusterd__Wire__Request *message)
 void audit_describe(const struct request *request, struct command *command, struct buffer *storage)
 {
 	struct slice object = command->audit.object;
+	const char *action = action_of(request);
 	command->audit = (struct command_audit){0};
-	if (versions_current(request->node) < FEATURE_ACCESS)
+	if (action == NULL || versions_current(request->node) < FEATURE_ACCESS)
 		return;
 	if (object.data == NULL) {
 		append_object(request, storage);
 		object = buffer_slice(storage);
 	}
 	command->audit.token = audit_text(slice_of(token_of(request->message)));
-	command->audit.action = slice_of(action_of(request->message));
+	command->audit.action = slice_of(action);
 	command->audit.object = audit_text(object);
 }
 
@@ -150,7 +162,7 @@ void audit_handle(const struct request *request)
 {
 	struct node *node = request->node;
 	const struct request_handler *handler = request_handler_of(request->message);
-	const char *action = handler->audit.action != NULL ? action_of(request->message) : NULL;
+	const char *action = handler->audit.action != NULL ? action_of(request) : NULL;
 	struct buffer object = BUFFER_EMPTY;
 	uint64_t refused = node->counts.refused;
 	if (scope_admits(request))

@@ -64,7 +64,7 @@ static const struct request_handler handlers[] = {
 	[BODY(OPEN_INGRESS_SECRET)] = {.handle = request_open_ingress_secret},
 
 	/* Keys and leases */
-	[BODY(PUT)] = {.handle = request_put, .form = ANSWER_WRITTEN},
+	[BODY(PUT)] = {.handle = request_put, .form = ANSWER_WRITTEN, .audit = {"backup take-over", "key"}},
 	[BODY(GET)] = {.handle = request_get},
 	[BODY(DELETE_KEY)] = {.handle = request_delete_key, .form = ANSWER_WRITTEN, .frees_space = true},
 	[BODY(LIST_KEYS)] = {.handle = request_list_keys},

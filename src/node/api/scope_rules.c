@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/name_patterns.h"
 #include "base/utf8.h"
+#include "catalog/tables/backups.h"
 #include "queries/instance_statements.h"
 #include "workflow/code/declaration.h"
 #include "workflow/version.h"
@@ -37,6 +38,17 @@ static int check_key(const struct credential *credential, const char *key, struc
 	return deny_name(credential, "keys and locks", key, error);
 }
 
+/* The keys of backups decide which of them expire, and a prefix as short as "c" includes those keys. */
+static int check_written_key(const struct credential *credential, const char *key, struct error *error)
+{
+	int code = check_key(credential, key, error);
+	if (code == 0 && starts_with(key, BACKUP_KEY_PREFIX))
+		return error_set(error, ERR_DENIED,
+		                 "permission denied: token \"%s\" cannot write under %s, which belongs to the backups",
+		                 credential->name, BACKUP_KEY_PREFIX);
+	return code;
+}
+
 static int check_transaction(const struct credential *credential, const Clusterd__Wire__Transact *body,
                              struct error *error)
 {
@@ -44,9 +56,9 @@ static int check_transaction(const struct credential *credential, const Clusterd
 	for (size_t i = 0; i < body->n_comparisons && code == 0; i++)
 		code = check_key(credential, body->comparisons[i]->key, error);
 	for (size_t i = 0; i < body->n_writes && code == 0; i++)
-		code = check_key(credential, body->writes[i]->key, error);
+		code = check_written_key(credential, body->writes[i]->key, error);
 	for (size_t i = 0; i < body->n_otherwise && code == 0; i++)
-		code = check_key(credential, body->otherwise[i]->key, error);
+		code = check_written_key(credential, body->otherwise[i]->key, error);
 	return code;
 }
 
@@ -171,11 +183,11 @@ static int check_app(const struct credential *credential, const Clusterd__Wire__
 	case BODY(CREATE_CALL_LINK):
 		return deny(credential, message, error);
 	case BODY(PUT):
-		return check_key(credential, message->put->key, error);
+		return check_written_key(credential, message->put->key, error);
 	case BODY(GET):
 		return check_key(credential, message->get->key, error);
 	case BODY(DELETE_KEY):
-		return check_key(credential, message->delete_key->key, error);
+		return check_written_key(credential, message->delete_key->key, error);
 	case BODY(LIST_KEYS):
 		return check_key(credential, message->list_keys->prefix, error);
 	case BODY(WATCH_KEYS):

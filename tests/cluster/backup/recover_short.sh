@@ -73,6 +73,7 @@ same "it removes no backup of the original" "$(backup list "${direct[@]}" | grep
 has "the branch is listed" "$(of copy backup list -o json)" "\"parent\":\"$(of a kv get cluster_backup/origin)"
 same "but not in a pipe" "$(of copy backup list | head -n 1 | xargs)" "id time location state volumes possibly_inconsistent"
 succeeds "the copy takes over" "retention also applies" of copy backup take-over
+same "which is audited once" "$(of copy sql "SELECT token FROM audit WHERE action = 'backup take-over'" -o jsonl)" '{"token":"local"}'
 succeeds "the original restores a volume" "another copy of this cluster" backup restore --volume notes/data --replace
 same "from its own backup" "$(cat a-volumes/notes/data.0/note)" original
 
