@@ -18,7 +18,15 @@
 #define TOPIC_NAME_SIZE 128
 
 /* The bridge consumes the first INPUT_TOPICS of these and produces the others. */
-enum topic { TOPIC_COMMAND, TOPIC_SEQUENCE_REQUEST, TOPIC_ASSIGNMENT, TOPIC_RESULTS, TOPIC_DEAD_LETTER, TOPICS };
+enum topic {
+	TOPIC_COMMAND,
+	TOPIC_SEQUENCE_REQUEST,
+	TOPIC_ASSIGNMENT,
+	TOPIC_RESULTS,
+	TOPIC_DEAD_LETTER,
+	TOPIC_OUTCOME,
+	TOPICS
+};
 #define INPUT_TOPICS 2
 
 /* options.c */
@@ -28,6 +36,7 @@ struct options {
 	char topics[TOPICS][TOPIC_NAME_SIZE];
 	bool consumes[INPUT_TOPICS];
 	bool results;
+	bool outcomes;
 	char *process_names;
 	struct clusterd_offer *offers; /* point into process_names */
 	size_t offer_count;
@@ -152,7 +161,7 @@ enum input_state {
 	INPUT_REQUESTING, /* `request` is in progress */
 	INPUT_COMMITTING, /* the worker has the result, and the cluster has not confirmed it */
 	INPUT_REJECTED,   /* its dead letter is sent at due_ms */
-	INPUT_FORWARDING, /* the broker has not confirmed its dead letter */
+	INPUT_FORWARDING, /* the broker has not confirmed its dead letter or its outcome */
 	INPUT_DONE
 };
 
@@ -176,9 +185,12 @@ struct input {
 	uint64_t instance; /* that it refers to, once the handler knows */
 	bool ordered;      /* it is known to wait for the earlier messages of its partition */
 	enum { KEY_POSITION, KEY_UNCHECKED, KEY_CONTENT, KEY_ID } key_form; /* see commands.c */
+	bool repeated; /* it is a start that has found its instance, and only its outcome remains to be sent */
+	char *outcome; /* that message, until the producer takes it */
 	char reason[CLUSTERD_ERROR_TEXT];
-	size_t copy_max; /* the bytes of value and headers that its dead letter may have */
+	size_t copy_max; /* the bytes of value and headers that its dead letter or outcome may have */
 	struct delivery delivery;
+	struct delivery outcome_delivery;
 	char bytes[];
 };
 
@@ -205,6 +217,11 @@ bool input_has_predecessor(const struct input *input);
 /* commands.c */
 
 void command_handle(struct input *input);
+
+/* outcomes.c */
+
+/* Takes the next step for a repeated start. `id` is its member of that name. */
+void outcome_handle(struct input *input, struct span id);
 
 /* calls.c */
 

@@ -2,6 +2,7 @@
  * a message that is consumed again after a takeover has no second effect. */
 #include "bridge.h"
 
+#include <clusterd_workflows.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,12 +40,18 @@ static void started(void *context, struct clusterd_reply *reply, const struct cl
 	struct input *input = context;
 	if (!input_answered(input, error))
 		return;
-	if (!clusterd_reply_other_arguments(reply))
+	if (clusterd_reply_other_arguments(reply)) {
+		if (input->key_form == KEY_POSITION)
+			input->key_form = KEY_CONTENT;
+		else
+			input_reject(input, "an instance with this id was started with other arguments");
+	} else if (input->bridge->options.outcomes && input->key_form == KEY_ID && clusterd_reply_existed(reply)) {
+		input->bridge->metrics[METRIC_COMMANDS]++;
+		input->instance = clusterd_reply_instance(reply);
+		input->repeated = true;
+	} else {
 		applied(input);
-	else if (input->key_form == KEY_POSITION)
-		input->key_form = KEY_CONTENT;
-	else
-		input_reject(input, "an instance with this id was started with other arguments");
+	}
 }
 
 /* Release 0.5 sent no fingerprint, so a key that is in use is first tried without one. */
@@ -61,13 +68,28 @@ static void signalled(void *context, struct clusterd_reply *reply, const struct 
 		applied(input);
 }
 
+/* Cuts @VERSION off the name, if it has that. Returns false if the version is invalid. */
+static bool take_version(char *name, uint64_t *version)
+{
+	char *at = strchr(name, '@');
+	if (at == NULL)
+		return true;
+	*at++ = '\0';
+	return span_integer((struct span){at, strlen(at)}, version) && *version >= 1 && *version <= UINT32_MAX;
+}
+
 static void start_workflow(struct input *input, const struct span *members)
 {
+	struct clusterd_start_options options = CLUSTERD_START_OPTIONS;
 	char *workflow = span_unquote(members[START]);
 	char *arguments = span_copy(members[ARGUMENTS]);
 	char *id = message_id(input, members[ID]);
-	input_await(input, clusterd_workflow_start_begin(input->bridge->client, workflow, arguments, id,
-	                                                 REQUEST_TIMEOUT_MS, started, input));
+	options.key = id;
+	if (take_version(workflow, &options.version))
+		input_await(input, clusterd_workflow_start_with_begin(input->bridge->client, workflow, arguments,
+		                                                      &options, REQUEST_TIMEOUT_MS, started, input));
+	else
+		input_reject(input, "the version after @ in \"start\" must be a positive integer");
 	free(id);
 	free(arguments);
 	free(workflow);
@@ -159,6 +181,8 @@ void command_handle(struct input *input)
 		input_reject(input, "unknown or repeated member %.*s", SPAN_ARGS(unexpected));
 	else if (problem != NULL)
 		input_reject(input, "%s", problem);
+	else if (input->repeated)
+		outcome_handle(input, members[ID]);
 	else if (members[START].size != 0)
 		start_workflow(input, members);
 	else if (input_has_predecessor(input))

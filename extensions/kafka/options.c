@@ -19,12 +19,14 @@ static int read_number(const struct clusterd_extension *extension, const char *k
 	                          "the option %s must be a number from %" PRIu64 " to %" PRIu64, key, low, high);
 }
 
-static int read_switch(const struct clusterd_extension *extension, const char *key, bool *ret_on,
+static int read_switch(const struct clusterd_extension *extension, const char *key, bool *on,
                        struct clusterd_error *error)
 {
 	const char *text = clusterd_extension_option(extension, key);
-	*ret_on = text == NULL || strcmp(text, "true") == 0;
-	if (*ret_on || strcmp(text, "false") == 0)
+	if (text == NULL)
+		return 0;
+	*on = strcmp(text, "true") == 0;
+	if (*on || strcmp(text, "false") == 0)
 		return 0;
 	return clusterd_error_set(error, CLUSTERD_ERR_INVALID, "the option %s must be true or false", key);
 }
@@ -54,7 +56,8 @@ static void read_processes(struct options *options, const char *list)
 
 static int name_topics(struct options *options, const char *prefix, struct clusterd_error *error)
 {
-	static const char *const names[TOPICS] = {"Command", "SequenceRequest", "Assignment", "Results", "DeadLetter"};
+	static const char *const names[TOPICS] = {"Command", "SequenceRequest", "Assignment",
+	                                          "Results", "DeadLetter",      "Outcome"};
 	options->prefix = prefix != NULL ? prefix : "clusterd";
 	size_t size = strspn(options->prefix, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
 	if (size == 0 || size > PREFIX_MAX || options->prefix[size] != '\0')
@@ -69,8 +72,8 @@ static int name_topics(struct options *options, const char *prefix, struct clust
 static int check_keys(const struct clusterd_extension *extension, struct clusterd_error *error)
 {
 	static const char *const known[] = {
-		"brokers",     "prefix",      "processes", "results",    "commands",
-		"concurrency", "takeover_ms", "stall_ms",  "properties", "process_concurrency"};
+		"brokers",  "prefix",     "processes",           "results", "commands", "concurrency", "takeover_ms",
+		"stall_ms", "properties", "process_concurrency", "outcomes"};
 	const char *key;
 	for (size_t i = 0; (key = clusterd_extension_option_key(extension, i)) != NULL; i++) {
 		size_t k = 0;
@@ -87,16 +90,20 @@ int options_read(struct options *options, const struct clusterd_extension *exten
 {
 	const char *brokers = clusterd_extension_option(extension, "brokers");
 	*options = (struct options){.concurrency = 256, .takeover_ms = 10000, .stall_ms = 60000};
+	options->results = options->consumes[TOPIC_COMMAND] = true;
 	read_processes(options, clusterd_extension_option(extension, "processes"));
 	if (check_keys(extension, error) != 0 ||
 	    name_topics(options, clusterd_extension_option(extension, "prefix"), error) != 0 ||
 	    read_switch(extension, "results", &options->results, error) != 0 ||
+	    read_switch(extension, "outcomes", &options->outcomes, error) != 0 ||
 	    read_switch(extension, "commands", &options->consumes[TOPIC_COMMAND], error) != 0 ||
 	    read_number(extension, "concurrency", 1, 5000, &options->concurrency, error) != 0 ||
 	    read_number(extension, "process_concurrency", 1, 5000, &options->process_concurrency, error) != 0 ||
 	    read_number(extension, "takeover_ms", 1000, 600000, &options->takeover_ms, error) != 0 ||
 	    read_number(extension, "stall_ms", 2000, 3600000, &options->stall_ms, error) != 0)
 		return CLUSTERD_ERR_INVALID;
+	if (options->outcomes && !options->consumes[TOPIC_COMMAND])
+		return clusterd_error_set(error, CLUSTERD_ERR_INVALID, "outcomes=true needs commands=true");
 	if (options->process_concurrency * options->offer_count > options->concurrency)
 		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
 		                          "the processes need %" PRIu64 " slots, but there are %" PRIu64

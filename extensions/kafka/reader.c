@@ -69,7 +69,7 @@ bool input_has_predecessor(const struct input *input)
 {
 	const struct input *other = input;
 	while ((other = TAILQ_PREV(other, input_list, entry)) != NULL) {
-		if (other->partition == input->partition &&
+		if (other->partition == input->partition && !other->repeated &&
 		    (other->state == INPUT_PENDING || other->state == INPUT_REQUESTING))
 			return true;
 	}
@@ -176,6 +176,7 @@ static void release(struct reader *reader, struct input *input)
 	if (input->headers != NULL)
 		rd_kafka_headers_destroy(input->headers);
 	clusterd_request_cancel(input->request);
+	free(input->outcome);
 	free(input);
 }
 

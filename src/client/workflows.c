@@ -188,6 +188,7 @@ static void start_with_message(struct message *message, const char *workflow, co
 	memcpy(&options, given, given->size < sizeof options ? given->size : sizeof options);
 	start_message(message, workflow, options.key);
 	start->reuse_key = options.reuse_key != 0;
+	start->version = options.version < UINT32_MAX ? (uint32_t)options.version : UINT32_MAX;
 	start->priority = options.priority;
 	start->queue = text(options.queue != NULL ? options.queue : "");
 	start->at_ms = options.at_ms;

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The Kafka bridge: the keys of instances in its events, malformed results, and the slots of each process.
+# The Kafka bridge: the keys of instances in its events, malformed results, the slots of each process, versions and outcomes.
 #   kafka_calls.sh CLUSTERD CLUSTERCTL KAFKA_MOCK
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2 MOCK=${3:-}
@@ -11,10 +11,10 @@ export KCAT_CONFIG=/dev/null
 
 coproc MOCKED { exec "$MOCK"; }
 read -r brokers <&"${MOCKED[0]}"
-for topic in Command SequenceRequest Assignment Results DeadLetter; do
+for topic in Command SequenceRequest Assignment Results DeadLetter Outcome; do
 	echo "create clusterd.$topic 1" >&"${MOCKED[1]}" && read -r <&"${MOCKED[0]}"
 done
-for topic in Assignment Results DeadLetter; do
+for topic in Assignment Results DeadLetter Outcome; do
 	kcat -q -b "$brokers" -C -u -o beginning -X fetch.wait.max.ms=100 -t clusterd.$topic >"$work/$topic" &
 done
 send() { printf '%s\n' "${@:2}" | kcat -q -b "$brokers" -P -t "clusterd.$1" || fail "kcat cannot write to $1"; }
@@ -81,5 +81,36 @@ until_true "and the other process goes on" published Assignment '"n":3'
 send SequenceRequest "$(sed -n 's/"input":{"n":3}/"output":6/p' "$work/Assignment")"
 same "to its result" "$(ctl workflow wait third)" 6
 same "a free slot of another process is not taken" "$(sql "$mails")" 2
+
+echo 'workflow Echo(n: Number) -> Number { 0 }
+workflow Same(value: Json) -> Json { value }
+workflow Waits() -> Text { fail (signal("reason") as Text) }' >"$work/new.flow"
+ctl process register "$work/new.flow" >/dev/null || fail "the definitions are refused"
+old='{"start":"Echo@1","arguments":{"n":1.50},"id":"old}"}'
+send Command "$old" "$old" '{"start":"Echo'{@0,@,@x,@3,@4294967297,}'","arguments":{"n":1}}'
+until_true "a start can name its version" published Results '"result":1.50,.*"instance_key":"old}"'
+until_true "the default is the newest" published Results '"result":0,'
+until_true "an invalid or unknown version is a dead letter" has_dead_letters 19
+same "by default, a repeated start gets no outcome" "$(cat "$work/Outcome")" ""
+
+ctl extension unload kafka
+has "outcomes need commands" "$(load outcomes=true commands=false)" "needs commands=true"
+printf '%s\n' message.max.bytes=20000 group.id=outcomes >"$work/properties"
+load outcomes=true "properties=$work/properties" >/dev/null || fail "the extension does not load"
+until_true "a repeated start gets its result" published Outcome \
+	'^{"instance":[0-9]*,"instance_key":"old}","process":"Echo","version":1,"state":"completed","result":1.50,"error":null}$'
+waits='{"start":"Waits","id":"waits"}'
+send Command '{"start":"Waits","id":"once"}' "$waits" "$waits"
+until_true "or learns that it is unfinished" published Outcome '"waits".*"state":"running"'
+send Command '{"signal":"reason","instance":"waits","value":"no luck"}'
+until_true "which holds up no command" published Results '"kind":"failed".*"instance_key":"waits"'
+for _ in {1..30}; do repeats+=("$waits"); done
+send Command "${repeats[@]}"
+all_have_the_error() { [ "$(grep -c '"state":"failed","result":null,"error":".*no luck' "$work/Outcome")" -ge 30 ]; }
+until_true "each of many repeats gets the error" all_have_the_error
+large=$(printf '{"start":"Same","arguments":{"value":"%030000d"},"id":"large"}' 0)
+send Command "$large" "$large"
+until_true "a large result is left out" published Outcome '"large".*"result":null,"error":null,"truncated":true}'
+same "a first start, or one without an id, gets no outcome" "$(grep -c '"once"\|"kafka:' "$work/Outcome")" 0
 stop_node
 finish
