@@ -2,14 +2,12 @@
 #ifndef CLUSTERD_QUERIES_TABLES_H
 #define CLUSTERD_QUERIES_TABLES_H
 
-/* clang-format off */
+#include "base/buffer.h"
 
-/* The tables and views with the names of their columns. */
-#define TABLE_LISTING \
-	"SELECT s.name, s.type, (SELECT group_concat(name, ', ') FROM pragma_table_info(s.name)) AS columns" \
-	" FROM (SELECT name, type FROM sqlite_schema UNION SELECT 'file_reference', 'view'" \
-	"  FROM pragma_table_info('file_reference')) AS s WHERE s.type IN ('table', 'view') AND s.name NOT LIKE 'sqlite%' ORDER BY s.name"
-
-/* clang-format on */
+/* Appends the statement that lists the tables and views, with their columns and descriptions. For a terminal, the most
+ * useful ones come first, and the description precedes the long list of columns. */
+void table_listing_write(bool for_terminal, struct buffer *sql);
+/* Returns the table that a user may have meant, or NULL. */
+const char *table_suggest(struct slice unknown);
 
 #endif

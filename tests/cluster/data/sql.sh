@@ -23,6 +23,17 @@ has "two statements are refused" "$(piped 'SELECT 1; SELECT 2')" "more than one 
 
 has "tables are listed with their columns" "$(ctl sql --tables | tr -s ' ')" "timer table due_ms, instance, ref"
 has "views are listed" "$(ctl sql --tables -o jsonl)" '{"name":"pi_event","type":"view"'
+same "each has a description in queries/tables.c" "$(ctl sql --tables -o jsonl | grep -v '"description":"')" ""
+names=$(ctl sql --tables | sed '1d; s/ .*//')
+same "a pipe gets them by name" "$names" "$(LC_ALL=C sort <<<"$names")"
+same "a terminal gets the common ones first" \
+	"$(script -qec "'$CLUSTERCTL' --data-dir '$data' sql --tables" /dev/null </dev/null | sed -n '2,12s/ .*//p' | xargs)" \
+	"pi_instance pi_call pi_event process job allocation node problem kv audit applied_revision"
+for pair in JOBS:job instances:pi_instance workflows:pi_instance tasks:allocation keys:kv processes:process \
+	alocation:allocation history:pi_history events:pi_event zebra: '"":'; do
+	same "the suggestion for ${pair%:*}" \
+		"$(piped "SELECT * FROM ${pair%:*}" | sed -n 's/^Did you mean \(.*\)?$/\1/p')" "${pair#*:}"
+done
 for options in '--tables x' '--format xml' '--format csv -o json'; do
 	# shellcheck disable=SC2086 # several words
 	has "$options is a usage error" "$(piped 'SELECT 1' $options)" "exit 2"

@@ -12,7 +12,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--limit", NULL, "N", "maximum number of rows"},
-				{"--tables", NULL, NULL, "list the tables and views with their columns"},
+				{"--tables", NULL, NULL, "describe the tables and views, and list their columns"},
 				{"--format", NULL, "FORMAT",
                                  "csv, or spreadsheet for CSV in which a spreadsheet converts no text"},
 			},

@@ -13,6 +13,7 @@
 
 #define STATEMENT_MAX (1u << 20) /* the node's limit */
 #define ROWS_MAX 10000000
+#define UNKNOWN_TABLE "no such table: " /* SQLite has no error code for it. */
 
 /* SQLite ends a -- comment only at LF, so after a CR it would silently skip the rest of the statement. */
 static void end_comments_at_cr(char *sql)
@@ -39,7 +40,10 @@ static int read_statement(struct context *context, const struct arguments *argum
 		if (given != NULL)
 			return FAIL_WITH(EXIT_USAGE, "give either a statement or --tables");
 		output_keep_cells_whole();
-		given = TABLE_LISTING;
+		table_listing_write(context->form == OUTPUT_TABLE && !flag_given(arguments, "--format") &&
+		                            isatty(STDOUT_FILENO),
+		                    out);
+		return 0;
 	}
 	if (given != NULL && strcmp(given, "-") != 0) {
 		buffer_append_string(out, given);
@@ -61,9 +65,13 @@ static int read_statement(struct context *context, const struct arguments *argum
 static int report_with_hint(struct context *context, const char *sql)
 {
 	sql += strspn(sql, " \t\r\n");
+	const char *unknown = strstr(context->error.text, UNKNOWN_TABLE);
+	const char *meant = unknown != NULL ? table_suggest(slice_of(unknown + strlen(UNKNOWN_TABLE))) : NULL;
 	bool seeks_tables = *sql == '.' || *sql == '\\' || strncasecmp(sql, "show", 4) == 0 ||
-	                    strncasecmp(sql, "desc", 4) == 0 || strstr(context->error.text, "no such table") != NULL;
+	                    strncasecmp(sql, "desc", 4) == 0 || unknown != NULL;
 	int code = report(context);
+	if (meant != NULL)
+		fprintf(stderr, "Did you mean %s?\n", meant);
 	if (seeks_tables)
 		fprintf(stderr, "`clusterctl sql --tables` lists the tables and their columns\n");
 	return code;
