@@ -475,6 +475,8 @@ static void take_reply(struct clusterd_request *request, struct clusterd_reply *
 			request->begun = true;
 			if (request->answer != NULL)
 				request->answer(request->context, reply, NULL);
+		} else if (request->done != NULL && reply_service_error(reply, &request->why) != 0) {
+			answer(request, reply, &request->why);
 		} else {
 			answer(request, reply, NULL);
 		}

@@ -107,6 +107,7 @@ const char *status_reason(int status)
 		{412, "Precondition Failed"},
 		{413, "Content Too Large"},
 		{421, "Misdirected Request"},
+		{424, "Failed Dependency"},
 		{429, "Too Many Requests"},
 		{501, "Not Implemented"},
 		{503, "Service Unavailable"},

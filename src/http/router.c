@@ -30,6 +30,7 @@ const struct route_group route_groups[] = {
 	{"Projects", project_routes},
 	{"Keys", key_routes}, {"Keys", lock_routes},
 	{"Secrets", secret_routes},
+	{"Extensions", rpc_routes},
 	{"Backups", backup_routes},
 	{"Cluster", cluster_routes}, {"Cluster", metrics_routes}, {"Cluster", usage_routes},
 	{"Cluster", openapi_routes}, {"Cluster", topic_routes},

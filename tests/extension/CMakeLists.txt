@@ -14,6 +14,8 @@ endforeach()
 # Without clusterd_flags, because a preloaded library must not depend on a sanitizer.
 add_library(wall_shift MODULE wall_shift.c)
 set_target_properties(wall_shift PROPERTIES PREFIX "")
+add_executable(rpc_caller caller.c)
+target_link_libraries(rpc_caller PRIVATE clusterd_flags libclusterd)
 
 foreach(name loading reloading rpc membership free_space)
   add_test(NAME extension/${name} COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd>

@@ -31,6 +31,13 @@ same "the connection stays usable" "$(remote B say again)" again
 same "a call is cancelled once" "$(probe a cancel b)" "0 -15"
 until_true "the serving side learns of it" logged b "held call ended: the call was cancelled"
 
+library() { "$libraries/rpc_caller" "$work/b/clusterd.sock,$work/a/clusterd.sock" "$@"; }
+for form in blocking begin; do
+	same "libclusterd calls a service ($form)" "$(library $form b B say hi -1)" "0 hi"
+	same "gets its error" "$(library $form c B say hi -1)" "-8 service B is not available on c"
+	has "and times out" "$(library $form "" probe never "" 100)" "-14 "
+done
+
 head -c 1048576 /dev/urandom >"$work/largest"
 remote B say - <"$work/largest" >"$work/echoed"
 cmp "$work/echoed" "$work/largest" || fail "the largest message is damaged"
@@ -75,7 +82,12 @@ between "calls beyond the queue's limit are refused" "$answered" 32 36
 remote probe never >"$work/never" 2>&1 &
 caller=$!
 until_true "a call is in flight" stat_is b extension_probe_held 1
+library blocking c probe never "" $((100000 * slowness)) >"$work/through_b" &
+application=$!
+until_true "so is one of libclusterd, through that node" stat_is c extension_probe_held 1
 kill_member b
+wait "$application"
+has "it fails instead of being repeated at the next address" "$(cat "$work/through_b")" "-15 "
 wait "$caller"
 has "a crash ends it" "$? $(cat "$work/never")" "1 clusterctl: the connection with b failed"
 restart b --join "$(address_of a)"

@@ -473,6 +473,19 @@ class Api(NodeTest):
         self.assertEqual(self.node.get("/v1/topics/$catalog")["kind"], "service")
         self.assertEqual(self.node.request("GET", "/v1/topics/none?wait=50ms").json["reason"], "not_published")
 
+    def test_rpc(self) -> None:
+        self.assertEqual(self.node.ctl("extension", "load", "store").returncode, 0)
+        put, body = "/v1/rpc/store/put", b"4:none,1:s,1:k,1:\xff,"
+        self.assertEqual(self.node.request("POST", put, body).status, 200)
+        self.assertEqual(self.node.request("POST", put, body, {"Idempotency-Key": "k"}).status, 400)
+        self.assertEqual(self.node.request("GET", put).status, 405)
+        for timeout in ("0s", "11m"):
+            self.refused(400, "invalid", "POST", f"{put}?timeout={timeout}", body)
+        for path in ("clusterd/unload", "%63lusterd/unload", "-/unload?segment=clusterd"):
+            self.refused(403, "forbidden", "POST", f"/v1/rpc/{path}", b"store\0")
+        self.assertEqual(self.node.request("POST", "/v1/rpc/store/get", b"4:none,1:s,1:k,").body, b"1:k,1:\xff,")
+        self.assertEqual(self.node.ctl("extension", "unload", "store").returncode, 0)
+
     def test_secrets(self) -> None:
         for value in b"first value", b"second value":
             self.node.ok("PUT", "/v1/secrets/db", value, {"Idempotency-Key": "put a secret"})

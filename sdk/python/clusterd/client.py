@@ -11,6 +11,7 @@ from typing import Sequence
 from .clients.applications import Applications
 from .clients.base import StrPath
 from .clients.coordination import Coordination
+from .clients.extensions import Extensions
 from .clients.groups import Groups
 from .clients.instances import Instances
 from .clients.jobs import Jobs
@@ -57,7 +58,7 @@ def _find_cluster(
     return Transport(addresses, token.strip(), retry_for, ssl_context, local, cluster)
 
 
-class Client(Starts, Instances, Applications, Groups, Jobs, Coordination):
+class Client(Starts, Instances, Applications, Groups, Jobs, Coordination, Extensions):
     """A client of one cluster. Threads may share it, and it can be used after a fork and be pickled.
 
     Every method that sends a request raises APIError if the cluster refuses it, for example with the code "not_found",

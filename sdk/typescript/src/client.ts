@@ -8,6 +8,7 @@ import { Coordination } from "./coordination.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
 import { findCluster, findTestNode } from "./discovery.js";
 import { ApiError, ClusterdError, isAbsent, TimeoutError, WorkflowError } from "./errors.js";
+import { callService, Store, type RpcOptions } from "./extensions.js";
 import { download, upload, type FileValue } from "./files.js";
 import { follow } from "./follow.js";
 import { Jobs, type JobChange } from "./jobs.js";
@@ -110,6 +111,8 @@ export class Client extends Coordination {
   readonly transport: Transport;
   /** Runs and inspects jobs. */
   readonly jobs: Jobs;
+  /** Reads and writes the eventually consistent store. */
+  readonly store: Store;
   readonly #coder: Coder;
   readonly #middleware: readonly Middleware[];
 
@@ -124,6 +127,16 @@ export class Client extends Coordination {
     this.#coder = this.transport.coder = new Coder(options.codec, this.transport);
     this.transport.waits = new Waits(this.transport);
     this.jobs = new Jobs(this.transport);
+    this.store = new Store(this.transport);
+  }
+
+  /**
+   * Calls a service of an extension at most once, with up to 1 MiB, and returns its reply. The codec does not apply.
+   * The service's error is an ApiError. After UnavailableError or TimeoutError, it may or may not have handled the call.
+   * @example await client.rpc("notice", "post", "lunch at noon", { node: "n2" });
+   */
+  rpc(service: string, method: string, data: string | Uint8Array = "", options: RpcOptions = {}): Promise<Buffer> {
+    return callService(this.transport, service, method, data, options);
   }
 
   /** Closes the connections. Idle ones do not keep the program alive, so this is optional. */

@@ -29,6 +29,7 @@ export {
 } from "./errors.js";
 export type { Cause } from "./errors.js";
 export type { FileValue } from "./files.js";
+export type { RpcOptions, Store, StoreOptions } from "./extensions.js";
 export type { JobChange, JobId, Jobs } from "./jobs.js";
 export type { Lease, LeaseOptions } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";

@@ -15,7 +15,7 @@ import { decode } from "./values.js";
 import type { Waits } from "./waits.js";
 
 const POLL_MS = 20000;
-const CONNECT_MS = 3000;
+export const CONNECT_MS = 3000;
 const RESPONSE_MS = 15000; // A node waits up to 10 s for a leader before it responds.
 export const GRACE_MS = 1000; // For the response to a wait that ends with the timeout of its call.
 const CHECK_MS = 1000; // How often an active client checks who leads, and how long a node may take to say it.
@@ -42,6 +42,7 @@ export interface Request {
   deadline?: number; // When the timeout of the whole call ends, as a time of `steadyNow()`.
   signal?: AbortSignal; // Aborting it ends `request` with its reason.
   isProbe?: boolean; // Set if it must not keep the program alive.
+  isOnce?: boolean; // Set if the runtime must not repeat it.
   isStreamed?: boolean; // Set if its response is read while it arrives.
   isWrapped?: boolean; // Set if its values have been through an Outbox.
   isNew?: boolean; // Set if a node from before release 0.4 does not know its route or one of its parameters.
@@ -430,6 +431,8 @@ export class Transport {
       const headers = Object.assign({}, this.#headers, request.headers);
       const message = { method, path: node.prefix + protectPath(request.path), headers, body };
       const head = request.isStreamed ? undefined : connections.directHead(message);
+      // Deno's node:http repeats a request that fails on a reused connection.
+      if (request.isOnce && head === undefined) connections.closeIdle();
       if (directory && connections.idle(head !== undefined) === 0)
         return respond(this.#locate(node, directory).then(() => this.#send(node, request, signal, "")));
       if (signal?.aborted) throw new NetworkError(ABORTED, { cause: signal.reason });
