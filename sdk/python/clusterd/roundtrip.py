@@ -16,7 +16,7 @@ import operator
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple
 
-from . import records, unset, values
+from . import records, scalars, unset, values
 from .converters import converter_for
 from .logs import warn
 from .records import ATOMS, Path, generic_parts, is_record, is_secret
@@ -224,6 +224,8 @@ def _compare(sent: Any, got: Any, hint: Any, path: Path, strict: bool) -> Iterat
         elif not is_same(converter.encode(sent), converter.encode(got)) or _unequal(sent, got):
             why = "" if hint is SAME else "; with an annotation, its decode function gets plain JSON"
             yield Difference(path, f" would change: the converter for {kind.__name__} does not restore it{why}", True)
+    elif type(got) is not kind and (builtin := scalars.to_builtin(sent)) is not sent:
+        yield from _compare(builtin, got, hint, path, strict)
     elif is_secret(sent):
         if not is_secret(got) or sent.get_secret_value() != got.get_secret_value():
             yield _secret(path)
@@ -247,7 +249,7 @@ def _unequal(sent: Any, got: Any) -> bool:
     """Some classes compare by identity, and arrays give no single answer."""
     kind: Any = type(sent)
     with contextlib.suppress(Exception):
-        return kind.__eq__ is not object.__eq__ and (sent == got) is False
+        return sent is not got and kind.__eq__ is not object.__eq__ and (sent == got) is False
     return False
 
 

@@ -27,7 +27,7 @@ import uuid
 import zoneinfo
 from typing import Any, Callable, Iterator, Mapping
 
-from . import records, unset
+from . import records, scalars, unset
 from .converters import converter_for, converter_named
 from .records import ATOMS, is_model
 
@@ -159,6 +159,8 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
         if type(encoded) is kind:
             raise TypeError(f"the converter for {kind.__qualname__} must give plain data")
         return "converted", [converter.name, to_json(encoded, tagged)] if tagged else to_json(encoded)
+    if (builtin := scalars.to_builtin(value)) is not value:
+        return "", to_json(builtin)
     if tagged == EXACT and records.is_record(value):
         try:
             return "attributes", _attributes(value)
@@ -168,6 +170,7 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
     if isinstance(value, enum.Enum):
         return _class_name(kind, tagged), to_json(value.value, tagged)
     if is_model(kind):
+        value = scalars.without_missing(value)
         dump = getattr(value, "model_dump_json", None) or value.json
         return _class_name(kind, tagged), json.loads(dump(by_alias=True))
     if dataclasses.is_dataclass(kind) or (tagged and _is_named_tuple(kind)):

@@ -1,0 +1,34 @@
+"""The scalars of NumPy and the missing values of pandas. A program that has one has imported its library."""
+
+from __future__ import annotations
+
+import copy
+import sys
+from typing import Any
+
+from . import records
+
+
+def is_missing(value: Any) -> bool:
+    """NaT needs this test before any other, because it is a datetime of the year 1."""
+    pandas = sys.modules.get("pandas")
+    return value is not None and (value is getattr(pandas, "NaT", None) or value is getattr(pandas, "NA", None))
+
+
+def to_builtin(value: Any) -> Any:
+    """Returns the None, bool, int or float with the same meaning, or else the value itself."""
+    if is_missing(value):
+        return None
+    if not isinstance(value, getattr(sys.modules.get("numpy"), "generic", ())):
+        return value
+    if value.dtype.kind in "biu":  # By its class, timedelta64 is an integer too.
+        return value.item()
+    if value.dtype.kind == "f" and (float(value) == value or value != value):  # A longdouble may have more digits.
+        return float(value)
+    return value
+
+
+def without_missing(model: Any) -> Any:
+    """A pydantic model writes its own JSON, so this copies it with None for each missing value."""
+    found = {id(part): None for _, part in records.walk(model) if is_missing(part)} if "pandas" in sys.modules else {}
+    return copy.deepcopy(model, found) if found else model

@@ -1,0 +1,96 @@
+"""The scalars of NumPy and the missing values of pandas keep their meaning, or are refused."""
+
+import dataclasses
+import datetime
+import json
+import subprocess
+import sys
+from typing import Any, List, Optional
+
+import clusterd
+import numpy
+import pandas
+import pydantic
+import pytest
+from clusterd import converters
+from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
+from clusterd.testing import Simulation
+from clusterd.values import from_tagged
+from support import Journal
+
+SENDERS = [
+    lambda value: to_checked_json(value, Any, "it"), lambda value: to_checked_json(value, object, "it"),
+    lambda value: to_checked_message(value, "it"), lambda value: to_checked_tags(value, {}, "it"),
+]
+
+
+@dataclasses.dataclass
+class Invoice:
+    paid: Optional[datetime.datetime]
+
+
+class Model(pydantic.BaseModel):
+    dates: List[Any]
+
+
+@pytest.mark.parametrize("send", SENDERS)
+def test_scalars_arrive_as_builtins_without_a_warning(send, caplog):
+    sent = [pandas.NaT, pandas.NA, numpy.uint64(2**64 - 1), numpy.int8(-1), numpy.float32(0.5), numpy.bool_(True)]
+    assert json.dumps(send({"a": sent})) == '{"a": [null, null, 18446744073709551615, -1, 0.5, true]}'
+    assert not caplog.text
+
+
+@pytest.mark.parametrize("send", SENDERS)
+@pytest.mark.parametrize("value", [
+    numpy.float32("nan"), numpy.float64("nan"), numpy.float16("inf"), numpy.datetime64("2026-03-01", "ns"),
+    numpy.timedelta64(5, "ns"), numpy.datetime64("NaT", "s"), numpy.complex64(1), numpy.longdouble(1) / 3,
+])
+def test_others_are_refused(send, value):
+    with pytest.raises((TypeError, ValueError), match="JSON"):
+        send([value])
+
+
+def test_a_missing_value_is_null_in_records_and_needs_an_optional_type():
+    model = Model(dates=[pandas.NaT])
+    assert to_checked_message([Invoice(pandas.NaT), model], "it") == [{"paid": None}, {"dates": [None]}]
+    assert model.dates[0] is pandas.NaT
+    with pytest.raises(TypeError, match="must be datetime, but is null"):
+        to_checked_json(pandas.NaT, datetime.datetime, "it")
+
+
+def test_a_converter_wins(monkeypatch):
+    monkeypatch.setattr(converters, "_registered", {})
+    clusterd.register_converter(numpy.int64, str, numpy.int64)
+    clusterd.register_converter(type(pandas.NaT), str, pandas.Timestamp)
+    assert to_checked_json([numpy.int64(7), pandas.NaT], Any, "it") == ["7", "NaT"]
+    assert from_tagged(to_checked_tags(pandas.NaT, {}, "it"), {}) is pandas.NaT
+
+
+def test_a_workflow_gets_what_a_replay_gets():
+    worker = clusterd.Worker()
+
+    @worker.workflow
+    async def total(ctx) -> str:
+        return repr(await ctx.run("sum", lambda: [pandas.Series([1, 2]).sum(), pandas.NaT]))
+
+    assert Simulation(worker).run(total) == "[3, None]"
+
+
+def test_a_journal_with_the_year_1_replays():
+    @clusterd.Worker().step
+    def remind(due: datetime.datetime) -> None:
+        pass
+
+    async def workflow(ctx):
+        await ctx.call(remind, pandas.NaT)
+        return (await ctx.run("date", lambda: pandas.NaT)).year
+
+    journal = Journal().operation("call", "Remind").result(1).operation("run", "date")
+    journal.result(2, {"$python": "datetime", "value": "0001-01-01T00:00:00"})
+    assert journal.replay(workflow)[0]["value"] == 1
+
+
+def test_neither_library_is_imported():
+    program = "import sys, clusterd.postgres; clusterd.values.to_json((1,)); print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert not {"numpy", "pandas", "sqlalchemy"} & set(modules)
