@@ -29,4 +29,14 @@ fi
 
 build dev clusterd clusterctl
 tests/postgres/run.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$programs"
+for version in 2.0 2.1; do
+	libraries=$PWD/build/sqlalchemy-$version
+	[ -d "$libraries" ] ||
+		quietly build/postgres.log /usr/bin/python3 -m pip install --target "$libraries" "sqlalchemy[asyncio]~=$version.0" asyncpg
+done
+# The first run has Debian's SQLAlchemy.
+for libraries in '' "$PWD"/build/sqlalchemy-2.?; do
+	CLUSTERD_PROGRAM=$PWD/build/dev/src/daemon/clusterd PATH=$programs:$PATH \
+		PYTHONPATH=sdk/python:tests/sdk:$libraries /usr/bin/python3 -B -m pytest -q -p no:cacheprovider tests/postgres/test_sqlalchemy.py
+done
 bash tests/compat/postgres.sh 0.5 "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$programs"

@@ -1,6 +1,7 @@
 """Steps that commit once in your PostgreSQL database, and an outbox that starts workflows in your transactions.
 
-It uses the connections of psycopg 3 without importing it. The TypeScript SDK has the same tables and statements.
+It uses the connections of psycopg 3 or the sessions of SQLAlchemy, and imports neither. The TypeScript SDK has
+the same tables and statements.
 """
 
 from __future__ import annotations
@@ -9,13 +10,13 @@ import contextlib
 import inspect
 import itertools
 import os
-import sys
 import threading
 import urllib.parse
 import uuid
 import weakref
 from typing import Any, Awaitable, Callable, ContextManager, Generic, Iterator, Protocol, TypeVar, cast
 
+from . import sqlalchemy_sessions as sessions
 from .calls import Call, current_call
 from .client import Client
 from .clients.base import as_text, once, pass_on_warning
@@ -24,6 +25,7 @@ from .django_connections import keeping_callbacks
 from .errors import APIError, Error, NonRetryableError, is_absent
 from .logs import log
 from .roundtrip import to_checked_tags
+from .sqlalchemy_sessions import SessionConnection
 from .targets import Instance, Key
 from .transport import Seconds, encode, encode_value, milliseconds, parse_json
 from .values import from_tagged
@@ -78,6 +80,7 @@ BEGIN_STEP = """INSERT INTO clusterd_step AS s (workflow, step, key, lineage, in
     updated_at = now(), result = coalesce(s.result, '') RETURNING result, pg_current_xact_id()::text"""
 END_STEP = f"""UPDATE clusterd_step SET result = %s WHERE (workflow, step, key) = (%s, %s, %s)
     AND pg_current_xact_id()::text = %s AND result IS DISTINCT FROM '' RETURNING {DURABLE}"""
+ADD_ROW = "INSERT INTO clusterd_outbox (path, body) VALUES (%s, %s)"
 # Rows with an error are tried again in turn, and have their own limit, so that they cannot crowd out new rows.
 OPEN_ROWS = """WITH open AS NOT MATERIALIZED (SELECT * FROM clusterd_outbox WHERE state IN ('pending', 'sending'))
     (SELECT id, path FROM open WHERE error IS NULL ORDER BY id LIMIT 100) UNION ALL
@@ -126,25 +129,23 @@ class UnknownOutcomeError(Error):
 
 def _unsuitable(need: str, given: object) -> str:
     return (
-        f"{need}, but got {type(given).__module__}.{type(given).__name__}. Under a Connection of SQLAlchemy, psycopg's "
-        "is `connection.connection.driver_connection`, and a Session has `session.connection()`. With Django, give "
-        "`connection.cursor()` to Outbox, and `connection.connection` in `connect`"
+        f"{need}, but got {type(given).__module__}.{type(given).__name__}. With SQLAlchemy, give a session, "
+        "rather than its `driver_connection`. With Django, give `connection.cursor()` to Outbox, and "
+        "`connection.connection` in `connect`"
     )
 
 
 def _having(given: Any, *attributes: str) -> Any:
     """Checks `connect` or what it gives. The class does not matter, so that wrappers of psycopg work."""
     if not all(hasattr(given, name) for name in attributes):
-        need = "`connect` must be a function that gives a connection of psycopg 3 in a `with` block"
+        need = "`connect` must be a function that gives a session or a connection of psycopg 3 in a `with` block"
         raise NonRetryableError(_unsuitable(f"{need} (`async with` for AsyncDatabase)", given))
     return given
 
 
 def _takes_other_statements(connection: object) -> bool:
-    """Whether its `execute` is known to refuse SQL text with %s. A Connection of SQLAlchemy 1 accepts that."""
-    modules: tuple[str, ...] = ("sqlalchemy.orm.", "sqlalchemy.ext.asyncio.", "asyncpg.")
-    if not getattr(sys.modules.get("sqlalchemy"), "__version__", "").startswith("1."):
-        modules += ("sqlalchemy.engine.base",)
+    """Whether its `execute` is known to refuse SQL text with %s."""
+    modules = ("sqlalchemy.orm.", "sqlalchemy.ext.asyncio.", "asyncpg.")
     return type(connection).__module__ == "sqlite3" or any(
         kind.__module__.startswith(modules) for kind in type(connection).__mro__
     )
@@ -154,21 +155,14 @@ def _cursor(connection: Any) -> Any:
     return connection.cursor(row_factory=lambda _: tuple)
 
 
-@contextlib.contextmanager
-def _listening(connection: Any, warnings: list[str]) -> Iterator[None]:
-    """Surrounds a transaction. It recognizes the warning by its source, because the text may be translated."""
+def _listening(connection: Any, warnings: list[str]) -> ContextManager[None]:
+    """Surrounds a transaction."""
+    if isinstance(connection, SessionConnection):
+        connection.warnings = warnings
+        return contextlib.nullcontext()
     if _having(connection, "info", "transaction", "add_notice_handler").info.transaction_status != 0:
         raise NonRetryableError("the connection is already in a transaction; `connect` must give an idle one")
-
-    def note(notice: Any) -> None:
-        if notice.source_function == "SyncRepWaitForLSN":
-            warnings.append(notice.message_primary)
-
-    connection.add_notice_handler(note)
-    try:
-        yield
-    finally:
-        connection.remove_notice_handler(note)
+    return sessions.noting_standby_warnings(connection, warnings)
 
 
 @contextlib.contextmanager
@@ -184,7 +178,7 @@ def _execute(connection: Any, statement: str, *parameters: object) -> list[Any]:
     """Runs a statement in a transaction of its own."""
     with _confirming() as warnings, _listening(connection, warnings), connection.transaction():
         cursor = _cursor(connection).execute(statement, parameters or None)
-        return list(cursor) if cursor.description else []
+        return list(cursor.fetchall()) if cursor.description else []
 
 
 class _Step:
@@ -220,6 +214,43 @@ class _Step:
             raise NonRetryableError("the function of the transaction is async; use AsyncDatabase")
         return self.coder.wrap_text(encode_value(to_checked_tags(value, self.scope, "the result"))).decode()
 
+    def run(self, given: Any, work: Callable[[Any], object], warnings: list[str]) -> None:
+        """Runs the transaction on a session or a plain connection."""
+        session = sessions.session_of(given)
+        connection = given if session is None else SessionConnection(session)
+        with _listening(connection, warnings), connection.transaction(), keeping_callbacks(connection):
+            cursor = _cursor(connection)
+            if self.setting:
+                cursor.execute(self.setting)
+            if session is not None:
+                connection.check_unused()
+            result, transaction = cursor.execute(BEGIN_STEP, self.row).fetchone()
+            if result is None:
+                value = work(given)
+                for each in sessions.sessions_on(given) if session is None else [session]:
+                    sessions.flush(each)
+                result = self.encode(value)
+            if cursor.execute(END_STEP, (result, *self.name, transaction)).rowcount:
+                self.result = result
+
+    async def run_async(self, given: Any, work: Callable[[Any], Awaitable[object]], warnings: list[str]) -> None:
+        if sessions.session_of(given) is not None:
+            await sessions.in_async_session(self.run, given, lambda _: sessions.wait_in_session(work(given)), warnings)
+            return
+        with _listening(given, warnings):
+            async with given.transaction():
+                cursor = _cursor(given)
+                if self.setting:
+                    await cursor.execute(self.setting)
+                result, transaction = await (await cursor.execute(BEGIN_STEP, self.row)).fetchone()
+                if result is None:
+                    value = await work(given)
+                    for each in sessions.sessions_on(given):
+                        await sessions.in_async_session(sessions.flush, each)
+                    result = self.encode(value)
+                if (await cursor.execute(END_STEP, (result, *self.name, transaction))).rowcount:
+                    self.result = result
+
     def value(self) -> Any:
         if self.result is None:
             raise NonRetryableError("the function has ended its transaction; it must not commit or roll back")
@@ -229,7 +260,7 @@ class _Step:
 class AsyncDatabase:
     """Transactional steps that are async. `connect` is like `pool.connection` of an AsyncConnectionPool.
 
-    It may also be `lambda: psycopg.AsyncConnection.connect(url)`.
+    It may also be `lambda: psycopg.AsyncConnection.connect(url)`, or an `async_sessionmaker` of SQLAlchemy.
     """
 
     def __init__(self, connect: Callable[[], Any]) -> None:
@@ -242,22 +273,15 @@ class AsyncDatabase:
         with _Step(work, key, isolation) as step:
             opened = _having(self._connect, "__call__")()
             async with _having(await opened if inspect.isawaitable(opened) else opened, "__aenter__") as connection:
-                with _confirming() as warnings, _listening(connection, warnings):
-                    async with connection.transaction():
-                        cursor = _cursor(connection)
-                        if step.setting:
-                            await cursor.execute(step.setting)
-                        result, transaction = await (await cursor.execute(BEGIN_STEP, step.row)).fetchone()
-                        result = step.encode(await work(connection)) if result is None else result
-                        if (await cursor.execute(END_STEP, (result, *step.name, transaction))).rowcount:
-                            step.result = result
+                with _confirming() as warnings:
+                    await step.run_async(connection, work, warnings)
         return cast(T, step.value())
 
 
 class Database:
     """Your database. `connect` gives an idle connection in a `with` block.
 
-    That is `pool.connection` of a ConnectionPool, or `lambda: psycopg.connect(url)`.
+    That is `pool.connection` of a ConnectionPool, `lambda: psycopg.connect(url)`, or a `sessionmaker` of SQLAlchemy.
     """
 
     def __init__(self, connect: Callable[[], ContextManager[Any]]) -> None:
@@ -268,7 +292,7 @@ class Database:
 
     def create_tables(self) -> None:
         """Creates the tables clusterd_step and clusterd_outbox, unless they exist."""
-        with self._open() as connection:
+        with self._open() as given, sessions.for_many_transactions(given) as connection:
             _execute(connection, TABLES)
 
     def transact(self, work: Callable[[Any], T], *, key: str | None = None, isolation: str | None = None) -> T:
@@ -286,14 +310,7 @@ class Database:
         step = _Step(work, key, isolation)
         # The block of `connect` must end normally exactly if the rows commit, because Django then runs its on_commit.
         with step, _confirming() as warnings, self._open() as connection:
-            with _listening(connection, warnings), connection.transaction(), keeping_callbacks(connection):
-                cursor = _cursor(connection)
-                if step.setting:
-                    cursor.execute(step.setting)
-                result, transaction = cursor.execute(BEGIN_STEP, step.row).fetchone()
-                result = step.encode(work(connection)) if result is None else result
-                if cursor.execute(END_STEP, (result, *step.name, transaction)).rowcount:
-                    step.result = result
+            step.run(connection, work, warnings)
         return cast(T, step.value())
 
     def relay(self, client: Client, stop: threading.Event | None = None) -> None:
@@ -307,7 +324,7 @@ class Database:
         stop, turns = stop or threading.Event(), itertools.count()
         while not stop.is_set():
             try:
-                with self._open() as connection:
+                with self._open() as given, sessions.for_many_transactions(given) as connection:
                     if _job_of(client):
                         _execute(connection, f"DO $$ BEGIN {LOCK_TABLES} {JOB_COLUMN} END $$")
                     _report_undelivered(connection, client, True)
@@ -333,7 +350,7 @@ class Database:
             The number of deleted rows.
         """
         lineage, count = client.sql(LINEAGE)[0]["value"], 0
-        with self._open() as connection:
+        with self._open() as given, sessions.for_many_transactions(given) as connection:
             for table, column, value, users in (
                 ("step", "lineage", lineage, "unnest(instances)"),
                 ("outbox", "state", "delivered", "unnest(ARRAY[instance])"),
@@ -497,7 +514,7 @@ class Outbox(Generic[T]):
     """Starts and signals workflows if your transaction commits. `Database.relay` then delivers the requests.
 
     Args:
-        connection: The connection or a cursor of that transaction, also of Django. If it is async, await each method.
+        connection: The session, connection or cursor of that transaction. If it is async, await each method.
         codec: Encrypts the values in the row, so that the relay needs no key.
     """
 
@@ -506,11 +523,13 @@ class Outbox(Generic[T]):
 
     def _write(self, send: Callable[[Any], object]) -> T:
         send(recorder := _Recorder(self._codec))
-        need = "Outbox needs a connection or cursor with the `execute` of psycopg"
+        if sessions.takes_text(self._connection):
+            return self._connection.execute(*sessions.as_text(ADD_ROW, recorder.row))
+        need = "Outbox needs a session, or a connection or cursor with the `execute` of psycopg"
         if _takes_other_statements(self._connection):
             raise TypeError(_unsuitable(need, self._connection))
         try:
-            return self._connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES (%s, %s)", recorder.row)
+            return self._connection.execute(ADD_ROW, recorder.row)
         except (TypeError, AttributeError) as error:
             raise TypeError(_unsuitable(need, self._connection)) from error
 

@@ -1,0 +1,180 @@
+"""Lets postgres.py work in the sessions of SQLAlchemy 1.4 and 2, which it does not import.
+
+A session writes its objects as late as its commit. So that commit, and never the driver's, must end a transaction
+that records a step's result.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import re
+import sys
+from typing import Any, Callable, Iterator, Sequence
+
+from .errors import NonRetryableError
+
+ORM, ASYNCIO = "sqlalchemy.orm", "sqlalchemy.ext.asyncio"
+DRIVERS = ("psycopg", "psycopg2", "asyncpg")
+STANDBY_WAIT = "SyncRepWaitForLSN"  # The source of PostgreSQL's warning. Its text may be translated.
+
+
+def _is(value: object, module: str, *names: str) -> bool:
+    return any(isinstance(value, getattr(sys.modules.get(module), name, ())) for name in names)
+
+
+def session_of(given: Any) -> Any:
+    """Returns the Session that does the work of any kind of session, or None."""
+    if _is(given, ORM, "scoped_session") or _is(given, ASYNCIO, "async_scoped_session"):
+        given = given()
+    return given.sync_session if _is(given, ASYNCIO, "AsyncSession") else given if _is(given, ORM, "Session") else None
+
+
+def takes_text(given: object) -> bool:
+    """Whether its `execute` takes the result of `as_text`."""
+    is_connection = _is(given, "sqlalchemy.engine", "Connection") or _is(given, ASYNCIO, "AsyncConnection")
+    return is_connection or session_of(given) is not None
+
+
+def as_text(statement: str, parameters: Sequence[object]) -> tuple[Any, dict[str, object]]:
+    """Rewrites a statement with %s for any driver."""
+    numbers = itertools.count()
+    named = re.sub("%s", lambda _: f"(:p{next(numbers)})", statement)
+    return sys.modules["sqlalchemy"].text(named), {f"p{number}": each for number, each in enumerate(parameters)}
+
+
+async def in_async_session(function: Callable[..., Any], *arguments: object) -> Any:
+    """Runs plain code that uses the Session of an AsyncSession."""
+    return await sys.modules["sqlalchemy.util"].greenlet_spawn(function, *arguments)
+
+
+def wait_in_session(awaitable: object) -> Any:
+    """Awaits from such code."""
+    return sys.modules["sqlalchemy.util"].await_only(awaitable)
+
+
+def sessions_on(driver: object) -> list[Any]:
+    """The sessions whose transaction has this connection of the driver. Only private names of SQLAlchemy tell that."""
+    found = []
+    for reference in sys.modules[ORM].session._sessions.valuerefs() if hasattr(sys.modules.get(ORM), "Session") else ():
+        transaction = session.get_transaction() if (session := reference()) is not None else None
+        entries = list(transaction._connections.values()) if transaction else []
+        if any(getattr(entry[0]._dbapi_connection, "driver_connection", None) is driver for entry in entries):
+            found.append(session)
+    return found
+
+
+def flush(session: Any) -> None:
+    """After an error the session rolls back, which psycopg refuses in its own transaction. This raises the first."""
+    try:
+        session.flush()
+    except Exception as error:
+        first = getattr(session.get_transaction(), "_rollback_exception", None)
+        if first is None or first is error:
+            raise
+        raise first from None
+
+
+class _Notices(list[str]):
+    """Replaces the list to which psycopg2 appends. It has no source of a warning, so any during a commit counts."""
+
+    warnings: list[str] | None = None
+
+    def append(self, text: str) -> None:
+        if self.warnings is not None:
+            self.warnings.append(text.strip())
+        super().append(text)
+
+
+@contextlib.contextmanager
+def noting_standby_warnings(driver: Any, warnings: list[str]) -> Iterator[None]:
+    """Takes a connection of psycopg, asyncpg or psycopg2."""
+    def note(notice: Any) -> None:
+        if notice.source_function == STANDBY_WAIT:
+            warnings.append(notice.message_primary)
+
+    def note_of_asyncpg(_: object, notice: Any) -> None:
+        if notice.server_source_function == STANDBY_WAIT:
+            warnings.append(notice.message)
+
+    with contextlib.ExitStack() as stack:
+        if hasattr(driver, "add_notice_handler"):
+            driver.add_notice_handler(note)
+            stack.callback(driver.remove_notice_handler, note)
+        elif hasattr(driver, "add_log_listener"):
+            driver.add_log_listener(note_of_asyncpg)
+            stack.callback(driver.remove_log_listener, note_of_asyncpg)
+        else:  # The list stays, because another thread may have the connection as soon as it has committed.
+            notices = driver.notices = _Notices(driver.notices)
+            notices.warnings = warnings
+            stack.callback(setattr, notices, "warnings", None)
+        yield
+
+
+class SessionConnection:
+    """A Session with the methods that postgres.py uses of a connection and a cursor of psycopg."""
+
+    def __init__(self, session: Any) -> None:
+        self.session = session
+        self.warnings: list[str] = []  # A commit adds those about standbys.
+
+    def cursor(self, row_factory: object) -> SessionConnection:
+        return self
+
+    def execute(self, statement: str, parameters: Sequence[object] | None = None) -> SessionConnection:
+        result = self.session.connection().execute(*as_text(statement, parameters or ()))
+        self.rowcount, self.description = result.rowcount, result.returns_rows
+        self._rows = [tuple(row) for row in result] if result.returns_rows else []
+        return self
+
+    def fetchall(self) -> list[Any]:
+        return self._rows
+
+    def fetchone(self) -> Any:
+        return self._rows[0]
+
+    def check_unused(self) -> None:
+        """Earlier changes would commit with every attempt. Earlier reads and settings do no harm."""
+        session = self.session
+        has_objects = session.new or session.deleted or any(map(session.is_modified, session.dirty))
+        if has_objects or self.execute("SELECT pg_current_xact_id_if_assigned()::text").fetchone()[0]:
+            raise NonRetryableError("the session already has changes; make them in the function of the transaction")
+
+    def _refuse_commit(self, session: Any) -> None:
+        if not session.in_nested_transaction():
+            raise NonRetryableError("the function of a transaction must not commit its session; flush it instead")
+
+    @contextlib.contextmanager
+    def transaction(self) -> Iterator[None]:
+        session, events = self.session, sys.modules["sqlalchemy.event"]
+        connection = session.connection()
+        if connection.dialect.driver not in DRIVERS:
+            raise NonRetryableError(f"the session uses {connection.dialect.driver}; use one of {', '.join(DRIVERS)}")
+        if connection.connection.autocommit:
+            raise NonRetryableError("the session's isolation level is AUTOCOMMIT, so it has no transactions")
+        begun = session.get_transaction()
+        events.listen(session, "before_commit", self._refuse_commit)
+        try:
+            yield
+            if session.get_transaction() is not begun:
+                raise NonRetryableError("the function has ended its transaction; it must not commit or roll back")
+        except BaseException:
+            session.rollback()
+            raise
+        finally:
+            events.remove(session, "before_commit", self._refuse_commit)
+        with noting_standby_warnings(connection.connection.driver_connection, self.warnings):
+            begun.commit()
+        if not connection.closed and connection.in_transaction():
+            raise NonRetryableError("the session has not committed, because its Connection has its own transaction")
+
+
+@contextlib.contextmanager
+def for_many_transactions(given: Any) -> Iterator[Any]:
+    """A session from `sessionmaker.begin` allows only one, so this opens another on its engine."""
+    session = session_of(given)
+    if session is None or not session.in_transaction():
+        yield given if session is None else SessionConnection(session)
+    else:
+        with sys.modules[ORM].Session(session.get_bind()) as other:
+            yield SessionConnection(other)
