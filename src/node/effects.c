@@ -2,6 +2,7 @@
 #include "node/api/api.h"
 #include "node/calls/calls.h"
 #include "node/jobs/jobs.h"
+#include "node/problems.h"
 #include "node/projects/projects.h"
 #include "node/replication/replication.h"
 
@@ -12,6 +13,7 @@ static void job_has_changed(struct node *node, const struct effect *effect)
 	jobs_changed(node, effect);
 	stops_job_changed(node, effect->job);
 	placing_effect(node, effect);
+	problems_job_changed(node, effect->job);
 }
 
 static void call_has_changed(struct node *node, const struct effect *effect)

@@ -21,6 +21,7 @@
 struct problem_watch {
 	struct problem_tracker tracker;
 	msec next_look;
+	msec earliest_look;      /* that LOOK_SHARE allows */
 	uint64_t looked_index;   /* the applied index at the last look */
 	uint64_t proposed_index; /* of the last command */
 	msec news_since;         /* since when there has been something to announce; MSEC_NEVER: there is nothing */
@@ -211,6 +212,20 @@ static bool may_look(const struct node *node)
 	       (node->problems == NULL || node->problems->proposed_index <= machine_applied_index(node->machine));
 }
 
+static bool is_repaired(const void *node, const struct problem_row *stored)
+{
+	return job_rolled_out_since(node, stored->job, stored->since_ms);
+}
+
+/* Whoever has waited for a rollout should not see the problems that it has repaired. */
+void problems_job_changed(struct node *node, uint64_t job)
+{
+	struct problem_watch *watch = node->problems;
+	if (watch != NULL && watch->tracker.sightings != NULL &&
+	    job_rolled_out_since(node, job, node_time(node) - LOOK_MS))
+		watch->next_look = watch->earliest_look;
+}
+
 void problems_turn(struct node *node)
 {
 	msec now = node->host->clock.now(node->context);
@@ -219,6 +234,7 @@ void problems_turn(struct node *node)
 	if (node->problems == NULL) {
 		node->problems = mem_zero(sizeof *node->problems);
 		node->problems->news_since = MSEC_NEVER;
+		node->problems->tracker = (struct problem_tracker){.is_repaired = is_repaired, .context = node};
 	}
 	long long began = node->host->clock.now_us(node->context);
 	msec pause = msec_earlier(LOOK_MS, LOOK_MIN_MS + machine_settings(node->machine)->problem_after / 3);
@@ -227,8 +243,10 @@ void problems_turn(struct node *node)
 	long long took = node->host->clock.now_us(node->context) - began;
 	histogram_add(&node->metrics.problem_looks, took);
 	msec fair = msec_earlier(LOOK_SHARE * took / 1000, LOOK_MAX_MS);
-	if (node->problems != NULL)
-		node->problems->next_look = now + (fair > pause ? fair : pause);
+	if (node->problems == NULL)
+		return;
+	node->problems->earliest_look = now + fair;
+	node->problems->next_look = now + (fair > pause ? fair : pause);
 }
 
 /* An idle and healthy leader does not wake up for this. It looks whenever its housekeeping wakes it. */

@@ -255,11 +255,20 @@
 	" LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)" \
 	" ORDER BY a.id DESC LIMIT 1"
 
+/* A service also becomes `stopped` when its last task succeeds. Servers before release 0.8 do not record that. */
+#define HAS_EXITED_OF_0_7 \
+	" j.state = 'stopped' AND EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state <> 'stopped'" \
+	"  AND exit_code = 0 AND finished_ms = (SELECT max(finished_ms) FROM allocation WHERE job = j.id AND version = j.version)" \
+	"  AND j.finished_ms = (SELECT max(finished_ms) FROM allocation WHERE job = j.id))"
+
 /* How far the jobs in ?2, between blanks, have come. clusterctl's compose/progress.c names the columns. A server
  * without FEATURE_VERDICTS lacks the last three. */
-#define PROJECT_PROGRESS PROJECT_PROGRESS_WITH("v.verdict, v.cause, v.reason", " LEFT JOIN verdict AS v ON v.job = j.id")
-#define PROJECT_PROGRESS_OF_0_6 PROJECT_PROGRESS_WITH("NULL, NULL, NULL", "")
-#define PROJECT_PROGRESS_WITH(verdict, join) \
+#define PROJECT_PROGRESS PROJECT_PROGRESS_JUDGED("s.exited_job = j.id")
+#define PROJECT_PROGRESS_OF_0_7 PROJECT_PROGRESS_JUDGED(HAS_EXITED_OF_0_7)
+#define PROJECT_PROGRESS_JUDGED(has_exited) \
+	PROJECT_PROGRESS_WITH(has_exited, "v.verdict, v.cause, v.reason", " LEFT JOIN verdict AS v ON v.job = j.id")
+#define PROJECT_PROGRESS_OF_0_6 PROJECT_PROGRESS_WITH(HAS_EXITED_OF_0_7, "NULL, NULL, NULL", "")
+#define PROJECT_PROGRESS_WITH(has_exited, verdict, join) \
 	"SELECT j.id, s.service, j.type, j.state, j.error, r.state, r.previous_version > 0" \
 	" AND r.kind = 'update', coalesce(nullif(r.reason, ''), (SELECT 'task ' || task || ' has '" \
 	"  || coalesce('failed: ' || nullif(error, ''), 'exited with code ' || exit_code) FROM allocation" \
@@ -281,10 +290,7 @@
 	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN" \
 	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation" \
 	" WHERE job = j.id AND task = a.task))," \
-	/* A service also becomes `stopped` when its last task succeeds. */ \
-	" j.state = 'stopped' AND EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state <> 'stopped'" \
-	"  AND exit_code = 0 AND finished_ms = (SELECT max(finished_ms) FROM allocation WHERE job = j.id AND version = j.version)" \
-	"  AND j.finished_ms = (SELECT max(finished_ms) FROM allocation WHERE job = j.id))," \
+	" " has_exited "," \
 	" (SELECT paused FROM schedule WHERE job = j.id), s.version, j.version, r.version, " verdict \
 	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" join \
 	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id"

@@ -112,6 +112,46 @@ class Apply(NodeTest):
         self.ctl("job", "stop", "base")
         waits("bills", "base")
 
+    def test_a_schedule_keeps_its_workflow_until_the_migration_completes(self):
+        def text(release):
+            return self.migration("widen", release) + f"""job reader {{ {SERVES}  needs = "widen" }}
+                workflow Sum(n{release}: Number = 0) -> Number {{ {release} + n{release} }}
+                job plain {{ {RARELY}  workflow = Sum }}
+                job given {{ {RARELY}  workflow = Sum  args = {{n{release}: {release}0}} }}"""
+
+        def result(name):
+            self.ctl("job", "dispatch", name, "--wait")
+            return int(self.ctl("workflow", "wait", str(self.jobs(name, "instance")[-1][0])))
+
+        self.write("widen-1", "")
+        self.apply("sums", text(1))
+        for release in 2, 3:
+            self.apply("sums", text(release), code=1)
+            self.assertEqual([result("plain"), result("given")], [1, 11])
+        self.write("widen-3", "")
+        self.ctl("job", "dispatch", "widen", "--wait")
+        until(lambda: self.revisions("sums") == ["succeeded", "failed", "succeeded"])
+        self.assertEqual([result("plain"), result("given")], [3, 33])
+        self.apply("sums", text(4), code=1)
+        self.ctl("project", "revert", "sums", "1", "--skip", "widen")
+        self.assertEqual([result("plain"), result("given")], [1, 11])
+
+    def test_a_run_that_waits_for_a_migration_shares_its_outcome(self):
+        def text(release):
+            script = f"until test -s {self.root}/exit{release}; do sleep 0.1; done; . {self.root}/exit{release}"
+            return f"""job lengthy {{ exec = ["sh", "-c", "{script}"]  retries = 0  cpu = 0.01 }}
+                job early {{ {RARELY}  needs = "lengthy"  exec = ["true", "{release}"]  cpu = 0.01 }}"""
+
+        self.write("exit1", "true")
+        self.apply("early", text(1))
+        for release, command, state in (2, "true", "completed"), (3, "false", "failed"):
+            self.apply("early", text(release), "--no-wait")
+            until(lambda: self.jobs("lengthy")[-1] == [release, "running"])
+            self.ctl("job", "dispatch", "early")
+            self.write(f"exit{release}", command)
+            until(lambda: self.jobs("early")[-1] == [release, state])
+        self.assertIn("it needs lengthy, which has failed", self.jobs("early", "error")[-1][0])
+
     def test_only_the_wanted_migration_resumes_an_apply(self):
         def text(release):
             return self.migration("first", release) + self.migration("second", release) + "".join(
@@ -144,7 +184,7 @@ class Apply(NodeTest):
         self.ctl("job", "dispatch", "second", "--wait")
         for name, versions in dict(goes="3", after_it="3", both="3", undone="1", halted=None).items():
             until(lambda: self.shown("resumed", name, "running_versions") == [versions])
-        self.assertEqual(self.revisions("resumed"), ["succeeded", "succeeded", "interrupted"])
+        self.assertEqual(self.revisions("resumed"), ["succeeded", "succeeded", "failed"])
 
     def test_a_revert_skips_a_migration_for_one_revision(self):
         def text(migration, release):

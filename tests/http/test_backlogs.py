@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
 import unittest
 from typing import Any
 
-from harness import NodeTest, stop, until
+from harness import CLUSTERCTL, NodeTest, stop, until
 
 MANY = 11000
 FLOWS = """
@@ -106,6 +107,9 @@ class Backlogs(NodeTest):
         (call,) = node.get("/v1/instances/1/calls?progress=waiting")["items"]
         self.assertEqual(call["state"], "running")
         self.assertEqual(json.loads(node.ctl("workflow", "list", "-o", "json").stdout)[0]["held_up"], "no_node")
+        on_terminal = ["script", "-qec", f"'{CLUSTERCTL}' --data-dir '{node.directory}' status", "/dev/null"]
+        summary = subprocess.check_output(on_terminal, stdin=subprocess.DEVNULL, text=True)
+        self.assertRegex(summary, r"(?s)tasks_waiting +1\n.*Use --all")
         metrics = node.request("GET", "/metrics").body.decode()
         for line in ("calls_waiting 1", "tasks_waiting 1", 'step_calls_waiting{step="Train"} 1'):
             self.assertIn(f"\nclusterd_{line}\n", metrics)

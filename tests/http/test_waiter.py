@@ -1,5 +1,6 @@
 """The exit codes of the commands that wait for a deployment, when it fails in part or another command interferes."""
 
+import signal
 import subprocess
 import unittest
 
@@ -66,6 +67,71 @@ class Waiter(NodeTest):
         until(lambda: self.outcomes("kept") == ["succeeded"] * 2)
         self.end(self.begin("job", "stop", "kept", "--wait"))
         self.assertEqual(self.outcomes("kept"), ["succeeded"] * 2)
+
+    def test_a_revert_that_only_removes_canaries_needs_no_promotion(self):
+        text = self.service("back", more="count = 2").replace("drain: 0s", "drain: 0s, canary: 1")
+        self.end(self.apply("back", text))
+        self.end(self.apply("back", text.replace("sleep 300", "sleep 301")))
+        self.assertNotIn("promote", self.end(self.begin("project", "revert", "back")))
+        self.assertEqual(self.outcomes("back"), ["succeeded", "interrupted", "succeeded"])
+
+    def test_a_failed_revision_stays_so_after_a_revert_or_a_stop(self):
+        self.end(self.apply("lost", self.service("lost")))
+        for failures, verb in enumerate(("revert", "stop"), 1):
+            self.end(self.apply("lost", self.service("lost", "never", f"exit {failures}")), 1)
+            self.end(self.begin("job", verb, "lost", "--wait"))
+            self.assertEqual(self.outcomes("lost"), ["succeeded"] + ["failed"] * failures)
+        self.end(self.apply("lost", self.service("lost", "never", "exit 3", "retries = 0")), 1)
+        self.end(self.begin("job", "stop", "lost"))
+        self.assertEqual(self.outcomes("lost")[-1], "failed")
+
+    def test_a_revision_stays_rolled_out_after_a_revert_of_its_job(self):
+        for seconds in 300, 301:
+            self.end(self.apply("whole", self.service("whole", script=f"sleep {seconds}")))
+        self.end(self.begin("job", "revert", "whole", "--wait"))
+        self.end(self.apply("whole", self.service("whole", script="sleep 302")))
+        self.assertIn("files of revision 2\n", self.end(self.begin("project", "revert", "whole")))
+
+    def test_a_rollout_ends_the_problem_that_it_repairs(self):
+        def is_unhealthy():
+            return "unhealthy" in self.end(self.begin("project", "show", "sick"))
+
+        (self.root / "well").touch()
+        for gate in "", "well":
+            self.end(self.apply("sick", self.service("sick", gate)))
+        self.addCleanup(self.node.ctl, "setting", "set", "problem_after", "30s")
+        self.end(self.begin("setting", "set", "problem_after", "1s"))
+        (self.root / "well").unlink()
+        until(is_unhealthy)
+        self.end(self.begin("setting", "set", "problem_after", "1h"))
+        self.end(self.begin("project", "revert", "sick"))
+        until(lambda: not is_unhealthy())
+
+    def test_only_a_service_that_ends_by_itself_has_exited(self):
+        text = self.service("once", "never", "true", "restart_on_success = false")
+        self.assertIn("once: exited", self.end(self.apply("once", text)))
+        self.end(self.apply("quits", self.service("quits")))
+        script = f"until test -e {self.root}/quit; do sleep 0.1; done"
+        waiting = self.apply("quits", self.service("quits", "never", script))
+        until(lambda: self.node.sql("SELECT 1 FROM job WHERE name = 'quits' AND running = 2"))
+        self.read_until(waiting, "quits: running")
+        waiting.send_signal(signal.SIGSTOP)
+        (self.root / "quit").touch()
+        until(lambda: self.outcomes("quits")[-1] == "failed")
+        self.end(self.begin("job", "stop", "quits", "--wait"))
+        waiting.send_signal(signal.SIGCONT)
+        self.assertIn("quits: stopped", self.end(waiting, 1))
+
+    def test_a_completed_rollout_warns_of_a_failed_verdict(self):
+        for seconds in 300, 301:
+            self.node.post("/v1/projects/since/up", self.service(
+                "since_web", script=f"sleep {seconds}", more='project = {name: "since", service: "web"}'))
+            until(lambda: self.node.sql("SELECT 1 FROM project_service WHERE project = 'since' AND state = 'done'"))
+            self.assertNotIn("warning", self.end(self.begin("job", "rollout", "since_web", "--wait")))
+        for verb in "revert", "restart":
+            self.end(self.begin("job", verb, "since_web", "--wait"))
+        until(lambda: "warning: the job has failed since: the update has failed: it runs version 1"
+              in self.end(self.begin("job", "rollout", "since_web")))
 
     def test_failed_revisions_do_not_push_out_the_last_good_one(self):
         self.end(self.apply("many", self.service("many")))

@@ -96,6 +96,7 @@ static void take_absent(struct problem_tracker *tracker, struct tracker_moment m
 	/* Crashes end with a rollout, or after a quiet period of their own. */
 	bool may_flap = sighting->stored == NULL ||
 	                !(is_recorded_failure(sighting->stored) ||
+	                  (tracker->is_repaired != NULL && tracker->is_repaired(tracker->context, sighting->stored)) ||
 	                  slice_is(sighting->stored->kind, problem_kind_name(PROBLEM_SERVICE_CRASHING)));
 	if (may_flap && moment.now - sighting->last_seen < moment.after / 3)
 		return;
@@ -120,7 +121,8 @@ void tracker_step(struct problem_tracker *tracker, struct tracker_moment moment,
 	struct sighting *next;
 	size_t ended = 0;
 	if (!tracker->begun)
-		*tracker = (struct problem_tracker){.begun = true, .begun_at = moment.now};
+		tracker->begun_at = moment.now;
+	tracker->begun = true;
 	for (sighting = tracker->sightings; sighting != NULL; sighting = sighting->hh.next) {
 		sighting->seen = false;
 		sighting->stored = NULL;

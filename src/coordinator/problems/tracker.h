@@ -23,6 +23,9 @@ struct problem_tracker {
 	struct sighting *sightings;
 	bool begun;
 	msec begun_at;
+	/* Optional. A problem that has been repaired ends as soon as it is absent. */
+	bool (*is_repaired)(const void *context, const struct problem_row *stored);
+	const void *context;
 };
 
 struct tracker_moment {

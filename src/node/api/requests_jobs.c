@@ -20,7 +20,7 @@ static const struct definition *version_in_use(const struct node *node, const st
 	struct project_service service;
 	bool stays = schedule != NULL && job_kind(schedule) == JOB_PERIODIC && definition_owner(newest).size != 0 &&
 	             catalog_project_service_read(node->catalog, newest->name, &service) == 0 &&
-	             service.state != STEP_WAITING;
+	             (service.state != STEP_WAITING || service.workflow_version != 0);
 	return stays ? schedule->definition : newest;
 }
 

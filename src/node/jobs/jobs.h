@@ -8,6 +8,8 @@
 
 /* job_problems.c, on the leader. Failures count from `since` on. Returns the code of the catalog. */
 int jobs_find_problems(struct node *node, msec since, struct problem_list *list);
+/* Whether the job is active, and its rollout has completed at `time` or later. */
+bool job_rolled_out_since(const struct node *node, uint64_t id, msec time);
 
 /* job_waits.c */
 /* A job_explainer of calls.h. */

@@ -308,6 +308,18 @@ static bool judge(struct review *review)
 	return is_open;
 }
 
+/* A return to the tasks from before an unfinished update may replace nothing, and then there is nothing to promote.
+ * It either runs the old version again, or a new one with the same tasks, as the revert of a project does. */
+static bool needs_promotion(const struct review *review)
+{
+	const struct job *job = review->job;
+	const struct definition *previous = job->rollout.previous;
+	if (previous == NULL || job->rollout.state == ROLLOUT_PAUSED)
+		return review->any_new || job->rollout.state == ROLLOUT_PAUSED;
+	return !job_same_tasks(review->node->machine, previous->job, job->definition->job) ||
+	       (review->any_new && review->progress.outdated > 0);
+}
+
 static void update_job(struct node *node, struct known_job *known, const struct job *job, msec now)
 {
 	const struct rollout *rollout = &job->rollout;
@@ -333,9 +345,7 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		/* within its stop_grace */
 		review.progress.is_excused |= allocation_is_outdated(one) && one->stopping;
 	}
-	/* Running the old version again after a failed update replaces nothing, so there is nothing to promote. */
-	if (undecided && rollout->kind == ROLLOUT_KIND_UPDATE && !rollout->promoted &&
-	    (rollout->previous != NULL || review.any_new || rollout->state == ROLLOUT_PAUSED))
+	if (undecided && rollout->kind == ROLLOUT_KIND_UPDATE && !rollout->promoted && needs_promotion(&review))
 		review.progress.canaries = policy->canary;
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
 		if (one->replacement != NULL)

@@ -324,6 +324,12 @@ uint64_t verdicts_advance(struct node *node, const struct job *job, const struct
 	return stamp;
 }
 
+bool job_rolled_out_since(const struct node *node, uint64_t id, msec time)
+{
+	const struct job *job = machine_job(node->machine, id);
+	return job != NULL && job->rollout.state == ROLLOUT_COMPLETED && job->rollout.finished_ms >= time;
+}
+
 static void wake(struct node *node, const struct job *job)
 {
 	if (job_has_verdict(node->machine, job))

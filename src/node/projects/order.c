@@ -112,6 +112,28 @@ static struct hold *find_holds(const struct node *node, struct project *project)
 	return holds;
 }
 
+/* A schedule that keeps its old workflow waits for all the batch jobs, except those that need it. */
+static enum step_status judge_batches(const struct node *node, const struct project *project,
+                                      const struct project_service *schedule, struct slice *ret_failed)
+{
+	enum step_status status = READY;
+	for (size_t i = 0; i < project->count && status != FAILED; i++) {
+		const struct project_service *batch = &project->services[i];
+		const struct definition *definition = project_step_definition(node->machine, batch);
+		if (batch->target == 0 || definition == NULL || definition->job->type != JOB_BATCH)
+			continue;
+		bool *needed = mem_zero(project->count);
+		mark_needs(node, project, batch, needed);
+		enum step_status one = needed[schedule - project->services]
+		                               ? READY
+		                               : judge_need(node, project, batch, true, true);
+		mem_free(needed);
+		status = one > status ? one : status;
+		*ret_failed = batch->name;
+	}
+	return status;
+}
+
 /* Only a new version is kept from starting by a failure. The services that a command removes end first, because those
  * that replace them may have the same ports and volumes. */
 static enum step_status judge_start(const struct node *node, const struct project *project, const struct hold *holds,
@@ -147,6 +169,8 @@ static enum step_status judge_start(const struct node *node, const struct projec
 			status = one;
 		*ret_failed = needed->name;
 	}
+	if (status == READY && service->workflow_version != 0)
+		return judge_batches(node, project, service, ret_failed);
 	return status;
 }
 

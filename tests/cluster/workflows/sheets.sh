@@ -59,6 +59,8 @@ done | grep -c '<a>')" 0
 
 ctl workflow request asked go --start Asked "${sheet[@]}" >/dev/null
 same "a request can start with a sheet" "$(ctl workflow wait asked)" 2
+ctl workflow request uploads go --start Asked --args - >/dev/null <<<'{"samples": [{"id": "a", "reads": "lab/a"}]}'
+same "and uploads the files of --args" "$(ctl workflow wait uploads)" 2
 
 ctl token create lab --role app --workflows Main 2>/dev/null | awk '{ print $1 }' >lab.token
 chmod 600 lab.token

@@ -295,7 +295,8 @@ int compose_follow(struct compose *compose, struct slice services)
 {
 	struct compose_words names = {0};
 	int has_verdicts = cluster_has_feature(compose->context, FEATURE_VERDICTS);
-	if (has_verdicts < 0)
+	int has_exits = has_verdicts == 1 ? cluster_has_feature(compose->context, FEATURE_APPLY_SKIPS) : has_verdicts;
+	if (has_exits < 0)
 		return report(compose->context);
 	JSON_EACH (item, services)
 		compose_words_add(&names, &compose->arena, json_keep(&compose->arena, json_get(item, "job")));
@@ -304,7 +305,9 @@ int compose_follow(struct compose *compose, struct slice services)
 	struct following following = {{COMPOSE_WAITING(compose), jobs, 0, look, pause_following},
 	                              compose,
 	                              watched,
-	                              has_verdicts ? PROJECT_PROGRESS : PROJECT_PROGRESS_OF_0_6,
+	                              has_exits      ? PROJECT_PROGRESS
+	                              : has_verdicts ? PROJECT_PROGRESS_OF_0_7
+	                                             : PROJECT_PROGRESS_OF_0_6,
 	                              compose_join(compose, names)};
 	JSON_EACH (item, services) {
 		struct slice change = json_get(item, "change");

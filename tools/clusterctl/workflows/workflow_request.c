@@ -140,7 +140,7 @@ static int await_reply(struct context *context, uint64_t id, uint64_t instance)
 	return code;
 }
 
-static int read_sheets(struct context *context, const struct arguments *arguments, struct question *question)
+static int prepare_arguments(struct context *context, const struct arguments *arguments, struct question *question)
 {
 	Clusterd__Wire__Start *start = &question->start;
 	int code = add_sheets(context, arguments, start, &question->args);
@@ -160,7 +160,7 @@ static int send_question(struct context *context, const struct arguments *argume
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	if (flag_given(arguments, "--sheet") && read_sheets(context, arguments, question) != 0)
+	if (question->workflow != NULL && prepare_arguments(context, arguments, question) != 0)
 		return report(context);
 	if (client_ask(context->client, &question->request, payload->size != 0 ? buffer_slice(payload) : SLICE(""),
 	               &reply, &context->error) != 0)

@@ -58,6 +58,8 @@ int catalog_project_read(struct catalog *catalog, struct slice name, struct proj
 			.step = (enum project_step)index_of(steps, column_text(row, 8)),
 			.state = (enum step_state)index_of(states, column_text(row, 9)),
 			.reason = keep(&project->arena, row, 10),
+			.workflow_version = (uint32_t)column_number(row, 11),
+			.exited_job = column_number(row, 12),
 		};
 	}
 	return end(row, result);
@@ -85,7 +87,8 @@ int catalog_project_service_put(struct catalog *catalog, struct slice project, c
 	                     sql_name(service->name), sql_number(service->target), sql_number(service->version),
 	                     sql_number(service->count), sql_optional(service->job), sql_number(service->entry),
 	                     sql_name(slice_of(steps[service->step])), sql_name(slice_of(states[service->state])),
-	                     sql_filled(service->reason));
+	                     sql_filled(service->reason), sql_optional(service->workflow_version),
+	                     sql_optional(service->exited_job));
 }
 
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service)
@@ -99,6 +102,7 @@ int catalog_project_service_read(struct catalog *catalog, struct slice job_name,
 		ret_service->job = column_number(row, 0);
 		ret_service->version = (uint32_t)column_number(row, 1);
 		ret_service->state = column_number(row, 2) != 0 ? STEP_WAITING : STEP_DONE;
+		ret_service->workflow_version = (uint32_t)column_number(row, 3);
 	}
 	return end(row, result);
 }
@@ -113,6 +117,11 @@ int catalog_project_batch_state(struct catalog *catalog, struct slice job_name)
 int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_CANCEL, sql_name(job_name));
+}
+
+int catalog_project_service_exited(struct catalog *catalog, struct slice job_name, uint64_t job)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_EXITED, sql_name(job_name), sql_number(job));
 }
 
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name)
@@ -202,9 +211,10 @@ int catalog_project_keep_outcome(struct catalog *catalog, const struct project *
 	                     sql_number(project->revision));
 }
 
-int catalog_project_keep_success(struct catalog *catalog, struct slice project)
+int catalog_project_keep_result(struct catalog *catalog, const struct project *project)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_KEEP_SUCCESS, sql_name(project));
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_KEEP_RESULT, sql_name(project->name),
+	                     sql_number(project->revision));
 }
 
 int catalog_project_revert_failed(struct catalog *catalog, const struct project *project)

@@ -24,10 +24,10 @@
 	X(STATEMENT_PROJECT_SOURCE_READ, \
 	  "SELECT files, attachments FROM project_source WHERE project = ?1 AND revision = ?2") \
 	X(STATEMENT_PROJECT_SOURCE_PUT, "INSERT INTO project_source VALUES (?1, ?2, ?3, ?4, ?5, ?6, NULL)") \
-	X(STATEMENT_PROJECT_KEEP_OUTCOME, "UPDATE project_source SET outcome = (SELECT replace(outcome, 'pending', 'interrupted')" \
-	  " FROM applied_revision WHERE project = ?1 AND revision = ?2) WHERE project = ?1 AND revision = ?2") \
-	X(STATEMENT_PROJECT_KEEP_SUCCESS, "UPDATE project_source SET outcome = 'succeeded' WHERE project = ?1 AND outcome IS NULL" \
-	  " AND revision = (SELECT max(revision) FROM applied_revision WHERE project = ?1 AND outcome = 'succeeded')") \
+	X(STATEMENT_PROJECT_KEEP_OUTCOME, "UPDATE project_source SET outcome = coalesce((SELECT nullif(outcome, 'pending')" \
+	  " FROM applied_revision WHERE project = ?1 AND revision = ?2), outcome, 'interrupted') WHERE project = ?1 AND revision = ?2") \
+	X(STATEMENT_PROJECT_KEEP_RESULT, "UPDATE project_source SET outcome = coalesce((SELECT outcome FROM applied_revision" \
+	  " WHERE project = ?1 AND revision = ?2 AND outcome IN ('succeeded', 'failed')), outcome) WHERE project = ?1 AND revision = ?2") \
 	X(STATEMENT_PROJECT_REVERT_FAILED, "SELECT count(*) FROM applied_revision JOIN project_revision USING (project, revision)" \
 	  " WHERE project = ?1 AND revision = ?2 AND action = 'revert' AND outcome <> 'succeeded'") \
 	X(STATEMENT_PROJECT_BATCH_STATE, "SELECT coalesce((SELECT CASE WHEN step = 'keep' THEN 1 WHEN state = 'done' AND" \
@@ -44,8 +44,10 @@
 	X(STATEMENT_PROJECT_PUT, "INSERT OR REPLACE INTO project VALUES (?1, ?2, ?3, ?4, ?5)") \
 	X(STATEMENT_PROJECT_SERVICES, "SELECT * FROM project_service WHERE project = ?1 ORDER BY job_name") \
 	X(STATEMENT_PROJECT_SERVICE_PUT, \
-	  "INSERT OR REPLACE INTO project_service VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)") \
-	X(STATEMENT_PROJECT_SERVICE_READ, "SELECT job, version, state = 'waiting' FROM project_service WHERE job_name = ?1") \
+	  "INSERT OR REPLACE INTO project_service VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)") \
+	X(STATEMENT_PROJECT_SERVICE_EXITED, "UPDATE project_service SET exited_job = ?2 WHERE job_name = ?1") \
+	X(STATEMENT_PROJECT_SERVICE_READ, "SELECT job, version, state = 'waiting', workflow_version" \
+	  " FROM project_service WHERE job_name = ?1") \
 	X(STATEMENT_PROJECT_SERVICE_CANCEL, "UPDATE project_service SET state = iif(state = 'done', state, 'cancelled')," \
 	  " reason = NULL WHERE job_name = ?1") \
 	X(STATEMENT_PROJECT_NEXT_WAITING, "SELECT min(project) FROM project_service WHERE state = 'waiting' AND project > ?1") \
@@ -93,6 +95,9 @@ struct project_service {
 	enum step_state state;
 	/* Why it is blocked. Otherwise the warnings of a step that updates, or why an earlier such step is unfinished. */
 	struct slice reason;
+	/* The version of its workflow that `version` of a schedule starts until its step is taken; 0: the newest. */
+	uint32_t workflow_version;
+	uint64_t exited_job; /* its last job that has ended because its tasks succeeded; 0: none */
 };
 
 struct project {
@@ -114,7 +119,7 @@ void project_finish(struct project *project);
 /* Writes its own row, and those of all its services. */
 int catalog_project_put(struct catalog *catalog, const struct project *project);
 int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *service);
-/* Reads only `job`, `version`, and whether `state` is STEP_WAITING. All are 0 if there is no such row. */
+/* Reads only `job`, `version`, `workflow_version`, and whether `state` is STEP_WAITING. All are 0 without a row. */
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service);
 /* What has become of the run that an applied project wants of a batch job. Returns one of these, or an error. It reads
  * the table `job`, whose rows are written late, so it is only for the leader. */
@@ -122,6 +127,7 @@ enum { PROJECT_BATCH_INCOMPLETE, PROJECT_BATCH_SKIPPED, PROJECT_BATCH_COMPLETED 
 int catalog_project_batch_state(struct catalog *catalog, struct slice job_name);
 /* Cancels the step of this job's service, unless it is done, and forgets its `reason`. */
 int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name);
+int catalog_project_service_exited(struct catalog *catalog, struct slice job_name, uint64_t job);
 /* Replaces `name` by that of the next project with a waiting step, in the arena. After the last, its data is NULL. */
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name);
 
@@ -153,8 +159,8 @@ int catalog_project_source_put(struct catalog *catalog, const struct project *pr
                                const struct project_source *source);
 /* Stores the outcome of `project->revision`. Call it before the steps of the next revision are written. */
 int catalog_project_keep_outcome(struct catalog *catalog, const struct project *project);
-/* The same, but only if it is `succeeded`. */
-int catalog_project_keep_success(struct catalog *catalog, struct slice project);
+/* The same, but only if it is `succeeded` or `failed`. */
+int catalog_project_keep_result(struct catalog *catalog, const struct project *project);
 /* 1 if its newest revision is a revert that has not succeeded. */
 int catalog_project_revert_failed(struct catalog *catalog, const struct project *project);
 

@@ -7,6 +7,7 @@
 #include "coordinator/state/usage.h"
 
 #include "base/memory.h"
+#include "catalog/tables/jobs/projects.h"
 #include "coordinator/assignment.h"
 
 #include <assert.h>
@@ -327,6 +328,16 @@ static bool has_succeeded(const struct allocation *ended)
 	       ended->exit.signal == 0 && (ended->job->count == 1 || settings->end_alone);
 }
 
+/* A service that ends in this way is `stopped`, as after `job stop`, so its project records the difference. */
+static int task_succeeded(struct machine *machine, struct job *job, const struct job_settings *settings)
+{
+	bool was_active = job->state < JOB_STOPPING;
+	int code = settings->end_alone ? task_end_alone(machine, job, NULL) : job_stop(machine, job, NULL);
+	if (code == 0 && was_active && job->state >= JOB_STOPPING && machine->version >= FEATURE_APPLY_SKIPS)
+		code = catalog_project_service_exited(machine->catalog, job->definition->name, job->id);
+	return code;
+}
+
 static int task_failed(struct machine *machine, struct job *job, struct allocation *ended, const char *node)
 {
 	const struct job_settings *settings = ended->definition->job;
@@ -336,7 +347,7 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 	    settings->retries != JOB_UNLIMITED)
 		return task_again(machine, job, ended, 0);
 	if (has_succeeded(ended))
-		return settings->end_alone ? task_end_alone(machine, job, NULL) : job_stop(machine, job, NULL);
+		return task_succeeded(machine, job, settings);
 	bool again = count_failure(machine, ended);
 	if (!again && settings->end_alone)
 		return task_end_alone(machine, job, failure_text(machine->version, ended, node));

@@ -329,7 +329,7 @@ static int revert_to(struct machine *machine, struct job *job, const struct defi
 		                           target->version);
 	else {
 		int code = job_find_fallback(machine, job, &previous);
-		code = code != 0 ? code : project_keep_success(machine, job);
+		code = code != 0 ? code : project_keep_result(machine, job->id);
 		code = code != 0 ? code : job_set_version(machine, job, target);
 		return code == 0 ? start(machine, job, ROLLOUT_KIND_REVERT, previous, false) : code;
 	}

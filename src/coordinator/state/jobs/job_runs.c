@@ -1,5 +1,6 @@
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "catalog/tables/jobs/projects.h"
 #include "workflow/owners.h"
 
 #include <assert.h>
@@ -65,23 +66,29 @@ static int start_workflow_run(struct machine *machine, struct job *periodic, con
                               msec due, struct slice key, struct job **ret_run)
 {
 	struct slice name = definition->job->workflow;
-	const struct definition *workflow = registry_find(machine->registry, name, 0);
+	struct project_service service;
+	int code = catalog_project_service_read(machine->catalog, definition->name, &service);
+	if (code != 0)
+		return code;
+	uint32_t version = service.version == definition->version ? service.workflow_version : 0;
+	const struct definition *workflow = registry_find(machine->registry, name, version);
 	struct buffer args = BUFFER_EMPTY;
 	struct error error = {0};
 	struct answer answer = {0};
 	bool fits = workflow != NULL && workflow->kind == DEFINITION_WORKFLOW
 	                    ? job_workflow_args(machine->version, definition->job, workflow, due, &args, &error) == 0
 	                    : error_set(&error, ERR_NOT_FOUND, "it is no longer a workflow") == 0;
-	fits = fits && definition_check_unpruned(workflow, &error) == 0;
+	fits = fits && definition_check_unpruned(registry_find(machine->registry, name, 0), &error) == 0;
 	struct job_origin origin = {.key = key, .parent = periodic->id};
 	if (fits) {
 		origin.args = buffer_slice(&args);
 		origin.call.instance = machine->next_instance;
 	}
-	int code = job_create(machine, definition, &origin, ret_run);
+	code = job_create(machine, definition, &origin, ret_run);
 	job_run_link(periodic, *ret_run);
 	if (code == 0 && fits) {
-		const struct command start = {.kind = COMMAND_START, .start = {.process = name, .args = origin.args}};
+		const struct command start = {.kind = COMMAND_START,
+		                              .start = {.process = name, .version = version, .args = origin.args}};
 		code = apply_start(machine, &start, &answer, &error);
 		assert(code != 0 || answer.number == origin.call.instance);
 	} else if (code == 0) {

@@ -433,7 +433,7 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 		code = periodic != NULL ? job_run_begin(machine, periodic, definition, buffer_slice(&args), key, &job)
 		                        : job_create(machine, definition,
 		                                     &(struct job_origin){.key = key, .args = buffer_slice(&args)}, &job);
-		ret_answer->number = job->id;
+		ret_answer->number = code == 0 ? job->id : 0;
 	}
 	buffer_finish(&args);
 	return code;
@@ -565,14 +565,16 @@ static int delete_options_key(struct machine *machine, uint64_t id)
 static int stop_as_asked(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	struct slice reason = command->stop_job.reason;
+	int code = project_keep_result(machine, command->stop_job.job);
+	if (code != 0)
+		return code;
 	struct job *job = job_asked(machine, command->stop_job.job, true, ret_answer);
 	if (job == NULL && ret_answer->code == 0 && reason.size == 0 && machine->version >= FEATURE_LASTING_PROBLEMS)
 		return job_stop_failed(machine, command->stop_job.job);
 	if (job == NULL || job->state == JOB_STOPPING || job_refuse_if_build(job, ret_answer))
 		return 0;
 	ret_answer->number = job->id;
-	int code = project_keep_success(machine, job);
-	if (code == 0 && job->parent == 0)
+	if (job->parent == 0)
 		code = project_cancel_step(machine, job->definition);
 	return code != 0 ? code : job_stop(machine, job, reason.size != 0 ? text_create(reason) : NULL);
 }

@@ -233,6 +233,24 @@ static void check_options(const struct applying *applying)
 		                     "warning: the message is not kept, because there is no new revision\n");
 }
 
+/* A schedule that starts a workflow cannot have `needs`. So if either changes, both stay as they are until all the batch
+ * jobs of the release have completed. That requires the workflow to be still in the files. */
+static void hold_workflow(const struct applying *applying, struct project_service *service, const struct job *job)
+{
+	if (applying->plan->machine->version < FEATURE_APPLY_SKIPS || job == NULL ||
+	    job->definition->job->workflow.size == 0)
+		return;
+	const struct registered *workflow = name_map_get(&applying->declared, job->definition->job->workflow);
+	if (workflow == NULL)
+		service->workflow_version = 0;
+	else if (service->workflow_version == 0 && (workflow->is_new || service->target != job->definition->version))
+		service->workflow_version = workflow->definition->version - workflow->is_new;
+	if (service->workflow_version != 0) {
+		service->version = job->definition->version;
+		service->state = STEP_WAITING;
+	}
+}
+
 /* Gives a job its step, and then the batch jobs that it needs. */
 static int plan_job(const struct applying *applying, const struct definition *definition)
 {
@@ -257,6 +275,7 @@ static int plan_job(const struct applying *applying, const struct definition *de
 		service->state = STEP_DONE;
 		service->version = definition->version;
 	}
+	hold_workflow(applying, service, job);
 	for (uint32_t i = 0; i < definition->job->need_count && code >= 0; i++) {
 		const struct registered *needed = name_map_get(&applying->declared, definition->job->needs[i]);
 		if (needed != NULL && needed->definition->job->type == JOB_BATCH)
@@ -347,15 +366,28 @@ static int save_revision(struct plan *plan)
 	return code;
 }
 
-/* A schedule starts the newest version of its workflow, so it must switch in the same command as that. */
+static bool has_unfinished_batch(const struct machine *machine, const struct project *project)
+{
+	EACH_SERVICE (service, project) {
+		const struct definition *job = project_step_definition(machine, service);
+		if (job != NULL && job->job->type == JOB_BATCH &&
+		    (service->state == STEP_WAITING || machine_job(machine, service->job) != NULL))
+			return true;
+	}
+	return false;
+}
+
+/* A schedule that has nothing to wait for switches in the same command as its workflow. */
 static int switch_schedules(struct machine *machine, struct project *project)
 {
 	struct project_item *items = arena_alloc(&project->arena, (project->count + 1) * sizeof *items);
 	struct project_change advance = {.expected = project->entry, .items = items};
+	bool migrates = has_unfinished_batch(machine, project);
 	EACH_SERVICE (service, project) {
 		const struct definition *job = project_step_definition(machine, service);
 		if (job != NULL && job->job->type == JOB_PERIODIC &&
-		    (job->job->need_count == 0 || project_step_stops(service)))
+		    ((job->job->need_count == 0 && !(migrates && service->workflow_version != 0)) ||
+		     project_step_stops(service)))
 			items[advance.item_count++].name = service->job_name;
 	}
 	return project_advance(machine, project, &advance);

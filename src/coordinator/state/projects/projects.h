@@ -36,8 +36,8 @@ int project_cancel_step(struct machine *machine, const struct definition *defini
 /* resume.c: these ignore the jobs outside applied projects. */
 int project_job_completed(struct machine *machine, const struct job *job);
 int project_job_reverted(struct machine *machine, const struct job *job);
-/* Call it before the job is stopped or reverted, which interrupts no revision that has already succeeded. */
-int project_keep_success(struct machine *machine, const struct job *job);
+/* Call it before the job is stopped or reverted, which does not change how far the newest revision has come. */
+int project_keep_result(struct machine *machine, uint64_t job);
 /* For `job run`, which does not enforce PROJECT_SERVICES_MAX, because release 0.5 did not. */
 void projects_warn_of_size(const struct registration *registration, struct buffer *warnings);
 

@@ -3,6 +3,7 @@
  * the meantime has a cancelled step, and so stays as it is. */
 #include "coordinator/state/projects/internal.h"
 
+#include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/owners.h"
 
 /* Empty if there is none, or if the cluster does not have these rules yet. */
@@ -62,11 +63,33 @@ int project_job_completed(struct machine *machine, const struct job *job)
 	return code;
 }
 
-int project_keep_success(struct machine *machine, const struct job *job)
+static int keep_result(struct machine *machine, struct slice name)
 {
-	struct slice name = applied_project_of(machine, job);
-	int code = name.size != 0 ? jobs_flush(machine) : 0;
-	return code != 0 || name.size == 0 ? code : catalog_project_keep_success(machine->catalog, name);
+	struct project project;
+	struct slice crashing = {0};
+	int code = catalog_project_read(machine->catalog, name, &project);
+	code = code != 0 ? code : jobs_flush(machine);
+	code = code != 0 ? code : project_adopt(machine, &project);
+	code = code != 0 ? code : project_is_rolled_out(machine, &project, &crashing);
+	if (code == 1)
+		code = catalog_project_mark_rolled_out(machine->catalog, &project, crashing);
+	code = code != 0 ? code : catalog_project_keep_result(machine->catalog, &project);
+	project_finish(&project);
+	return code;
+}
+
+/* The job is read from the catalog, because a service that has failed can still be stopped. */
+int project_keep_result(struct machine *machine, uint64_t job)
+{
+	struct catalog_job_run run = {0};
+	int code = machine->version >= FEATURE_APPLY_SKIPS ? catalog_job_run_read(machine->catalog, job, &run) : 0;
+	if (code == 0 && run.version != 0 && !run.is_part) {
+		struct name_owner owner = owner_of_name(machine, buffer_slice(&run.name));
+		code = owner.kind == OWNED_BY_APPLY ? keep_result(machine, owner.name) : 0;
+	}
+	buffer_finish(&run.name);
+	buffer_finish(&run.args);
+	return code;
 }
 
 int project_job_reverted(struct machine *machine, const struct job *job)

@@ -113,6 +113,8 @@ static void follow_jobs(const struct machine *machine, struct project *project)
 		const struct job *job = job_named(machine, service->job_name);
 		if (job == NULL || service->target == 0)
 			continue;
+		if (service->version != job->definition->version)
+			service->workflow_version = 0;
 		service->job = job->id;
 		service->version = job->definition->version;
 	}

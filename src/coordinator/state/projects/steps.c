@@ -203,6 +203,7 @@ static int take_step(struct machine *machine, struct project *project, struct pr
 			return code;
 	}
 	service->state = STEP_DONE;
+	service->workflow_version = 0;
 	service->count = job != NULL ? job->count : service->count;
 	service->version = service->step == STEP_REMOVE ? 0 : service->version;
 	if (project_step_stops(service)) {
@@ -240,6 +241,24 @@ static int excuse(struct machine *machine, struct project *project, const struct
 	return code;
 }
 
+/* A run that was dispatched while the update of its schedule waited has the new version. It cannot start once that
+ * update is blocked, and the scheduled times would be skipped as overlaps. */
+static int fail_early_runs(struct machine *machine, const struct project_service *service)
+{
+	struct job *schedule = job_named(machine, service->job_name);
+	struct job *next;
+	int code = 0;
+	if (machine->version < FEATURE_APPLY_SKIPS || schedule == NULL || job_kind(schedule) != JOB_PERIODIC)
+		return 0;
+	for (struct job *one = LIST_FIRST(&schedule->runs); one != NULL && code == 0; one = next) {
+		next = LIST_NEXT(one, of_periodic);
+		if (one->state == JOB_PENDING && one->live == 0 &&
+		    one->definition->version > schedule->definition->version)
+			code = job_stop(machine, one, text_create(service->reason));
+	}
+	return code;
+}
+
 int project_advance(struct machine *machine, struct project *project, const struct project_change *change)
 {
 	int code = 0;
@@ -259,6 +278,8 @@ int project_advance(struct machine *machine, struct project *project, const stru
 			code = take_step(machine, project, service);
 		if (code == 0 && service->state == STEP_DONE)
 			code = verdict_reset(machine, job_find(machine, service->job));
+		if (code == 0 && service->state == STEP_BLOCKED && project->is_applied)
+			code = fail_early_runs(machine, service);
 		if (code == 0 && service->job != earlier && !project->is_applied)
 			code = excuse(machine, project, service);
 		if (code == 0)
