@@ -339,7 +339,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE volume SET stamp = '1'",
 		"INSERT INTO project VALUES ('p', 1, 1, NULL, NULL)",
 		"INSERT INTO project_revision VALUES ('p', 1, 'up', 1, '[]', 0, NULL)",
-		"INSERT INTO project_service (job_name, project, service, target, version, count, job, entry, step, state, reason) VALUES ('j', 'p', 's', 1, 1, 1, NULL, 1, 'up', 'done', NULL)",
+		"INSERT INTO project_service (job_name, project, service, target, version, count, job, entry, step, state, reason)"
+		" VALUES ('j', 'p', 's', 1, 1, 1, NULL, 1, 'up', 'done', NULL)",
 		"INSERT INTO definition_reference VALUES ('j', 1, 'secret', 's', 0)",
 		"INSERT INTO job_setting VALUES ('j', 1, 'image', 'i')",
 	};
