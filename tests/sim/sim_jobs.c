@@ -211,7 +211,8 @@ static bool want_change(struct sim *sim, struct sim_client *client, struct job_r
 	if (run->changes == 0 || run->stop_sent || run->id == 0 || sim->calm || !sim_chance(sim, sim->restless ? 50 : 10))
 		return false;
 	run->changes--;
-	if (run->shape == SHAPE_SERVICE && sim_chance(sim, 50)) {
+	bool was_group = run->shape == SHAPE_JOINT;
+	if ((run->shape == SHAPE_SERVICE || was_group) && sim_chance(sim, 50)) {
 		add_request(client, REQUEST_JOB_SCALE, run, (uint32_t)sim_below(sim, 5));
 		return true;
 	}
@@ -228,7 +229,7 @@ static bool want_change(struct sim *sim, struct sim_client *client, struct job_r
 	bool scaled = run->count != run->written;
 	if ((run->shape == SHAPE_SERVICE || run->shape == SHAPE_JOINT) && !reverts && sim_chance(sim, 50))
 		run->written = 1 + (uint32_t)sim_below(sim, 3);
-	add_request(client, REQUEST_JOB_RUN, run, scaled && run->shape == SHAPE_SERVICE ? run->count : run->written);
+	add_request(client, REQUEST_JOB_RUN, run, scaled && (run->shape == SHAPE_SERVICE || was_group) ? run->count : run->written);
 	return true;
 }
 

@@ -52,7 +52,7 @@ function scaleDialog(view, { id, name, count: current }) {
     body: field(
       "Number of tasks",
       input,
-      `It has ${plural(current, "task")} now. Those that remain are not restarted.`,
+      `It has ${plural(current, "task")} now. Those that remain are not restarted, except in a task group.`,
     ),
     label: "Scale job",
     success: `Scaling ${name}`,

@@ -63,7 +63,7 @@ static const struct kind {
 		"clusterctl job stop $W"},
 	[PROBLEM_PARTITION_MISSING] = {"partition_missing", false, false,
 		"Subscribers wait for every partition. `clusterctl job status $J` shows whether a task is down. If the job "
-		"was scaled, run: clusterctl job restart $J"},
+		"was scaled, its tasks must restart together: stop it, and start it again."},
 	[PROBLEM_ROLLOUT_FAILED] = {"rollout_failed", false, true,
 		"Run a corrected version of the job. See: clusterctl job status $J"},
 	[PROBLEM_ROLLOUT_PAUSED] = {"rollout_paused", false, false,

@@ -5,6 +5,7 @@
 #include "catalog/tables/backups.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/services.h"
+#include "coordinator/problems/partitions.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/jobs/job_builds.h"
 #include "coordinator/state/projects/projects.h"
@@ -342,6 +343,7 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 	}
 	table_finish(&examined);
 	job_waits_find_problems(node, list);
+	rule_partitions(list, node->machine);
 	if (code == 0)
 		code = volume_stamps_find_problems(node, list);
 	if (code == 0)

@@ -332,6 +332,8 @@ static void job_effect(struct node *node, uint64_t id)
 	struct known_job *known = job_known(placing, id);
 	const struct allocation *allocation;
 	bool anew = known != NULL && job != NULL && job_placed_definition(job) != known->definition;
+	/* A group is placed as a whole, so the scheduler cannot add tasks to it. */
+	anew = anew || (known != NULL && job != NULL && job->definition->job->group && job->count != known->count);
 	/* A rollout starts the tasks again that have ended alone. */
 	anew = anew || (known != NULL && job != NULL && known->definition->job->end_alone &&
 	                job->rollout.revision != known->rollout);

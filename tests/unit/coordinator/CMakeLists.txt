@@ -1,7 +1,7 @@
 foreach(test machine machine_clock machine_versions scopes instance_checkpoints reducer ending group keys secrets known_images references topics)
   clusterd_unit_test(${test} machine_fixture)
 endforeach()
-foreach(test job_tasks job_calls step_jobs job_runs job_rollouts parts projects backup_stops volume_moves)
+foreach(test job_tasks partitioned_jobs job_calls step_jobs job_runs job_rollouts parts projects backup_stops volume_moves)
   clusterd_unit_test(${test} job_fixture)
 endforeach()
 foreach(test code_messages code_failures requests)

@@ -1,5 +1,6 @@
 /* The part of the state machine for jobs, their tasks and the nodes that run them. Private to the state machine.
- *   jobs.c         jobs: run, dispatched, scaled, stopped; how they end
+ *   jobs.c         jobs: run, dispatched, stopped; how they end
+ *   job_scale.c    `job scale`
  *   allocations.c  tasks placed at nodes, and what became of them
  *   node_use.c     nodes, and what is taken of them
  *   job_runs.c     runs of periodic jobs
@@ -15,7 +16,6 @@
 int apply_run_jobs(struct machine *machine, const struct command *command, struct answer *ret_answer);
 int apply_dispatch_job(struct machine *machine, const struct command *command, struct answer *ret_answer);
 int apply_stop_job(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int apply_scale_job(struct machine *machine, const struct command *command, struct answer *ret_answer);
 struct job *job_find(const struct machine *machine, uint64_t id);
 /* What a job begins with. */
 struct job_origin {
@@ -37,6 +37,9 @@ int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 /* Ends it when nothing of it is left to do. The job may be out of the table afterwards, and is released by the commit. */
 int job_end_if_done(struct machine *machine, struct job *job);
 void job_changed(struct machine *machine, struct job *job);
+
+/* job_scale.c */
+int apply_scale_job(struct machine *machine, const struct command *command, struct answer *ret_answer);
 
 /* job_calls.c */
 /* A call of a process that a job runs is ready: its job begins, and it runs. */

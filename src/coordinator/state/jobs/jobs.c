@@ -157,7 +157,8 @@ static bool has_tasks(const struct job *job)
 
 uint32_t job_next_count(const struct job *job, const struct definition *definition)
 {
-	bool scaled = !definition->job->group && job->count != job->definition->job->count;
+	bool may_keep = !definition->job->group || (job->definition->job->group && definition->job->placement != JOB_PINNED);
+	bool scaled = may_keep && job->count != job->definition->job->count;
 	return scaled ? job->count : definition->job->count;
 }
 
@@ -203,7 +204,8 @@ int job_set_version(struct machine *machine, struct job *job, const struct defin
 		job->count = 0;
 	else
 		code = job_resize(machine, job, count);
-	if (job_kind(job) == JOB_SERVICE && definition->job->group && job->state == JOB_RUNNING && !has_tasks(job))
+	bool scaled_to_none = count == 0 && definition->job->count != 0;
+	if (job_kind(job) == JOB_SERVICE && definition->job->group && job->state == JOB_RUNNING && !has_tasks(job) && !scaled_to_none)
 		job->state = JOB_PENDING;
 	job_changed(machine, job);
 	return code == 0 ? job_ports_record(machine, job, definition) : code;
@@ -586,50 +588,6 @@ int apply_stop_job(struct machine *machine, const struct command *command, struc
 	if (code != 0 || ret_answer->code != 0 || command->stop_job.reason.size != 0 || machine->version < FEATURE_OPTION_KEYS)
 		return code;
 	return delete_options_key(machine, command->stop_job.job);
-}
-
-/* The tasks with the highest numbers are stopped, whatever their roles. */
-static void warn_if_none_will_serve(const struct job *job, uint32_t count, struct answer *ret_answer)
-{
-	uint32_t first = UINT32_MAX;
-	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		if (one->serving && !one->exit.known && one->task < first)
-			first = one->task;
-	}
-	if (count == 0 || first < count || first == UINT32_MAX)
-		return;
-	char *text = mem_format("{\"warning\":\"this stops task %u, and no remaining task serves; the job's name leads "
-	                        "nowhere until one takes over\"}",
-	                        first);
-	*ret_answer = (struct answer){.text = text_create(slice_of(text))};
-	mem_free(text);
-}
-
-int apply_scale_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
-{
-	uint32_t count = command->scale_job.count;
-	struct job *job = job_asked(machine, command->scale_job.job, false, ret_answer);
-	if (job == NULL || job_refuse_if_build(job, ret_answer))
-		return 0;
-	ret_answer->number = job->id;
-	if (job_kind(job) == JOB_WORKER && count > WORKER_TASKS_MAX) {
-		*ret_answer = answer_error(ERR_LIMIT, "a worker job can have at most %u tasks", WORKER_TASKS_MAX);
-		return 0;
-	}
-	if ((job_kind(job) != JOB_SERVICE && job_kind(job) != JOB_WORKER) || job->definition->job->group) {
-		*ret_answer = answer_error(
-			ERR_INVALID, "job %" PRIu64 " is %s: only a service has a number of tasks that can be changed",
-			job->id, job->definition->job->group ? "a group" : job_type_name(job_kind(job)));
-		return 0;
-	}
-	if (job->definition->job->volume_count > 0 && count > JOB_VOLUME_TASKS_MAX) {
-		*ret_answer = answer_error(ERR_LIMIT, "a job with volumes can have at most %u tasks", JOB_VOLUME_TASKS_MAX);
-		return 0;
-	}
-	warn_if_none_will_serve(job, count, ret_answer);
-	job_changed(machine, job);
-	int code = job_resize(machine, job, count);
-	return code != 0 ? code : verdict_reset(machine, job);
 }
 
 /* --- reading ------------------------------------------------------------------------------------------------------- */

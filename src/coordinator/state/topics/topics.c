@@ -72,6 +72,13 @@ static struct topic *topic_find(const struct machine *machine, struct slice name
 	return topic;
 }
 
+const struct job *machine_publishing_job(const struct machine *machine, const struct publication *publication)
+{
+	const struct session *session = session_find(machine, publication->owner->session);
+	const struct job *job = machine_job(machine, publication->job == 0 && session != NULL ? session->origin.job : publication->job);
+	return job != NULL && job_is_build(job) ? job->periodic : job;
+}
+
 const struct topic *machine_topics(const struct machine *machine)
 {
 	return machine->topics;

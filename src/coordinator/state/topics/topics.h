@@ -9,6 +9,7 @@
 #include <sys/queue.h>
 #include <uthash.h>
 
+struct job;
 struct machine;
 struct owner;
 struct topic;
@@ -81,6 +82,8 @@ const struct topic *machine_topics(const struct machine *machine);
 const struct topic *machine_topic(const struct machine *machine, struct slice name);
 /* The number of the answer that has a worker of the keeper, from 0; nothing that is replicated depends on it. */
 uint32_t machine_topic_turn(struct machine *machine, const struct topic *topic);
+/* The unfinished job whose task publishes it, or NULL. For the task of a build, that is the worker job. */
+const struct job *machine_publishing_job(const struct machine *machine, const struct publication *publication);
 /* NULL: there is none. */
 const struct subscription *machine_subscription(const struct machine *machine, uint64_t id);
 /* Whether something of the topic, or this part, is published. */
