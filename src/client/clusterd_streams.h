@@ -128,7 +128,8 @@ enum clusterd_subscriber_event {
 	CLUSTERD_SUBSCRIBER_LOST,      /* `error` says why; it goes on trying */
 	CLUSTERD_SUBSCRIBER_FRONTIER,  /* all that is before `from` is complete, in all parts; CLUSTERD_TIME_END: it was all */
 	CLUSTERD_SUBSCRIBER_MISSED,    /* the epochs `from` ≤ time < `to` of this part were not shown, and will not be */
-	CLUSTERD_SUBSCRIBER_RESTARTED, /* this part has a new publisher, with its own times; the old one's from `from` on may be missing */
+	CLUSTERD_SUBSCRIBER_RESTARTED, /* this part has a new publisher, with its own times; the old one's from `from` on may be missing,
+	                                  unless `to` is CLUSTERD_TIME_END: the old one had ended its stream */
 	CLUSTERD_SUBSCRIBER_RESET,     /* of a collection: forget this part; the state comes again, whole with the next frontier */
 	CLUSTERD_SUBSCRIBER_FAILED     /* for good, as `error` says: destroy it, there or later */
 };

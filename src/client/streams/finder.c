@@ -22,7 +22,7 @@ struct finder {
 	bool found;
 	uint64_t subscribed; /* the topic's id */
 	uint32_t partitions;
-	bool *listed; /* for each part; NULL until it is found */
+	uint64_t *listed; /* the publication of each part, or 0; NULL until it is found */
 	char *worker; /* of a keeper: the address in use */
 	struct clusterd_session *session;
 	struct clusterd_request *request;
@@ -60,15 +60,24 @@ static void forget_places(struct finder *finder)
 		memset(finder->listed, 0, ((size_t)finder->partitions + 1) * sizeof *finder->listed);
 }
 
+uint64_t finder_publication(const struct finder *finder, uint32_t part)
+{
+	return finder->listed != NULL && part <= finder->partitions ? finder->listed[part] : 0;
+}
+
 bool finder_lists(const struct finder *finder, uint32_t part)
 {
-	return finder->listed != NULL && part <= finder->partitions && finder->listed[part];
+	return finder_publication(finder, part) != 0;
 }
 
 /* The expiry of this client's session says nothing about the publishers, so they count as listed until the cluster denies it. */
 static bool lists_any(const struct finder *finder)
 {
-	return finder->listed != NULL && memchr(finder->listed, true, (size_t)finder->partitions + 1) != NULL;
+	for (uint32_t part = 0; part <= finder->partitions; part++) {
+		if (finder_lists(finder, part))
+			return true;
+	}
+	return false;
 }
 
 /* false: the finder may be gone. */
@@ -81,7 +90,10 @@ static bool place(struct finder *finder, const struct clusterd_reply *reply, con
 		if (!finder->handler->found(finder->context, topic, finder->part))
 			return false;
 	} else if (topic->partitions != finder->partitions) {
-		fail(finder, ERR_CONFLICT, "the topic's number of partitions has changed");
+		struct error why;
+		error_set(&why, ERR_CONFLICT, "the topic's number of partitions has changed from %u to %u; subscribe again",
+		          finder->partitions, topic->partitions);
+		fail(finder, why.code, why.text);
 		return false;
 	}
 	forget_places(finder);
@@ -91,7 +103,7 @@ static bool place(struct finder *finder, const struct clusterd_reply *reply, con
 		if (finder->is_part && publication.part != finder->part)
 			continue;
 		if (publication.part <= finder->partitions)
-			finder->listed[publication.part] = true;
+			finder->listed[publication.part] = publication.id != 0 ? publication.id : 1; /* $catalog has no id */
 		if (finder->kind == CLUSTERD_TOPIC_KEEPER) {
 			mem_free(finder->worker);
 			finder->worker = mem_string(publication.address);

@@ -32,5 +32,6 @@ void finder_turn(struct finder *finder);
 uint64_t finder_session(const struct finder *finder); /* its id; 0: there is none at present */
 /* Whether the cluster listed a publisher of this part when it last answered. */
 bool finder_lists(const struct finder *finder, uint32_t part);
+uint64_t finder_publication(const struct finder *finder, uint32_t part); /* its id then; 0: none */
 
 #endif

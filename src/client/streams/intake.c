@@ -123,12 +123,35 @@ static bool standby_can_continue(const struct intake *intake)
 	       !standby_lacks_state(intake);
 }
 
+/* An ended partition follows a new publisher until the whole subscription has reported its end. */
+bool intake_may_reopen(const struct intake *intake)
+{
+	const struct clusterd_subscriber *subscriber = intake->subscriber;
+	return intake->ended && intake->successor != SUCCESSOR_NONE && subscriber->options.wanted != CLUSTERD_STATE &&
+	       subscriber->frontier != STREAM_TIME_END && !subscriber->destroyed;
+}
+
+static void reopen(struct intake *intake)
+{
+	intake->ended = false;
+	intake->reopened = true;
+	epochs_start(&intake->epochs, intake->reached);
+	subscriber_look_at_frontier(intake->subscriber, true);
+}
+
+static void follow_successor(struct intake *intake)
+{
+	if (intake_may_reopen(intake) && intake->successor == SUCCESSOR_CERTAIN)
+		reopen(intake);
+	connect_soon(intake);
+}
+
 static void reconnect(struct intake *intake, const struct error *error)
 {
 	struct clusterd_subscriber *subscriber = intake->subscriber;
 	struct clusterd_error public;
 	hang_up(intake);
-	if (intake->ended)
+	if (intake->ended && !intake_may_reopen(intake))
 		return;
 	if (visit_is_final(error->code)) {
 		subscriber_fail(subscriber, error);
@@ -172,6 +195,8 @@ static void end(struct intake *intake)
 {
 	intake->ended = true;
 	hang_up(intake);
+	subscriber_look_at_frontier(intake->subscriber, false);
+	follow_successor(intake);
 }
 
 static void take_start(struct intake *intake, uint64_t from)
@@ -184,6 +209,8 @@ static void take_start(struct intake *intake, uint64_t from)
 	intake->started = intake->current = true;
 	intake->pause = 0;
 	epochs_start(&intake->epochs, from);
+	if (from != STREAM_TIME_END)
+		intake->reached = from;
 	if (gap && !(options->collection && options->wanted != CLUSTERD_CHANGES))
 		missed(intake, due, from);
 	if (intake->subscriber->destroyed)
@@ -193,7 +220,6 @@ static void take_start(struct intake *intake, uint64_t from)
 		return;
 	epochs_start(&intake->epochs, STREAM_TIME_END);
 	end(intake);
-	subscriber_look_at_frontier(intake->subscriber, false);
 }
 
 static void take_frontier(struct intake *intake, uint64_t frontier)
@@ -205,12 +231,16 @@ static void take_frontier(struct intake *intake, uint64_t frontier)
 			missed(intake, epoch->time, epoch->time + 1);
 		else
 			show(intake, epoch->type, epoch->time, buffer_slice(&epoch->body));
+		intake->reached = epoch->time + 1;
 		epoch_destroy(epoch);
 	}
 	if (subscriber->destroyed)
 		return;
-	if (frontier == STREAM_TIME_END)
+	if (frontier == STREAM_TIME_END) {
 		end(intake);
+		return;
+	}
+	intake->reached = intake->epochs.from;
 	subscriber_look_at_frontier(subscriber, false);
 }
 
@@ -315,11 +345,13 @@ static void restarted(struct intake *intake)
 	struct clusterd_subscriber *subscriber = intake->subscriber;
 	uint64_t incomplete = intake->epochs.from;
 	intake->started = false;
+	intake->reached = 0;
 	intake->follows_restart = subscriber->finder != NULL && !subscriber->options.keeper;
 	epochs_start(&intake->epochs, 0);
 	subscriber_look_at_frontier(subscriber, true);
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_RESTARTED,
-	                                                              .part = intake->part, .from = incomplete});
+	                                                              .part = intake->part, .from = incomplete,
+	                                                              .to = intake->reopened ? CLUSTERD_TIME_END : 0});
 }
 
 static void visited(void *context, const struct greeting *greeting, struct channel *take_channel,
@@ -335,8 +367,18 @@ static void visited(void *context, const struct greeting *greeting, struct chann
 		return;
 	}
 	use_channel(intake, take_channel, take_rest);
-	if (intake->config.life != 0 && intake->config.life != greeting->life)
+	bool is_new = intake->config.life != 0 && intake->config.life != greeting->life;
+	if (is_new && intake_may_reopen(intake))
+		reopen(intake);
+	intake->successor = SUCCESSOR_NONE;
+	if (intake->ended) {
+		hang_up(intake);
+		subscriber_release(subscriber);
+		return;
+	}
+	if (is_new)
 		restarted(intake);
+	intake->reopened = false;
 	intake->config.life = greeting->life;
 	intake->allows_standby = greeting->counts_once && intake->config.subscriber != 0;
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_CONNECTED,
@@ -362,7 +404,9 @@ static void time_has_come(void *context)
 static void connect_soon(struct intake *intake)
 {
 	struct link_base *base = &intake->subscriber->client->base;
-	if (intake->address == NULL || intake->ended || intake->visit != NULL || intake->channel != NULL)
+	if (intake->ended && !(intake_may_reopen(intake) && finder_lists(intake->subscriber->finder, intake->part)))
+		return;
+	if (intake->address == NULL || intake->visit != NULL || intake->channel != NULL)
 		return;
 	timers_set(&base->timers, &intake->timer, base->now + intake->pause);
 	intake->pause = intake->pause == 0 ? PAUSE_MIN_MS : msec_earlier(2 * intake->pause, PAUSE_MAX_MS);
@@ -387,9 +431,22 @@ static void move_when_drained(void *context)
 	subscriber_release(subscriber);
 }
 
+static void note_publication(struct intake *intake, const char *address)
+{
+	const struct finder *finder = intake->subscriber->finder;
+	uint64_t publication = finder != NULL ? finder_publication(finder, intake->part) : 0;
+	if (publication <= intake->publication)
+		return;
+	intake->publication = publication;
+	intake->reopened = false;
+	if (intake->address != NULL && intake->successor != SUCCESSOR_CERTAIN)
+		intake->successor = strcmp(intake->address, address) != 0 ? SUCCESSOR_CERTAIN : SUCCESSOR_POSSIBLE;
+}
+
 void intake_place(struct intake *intake, const char *address, uint64_t allocation)
 {
 	struct link_base *base = &intake->subscriber->client->base;
+	note_publication(intake, address);
 	if (intake->address == NULL || strcmp(intake->address, address) != 0 || intake->visitor.allocation != allocation) {
 		intake->visitor.allocation = allocation;
 		intake->superseded = intake->channel != NULL;
@@ -402,7 +459,7 @@ void intake_place(struct intake *intake, const char *address, uint64_t allocatio
 		visit_cancel(intake->visit);
 		intake->visit = NULL;
 	}
-	connect_soon(intake);
+	follow_successor(intake);
 }
 
 void intake_pause(struct intake *intake, bool pause)

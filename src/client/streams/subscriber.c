@@ -196,7 +196,7 @@ enum part_state { PART_CURRENT, PART_DISCONNECTED, PART_UNLISTED, PART_AWAITED, 
 static enum part_state part_state(const struct intake *intake)
 {
 	const struct finder *finder = intake->subscriber->finder;
-	if (intake->ended)
+	if (intake->ended && !intake_may_reopen(intake))
 		return PART_CURRENT;
 	bool connected = intake->channel != NULL && !channel_is_silent(intake->channel);
 	if (finder == NULL || finder_lists(finder, intake->part))

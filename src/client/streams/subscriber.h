@@ -11,6 +11,10 @@
 
 #define SUBSCRIBER_HELD_DEFAULT (64u << 20)
 
+/* What the cluster has listed since the last connection was made. A new publication at the same address may also be the
+ * same publisher with a new session, which only its greeting can tell. */
+enum successor { SUCCESSOR_NONE, SUCCESSOR_POSSIBLE, SUCCESSOR_CERTAIN };
+
 struct intake {
 	struct clusterd_subscriber *subscriber;
 	uint32_t part;
@@ -23,7 +27,11 @@ struct intake {
 	struct buffer input;
 	struct epochs epochs;
 	bool started;  /* where its epochs begin is known */
-	bool ended;    /* nothing more comes */
+	bool ended;    /* nothing more comes, unless another publisher takes over */
+	bool reopened; /* it had ended, and exactly one publisher was listed since */
+	uint64_t publication; /* the newest that was listed */
+	enum successor successor;
+	uint64_t reached; /* the first epoch that has not arrived, also after the end */
 	bool current;  /* this connection has brought the whole state, if any, and where the epochs begin */
 	bool follows_restart; /* its publisher is the listed successor of another, so all epochs from 0 were due */
 	bool superseded;      /* the cluster lists another publisher than the connected one */
@@ -71,5 +79,6 @@ void intake_finish(struct intake *intake);
 /* The publisher is at this address. A connection to another one is read empty, and closed. */
 void intake_place(struct intake *intake, const char *address, uint64_t allocation);
 void intake_pause(struct intake *intake, bool pause);
+bool intake_may_reopen(const struct intake *intake); /* it has ended, and has been published again */
 
 #endif

@@ -93,7 +93,7 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 	case CLUSTERD_SUBSCRIBER_RESTARTED:
 		mark(printer, "restarted", news);
 		fprintf(stderr, "partition %u restarted\n", news->part);
-		if (!printer->collection) /* A collection's state comes again. */
+		if (!printer->collection && news->to != CLUSTERD_TIME_END) /* A collection's state comes again. */
 			print_error("warning: the end of the previous publisher's stream has not arrived, so its messages "
 			            "from epoch %" PRIu64 " on may be missing", news->from);
 		break;
