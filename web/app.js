@@ -9,6 +9,7 @@ import { applyTheme } from "./components/theme.js";
 import { empty, link, pageHeader } from "./components/widgets.js";
 import { activityPage } from "./pages/activity.js";
 import { backupsPage } from "./pages/backups.js";
+import { coordinationPage } from "./pages/coordination.js";
 import { definitionPage, definitionsPage } from "./pages/definitions.js";
 import { instancePage } from "./pages/instance.js";
 import { instancesPage } from "./pages/instances.js";
@@ -51,6 +52,7 @@ const PAGES = new Map([
   ["schedules", schedulesPage],
   ["volumes", volumesPage],
   ["backups", backupsPage],
+  ["coordination", coordinationPage],
   ["keys", keysPage],
   ["sql", sqlPage],
 ]);

@@ -112,7 +112,7 @@ describe("the pages of the web UI", () => {
   after(async () => {
     await browser?.close();
     await stopWorker();
-    await run("job", "stop", LONG_JOB, "--wait").catch(() => {});
+    for (const job of [LONG_JOB, "feed"]) await run("job", "stop", job, "--wait").catch(() => {});
     await cluster.stop();
   });
 
@@ -308,6 +308,28 @@ describe("the pages of the web UI", () => {
     await shows("td", /\d KiB/);
   });
 
+  it("shows who holds a lock, who waits for it, and who uses a topic", async () => {
+    await link("Coordination").click();
+    await shows(".empty", "No lock is held");
+    await shows(".empty", "No topic is published");
+    const script = [
+      `$0 lock '<b>${LONG_TEXT}' & $0 election campaign chief here &`,
+      "$0 topic publish prices --partition $CLUSTERD_TASK/3 -- sleep 600 & $0 topic subscribe prices --wait",
+    ].join(" ");
+    await runJob("feed", `type = service  count = 2  exec = ["sh", "-c", "${script}", "${process.env.CLUSTERCTL}"]`);
+    await rowsAre(8);
+    await shows("tr", new RegExp(`<b>${LONG_TEXT}LockHolderfeed, task \\d${NODE}`));
+    await shows("tr", /LockWaiter 1feed, task \d/);
+    await shows("tr", /chiefElectionLeaderfeed.*here\d+/);
+    await shows("tr", /pricesStreamPublisherfeed, task 1.*1 of 3 \(1 missing\)/);
+    await shows("tr", /pricesStreamSubscriberfeed, task 0.*All 3/);
+    await input("Filter by name, job or node").fill("PRICE");
+    await rowsAre(4);
+    await shows(".empty", "Nothing matches");
+    await link("feed, task 1").first().click();
+    await shows(".panel", "Task 1");
+  });
+
   it("takes a backup, and names the volume that has no method", async () => {
     await link("Backups").click();
     await shows(".empty", "No backups are scheduled");
@@ -382,6 +404,7 @@ describe("the pages of the web UI", () => {
       backups: ["/backups", "td"],
       definitions: ["/definitions", "td"],
       definition: ["/definitions/Review", ".node"],
+      coordination: ["/coordination", "td"],
       keys: [`/keys?key=${LONG_TEXT}`, ".panel pre"],
       sql: ["/sql?q=SELECT id, process FROM pi_instance", ".results"],
     };

@@ -27,6 +27,7 @@ const SECTIONS = [
   { path: "volumes", label: "Volumes", icon: "volume", key: "v" },
   { path: "backups", label: "Backups", icon: "backup", key: "b" },
   { path: "definitions", label: "Definitions", icon: "code", key: "d" },
+  { path: "coordination", label: "Coordination", icon: "lock", key: "i" },
   { path: "keys", label: "Keys", icon: "key", key: "k" },
   { path: "sql", label: "SQL", icon: "database", key: "q" },
 ];
