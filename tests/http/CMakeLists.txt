@@ -19,6 +19,11 @@ add_test(NAME http/worker_failover_30s
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           CLUSTERD_TEST_STEP_SECONDS=30 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_worker_failover.py FiveBuilds)
 set_tests_properties(http/worker_failover_30s PROPERTIES TIMEOUT 600)
+clusterd_seeds(2 20)
+add_test(NAME http/generated_partitions_20
+  COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
+          SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_partitions.py)
+set_tests_properties(http/generated_partitions_20 PROPERTIES TIMEOUT 1200)
 clusterd_seeds(4 50)
 add_test(NAME http/generated_deployments_50
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>

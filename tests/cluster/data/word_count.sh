@@ -39,4 +39,12 @@ power_off "$leader"
 for file in texts/*; do echo rose >>"$file"; done
 until_true "after the power cut, each word is counted once" shows "live: 29 words: rose=13 a=12 is=4"
 has "the subscriber knew that it was stale meanwhile" "$(tail -n "+$((before + 1))" top.log)" stale:
+
+of "$survivor" job scale word_count 5 || fail "the job cannot be scaled"
+until_true "five tasks publish" is "$survivor" 5 "SELECT count(*) AS n FROM topic_client WHERE role = 'publisher' AND partitions = 5"
+counts_all() {
+	inside "$survivor" clusterctl --data-dir "$survivor" collection subscribe words --want state --markers 2>>subscriber.log |
+		example/top.py | tail -n 1 | grep -q ": 29 words: rose=13 a=12 is=4"
+}
+until_true "and count each word once" counts_all
 finish

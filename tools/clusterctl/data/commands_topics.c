@@ -27,10 +27,9 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "topic publish",
-		.usage = "NAME",
-		.summary = "publish lines from stdin; lines that arrive together form one epoch",
-		.example = "seq 100 | clusterctl topic publish numbers",
-		.values_min = 1,
+		.usage = "NAME [-- COMMAND…]",
+		.summary = "publish the lines of COMMAND or stdin; lines that arrive together form one epoch",
+		.example = "clusterctl topic publish numbers -- seq 100",
 		.values_max = 1,
 		.flags =
 			{
@@ -69,10 +68,10 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "collection publish",
-		.usage = "NAME",
-		.summary = "publish a collection; the stdin lines +ITEM and -ITEM add and remove one item",
-		.example = "echo +apple | clusterctl collection publish basket",
-		.values_min = 1,
+		.usage = "NAME [-- COMMAND…]",
+		.summary =
+			"publish a collection; the lines +ITEM and -ITEM of COMMAND or stdin add and remove one item",
+		.example = "clusterctl collection publish basket -- echo +apple",
 		.values_max = 1,
 		.flags =
 			{
@@ -147,6 +146,17 @@ static const struct command_line commands[] = {
 				{"--wait", NULL, NULL, "wait for the service to be announced"},
 			},
 		.run = run_service_call,
+	},
+	{
+		.words = "coordination",
+		.usage = "",
+		.summary = "list who holds or waits for each lock and election, and who uses each topic",
+		.example = "clusterctl coordination --job word_count",
+		.flags =
+			{
+				{"--job", NULL, "JOB", "show only the tasks of this job"},
+			},
+		.run = run_coordination,
 	},
 };
 

@@ -2,16 +2,12 @@
 #ifndef CLUSTERCTL_COMMANDS_TOPICS_H
 #define CLUSTERCTL_COMMANDS_TOPICS_H
 
-#include <stdint.h>
-
 struct arguments;
 struct context;
 
 extern const struct command_topic commands_topics;
 
-/* The allocation of the task that runs this command; 0: none. */
-uint64_t own_allocation(void);
-
+int run_coordination(struct context *context, const struct arguments *arguments);
 int run_topic_list(struct context *context, const struct arguments *arguments);
 int run_topic_lookup(struct context *context, const struct arguments *arguments);
 int run_topic_publish(struct context *context, const struct arguments *arguments);

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -16,13 +17,32 @@ struct guard {
 	int exit_code;
 };
 
+int guard_exit_code(int status)
+{
+	return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNAL + WTERMSIG(status);
+}
+
+void guard_exec(const char *const *argv)
+{
+	static const int changed[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD, SIGPIPE, SIGTSTP, SIGTTIN, SIGTTOU};
+	sigset_t none;
+	for (size_t i = 0; i < sizeof changed / sizeof changed[0]; i++)
+		signal(changed[i], SIG_DFL);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	execvp(argv[0], (char *const *)(uintptr_t)argv);
+	int failure = errno;
+	fprintf(stderr, "clusterctl: cannot run %s: %s\n", argv[0], strerror(failure));
+	_exit(failure == ENOENT ? 127 : 126);
+}
+
 static void note_end(void *context, pid_t pid, int status)
 {
 	struct guard *guard = context;
 	if (pid != guard->command)
 		return;
 	guard->command = 0;
-	guard->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNAL + WTERMSIG(status);
+	guard->exit_code = guard_exit_code(status);
 }
 
 /* Dies with the guard, whatever becomes of that. */

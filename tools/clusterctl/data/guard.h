@@ -14,6 +14,9 @@ typedef void guard_become(const void *context);
  * or 128 and the signal that ended it; after a SIGTERM, SIGINT or SIGHUP to the group when all that the command has started has ended,
  * too: shells let what they start in the background ignore some of them. −1 with errno: no process can be started. */
 pid_t guard_start(guard_become *become, const void *context, bool in_front);
+/* For the end of a guard_become: restores the signals, and executes the command, or exits as a shell would. */
+_Noreturn void guard_exec(const char *const *argv);
+int guard_exit_code(int status); /* from a status of waitpid */
 /* SIGKILL to all below the guard, which ends then. */
 void guard_kill(pid_t guard);
 

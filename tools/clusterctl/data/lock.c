@@ -95,21 +95,12 @@ static void listen_to_signals(struct holder *holder)
 
 static void become(const void *context)
 {
-	static const int changed[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD, SIGPIPE, SIGTSTP, SIGTTIN, SIGTTOU};
 	const struct holder *holder = context;
-	const char *const *argv = holder->command;
 	char token[24];
-	sigset_t none;
-	for (size_t i = 0; i < sizeof changed / sizeof changed[0]; i++)
-		signal(changed[i], SIG_DFL);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
 	snprintf(token, sizeof token, "%" PRIu64, holder->token);
 	setenv(strcmp(holder->kind, "lock") == 0 ? "CLUSTERD_LOCK" : "CLUSTERD_ELECTION", holder->name, 1);
 	setenv("CLUSTERD_FENCING_TOKEN", token, 1);
-	execvp(argv[0], (char *const *)(uintptr_t)argv);
-	fprintf(stderr, "clusterctl: cannot run %s: %s\n", argv[0], strerror(errno));
-	_exit(errno == ENOENT ? 127 : 126);
+	guard_exec(holder->command);
 }
 
 static bool is_pipe(int descriptor)
@@ -163,11 +154,6 @@ static void end_command(struct holder *holder)
 	}
 }
 
-static int exit_code_of(int status)
-{
-	return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNAL + WTERMSIG(status);
-}
-
 static int run_command(struct holder *holder)
 {
 	struct context *context = holder->context;
@@ -184,7 +170,7 @@ static int run_command(struct holder *holder)
 		}
 	}
 	give_terminal_back(holder);
-	return exit_code_of(holder->child_status);
+	return guard_exit_code(holder->child_status);
 }
 
 /* --- contending ---------------------------------------------------------------------------------------------------- */
@@ -231,6 +217,9 @@ static int hold(struct holder *holder, const struct arguments *arguments)
 		return run_command(holder);
 	}
 	say_held(holder);
+	if (isatty(STDERR_FILENO))
+		print_error("now %s \"%s\" until you press Ctrl-C; \"clusterctl coordination\" lists all %ss",
+		            leads(holder) ? "leading the election" : "holding the lock", holder->name, holder->kind);
 	while (holder->stopped_by == 0) {
 		client_go_on(holder->context->client);
 		if (client_await(holder->context->client, &holder->lost, MSEC_NEVER))

@@ -1,10 +1,13 @@
 #include "command.h"
+#include "help.h"
 #include "interrupt.h"
 #include "listed_name.h"
 #include "listen_options.h"
+#include "producer.h"
 
 #include "base/memory.h"
 #include "client/clusterd_streams.h"
+#include "client/own_allocation.h"
 #include "client/streams/publisher.h"
 
 #include <errno.h>
@@ -13,7 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Lines of stdin become messages of a topic, or changes of a collection: "+item", "-item". What comes together is one epoch. */
+/* Lines of a command or stdin become messages of a topic, or changes of a collection: "+item", "-item".
+ * What comes together is one epoch. */
 
 #define READ_SIZE (64u << 10)
 #define LINE_MAX_SIZE (16u << 20)
@@ -25,10 +29,11 @@ struct feeder {
 	struct clusterd_publisher *publisher;
 	struct clusterd_collection *collection; /* NULL: a stream */
 	struct buffer input;
+	struct producer producer; /* without a command, its `output` is stdin */
 	uint64_t time;
 	struct listed_name name;
 	uint64_t unreachable; /* dropped subscribers that were reported */
-	bool ended;       /* nothing more comes from stdin */
+	bool ended;       /* there is no more input */
 	bool open;        /* something of an epoch was sent */
 	bool blocked;     /* a subscriber is slow */
 	uint64_t awaited; /* subscribers that have to be there first */
@@ -86,6 +91,11 @@ static int end_epoch(struct feeder *feeder)
 	return clusterd_publisher_advance(feeder->publisher, ++feeder->time, &feeder->error);
 }
 
+static bool source_has_ended(const struct feeder *feeder)
+{
+	return feeder->ended && feeder->producer.watch < 0;
+}
+
 /* Whole lines; at the end of the input also what has no line end. */
 static void take_lines(struct feeder *feeder)
 {
@@ -95,7 +105,7 @@ static void take_lines(struct feeder *feeder)
 		const char *begin = feeder->input.data + taken;
 		size_t left = feeder->input.size - taken;
 		const char *newline = memchr(begin, '\n', left);
-		if (newline == NULL && !feeder->ended)
+		if (newline == NULL && !source_has_ended(feeder))
 			break;
 		size_t size = newline != NULL ? (size_t)(newline - begin) : left;
 		code = take_line(feeder, (struct slice){begin, size});
@@ -115,7 +125,7 @@ static void take_lines(struct feeder *feeder)
 
 static void read_input(struct feeder *feeder)
 {
-	ssize_t got = read(STDIN_FILENO, buffer_reserve(&feeder->input, READ_SIZE), READ_SIZE);
+	ssize_t got = read(feeder->producer.output, buffer_reserve(&feeder->input, READ_SIZE), READ_SIZE);
 	if (got < 0 && errno == EINTR)
 		return;
 	if (got <= 0)
@@ -130,6 +140,30 @@ static void read_input(struct feeder *feeder)
 	}
 }
 
+static void start_command(struct feeder *feeder)
+{
+	if (feeder->producer.command == NULL || feeder->producer.guard != 0 || producer_start(&feeder->producer))
+		return;
+	feeder->error.code = CLUSTERD_ERR_IO;
+	snprintf(feeder->error.text, sizeof feeder->error.text, "cannot start a process: %s", strerror(errno));
+	feeder->failed = true;
+}
+
+/* The complete lines of a failed command are still published. */
+static void collect_command(struct feeder *feeder)
+{
+	struct buffer *input = &feeder->input;
+	producer_collect(&feeder->producer, input);
+	if (feeder->producer.exit_code == 0)
+		return;
+	size_t size = input->size;
+	while (input->size > 0 && input->data[input->size - 1] != '\n')
+		input->size--;
+	feeder->ended = true;
+	print_error("%s failed with exit code %d, so the stream stays open for another publisher%s", feeder->producer.command[0],
+	            feeder->producer.exit_code, input->size < size ? "; its unfinished line was dropped" : "");
+}
+
 /* --- the turns ----------------------------------------------------------------------------------------------------- */
 
 static bool may_take(const struct feeder *feeder)
@@ -140,15 +174,20 @@ static bool may_take(const struct feeder *feeder)
 /* Lines that were read and could not be sent are sent in the turn that tells of room: nothing else may come that wakes it. */
 static void feed(struct feeder *feeder)
 {
-	while (!feeder->failed && !feeder->interrupted && !(feeder->ended && feeder->input.size == 0 && !feeder->open)) {
-		struct pollfd waits[3] = {{clusterd_client_descriptor(feeder->client), POLLIN, 0},
-		                          {may_take(feeder) && !feeder->ended ? STDIN_FILENO : -1, POLLIN, 0},
-		                          {feeder->interrupt, POLLIN, 0}};
-		poll(waits, 3, clusterd_client_timeout_ms(feeder->client));
+	while (!feeder->failed && !feeder->interrupted && !(source_has_ended(feeder) && feeder->input.size == 0 && !feeder->open)) {
+		struct pollfd waits[4] = {{clusterd_client_descriptor(feeder->client), POLLIN, 0},
+		                          {may_take(feeder) && !feeder->ended ? feeder->producer.output : -1, POLLIN, 0},
+		                          {feeder->interrupt, POLLIN, 0},
+		                          {feeder->producer.watch, POLLIN, 0}};
+		poll(waits, 4, clusterd_client_timeout_ms(feeder->client));
 		clusterd_client_dispatch(feeder->client);
 		feeder->failed = feeder->failed || client_is_denied(feeder->context->client, &feeder->error);
 		if ((waits[1].revents & (POLLIN | POLLHUP | POLLERR)) != 0)
 			read_input(feeder);
+		if (waits[3].revents != 0 && waits[2].revents == 0)
+			collect_command(feeder);
+		if (may_take(feeder))
+			start_command(feeder);
 		if (may_take(feeder))
 			take_lines(feeder);
 		feeder->interrupted = waits[2].revents != 0;
@@ -184,17 +223,13 @@ static bool read_partition(const char *word, struct clusterd_publisher_options *
 	return false;
 }
 
-uint64_t own_allocation(void)
-{
-	const char *word = getenv("CLUSTERD_ALLOCATION");
-	return word != NULL ? strtoull(word, NULL, 10) : 0;
-}
-
 /* Only --drop-unreachable ends the wait for a dead machine's acknowledgement soon. Without it, the command succeeds once the kernel has
  * taken everything, because the kernel goes on sending after the exit. */
 static int end_stream(struct feeder *feeder, int timeout)
 {
 	struct clusterd_publisher *publisher = feeder->publisher;
+	if (feeder->producer.exit_code != 0)
+		return clusterd_publisher_flush(publisher, timeout, &feeder->error);
 	if (publisher->options.drop_unreachable)
 		return clusterd_publisher_finish(publisher, timeout, &feeder->error);
 	clusterd_publisher_advance(publisher, CLUSTERD_TIME_END, NULL);
@@ -235,18 +270,35 @@ static int finish(struct feeder *feeder, const char *topic)
 	else
 		clusterd_publisher_destroy(feeder->publisher);
 	buffer_finish(&feeder->input);
-	return code;
+	producer_finish(&feeder->producer);
+	return feeder->producer.exit_code != 0 ? feeder->producer.exit_code : code;
+}
+
+/* A name that starts with a dash may follow "--" instead of a command. */
+static bool read_name_and_command(const struct arguments *arguments, struct feeder *feeder)
+{
+	if (arguments->value_count == 1) {
+		feeder->name.text = arguments->values[0];
+		feeder->producer.command = arguments->rest_count > 0 ? arguments->rest : NULL;
+	} else if (arguments->rest_count == 1) {
+		feeder->name.text = arguments->rest[0];
+	} else {
+		print_command_usage(arguments->command);
+	}
+	return feeder->name.text != NULL;
 }
 
 static int publish(struct context *context, const struct arguments *arguments,
                    struct clusterd_publisher_options *options, bool collection, bool keeper)
 {
-	struct feeder feeder = {.context = context, .name.text = arguments->values[0]};
+	struct feeder feeder = {.context = context, .producer = {.output = STDIN_FILENO, .watch = -1}};
+	if (!read_name_and_command(arguments, &feeder))
+		return EXIT_USAGE;
 	feeder.name.keeps_running = flag_given(arguments, "--keep-running");
-	options->topic = arguments->values[0];
+	options->topic = feeder.name.text;
 	options->schema = flag_value(arguments, "--schema");
 	options->advertise = flag_value(arguments, "--advertise");
-	options->allocation = own_allocation();
+	options->allocation = client_own_allocation();
 	options->drop_unreachable = flag_given(arguments, "--drop-unreachable");
 	options->told = told;
 	options->context = &feeder;

@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "client/clusterd_streams.h"
+#include "client/own_allocation.h"
 #include "client/timers.h"
 
 #include <errno.h>
@@ -290,7 +291,7 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	options.schema = flag_value(arguments, "--schema");
 	options.advertise = flag_value(arguments, "--advertise");
 	/* An isolated task, which has no socket, may announce only for its own allocation. */
-	options.allocation = getenv("CLUSTERD_SOCKET") == NULL ? own_allocation() : 0;
+	options.allocation = getenv("CLUSTERD_SOCKET") == NULL ? client_own_allocation() : 0;
 	options.called = called;
 	options.told = told;
 	options.context = &server;

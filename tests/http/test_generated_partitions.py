@@ -1,0 +1,147 @@
+"""Kills, restarts and scales the producers of a partitioned topic in a random order. SEEDS=FIRST-LAST chooses it.
+
+Each producer numbers its lines, and logs each one before it prints it. A subscriber must have every line, unless a
+marker or its own failure has told it of that gap.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import signal
+import unittest
+from pathlib import Path
+
+from harness import until
+from stream_clients import Client, ClientsTest
+
+# SIGUSR1 ends a producer with success. At any other end it is in the middle of a line.
+SCRIPT = """
+if [ $# = 0 ]; then
+    [ -z "$CLUSTERD_HOSTS" ] || "$ctl" allocation ready || exit
+    exec "$ctl" topic publish $CLUSTERD_JOB_NAME --partition $CLUSTERD_TASK/$CLUSTERD_TASKS -- bash "$0" $$
+fi
+trap 'last=1' USR1
+exec 3<> <(:)
+echo "$$ $1" >"$0.$CLUSTERD_ALLOCATION.pids"
+for ((n = 0; n < 20000 && !last; n++)); do
+    echo $n >>"$0.$CLUSTERD_ALLOCATION.lines"
+    printf '%s ' $CLUSTERD_ALLOCATION
+    read -rt 0.03 -u 3
+    echo $n
+done
+"""
+
+
+class GeneratedPartitions(ClientsTest):
+    name: str
+    count: int
+    readers: list[Client]
+    tasks: list[int]  # the allocation of each partition
+    succeeded: set[int]
+
+    def file(self, allocation: int, kind: str) -> Path:
+        return self.root / f"{self.name}.sh.{allocation}.{kind}"
+
+    def produced(self, allocation: int) -> int:
+        return len(self.file(allocation, "lines").read_text().split())
+
+    def subscribe(self) -> None:
+        self.readers.append(self.spawn("topic", "subscribe", self.name, "--wait", "--from", "0", "--markers"))
+
+    def await_publishers(self, gone: list[int]) -> None:
+        def are_listed() -> bool:
+            rows = self.node.sql(
+                f"SELECT p.allocation FROM publication AS p, topic AS t WHERE p.topic = t.id AND name = '{self.name}'"
+                f" AND partitions = {self.count} ORDER BY part"
+            )
+            self.tasks = [row[0] for row in rows if row[0] not in gone]
+            return len(self.tasks) == self.count
+
+        until(are_listed, 60)
+
+    def await_readers(self) -> None:
+        for reader in self.readers:
+            until(lambda: {int(line.split()[0]) for line in reader.data()} >= set(self.tasks))
+
+    def check_partition(self, reader: Client, part: int) -> None:
+        source = 0  # the allocation whose lines arrive
+        epoch = line = 0  # the next ones
+        excused = False
+        for record in (record for record in reader.records() if record.get("part") == part):
+            if record.get("marker") == "restarted":
+                self.assertEqual(record["from"], epoch)
+                if source in self.succeeded:
+                    self.assertEqual(line, self.produced(source))
+                source, epoch, line, excused = 0, 0, 0, False
+            elif record.get("marker") == "missed":
+                self.assertEqual(record["from"], epoch)
+                epoch, excused = record["to"], True
+            else:
+                allocation, number = map(int, record["data"].split())
+                self.assertIn(source, (0, allocation))
+                self.assertIn(record["time"], (epoch,) if excused else (epoch - 1, epoch))
+                self.assertTrue(number > line if excused else number == line, (record, line))
+                source, epoch, line, excused = allocation, record["time"] + 1, number + 1, False
+
+    def check_readers(self) -> None:
+        for reader in self.readers:
+            for part in range(self.count):
+                self.check_partition(reader, part)
+
+    def scale(self, count: int) -> None:
+        self.ctl("job", "scale", self.name, str(count))
+        for reader in self.readers:
+            reader.process.send_signal(signal.SIGCONT)
+            self.assertEqual(reader.finish(), 1)
+            self.assertIn(f"partitions has changed from {self.count} to {count}", reader.err.read_text())
+        self.check_readers()
+        self.count, self.readers = count, []
+
+    def disturb(self, action: str, dice: random.Random, is_group: bool) -> None:
+        victim = dice.choice(self.tasks)
+        producer, publisher = map(int, self.file(victim, "pids").read_text().split())
+        paused = dice.choice(self.readers).process
+        self.addCleanup(paused.send_signal, signal.SIGCONT)
+        if dice.random() < 0.5:
+            paused.send_signal(signal.SIGSTOP)
+        if action == "scale":
+            self.scale(dice.choice([count for count in (2, 3, 4) if count != self.count]))
+        elif action == "restart":
+            self.ctl("job", "restart", self.name)
+        elif action == "succeed":
+            self.succeeded.add(victim)
+            os.kill(producer, signal.SIGUSR1)
+        else:
+            os.kill(producer if action == "crash" else publisher, 15 if action == "interrupt" else 9)
+        self.await_publishers(self.tasks if is_group else [victim])
+        paused.send_signal(signal.SIGCONT)
+
+    def play(self, seed: int, is_group: bool) -> None:
+        dice = random.Random(seed * 2 + is_group)
+        self.name, self.count, self.readers, self.succeeded = f"feed_{seed}_{is_group:d}", 3, [], set()
+        self.run_service(self.name, "count = 3 backoff = 50ms backoff_max = 1s" + " group = restart" * is_group, SCRIPT)
+        self.await_publishers([])
+        actions = ["crash", "succeed", "interrupt"] + (["scale", "scale", "restart"] if is_group else ["kill"])
+        for action in dice.sample(actions, len(actions)):
+            self.subscribe()
+            self.await_readers()
+            self.disturb(action, dice, is_group)
+        self.subscribe()
+        self.await_readers()
+        self.ctl("job", "stop", self.name, "--wait")
+        self.check_readers()
+
+    def test_each_subscriber_has_every_epoch_or_was_told(self) -> None:
+        self.node = self.start("a")
+        self.node.await_ready()
+        first, last = map(int, os.environ.get("SEEDS", "1-1").split("-"))
+        for seed in range(first, last + 1):
+            for is_group in False, True:
+                with self.subTest(seed=seed, is_group=is_group):
+                    self.play(seed, is_group)
+                self.doCleanups()
+
+
+if __name__ == "__main__":
+    unittest.main()
