@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import contextlib
 import functools
 import itertools
 import ssl
@@ -10,6 +11,7 @@ from typing import (
     TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence, overload,
 )
 
+from . import surroundings
 from .client import Client
 from .clients.base import StrPath
 from .clients.starts import A, B, C, Starting, T
@@ -34,12 +36,18 @@ if TYPE_CHECKING:
     P = ParamSpec("P")
 
 
+def _counted() -> contextlib.AbstractAsyncContextManager[object]:
+    """A simulation must know of all open calls, to tell whether a wait can still end."""
+    return getattr(surroundings.current(), "async_call", contextlib.AsyncExitStack)()
+
+
 def _awaited(
     method: Callable[Concatenate[Client, P], T]
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     @functools.wraps(method)
     async def call(self: AsyncClient, /, *args: P.args, **options: P.kwargs) -> T:
-        return await in_thread(lambda: method(self.blocking, *args, **options))
+        async with _counted():
+            return await in_thread(lambda: method(self.blocking, *args, **options))
 
     return call
 
@@ -49,7 +57,8 @@ def _suspended(
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     @functools.wraps(method)
     async def call(self: AsyncClient, /, *args: P.args, **options: P.kwargs) -> T:
-        return await complete_async(steps(self.blocking, *args, **options))
+        async with _counted():
+            return await complete_async(steps(self.blocking, *args, **options))
 
     return call
 
@@ -223,7 +232,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: Any, args: Any = ..., *more: Any, timeout: float | None = None, **options: Any
     ) -> Any:
         """See Client.run. Cancelling this ends the wait, but not the workflow."""
-        return await complete_async(self.blocking._run(workflow, (args, *more), timeout, options))
+        async with _counted():
+            return await complete_async(self.blocking._run(workflow, (args, *more), timeout, options))
 
     def stream(
         self, instance: Instance, name: str, *, after: int = 0, type: Any = Any, successful: bool = False

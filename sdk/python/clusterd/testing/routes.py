@@ -6,7 +6,7 @@ import math
 import re
 import urllib.parse
 import weakref
-from typing import TYPE_CHECKING, Any, Callable, Mapping, NoReturn
+from typing import TYPE_CHECKING, Any, AsyncContextManager, Callable, Mapping, NoReturn
 
 from ..definitions import Definition
 from ..errors import APIError, Error
@@ -37,6 +37,7 @@ class Routes(Transport):
         super().__init__(["simulation.invalid"], "", 0, None)
         self._simulation = weakref.proxy(simulation)  # A cycle would delay the end of its functions.
         self._responses: dict[str, Any] = {}
+        self.async_call: Callable[[], AsyncContextManager[None]] = simulation._turns.async_call
 
     def introduce(self, definition: Definition) -> None:
         self._simulation._started[definition.name] = definition
@@ -56,12 +57,13 @@ class Routes(Transport):
         route, _, text = path.partition("?")
         if not (found := ROUTE.fullmatch(route)):
             raise Error(UNSUPPORTED)
-        if not key or key not in self._responses:
-            parts = [urllib.parse.unquote(part or "") for part in found.groups()]
-            query = dict(urllib.parse.parse_qsl(text))
-            self._responses[key] = self._serve(method, parts, query, parse_json(body or b"null"), wait)
-        response = self._responses[key]
-        self._simulation._run_eager()
+        with self._simulation._turns.taking():
+            if not key or key not in self._responses:
+                parts = [urllib.parse.unquote(part or "") for part in found.groups()]
+                query = dict(urllib.parse.parse_qsl(text))
+                self._responses[key] = self._serve(method, parts, query, parse_json(body or b"null"), wait)
+            response = self._responses[key]
+            self._simulation._run_eager()
         return response
 
     def _serve(self, method: str, parts: list[str], query: Entry, body: Any, wait: float) -> Any:

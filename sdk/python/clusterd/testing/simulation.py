@@ -35,6 +35,7 @@ from ..worker import Worker
 from .async_steps import run_async
 from .instances import Chunks, Message, State, TestInstance, message_of
 from .routes import Routes
+from .turns import Turns
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -94,6 +95,7 @@ class Simulation:
         self._started: dict[str, Definition] = {}  # The functions that clients have passed to a start.
         self._eager: list[State] = []
         self._is_proceeding = False
+        self._turns = Turns()
         self._routes = Routes(self)
         self._entered: list[contextlib.ExitStack] = []
         weakref.finalize(self, _drop, self._instances)
@@ -193,6 +195,19 @@ class Simulation:
                 _drop(self._instances)
 
     def _proceed(self, until: float, is_done: Callable[[], bool]) -> None:
+        with self._turns.taking():
+            self._proceed_in_turn(until, is_done)
+            while not is_done() and not self._events:
+                if not self._turns.let_others_act(lambda: is_done() or bool(self._events)):
+                    break
+                self._proceed_in_turn(until, is_done)
+            if until == math.inf and not is_done() and len(steps := self._turns.steps) > 1:
+                raise Error(
+                    f"a simulation cannot continue the step {steps[0]} while {steps[-1]} waits, and nothing else is "
+                    "left to run; test this with clusterd.testing.Node"
+                )
+
+    def _proceed_in_turn(self, until: float, is_done: Callable[[], bool]) -> None:
         if self._is_proceeding:  # A step waits for another instance, which must not inherit its context.
             return contextvars.Context().run(self._handle_events, until, is_done)
         self._is_proceeding = True
@@ -521,7 +536,8 @@ class Simulation:
         self.steps.append(name)
         if command["op"] != "start":
             instance.attempted.add(ref)
-        result = contextvars.copy_context().run(_invoke, call, around_step(middleware, call, function), convert)
+        with self._turns.in_step(name):
+            result = contextvars.copy_context().run(_invoke, call, around_step(middleware, call, function), convert)
         if isinstance(result, bytes) and command["op"] != "start" and self._loses_result(instance, name):
             self._attempt(instance, command, number + 1)
             return
