@@ -21,7 +21,10 @@ CODEC = Encryption(b"k" * 32)
 settings.configure(
     INSTALLED_APPS=["clusterd.django"], CLUSTERD={"CLIENT": {"codec": CODEC}, "WORKER": {"concurrency": 1}},
     DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}},
-    TASKS={"default": {"BACKEND": "clusterd.django.backend.Backend", "QUEUES": ["default", "mail"]}},
+    TASKS={
+        name: {"BACKEND": "clusterd.django.backend.Backend", "QUEUES": ["default", "mail"], "OPTIONS": options}
+        for name, options in [("default", {}), ("same", {}), ("long", {"time_limit": 7200})]
+    },
 )
 django.setup()
 seen, gate = [], threading.Event()
@@ -159,3 +162,9 @@ def test_without_a_cluster():
         assert finished(refuse.enqueue()).errors[0].exception_class is Refusal
     with override_settings(CLUSTERD={"EAGER": True}):
         assert add.using(run_after=timezone.now()).enqueue(4).return_value == 4
+
+
+def test_another_backend_warns_if_its_options_differ(caplog):
+    for name in "same", "long":
+        add.using(backend=name).enqueue(1)
+        assert ("keeps the OPTIONS of the backend 'default'" in caplog.text) == (name == "long")

@@ -21,13 +21,14 @@ from django.utils.json import normalize_json
 
 from ..calls import current_call
 from ..errors import APIError, is_absent
+from ..logs import warn
 from ..values import from_tagged
 from .project import after_commit, discover, get_client, modules, name_of, setting
 from .tasks import Task, final, task
 
 PREFIX = 16  # An id begins with this many digits of a hash of its task's name, which may be too long for an id.
 
-_known: dict[str, tuple[Any, Task]] = {}  # Django's task and ours, by that prefix.
+_known: dict[str, tuple[Any, Task, Backend]] = {}  # Django's task, ours and the backend that made it, by that prefix.
 
 
 def _prefix(original: Any) -> str:
@@ -87,10 +88,15 @@ class Backend(BaseTaskBackend):
             name, queue = name_of(original.func, None), original.queue_name
             modules[original.func.__module__] = None
             ours = task(_run, name=name, bind=True, queue=queue, autoretry_for=(), **self.options)
-            _known[_prefix(original)] = original, ours
+            _known[_prefix(original)] = original, ours, self
 
     def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
         self.validate_task(task)
+        if (first := _known[_prefix(task)][2]).options != self.options:
+            warn(
+                f"{task.module_path} keeps the OPTIONS of the backend {first.alias!r}; to apply those of "
+                f"{self.alias!r}, name that backend in its decorator"
+            )
         if setting("EAGER"):
             immediate = ImmediateBackend(self.alias, {"QUEUES": self.queues})
             return immediate.enqueue(dataclasses.replace(task, run_after=None), args, kwargs)
