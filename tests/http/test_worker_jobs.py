@@ -246,6 +246,7 @@ class WorkerJobs(NodeTest):
         until(lambda: self.node.sql(f"SELECT 1 FROM pi_call WHERE instance = {crashed} AND state = 'running'"))
         os.kill(pid, signal.SIGKILL)
         self.assertEqual(shop.outcome(crashed)["state"], "failed")
+        self.assertIn("its task was killed by SIGKILL", shop.outcome(crashed)["error"])
 
     def test_stopping_a_plain_service_uses_no_retry(self) -> None:
         url, token = self.node.line("http-endpoint"), self.node.line("token")

@@ -79,6 +79,7 @@ struct worker {
 	uint32_t running;      /* calls that it has, and that are not done */
 	bool changed;          /* the leader does not know */
 	bool is_silent; /* it has stopped polling, although its connection is open */
+	char death[48];        /* how its task has ended, if it ran on this node; "": not known */
 	bool has_left;         /* it has announced the end of its last connection */
 	bool reports_stops;    /* it says when an abandoned call has ended */
 	uint32_t stop_count;   /* of those that have not */

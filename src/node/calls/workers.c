@@ -3,6 +3,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "coordinator/assignment.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "wire/content.h"
 #include "wire/crypto/link.h"
@@ -408,7 +409,7 @@ void node_worker_heartbeat(struct node *node, uint64_t connection, const Cluster
 static void worker_end(struct node *node, struct worker *worker)
 {
 	struct runner *runner = &node->calls->runner;
-	const char *why = worker->is_silent ? WORKER_LOST ", because it stopped polling" SILENCE_ADVICE : WORKER_LOST;
+	char *why = mem_format(WORKER_LOST "%s", worker->is_silent ? ", because it stopped polling" SILENCE_ADVICE : worker->death);
 	struct run *run;
 	while ((run = TAILQ_FIRST(&worker->runs)) != NULL) {
 		TAILQ_REMOVE(&worker->runs, run, link);
@@ -418,6 +419,7 @@ static void worker_end(struct node *node, struct worker *worker)
 		if (run->state != RUN_DONE)
 			run_done(node, run, true, false, slice_of(why), SLICE(""));
 	}
+	mem_free(why);
 	runner_end_stops(node, worker);
 	mem_grow(runner->gone, runner->gone_capacity, runner->gone_count + 1);
 	runner->gone[runner->gone_count++] = worker->place;
@@ -426,6 +428,23 @@ static void worker_end(struct node *node, struct worker *worker)
 	offers_release(worker);
 	mem_free(worker->workflows);
 	mem_free(worker);
+}
+
+void workers_note_task_end(struct node *node, const struct allocation_report *report)
+{
+	const char *name = sigabbrev_np(report->exit_signal);
+	for (struct worker *worker = node->calls->runner.workers; worker != NULL; worker = worker->hh.next) {
+		if (worker->origin.allocation != report->id)
+			continue;
+		if (report->out_of_memory)
+			snprintf(worker->death, sizeof worker->death, "; its task ran out of memory");
+		else if (report->exit_signal == 0)
+			snprintf(worker->death, sizeof worker->death, "; its task exited with code %d", report->exit_code);
+		else if (name != NULL)
+			snprintf(worker->death, sizeof worker->death, "; its task was killed by SIG%s", name);
+		else
+			snprintf(worker->death, sizeof worker->death, "; its task was killed by signal %d", report->exit_signal);
+	}
 }
 
 void node_worker_leaves(struct node *node, uint64_t connection)

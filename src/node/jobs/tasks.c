@@ -104,6 +104,8 @@ static enum task_state state_of(const struct allocation_report *report)
 
 void node_task_report(struct node *node, const struct allocation_report *report)
 {
+	if (state_of(report) == TASK_ENDED)
+		workers_note_task_end(node, report);
 	if (node->failed || node->tasks->leader == 0)
 		return; /* it is asked for when there is a leader */
 	report_add(node, &(struct task_report){
