@@ -79,6 +79,8 @@ class Grant:
     def revoke(self, timeout: float | None = None) -> None:
         if self.process != os.getpid():
             return
+        if timeout is None and self.is_lost:  # There may be no quorum, and the caller must not wait for one.
+            timeout = 0
         self.ended.set()
         with contextlib.suppress(Error), time_limit(timeout):  # Then the lease has expired, or soon will.
             self._transport.write("DELETE", f"/v1/leases/{self.id}")
@@ -92,7 +94,7 @@ class Acquisition:
 
     def new_grant(self, transport: Transport, ttl: float) -> Grant:
         if self.grant:
-            self.grant.revoke()
+            self.grant.revoke(math.inf)  # Its place in the queue would be ahead of the new one.
         stop_if_cancelled()
         grant = self.grant = Grant(transport, ttl)
         if self._abandoned:

@@ -92,6 +92,7 @@ export class Grant {
 
   /** If this fails, the lease has expired or soon will. */
   async revoke(deadline?: number): Promise<void> {
+    if (!this.held) deadline = steadyNow(); // There may be no quorum, and the caller must not wait for one.
     this.released.abort();
     clearTimeout(this.#timer);
     await this.transport.write({ method: "DELETE", path: route`/v1/leases/${this.id}`, deadline }).catch(() => {});

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { Client, Worker } from "clusterd";
 
-const [client, interrupted] = [new Client(), new AbortController()];
+const [client, interrupted] = [new Client({ retryForMs: 3_600_000 }), new AbortController()];
 const { signal } = interrupted;
 process.on("SIGINT", () => interrupted.abort());
 

@@ -73,6 +73,6 @@ async def awaiting(client, action, *arguments):
 signal.signal(signal.SIGINT, signal.default_int_handler)  # A shell ignores it for its background jobs.
 with contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):
     if sys.argv[1] == "async":
-        asyncio.run(awaiting(clusterd.AsyncClient(), *sys.argv[2:]))
+        asyncio.run(awaiting(clusterd.AsyncClient(retry_for=3600), *sys.argv[2:]))
     else:
-        blocking(clusterd.Client(), *sys.argv[1:])
+        blocking(clusterd.Client(retry_for=3600), *sys.argv[1:])

@@ -26,7 +26,7 @@ SCENARIOS = {
     "a holder's lease is revoked": (LONG, "holds revoke_lease is_told rival_holds"),
     "a holder's token is revoked": (SHORT, "holds revoke_token is_told rival_holds"),
     "a holder is paused": (SHORT, "holds pause rival_holds resume is_told"),
-    "a holder reaches no node": (SHORT, "holds freeze_node is_told_while_frozen thaw_node rival_holds"),
+    "a holder reaches no node": (SHORT, "holds freeze_node is_told_while_frozen leaves_block thaw_node rival_holds"),
     "a holder is killed": (SHORT, "holds kill rival_holds"),
     "a waiter's turn comes": (LONG, "waits rival_releases acquires"),
     "a waiter times out": (LONG, "times_out has_left"),
@@ -99,6 +99,11 @@ class Contest:
             self.is_told()
         finally:
             assert "State:\tT" in Path(f"/proc/{self.node_pid}/status").read_text(), "something has resumed the node"
+
+    def leaves_block(self):
+        """The programs would retry for longer than this waits."""
+        if self.language in SDKS:
+            self.program.finish()
 
     def exits(self):
         self.program.finish()
