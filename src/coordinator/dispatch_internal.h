@@ -95,7 +95,8 @@ struct place {
 	const struct work *reserved;    /* the only call that it may be given */
 	uint64_t worker;
 	const void *group;
-	uint32_t peak; /* of place_demand */
+	uint32_t peak;       /* of place_demand */
+	uint32_t taken_peak; /* the last result of dispatch_place_take_peak */
 	struct offer *offers;
 	size_t offer_count;
 	TAILQ_HEAD(, work) works;

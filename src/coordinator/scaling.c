@@ -17,13 +17,28 @@ static uint64_t tasks_needed(const struct scaling_load *load)
 }
 
 /* The number of tasks that are needed besides the retiring ones. */
-static uint64_t successors_needed(const struct scaling_policy *policy, const struct scaling_load *load)
+static uint64_t others_needed(const struct scaling_load *load)
 {
 	struct scaling_load others = *load;
 	assert(load->retiring <= load->ready);
 	others.ready -= load->retiring;
 	others.tasks = load->tasks > load->retiring ? load->tasks - load->retiring : 0;
-	uint64_t needed = tasks_needed(&others);
+	return tasks_needed(&others);
+}
+
+void scaling_add_kind(struct scaling_load *load, struct slot_kind kind)
+{
+	struct scaling_load part = *load;
+	part.slots = kind.slots;
+	part.running = kind.running;
+	part.waiting = kind.waiting;
+	if (others_needed(&part) > others_needed(load))
+		*load = part;
+}
+
+static uint64_t successors_needed(const struct scaling_policy *policy, const struct scaling_load *load)
+{
+	uint64_t needed = others_needed(load);
 	uint64_t least = policy->min > 0 ? policy->min : 1;
 	return needed > least ? needed : least;
 }

@@ -25,6 +25,14 @@ struct scaling_load {
 	bool crashing;     /* a task has failed, and has not been healthy since */
 };
 
+/* A part of the slots, and the calls that only those can run. */
+struct slot_kind {
+	uint64_t slots, running, waiting;
+};
+
+/* Replaces these three members of the load if the kind needs more tasks than they do. */
+void scaling_add_kind(struct scaling_load *load, struct slot_kind kind);
+
 /* What one decision passes on to the next. Start with zeros. */
 struct scaling {
 	bool has_surplus;

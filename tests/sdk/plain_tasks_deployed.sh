@@ -84,4 +84,24 @@ until_true "a job scales to zero while its calls wait for a rate" has_no_worker
 same "and the rate remains their reason" "$(of a workflow count --waiting rate)" 1
 quietly of a job stop rare
 same "unless the job is stopped" "$(of a workflow count --waiting rate)" 0
+
+cat >tasks.py <<END
+import clusterd, os, time
+worker = clusterd.Worker(processes=1)
+@worker.task
+def meet() -> None:
+    open(f"$work/met/{os.getpid()}", "w").close()
+    while len(os.listdir("$work/met")) < 2:
+        time.sleep(0.05)
+@worker.workflow
+async def idle(ctx) -> None: ...
+worker.run()
+END
+mkdir -m 777 "$work/met"
+quietly of a deploy --name kinds --count 1..2 --env "PYTHONPATH=$root/sdk/python" -- python3 -B tasks.py
+quietly of a workflow start Meet
+quietly of a workflow start Meet
+have_met() { [ "$(find "$work/met" -type f | wc -l)" = 2 ]; }
+until_true "a job grows for its child processes, although the slots of its workflows are idle" have_met
+quietly of a job stop kinds
 finish

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "coordinator/dispatch_slots.h"
 
 /* --- calls --- */
 
@@ -217,6 +218,17 @@ struct task_load calls_task_load(const struct node *node, const struct allocatio
 			load.peak += dispatch_place_take_peak(worker->place);
 	}
 	return load;
+}
+
+void calls_task_workers(const struct node *node, const struct allocation *allocation, struct place_list *list)
+{
+	const struct site *site = site_of(node, allocation->node);
+	for (const struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next) {
+		if (!worker->origin.is_task || worker->origin.allocation != allocation->id)
+			continue;
+		mem_grow(list->items, list->capacity, list->count + 1);
+		list->items[list->count++] = worker->place;
+	}
 }
 
 void calls_relieve_task(struct node *node, const struct allocation *allocation, bool relieved)

@@ -10,6 +10,7 @@
 struct allocation;
 struct build;
 struct job;
+struct place_list;
 
 /* build_routes.c, trials.c and checks.c, on the leader */
 /* What the workers in a task of a build are doing. */
@@ -22,6 +23,8 @@ struct task_load {
 	uint64_t peak; /* the most slots in use since the peak was last taken */
 };
 struct task_load calls_task_load(const struct node *node, const struct allocation *allocation, bool take_peak);
+/* Appends the workers of a task that polls. */
+void calls_task_workers(const struct node *node, const struct allocation *allocation, struct place_list *list);
 /* Stops or resumes giving calls to the retiring workers of a task. */
 void calls_relieve_task(struct node *node, const struct allocation *allocation, bool relieved);
 void calls_tasks_changed(struct node *node); /* an allocation may have become unwanted */

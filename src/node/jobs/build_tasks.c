@@ -3,6 +3,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
+#include "coordinator/dispatch_slots.h"
 
 #define UNHEALTHY_AFTER_MS 5000 /* Its node has already waited for the next poll, and may only have restarted. */
 #define REPLACED_AFTER_MS 20000
@@ -79,9 +80,11 @@ static void review_health(struct node *node, const struct allocation *allocation
 }
 
 /* A task that is stopping keeps its number until it has ended, so the job needs one more in its place. */
-struct scaling_load build_tasks_review(struct node *node, const struct build *build, const struct job *child, msec now)
+struct scaling_load build_tasks_review(struct node *node, const struct build *build, const struct job *child,
+                                       uint64_t backlog, msec now)
 {
-	struct scaling_load total = {.tasks = child->count};
+	struct scaling_load total = {.tasks = child->count, .waiting = backlog};
+	struct place_list workers = {0};
 	for (const struct job_task *waiting = child->waiting; waiting != NULL; waiting = waiting->hh.next)
 		total.crashing = total.crashing || waiting->due_ms != 0;
 	for (const struct allocation *one = child->allocations; one != NULL; one = allocation_next(one)) {
@@ -99,7 +102,12 @@ struct scaling_load build_tasks_review(struct node *node, const struct build *bu
 		total.slots += ready && !load.retiring ? load.slots : 0;
 		total.running += ready && load.retiring ? 0 : load.peak;
 		total.crashing = total.crashing || (one->failures > 0 && !one->checked);
+		if (ready && !load.retiring)
+			calls_task_workers(node, one, &workers);
 	}
+	if (workers.count > total.ready - total.retiring) /* A task has several workers. */
+		dispatch_add_slot_kinds(calls_dispatcher(node), &workers, &total);
+	mem_free(workers.items);
 	return total;
 }
 

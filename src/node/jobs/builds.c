@@ -196,8 +196,9 @@ static msec review_build(struct review *review)
 	bool checking = build->check == BUILD_CHECK_RUNNING;
 	bool rolling = build_is_rolling_out(node->machine, build);
 	if (review->child != NULL)
-		review->load = build_tasks_review(node, build, review->child, review->now);
-	review->load.waiting = known->waiting;
+		review->load = build_tasks_review(node, build, review->child, known->waiting, review->now);
+	else
+		review->load.waiting = known->waiting;
 	known->ready_since = review->load.ready > 0 ? msec_earlier(known->ready_since, review->now) : MSEC_NEVER;
 	bool lacks_secrets = review->child != NULL && review->child->count > 0 &&
 	                     job_lacks_secrets(node, review->child);

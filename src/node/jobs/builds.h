@@ -30,8 +30,9 @@ void worker_jobs_effect(struct node *node, const struct effect *effect);
 void worker_jobs_clear(struct placing *placing);
 
 /* build_tasks.c */
-/* Proposes changes of their health, and sums up their load apart from `waiting`. */
-struct scaling_load build_tasks_review(struct node *node, const struct build *build, const struct job *child, msec now);
+/* Proposes changes of their health, and returns their load with the `backlog` of waiting calls. */
+struct scaling_load build_tasks_review(struct node *node, const struct build *build, const struct job *child,
+                                       uint64_t backlog, msec now);
 bool build_task_must_finish(const struct node *node, const struct allocation *allocation); /* before its stop signal */
 void build_task_ended(struct placing *placing, uint64_t allocation);
 void build_tasks_clear(struct placing *placing);

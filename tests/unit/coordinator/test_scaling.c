@@ -102,6 +102,20 @@ static void a_retiring_task_gets_one_successor_within_the_maximum(void **state)
 	assert_false(scaling_has_successors(&policy, &load));
 }
 
+static void the_kind_of_slot_that_needs_the_most_tasks_decides(void **state)
+{
+	(void)state;
+	struct scaling_load load = load_of(1, 1, 3, 5);
+	scaling_add_kind(&load, (struct slot_kind){.slots = 2, .running = 2, .waiting = 5});
+	scaling_add_kind(&load, (struct slot_kind){.slots = 8, .running = 1});
+	scaling_add_kind(&load, (struct slot_kind){.slots = 0, .waiting = 1});
+	assert_int_equal(decide(load, 0), 4);
+	load = load_of(4, 4, 5, 0);
+	scaling_add_kind(&load, (struct slot_kind){.slots = 8, .running = 5});
+	assert_int_equal(decide(load, 0), 4);
+	assert_int_equal(decide(load, IDLE_MS), 3);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -111,6 +125,7 @@ int main(void)
 		cmocka_unit_test_setup(the_bounds_apply_at_once, begin),
 		cmocka_unit_test_setup(a_crashing_build_does_not_grow_and_keeps_its_backoff, begin),
 		cmocka_unit_test_setup(a_retiring_task_gets_one_successor_within_the_maximum, begin),
+		cmocka_unit_test_setup(the_kind_of_slot_that_needs_the_most_tasks_decides, begin),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
