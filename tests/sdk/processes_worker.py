@@ -101,6 +101,17 @@ async def both(ctx, text: str) -> list:
     return [await ctx.run("here", os.getpid), *await ctx.call(echo, text)]
 
 
+def fork() -> int:
+    process = multiprocessing.get_context("fork").Process(target=time.sleep, args=[600])
+    process.start()
+    return process.pid
+
+
+@worker.workflow
+async def leave_fork(ctx) -> int:
+    return await ctx.run("fork", fork)
+
+
 @worker.workflow
 async def stuck(ctx) -> None:
     await ctx.run("stuck", time.sleep, 600, timeout=0.1, retries=0)

@@ -10,11 +10,14 @@ import signal
 import subprocess
 import sys
 import time
+import zipapp
 from pathlib import Path
 
 import clusterd
 import pytest
+from clusterd.definitions import Definition
 from clusterd.encryption import Encryption
+from clusterd.processes.changes import Original, declared
 from clusterd.testing import Node
 from support import SLOWNESS, until
 
@@ -28,7 +31,8 @@ class Cluster:
         self.file.touch()
 
     def start(self, program=PROGRAM, variables=(), **options):
-        process = subprocess.Popen([sys.executable, program], env={
+        arguments = program if isinstance(program, list) else [program]
+        process = subprocess.Popen([sys.executable, *arguments], cwd=self.file.parent, env={
             **os.environ, "EVENTS": str(self.file), "OPTIONS": json.dumps(options), "TMPDIR": str(self.file.parent),
             "CLUSTERD_DATA_DIR": str(self.node.directory), **dict(variables),
         })
@@ -144,6 +148,14 @@ def test_a_child_has_the_codec_streams_clients_and_limits_and_dies_with_its_pare
     until(lambda: not any(map(is_alive, pids)))
 
 
+def test_a_child_dies_with_a_parent_whose_fork_lives_on(cluster):
+    client, worker = cluster.client, cluster.start(processes=1)
+    cluster.stack.callback(os.kill, client.run("LeaveFork"), signal.SIGKILL)
+    pids, _ = cluster.event("has", client.start("Misbehave", {"how": "lock"}))
+    worker.kill()
+    until(lambda: not any(map(is_alive, pids)))
+
+
 def test_a_parent_with_a_stuck_run_serves_until_the_tasks_of_its_children_have_ended(cluster, capfd):
     client, worker = cluster.client, cluster.start(processes=2, exit_when_stuck=True)
     neighbour = client.start("Work", {"gate": "later"})
@@ -171,6 +183,106 @@ if __name__ == "__main__": main()
     assert not cluster.client.sql("SELECT 1 FROM process WHERE name = 'Parent'")
     program.write_text(text % "parent")
     assert cluster.start(program).pid == cluster.client.run("Parent")
+
+
+SHOP = """
+import clusterd, dataclasses, os
+worker = clusterd.Worker(processes=1, max_calls=1)
+@dataclasses.dataclass
+class Box:
+    n: int
+def pack(n): return Box(n)
+@worker.task(retries=0)
+def where(differs_on_each_import: int = os.getpid()):
+    return [os.getppid(), pack.__module__, Box.__module__, os.environ.get("SET_UP_BY") == str(os.getpid())]
+@worker.task(retries=0)
+def parallel():
+    import atexit, joblib
+    atexit.register(os.mkdir, "exited")
+    return joblib.Parallel(2)(joblib.delayed(pack)(n) for n in range(2)) == [Box(0), Box(1)]
+@worker.task(retries=0)
+def greet(user: str):
+    import words
+    return words.HELLO + user
+"""
+RUN = "os.environ['SET_UP_BY'] = str(os.getpid())\nworker.run()\n"
+GUARDED = RUN.replace("worker", "if __name__ == '__main__': worker")
+
+
+def test_a_child_runs_a_module_a_package_or_an_archive(cluster, tmp_path):
+    (package := tmp_path / "shop").mkdir()
+    shop = SHOP.replace(", max_calls=1", "")
+    (package / "tasks.py").write_text(shop)
+    (package / "whole.py").write_text(shop + GUARDED)
+    for arguments, main, module, is_set_up in [
+        (["-m", "shop"], shop + RUN, "__main__", True),
+        (["-m", "shop.whole"], "", "__main__", True),
+        (["-m", "shop"], "from .tasks import *\n" + GUARDED, "shop.tasks", True),
+        (["-m", "shop"], "from .tasks import *\n" + RUN, "shop.tasks", False),
+        (["shop.pyz"], shop + GUARDED, "__main__", True),
+    ]:
+        (package / "__main__.py").write_text(main)
+        zipapp.create_archive(package)
+        worker = cluster.start(arguments)
+        assert cluster.client.run("Where", timeout=300) == [worker.pid, module, module, is_set_up]
+        worker.terminate()
+        assert worker.wait() == 0
+        until(lambda: not cluster.client.workers())
+
+
+@pytest.fixture
+def shop(tmp_path):
+    (tmp_path / "words.py").write_text("HELLO = 'hi '")
+    (tmp_path / "shop.py").write_text(SHOP + GUARDED)
+    return tmp_path / "shop.py"
+
+
+def test_joblib_runs_the_functions_of_the_main_module_and_lets_the_child_exit(cluster, shop):
+    pytest.importorskip("joblib")
+    cluster.start(shop)
+    assert cluster.client.run("Parallel")
+    until(shop.with_name("exited").exists)
+
+
+def test_changed_source_is_logged_once(cluster, shop, capfd):
+    shop.write_text(SHOP.replace("= os.getpid()", "= 0") + GUARDED)
+    worker = cluster.start(shop)
+    shop.write_text(shop.read_text() + "# edited")
+    assert cluster.client.run("Greet", {"user": "ann"}) == "hi ann"
+    shop.with_name("words.py").write_text("HELLO = 'hello '")
+    assert [cluster.client.run("Greet", {"user": "bob"}) for _ in range(2)] == ["hello bob"] * 2
+    first, second = [line for line in capfd.readouterr().err.splitlines() if "has changed" in line]
+    assert "shop.py" in first and "words.py" in second and worker.poll() is None
+
+
+@pytest.mark.parametrize("new, reason, failures", [("name", "declares Greet differently", 0), ("?", "3 starts", 3)])
+def test_a_worker_that_cannot_replace_a_child_retires_and_fails_no_call(cluster, shop, capfd, new, reason, failures):
+    shop.write_text(original := SHOP.replace("= os.getpid()", "= 0") + GUARDED)
+    worker = cluster.start(shop)
+    shop.write_text(original.replace("user", new))
+    instances = cluster.client.start_many("Greet", [{"user": "ann"}] * 2)
+    assert worker.wait(60 * SLOWNESS) == 79
+    said = capfd.readouterr().err
+    assert reason in said and said.count("cannot start a child process") == failures
+    shop.write_text(original)
+    cluster.start(shop)
+    assert [cluster.client.wait(each, 300) for each in instances] == ["hi ann"] * 2
+
+
+def test_defaults_and_settings_count_as_differences_only_after_the_source_has_changed(shop):
+    def step(hint=int, default=1, retries=1):
+        def function(n: hint = default): ...
+        return Definition("step", "Step", function, {"retries": retries})
+
+    def differences():
+        original.compare_files([str(shop)])
+        steps = step(), step(hint=float), step(default=2), step(retries=2)
+        return [bool(original.differing_step({"Step": declared(each)})) for each in steps]
+
+    original = Original({"Step": step()})
+    assert differences() == [False, True, False, False]
+    shop.write_text("")
+    assert differences() == [False, True, True, True]
 
 
 @pytest.mark.parametrize("count", [0, True, "2"])

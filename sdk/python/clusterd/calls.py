@@ -389,13 +389,16 @@ class Attempt(Work, Code):
     def resume(self, output: Any) -> None:
         self.runner.end(self, output)
 
+    def give_back(self) -> None:
+        self.call._is_reported = True
+        self.runner.end(self, {**failure("no child process was ready"), "unstarted": True})
+
     async def outcome(self) -> Result:
         """Returns the result when the cluster has the chunks."""
         try:
             if not self.has_slot:
                 if self.runner.refuses_calls:
-                    self.call._is_reported = True
-                    self.runner.end(self, {**failure("no child process was ready"), "unstarted": True})
+                    self.give_back()
                     return await self
                 if not self.runner.take_slot():
                     await self.runner.wait_for_slot(briefly=False)

@@ -4,6 +4,8 @@ The parent sends a Setup, and then an assignment whenever the child is ready. It
 The child sends pairs of a kind and a value:
 
     broken     It cannot load the program, for this reason.
+    imported   The files of the modules that it has imported since the last such message.
+    declared   How it declares each step.
     ready      It waits for an assignment.
     line       A line for the attempt's log.
     chunk      The name of a stream and a chunk. The parent responds with None, or with an exception to raise.
@@ -43,11 +45,14 @@ from ..step_loop import containing_exits
 from ..step_threads import StepThreads, separate_threads
 from ..streams import Stream
 from ..transport import Transport
-from .program import Loader
+from .changes import declared, imported_files
+from .main_module import PackageMain, restore_name
+from .program import Loader, Program
 
 
 class Setup(NamedTuple):
     load: Loader
+    package: PackageMain | None
     names: list[str]
     limits: Limits
     secrets: frozenset[str]  # The program may have removed them from the environment.
@@ -103,16 +108,39 @@ class _Call(Call):
         return Stream(name, self._channel.write_chunk)
 
 
+def _load(setup: Setup) -> Program:
+    """A package's main module without a guard may do anything, so it runs only if the steps need it."""
+    if setup.package:
+        if not setup.package.is_guarded:
+            with contextlib.suppress(Error):
+                return _load(setup._replace(package=None))
+        setup.package.run()
+    definitions, client = setup.load()
+    if missing := [name for name in setup.names if name not in definitions]:
+        raise Error(f"importing the program does not define {missing[0]}; define it at the top level of a module")
+    return definitions, client
+
+
 class _Server:
     def __init__(self, connection: Connection, setup: Setup) -> None:
         self._connection, self._limits = connection, setup.limits
-        self._definitions, self._client = setup.load()
-        if missing := [name for name in setup.names if name not in self._definitions]:
-            raise Error(f"importing the program does not define {missing[0]}; define it at the top level of a module")
+        self._files: set[str] = set()
+        try:
+            self._definitions, self._client = _load(setup)
+        finally:
+            connection.send(("imported", self._new_files()))
+        restore_name()
+        connection.send(("declared", {name: declared(self._definitions[name]) for name in setup.names}))
         self._hooks = with_failure_hook(self._definitions[setup.names[0]].middleware)
         self._attempts = 0
         if self._client._codec:
             logs.keep_private(self._definitions)
+
+    def _new_files(self) -> set[str]:
+        self._module_count = len(sys.modules)
+        new = imported_files() - self._files
+        self._files |= new
+        return new
 
     @functools.cached_property
     def _loop(self) -> asyncio.AbstractEventLoop:
@@ -136,6 +164,8 @@ class _Server:
         with _ending_timers(channel):
             result = self._run(call)
         call.close()
+        if len(sys.modules) != self._module_count:
+            channel.send("imported", self._new_files())
         self._attempts += 1
         limit = self._limits.reached(self._attempts)
         if had_output and not _has_output():
@@ -202,6 +232,8 @@ def _die_with_parent(parent: Connection) -> None:
         fcntl.fcntl(parent, fcntl.F_SETOWN, -os.getpid())
         fcntl.fcntl(parent, fcntl.F_SETSIG, signal.SIGKILL)
         fcntl.fcntl(parent, fcntl.F_SETFL, os.O_ASYNC)
+        if parent.poll():  # It died while this process imported the program.
+            watch()
     else:
         threading.Thread(target=watch, name="clusterd-parent", daemon=True).start()
 

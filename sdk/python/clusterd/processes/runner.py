@@ -21,13 +21,20 @@ from ..errors import Error
 from ..logs import Public, log
 from ..retirement import Limits
 from ..threads import Mailbox, in_thread
+from .changes import Original
 from .child import Setup
+from .main_module import package_main
 from .program import Loader
 from .supervisor import Child
 
 RESTART_SECONDS = 1.0  # After a child has failed to start.
+FAILED_STARTS_MAX = 3  # In a row, in one slot.
 NOTICE_SECONDS = 0.5  # A slot is withdrawn at most this long before its attempt times out.
 BUFFERED_BYTES = 4096  # Sending this much to an idle child never blocks.
+
+
+class _ProgramDiffers(Exception):
+    """Another start would not help."""
 
 
 class ProcessRunner(Runner):
@@ -40,6 +47,8 @@ class ProcessRunner(Runner):
         self._offered: set[Child] = set()
         self._idle: list[Child] = []
         self._waiting: collections.deque[Attempt] = collections.deque()
+        self._original = Original(self._definitions)
+        self._lost_slots = 0  # They get no further child.
         self._closed = threading.Event()
         self._started: asyncio.Future[None] = self.loop.create_future()
 
@@ -47,8 +56,8 @@ class ProcessRunner(Runner):
     async def children(self, load: Loader, limits: Limits, is_stopped: Callable[[], bool]) -> AsyncIterator[None]:
         """Waits until all children are ready. Raises Error if one of them cannot load the program."""
         setup = pickle.dumps(Setup(
-            load, list(self._definitions), limits, masking.known_forms(), decimal.getcontext(), shares_decimals(),
-            multiprocessing.get_start_method() or "spawn", surroundings.current(),
+            load, package_main(), list(self._definitions), limits, masking.known_forms(), decimal.getcontext(),
+            shares_decimals(), multiprocessing.get_start_method() or "spawn", surroundings.current(),
         ))
         threads = [in_thread(functools.partial(self._supervise, setup)) for _ in range(self._concurrency)]
         try:
@@ -68,13 +77,19 @@ class ProcessRunner(Runner):
 
     def _supervise(self, setup: bytes) -> None:
         """Runs in a thread for each slot."""
+        failures = 0
         while not self._closed.is_set():
             try:
                 problem = self._run_child(setup)
+            except _ProgramDiffers as error:
+                return self._tell(self._give_up_slot, str(error))
             except Exception as error:  # For example, the system allows no more processes.
                 problem = str(error)
+            failures = failures + 1 if problem else 0
             if problem and not self._closed.is_set():
                 self._tell(self._cannot_start, problem)
+                if failures == FAILED_STARTS_MAX:
+                    return self._tell(self._give_up_slot, f"{failures} starts of a child process in a row have failed")
                 self._closed.wait(RESTART_SECONDS)
 
     def _run_child(self, setup: bytes) -> str | None:
@@ -91,6 +106,12 @@ class ProcessRunner(Runner):
                 elif kind == "ready":
                     was_ready = True
                     self._tell(self._take_ready, child)
+                elif kind == "imported":
+                    self._original.compare_files(value)
+                elif kind == "declared":
+                    if name := self._original.differing_step(value):
+                        child.kill()
+                        raise _ProgramDiffers(f"the program now declares {name} differently than when it started")
                 else:
                     problem = value
         finally:
@@ -107,9 +128,17 @@ class ProcessRunner(Runner):
 
     def _cannot_start(self, problem: str) -> None:
         if self._started.done():
-            log.error("cannot start a child process, retrying: %s", problem)
+            log.error("cannot start a child process: %s", problem)
         else:
             self._started.set_exception(Error(f"cannot start a child process: {problem}"))
+
+    def _give_up_slot(self, reason: str) -> None:
+        self._lost_slots += 1
+        if not self._started.done():
+            self._cannot_start(reason)
+        elif not self._closed.is_set():
+            self.retire(reason, False)
+            self._dispatch()
 
     def _take_ready(self, child: Child) -> None:
         self._idle.append(child)
@@ -152,6 +181,8 @@ class ProcessRunner(Runner):
                 child.send(pickled)
             else:
                 in_thread(functools.partial(child.send, pickled))
+        while self._waiting and self._lost_slots == self._concurrency:
+            self._waiting.popleft().give_back()
 
     def _child_of(self, attempt: Attempt) -> Child | None:
         return next((each for each in self._living.copy() if each.attempt is attempt), None)

@@ -11,6 +11,8 @@ import signal
 import socket
 import threading
 import time
+import weakref
+from multiprocessing.connection import Connection
 from typing import Any, Iterator
 
 from ..calls import Attempt
@@ -25,6 +27,19 @@ REAP_SECONDS = 0.005
 _spawning = multiprocessing.get_context("spawn")
 _reaping = threading.Lock()  # Starting a process also reaps the others, which is not thread-safe.
 
+# A child learns of its parent's death when these close, so a process that the parent forks must not keep them open.
+_parent_ends: weakref.WeakSet[Connection] = weakref.WeakSet()
+_forking = threading.Lock()
+
+
+def _close_after_fork() -> None:
+    _forking.release()
+    for each in _parent_ends:
+        each.close()
+
+
+os.register_at_fork(before=_forking.acquire, after_in_parent=_forking.release, after_in_child=_close_after_fork)
+
 
 class Child:
     """A thread of its own creates it, reads its `messages` and calls `finish`. Any thread may use the other methods."""
@@ -35,8 +50,10 @@ class Child:
     _has_ended = False
 
     def __init__(self) -> None:
-        self._connection, theirs = _spawning.Pipe()
-        watched, self._alive = _spawning.Pipe(duplex=False)
+        with _forking:
+            self._connection, theirs = _spawning.Pipe()
+            watched, self._alive = _spawning.Pipe(duplex=False)
+            _parent_ends.update([self._connection, self._alive])
         self._process = _spawning.Process(target=main, args=(theirs, watched), name="clusterd-child")
         self._closing = threading.Lock()
         with theirs, watched, _reaping:
@@ -65,7 +82,8 @@ class Child:
                 elif kind == "directory":
                     self._directory = value
                 else:
-                    self._directory = None
+                    if kind == "result":
+                        self._directory = None
                     yield kind, value
 
     def stop(self) -> None:
@@ -91,9 +109,9 @@ class Child:
         self._has_ended = True
         if self._mark:
             descendants.kill_marked(self._mark)
-        with self._closing:
+        with self._closing, _forking:
             self._connection.close()
-        self._alive.close()
+            self._alive.close()
         if self._directory:
             shutil.rmtree(self._directory, ignore_errors=True)
         return f"exited with code {code}" if code >= 0 else f"was killed by signal {-code} ({signal.strsignal(-code)})"
