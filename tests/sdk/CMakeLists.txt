@@ -37,6 +37,8 @@ sdk_test(processes_long ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_processes.p
 set_tests_properties(sdk/processes_long PROPERTIES ENVIRONMENT LONG=1)
 sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)
 set_tests_properties(sdk/encoded_values_long PROPERTIES ENVIRONMENT LONG=1)
+sdk_test(balancers_long ${CMAKE_CURRENT_SOURCE_DIR}/balancers.sh)
+set_tests_properties(sdk/balancers_long PROPERTIES ENVIRONMENT LONG=1)
 foreach(language python typescript)
   sdk_test(${language}_scenarios_long ${CMAKE_CURRENT_SOURCE_DIR}/${language}_scenarios.sh)
   set_tests_properties(sdk/${language}_scenarios_long PROPERTIES ENVIRONMENT LONG=1)

@@ -10,16 +10,18 @@ import clusterd
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """Forwards to nodes in turn. `interfere` gets each path and body, and may return a status to respond with."""
+    """Forwards to nodes in turn. `interfere` gets each path and body, and may return a status or a body to send."""
 
-    def __init__(self, interfere, addresses):
+    def __init__(self, interfere, addresses, token=None):
         nodes = itertools.cycle(addresses)
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def forward(self):
                 body = self.rfile.read(int(self.headers["Content-Length"] or 0))
                 status, headers, content = interfere(self.path, body), [], b"<html>Bad Gateway</html>"
-                if not status:
+                if isinstance(status, bytes):
+                    status, content = 200, status
+                elif not status:
                     with contextlib.closing(http.client.HTTPConnection(next(nodes))) as connection:
                         connection.request(self.command, self.path, body, dict(self.headers))
                         response = connection.getresponse()
@@ -36,7 +38,7 @@ class Proxy(http.server.ThreadingHTTPServer):
             do_GET = do_POST = do_DELETE = forward
 
         super().__init__(("127.0.0.1", 0), Handler)
-        self.client = clusterd.Client(f"127.0.0.1:{self.server_port}")
+        self.client = clusterd.Client(f"127.0.0.1:{self.server_port}", token)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def __exit__(self, *_):

@@ -2,5 +2,5 @@
 # The tests in tests/long.txt, which repeat those of CI with more seeds, faults, nodes or releases.
 . "$(dirname "$0")/../build_lib.sh"
 
-tools/bootstrap --test --browser --python # without these, the tests of the SDKs and the web UI skip
+tools/bootstrap --test --browser --python --proxy # without these, the tests of the SDKs and the web UI skip
 build_and_test dev -L long

@@ -461,7 +461,8 @@ class Poller:
             self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))
-        if response["reset"]:
+        # A lost response may have had `reset`. The delay keeps frequent errors from doubling the results that are sent.
+        if self._pinned.may_have_lost_response(WAIT_SECONDS) or response["reset"]:
             self._send_results_again()
         for call_id in response["taken"] + response["cancel"]:
             held = self._held.pop(call_id, None)

@@ -50,7 +50,8 @@ CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long
 NODE_HEADER = "Clusterd-Node"
 PADDING = {"Clusterd-Padding": "x" * 1500}  # A probe and its response then need packets of full size.
 UNAVAILABLE_HEADER = "Clusterd-Unavailable"
-MISDIRECTED_MAX = 64  # Responses from other nodes in a row, after which a node is taken to have left its load balancer.
+MISSES_MAX = 64  # Attempts in a row that do not reach a node, after which it is taken to have left its load balancer.
+GATEWAY_SECONDS = 2.0  # The same for a proxy's errors, which may be slow. A worker has 3 s to replace a dead node.
 FAILURES = (OSError, http.client.HTTPException, APIError)
 
 _encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), default=to_json)
@@ -171,6 +172,11 @@ def is_temporary(error: Exception) -> bool:
     if isinstance(error, APIError):
         return error.status in (408, 421, 429, 502, 503, 504)  # A proxy sends 502 and 504.
     return isinstance(error, FAILURES) and not isinstance(error, ssl.SSLCertVerificationError)
+
+
+def is_gateway_error(error: APIError) -> bool:
+    """Whether a proxy says that it got no response from a node. A node's own 503 has a code."""
+    return error.status in (502, 504) or (error.status == 503 and "code" not in error.problem)
 
 
 def backoff(failures: int) -> float:
@@ -510,7 +516,7 @@ class Transport:
         self.monitor(node)
         with self._attempt(node, "GET", "/v1/health", None, None, timeout, any_status=True) as response:
             identity = response.getheader(NODE_HEADER, "")
-            if not identity and response.status in (502, 504):
+            if not identity and response.status in (502, 503, 504):
                 raise refusal(response, response.read())
             if response.status == 200:
                 read_json(response)  # A proxy's own page lacks the header too.
@@ -619,11 +625,13 @@ class Pinned:
     """Sends requests that must all reach one node, although their address may be that of a load balancer.
 
     Each request names the node. Any other node refuses it, and it is then repeated on another connection.
+    It is also repeated after a gateway error, because the node that is down may be another one.
     """
 
     def __init__(self, transport: Transport, node: Node, needed: bool = True) -> None:
         self.node = node
         self._transport = transport
+        self._unanswered_at = math.inf
         self._identity: str | None = None if needed else ""
         self._lock = threading.Lock()
 
@@ -631,20 +639,33 @@ class Pinned:
         """Whether both have reached one node. A release that does not tell its id is known by its address."""
         return self._identity == other._identity and (bool(self._identity) or self.node is other.node)
 
+    def may_have_lost_response(self, seconds_ago: float) -> bool:
+        """Says once that a request was repeated, at least this long ago, although the node may have responded."""
+        if is_due := time.monotonic() - self._unanswered_at >= seconds_ago:
+            self._unanswered_at = math.inf
+        return is_due
+
     def post(self, path: str, body: bytes, timeout: float) -> Any:
         if self._identity is None:
             identity = self._transport.identify(self.node, min(timeout, RESPONSE_SECONDS))
             with self._lock:  # Of several threads, the first one decides.
                 self._identity = self._identity or identity
         headers = {NODE_HEADER: self._identity} if self._identity else None
-        misdirected = 0
+        misses, give_up_at = 0, math.inf
         while True:
             try:
                 with self._transport.open(self.node, "POST", path, body, headers, timeout) as response:
                     return read_json(response)
             except APIError as error:
-                misdirected += 1
-                if error.status != 421 or misdirected == MISDIRECTED_MAX:
+                misses, now = misses + 1, time.monotonic()
+                if self._identity and is_gateway_error(error) and now < give_up_at:
+                    give_up_at = min(give_up_at, now + GATEWAY_SECONDS)
+                    self._unanswered_at = min(self._unanswered_at, now)
+                elif error.status in (404, 409) and give_up_at < math.inf:  # The node had this part of an upload.
+                    raise ConnectionError(f"a proxy lost a response, and the repeat was refused: {error}") from error
+                elif error.status != 421:
+                    raise
+                if misses == MISSES_MAX:
                     raise
 
 

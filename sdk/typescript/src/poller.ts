@@ -520,7 +520,8 @@ export class Poller {
     this.#takesRetryTimes = response.retry_times ?? false;
     if (response.successors && this.#wantsSuccessor && this.#takesRetiring !== this.#pinned) this.offerAgain();
     this.#takesRetiring = response.successors ? this.#pinned : undefined;
-    if (response.reset) this.#sendResultsAgain();
+    // A lost response may have had `reset`. The delay keeps frequent errors from doubling the results that are sent.
+    if (this.#pinned.mayHaveLostResponse(WAIT_MS) || response.reset) this.#sendResultsAgain();
     for (const call of response.taken) this.#forget(call, true);
     for (const held of response.timed_out?.map((call) => this.#held.get(call)) ?? [])
       if (!held?.isActivation) this.#report(held, { ...failed("", true), timedOut: true });

@@ -22,7 +22,8 @@ const CHECK_MS = 1000; // How often an active client checks who leads, and how l
 const TEMPORARY_STATUSES = [408, 421, 429, 502, 503, 504]; // A proxy responds with 502 or 504 when its node is down.
 const NODE_HEADER = "clusterd-node";
 const UNAVAILABLE_HEADER = "clusterd-unavailable";
-const MISDIRECTED_MAX = 64; // Responses from other nodes in a row, after which a node is taken to have left its load balancer.
+const MISSES_MAX = 64; // Attempts in a row that do not reach a node, after which it is taken to have left its load balancer.
+const GATEWAY_MS = 2000; // The same for a proxy's errors, which may be slow. A worker has 3 s to replace a dead node.
 const ABORTED = "the request was aborted";
 const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 export const UNSUPPORTED_IN_TEST =
@@ -172,6 +173,11 @@ async function readProblem(response: Response): Promise<Record<string, unknown> 
       .trim();
     return cause ? { detail: `HTTP status ${response.statusCode}: ${cause}` } : null;
   }
+}
+
+/** Whether a proxy says that it got no response from a node. A node's own 503 has a code. */
+function isGatewayError({ status, problem }: ApiError): boolean {
+  return status === 502 || status === 504 || (status === 503 && problem.code === undefined);
 }
 
 function createNode(address: string, tls: https.AgentOptions): Node {
@@ -364,7 +370,7 @@ export class Transport {
     const response = await this.#send(node, { method: "GET", path: "/v1/health", timeoutMs }, signal);
     await (response.statusCode === 200 ? readJson : readBytes)(response); // A proxy's own page lacks the header too.
     const identity = String(response.headers[NODE_HEADER] ?? "");
-    if (!identity && [502, 504].includes(response.statusCode!)) throw new ApiError(response.statusCode!, {});
+    if (!identity && [502, 503, 504].includes(response.statusCode!)) throw new ApiError(response.statusCode!, {});
     return identity;
   }
 
@@ -535,10 +541,12 @@ export class Transport {
 
 /**
  * Sends requests that must all reach one node, although their address may be that of a load balancer. Each request
- * names the node. Any other node refuses it, and it is then repeated on another connection.
+ * names the node. Any other node refuses it, and it is then repeated on another connection. It is also repeated after
+ * a gateway error, because the node that is down may be another one.
  */
 export class Pinned {
   #identity?: string;
+  #unansweredAt = Infinity;
 
   constructor(
     readonly transport: Transport,
@@ -557,17 +565,34 @@ export class Pinned {
     return this.#identity === other.#identity && (Boolean(this.#identity) || this.node === other.node);
   }
 
+  /** Says once that a request was repeated, at least this long ago, although the node may have responded. */
+  mayHaveLostResponse(msAgo: number): boolean {
+    const isDue = steadyNow() - this.#unansweredAt >= msAgo;
+    if (isDue) this.#unansweredAt = Infinity;
+    return isDue;
+  }
+
   async post<T>(path: string, body: Request["body"], timeoutMs: number, signal?: AbortSignal): Promise<T> {
     if (this.#identity === undefined) {
       const identity = await this.transport.identify(this.node, Math.min(timeoutMs, RESPONSE_MS), signal);
       this.#identity ||= identity; // If there are several requests, the first one decides.
     }
     const request = { method: "POST", path, body, headers: this.headers, timeoutMs };
+    let giveUpAt = Infinity;
     for (let attempt = 1; ; attempt++) {
       try {
         return await readJson<T>(await this.transport.open(this.node, request, signal));
       } catch (error) {
-        if (!(error instanceof ApiError && error.status === 421) || attempt === MISDIRECTED_MAX) throw error;
+        if (!(error instanceof ApiError)) throw error;
+        const now = steadyNow();
+        if (this.#identity && isGatewayError(error) && now < giveUpAt) {
+          giveUpAt = Math.min(giveUpAt, now + GATEWAY_MS);
+          this.#unansweredAt = Math.min(this.#unansweredAt, now);
+        } else if ([404, 409].includes(error.status) && giveUpAt < Infinity) {
+          // The node had this part of an upload.
+          throw new NetworkError(`a proxy lost a response, and the repeat was refused: ${error.message}`);
+        } else if (error.status !== 421) throw error;
+        if (attempt === MISSES_MAX) throw error;
       }
     }
   }

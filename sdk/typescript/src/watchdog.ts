@@ -14,6 +14,7 @@ import { queueMicrotask, setImmediate, setInterval, steadyNow, wallNow } from ".
 const TICK_MS = 500;
 const BLOCKED_MS = 3000;
 const STALL_MS = 10000;
+const STAND_IN_TRIES = 8; // In each tick.
 const STAND_IN_MS = 60000; // After this time, the worker counts as gone, and its calls move to others.
 
 /** A poll that asks for no work. */
@@ -36,13 +37,15 @@ const PROGRAM = `(async () => {
   const standIns = new Map();
   parentPort.on("message", ([id, poll]) => (poll ? standIns.set(id, poll) : standIns.delete(id)));
 
-  async function standIn({ url, options, body }, id) {
+  async function standIn({ url, options, body }, id, tries = ${STAND_IN_TRIES}) {
     const http = await import(url.startsWith("https:") ? "node:https" : "node:http");
     const { text } = await import("node:stream/consumers");
     const passOn = (response) =>
-      text(response).then((body) => {
-        JSON.parse(body); // A response that is cut short, or a proxy's page, counts as lost.
-        if (response.statusCode === 200) parentPort.postMessage([id, body]);
+      text(response).then((reply) => {
+        const hasMissed = [421, 502, 504].includes(response.statusCode); // A load balancer chose another node.
+        if (hasMissed && tries > 1) return standIn({ url, options, body }, id, tries - 1);
+        JSON.parse(reply); // A response that is cut short, or a proxy's page, counts as lost.
+        if (response.statusCode === 200) parentPort.postMessage([id, reply]);
       }).catch(() => {});
     // A node takes the end of a connection that was kept alive for a sign that the worker has died.
     http.request(url, { ...options, agent: false, timeout: 5000 }, passOn)
@@ -77,7 +80,7 @@ const PROGRAM = `(async () => {
     turnMs = turn !== 0 && turn === turnState[0] ? turnMs + ${TICK_MS} : 0;
     [seen, turn] = [ticks[0], turnState[0]];
     if (blockedMs < ${BLOCKED_MS}) return;
-    if (blockedMs < ${STAND_IN_MS} || ticks[1]) standIns.forEach(standIn);
+    if (blockedMs < ${STAND_IN_MS} || ticks[1]) standIns.forEach((poll, id) => standIn(poll, id));
     if (ticks[1]) return;
     if (canInterrupt && !interrupting) {
       interrupting = true;
