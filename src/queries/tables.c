@@ -24,7 +24,7 @@ static const struct table {
 	{"node", "Members of the cluster", {"member", "machine", "server"}},
 	{"problem", "Current problems", {"alert"}},
 	{"kv", "Keys and their values", {"key"}},
-	{"audit", "Who has changed what", {"audit_log"}},
+	{"audit", "Administrative changes and their authors", {"audit_log"}},
 
 	{"applied_revision", "Outcomes of the revisions of applied projects", {NULL}},
 	{"attempt_usage", "CPU and memory used by attempts", {"attempt"}},

@@ -170,7 +170,7 @@ static char link_letter(struct path_state path)
 	return path.relay == PATH_DIAL_BACK ? 'b' : 'r';
 }
 
-/* Of the links to an agent that accepts no connections, only those of servers are listed, and none if it has said so. */
+/* For an agent that accepts no connections, only the servers' links are listed, and none with --outbound-only. */
 static bool is_expected(const struct node *node, const struct contact *contact, const struct gossip_member *member)
 {
 	struct path_member facts = {.server = cluster_is_server(member)};
