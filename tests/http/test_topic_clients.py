@@ -51,6 +51,12 @@ class TopicClients(ClientsTest):
         self.assertEqual(self.publish("topic", "bulk", "seq 100000; exit 5").finish(), 5)
         until(lambda: reader.out.read_text().count("\n") == 100000)
 
+    def test_a_wait_says_that_it_outlasts_the_timeout(self) -> None:
+        reader = self.spawn("topic", "subscribe", "late", "--wait", "--timeout", f"{2 * SLOWNESS}s")
+        until(lambda: "--timeout does not end a subscription" in reader.err.read_text())
+        self.publish("topic", "late", "echo one")
+        self.assertEqual((reader.finish(), reader.out.read_text()), (0, "one\n"))
+
     def test_arguments(self) -> None:
         self.assertEqual(self.spawn("topic", "publish", "x", "--", "/no/such/program").finish(), 127)
         self.assertEqual(self.spawn("topic", "publish", "--", "-name").finish(), 0)

@@ -36,9 +36,17 @@ int read_file_or_stdin(const char *path, size_t limit, struct buffer *out, struc
 int read_source_file(const char *path, size_t limit, struct buffer *out, struct error *error)
 {
 	int code = read_file_or_stdin(path, limit, out, error);
-	if (code == 0)
-		text_file_to_utf8(out);
-	return code;
+	if (code != 0 || out->size == 0)
+		return code;
+	text_file_to_utf8(out);
+	/* UTF-16 without a mark has a NUL in most characters. No parser accepts one, but none would name the cause. */
+	const char *nul = memchr(out->data, '\0', out->size);
+	size_t line;
+	if (nul == NULL)
+		return 0;
+	text_line_at(buffer_slice(out), (size_t)(nul - out->data), &line);
+	return error_set(error, ERR_INVALID, "line %zu of %s is not UTF-8 text; save the file as UTF-8", line,
+	                 strcmp(path, "-") == 0 ? "standard input" : path);
 }
 
 int read_text_file(const char *path, size_t limit, struct buffer *out, struct error *error)

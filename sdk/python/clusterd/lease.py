@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import math
 import os
+import socket
 import threading
 import time
 from typing import Any, TypeVar
@@ -41,7 +42,8 @@ class Grant:
     def _create(self) -> bool:
         """If the response took most of the TTL, only a renewal can tell whether the lease still exists."""
         self.valid_until = _now() + self._ttl
-        self.id: int = self._transport.write("POST", "/v1/leases", encode({"ttl": duration(self._ttl)}))["id"]
+        body = encode({"ttl": duration(self._ttl), "owner": f"{socket.gethostname()}:{self.process}"})
+        self.id: int = self._transport.write("POST", "/v1/leases", body)["id"]
         if self.valid_until - _now() < self._ttl / 3:
             self.valid_until = _now() + self._ttl
             try:

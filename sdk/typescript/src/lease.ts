@@ -1,4 +1,5 @@
 // Leases that are renewed in the background. Locks and elections build on them in lock.ts.
+import { hostname } from "node:os";
 import { ClusterdError, isAbsent } from "./errors.js";
 import { clearTimeout, setTimeout, sleep, steadyNow } from "./timers.js";
 import { backoff, duration, isTemporary, readJson, route, type Request, type Transport } from "./transport.js";
@@ -24,6 +25,11 @@ export interface Lease {
 
 const renewal = (id: number): Request => ({ method: "POST", path: route`/v1/leases/${id}/renew` });
 
+function owner(): string | undefined {
+  // Deno would ask for a permission to read the host's name.
+  return process.versions.deno ? undefined : `${hostname()}:${process.pid}`;
+}
+
 /** One lease in the cluster. Its time counts from the sending of a request, which is before the cluster's does. */
 export class Grant {
   readonly lost = new AbortController();
@@ -40,7 +46,8 @@ export class Grant {
   }
 
   static async create(transport: Transport, { ttlMs = 10000, signal }: LeaseOptions, deadline: number): Promise<Grant> {
-    const request = { method: "POST", path: "/v1/leases", body: encode({ ttl: duration(ttlMs) }), deadline, signal };
+    const body = encode({ ttl: duration(ttlMs), owner: owner() });
+    const request = { method: "POST", path: "/v1/leases", body, deadline, signal };
     for (;;) {
       let sent = steadyNow();
       const { id } = await transport.write<{ id: number }>(request);

@@ -31,6 +31,11 @@ wide '{"n": "a"}\r\n{"n": "ü"}\r\n' >starts
 ctl workflow start Echo --each starts --key k >/dev/null
 same "so is a file of starts" "$(ctl workflow wait key:k-2)" '"ü"'
 has "an error in JSON names its line" "$(printf '{\r\n\r\n"n": }' | ctl workflow start Echo --args - 2>&1)" "(line 3)"
+for command in 'process register' 'workflow start Echo --args' 'workflow start Echo --each'; do
+	# shellcheck disable=SC2086 # several words
+	has "UTF-16 without a mark is named by $command" "$(tail -c +3 starts | ctl $command - 2>&1)" "save the file as UTF-8"
+done
+has "a collection's error names its line" "$(printf '\xef\xbb\xbf+b\r\n\r\n-b' | ctl collection publish c 2>&1)" "(line 3; the CR of"
 wide "$(cat "$data/token")\r\n" >token
 has "a token in UTF-16 is read" "$("$CLUSTERCTL" --address "$(cat "$data/endpoint")" --token-file token member list)" east
 

@@ -18,7 +18,7 @@ LONG, SHORT = 3600, 3  # TTLs in seconds. With the long one, neither a renewal n
 
 # The test's own lease is the rival. It is ahead of a program that `waits`, and behind one that `holds`.
 SCENARIOS = {
-    "a holder releases": (LONG, "holds interrupt exits rival_holds"),
+    "a holder releases": (LONG, "holds is_named interrupt exits rival_holds"),
     "a holder's key is deleted": (LONG, "holds delete_key is_told rival_holds"),
     "a holder's key is deleted and created again": (LONG, "holds pause delete_key put_key resume is_told rival_holds"),
     "the deletion is compacted": (LONG, "holds pause put_key delete_key compact resume is_told rival_holds"),
@@ -90,6 +90,10 @@ class Contest:
         self.start(timeout=1)
         self.program.says("held by another client", "timed out", "no node responded in time")
         self.program.finish()
+
+    def is_named(self):
+        [row] = self.node.client.sql("SELECT owner FROM lock_queue WHERE name = ?1 AND role = 'holder'", self.name)
+        assert self.language == "c" or row["owner"].endswith(f":{self.program.pid}")
 
     def is_told(self):
         self.program.says("lost")

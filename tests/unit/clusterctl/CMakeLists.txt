@@ -4,7 +4,7 @@ include_directories(${clusterctl})
 clusterd_unit_test(parse_time clusterd_lang)
 target_sources(test_parse_time PRIVATE ${clusterctl}/parse_time.c)
 clusterd_unit_test(command_output clusterd_queries clusterd_client)
-target_sources(test_command_output PRIVATE ${clusterctl}/output.c)
+target_sources(test_command_output PRIVATE ${clusterctl}/output.c ${clusterctl}/safe_streams.c)
 
 # It includes main.c, and needs the tables of all commands.
 clusterd_unit_test(options $<TARGET_PROPERTY:clusterctl,LINK_LIBRARIES>)

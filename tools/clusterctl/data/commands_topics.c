@@ -59,7 +59,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--schema", NULL, "TEXT", "require this schema"},
-				{"--wait", NULL, NULL, "wait for the topic to be published"},
+				{"--wait", NULL, NULL, "wait for the topic to be published, without a time limit"},
 				{"--from", NULL, "EPOCH",
                                  "start at this epoch, if the publisher still has it (default: new messages only)"},
 				{"--markers", NULL, NULL, MARKERS_HELP},
@@ -102,7 +102,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--schema", NULL, "TEXT", "require this schema"},
-				{"--wait", NULL, NULL, "wait for the collection to be published"},
+				{"--wait", NULL, NULL, "wait for the collection to be published, without a time limit"},
 				{"--want", NULL, "WHAT",
                                  "both (default), state (print the contents and exit) or changes"},
 				{"--keeper", NULL, NULL,

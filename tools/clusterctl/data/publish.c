@@ -9,6 +9,7 @@
 #include "client/clusterd_streams.h"
 #include "client/own_allocation.h"
 #include "client/streams/publisher.h"
+#include "base/text_file.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -41,6 +42,8 @@ struct feeder {
 	int interrupt;
 	bool interrupted;
 	struct clusterd_error error;
+	size_t lines; /* of a collection, that were taken */
+	bool has_cr;  /* one of them has ended in CR */
 };
 
 static void told(void *context, const struct clusterd_publisher_news *news)
@@ -81,7 +84,15 @@ static int take_line(struct feeder *feeder, struct slice line)
 {
 	if (feeder->collection == NULL)
 		return clusterd_publisher_send(feeder->publisher, feeder->time, line.data, line.size, &feeder->error);
-	return line.size == 0 ? 0 : change(feeder, line);
+	line = text_without_mark(line);
+	int code = line.size == 0 || slice_is(line, "\r") ? 0 : change(feeder, line);
+	feeder->has_cr = feeder->has_cr || (line.size > 0 && line.data[line.size - 1] == '\r');
+	feeder->lines += code == 0;
+	size_t used = strlen(feeder->error.text);
+	if (code != 0 && code != CLUSTERD_ERR_BUSY)
+		snprintf(feeder->error.text + used, sizeof feeder->error.text - used, " (line %zu%s)", feeder->lines + 1,
+		         feeder->has_cr ? "; the CR of a CRLF line ending is part of its item" : "");
+	return code;
 }
 
 static int end_epoch(struct feeder *feeder)

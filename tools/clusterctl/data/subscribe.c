@@ -21,6 +21,7 @@ struct printer {
 	struct buffer out;
 	struct markers markers;
 	struct timer timer;
+	msec overdue_at; /* when --timeout passes without a connection */
 	struct clusterd_error waiting; /* what the last check found */
 	struct clusterd_error lost;    /* the last loss that was printed since a connection was made */
 };
@@ -75,6 +76,7 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 	struct printer *printer = context;
 	switch ((enum clusterd_subscriber_event)news->event) {
 	case CLUSTERD_SUBSCRIBER_CONNECTED:
+		printer->overdue_at = MSEC_NEVER;
 		printer->lost = (struct clusterd_error){0};
 		fprintf(stderr, "connected to partition %u\n", news->part);
 		break;
@@ -117,6 +119,11 @@ static void report_waiting(void *context)
 	int code = clusterd_subscriber_check(printer->markers.subscriber, &why);
 	if ((code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_EXPIRED) && strcmp(why.text, printer->waiting.text) != 0)
 		print_error("%s; waiting for a publisher", why.text);
+	if (base->now >= printer->overdue_at) {
+		print_error("warning: still waiting for a publisher, because --timeout does not end a subscription; to limit "
+		            "the wait, first run `topic lookup NAME --wait --timeout DURATION`");
+		printer->overdue_at = MSEC_NEVER;
+	}
 	printer->waiting = why;
 	timers_set(&base->timers, &printer->timer, base->now + CHECK_MS);
 }
@@ -154,6 +161,7 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 	markers_init(&printer.markers, context, arguments);
 	printer.markers.subscriber = subscriber;
 	printer.timer = (struct timer){.call = report_waiting, .context = &printer};
+	printer.overdue_at = options->wait && context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
 	report_waiting(&printer);
 	while (!printer.over && client_follow(context->client))
 		flush(&printer);

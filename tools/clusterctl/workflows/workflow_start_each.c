@@ -79,6 +79,15 @@ static int convert_encoding(struct starts *starts)
 	return 0;
 }
 
+static const char *what_is_missing(struct slice line)
+{
+	if (!utf8_is_text(line))
+		return "UTF-8 text; save the file as UTF-8";
+	if (memchr(line.data, '\r', line.size) != NULL)
+		return "a JSON object, and has a CR alone; save the file with LF or CRLF line endings";
+	return "a JSON object; write one object on each line, as `jq -c '.[]'` does for an array";
+}
+
 /* Leaves the file at its start. A pipe is replaced with a copy. */
 static int check_lines(struct starts *starts)
 {
@@ -95,13 +104,8 @@ static int check_lines(struct starts *starts)
 	while ((code = take_line(starts, copy, &line)) == 0 && line.size > 0) {
 		if (json_check(line, NULL) == 0 && json_kind(line) == JSON_OBJECT)
 			continue;
-		code = error_set(
-			error, ERR_INVALID, "line %zu is not %s; nothing was started", starts->number,
-			memchr(line.data, '\r', line.size) != NULL
-				? "a JSON object, and has a CR alone; save the file with LF or CRLF line endings"
-			: utf8_is_text(line)
-				? "a JSON object; write one object on each line, as `jq -c '.[]'` does for an array"
-				: "UTF-8 text; save the file as UTF-8");
+		code = error_set(error, ERR_INVALID, "line %zu is not %s; nothing was started", starts->number,
+		                 what_is_missing(line));
 		break;
 	}
 	if (copy != NULL) {

@@ -14,6 +14,8 @@ TIMEOUT_MAX_SECONDS = 600.0
 
 
 def _bytes(data: str | bytes) -> bytes:
+    if isinstance(data, (list, tuple, set)):
+        raise TypeError(f"expected str or bytes, not a {type(data).__name__}; pass several keys as separate arguments")
     return data.encode() if isinstance(data, str) else bytes(memoryview(data))
 
 
