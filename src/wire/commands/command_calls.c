@@ -23,8 +23,10 @@ Clusterd__Log__Results *command_results_encode(const struct command *command, st
 		message->ref = command->results.returned->ref;
 		message->attempt = command->results.returned->attempt;
 		message->value = to_bytes(command->results.returned->value);
-		message->cpu_ms = command->results.returned->usage.cpu_ms;
-		message->peak_memory = command->results.returned->usage.peak_memory;
+		if (command->machine_version >= FEATURE_USAGE) {
+			message->cpu_ms = command->results.returned->usage.cpu_ms;
+			message->peak_memory = command->results.returned->usage.peak_memory;
+		}
 		return message;
 	}
 	message->n_returned = command->results.count;
@@ -40,8 +42,10 @@ Clusterd__Log__Results *command_results_encode(const struct command *command, st
 		to->cause = (uint32_t)from->cause;
 		to->value = to_bytes(from->value);
 		to->metadata = to_bytes(from->metadata);
-		to->cpu_ms = from->usage.cpu_ms;
-		to->peak_memory = from->usage.peak_memory;
+		if (command->machine_version >= FEATURE_USAGE) {
+			to->cpu_ms = from->usage.cpu_ms;
+			to->peak_memory = from->usage.peak_memory;
+		}
 		to->reused_instance = from->reused_instance;
 		to->reused_ref = from->reused_ref;
 		to->secrets_hash = from->secrets_hash;

@@ -47,8 +47,10 @@ static Clusterd__Log__Allocations *encode_allocations(const struct command *comm
 		to->output = (uint32_t)from->output;
 		to->cause = (uint32_t)from->cause;
 		to->value = to_bytes(from->value);
-		to->cpu_ms = from->usage.cpu_ms;
-		to->peak_memory = from->usage.peak_memory;
+		if (command->machine_version >= FEATURE_USAGE) {
+			to->cpu_ms = from->usage.cpu_ms;
+			to->peak_memory = from->usage.peak_memory;
+		}
 	}
 	return allocations;
 }
