@@ -239,6 +239,17 @@ static void send_lease(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), reply_lease);
 }
 
+/* The task comes in a header, because older nodes refuse an unknown member. */
+static void grant_lease(struct exchange *exchange)
+{
+	Clusterd__Wire__GrantLease *body = native_bind(exchange);
+	const char *task = exchange_header(exchange, "Clusterd-Allocation");
+	long long id = 0;
+	if (task != NULL && json_integer(slice_of(task), 1, INT64_MAX, &id) == 0)
+		body->allocation = (uint64_t)id;
+	native_send(&exchange->native, SLICE(""), reply_lease);
+}
+
 static void list_leases(struct exchange *exchange)
 {
 	struct query query = query_begin(LEASE_COLUMNS " FROM lease");
@@ -281,7 +292,7 @@ const struct route key_routes[] = {
 		MEMBER("if", AS_ARRAY, "Version 0 means that the key does not exist", .shape = "[{key:string,version:integer}]"),
 		MEMBER("then", AS_ARRAY, "The writes if all versions match", .shape = WRITES_SHAPE),
 		MEMBER("else", AS_ARRAY, "The writes otherwise", .shape = WRITES_SHAPE))},
-	{"POST", "/v1/leases", "grantLease", "Create a lease", send_lease,
+	{"POST", "/v1/leases", "grantLease", "Create a lease", grant_lease,
 	 .request = BODY(GRANT_LEASE), .response = LEASE_SHAPE,
 	 .parameters = PARAMETERS(
 		MEMBER("ttl", AS_DURATION, "How long it lasts without renewal", .field = "ttl_ms", .required = true),

@@ -131,6 +131,11 @@ class TopicClients(ClientsTest):
         node = self.node if name == "a" else self.agent
         lease = node.ok("POST", "/v1/leases", {"ttl": "5m"}, {"Authorization": f"Bearer {token}"})["id"]
         self.assertEqual(self.node.sql(f"SELECT job, allocation FROM lease WHERE id = {lease}"), [[job, task]])
+        program = "import clusterd; (lease := clusterd.Client().lease(ttl=300)).acquire(); print(lease.id)"
+        variables = {"CLUSTERD_ALLOCATION": str(task), "CLUSTERD_DATA_DIR": str(self.node.directory)}
+        sdk = Path(__file__).parents[2] / "sdk/python"
+        lease = int(subprocess.check_output(["python3", "-Bc", program], cwd=sdk, env={**os.environ, **variables}))
+        self.assertEqual(self.node.sql(f"SELECT job, allocation FROM lease WHERE id = {lease}"), [[job, task]])
 
     def test_the_view_agrees_with_the_queues(self) -> None:
         early, late = (node.post("/v1/leases", {"ttl": "5m"})["id"] for node in (self.node, self.agent))

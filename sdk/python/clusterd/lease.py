@@ -43,7 +43,8 @@ class Grant:
         """If the response took most of the TTL, only a renewal can tell whether the lease still exists."""
         self.valid_until = _now() + self._ttl
         body = encode({"ttl": duration(self._ttl), "owner": f"{socket.gethostname()}:{self.process}"})
-        self.id: int = self._transport.write("POST", "/v1/leases", body)["id"]
+        headers = {"Clusterd-Allocation": task} if (task := os.environ.get("CLUSTERD_ALLOCATION")) else None
+        self.id: int = self._transport.write("POST", "/v1/leases", body, headers)["id"]
         if self.valid_until - _now() < self._ttl / 3:
             self.valid_until = _now() + self._ttl
             try:

@@ -25,9 +25,11 @@ export interface Lease {
 
 const renewal = (id: number): Request => ({ method: "POST", path: route`/v1/leases/${id}/renew` });
 
-function owner(): string | undefined {
-  // Deno would ask for a permission to read the host's name.
-  return process.versions.deno ? undefined : `${hostname()}:${process.pid}`;
+/** Who asks for a lease. Under Deno, reading that would need further permissions. */
+function origin(): { owner?: string; headers?: Record<string, string> } {
+  if (process.versions.deno) return {};
+  const task = process.env.CLUSTERD_ALLOCATION;
+  return { owner: `${hostname()}:${process.pid}`, headers: task ? { "clusterd-allocation": task } : {} };
 }
 
 /** One lease in the cluster. Its time counts from the sending of a request, which is before the cluster's does. */
@@ -46,8 +48,9 @@ export class Grant {
   }
 
   static async create(transport: Transport, { ttlMs = 10000, signal }: LeaseOptions, deadline: number): Promise<Grant> {
-    const body = encode({ ttl: duration(ttlMs), owner: owner() });
-    const request = { method: "POST", path: "/v1/leases", body, deadline, signal };
+    const { owner, headers } = origin();
+    const body = encode({ ttl: duration(ttlMs), owner });
+    const request = { method: "POST", path: "/v1/leases", body, headers, deadline, signal };
     for (;;) {
       let sent = steadyNow();
       const { id } = await transport.write<{ id: number }>(request);

@@ -29,7 +29,8 @@ static void try_later(struct listing *listing, const struct clusterd_error *erro
 	struct error why = {0};
 	bool taken_from_task = error->code == CLUSTERD_ERR_EXISTS && getenv("CLUSTERD_ALLOCATION") != NULL;
 	error_set(&why, error->code, "%s%s", error->text,
-	          taken_from_task ? "; if that is the task which this one replaces, set update = {stop_first: true} in the job" : "");
+	          taken_from_task ? "; if that is the task which this one replaces, set update = {stop_first: true} in the job"
+	                            "; tasks that run together need a name or a partition each" : "");
 	timers_set(&base->timers, &listing->timer, base->now + RETRY_MS);
 	listing->told(listing->context, &why);
 }

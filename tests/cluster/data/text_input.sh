@@ -49,4 +49,6 @@ has "but only once" "$(echo '{}' | ctl workflow start Wait --key v --args - --si
 server=$!
 same "a service's request comes from the input" "$(printf '[1,\n2]\n' | ctl service call mirror - --wait | tr -d ' ')" '[1,2]'
 kill $server
+has "a service says why it ends" "$(ctl service announce short -- false 2>&1)" "because false has exited"
+has "an argument - stays text, with a warning" "$(ctl workflow start Echo - --wait 2>&1 | tr -d '\n')" 'cat)""-"'
 finish

@@ -33,7 +33,7 @@ static struct machine_fixture *start_job(void **state, const char *source)
 	return *state;
 }
 
-static void publish(struct machine_fixture *fixture, uint64_t allocation, uint32_t part, uint32_t partitions)
+static int try_publish(struct machine_fixture *fixture, uint64_t allocation, uint32_t part, uint32_t partitions)
 {
 	struct command open = {.kind = COMMAND_OPEN_SESSION,
 	                       .sequence = 1,
@@ -49,8 +49,13 @@ static void publish(struct machine_fixture *fixture, uint64_t allocation, uint32
 	fixture->session = fixture->answer.number;
 	fixture->sequence = fixture->answered_below = 1;
 	machine_fixture_apply(fixture, &command);
-	assert_int_equal(fixture->answer.code, 0);
 	fixture->session = 0;
+	return fixture->answer.code;
+}
+
+static void publish(struct machine_fixture *fixture, uint64_t allocation, uint32_t part, uint32_t partitions)
+{
+	assert_int_equal(try_publish(fixture, allocation, part, partitions), 0);
 }
 
 static bool is_stopped(const struct machine_fixture *fixture, uint64_t allocation)
@@ -162,6 +167,17 @@ static void version_8_writes_what_it_did(void **state)
 	assert_true(scaling_says(fixture, 3, "job 1 is a group: only a service"));
 }
 
+static void only_its_own_job_takes_the_name_of_an_ended_task(void **state)
+{
+	struct machine_fixture *fixture = start_job(state, SERVICE);
+	publish(fixture, 1, 0, 0);
+	assert_int_equal(try_publish(fixture, 2, 0, 0), ERR_EXISTS);
+	assert_non_null(strstr(buffer_string(&fixture->text), "in task 0 of job 1"));
+	exits(fixture, 1, 137);
+	assert_int_equal(try_publish(fixture, 0, 0, 0), ERR_EXISTS);
+	publish(fixture, 2, 1, 3);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -173,6 +189,7 @@ int main(void)
 		MACHINE_TEST(a_stopped_service_has_no_problem),
 		MACHINE_TEST(a_batch_group_is_refused_and_has_no_problem),
 		MACHINE_TEST(a_session_has_the_node_of_its_task_if_that_runs),
+		MACHINE_TEST(only_its_own_job_takes_the_name_of_an_ended_task),
 		MACHINE_TEST(version_8_writes_what_it_did),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -54,6 +54,7 @@ struct server {
 	pid_t child;
 	struct listed_name name;
 	bool over;
+	const char *fault; /* what the command did that has ended the service */
 	struct clusterd_error error;
 };
 
@@ -180,6 +181,7 @@ static void read_from_child(struct server *server)
 	if (got < 0 && errno == EINTR)
 		return;
 	if (got <= 0 || input->size > ANSWER_MAX) {
+		server->fault = got <= 0 ? "has exited, was killed, or has closed its output" : "has written too long a reply";
 		server->over = true;
 		return;
 	}
@@ -319,6 +321,8 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	buffer_finish(&server.from_child);
 	if (interrupted != 0)
 		return interrupted;
+	if (server.fault != NULL)
+		print_error("the service ends, because %s %s", arguments->rest[0], server.fault);
 	return server.error.code != 0 ? report_failure(context, &server.error) : code;
 }
 

@@ -146,6 +146,9 @@ int upload_arguments(struct context *context, const char *name, uint32_t version
 {
 	struct slice arguments, result;
 	bool has_json = json != NULL && json->size != 0;
+	if (count == 1 && strcmp((*words)[0], "-") == 0)
+		print_error("warning: the argument is the text \"-\"; for JSON on standard input, give a workflow "
+		            "--args -, and a job \"$(cat)\"");
 	int code = count > 0 || has_json ? ask_file_shapes(context, name, version, arena, &arguments, &result) : 0;
 	if (code != 0 || (count == 0 && !has_json))
 		return code;

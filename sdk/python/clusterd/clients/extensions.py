@@ -14,9 +14,10 @@ TIMEOUT_MAX_SECONDS = 600.0
 
 
 def _bytes(data: str | bytes) -> bytes:
-    if isinstance(data, (list, tuple, set)):
-        raise TypeError(f"expected str or bytes, not a {type(data).__name__}; pass several keys as separate arguments")
-    return data.encode() if isinstance(data, str) else bytes(memoryview(data))
+    try:
+        return data.encode() if isinstance(data, str) else bytes(memoryview(data))
+    except TypeError:
+        raise TypeError(f"each key, value or request must be str or bytes, not {type(data).__name__}") from None
 
 
 def _join_netstrings(items: Iterable[str | bytes]) -> bytes:

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 
 /* Topics: a topic is there as long as something of it is published, publications and subscriptions belong to the session that made them. */
 
@@ -161,12 +162,46 @@ static int topic_changed(struct machine *machine, struct topic *topic)
 	return catalog_topic_version(machine->catalog, topic->id, topic->version);
 }
 
+static struct client_origin origin_of(const struct machine *machine, uint64_t session_id)
+{
+	const struct session *session = session_find(machine, session_id);
+	return session != NULL ? session->origin : (struct client_origin){0};
+}
+
+static struct answer answer_taken(const struct machine *machine, const struct publication *holder)
+{
+	const struct allocation *task = allocation_find(machine, origin_of(machine, holder->owner->session).allocation);
+	char part[32] = "";
+	char place[80] = "";
+	if (holder->topic->parts != NULL)
+		snprintf(part, sizeof part, "part %u of ", holder->part);
+	if (task != NULL)
+		snprintf(place, sizeof place, ", in task %u of job %" PRIu64, task->task, task->job->id);
+	return answer_error(ERR_EXISTS, "%stopic \"%s\" already exists: session %" PRIu64 " publishes it%s", part,
+	                    holder->topic->name->data, holder->owner->session, place);
+}
+
+/* A killed task cannot withdraw its publication. Its session ends early if a task of the same job needs the name. */
+static int close_sessions_of_ended_tasks(struct machine *machine, const struct topic *topic, uint64_t successor)
+{
+	const struct allocation *task = allocation_find(machine, origin_of(machine, successor).allocation);
+	const struct publication *publication;
+	int code = 0;
+	if (task == NULL)
+		return 0;
+	TAILQ_FOREACH (publication, &topic->publications, in_topic) {
+		struct client_origin holder = origin_of(machine, publication->owner->session);
+		if (code == 0 && holder.job == task->job->id && allocation_find(machine, holder.allocation) == NULL)
+			code = session_close(machine, publication->owner->session);
+	}
+	return code == 0 ? owned_sweep(machine) : code;
+}
+
 /* May this be published of a topic that there is? */
-static bool fits(const struct topic *topic, const struct command *command, struct answer *ret_answer)
+static bool fits(const struct machine *machine, const struct topic *topic, const struct command *command, struct answer *ret_answer)
 {
 	if (topic->partitions == 0 && topic->kind != TOPIC_KEEPER)
-		*ret_answer = answer_error(ERR_EXISTS, "topic \"%s\" already exists: session %" PRIu64 " publishes it",
-		                           topic->name->data, TAILQ_FIRST(&topic->publications)->owner->session);
+		*ret_answer = answer_taken(machine, TAILQ_FIRST(&topic->publications));
 	else if (topic->kind != command->publish.kind)
 		*ret_answer = answer_kind(topic, command->publish.kind);
 	else if (topic->partitions != command->publish.partitions)
@@ -175,9 +210,7 @@ static bool fits(const struct topic *topic, const struct command *command, struc
 	else if (!slice_equal(text_slice(topic->schema), command->publish.schema))
 		*ret_answer = answer_schema(topic, command->publish.schema);
 	else if (topic->parts != NULL && topic->parts[command->publish.part] != NULL)
-		*ret_answer = answer_error(ERR_EXISTS, "part %u of topic \"%s\" already exists: session %" PRIu64 " publishes it",
-		                           command->publish.part, topic->name->data,
-		                           topic->parts[command->publish.part]->owner->session);
+		*ret_answer = answer_taken(machine, topic->parts[command->publish.part]);
 	else if (topic->publication_count >= TOPIC_PARTS_MAX)
 		*ret_answer = answer_error(ERR_LIMIT, "topic \"%s\" has %d publications, and may not have more", topic->name->data,
 		                           TOPIC_PARTS_MAX);
@@ -238,8 +271,14 @@ static int apply_publish(struct machine *machine, const struct command *command,
 	assert(command->publish.partitions == 0 || command->publish.part < command->publish.partitions);
 	if (!may_own(machine, command->session, ret_answer))
 		return 0;
-	if (topic != NULL && !fits(topic, command, ret_answer))
-		return 0;
+	struct answer refusal;
+	if (topic != NULL && !fits(machine, topic, command, &refusal)) {
+		text_release(refusal.text);
+		code = close_sessions_of_ended_tasks(machine, topic, command->session);
+		topic = topic_find(machine, command->publish.topic);
+		if (code != 0 || (topic != NULL && !fits(machine, topic, command, ret_answer)))
+			return code;
+	}
 	if (command->publish.allocation != 0) {
 		allocation = allocation_find(machine, command->publish.allocation);
 		if (allocation == NULL) {
