@@ -1,6 +1,7 @@
 """Work that threads take in batches: a function that blocks holds back neither the others nor their results."""
 
 import asyncio
+import signal
 import threading
 import time
 
@@ -45,6 +46,26 @@ def test_timers_end_in_order_unless_they_are_cancelled():
         assert ended == [0, 0.05, 0.2]
 
     on_a_worker_loop(main())
+
+
+def test_a_timer_ends_although_its_thread_is_held_up_beyond_its_time():
+    async def main():
+        rescued = []
+        rescue = threading.Timer(20 * SLOWNESS, asyncio.get_running_loop().call_soon_threadsafe, [rescued.append, 1])
+        rescue.start()
+        interruption.start()
+        await asyncio.sleep(0.2)
+        rescue.cancel()
+        assert not rescued
+
+    # The handler delays the thread within its wait, as a busy machine does now and then.
+    interruption = threading.Timer(0.05, signal.pthread_kill, [threading.get_ident(), signal.SIGUSR1])
+    previous = signal.signal(signal.SIGUSR1, lambda *_: time.sleep(0.2))
+    try:
+        on_a_worker_loop(main())
+    finally:
+        interruption.join()
+        signal.signal(signal.SIGUSR1, previous)
 
 
 def test_timeouts_share_a_timer_and_none_ends_early_or_after_its_removal():

@@ -25,7 +25,7 @@ REFUSALS_MAX = 2  # In a row. A single one may be an ordinary election.
 class Monitor:
     def __init__(self, transport: Transport, node: Node) -> None:
         self._transport, self._node = transport, node
-        self._answers: queue.SimpleQueue[tuple[Node | None, bool]]
+        self._answers: queue.Queue[tuple[Node | None, bool]]  # A SimpleQueue can miss a short timeout.
         self._open = 0  # The questions without an answer.
         self._refusals = 0
 
@@ -68,7 +68,7 @@ class Monitor:
 
     def _check(self) -> None:
         """The first question stays open. If its yes still comes first, the client or its own link was slow."""
-        self._answers, self._open = queue.SimpleQueue(), 0
+        self._answers, self._open = queue.Queue(), 0
         self._ask(None)
         if self._settle(SILENCE_SECONDS):
             return

@@ -9,11 +9,9 @@ from __future__ import annotations
 
 import asyncio
 import collections
-import contextlib
 import contextvars
 import math
 import os
-import queue
 import threading
 import time
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
@@ -93,15 +91,23 @@ class WorkerLoop(BareLoop):
     def __init__(self) -> None:
         super().__init__()
         self._lock = threading.Lock()
-        self._alarm: queue.SimpleQueue[None] = queue.SimpleQueue()  # A signal handler may use it.
+        # Releasing it wakes the loop's thread. An Event is not safe in a signal handler, and SimpleQueue.get waits
+        # for ever if its timeout ends just as the wait begins.
+        self._alarm = threading.Lock()
         self._timers: set[Handle] = set()
         self._wakes_at = math.inf
         self._context = contextvars.copy_context()
         self._process = os.getpid()
 
+    def _wake(self) -> None:
+        try:
+            self._alarm.release()
+        except RuntimeError:  # It has been woken already.
+            pass
+
     def call_soon_threadsafe(self, callback: Callable[..., Any], *args: Any) -> None:
         self._ready.append(Handle(callback, args, self._context))
-        self._alarm.put(None)
+        self._wake()
 
     def call_here(self, callback: Callable[[], object]) -> None:
         """Runs the callbacks in this thread, unless another thread is running them. The caller must hold no lock."""
@@ -117,7 +123,7 @@ class WorkerLoop(BareLoop):
         self._timers.add(handle)
         if handle.due < self._wakes_at:
             self._wakes_at = handle.due
-            self._alarm.put(None)
+            self._wake()
         return handle
 
     def create_future(self) -> asyncio.Future[Any]:
@@ -131,7 +137,7 @@ class WorkerLoop(BareLoop):
 
     def serve(self, main: asyncio.Task[None]) -> None:
         """Runs the loop until `main` ends. Then it cancels the other tasks."""
-        main.add_done_callback(lambda _: self._alarm.put(None))
+        main.add_done_callback(lambda _: self._wake())
         while not main.done():
             with self._lock:
                 now = time.monotonic()
@@ -140,8 +146,7 @@ class WorkerLoop(BareLoop):
                 self._ready.extend(due)
                 self._wakes_at = min(map(Handle.when, self._timers), default=now + 1)
             self.call_here(int)
-            with contextlib.suppress(queue.Empty):
-                self._alarm.get(timeout=max(self._wakes_at - time.monotonic(), 0))
+            self._alarm.acquire(timeout=max(self._wakes_at - time.monotonic(), 0))
         with self._lock:
             for task in asyncio.all_tasks(self):
                 task.cancel()
