@@ -26,12 +26,12 @@ struct span span_join(struct span first, struct span last)
 	return (struct span){first.source, first.offset, last.offset + last.size - first.offset};
 }
 
-void span_position(struct span span, uint32_t *ret_line, uint32_t *ret_column)
+void span_position(struct span span, bool lf_only, uint32_t *ret_line, uint32_t *ret_column)
 {
 	size_t line;
 	uint32_t column = 1;
 	struct slice text = span.source != NULL ? span.source->text : (struct slice){"", 0};
-	const char *line_start = text_line_at(text, span.offset, &line).data;
+	const char *line_start = excerpt_line_at(text, span.offset, lf_only, &line).data;
 	const char *place = text.data + span.offset;
 	assert(span.offset <= text.size);
 	for (; span.offset > 0 && line_start < place; line_start++)
@@ -142,22 +142,22 @@ static uint32_t digits_of(uint32_t number)
 	return digits;
 }
 
-static uint32_t gutter_of(struct span span)
+static uint32_t gutter_of(struct span span, bool lf_only)
 {
 	uint32_t line;
 	uint32_t column;
 	if (span.source == NULL)
 		return 1;
-	span_position(span, &line, &column);
+	span_position(span, lf_only, &line, &column);
 	return digits_of(line);
 }
 
-static void render_place(struct span span, const char *kind, const char *text, struct buffer *out)
+static void render_place(struct span span, bool lf_only, const char *kind, const char *text, struct buffer *out)
 {
 	uint32_t line;
 	uint32_t column;
 	if (span.source != NULL) {
-		span_position(span, &line, &column);
+		span_position(span, lf_only, &line, &column);
 		excerpt_append_plain(span.source->path, out);
 		buffer_format(out, ":%u:%u: ", line, column);
 	}
@@ -166,20 +166,20 @@ static void render_place(struct span span, const char *kind, const char *text, s
 	buffer_append_char(out, '\n');
 }
 
-static void render_one(const struct diagnostic *diagnostic, struct buffer *out)
+static void render_one(const struct diagnostic *diagnostic, bool lf_only, struct buffer *out)
 {
-	uint32_t gutter = gutter_of(diagnostic->span);
-	if (diagnostic->note != NULL && gutter_of(diagnostic->note_span) > gutter)
-		gutter = gutter_of(diagnostic->note_span);
+	uint32_t gutter = gutter_of(diagnostic->span, lf_only);
+	if (diagnostic->note != NULL && gutter_of(diagnostic->note_span, lf_only) > gutter)
+		gutter = gutter_of(diagnostic->note_span, lf_only);
 	const char *kind = diagnostic->severity == SEVERITY_ERROR ? "error" : "warning";
 
-	render_place(diagnostic->span, kind, diagnostic->message, out);
+	render_place(diagnostic->span, lf_only, kind, diagnostic->message, out);
 	if (diagnostic->span.source != NULL)
-		excerpt_append(diagnostic->span, gutter, out);
+		excerpt_append(diagnostic->span, lf_only, gutter, out);
 	if (diagnostic->note != NULL) {
-		render_place(diagnostic->note_span, "note", diagnostic->note, out);
+		render_place(diagnostic->note_span, lf_only, "note", diagnostic->note, out);
 		if (diagnostic->note_span.source != NULL)
-			excerpt_append(diagnostic->note_span, gutter, out);
+			excerpt_append(diagnostic->note_span, lf_only, gutter, out);
 	}
 	if (diagnostic->hint != NULL) {
 		buffer_format(out, "  %*s = hint: ", (int)gutter, "");
@@ -220,7 +220,7 @@ void diagnostics_render(const struct diagnostics *diagnostics, struct buffer *ou
 			continue;
 		if (errors_shown + warnings_shown > 0)
 			buffer_append_char(out, '\n');
-		render_one(sorted[i], out);
+		render_one(sorted[i], diagnostics->lf_only, out);
 		if (is_error)
 			errors_shown++;
 		else

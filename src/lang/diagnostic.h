@@ -41,8 +41,8 @@ struct span {
 struct slice span_text(struct span span);
 /* From the beginning of `first` to the end of `last`; both in one source. */
 struct span span_join(struct span first, struct span last);
-/* Line and column of its beginning, both from 1; columns count characters, a tab as one. */
-void span_position(struct span span, uint32_t *ret_line, uint32_t *ret_column);
+/* Line and column of its beginning, both from 1; columns count characters, a tab as one. See below for `lf_only`. */
+void span_position(struct span span, bool lf_only, uint32_t *ret_line, uint32_t *ret_column);
 
 #define DIAGNOSTICS_KEPT_MAX 1000u /* of each severity; the others are only counted */
 #define DIAGNOSTICS_SHOWN_MAX 50u  /* errors go before warnings */
@@ -68,6 +68,7 @@ struct diagnostics {
 	size_t error_count;          /* made, kept or not */
 	size_t warning_count;
 	struct diagnostic spare;     /* what is not kept is written here */
+	bool lf_only;                /* a CR alone ends no line when they are rendered, as before release 0.8 */
 };
 
 void diagnostics_finish(struct diagnostics *diagnostics); /* leaves it empty and usable */

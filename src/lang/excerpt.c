@@ -52,11 +52,27 @@ void excerpt_append_plain(struct slice text, struct buffer *out)
 	}
 }
 
+struct slice excerpt_line_at(struct slice text, size_t offset, bool lf_only, size_t *ret_number)
+{
+	if (!lf_only || text.size == 0)
+		return text_line_at(text, offset, ret_number);
+	size_t first = text.size - text_without_mark(text).size;
+	size_t end = first;
+	for (*ret_number = 1; end < text.size && (end < offset || text.data[end] != '\n'); end++) {
+		if (text.data[end] == '\n') {
+			first = end + 1;
+			++*ret_number;
+		}
+	}
+	end -= end > first && text.data[end - 1] == '\r';
+	return (struct slice){text.data + first, end - first};
+}
+
 /* The line a span begins on, without its end of line. */
-static struct slice line_of(struct span span, size_t *ret_offset)
+static struct slice line_of(struct span span, bool lf_only, size_t *ret_offset)
 {
 	size_t number;
-	struct slice line = text_line_at(span.source->text, span.offset, &number);
+	struct slice line = excerpt_line_at(span.source->text, span.offset, lf_only, &number);
 	size_t start = span.offset > 0 ? (size_t)(line.data - span.source->text.data) : 0;
 	size_t offset = span.offset > start ? span.offset - start : 0;
 	*ret_offset = offset < line.size ? offset : line.size;
@@ -82,19 +98,19 @@ static size_t window_start(struct slice line, size_t caret, uint32_t before)
 	return start == 0 && width <= EXCERPT_WIDTH - before ? 0 : near;
 }
 
-void excerpt_append(struct span span, uint32_t gutter, struct buffer *out)
+void excerpt_append(struct span span, bool lf_only, uint32_t gutter, struct buffer *out)
 {
 	size_t caret;
 	uint32_t number;
 	uint32_t column;
-	struct slice line = line_of(span, &caret);
+	struct slice line = line_of(span, lf_only, &caret);
 	size_t caret_end = caret + span.size;
 	size_t offset = window_start(line, caret, EXCERPT_WIDTH / 3);
 	uint32_t shown = 0;
 	uint32_t indent = 0;
 	uint32_t marked = 0;
 
-	span_position(span, &number, &column);
+	span_position(span, lf_only, &number, &column);
 	buffer_format(out, "  %*u | ", (int)gutter, number);
 	if (offset > 0) {
 		buffer_append_string(out, ELLIPSIS);

@@ -226,10 +226,10 @@ static void spans_are_joined_and_located(void **state)
 	assert_int_equal(span.offset, 0);
 	assert_int_equal(span.size, 6);
 	assert_int_equal(span_text(span).size, 6);
-	span_position(span_in(&source, 6, 1), &line, &column);
+	span_position(span_in(&source, 6, 1), false, &line, &column);
 	assert_int_equal(line, 2);
 	assert_int_equal(column, 4);
-	span_position(SPAN_NOWHERE, &line, &column);
+	span_position(SPAN_NOWHERE, false, &line, &column);
 	assert_int_equal(line, 1);
 	assert_int_equal(column, 1);
 	assert_int_equal(span_text(SPAN_NOWHERE).size, 0);

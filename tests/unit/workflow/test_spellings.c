@@ -138,6 +138,18 @@ static void variable_in_env_stays_literal_with_a_warning(void **state)
 		slice_is(registry_find(fixture.registry, SLICE("j"), 0)->job->env[0].value, "${CLUSTERD_PORT_HTTP}"));
 }
 
+static void a_stored_warning_counts_cr_as_a_line_end_only_from_version_9(void **state)
+{
+	(void)state;
+	const char *source = "job j { exec = [\"true\"]\n\renv = {A: \"${CLUSTERD_PORT_HTTP}\"} }\r\n";
+	assert_int_equal(register_at(8, source), 0);
+	assert_reported("t.flow:2:12: warning");
+	assert_reported("\xEF\xBF\xBD"
+	                "env = {A: \"${CLUSTERD_PORT_HTTP}\"} }\n");
+	assert_int_equal(register_at(9, source), 0);
+	assert_reported("t.flow:3:11: warning");
+}
+
 static void hyphen_in_a_job_name_is_explained(void **state)
 {
 	(void)state;
@@ -157,6 +169,7 @@ int main(void)
 		TEST(signals_variables_and_schedules_have_their_usual_forms),
 		TEST(spellings_of_the_first_release_need_no_new_version),
 		TEST(variable_in_env_stays_literal_with_a_warning),
+		TEST(a_stored_warning_counts_cr_as_a_line_end_only_from_version_9),
 		TEST(hyphen_in_a_job_name_is_explained),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
