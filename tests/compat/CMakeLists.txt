@@ -10,6 +10,10 @@ foreach(release 0.5 0.6 0.7)
     COMMAND compat_statements ${CMAKE_CURRENT_SOURCE_DIR}/released/${release}/statements.txt)
 endforeach()
 
+add_library(released_log STATIC released_log.c)
+target_link_libraries(released_log PUBLIC clusterd_flags clusterd_wire)
+target_include_directories(released_log PUBLIC ${CMAKE_SOURCE_DIR}/tests)
+
 set(programs $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
 foreach(release 0.1 0.2 0.3 0.4 0.5 0.6 0.7)
   add_test(NAME compat/interfaces_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/interfaces.sh ${release} ${programs}

@@ -56,6 +56,7 @@ if since 0.3; then
 	pack "$released/sdks.tar.xz" -C "$work/sdks" .
 	install_sdks released
 fi
+! since 0.7 || bash list_log.sh "$source_dir" >"$released/log.inc"
 ! since 0.4 || list_compose_jobs >"$released/compose.flow"
 if since 0.5; then
 	library=wire
