@@ -13,7 +13,9 @@ from typing import Any, TypeVar
 
 from .errors import APIError, Error, is_absent
 from .threads import in_thread, stop_if_cancelled
-from .transport import FAILURES, Transport, backoff, duration, encode, is_temporary, read_json, time_limit
+from .transport import (
+    FAILURES, GRACE_SECONDS, Transport, backoff, duration, encode, is_temporary, read_json, time_limit,
+)
 
 Self = TypeVar("Self", bound="Lease")
 
@@ -82,8 +84,8 @@ class Grant:
     def revoke(self, timeout: float | None = None) -> None:
         if self.process != os.getpid():
             return
-        if timeout is None and self.is_lost:  # There may be no quorum, and the caller must not wait for one.
-            timeout = 0
+        if timeout is None:  # There may be no quorum, and waiting for one is useless once the lease has expired.
+            timeout = 0 if self.is_lost else self.valid_until - _now() - GRACE_SECONDS
         self.ended.set()
         with contextlib.suppress(Error), time_limit(timeout):  # Then the lease has expired, or soon will.
             self._transport.write("DELETE", f"/v1/leases/{self.id}")

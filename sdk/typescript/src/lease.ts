@@ -2,7 +2,16 @@
 import { hostname } from "node:os";
 import { ClusterdError, isAbsent } from "./errors.js";
 import { clearTimeout, setTimeout, sleep, steadyNow } from "./timers.js";
-import { backoff, duration, isTemporary, readJson, route, type Request, type Transport } from "./transport.js";
+import {
+  backoff,
+  duration,
+  GRACE_MS,
+  isTemporary,
+  readJson,
+  route,
+  type Request,
+  type Transport,
+} from "./transport.js";
 import { encode } from "./values.js";
 
 export interface LeaseOptions {
@@ -101,8 +110,9 @@ export class Grant {
   }
 
   /** If this fails, the lease has expired or soon will. */
-  async revoke(deadline?: number): Promise<void> {
-    if (!this.held) deadline = steadyNow(); // There may be no quorum, and the caller must not wait for one.
+  async revoke(deadline = Infinity): Promise<void> {
+    // There may be no quorum, and waiting for one is useless once the lease has expired.
+    deadline = this.held ? Math.min(deadline, Math.max(this.validUntil - GRACE_MS, steadyNow())) : steadyNow();
     this.released.abort();
     clearTimeout(this.#timer);
     await this.transport.write({ method: "DELETE", path: route`/v1/leases/${this.id}`, deadline }).catch(() => {});
