@@ -244,6 +244,28 @@ def test_joblib_runs_the_functions_of_the_main_module_and_lets_the_child_exit(cl
     until(shop.with_name("exited").exists)
 
 
+MAPPING = """
+import clusterd, joblib, numpy, os, pathlib, time
+worker = clusterd.Worker(processes=1)
+
+@worker.task
+def hold():
+    wait = joblib.delayed(lambda array: (pathlib.Path("began").touch(), time.sleep(600)))
+    joblib.Parallel(2, temp_folder=".", max_nbytes=1)([wait(numpy.ones(10))])
+"""
+
+
+def test_a_killed_attempt_leaves_no_memory_map_of_joblib(cluster, shop, tmp_path):
+    pytest.importorskip("joblib")
+    shop.write_text(MAPPING + GUARDED)
+    cluster.start(shop)
+    instance = cluster.client.start("Hold")
+    until((tmp_path / "began").exists)
+    mapped, = tmp_path.glob("joblib*/*.pkl")
+    cluster.client.cancel(instance)
+    until(lambda: not mapped.parent.exists())
+
+
 def test_changed_source_is_logged_once(cluster, shop, capfd):
     shop.write_text(SHOP.replace("= os.getpid()", "= 0") + GUARDED)
     worker = cluster.start(shop)

@@ -9,13 +9,18 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import resource
 import signal
 import sys
+import time
 from pathlib import Path
 from typing import Iterable, Iterator
 
 RLIMIT_LOCKS = 10  # The module resource has no name for it.
+TRACKER = re.compile(rb"\0-c\0from [\w.]+\.resource_tracker import main;")
+TRACKER_SECONDS = 5.0
+POLL_SECONDS = 0.01
 
 
 def mark(pid: int) -> int | None:
@@ -35,12 +40,27 @@ def _marked(number: int) -> Iterator[int]:
                 yield int(entry.name)
 
 
+def is_tracker(pid: int) -> bool:
+    """Whether it is a running resource tracker of joblib or multiprocessing.
+
+    A tracker deletes the shared memory and semaphores of its users when the last of them has died, and then exits.
+    """
+    try:
+        return bool(TRACKER.search(Path(f"/proc/{pid}/cmdline").read_bytes()))
+    except OSError:
+        return False
+
+
 def kill_marked(number: int) -> None:
-    """Searches until it finds no new process, because one may fork before it is killed."""
+    """Searches until it finds no new process, because one may fork before it is killed. Trackers get time to exit."""
     killed: set[int] = set()
+    until = time.monotonic() + TRACKER_SECONDS
     while found := set(_marked(number)) - killed:
-        kill(found)
-        killed |= found
+        due = {pid for pid in found if time.monotonic() >= until or not is_tracker(pid)}
+        kill(due)
+        killed |= due
+        if not due:
+            time.sleep(POLL_SECONDS)
 
 
 def kill(targets: Iterable[int]) -> None:

@@ -96,7 +96,11 @@ class Child:
         self.is_killed = True
         if (pid := self._process.pid) and not self._has_ended:
             # The tree has those that have left the process group, and the group has those whose parent has exited.
-            descendants.kill([*(descendants.tree(pid) if self._exit_code() is None else ()), -pid])
+            tree = descendants.tree(pid) if self._exit_code() is None else []
+            if self._mark:  # The group includes the trackers, so it is left to `finish`.
+                descendants.kill(each for each in tree if not descendants.is_tracker(each))
+            else:
+                descendants.kill([*tree, -pid])
 
     def finish(self) -> str:
         """Waits until the process has ended, and says how."""
@@ -107,8 +111,9 @@ class Child:
         while (code := self._exit_code()) is None:
             time.sleep(REAP_SECONDS)
         self._has_ended = True
-        if self._mark:
+        if self._mark and (pid := self._process.pid):
             descendants.kill_marked(self._mark)
+            descendants.kill([-pid])
         with self._closing, _forking:
             self._connection.close()
             self._alive.close()
