@@ -66,6 +66,22 @@ def test_a_converter_wins(monkeypatch):
     assert from_tagged(to_checked_tags(pandas.NaT, {}, "it"), {}) is pandas.NaT
 
 
+@pytest.mark.parametrize("kind, base", [(pandas.Timestamp, datetime.datetime), (pandas.Timedelta, datetime.timedelta)])
+def test_the_loss_of_nanoseconds_is_named(kind, base, caplog):
+    sent, where = [kind(1000), kind(1001)], kind.__name__
+    to_checked_tags(sent, {}, f"{where} result")
+    to_checked_json(sent, List[base], f"{where} argument")
+    to_checked_message(sent, f"{where} signal")
+    assert ["[1]" in each and "nanoseconds" in each for each in caplog.messages] == [True] * 3
+
+
+def test_the_advice_for_the_rows_of_itertuples_works():
+    row, = pandas.DataFrame({"a": [1]}).itertuples()
+    with pytest.raises(TypeError, match="_asdict"):
+        to_checked_tags(row, {}, "it")
+    assert to_checked_tags(row._asdict(), {}, "it") == {"Index": 0, "a": 1}
+
+
 def test_a_workflow_gets_what_a_replay_gets():
     worker = clusterd.Worker()
 

@@ -36,6 +36,7 @@ class Difference(NamedTuple):
     loses_data: bool
     # True if a field's own serialization explains it, and False if a validator or a secret rules that out.
     is_declared: bool | None = None
+    loses_precision: bool = False  # This is only a warning, because released versions accept such values.
 
     def describe(self, where: str) -> str:
         return where + "".join(f".{key}" if isinstance(key, str) else f"[{key[0]}]" for key in self.path) + self.text
@@ -134,6 +135,8 @@ def _record_changes(value: Any, path: Path) -> Iterator[Difference]:
             return
         with contextlib.suppress(Exception):
             yield from list(_compare(value, got, type(value), path, True))
+    elif scalars.has_nanoseconds(value) and not converter_for(type(value)):
+        yield _lost_nanoseconds(value, path)
     elif isinstance(value, CONTAINERS) and not converter_for(type(value)):
         for key, item in value.items() if isinstance(value, collections.abc.Mapping) else enumerate(value):
             if type(item) not in ATOMS:
@@ -204,7 +207,7 @@ def _report(found: Difference, where: str, refuses: Callable[[], bool], warning:
 
 
 def _worst(differences: Iterator[Difference]) -> Difference | None:
-    return max(differences, key=operator.attrgetter("loses_data"), default=None)
+    return max(differences, key=operator.attrgetter("loses_data", "loses_precision"), default=None)
 
 
 def is_same(one: Any, other: Any) -> bool:
@@ -258,6 +261,12 @@ def _secret(path: Path) -> Difference:
     return Difference(path, f" is a secret, which would arrive masked; {advice}", True, False)
 
 
+def _lost_nanoseconds(sent: Any, path: Path) -> Difference:
+    base = "datetime" if isinstance(sent, datetime.datetime) else "timedelta"
+    advice = f'use its round("us"), or register a converter for {type(sent).__name__}'
+    return Difference(path, f" loses its nanoseconds when it arrives as {base}; {advice}", False, loses_precision=True)
+
+
 def _masked(sent: Any, got: Any, path: Path) -> Iterator[Difference]:
     if MASK in json.dumps(got, default=str):
         for inner, part in records.walk(sent):
@@ -288,7 +297,7 @@ def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Differe
             yield Difference(path, f"{text}{without}; use a dataclass, or give it a converter of its own", True)
         elif isinstance(sent, CONTAINERS):
             yield from _compare_items(sent, got, hint, path)
-        yield Difference(path, text, False)
+        yield _lost_nanoseconds(sent, path) if scalars.has_nanoseconds(sent) else Difference(path, text, False)
     elif isinstance(sent, CONTAINERS) and isinstance(got, CONTAINERS):
         yield from _compare_items(sent, got, hint, path)
         if hint is SAME or hint is Any or (hint is object and kind is not tuple):

@@ -1,4 +1,4 @@
-"""The scalars of NumPy and the missing values of pandas. A program that has one has imported its library."""
+"""The scalars of NumPy and the times and missing values of pandas. A program with one has imported its library."""
 
 from __future__ import annotations
 
@@ -13,6 +13,14 @@ def is_missing(value: Any) -> bool:
     """NaT needs this test before any other, because it is a datetime of the year 1."""
     pandas = sys.modules.get("pandas")
     return value is not None and (value is getattr(pandas, "NaT", None) or value is getattr(pandas, "NA", None))
+
+
+def has_nanoseconds(value: Any) -> bool:
+    """Whether it is a Timestamp or Timedelta with digits that its base class cannot hold."""
+    pandas = sys.modules.get("pandas")
+    if isinstance(value, getattr(pandas, "Timestamp", ())):
+        return bool(value.nanosecond)
+    return isinstance(value, getattr(pandas, "Timedelta", ())) and bool(value.nanoseconds)
 
 
 def to_builtin(value: Any) -> Any:

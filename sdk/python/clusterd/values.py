@@ -333,7 +333,10 @@ def _find_class(name: str, scope: Mapping[str, Any]) -> Any:
         if dataclasses.is_dataclass(kind) or _is_enum(kind) or _is_named_tuple(kind) or is_model(kind):
             return kind
     module, _, path = name.partition(":")
-    raise TypeError(f"the class {path} is no longer in {module}; import it under that name in the workflow's module")
+    raise TypeError(
+        f"the class {path} is not in {module}; if it has moved, import it under that name in the workflow's module; "
+        "if it is created at run time, send plain data instead, such as the `_asdict()` of a named tuple"
+    )
 
 
 def hint_name(hint: Any) -> str:
