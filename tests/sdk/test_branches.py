@@ -209,3 +209,30 @@ def test_an_error_that_is_passed_on_is_reported_unless_it_is_awaited(wrapper, is
             await (outer if awaits else ctx.sleep(5))
 
     assert ("broken" in with_signals(workflow)[1]) != awaits
+
+
+@pytest.mark.parametrize("ending", ["awaited", "timeout", "return"])
+def test_an_error_that_a_gather_collects_is_reported_only_if_it_is_never_delivered(ending):
+    async def workflow(ctx):
+        outer = asyncio.gather(broken(ctx, 1), ctx.sleep(10), return_exceptions=True)
+        with contextlib.suppress(asyncio.TimeoutError):
+            await (ctx.sleep(5) if ending == "return" else asyncio.wait_for(outer, 5 if ending == "timeout" else 20))
+
+    assert ("broken" in with_signals(workflow)[1]) == (ending != "awaited")
+
+
+def test_after_a_gather_has_raised_only_errors_outside_the_history_are_reported():
+    async def workflow(ctx):
+        def fail():
+            return ctx.run("divide", lambda: 1 / 0, retries=0)
+
+        async def branch():
+            await ctx.sleep(1)
+            await fail()
+
+        with contextlib.suppress(Exception):
+            await asyncio.gather(fail(), fail(), branch(), broken(ctx, 2))
+        await ctx.sleep(5)
+
+    log = with_signals(workflow)[1]
+    assert log.count("awaited") == 1 and "ValueError: broken" in log

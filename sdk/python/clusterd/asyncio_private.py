@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import inspect
 import traceback
 from types import FrameType
 from typing import Any, Callable, Optional, Sequence
@@ -81,6 +82,13 @@ def may_be_awaited(future: Any) -> bool:
 def gathered(future: Any) -> Sequence[Any]:
     """Returns the futures that were given to the `gather` that made this one."""
     return getattr(future, "_children", ())
+
+
+def gather_of(callback: Any) -> asyncio.Future[Any] | None:
+    """Returns the future of the `gather` that has added this callback to a task, or None."""
+    if getattr(callback, "__name__", None) in GATHER and callback.__module__ == "asyncio.tasks":
+        return inspect.getclosurevars(callback).nonlocals.get("outer")
+    return None
 
 
 def is_relay(frame: FrameType, names: Sequence[str] = RELAYS) -> bool:

@@ -17,7 +17,7 @@ import weakref
 from typing import Any, Callable, NoReturn, TypeVar
 
 from . import asyncio_private
-from .errors import NondeterminismError
+from .errors import NondeterminismError, StepError, WorkflowError
 from .logs import warn
 from .worker_loop import BareLoop, Handle
 
@@ -71,12 +71,19 @@ def end_of(future: Any) -> float:
     return max(map(end_of, asyncio_private.gathered(future)), default=getattr(future, "_end", math.inf))
 
 
+def _has_failed(future: Any) -> bool:
+    """A cancelled gather has an exception too, which does not count."""
+    return isinstance(asyncio_private.peek_exception(future), Exception)
+
+
 def pass_on(future: Any, outer: asyncio.Future[Any] | None) -> BaseException | None:
     """Returns the exception of a future, which counts as noticed only when that of `outer` does."""
     error = asyncio_private.peek_exception(future)
     if error is None or not isinstance(future, Future):
         return asyncio.Future.exception(future)
-    if outer is not None and not outer.done():
+    # A gather drops the errors after its first. That hides nothing if the history shows them.
+    is_recorded = isinstance(error, (StepError, WorkflowError))
+    if outer is not None and (not outer.done() or (is_recorded and _has_failed(outer))):
         future.outers += (outer,)
     return error
 
@@ -123,6 +130,12 @@ class Future(asyncio.Future[T]):
 class Task(Future[T], asyncio.Task[T]):
     handling = False, False
     signal: str | None = None  # The name of the last signal that it has received.
+    gather_callback: Any = None
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        if getattr(callback, "__name__", None) in asyncio_private.GATHER:
+            self.gather_callback = callback
+        super().add_done_callback(callback, **options)
 
 
 def _not_durable(what: str) -> Callable[..., NoReturn]:
@@ -167,6 +180,8 @@ class Loop(BareLoop):
         self._start_timer = start_timer
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._failed: list[asyncio.Task[Any]] = []
+        # The failed tasks of each awaited gather(..., return_exceptions=True) that still waits for others.
+        self._collected: dict[asyncio.Future[Any], list[asyncio.Task[Any]]] = {}
         # Holding them keeps the garbage collector from closing one at a time that a replay could not repeat.
         self._generators: dict[Any, asyncio.Task[Any] | None] = {}
         self._ordered: weakref.WeakKeyDictionary[Any, asyncio.Task[Any]] | None = None
@@ -271,15 +286,28 @@ class Loop(BareLoop):
         task._end = next(_ends)
         if is_unnoticed(task):
             self._failed.append(task)
+        else:
+            task.gather_callback = None  # It is part of a reference cycle.
 
     def unnoticed_errors(self) -> list[BaseException]:
         """Returns the exceptions of the tasks that have failed since the last call, and that nobody has awaited."""
-        if not self._failed and not self.halted:
+        if not self._failed and not self._collected and not self.halted:
             return []
         failed, self._failed = self._failed, []
         if self.halted:  # The callbacks of the last tasks have not run.
             failed += filter(is_unnoticed, self._tasks)
-        return [error for task in failed if is_unnoticed(task) and (error := task.exception())] if failed else []
+        lost = []
+        for task in filter(is_unnoticed, failed):
+            outer = asyncio_private.gather_of(getattr(task, "gather_callback", None))
+            if outer is not None and not outer.done() and asyncio_private.may_be_awaited(outer):
+                self._collected.setdefault(outer, []).append(task)
+            else:
+                lost.append(task)
+        for outer in [each for each in self._collected if each.done() or self.halted]:
+            tasks = self._collected.pop(outer)
+            if not outer.done() or asyncio_private.peek_exception(outer):  # It will never return their errors.
+                lost += filter(asyncio_private.has_unretrieved_exception, tasks)
+        return [error for task in lost if (error := task.exception())]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """The garbage collector reports exceptions that nobody retrieved, at any time, so those must have no effect."""
