@@ -80,6 +80,11 @@ const commands = {
   tables: () => database.createTables(),
   worker: () => worker.run(),
   relay: () => database.relay(new Client()),
+  stoppable() {
+    const stop = new AbortController();
+    process.stdin.on("end", () => stop.abort()).resume();
+    return database.relay(new Client({ retryForMs: 3600000 }), { signal: stop.signal });
+  },
   both: () => (commands.relay(), worker.run().then(() => process.exit())),
   prune: async (seconds) => console.log(String(await database.prune(new Client(), seconds * 1000))),
   async produce(first, end) {

@@ -135,10 +135,17 @@ def write_notes():
         outbox.signal(clusterd.Key("notes-é/1"), "note", "end")
 
 
+def relay_until_input_ends():
+    stop = threading.Event()
+    threading.Thread(target=lambda: (sys.stdin.read(), stop.set())).start()
+    database.relay(clusterd.Client(retry_for=3600), stop)
+
+
 commands = {
     "tables": database.create_tables, "worker": worker.run, "produce": produce, "notes": write_notes,
     "private": write_private, "relay": lambda: database.relay(clusterd.Client()),
     "both": lambda: (threading.Thread(target=commands["relay"], daemon=True).start(), worker.run()),
+    "stoppable": relay_until_input_ends,
     "prune": lambda seconds: print(database.prune(clusterd.Client(), seconds)),
 }
 commands[sys.argv[1]](*map(int, sys.argv[2:]))

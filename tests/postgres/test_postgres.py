@@ -1,6 +1,8 @@
 """Transactional steps and the outbox of both SDKs, with a real PostgreSQL. TRANSFERS sizes the largest test."""
 
+import contextlib
 import os
+import signal
 import subprocess
 from pathlib import Path
 
@@ -164,6 +166,26 @@ def test_late_commits_and_refusals(system):
     assert system.client.wait(Key("notes-2"), 120) == ["early", "late"]
     with pytest.raises(psycopg.errors.CheckViolation):
         system.connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES ('/v1/instances/1/cancel', '')")
+
+
+def test_a_stop_interrupts_a_delivery_and_the_next_relay_completes_it(system):
+    system.client.register("workflow Interrupted() -> Number { 1 }")
+    Outbox(system.connection).start("Interrupted")
+    system.connection.execute("""SELECT pg_advisory_lock(1); CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END';
+        CREATE TRIGGER hold AFTER UPDATE OF marker ON clusterd_outbox EXECUTE FUNCTION hold()""")
+    relay = subprocess.Popen([*system.cluster.program, "stoppable"], env=system.environment, stdin=subprocess.PIPE)
+    system.stack.callback(kill, relay)
+    until(lambda: system.column("SELECT pid FROM pg_stat_activity WHERE wait_event = 'advisory'"))
+    with contextlib.ExitStack() as frozen:
+        for node in system.cluster.nodes.values():
+            frozen.callback(node.send_signal, signal.SIGCONT)
+            node.send_signal(signal.SIGSTOP)
+        system.connection.execute("SELECT pg_advisory_unlock(1)")
+        relay.communicate(timeout=60)
+    assert relay.returncode == 0 and system.column(STATES) == ["sending"]
+    system.start("relay")
+    assert settled(system) == ["delivered"] and system.client.count(workflow="Interrupted") == 1
 
 
 def test_a_late_row_can_be_sent_again(system):

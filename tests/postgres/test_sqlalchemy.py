@@ -129,7 +129,41 @@ def test_a_commit_without_a_standby_is_not_a_result(bank):
         assert "no standby has confirmed" in str(attempts.exception(60))
 
 
-def test_the_outbox_writes_in_the_session(bank):
+def test_a_transaction_on_two_engines_is_refused(bank):
+    other = bank.engine.execution_options(logging_token="other")
+
+    def split():
+        return bank.sessions(binds={Payment: other})
+
+    def ignoring(session):
+        with contextlib.suppress(clusterd.NonRetryableError):
+            session.get(Payment, 1)
+        adding("ann")(session)
+
+    for work in adding("ann"), ignoring, lambda session: sqlalchemy.event.listen(session, "before_commit", adding("a")):
+        bank.refuses("several engines", work, split)
+    binds = {Payment: other, Bank: bank.engine}
+    bank.refuses("several engines", adding("ann"), lambda: bank.sessions(bind=None, binds=binds))
+    if not bank.is_async:
+        with split() as session:
+            with pytest.raises(clusterd.NonRetryableError, match="several engines"), session.begin():
+                Outbox(session).start("Pay")
+                adding("ann")(session)
+            assert bank.contents() == ([], []) and not bank.column("SELECT id FROM clusterd_outbox")
+            with session.begin():  # It has no row of the outbox.
+                session.connection()
+                adding("ann")(session)
+    assert bank.transact(adding(), split) == 0
+
+
+@pytest.mark.parametrize("kind", ["usual", "binds", *(["manual"] if PSYCOPG else [])])
+def test_the_outbox_writes_in_the_session(bank, kind):
+    options = {"binds": {"bind": None, "binds": {Payment: bank.engine}}, "manual": {"autobegin": False}}
+    bank.sessions.configure(**options.get(kind, {}))
+    if not bank.is_async:
+        for connect in bank.sessions, bank.sessions.begin:
+            Database(connect).create_tables()
+
     def work(session):
         adding(names.pop())(session)
         return Outbox(session).start("Pay", {"note": ":p0 %s"})

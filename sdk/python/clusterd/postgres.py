@@ -6,6 +6,7 @@ the same tables and statements.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import inspect
 import itertools
@@ -27,7 +28,7 @@ from .logs import log
 from .roundtrip import to_checked_tags
 from .sqlalchemy_sessions import SessionConnection
 from .targets import Instance, Key
-from .transport import Seconds, encode, encode_value, milliseconds, parse_json
+from .transport import Interruption, Seconds, encode, encode_value, interruption, milliseconds, parse_json
 from .values import from_tagged
 
 __all__ = ["AsyncDatabase", "Database", "Outbox", "UnknownOutcomeError"]
@@ -37,6 +38,7 @@ R = TypeVar("R", covariant=True)
 
 POLL_SECONDS = 0.1
 RETRY_SECONDS = 1.0
+STOP_SECONDS = 2.0
 PRUNE_BATCH = 500
 POLLS_PER_CHECK = 10
 POLLS_PER_COUNT = 100
@@ -321,7 +323,12 @@ class Database:
         Raises:
             APIError: The client's token is invalid, or may not write keys under outbox/.
         """
-        stop, turns = stop or threading.Event(), itertools.count()
+        stop = stop or threading.Event()
+        with _interrupted_after(stop):
+            self._relay(client, stop)
+
+    def _relay(self, client: Client, stop: threading.Event) -> None:
+        turns = itertools.count()
         while not stop.is_set():
             try:
                 with self._open() as given, sessions.for_many_transactions(given) as connection:
@@ -333,7 +340,7 @@ class Database:
                             _check_receipts(connection, client, [])
                         if turn % POLLS_PER_COUNT == 0:
                             _report_undelivered(connection, client, False)
-                        if not _deliver(connection, client):
+                        if not _deliver(connection, client, stop):
                             stop.wait(POLL_SECONDS)
             except Exception as error:
                 if isinstance(error, APIError) and error.status in (401, 403):
@@ -364,6 +371,32 @@ class Database:
                 delete = f"DELETE {old} AND NOT EXISTS ({remaining}) RETURNING 1"
                 count += _execute(connection, f"WITH d AS ({delete}) SELECT count(*) FROM d", *given, gone)[0][0]
         return count
+
+
+@contextlib.contextmanager
+def _interrupted_after(stop: threading.Event) -> Iterator[None]:
+    """Ends the block if it still waits for the cluster STOP_SECONDS after `stop`.
+
+    An interrupted row stays `sending`, as after a crash, and may become `unknown`. The delay avoids that while the
+    cluster responds.
+    """
+    requests, ended = Interruption(), threading.Event()
+
+    def watch() -> None:
+        while not ended.wait(POLL_SECONDS):
+            if stop.is_set() and not ended.wait(STOP_SECONDS):
+                return requests.request()
+
+    threading.Thread(target=watch, name="clusterd-relay-stop", daemon=True).start()
+    token = interruption.set(requests)
+    try:
+        yield
+    except asyncio.CancelledError:
+        if not requests.requested:
+            raise
+    finally:
+        interruption.reset(token)
+        ended.set()
 
 
 def _job_of(client: Client) -> str | None:
@@ -424,7 +457,7 @@ def _check_receipts(connection: Any, client: Client, numbers: list[int]) -> None
         _report_undelivered(connection, client, True)
 
 
-def _deliver(connection: Any, client: Client) -> bool:
+def _deliver(connection: Any, client: Client, stop: threading.Event) -> bool:
     """Returns False if no row of the outbox is due. Relays take turns at each row, which keeps the order."""
     paths = dict(_execute(connection, OPEN_ROWS))
     if not paths:
@@ -432,6 +465,8 @@ def _deliver(connection: Any, client: Client) -> bool:
     _check_receipts(connection, client, list(paths))  # The cluster may be lost before the second one.
     marker = _marker(client, uuid.uuid4().hex)
     for number in paths:
+        if stop.is_set():
+            break
         state = ""
         _execute(connection, CLAIM_ROW, marker, _target(paths[number]), number)
         with connection.transaction():
@@ -523,7 +558,9 @@ class Outbox(Generic[T]):
 
     def _write(self, send: Callable[[Any], object]) -> T:
         send(recorder := _Recorder(self._codec))
-        if sessions.takes_text(self._connection):
+        if sessions.session_of(self._connection) is not None:
+            return cast(T, sessions.execute(self._connection, ADD_ROW, recorder.row))
+        if sessions.is_connection(self._connection):
             return self._connection.execute(*sessions.as_text(ADD_ROW, recorder.row))
         need = "Outbox needs a session, or a connection or cursor with the `execute` of psycopg"
         if _takes_other_statements(self._connection):

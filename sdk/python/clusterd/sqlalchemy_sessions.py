@@ -10,6 +10,7 @@ import contextlib
 import itertools
 import re
 import sys
+import weakref
 from typing import Any, Callable, Iterator, Sequence
 
 from .errors import NonRetryableError
@@ -17,6 +18,10 @@ from .errors import NonRetryableError
 ORM, ASYNCIO = "sqlalchemy.orm", "sqlalchemy.ext.asyncio"
 DRIVERS = ("psycopg", "psycopg2", "asyncpg")
 STANDBY_WAIT = "SyncRepWaitForLSN"  # The source of PostgreSQL's warning. Its text may be translated.
+SEVERAL_ENGINES = "the session uses several engines, which cannot commit atomically; use a separate session for each"
+
+_watched_sessions: weakref.WeakSet[Any] = weakref.WeakSet()
+_atomic_transactions: weakref.WeakSet[Any] = weakref.WeakSet()
 
 
 def _is(value: object, module: str, *names: str) -> bool:
@@ -30,10 +35,49 @@ def session_of(given: Any) -> Any:
     return given.sync_session if _is(given, ASYNCIO, "AsyncSession") else given if _is(given, ORM, "Session") else None
 
 
-def takes_text(given: object) -> bool:
-    """Whether its `execute` takes the result of `as_text`."""
-    is_connection = _is(given, "sqlalchemy.engine", "Connection") or _is(given, ASYNCIO, "AsyncConnection")
-    return is_connection or session_of(given) is not None
+def is_connection(given: object) -> bool:
+    return _is(given, "sqlalchemy.engine", "Connection") or _is(given, ASYNCIO, "AsyncConnection")
+
+
+def _bind_of(session: Any) -> Any:
+    """Returns the session's default engine or connection, or else the only one in its `binds`."""
+    try:
+        return session.get_bind()
+    except sys.modules["sqlalchemy.exc"].UnboundExecutionError:
+        binds = set((session.binds if hasattr(session, "binds") else session._Session__binds).values())
+        if not binds:
+            raise
+    if len(binds) > 1:
+        raise NonRetryableError(SEVERAL_ENGINES)
+    return binds.pop()
+
+
+def _refuse_several_engines(session: Any, *_: object) -> None:
+    transaction = session.get_transaction()
+    if transaction in _atomic_transactions and len({entry[0] for entry in transaction._connections.values()}) > 1:
+        raise NonRetryableError(SEVERAL_ENGINES)
+
+
+def _only_connection(session: Any) -> Any:
+    """Returns the connection of the session's transaction, which from now on cannot commit if it has another."""
+    connection = session.connection(bind_arguments={"bind": _bind_of(session)})
+    if session not in _watched_sessions:
+        _watched_sessions.add(session)
+        for event in "after_begin", "before_commit":  # The program may catch the first error.
+            sys.modules["sqlalchemy.event"].listen(session, event, _refuse_several_engines)
+    _atomic_transactions.add(session.get_transaction())
+    _refuse_several_engines(session)
+    return connection
+
+
+def execute(given: Any, statement: str, parameters: Sequence[object]) -> Any:
+    """Runs a statement in the transaction of any kind of session. For an async one, it returns an awaitable."""
+    session = session_of(given)
+
+    def run() -> Any:
+        return _only_connection(session).execute(*as_text(statement, parameters))
+
+    return in_async_session(run) if _is(given, ASYNCIO, "AsyncSession", "async_scoped_session") else run()
 
 
 def as_text(statement: str, parameters: Sequence[object]) -> tuple[Any, dict[str, object]]:
@@ -116,13 +160,15 @@ class SessionConnection:
 
     def __init__(self, session: Any) -> None:
         self.session = session
+        self._begun: Any = None
         self.warnings: list[str] = []  # A commit adds those about standbys.
 
     def cursor(self, row_factory: object) -> SessionConnection:
         return self
 
     def execute(self, statement: str, parameters: Sequence[object] | None = None) -> SessionConnection:
-        result = self.session.connection().execute(*as_text(statement, parameters or ()))
+        self._check_transaction()
+        result = execute(self.session, statement, parameters or ())
         self.rowcount, self.description = result.rowcount, result.returns_rows
         self._rows = [tuple(row) for row in result] if result.returns_rows else []
         return self
@@ -140,6 +186,10 @@ class SessionConnection:
         if has_objects or self.execute("SELECT pg_current_xact_id_if_assigned()::text").fetchone()[0]:
             raise NonRetryableError("the session already has changes; make them in the function of the transaction")
 
+    def _check_transaction(self) -> None:
+        if self.session.get_transaction() is not self._begun:
+            raise NonRetryableError("the function has ended its transaction; it must not commit or roll back")
+
     def _refuse_commit(self, session: Any) -> None:
         if not session.in_nested_transaction():
             raise NonRetryableError("the function of a transaction must not commit its session; flush it instead")
@@ -147,17 +197,16 @@ class SessionConnection:
     @contextlib.contextmanager
     def transaction(self) -> Iterator[None]:
         session, events = self.session, sys.modules["sqlalchemy.event"]
-        connection = session.connection()
+        begun = self._begun = session.get_transaction() or session.begin()
+        connection = _only_connection(session)
         if connection.dialect.driver not in DRIVERS:
             raise NonRetryableError(f"the session uses {connection.dialect.driver}; use one of {', '.join(DRIVERS)}")
         if connection.connection.autocommit:
             raise NonRetryableError("the session's isolation level is AUTOCOMMIT, so it has no transactions")
-        begun = session.get_transaction()
         events.listen(session, "before_commit", self._refuse_commit)
         try:
             yield
-            if session.get_transaction() is not begun:
-                raise NonRetryableError("the function has ended its transaction; it must not commit or roll back")
+            self._check_transaction()
         except BaseException:
             session.rollback()
             raise
@@ -176,5 +225,5 @@ def for_many_transactions(given: Any) -> Iterator[Any]:
     if session is None or not session.in_transaction():
         yield given if session is None else SessionConnection(session)
     else:
-        with sys.modules[ORM].Session(session.get_bind()) as other:
+        with sys.modules[ORM].Session(_bind_of(session)) as other:
             yield SessionConnection(other)

@@ -302,7 +302,7 @@ class Node:
 
 
 class Interruption:
-    """Ends the requests of an async call that was cancelled."""
+    """Ends the requests of an async call that was cancelled, or of a relay that was stopped."""
 
     def __init__(self) -> None:
         self.requested = False

@@ -10,12 +10,13 @@ import { ApiError, ClusterdError, isAbsent, NonRetryableError } from "./errors.j
 import { idempotency, type InstanceId, type SignalWithStartOptions, type StartOptions } from "./options.js";
 import { beginIn, kindOf, queryableOf } from "./orms.js";
 import type { Orm, OrmTransaction, Queryable, TransactionOf } from "./orms.js";
-import { sleep } from "./timers.js";
-import type { Request } from "./transport.js";
+import { clearTimeout, setTimeout, sleep } from "./timers.js";
+import { interruption, type Request, type Transport } from "./transport.js";
 import { decode, packExact, unpackExact } from "./values.js";
 
 const POLL_MS = 100;
 const RETRY_MS = 1000;
+const STOP_MS = 2000;
 const PRUNE_BATCH = 500;
 const POLLS_PER_CHECK = 10;
 const POLLS_PER_COUNT = 100;
@@ -241,6 +242,21 @@ export class Database<C extends Connection = Connection> {
    * @throws ApiError if the client's token is invalid, or may not write keys under outbox/.
    */
   async relay(client: Client, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
+    // An interrupted row stays `sending`, as after a crash, and may become `unknown`. The delay avoids that while the
+    // cluster responds.
+    const requests = new AbortController();
+    let timer: NodeJS.Timeout | undefined;
+    const stop = () => (timer = setTimeout(() => requests.abort(), STOP_MS));
+    signal?.addEventListener("abort", stop);
+    try {
+      await this.#relay(interruptible(client, requests.signal), signal);
+    } finally {
+      signal?.removeEventListener("abort", stop);
+      clearTimeout(timer);
+    }
+  }
+
+  async #relay(client: RelayClient, signal?: AbortSignal): Promise<void> {
     let hasColumn = false;
     let mustCount = true;
     for (let turn = 0; !signal?.aborted; turn++) {
@@ -250,10 +266,11 @@ export class Database<C extends Connection = Connection> {
         if (turn % POLLS_PER_CHECK === 0) await this.#checkReceipts(client, []);
         if (mustCount || turn % POLLS_PER_COUNT === 0) await this.#reportUndelivered(client, mustCount);
         mustCount = false;
-        if (!(await this.#deliver(client))) await sleep(POLL_MS);
+        if (!(await this.#deliver(client, signal))) await sleep(POLL_MS);
       } catch (error) {
         mustCount = true;
         if (error instanceof ApiError && [401, 403].includes(error.status)) throw error;
+        if (signal?.aborted) return;
         console.error(`warning: the outbox relay has failed, and will try again: ${String(error)}`);
         await sleep(RETRY_MS);
       }
@@ -264,7 +281,7 @@ export class Database<C extends Connection = Connection> {
    * Keeps the number of lost and unknown rows in a key, which the cluster lists as a problem. Counting reads the whole
    * table, so it is skipped while no such row is known.
    */
-  async #reportUndelivered(client: Client, mayBeNew: boolean): Promise<void> {
+  async #reportUndelivered(client: RelayClient, mayBeNew: boolean): Promise<void> {
     const [database] = await this.#execute("SELECT current_database()::text AS name");
     const key = ownKey(client, `undelivered/${database!.name}`);
     const entry = await client.get(key);
@@ -278,7 +295,7 @@ export class Database<C extends Connection = Connection> {
    * Sets aside the rows that a restore has lost, and then gives these rows a new receipt. A receipt is a version of the
    * key outbox/receipt, or of a job's own. Only a restore takes a key back to an earlier version.
    */
-  async #checkReceipts(client: Client, rows: Row[]): Promise<void> {
+  async #checkReceipts(client: RelayClient, rows: Row[]): Promise<void> {
     const hasLost = await this.#transaction(async (connection) => {
       await connection.query(LOCK_RECEIPT);
       const [job, key] = [jobOf(client), ownKey(client, "receipt")];
@@ -300,12 +317,13 @@ export class Database<C extends Connection = Connection> {
   }
 
   /** Returns false if no row of the outbox is due. Relays take turns at each row, which keeps the order. */
-  async #deliver(client: Client): Promise<boolean> {
+  async #deliver(client: RelayClient, signal?: AbortSignal): Promise<boolean> {
     const open = await this.#execute(OPEN_ROWS);
     if (open.length === 0) return false;
     await this.#checkReceipts(client, open); // The cluster may be lost before the second one.
     const marker = await markerOf(client, randomUUID());
     for (const { id, path } of open) {
+      if (signal?.aborted) break;
       await this.#execute(CLAIM_ROW, marker, targetOf(path!), id);
       const outcome = await this.#transaction(async (connection) => {
         const [row] = await rowsOf(connection, LOCK_ROW, id);
@@ -353,12 +371,31 @@ export class Database<C extends Connection = Connection> {
   }
 }
 
+type RelayClient = Pick<Client, "get" | "put" | "delete" | "instance"> & {
+  transport: Pick<Transport, "write" | "uses">;
+};
+
+/** It wraps single calls, because the pool's connections would carry a wider context into the program's callbacks. */
+function interruptible(client: Client, signal: AbortSignal): RelayClient {
+  const run = <T>(call: () => T) => interruption.run(signal, call);
+  return {
+    get: (key) => run(() => client.get(key)),
+    put: (...given) => run(() => client.put(...given)),
+    delete: (...given) => run(() => client.delete(...given)),
+    instance: (id) => run(() => client.instance(id)),
+    transport: {
+      write: (request) => run(() => client.transport.write(request)),
+      uses: (token) => client.transport.uses(token),
+    },
+  };
+}
+
 /**
  * Writes to the cluster with an idempotency key, and returns that key with the response. The cluster forgets idempotency
  * keys oldest first, and keeps those of each token or job apart. So while a repeat gives the same marker, the cluster also
  * remembers every row that has been sent since, and it is safe to send one again.
  */
-async function markerOf(client: Client, key: string): Promise<string> {
+async function markerOf(client: RelayClient, key: string): Promise<string> {
   const request = {
     method: "PUT",
     path: `/v1/kv/${encodeURI(ownKey(client, "relay"))}`,
@@ -369,12 +406,12 @@ async function markerOf(client: Client, key: string): Promise<string> {
 }
 
 /** Returns the worker job whose token the client has. */
-function jobOf(client: Client): string | undefined {
+function jobOf(client: RelayClient): string | undefined {
   const { CLUSTERD_BUILD, CLUSTERD_TOKEN, CLUSTERD_JOB_NAME } = process.env;
   return CLUSTERD_BUILD && client.transport.uses(CLUSTERD_TOKEN) ? CLUSTERD_JOB_NAME : undefined;
 }
 
-function ownKey(client: Client, name: string): string {
+function ownKey(client: RelayClient, name: string): string {
   return jobOf(client) ? `clusterd/jobs/${jobOf(client)}/outbox/${name}` : `outbox/${name}`;
 }
 
@@ -387,7 +424,7 @@ function targetOf(path: string): string | null {
 }
 
 /** Whether this is a start that has no effect, because an instance has its key. */
-async function hasStarted(client: Client, path: string): Promise<boolean> {
+async function hasStarted(client: RelayClient, path: string): Promise<boolean> {
   const [route, text] = path.split("?");
   const query = new URLSearchParams(text);
   const key = query.get("key");
@@ -398,7 +435,7 @@ async function hasStarted(client: Client, path: string): Promise<boolean> {
   });
 }
 
-async function send(client: Client, { path = "", body, idempotency_key }: Row): Promise<Delivery> {
+async function send(client: RelayClient, { path = "", body, idempotency_key }: Row): Promise<Delivery> {
   try {
     const request = { method: "POST", path, body, headers: idempotency(idempotency_key), isWrapped: true };
     const { id, warning } = await client.transport.write<{ id?: number; warning?: string }>(request);

@@ -1,4 +1,5 @@
 // Sends HTTP requests to a cluster. It reuses connections, prefers the leader, and retries when a node fails.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import type http from "node:http";
 import type https from "node:https";
@@ -29,6 +30,9 @@ const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 export const UNSUPPORTED_IN_TEST =
   "a client in a TestCluster can start, signal, ask, cancel, read and await instances, and nothing else; " +
   "test this with startNode()";
+
+/** The signal for the requests that have none of their own. */
+export const interruption = new AsyncLocalStorage<AbortSignal>();
 
 /** A connection failed, or a node was silent for too long. */
 export class NetworkError extends ClusterdError {}
@@ -365,7 +369,7 @@ export class Transport {
   }
 
   /** Returns the id of a node at this address, or "" for a release that does not tell it. */
-  async identify(node: Node, timeoutMs: number, signal?: AbortSignal): Promise<string> {
+  async identify(node: Node, timeoutMs: number, signal = interruption.getStore()): Promise<string> {
     node.monitor?.noteUse();
     const response = await this.#send(node, { method: "GET", path: "/v1/health", timeoutMs }, signal);
     await (response.statusCode === 200 ? readJson : readBytes)(response); // A proxy's own page lacks the header too.
@@ -375,7 +379,7 @@ export class Transport {
   }
 
   /** Makes one attempt, and returns a successful response. */
-  async open(node: Node, request: Request, signal?: AbortSignal): Promise<Response> {
+  async open(node: Node, request: Request, signal = interruption.getStore()): Promise<Response> {
     runningFunction()?.warn("the function uses a Client outside ctx.run(), so every replay repeats the request");
     this.#used = true;
     node.monitor?.noteUse();
@@ -462,7 +466,11 @@ export class Transport {
   }
 
   /** Calls `attempt` until it succeeds or fails permanently, for `retryForMs` after its first failure, or to `deadline`. */
-  async retry<T>(attempt: (node: Node) => Promise<T>, deadline = Infinity, signal?: AbortSignal): Promise<T> {
+  async retry<T>(
+    attempt: (node: Node) => Promise<T>,
+    deadline = Infinity,
+    signal = interruption.getStore(),
+  ): Promise<T> {
     let patience: number | undefined;
     for (let failures = 1; ; failures++) {
       const node = this.node;
