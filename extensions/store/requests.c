@@ -71,7 +71,8 @@ static int parse(struct request *request, struct clusterd_error *error)
 	if (reader.bad)
 		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
 		                          "malformed request: expected netstrings for the level, the keyspace, and %s",
-		                          request->method == METHOD_PUT ? "each key and its value" : "each key");
+		                          request->method == METHOD_PUT ? "at least one key and its value"
+		                                                        : "at least one key");
 	if (code == 0 && request->work->input.size > REQUEST_MAX)
 		code = clusterd_error_set(error, CLUSTERD_ERR_LIMIT, "the request has %zu bytes; the limit is %u",
 		                          request->work->input.size, REQUEST_MAX);

@@ -57,6 +57,12 @@ class TopicClients(ClientsTest):
         self.publish("topic", "late", "echo one")
         self.assertEqual((reader.finish(), reader.out.read_text()), (0, "one\n"))
 
+    def test_json_has_the_bytes_of_what_is_not_text(self) -> None:
+        reader = self.spawn("topic", "subscribe", "bytes", "--wait", "-o", "jsonl")
+        self.publish("topic", "bytes", r"printf 'cafe\ncaf\351'")
+        reader.finish()
+        self.assertEqual([record.get("base64") for record in reader.records()], [None, "Y2Fm6Q=="])
+
     def test_arguments(self) -> None:
         self.assertEqual(self.spawn("topic", "publish", "x", "--", "/no/such/program").finish(), 127)
         self.assertEqual(self.spawn("topic", "publish", "--", "-name").finish(), 0)

@@ -1,8 +1,10 @@
 #include "command.h"
 #include "markers.h"
 #include "safe_streams.h"
+#include "values.h"
 
 #include "base/json.h"
+#include "base/utf8.h"
 #include "client/client.h"
 #include "client/clusterd_streams.h"
 
@@ -21,7 +23,7 @@ struct printer {
 	struct buffer out;
 	struct markers markers;
 	struct timer timer;
-	msec overdue_at; /* when --timeout passes without a connection */
+	msec overdue_at; /* when --timeout passes */
 	struct clusterd_error waiting; /* what the last check found */
 	struct clusterd_error lost;    /* the last loss that was printed since a connection was made */
 };
@@ -42,7 +44,12 @@ static void print_as_json(struct printer *printer, const struct clusterd_message
 		buffer_format(out, "\"state\":%s,\"count\":%" PRIi64 ",", message->state ? "true" : "false",
 		              message->count);
 	buffer_append_string(out, "\"data\":");
-	json_quote(out, (struct slice){message->data, message->size});
+	struct slice data = {message->data, message->size};
+	json_quote(out, data);
+	if (!utf8_is_text(data)) {
+		buffer_append_string(out, ",\"base64\":");
+		value_append_base64(out, data);
+	}
 	buffer_append_string(out, "}\n");
 }
 
@@ -76,7 +83,6 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 	struct printer *printer = context;
 	switch ((enum clusterd_subscriber_event)news->event) {
 	case CLUSTERD_SUBSCRIBER_CONNECTED:
-		printer->overdue_at = MSEC_NEVER;
 		printer->lost = (struct clusterd_error){0};
 		fprintf(stderr, "connected to partition %u\n", news->part);
 		break;
@@ -119,7 +125,9 @@ static void report_waiting(void *context)
 	int code = clusterd_subscriber_check(printer->markers.subscriber, &why);
 	if ((code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_EXPIRED) && strcmp(why.text, printer->waiting.text) != 0)
 		print_error("%s; waiting for a publisher", why.text);
-	if (base->now >= printer->overdue_at) {
+	if (code == 0) {
+		printer->overdue_at = MSEC_NEVER;
+	} else if (base->now >= printer->overdue_at) {
 		print_error("warning: still waiting for a publisher, because --timeout does not end a subscription; to limit "
 		            "the wait, first run `topic lookup NAME --wait --timeout DURATION`");
 		printer->overdue_at = MSEC_NEVER;
@@ -161,7 +169,7 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 	markers_init(&printer.markers, context, arguments);
 	printer.markers.subscriber = subscriber;
 	printer.timer = (struct timer){.call = report_waiting, .context = &printer};
-	printer.overdue_at = options->wait && context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
+	printer.overdue_at = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
 	report_waiting(&printer);
 	while (!printer.over && client_follow(context->client))
 		flush(&printer);

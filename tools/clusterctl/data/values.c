@@ -5,7 +5,7 @@
 #include "base/json_writer.h"
 #include "base/utf8.h"
 
-static void append_base64(struct buffer *out, struct slice value)
+void value_append_base64(struct buffer *out, struct slice value)
 {
 	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=";
 	buffer_append_char(out, '"');
@@ -28,7 +28,7 @@ void value_append_members(struct buffer *out, struct slice value)
 	} else {
 		json_write_null(&json, "value");
 		json_write_key(&json, SLICE("base64"));
-		append_base64(out, value);
+		value_append_base64(out, value);
 	}
 }
 
@@ -46,5 +46,5 @@ void value_append_base64_cell(struct buffer *out, struct slice value, bool exact
 	if (!exact || utf8_is_text(value))
 		return;
 	buffer_append_char(out, ',');
-	append_base64(out, value);
+	value_append_base64(out, value);
 }
