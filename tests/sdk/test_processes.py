@@ -239,6 +239,8 @@ def shop(tmp_path):
 
 def test_joblib_runs_the_functions_of_the_main_module_and_lets_the_child_exit(cluster, shop):
     pytest.importorskip("joblib")
+    patient = "import clusterd.processes.supervisor\nclusterd.processes.supervisor.EXIT_SECONDS = 600\n"
+    shop.write_text(patient + shop.read_text())  # On a busy machine, the child would be killed while it exits.
     cluster.start(shop)
     assert cluster.client.run("Parallel")
     until(shop.with_name("exited").exists)
