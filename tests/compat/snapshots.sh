@@ -44,7 +44,9 @@ until_true "the upgraded server starts" is_up c
 same "a new server installs an old leader's snapshot" "$(of c kv get phase)" 1
 [ "$(schema_of c)" -gt "$(schema_of a)" ] || fail "the snapshot was not migrated"
 sqlite3 -cmd ".timeout 10000" "$work/c/catalog.db" "UPDATE kv SET value = 'oops' WHERE key = 'phase'"
-same "it detects a change, and repairs itself from an old server" "$(of c kv get phase)" 1
+serves() { of c kv get phase >"$work/phase" 2>/dev/null; } # The repair closes the connections of clients.
+until_true "the changed server responds" serves
+same "it detects a change, and repairs itself from an old server" "$(cat "$work/phase")" 1
 has "as its log says" "$(cat "$work/c.log")" "replaced it with a snapshot"
 
 of a snapshot save "$work/backup.db" 2>/dev/null || fail "cannot save a backup of an old server"
