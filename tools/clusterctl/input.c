@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/text_file.h"
+#include "lang/diagnostic.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -41,12 +42,14 @@ int read_source_file(const char *path, size_t limit, struct buffer *out, struct 
 	text_file_to_utf8(out);
 	/* UTF-16 without a mark has a NUL in most characters. No parser accepts one, but none would name the cause. */
 	const char *nul = memchr(out->data, '\0', out->size);
-	size_t line;
 	if (nul == NULL)
 		return 0;
-	text_line_at(buffer_slice(out), (size_t)(nul - out->data), &line);
-	return error_set(error, ERR_INVALID, "line %zu of %s is not UTF-8 text; save the file as UTF-8", line,
-	                 strcmp(path, "-") == 0 ? "standard input" : path);
+	struct source source = {slice_of(path), buffer_slice(out), 0};
+	uint32_t line, column;
+	span_position((struct span){&source, (uint32_t)(nul - out->data), 1}, false, &line, &column);
+	return error_set(error, ERR_INVALID,
+	                 "%s:%u:%u: this is not UTF-8 text, because it has a NUL; save the file as UTF-8",
+	                 strcmp(path, "-") == 0 ? "standard input" : path, line, column);
 }
 
 int read_text_file(const char *path, size_t limit, struct buffer *out, struct error *error)
