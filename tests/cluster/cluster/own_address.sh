@@ -68,12 +68,14 @@ same "nor does that replace the address of the route" "$(cat c/advertised)" "$(a
 kill_member c && rm -r c c.log
 
 inside c ip addr add "$(address_in c)/16" dev out
+isolate c # The others still try the former node at this address, and would lead the new one to the cluster.
 start c --role agent --join late.test:9189
 until_true "a new node takes its first address while the name is unknown" advertises c 172.17.0.2
 has "a wait that times out says why" "$(timeout=${slowness}s of c status --wait 2>&1 >/dev/null)" "the node is not ready: "
 same "a write that was not sent is not in doubt" "$(timeout=1s of c kv put colour green 2>&1 | grep -c 'may still')" 0
 echo "$(address_in a) late.test" >>c.hosts
 until_true "it chooses again when the name resolves" advertises c "$(address_in c)"
+heal
 until_true "it then joins" of c kv put colour green
 kill_member c && rm -r c c.log
 

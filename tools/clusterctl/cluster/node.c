@@ -163,7 +163,8 @@ int run_status(struct context *context, const struct arguments *arguments)
 		struct buffer text = BUFFER_EMPTY;
 		const char *problem = json_get_text(reply.payload, "problem", &text);
 		fflush(stdout);
-		print_error("the node is not ready%s%s", problem[0] != '\0' ? ": " : "", problem);
+		print_error("the node is not ready: %s",
+		            problem[0] != '\0' ? problem : "it is still waiting for a leader, or catching up");
 		buffer_finish(&text);
 	}
 	reply_finish(&reply);
