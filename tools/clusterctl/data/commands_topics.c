@@ -135,7 +135,7 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "service call",
-		.usage = "NAME [JSON|-]",
+		.usage = "NAME [JSON]",
 		.summary = "send a request to a service and print the response",
 		.example = "clusterctl service call echo '{\"n\": 1}'",
 		.values_min = 1,
@@ -144,6 +144,7 @@ static const struct command_line commands[] = {
 			{
 				{"--schema", NULL, "TEXT", "require this schema"},
 				{"--wait", NULL, NULL, "wait for the service to be announced"},
+				{"--stdin", NULL, NULL, "read the request as JSON from standard input"},
 			},
 		.run = run_service_call,
 	},

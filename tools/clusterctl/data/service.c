@@ -339,12 +339,18 @@ int run_service_call(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	struct buffer json = BUFFER_EMPTY;
-	code = read_json_word(request, &json, &context->error);
-	request = arena_string(&context->arena, buffer_slice(&json));
-	buffer_finish(&json);
-	if (code != 0)
-		return report(context);
+	if (flag_given(arguments, "--stdin")) {
+		struct buffer json = BUFFER_EMPTY;
+		if (arguments->value_count > 1)
+			return FAIL_WITH(EXIT_USAGE, "pass the request either on the command line or with --stdin, not both");
+		code = read_json_word("-", &json, &context->error);
+		request = arena_string(&context->arena, buffer_slice(&json));
+		buffer_finish(&json);
+		if (code != 0)
+			return report(context);
+	} else if (strcmp(request, "-") == 0) { /* A request need not be JSON, so this is a valid one. */
+		print_error("warning: the request is the text \"-\"; to read standard input, pass --stdin");
+	}
 	options.topic = arguments->values[0];
 	options.schema = flag_value(arguments, "--schema");
 	options.wait = flag_given(arguments, "--wait");

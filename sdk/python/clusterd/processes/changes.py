@@ -73,7 +73,7 @@ class Original:
             )
 
     def differing_step(self, theirs: Mapping[str, Declared]) -> str | None:
-        """Unchanged source may compute a default or a setting anew on each import, as with `date.today()`."""
+        """Unchanged source may compute a default or a setting again on each import, as with `date.today()`."""
         for name, ours in self._steps.items():
             if theirs[name].signature != ours.signature or (self._has_changed and theirs[name] != ours):
                 return name
