@@ -188,6 +188,21 @@ def test_a_stop_interrupts_a_delivery_and_the_next_relay_completes_it(system):
     assert settled(system) == ["delivered"] and system.client.count(workflow="Interrupted") == 1
 
 
+def test_a_stop_interrupts_a_wait_in_the_database(system):
+    system.client.register("workflow Blocked() -> Number { 1 }")
+    Outbox(system.connection).start("Blocked")
+    migration = system.connect()
+    migration.execute("LOCK clusterd_outbox")
+    relay = subprocess.Popen([*system.cluster.program, "stoppable"], env=system.environment, stdin=subprocess.PIPE)
+    system.stack.callback(kill, relay)
+    until(lambda: system.column("SELECT pid FROM pg_stat_activity WHERE wait_event = 'relation'"))
+    relay.communicate(timeout=30)
+    assert relay.returncode == 0
+    migration.rollback()
+    system.start("relay")
+    assert settled(system) == ["delivered"] and system.client.count(workflow="Blocked") == 1
+
+
 def test_a_late_row_can_be_sent_again(system):
     system.start_worker()
     system.start("relay", CLUSTERD_TOKEN=system.relay_token())

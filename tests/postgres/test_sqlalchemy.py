@@ -196,6 +196,19 @@ def test_the_relay_and_pruning_take_sessions(bank):
         until(lambda: Database(scoped).prune(node.client, 0) == 1)
 
 
+@pytest.mark.parametrize("bank", [each for each in DRIVERS if "async" not in each], indirect=True)
+def test_a_stop_interrupts_a_wait_of_the_session(bank):
+    stop = threading.Event()
+    with Node() as node, concurrent.futures.ThreadPoolExecutor() as pool, bank.engine.begin() as migration:
+        migration.exec_driver_sql("LOCK clusterd_outbox")
+        relay = pool.submit(Database(bank.sessions).relay, node.client, stop)
+        try:
+            until(lambda: bank.column("SELECT pid FROM pg_stat_activity WHERE wait_event = 'relation'"))
+        finally:
+            stop.set()
+        assert relay.result(30) is None
+
+
 if PSYCOPG:
     @pytest.mark.parametrize("bank", PSYCOPG, indirect=True)
     def test_the_session_of_a_driver_connection_is_flushed_first(bank):

@@ -11,6 +11,7 @@ import contextlib
 import inspect
 import itertools
 import os
+import socket
 import threading
 import urllib.parse
 import uuid
@@ -39,6 +40,7 @@ R = TypeVar("R", covariant=True)
 POLL_SECONDS = 0.1
 RETRY_SECONDS = 1.0
 STOP_SECONDS = 2.0
+DISCONNECT_SECONDS = 0.5
 PRUNE_BATCH = 500
 POLLS_PER_CHECK = 10
 POLLS_PER_COUNT = 100
@@ -324,14 +326,23 @@ class Database:
             APIError: The client's token is invalid, or may not write keys under outbox/.
         """
         stop = stop or threading.Event()
-        with _interrupted_after(stop):
-            self._relay(client, stop)
+        with _interrupted_after(stop) as in_use:
+            self._relay(client, stop, in_use)
 
-    def _relay(self, client: Client, stop: threading.Event) -> None:
+    @contextlib.contextmanager
+    def _open_for_relay(self, in_use: list[Any]) -> Iterator[Any]:
+        with self._open() as given, sessions.for_many_transactions(given) as connection:
+            in_use.append(connection)
+            try:
+                yield connection
+            finally:
+                in_use.clear()
+
+    def _relay(self, client: Client, stop: threading.Event, in_use: list[Any]) -> None:
         turns = itertools.count()
         while not stop.is_set():
             try:
-                with self._open() as given, sessions.for_many_transactions(given) as connection:
+                with self._open_for_relay(in_use) as connection:
                     if _job_of(client):
                         _execute(connection, f"DO $$ BEGIN {LOCK_TABLES} {JOB_COLUMN} END $$")
                     _report_undelivered(connection, client, True)
@@ -345,6 +356,8 @@ class Database:
             except Exception as error:
                 if isinstance(error, APIError) and error.status in (401, 403):
                     raise
+                if stop.is_set():
+                    return
                 log.warning("the outbox relay has failed, and will try again: %s", error)
                 stop.wait(RETRY_SECONDS)
 
@@ -373,24 +386,36 @@ class Database:
         return count
 
 
+def _disconnect(connection: Any) -> None:
+    """Fails another thread's statement. Unlike a cancellation, this needs no response from the server."""
+    driver = connection.driver if isinstance(connection, SessionConnection) else connection
+    # Each driver has its own exception for a connection that has just been closed.
+    with contextlib.suppress(Exception), socket.socket(fileno=socket.dup(driver.fileno())) as duplicate:
+        duplicate.shutdown(socket.SHUT_RDWR)
+
+
 @contextlib.contextmanager
-def _interrupted_after(stop: threading.Event) -> Iterator[None]:
-    """Ends the block if it still waits for the cluster STOP_SECONDS after `stop`.
+def _interrupted_after(stop: threading.Event) -> Iterator[list[Any]]:
+    """Ends the block's wait for the cluster STOP_SECONDS after `stop`, and then that for a connection in the list.
 
     An interrupted row stays `sending`, as after a crash, and may become `unknown`. The delay avoids that while the
     cluster responds.
     """
     requests, ended = Interruption(), threading.Event()
+    in_use: list[Any] = []
 
     def watch() -> None:
         while not ended.wait(POLL_SECONDS):
             if stop.is_set() and not ended.wait(STOP_SECONDS):
-                return requests.request()
+                requests.request()
+                while not ended.wait(DISCONNECT_SECONDS):
+                    for connection in in_use:
+                        _disconnect(connection)
 
     threading.Thread(target=watch, name="clusterd-relay-stop", daemon=True).start()
     token = interruption.set(requests)
     try:
-        yield
+        yield in_use
     except asyncio.CancelledError:
         if not requests.requested:
             raise

@@ -161,7 +161,13 @@ class SessionConnection:
     def __init__(self, session: Any) -> None:
         self.session = session
         self._begun: Any = None
+        self._pooled: Any = None
         self.warnings: list[str] = []  # A commit adds those about standbys.
+
+    @property
+    def driver(self) -> Any:
+        """The driver's connection, or None once it is back in the pool."""
+        return self._pooled and self._pooled.dbapi_connection
 
     def cursor(self, row_factory: object) -> SessionConnection:
         return self
@@ -201,6 +207,7 @@ class SessionConnection:
         connection = _only_connection(session)
         if connection.dialect.driver not in DRIVERS:
             raise NonRetryableError(f"the session uses {connection.dialect.driver}; use one of {', '.join(DRIVERS)}")
+        self._pooled = connection.connection
         if connection.connection.autocommit:
             raise NonRetryableError("the session's isolation level is AUTOCOMMIT, so it has no transactions")
         events.listen(session, "before_commit", self._refuse_commit)

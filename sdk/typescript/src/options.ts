@@ -200,12 +200,15 @@ export function warnOnce(warning: string): void {
   warned.add(warning);
 }
 
-/** Programs of release 0.4 may pass options that a start does not have, so these cannot be refused. */
-export function warnOfUnknown(options: object, more: string[]): void {
-  const known = ["key", ...START_SETTINGS, "debounceMs", "debounceMaxMs"];
+/** Replaces checkOptions where an earlier release has accepted unknown options. The warning does not list `more`. */
+export function warnOfIgnored(what: string, options: object, known: string[], more: string[] = []): void {
   for (const name in options)
     if (!known.includes(name) && !more.includes(name))
-      warnOnce(`a start ignores the option ${name}; its options include ${known.join(", ")}`);
+      warnOnce(`${what} ignores the option ${name}; its options include ${known.join(", ")}`);
+}
+
+export function warnOfUnknown(options: object, more: string[]): void {
+  warnOfIgnored("a start", options, ["key", ...START_SETTINGS, "debounceMs", "debounceMaxMs"], more);
 }
 
 export function startQuery(options: StartOptions): Query {

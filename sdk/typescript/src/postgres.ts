@@ -1,13 +1,15 @@
 // Steps that commit once in your PostgreSQL database, and an outbox that starts workflows in your transactions. It uses
 // a pool of `pg` without importing it. The Python SDK has the same tables and statements.
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import { currentCall } from "./ambient.js";
 import type { Attempt, Call } from "./calls.js";
 import { Client } from "./client.js";
 import { Coder, type Codec } from "./coding.js";
 import type { Arguments, NoInference, Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, isAbsent, NonRetryableError } from "./errors.js";
-import { idempotency, type InstanceId, type SignalWithStartOptions, type StartOptions } from "./options.js";
+import { idempotency, warnOfIgnored } from "./options.js";
+import type { InstanceId, SignalWithStartOptions, StartOptions } from "./options.js";
 import { beginIn, kindOf, queryableOf } from "./orms.js";
 import type { Orm, OrmTransaction, Queryable, TransactionOf } from "./orms.js";
 import { clearTimeout, setTimeout, sleep } from "./timers.js";
@@ -133,6 +135,9 @@ async function rowsOf(connection: Queryable, text: string, ...values: unknown[])
  * worker.step("Pay", ({ id }) => database.transact(async (db) => void (await db.query(PAY, [id]))));
  */
 export class Database<C extends Connection = Connection> {
+  /** Closes the connection of a transaction that is in progress. Only a relay's own Database has it. */
+  #interrupted?: AbortSignal;
+
   constructor(private readonly pool: Pool<C>) {}
 
   /** It recognizes the warning about replication by its source, because the text may be translated. */
@@ -150,7 +155,11 @@ export class Database<C extends Connection = Connection> {
     const fail = () => void (isBroken = true); // Without a listener, a lost connection would end the process.
     connection.on("notice", note);
     connection.on("error", fail);
+    let isReleased = false;
+    const close = () => connection.release((isReleased = true));
+    this.#interrupted?.addEventListener("abort", close);
     try {
+      this.#interrupted?.throwIfAborted();
       await connection.query("BEGIN");
       const result = await work(connection);
       await connection.query("COMMIT");
@@ -160,7 +169,8 @@ export class Database<C extends Connection = Connection> {
       throw error;
     } finally {
       connection.off("notice", note);
-      connection.release(isBroken);
+      this.#interrupted?.removeEventListener("abort", close);
+      if (!isReleased) connection.release(isBroken);
       connection.off("error", fail);
     }
     throw new UnknownOutcomeError(`no standby has confirmed the commit, so its outcome is unknown: ${warning}`);
@@ -206,6 +216,7 @@ export class Database<C extends Connection = Connection> {
     work: (connection: never) => T | Promise<T>,
     options: TransactOptions & { orm?: Orm } = {},
   ): Promise<T> {
+    warnOfIgnored("transact()", options, ["key", "isolation", "orm"]);
     const { isolation, orm } = options;
     let { key } = options;
     const call = currentCall() as Attempt;
@@ -248,8 +259,11 @@ export class Database<C extends Connection = Connection> {
     let timer: NodeJS.Timeout | undefined;
     const stop = () => (timer = setTimeout(() => requests.abort(), STOP_MS));
     signal?.addEventListener("abort", stop);
+    const own = new Database(this.pool);
+    own.#interrupted = requests.signal;
     try {
-      await this.#relay(interruptible(client, requests.signal), signal);
+      // A wait for the pool cannot be interrupted, so it is left behind.
+      await Promise.race([own.#relay(interruptible(client, requests.signal), signal), once(requests.signal, "abort")]);
     } finally {
       signal?.removeEventListener("abort", stop);
       clearTimeout(timer);
@@ -461,8 +475,9 @@ export class Outbox {
    * @param transaction A transaction of Drizzle, Kysely or Prisma, or the connection of `pg` on which one has begun.
    * @param options `codec` encrypts the values in the row, so that the relay needs no key.
    */
-  constructor(transaction: Queryable | OrmTransaction, { codec }: { codec?: Codec } = {}) {
-    const coder = new Coder(codec); // The relay stores large values.
+  constructor(transaction: Queryable | OrmTransaction, options: { codec?: Codec } = {}) {
+    warnOfIgnored("an Outbox", options, ["codec"]);
+    const coder = new Coder(options.codec); // The relay stores large values.
     const connection = queryableOf(transaction);
     if (!connection)
       throw new TypeError(
