@@ -1,7 +1,8 @@
 // Plain tasks, starting many instances in one call, and debouncing. test_plain_tasks.py covers the server's rules.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Worker } from "clusterd";
+import { Client, Worker } from "clusterd";
+import { Database, Outbox } from "clusterd/postgres";
 import { startNode, TestCluster } from "clusterd/testing";
 import { collect, until } from "./helpers.js";
 
@@ -38,6 +39,16 @@ test("a start warns once of each option that it ignores", async (t) => {
   await new TestCluster(worker).run(add, { a: 1 }, { backoff: 1 });
   const names = mock.calls.flatMap((call) => /ignores the option (\w+)/.exec(call.arguments[0])?.[1] ?? []);
   assert.deepEqual(names, ["delay", "jobId", "attempts", "lifo", "backoff"]);
+});
+
+test("constructors and transactions warn of the options that they ignore", async (t) => {
+  const { mock } = t.mock.method(console, "error", () => {});
+  const client = new Client({ url: "127.0.0.1:1", token: "none", retryForMs: 1 });
+  new Worker({ client, concurency: 2, maxCalls: 5 });
+  new Outbox({ query() {} }, { encryption: {} });
+  await assert.rejects(new Database({}).transact(() => {}, { isolationLevel: "serializable", key: "a" }));
+  const names = mock.calls.map((call) => /ignores the option (\w+)/.exec(call.arguments[0])?.[1]);
+  assert.deepEqual(names, ["url", "concurency", "encryption", "isolationLevel"]);
 });
 
 test("a node runs tasks", async (t) => {

@@ -28,6 +28,7 @@ import {
   signalKey,
   startQuery,
   warnOnce,
+  warnOfIgnored,
   warnOfUnknown,
 } from "./options.js";
 import type {
@@ -119,6 +120,7 @@ export class Client extends Coordination {
   /** Needs no cluster. If neither the options, the environment nor a data directory name one, requests throw. */
   constructor(options: ClientOptions = {}) {
     super();
+    warnOfIgnored("a Client", options, ["urls", "token", "dataDir", "retryForMs", "tls", "middleware", "codec"]);
     this.#middleware = checkMiddleware(options.middleware ?? []);
     const fixed = { ...options, dataDir: options.dataDir && resolve(options.dataDir) };
     const find = (dataDir?: string) => (dataDir ? findTestNode(dataDir, fixed.token) : findCluster(fixed, warnOnce));

@@ -19,7 +19,7 @@ import type {
 } from "./definitions.js";
 import { ApiError, ClusterdError, NonRetryableError, UnavailableError } from "./errors.js";
 import { checkMiddleware, type Middleware } from "./middleware.js";
-import { scheduleMembers, warnOnce, type Schedule } from "./options.js";
+import { scheduleMembers, warnOfIgnored, warnOnce, type Schedule } from "./options.js";
 import { keepOutputPrivate } from "./output.js";
 import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
@@ -161,6 +161,7 @@ export class Worker {
     if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be at least 1");
     if (!Number.isInteger(cache) || cache < 0) throw new RangeError("cache must be a whole number, or 0 for none");
     this.#limits = checkLimits(limits);
+    warnOfIgnored("a Worker", limits, ["client", "concurrency", "cache", "middleware", ...Object.keys(this.#limits)]);
     middleware = checkMiddleware(middleware);
     if (middleware.some((one) => one.failed)) middleware = [(this.#reporter = new Reporter(middleware)), ...middleware];
     this.functions = { handlers: new Map(), workflows: new Map(), settings: new Map(), tasks: new Map(), middleware };
