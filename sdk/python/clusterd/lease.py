@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import math
 import os
+import re
 import socket
 import threading
 import time
@@ -20,6 +21,7 @@ from .transport import (
 Self = TypeVar("Self", bound="Lease")
 
 WAKE_SECONDS = 0.25  # How soon a wait notices its cancellation, or that the machine was suspended.
+ALLOCATION_ID = re.compile("[1-9][0-9]{0,17}")  # A node refuses a lease whose task is not a positive 64-bit integer.
 
 
 def _now() -> float:
@@ -45,7 +47,8 @@ class Grant:
         """If the response took most of the TTL, only a renewal can tell whether the lease still exists."""
         self.valid_until = _now() + self._ttl
         body = encode({"ttl": duration(self._ttl), "owner": f"{socket.gethostname()}:{self.process}"})
-        headers = {"Clusterd-Allocation": task} if (task := os.environ.get("CLUSTERD_ALLOCATION")) else None
+        task = os.environ.get("CLUSTERD_ALLOCATION", "")
+        headers = {"Clusterd-Allocation": task} if ALLOCATION_ID.fullmatch(task) else None
         self.id: int = self._transport.write("POST", "/v1/leases", body, headers)["id"]
         if self.valid_until - _now() < self._ttl / 3:
             self.valid_until = _now() + self._ttl

@@ -37,7 +37,8 @@ const renewal = (id: number): Request => ({ method: "POST", path: route`/v1/leas
 /** Who asks for a lease. Under Deno, reading that would need further permissions. */
 function origin(): { owner?: string; headers?: Record<string, string> } {
   if (process.versions.deno) return {};
-  const task = process.env.CLUSTERD_ALLOCATION;
+  // A node refuses a lease whose task is not a positive 64-bit integer.
+  const task = process.env.CLUSTERD_ALLOCATION?.match(/^[1-9]\d{0,17}$/)?.[0];
   return { owner: `${hostname()}:${process.pid}`, headers: task ? { "clusterd-allocation": task } : {} };
 }
 
