@@ -245,8 +245,11 @@ static void grant_lease(struct exchange *exchange)
 	Clusterd__Wire__GrantLease *body = native_bind(exchange);
 	const char *task = exchange_header(exchange, "Clusterd-Allocation");
 	long long id = 0;
-	if (task != NULL && json_integer(slice_of(task), 1, INT64_MAX, &id) == 0)
-		body->allocation = (uint64_t)id;
+	if (task != NULL && json_integer(slice_of(task), 1, INT64_MAX, &id) != 0) {
+		reply_invalid(exchange, "the header Clusterd-Allocation must be an allocation id, a positive integer");
+		return;
+	}
+	body->allocation = (uint64_t)id;
 	native_send(&exchange->native, SLICE(""), reply_lease);
 }
 

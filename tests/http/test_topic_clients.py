@@ -143,6 +143,13 @@ class TopicClients(ClientsTest):
         lease = int(subprocess.check_output(["python3", "-Bc", program], cwd=sdk, env={**os.environ, **variables}))
         self.assertEqual(self.node.sql(f"SELECT job, allocation FROM lease WHERE id = {lease}"), [[job, task]])
 
+    def test_a_malformed_task_is_refused(self) -> None:
+        for task in "", "web", "0", "-1", "1.5", "1, 2", str(2**63):
+            response = self.node.request("POST", "/v1/leases", {"ttl": "7m"}, {"Clusterd-Allocation": task})
+            self.assertEqual(response.status, 400, task)
+            self.assertIn("Clusterd-Allocation", response.json["detail"])
+        self.assertEqual(self.node.sql("SELECT id FROM lease WHERE ttl_ms = 420000"), [])
+
     def test_the_view_agrees_with_the_queues(self) -> None:
         early, late = (node.post("/v1/leases", {"ttl": "5m"})["id"] for node in (self.node, self.agent))
         for path, lease in ("locks/q/acquire", late), ("locks/q/acquire", early), ("locks/q/r/acquire", early):
