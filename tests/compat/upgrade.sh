@@ -135,6 +135,7 @@ job_file service "$(grep '^job service ' "$compat/fixture.flow")"
 service=$(run_job a service)
 until_true "a service runs" running_are a "$service" 1
 signalled=$(of a workflow start Signalled)
+has "releasing files asks for the upgrade" "$(of a file release "$signalled" 2>&1)" "file release needs release 0.8"
 of a workflow signal "$signalled" first '"before"' >/dev/null
 if since 0.3; then
 	can_run_images || fail "this machine cannot run images"

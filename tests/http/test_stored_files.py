@@ -3,11 +3,12 @@
 import hashlib
 import json
 import os
+import subprocess
 import time
 import unittest
 
 from file_cluster import FileTest
-from harness import SLOWNESS, until
+from harness import CLUSTERCTL, SLOWNESS, until
 from test_code import op
 
 
@@ -93,6 +94,16 @@ class Writes(FileTest):
         self.assertEqual(usage(), [key, ["workflow", 1, "Pipeline", 1, 6, 0], ["nothing", None, None, 1, 3, None]])
         self.run_ok("workflow", "start", "Pipeline", "de", "--release-files", "--wait")
         self.assertEqual(self.node.sql("SELECT DISTINCT name FROM file_reference WHERE instance = 2"), [["twice"]])
+
+    def test_a_scoped_token_releases_files(self):
+        self.begin_cluster("scoped", 1)
+        self.finish("Pipeline", {"text": "abc"})
+        token = self.root / "app.token"
+        token.touch(0o600)
+        token.write_text(self.run_ok("token", "create", "app", "--role", "app", "--workflows", "Pipeline"))
+        client = [CLUSTERCTL, "--address", self.agent.line("endpoint"), "--token-file", token]
+        subprocess.run([*client, "file", "release", "1"], check=True)
+        self.assertEqual([row["name"] for row in self.rows("file", "list", 1)], ["twice"])
 
 
 class Losses(FileTest):

@@ -72,9 +72,21 @@ int run_file_list(struct context *context, const struct arguments *arguments)
 	               : print_query(context, FILE_USAGE, NULL, 0);
 }
 
+/* An agent of release 0.7 does not tell a scoped token the cluster's version, but it does forward the release. */
+static int check_release(struct context *context, const struct arguments *arguments)
+{
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	code = check_file_records(context, arguments->command->words);
+	return code == 0 || code == ERR_DENIED ? 0 : report(context);
+}
+
 int run_file_release(struct context *context, const struct arguments *arguments)
 {
-	return run_action(context, arguments, "release", &(struct action_options){0});
+	bool has_target = arguments->value_count > 0 || flag_given(arguments, "--all");
+	int code = has_target ? check_release(context, arguments) : 0; /* Printing the usage needs no cluster. */
+	return code != 0 ? code : run_action(context, arguments, "release", &(struct action_options){0});
 }
 
 static int check_lost(struct context *context, const struct arguments *arguments)
