@@ -22,8 +22,6 @@
 #include <assert.h>
 #include <uthash.h>
 
-#define CR_LINES_SINCE 9 /* the state machine version; the warnings of a registration are stored */
-
 /* All versions of one name: version v is versions[v − 1]. */
 struct named {
 	UT_hash_handle hh;
@@ -416,7 +414,7 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
                       struct error *error)
 {
 	struct syntax syntax;
-	struct diagnostics found = {.lf_only = version < CR_LINES_SINCE};
+	struct diagnostics found = {.lf_only = version < FEATURE_CR_LINES};
 	struct checker checker;
 	int result = parser_parse(unit->sources, unit->source_count, &syntax, &found, error);
 	if (result == ERR_LIMIT) {

@@ -117,6 +117,19 @@ of a node eligibility "$first" --enable >/dev/null
 until_true "the new one gets the free node" running_are a "$db" 3
 of a job stop db --wait >/dev/null 2>&1
 
+# --- During the failover that the first drain causes, the other replicas may be unhealthy
+job_file failover "job failover { type = service count = 3 max_per_node = 1 volumes = {d: \"d\"} exec = [\"sleep\", \"1000\"]
+  update = {min_healthy: 0s, drain: 0s} serves = {exec: [\"true\"]}
+  health = {exec: [\"test\", \"!\", \"-e\", \"$work/failover\"], interval: 500ms, failures: 1, timeout: 1m, restart: false} }"
+id=$(run_job a failover)
+of a job rollout failover --wait >/dev/null 2>&1 || fail "the replicas do not start"
+touch "$work/failover"
+until_true "no replica is healthy" is a 0 "SELECT sum(healthy) AS n FROM allocation WHERE job = $id"
+of a node drain b --detach 2>/dev/null || fail "a broken service prevents the first drain"
+has "a second drain is still refused" "$(of a node drain c --detach 2>&1)" "would leave 2 of the 3 replicas of failover down"
+of a node drain b --cancel
+of a job stop failover --wait >/dev/null 2>&1
+
 # --- An update that cannot meet its limit stops nothing
 web() { job_file web "job web { type = service count = 2 nodes = \"a\" exec = [\"sleep\", \"1000\"] $1 }" && run_job a web; }
 id=$(web 'update = {min_healthy: 0s}')

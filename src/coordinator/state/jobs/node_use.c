@@ -215,28 +215,35 @@ static bool stays_in_use(const struct node_use *use, const struct node_use *drai
 	return use != drained && use->alive && use->drain == DRAIN_NONE;
 }
 
-bool allocation_is_up(const struct allocation *allocation)
+static bool keeps_running(const struct allocation *allocation)
 {
 	return allocation->task < allocation->job->count && allocation->phase == ALLOCATION_RUNS &&
-	       !allocation->stopping && allocation->use->alive && allocation_passes_check(allocation);
+	       !allocation->stopping && allocation->use->alive;
+}
+
+bool allocation_is_up(const struct allocation *allocation)
+{
+	return keeps_running(allocation) && allocation_passes_check(allocation);
 }
 
 /* How many tasks of a service are down once all drains have ended, including that of `drained`, which may be NULL. */
-static uint32_t replicas_down(const struct machine *machine, const struct job *job, const struct node_use *drained)
+static uint32_t replicas_down(const struct machine *machine, const struct job *job, const struct node_use *drained,
+                              bool (*is_up)(const struct allocation *))
 {
 	const struct job_settings *settings = job->definition->job;
 	bool can_move = settings->volume_count == 0 && settings->placement != JOB_PINNED;
 	uint64_t room = 0;
 	uint32_t up = 0;
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next)
-		up += allocation_is_up(one) && (can_move || stays_in_use(one->use, drained));
+		up += is_up(one) && (can_move || stays_in_use(one->use, drained));
 	for (const struct node_use *use = machine->nodes; use != NULL; use = use->hh.next)
 		room += stays_in_use(use, drained) ? settings->max_per_node : 0;
 	return job->count - (settings->max_per_node != 0 && room < up ? (uint32_t)room : up);
 }
 
 /* Apply decides this, so that two concurrent drains cannot both be accepted. */
-static bool refuses_drain(const struct machine *machine, const struct node_use *use, struct answer *ret_answer)
+static bool refuses_drain(const struct machine *machine, const struct node_use *use, bool (*is_up)(const struct allocation *),
+                          struct answer *ret_answer)
 {
 	const struct allocation *one;
 	TAILQ_FOREACH (one, &use->allocations, of_node) {
@@ -245,8 +252,8 @@ static bool refuses_drain(const struct machine *machine, const struct node_use *
 		if (settings->serves.kind == JOB_CHECK_NONE || job_kind(job) != JOB_SERVICE ||
 		    job->state == JOB_STOPPING)
 			continue;
-		uint32_t down = replicas_down(machine, job, use);
-		if (down <= settings->update.max_parallel || down == replicas_down(machine, job, NULL))
+		uint32_t down = replicas_down(machine, job, use, is_up);
+		if (down <= settings->update.max_parallel || down == replicas_down(machine, job, NULL, is_up))
 			continue;
 		*ret_answer = answer_error(ERR_CONFLICT,
 		                           "draining %s would leave %u of the %u replicas of %.*s down, and its "
@@ -266,8 +273,13 @@ int apply_drain(struct machine *machine, const struct command *command, struct a
 		return 0;
 	if (state == DRAIN_DONE && (use->drain != DRAIN_UNDER_WAY || !TAILQ_EMPTY(&use->allocations)))
 		return 0; /* it is not, or not any more */
-	if (state == DRAIN_UNDER_WAY && !command->drain.force && refuses_drain(machine, use, ret_answer))
-		return 0;
+	if (state == DRAIN_UNDER_WAY && !command->drain.force) {
+		if (refuses_drain(machine, use, allocation_is_up, ret_answer))
+			return 0;
+		/* A standby may be unhealthy only until a failover has ended, so the limit must also hold once all have recovered. */
+		if (machine->version >= FEATURE_FAILOVER_DRAINS && refuses_drain(machine, use, keeps_running, ret_answer))
+			return 0;
+	}
 	use->drain = state;
 	if (state != DRAIN_DONE)
 		use->drain_until = state == DRAIN_UNDER_WAY ? machine->now + command->drain.within : 0;
