@@ -60,7 +60,12 @@ const PROGRAM = `(async () => {
     const ask = async (call) => (await post("Runtime.evaluate", { expression: hook + "." + call })).result.value;
     session.connectToMainThread();
     try {
-      if (!(await ask("look(" + blockedMs + ")"))) return;
+      let found = "again";
+      for (let tries = 1; found === "again"; tries++) {
+        await new Promise((resolve) => setTimeout(resolve, 1)); // Otherwise one interruption may answer several requests.
+        found = await ask("look(" + blockedMs + ", " + (tries >= 100) + ")");
+      }
+      if (!found) return;
       await post("Debugger.enable");
       const command = (method, event, parameters) =>
         Promise.all([new Promise((resolve) => session.once(event, resolve)), post(method, parameters)]);
@@ -117,7 +122,7 @@ function isStillRunning(): boolean {
 }
 
 /** Runs on top of the blocking code. Returns true if that is a workflow function which has to be stopped. */
-function look(blockedMs: number): boolean {
+function look(blockedMs: number, isLastTry: boolean): boolean | "again" {
   if (isDebugged()) return false;
   if (isStillRunning()) return true;
   const attempt = scopes.getStore()?.call;
@@ -139,6 +144,7 @@ function look(blockedMs: number): boolean {
   if (suspect.turn !== turnState[0]) suspect = { turn: turnState[0]!, sinceMs: blockedMs, place: "" };
   suspect.place ||= interruptedPlace();
   if (blockedMs - suspect.sinceMs < STALL_MS - BLOCKED_MS) return false;
+  if (!suspect.place && !isLastTry) return "again"; // Between two awaits, the function is not on the stack.
   queueMicrotask(waitForStop);
   return true;
 }
