@@ -8,6 +8,7 @@ lasting_tables=(
 	audit workflow_activity kv_change idempotency_key session # each has a retention of its own
 	network_tunnel node_restart meta setting
 	node secret kv network_address # count_rows names their rows, or a part of them
+	stored_file                    # see list_file_records
 )
 # The node's own state, whose size has bounds of its own.
 lasting_files='^(log/|catalog\.db|backups/|tls-only-|task-.*-port$|servers$|step-logs/removed$|usage/|allocations/(token-key|network/(key|key-seed|resolv.conf|.*-lock))$)'
@@ -28,6 +29,11 @@ count_rows() {
 		UNION ALL SELECT 'key ' || key FROM kv WHERE key NOT GLOB 'clusterd/builds/*'
 		UNION ALL SELECT 'address of allocation ' || owner FROM network_address WHERE kind = 'task'"
 }
+# A record lasts as long as its file is needed, and then until the time that it names.
+list_file_records() {
+	values "SELECT 'record of programs/' || hash_prefix AS value FROM stored_file
+		WHERE coalesce(kept_until_ms, 0) < ${EPOCHSECONDS}000" | grep -vFf <(grep -oE '^programs/.{32}' "$work/needed")
+}
 describe_machine() { # NAME
 	# A daemon keeps the one process that starts its supervisors.
 	on_machine "$1" ps -eo comm= | sed '/^ps$/d; 0,/^clusterd-start$/{//d}; s/^/process /'
@@ -42,6 +48,7 @@ take_inventory() { # NAME
 	local name
 	{
 		count_rows
+		list_file_records
 		for name in "${machines[@]}"; do describe_machine "$name" | sed "s/^/$name: /"; done
 	} 2>&1 | sort >"$work/inventory.$1"
 	[ "$1" != before ] || memory_before=$(memory_of a)
@@ -90,7 +97,7 @@ until_as_before() { # PATTERN
 }
 check_leftovers() {
 	local name
-	until_as_before "^.: file $kept_files"
+	until_as_before "^(.: file|record of) $kept_files"
 	for name in "${machines[@]}"; do
 		say "  the daemon of $name has $(memory_of "$name") KiB, and began with $memory_before"
 		[ "$(memory_of "$name")" -le $((memory_before + memory_allowance)) ] ||
