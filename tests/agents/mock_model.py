@@ -10,6 +10,7 @@ from __future__ import annotations
 import collections
 import http.server
 import json
+import socket
 import threading
 import time
 from typing import Any, Iterator
@@ -33,7 +34,13 @@ class MockModel(http.server.ThreadingHTTPServer):
         self.times: dict[str, list[float]] = collections.defaultdict(list)
         self.requests: dict[str, Any] = {}  # The latest with each label.
         self.held: set[str] = set()
+        self.last_held: socket.socket | None = None
         self.final = ["All ", "is ", "done."]
+
+    def release(self) -> None:
+        """Lets the call that was held last continue."""
+        assert self.last_held
+        self.last_held.shutdown(socket.SHUT_RD)
 
     def handle_error(self, *_: Any) -> None:
         """Clients are killed on purpose."""
@@ -61,6 +68,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def hold(self, label: str) -> None:
         if label in self.server.holds and self.server.calls[label] == 1:
+            self.server.last_held = self.connection
             self.server.held.add(label)
             self.rfile.read(1)
 

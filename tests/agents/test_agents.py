@@ -166,6 +166,10 @@ def test_a_cancellation_ends_the_agent_and_runs_the_cleanup(setup, script, label
     instance = setup.start(script, turns=turns)
     until(lambda: setup.model.held) if label else setup.approval(instance)
     setup.client.cancel(instance)
+    if label == "weather" and setup.name != "vercel":  # The tool blocks a thread, and the cleanup waits for that.
+        until(lambda: ("weather", "cancelled") in setup.steps(instance))
+        assert ("tidy", "done") not in setup.steps(instance)
+        setup.model.release()
     with pytest.raises(clusterd.WorkflowError):
         setup.client.wait(instance, 180)
     assert setup.client.instance(instance)["state"] == "cancelled"
