@@ -11,7 +11,7 @@ declare -A tests=(
 	[lead_without_keys]="without_keys the primary has kept its role"
 	[start_on_reached_timeline]="unreached_timeline all replicas are healthy"
 	[discard_by_rename]="reinit the copy is made beside"
-	[add_to_status]="switchover the new database starts" # Nobody is elected without votes.
+	[add_to_status]="switchover (the new database starts|patronictl switches)" # Without votes, the first election fails.
 	[answer_health_check]="standby_health a standby says why"
 )
 patches=("${@:4}") status=0
