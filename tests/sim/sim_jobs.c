@@ -212,7 +212,9 @@ static bool want_change(struct sim *sim, struct sim_client *client, struct job_r
 		return false;
 	run->changes--;
 	bool was_group = run->shape == SHAPE_JOINT;
-	if ((run->shape == SHAPE_SERVICE || was_group) && sim_chance(sim, 50)) {
+	const struct machine *machine = newest_machine(sim);
+	bool groups_scale = machine != NULL && machine_version(machine) >= FEATURE_SCALED_GROUPS;
+	if ((run->shape == SHAPE_SERVICE || (was_group && groups_scale)) && sim_chance(sim, 50)) {
 		add_request(client, REQUEST_JOB_SCALE, run, (uint32_t)sim_below(sim, 5));
 		return true;
 	}
