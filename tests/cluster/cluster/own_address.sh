@@ -69,6 +69,7 @@ kill_member c && rm -r c c.log
 
 inside c ip addr add "$(address_in c)/16" dev out
 isolate c # The others still try the former node at this address, and would lead the new one to the cluster.
+kill_member b # It has a second address, which `isolate` does not block.
 start c --role agent --join late.test:9189
 until_true "a new node takes its first address while the name is unknown" advertises c 172.17.0.2
 has "a wait that times out says why" "$(timeout=${slowness}s of c status --wait 2>&1 >/dev/null)" "the node is not ready: "
