@@ -238,6 +238,16 @@ def _die_with_parent(parent: Connection) -> None:
         threading.Thread(target=watch, name="clusterd-parent", daemon=True).start()
 
 
+def _stop_pools() -> None:
+    """multiprocessing waits for the processes of a pool before it runs the hook that stops them, so this runs it first.
+
+    joblib and concurrent.futures register these hooks through a private function of threading.
+    """
+    hooks = getattr(threading, "_threading_atexits", [])
+    while hooks:
+        hooks.pop()()
+
+
 def main(connection: Connection, parent: Connection) -> None:
     os.setsid()
     _die_with_parent(parent)
@@ -263,3 +273,4 @@ def main(connection: Connection, parent: Connection) -> None:
                 connection.send(("broken", str(error) if isinstance(error, Error) else traceback.format_exc()))
         else:
             server.serve()
+    _stop_pools()
