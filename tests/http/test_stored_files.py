@@ -116,6 +116,7 @@ class Losses(FileTest):
         return sorted(row["state"] for row in self.rows("backup", "list") if row["location"] == "repository")
 
     def test_a_retried_write_stays_refused_when_its_upload_would_have_expired(self):
+        self.options = ("--program-kept", f"{4 * SLOWNESS}s")  # less than one attempt waits for a dead node
         self.begin_cluster("retry", 1)
         file = self.upload()
         self.agent.kill()

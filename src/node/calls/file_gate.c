@@ -54,6 +54,14 @@ size_t files_held_bytes(const struct node *node)
 	return node->calls->held_bytes;
 }
 
+void files_list_awaited(const struct node *node, struct file_ids *files)
+{
+	for (const struct held *held = node->calls->held; held != NULL; held = held->hh.next) {
+		for (size_t i = 0; i < held->files.count; i++)
+			file_ids_add(files, &held->files.all[i]);
+	}
+}
+
 static struct held *add_wait(struct node *node, const struct file_wait *take_wait)
 {
 	struct held *held = mem_zero(sizeof *held);

@@ -116,6 +116,28 @@ static void propose_some(struct node *node, enum stored_file_event event, struct
 	file_records_propose(node, event, &files, kept);
 }
 
+/* A file is in use while a write waits for it. Otherwise its row could expire meanwhile, and the retry would pass as text. */
+static void propose_unused(struct node *node, const struct file_ids *unreferenced, msec kept)
+{
+	struct file_ids awaited = {0}, used = {0}, unused = {0};
+	files_list_awaited(node, &awaited);
+	for (size_t i = 0; i < awaited.count; i++) {
+		struct stored_file row = read_row(node, &awaited.all[i]);
+		if (row.state.size > 0 && !slice_is(row.state, STORED_FORGOTTEN) && !stored_file_has_expired(&row, node_time(node)))
+			file_ids_add_hash(&used, row.hash_prefix, row.size);
+	}
+	file_ids_unique(&used);
+	for (size_t i = 0; i < unreferenced->count && unused.count < REVIEWED_FILES_MAX; i++) {
+		if (!file_ids_contain(&used, &unreferenced->all[i]))
+			file_ids_add(&unused, &unreferenced->all[i]);
+	}
+	propose_some(node, FILE_REFERENCED, used, kept);
+	file_records_propose(node, FILE_UNUSED, &unused, kept);
+	file_ids_finish(&unused);
+	file_ids_finish(&used);
+	file_ids_finish(&awaited);
+}
+
 void node_files_reviewed(struct node *node, const struct file_inventory *inventory, msec kept)
 {
 	struct command command = {.kind = COMMAND_STORED_FILES,
@@ -125,7 +147,7 @@ void node_files_reviewed(struct node *node, const struct file_inventory *invento
 	if (node->room == NODE_ROOM_EXHAUSTED)
 		return;
 	propose_some(node, FILE_REFERENCED, inventory->used, kept);
-	propose_some(node, FILE_UNUSED, inventory->unused, kept);
+	propose_unused(node, &inventory->unused, kept);
 	if (records_files(node) && inventory->ended_release_count > 0)
 		node_propose(node, &command, true);
 }

@@ -77,6 +77,7 @@ void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id ca
 
 /* file_gate.c: passes the result of a call to the sequencer, once its files are on a majority of the voters. */
 void files_add_result(struct node *node, const struct call *call, struct returned *take_returned);
+void files_list_awaited(const struct node *node, struct file_ids *files); /* adds those that are being copied */
 
 /* file_records.c: gives the mentions of stored files their sizes, and removes those that are certainly text. */
 void file_records_resolve(struct node *node, struct file_ids *files);
