@@ -127,6 +127,11 @@ touch "$work/failover"
 until_true "no replica is healthy" is a 0 "SELECT sum(healthy) AS n FROM allocation WHERE job = $id"
 of a node drain b --detach 2>/dev/null || fail "a broken service prevents the first drain"
 has "a second drain is still refused" "$(of a node drain c --detach 2>&1)" "would leave 2 of the 3 replicas of failover down"
+agent start d
+until_true "a fourth node is known" capacity_is_known a 4
+task=$(value_of a "SELECT task FROM volume WHERE job = 'failover' AND node = 'c'")
+has "and so is a move" "$(of a volume move failover d --task "$task" --node d 2>&1)" "would leave 2 of the 3 replicas of failover down"
+of a node eligibility d --disable >/dev/null
 of a node drain b --cancel
 of a job stop failover --wait >/dev/null 2>&1
 
@@ -143,7 +148,7 @@ job_file spread 'job spread { type = service count = 3 max_per_node = 1 exec = [
 run_job a spread >/dev/null
 of a job rollout spread --wait >/dev/null 2>&1
 of a node drain c >"$work/drain" 2>&1 &
-until_true "the drain names the limit" grep -q "2 of 3 nodes: max_per_node" "$work/drain"
+until_true "the drain names the limit" grep -q "2 of 4 nodes: max_per_node" "$work/drain"
 says "cannot leave c" job status spread || fail "the job's status does not explain the drain"
 of a node drain c --cancel
 wait $!

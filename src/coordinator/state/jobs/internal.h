@@ -84,6 +84,7 @@ struct node_use *node_use_find(const struct machine *machine, uint64_t id);
 /* Takes what the allocation asks for; or gives it back. */
 void node_use_take(struct node_use *use, struct allocation *allocation);
 void node_use_give(struct allocation *allocation);
+bool allocation_keeps_running(const struct allocation *allocation); /* as allocation_is_up, but healthy or not */
 bool node_use_has_room(const struct node_use *use, const struct job_settings *settings, const uint16_t *ports);
 /* The first free ids for a request. Returns false if the node has too few. */
 bool node_use_choose_ids(const struct node_use *use, const struct resource_request *request,

@@ -215,7 +215,7 @@ static bool stays_in_use(const struct node_use *use, const struct node_use *drai
 	return use != drained && use->alive && use->drain == DRAIN_NONE;
 }
 
-static bool keeps_running(const struct allocation *allocation)
+bool allocation_keeps_running(const struct allocation *allocation)
 {
 	return allocation->task < allocation->job->count && allocation->phase == ALLOCATION_RUNS &&
 	       !allocation->stopping && allocation->use->alive;
@@ -223,7 +223,7 @@ static bool keeps_running(const struct allocation *allocation)
 
 bool allocation_is_up(const struct allocation *allocation)
 {
-	return keeps_running(allocation) && allocation_passes_check(allocation);
+	return allocation_keeps_running(allocation) && allocation_passes_check(allocation);
 }
 
 /* How many tasks of a service are down once all drains have ended, including that of `drained`, which may be NULL. */
@@ -277,7 +277,7 @@ int apply_drain(struct machine *machine, const struct command *command, struct a
 		if (refuses_drain(machine, use, allocation_is_up, ret_answer))
 			return 0;
 		/* A standby may be unhealthy only until a failover has ended, so the limit must also hold once all have recovered. */
-		if (machine->version >= FEATURE_FAILOVER_DRAINS && refuses_drain(machine, use, keeps_running, ret_answer))
+		if (machine->version >= FEATURE_FAILOVER_DRAINS && refuses_drain(machine, use, allocation_keeps_running, ret_answer))
 			return 0;
 	}
 	use->drain = state;

@@ -33,8 +33,8 @@ static bool is_writer(const struct move *move, const struct allocation *one)
 	return false;
 }
 
-/* The rule of a drain: a service that has `serves` loses no more than max_parallel replicas. */
-static bool keeps_replicas(const struct machine *machine, const struct move *move, struct answer *ret_answer)
+static bool keeps_enough(const struct machine *machine, const struct move *move, bool (*counts)(const struct allocation *),
+                         struct answer *ret_answer)
 {
 	for (const struct job *job = machine->jobs; job != NULL; job = job->hh.next) {
 		const struct job_settings *settings = job->definition->job;
@@ -43,7 +43,7 @@ static bool keeps_replicas(const struct machine *machine, const struct move *mov
 		if (settings->serves.kind == JOB_CHECK_NONE || job_kind(job) != JOB_SERVICE)
 			continue;
 		for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
-			bool is_up = allocation_is_up(one) && one->use->drain == DRAIN_NONE;
+			bool is_up = counts(one) && one->use->drain == DRAIN_NONE;
 			stops = stops || (is_up && is_writer(move, one));
 			down -= is_up && !is_writer(move, one);
 		}
@@ -57,6 +57,13 @@ static bool keeps_replicas(const struct machine *machine, const struct move *mov
 		return false;
 	}
 	return true;
+}
+
+/* The rule of a drain: a service that has `serves` loses no more than max_parallel replicas, now or once all are healthy. */
+static bool keeps_replicas(const struct machine *machine, const struct move *move, struct answer *ret_answer)
+{
+	return keeps_enough(machine, move, allocation_is_up, ret_answer) &&
+	       (machine->version < FEATURE_FAILOVER_DRAINS || keeps_enough(machine, move, allocation_keeps_running, ret_answer));
 }
 
 /* NULL if the move may begin or finish. */
