@@ -90,13 +90,13 @@ class Usage(NodeTest):
             self.skipTest("this machine cannot start a sandbox")
         self.a = self.start("files")
         self.a.await_ready()
-        fill = "head -c 20M /dev/zero | tee /tmp/f >/dev/shm/f; sleep 200"
+        fill = "head -c 60M /dev/zero | tee /tmp/f >/dev/shm/f; sleep 200"
         flow = self.root / "cache.flow"
         flow.write_text(f'job cache {{ type = service  sandbox = true  exec = ["sh", "-c", "{fill}"] }}')
         self.assertEqual(self.a.ctl("job", "run", str(flow)).returncode, 0)
         self.addCleanup(self.a.ctl, "job", "stop", "cache")
-        until(lambda: self.jobs().get("cache", {}).get("memory", 0) >= 40 * MIB, 60, 0.25)
-        self.assertLess(self.jobs()["cache"]["memory"], 50 * MIB)
+        until(lambda: self.jobs().get("cache", {}).get("memory", 0) >= 120 * MIB, 60, 0.25)
+        self.assertLess(self.jobs()["cache"]["memory"], 150 * MIB)
 
 
 if __name__ == "__main__":
