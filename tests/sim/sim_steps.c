@@ -24,13 +24,15 @@
 
 #define PROGRAM "exec = [\"" STEPS_TASK_KIND "\", x] "
 const struct fan_process fan_processes[FAN_KINDS] = {
-	[FAN_SMALL] = {"Small", PROGRAM "retries = 0 cpu = 1 memory = 100M timeout = 1m", 1000, 100},
-	[FAN_WHOLE] = {"Whole", PROGRAM "retries = 0 cpu = 4 memory = 900M", 4000, 900},
-	[FAN_GROW] = {"Grow", PROGRAM "retries = 1 backoff = 50ms cpu = 0.5 memory = [300M, 600M]", 500, 300},
-	[FAN_GPU] = {"Gpu", PROGRAM "retries = 0 cpu = 0.25 gpus = 1 timeout = 15s", 250, 0, 1},
-	[FAN_FEW] = {"Few", PROGRAM "retries = 0 cpu = 1.5 concurrency = 3", 1500, .concurrency = 3},
-	[FAN_BRITTLE] = {"Brittle", PROGRAM "retries = 1 backoff = 50ms cpu = 2", 2000},
-	[FAN_JOB] = {"Named", "retries = 0 job = named", 1000},
+	[FAN_SMALL] = {"Small", PROGRAM "retries = 0 cpu = 1 memory = 100M timeout = 1m", .cpu = 1000,
+                       .mebibytes = 100},
+	[FAN_WHOLE] = {"Whole", PROGRAM "retries = 0 cpu = 4 memory = 900M", .cpu = 4000, .mebibytes = 900},
+	[FAN_GROW] = {"Grow", PROGRAM "retries = 1 backoff = 50ms cpu = 0.5 memory = [300M, 600M]", .cpu = 500,
+                      .mebibytes = 300},
+	[FAN_GPU] = {"Gpu", PROGRAM "retries = 0 cpu = 0.25 gpus = 1 timeout = 15s", .cpu = 250, .gpus = 1},
+	[FAN_FEW] = {"Few", PROGRAM "retries = 0 cpu = 1.5 concurrency = 3", .cpu = 1500, .concurrency = 3},
+	[FAN_BRITTLE] = {"Brittle", PROGRAM "retries = 1 backoff = 50ms cpu = 2", .cpu = 2000},
+	[FAN_JOB] = {"Named", "retries = 0 job = named", .cpu = 1000},
 	[FAN_RATED] = {"Rated", PROGRAM "retries = 0 rate = \"6/5s\"", .rate = 6},
 	[FAN_CAPPED] = {"Capped", PROGRAM "retries = 0 concurrency = 2", .concurrency = 2},
 };

@@ -12,8 +12,9 @@
 #include "workflow/backup_jobs.h"
 
 #define IDENTITY_SIZE 16 /* The value of a token's part has the envelope of its key after this. */
-#define REGISTRATION_OF(part) \
-	((struct command){COMMAND_REGISTER, .registering = {&(struct command_file){(part)->name, (part)->value}, 1}})
+#define REGISTRATION_OF(part)               \
+	((struct command){COMMAND_REGISTER, \
+	                  .registering = {&(struct command_file){(part)->name, (part)->value}, .file_count = 1}})
 
 struct token_count {
 	msec now;
@@ -103,7 +104,8 @@ static int put_key(struct machine *machine, const struct part *part, uint32_t ve
 		buffer_format(&value, "%u,", version);
 	buffer_append_slice(&value, part->value);
 	int code = run(machine, part, "",
-	               (struct command){COMMAND_PUT, .put = {part->name, {buffer_string(&value), value.size}}});
+	               (struct command){COMMAND_PUT,
+	                                .put = {.key = part->name, .value = {buffer_string(&value), value.size}}});
 	buffer_finish(&value);
 	return code;
 }
@@ -113,7 +115,8 @@ static int renew(struct machine *machine, const struct part *part)
 {
 	uint64_t version = (uint64_t)json_number(part->value);
 	struct catalog_key row;
-	int code = run(machine, part, "", (struct command){COMMAND_PUT, .put = {part->name, SLICE("")}});
+	int code = run(machine, part, "",
+	               (struct command){COMMAND_PUT, .put = {.key = part->name, .value = SLICE("")}});
 	if (code != 0 || (code = catalog_key_stat(machine->catalog, part->name, &row)) != 1)
 		return code;
 	row = (struct catalog_key){part->name, SLICE(""), version,
@@ -142,8 +145,9 @@ static int apply(struct machine *machine, const struct part *part, uint32_t vers
 	case PART_RENEWAL:
 		return renew(machine, part);
 	case PART_SECRET:
-		return run(machine, part, "secret put",
-		           (struct command){COMMAND_PUT_SECRET, .secret = {part->name, part->value}});
+		return run(
+			machine, part, "secret put",
+			(struct command){COMMAND_PUT_SECRET, .secret = {.name = part->name, .envelope = part->value}});
 	case PART_TOKEN:
 		return replace_token(machine, part);
 	case PART_VOLUME:
@@ -159,7 +163,8 @@ static int apply(struct machine *machine, const struct part *part, uint32_t vers
 	case PART_RESTART:
 		return job == NULL ? 0
 		                   : run(machine, part, "job restart",
-		                         (struct command){COMMAND_ROLLOUT, .rollout = {job->id, ROLLOUT_RESTART}});
+		                         (struct command){COMMAND_ROLLOUT,
+		                                          .rollout = {.job = job->id, .action = ROLLOUT_RESTART}});
 	case PART_BACKUP_APPROVAL:
 		return run(machine, part, "setting set",
 		           (struct command){COMMAND_SET_SETTING, .set_setting = {part->name, part->value}});

@@ -123,7 +123,8 @@ static void propose_unused(struct node *node, const struct file_ids *unreference
 	files_list_awaited(node, &awaited);
 	for (size_t i = 0; i < awaited.count; i++) {
 		struct stored_file row = read_row(node, &awaited.all[i]);
-		if (row.state.size > 0 && !slice_is(row.state, STORED_FORGOTTEN) && !stored_file_has_expired(&row, node_time(node)))
+		if (row.state.size > 0 && !slice_is(row.state, STORED_FORGOTTEN) &&
+		    !stored_file_has_expired(&row, node_time(node)))
 			file_ids_add_hash(&used, row.hash_prefix, row.size);
 	}
 	file_ids_unique(&used);

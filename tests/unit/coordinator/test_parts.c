@@ -18,8 +18,8 @@
 static int sends(struct machine_fixture *fixture, const char *source, const struct part *parts, size_t count)
 {
 	struct command_file file = {SLICE("test.flow"), slice_of(source)};
-	asks(fixture,
-	     &(struct command){COMMAND_RUN_JOBS, .parts = parts, .part_count = count, .registering = {&file, 1}});
+	asks(fixture, &(struct command){COMMAND_RUN_JOBS, .parts = parts, .part_count = count,
+	                                .registering = {.files = &file, .file_count = 1}});
 	return fixture->answer.code;
 }
 

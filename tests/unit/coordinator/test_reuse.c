@@ -86,7 +86,7 @@ static uint64_t computes(struct machine_fixture *fixture, const char *workflow)
 	return instance;
 }
 
-static void controls(struct machine_fixture *fixture, uint64_t instance, int action)
+static void controls(struct machine_fixture *fixture, uint64_t instance, enum control_action action)
 {
 	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, action}});
 	assert_int_equal(fixture->answer.code, 0);

@@ -106,8 +106,8 @@ static void a_lost_or_stopped_task_uses_no_retry(void **state)
 	machine_fixture_reload(fixture);
 	places(fixture, 1, 0, NODE_B);
 	assert_tells(fixture, "SELECT state, attempt, attempts, lost, node FROM pi_call", "running|2|2|1|b");
-	machine_fixture_apply(fixture,
-	                      &(struct command){.kind = COMMAND_STOP_ALLOCATIONS, .stop_allocations = {&second, 1}});
+	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_STOP_ALLOCATIONS,
+	                                                 .stop_allocations = {.ids = &second, .count = 1}});
 	ends(fixture, 2, 143, "killed");
 	places(fixture, 1, 0, NODE_A);
 	assert_int_equal(mebibytes_of(fixture, 1), 4);

@@ -33,8 +33,8 @@ static bool is_writer(const struct move *move, const struct allocation *one)
 	return false;
 }
 
-static bool keeps_enough(const struct machine *machine, const struct move *move, bool (*counts)(const struct allocation *),
-                         struct answer *ret_answer)
+static bool keeps_enough(const struct machine *machine, const struct move *move,
+                         bool (*counts)(const struct allocation *), struct answer *ret_answer)
 {
 	for (const struct job *job = machine->jobs; job != NULL; job = job->hh.next) {
 		const struct job_settings *settings = job->definition->job;
@@ -63,7 +63,8 @@ static bool keeps_enough(const struct machine *machine, const struct move *move,
 static bool keeps_replicas(const struct machine *machine, const struct move *move, struct answer *ret_answer)
 {
 	return keeps_enough(machine, move, allocation_is_up, ret_answer) &&
-	       (machine->version < FEATURE_FAILOVER_DRAINS || keeps_enough(machine, move, allocation_keeps_running, ret_answer));
+	       (machine->version < FEATURE_FAILOVER_DRAINS ||
+	        keeps_enough(machine, move, allocation_keeps_running, ret_answer));
 }
 
 /* NULL if the move may begin or finish. */
