@@ -17,6 +17,7 @@ QUERY = {"sql": "WITH c(x) AS (SELECT 1 UNION ALL SELECT x FROM c LIMIT 80) SELE
 
 class SlowReaders(NodeTest):
     def ask(self, node: Node) -> http.client.HTTPResponse:
+        node.prefix = ""  # Never through nginx, which would be the reader, with buffers of its own.
         connection = node.send("POST", "/v1/sql", QUERY)
         self.addCleanup(connection.close)
         return connection.getresponse()
