@@ -24,6 +24,15 @@ struct worker_call {
 	UT_hash_handle hh;
 };
 
+/* How a call has ended, for as long as polls list it: the response that said so may be lost or overtaken. */
+struct ending {
+	struct call_name name;
+	struct buffer *list; /* `taken`, `timed_out` or `cancel` */
+	uint64_t response;   /* the last one that says so */
+	bool listed;
+	UT_hash_handle hh;
+};
+
 struct worker {
 	struct http *http;
 	uint64_t id;
@@ -37,6 +46,8 @@ struct worker {
 	uint64_t allocation;
 	int64_t concurrency;
 	struct worker_call *calls;
+	struct ending *endings;
+	uint64_t responses;
 	struct ended_logs ended_logs;
 	struct buffer cancel; /* names of calls as JSON strings, separated by commas */
 	struct buffer taken;
@@ -118,6 +129,20 @@ static void call_remove(struct worker *worker, struct worker_call *call)
 	mem_free(call);
 }
 
+static void forget_unlisted_endings(struct worker *worker)
+{
+	struct ending *ending;
+	struct ending *next;
+	HASH_ITER (hh, worker->endings, ending, next) {
+		if (ending->listed) {
+			ending->listed = false;
+		} else {
+			HASH_DEL(worker->endings, ending);
+			mem_free(ending);
+		}
+	}
+}
+
 /* Returns the calls that no response has contained to the node, because the worker is going away. */
 static void return_undelivered(struct worker *worker)
 {
@@ -180,6 +205,7 @@ static void respond(struct worker *worker)
 	json_write_bool(json, "successors", true);
 	offers_write_advice(&worker->offers, json);
 	json_end_object(json);
+	worker->responses++;
 	worker->is_new = false;
 	worker->notify_at = MSEC_NEVER;
 	reply_json(poll);
@@ -205,6 +231,7 @@ static void worker_destroy(struct worker *worker)
 	while (worker->calls != NULL)
 		call_remove(worker,
 		            worker->calls); /* NOLINT(clang-analyzer-unix.Malloc): it does not see through uthash */
+	forget_unlisted_endings(worker);
 	ended_logs_finish(&worker->ended_logs);
 	loop_timer_destroy(worker->timer);
 	offers_finish(&worker->offers);
@@ -328,9 +355,31 @@ static void end_call(struct worker *worker, struct buffer *list, struct call_nam
 	struct worker_call *call = call_find(worker, &name);
 	if (call == NULL)
 		return;
-	if (call->deliver_at != 0)
+	if (call->deliver_at != 0) {
+		struct ending *ending = mem_zero(sizeof *ending), *earlier;
+		ending->name = call->name;
+		ending->list = list;
+		ending->response = worker->responses;
+		HASH_REPLACE(hh, worker->endings, name, CALL_KEY_SIZE, ending, earlier);
+		mem_free(earlier);
 		notify(worker, list, call->name, delay);
+		if (list == &worker->timed_out)
+			add_name(&worker->cancel, call->name);
+	}
 	call_remove(worker, call);
+}
+
+static void repeat_ending(struct worker *worker, const struct call_name *name)
+{
+	struct ending *ending;
+	HASH_FIND(hh, worker->endings, name, CALL_KEY_SIZE, ending);
+	notify(worker, &worker->cancel, *name, ACKNOWLEDGE_MS);
+	if (ending == NULL || ending->list == &worker->cancel)
+		return;
+	ending->listed = true;
+	if (ending->response != worker->responses)
+		add_name(ending->list, *name);
+	ending->response = worker->responses;
 }
 
 void http_send_frame(struct http *http, uint64_t connection, int frame_type, const ProtobufCMessage *message,
@@ -346,10 +395,7 @@ void http_send_frame(struct http *http, uint64_t connection, int frame_type, con
 	} else if (frame_type == FRAME_ABANDON) {
 		const Clusterd__Wire__Abandon *abandon = (const Clusterd__Wire__Abandon *)message;
 		struct call_name name = {abandon->instance, abandon->ref, abandon->attempt, 0};
-		const struct worker_call *call = call_find(worker, &name);
-		if (abandon->timed_out && call != NULL && call->deliver_at != 0)
-			add_name(&worker->timed_out, call->name);
-		end_call(worker, &worker->cancel, name, 0);
+		end_call(worker, abandon->timed_out ? &worker->timed_out : &worker->cancel, name, 0);
 		if (worker->reports_stops) /* Its next poll says whether the call has ended. */
 			worker->notify_at = 0;
 	} else if (frame_type == FRAME_RESULT_TAKEN) {
@@ -459,9 +505,10 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 		struct worker_call *call = call_find(worker, poll->held[i]);
 		if (call != NULL)
 			call_confirm(call);
-		else /* The response that ended it is on its way, or was lost. */
-			notify(worker, &worker->cancel, *poll->held[i], ACKNOWLEDGE_MS);
+		else
+			repeat_ending(worker, poll->held[i]);
 	}
+	forget_unlisted_endings(worker);
 	for (size_t i = 0; i < poll->heartbeat_count; i++) {
 		Clusterd__Wire__Heartbeat heartbeat = CLUSTERD__WIRE__HEARTBEAT__INIT;
 		heartbeat.instance = poll->heartbeats[i]->instance;
