@@ -417,7 +417,7 @@ static int build_selected(struct builder *builder)
 	const size_t total = compose->project.job_count;
 	const struct compose_job **batch = arena_alloc(&compose->arena, (total + 1) * sizeof(void *));
 	size_t count = 0;
-	for (size_t i = 0; i < total * (total + 1); i++) { /* each job at each depth */
+	for (size_t i = 0; total > 0 && i < total * (total + 1); i++) { /* each job at each depth */
 		const struct compose_job *job = &compose->project.jobs[i % total];
 		bool is_needed = false;
 		bool waits = false;
