@@ -17,7 +17,6 @@ QUERY = {"sql": "WITH c(x) AS (SELECT 1 UNION ALL SELECT x FROM c LIMIT 80) SELE
 
 class SlowReaders(NodeTest):
     def ask(self, node: Node) -> http.client.HTTPResponse:
-        node.prefix = ""  # Never through nginx, which would be the reader, with buffers of its own.
         connection = node.send("POST", "/v1/sql", QUERY)
         self.addCleanup(connection.close)
         return connection.getresponse()
@@ -25,6 +24,7 @@ class SlowReaders(NodeTest):
     def test_only_stalled_readers_of_a_crowded_node_are_closed(self) -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (FILES, FILES))
         quiet, crowded = self.start("quiet"), self.start("crowded")
+        quiet.prefix = crowded.prefix = ""  # Never through nginx, which would be the reader, with buffers of its own.
         quiet.await_ready()
         crowded.await_ready()
         paused, stalled, steady = self.ask(quiet), self.ask(crowded), self.ask(crowded)
