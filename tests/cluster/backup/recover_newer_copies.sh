@@ -90,6 +90,7 @@ succeeds "and keeps one backup" "" of drill backup configure "${direct[@]:0:2}" 
 of drill backup resume >/dev/null
 sleep 1 # Times in the repository are whole seconds.
 succeeds "the parent takes another" "saved the backup" backup run
+sleep 1 # So are ids, and two equal ones are refused with another message.
 succeeds "the drill notices" "was still running" of drill backup run
 same "and removes none" "$(backup list "${direct[@]}" | grep -c complete)" 4
 fails "recover does not choose a branch" "Add the id" of third recover "${direct[@]}"
