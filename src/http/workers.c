@@ -24,15 +24,6 @@ struct worker_call {
 	UT_hash_handle hh;
 };
 
-/* How a call has ended, for as long as polls list it: the response that said so may be lost or overtaken. */
-struct ending {
-	struct call_name name;
-	struct buffer *list; /* `taken`, `timed_out` or `cancel` */
-	uint64_t response;   /* the last one that says so */
-	bool listed;
-	UT_hash_handle hh;
-};
-
 struct worker {
 	struct http *http;
 	uint64_t id;
@@ -46,7 +37,7 @@ struct worker {
 	uint64_t allocation;
 	int64_t concurrency;
 	struct worker_call *calls;
-	struct ending *endings;
+	struct call_ending *endings;
 	uint64_t responses;
 	struct ended_logs ended_logs;
 	struct buffer cancel; /* names of calls as JSON strings, separated by commas */
@@ -127,20 +118,6 @@ static void call_remove(struct worker *worker, struct worker_call *call)
 	worker_log_end(worker->http, &call->log, &call->name, &worker->ended_logs);
 	buffer_finish(&call->assignment);
 	mem_free(call);
-}
-
-static void forget_unlisted_endings(struct worker *worker)
-{
-	struct ending *ending;
-	struct ending *next;
-	HASH_ITER (hh, worker->endings, ending, next) {
-		if (ending->listed) {
-			ending->listed = false;
-		} else {
-			HASH_DEL(worker->endings, ending);
-			mem_free(ending);
-		}
-	}
 }
 
 /* Returns the calls that no response has contained to the node, because the worker is going away. */
@@ -231,7 +208,7 @@ static void worker_destroy(struct worker *worker)
 	while (worker->calls != NULL)
 		call_remove(worker,
 		            worker->calls); /* NOLINT(clang-analyzer-unix.Malloc): it does not see through uthash */
-	forget_unlisted_endings(worker);
+	endings_forget_unlisted(&worker->endings);
 	ended_logs_finish(&worker->ended_logs);
 	loop_timer_destroy(worker->timer);
 	offers_finish(&worker->offers);
@@ -356,12 +333,7 @@ static void end_call(struct worker *worker, struct buffer *list, struct call_nam
 	if (call == NULL)
 		return;
 	if (call->deliver_at != 0) {
-		struct ending *ending = mem_zero(sizeof *ending), *earlier;
-		ending->name = call->name;
-		ending->list = list;
-		ending->response = worker->responses;
-		HASH_REPLACE(hh, worker->endings, name, CALL_KEY_SIZE, ending, earlier);
-		mem_free(earlier);
+		endings_add(&worker->endings, call->name, list, worker->responses);
 		notify(worker, list, call->name, delay);
 		if (list == &worker->timed_out)
 			add_name(&worker->cancel, call->name);
@@ -371,15 +343,10 @@ static void end_call(struct worker *worker, struct buffer *list, struct call_nam
 
 static void repeat_ending(struct worker *worker, const struct call_name *name)
 {
-	struct ending *ending;
-	HASH_FIND(hh, worker->endings, name, CALL_KEY_SIZE, ending);
+	struct buffer *list = endings_repeat(worker->endings, name, worker->responses);
 	notify(worker, &worker->cancel, *name, ACKNOWLEDGE_MS);
-	if (ending == NULL || ending->list == &worker->cancel)
-		return;
-	ending->listed = true;
-	if (ending->response != worker->responses)
-		add_name(ending->list, *name);
-	ending->response = worker->responses;
+	if (list != NULL && list != &worker->cancel)
+		add_name(list, *name);
 }
 
 void http_send_frame(struct http *http, uint64_t connection, int frame_type, const ProtobufCMessage *message,
@@ -508,7 +475,9 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 		else
 			repeat_ending(worker, poll->held[i]);
 	}
-	forget_unlisted_endings(worker);
+	/* A poll that lists no call and asks for none may come from a watchdog, which does not know the calls. */
+	if (poll->held_count != 0 || worker->concurrency != 0)
+		endings_forget_unlisted(&worker->endings);
 	for (size_t i = 0; i < poll->heartbeat_count; i++) {
 		Clusterd__Wire__Heartbeat heartbeat = CLUSTERD__WIRE__HEARTBEAT__INIT;
 		heartbeat.instance = poll->heartbeats[i]->instance;

@@ -24,6 +24,13 @@ uint64_t worker_id_of(const char *name);
 /* Returns false if it has responded with an error. */
 bool call_name_parse(struct exchange *exchange, struct slice text, struct call_name *ret_name);
 
+/* worker_endings.c. `list` is the worker's `taken`, `timed_out` or `cancel`, and `response` numbers its next response. */
+struct call_ending;
+void endings_add(struct call_ending **endings, struct call_name name, struct buffer *list, uint64_t response);
+/* For a call that a poll lists. Returns the list to add it to, or NULL if it is unknown or already in that response. */
+struct buffer *endings_repeat(struct call_ending *endings, const struct call_name *name, uint64_t response);
+void endings_forget_unlisted(struct call_ending **endings);
+
 /* worker_offers.c */
 struct worker_offers {
 	struct buffer json; /* as the worker last sent them */

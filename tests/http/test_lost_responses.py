@@ -22,6 +22,7 @@ class LostResponses(NodeTest):
         for _ in range(2):
             response = self.poll(held=[call])
             self.assertEqual((response.get(key), response["cancel"]), ([call], [call]))
+            self.poll(held=[], concurrency=0, wait="0s")  # as the watchdog of a blocked worker does
         self.assertFalse(self.poll(held=[], wait="0s").get(key))
         self.assertFalse(self.poll(held=[call]).get(key), "the node forgets what the worker has seen")
 
