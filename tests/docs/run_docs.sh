@@ -42,7 +42,12 @@ scratch=$(mktemp -d "${TMPDIR:-/tmp}/clusterd-docs.XXXXXX")
 clean_up() {
 	local pid
 	for pid in $(grep -lszxF -e --supervise-1 /proc/[0-9]*/cmdline | xargs -r grep -lsaF "$scratch/" | cut -d / -f 3); do
-		kill -9 "$pid" 2>/dev/null
+		kill -9 "$pid" 2>/dev/null || true # it may have ended
+	done
+	# A router writes its status until it sees that its node and tasks are gone, and a killed process takes a moment to end.
+	for _ in {1..100}; do
+		rm -rf "$scratch" 2>/dev/null && break
+		sleep 0.1
 	done
 	rm -rf "$scratch"
 }

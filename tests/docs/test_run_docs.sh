@@ -86,5 +86,7 @@ is_wrong '[nowhere](missing.md)' 'the link to missing.md leads nowhere'
 is_wrong '[nowhere](README.md#missing)' 'the link to README.md#missing leads nowhere'
 is_wrong "$(printf '```sh\n# comment\n```\n[nowhere](#comment)\n')" 'the link to #comment leads nowhere'
 is_wrong "$(block '$ sleep 60')" "took longer than ${CLUSTERD_TEST_SLOWNESS:-1} s" 1
+# A process that outlives the commands, and still writes files while their directory is removed.
+is_right "$(block '$ (for i in {1..4000}; do : >$i || break; done &)' '$ until [ -e 500 ]; do sleep 0.01; done')"
 
 [ "$failures" -eq 0 ] && echo "right documents were accepted, wrong ones refused"
