@@ -61,7 +61,7 @@ def node(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
 def test_a_backlog_that_fills_the_disk(node: Node) -> None:
     client, impatient = node.client, clusterd.Client(data_dir=node.directory, retry_for=0)
     worker.register()
-    ids: list[int] = []
+    ids = client.start_many(render, [{"text": "a"}] * 110)  # These are cancelled, so that all large ones stay.
     with pytest.raises(clusterd.UnavailableError, match="disk is nearly full.*retention_count.*no node is available"):
         for _ in range(1000):
             ids += impatient.start_many(render, [{"text": "a" * 100_000}] * 4)
