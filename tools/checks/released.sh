@@ -14,7 +14,7 @@ exceptions=(tests/compat/released/exceptions/*)
 place=$PWD/build/released-tests-${commit:0:8} new=$PWD/build/dev
 source=$place/source old=$place/helpers tree=$place/tree
 product=(src sdk packaging tools docs/reference package.json package-lock.json)
-programs='src/daemon/clusterd|tools/clusterctl/clusterctl'
+programs='src/daemon/clusterd|tools/clusterctl/clusterctl|src/lib/clusterd/extensions/store.so'
 
 for exception in "${exceptions[@]}"; do
 	head -n 1 "$exception" | grep -qE '^(corrected|private): .' || { echo "$exception does not begin with a valid reason" && exit 1; }
@@ -34,6 +34,7 @@ for exception in "${exceptions[@]}"; do patch --quiet --force --fuzz 0 -d "$tree
 (cd "$tree" && rm -r "${product[@]}")
 cp -a --parents "${product[@]}" "$tree"
 tools/npm-install
+! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
 ln -s "$PWD"/{build,node_modules} "$tree"
 echo 'subdirs(tests/cluster tests/http tests/sdk)' | tee "$old/CTestTestfile.cmake" >"$tree/CTestTestfile.cmake"
 for list in tests/{cluster,http,sdk}/CTestTestfile.cmake; do
