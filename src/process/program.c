@@ -116,10 +116,11 @@ static const char *prepare(const struct program_call *call, const int files[3], 
 		return "enter the working directory of";
 	for (int i = 0; i < 3; i++)
 		copies[i] = fcntl(files[i], F_DUPFD_CLOEXEC, 3);
+	/* ThreadSanitizer misses the copying, and in dup2 and close would take the copies for the parent's descriptors. */
 	for (int i = 0; i < 3; i++) {
-		if (dup2(copies[i], i) < 0)
+		if (syscall(SYS_dup3, copies[i], i, 0) < 0)
 			return "pass the descriptors to";
-		close(copies[i]);
+		syscall(SYS_close, copies[i]);
 	}
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
