@@ -136,14 +136,32 @@ static int swap(struct backup *backup, const struct backup_volume *volume, const
 	return code;
 }
 
-/* Whether the directory on that node is marked as outdated. A restore then sets it aside, as with --replace. */
-static bool is_outdated(struct backup *backup, const struct backup_volume *volume)
+/* What the volume's node has under this name, for the same job and task. */
+static struct volume_copy copy_on_node(struct backup *backup, const struct backup_volume *volume, const char *name)
 {
 	struct backup_volume all = *volume;
 	struct slice list;
 	all.name = "";
-	return backup_ask_volume(backup, &all, VOLUME_ACTION(MEASURE), "", &list) == 0 &&
-	       volume_copy_find(list, volume->name, (uint32_t)strtoul(volume->task, NULL, 10)).outdated;
+	if (backup_ask_volume(backup, &all, VOLUME_ACTION(MEASURE), "", &list) != 0)
+		return (struct volume_copy){0};
+	return volume_copy_find(list, name, (uint32_t)strtoul(volume->task, NULL, 10));
+}
+
+/* Whether the directory on that node is marked as outdated. A restore then sets it aside, as with --replace. */
+static bool is_outdated(struct backup *backup, const struct backup_volume *volume)
+{
+	return copy_on_node(backup, volume, volume->name).outdated;
+}
+
+/* The name has the time in seconds, so an earlier restore may have taken it. */
+static const char *name_old_copy(struct backup *backup, const struct backup_volume *volume)
+{
+	for (;;) {
+		const char *name = backup_format(backup, "%.100s-old-%s", volume->name, backup_time_name(backup));
+		if (!copy_on_node(backup, volume, name).exists)
+			return name;
+		backup_sleep(1000);
+	}
 }
 
 /* Nobody has given up the copy that a restored catalog names, so it must count as newer if its machine returns. Neither
@@ -180,7 +198,7 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	import.volume.node = node;
 	replace = replace || is_outdated(backup, &import.volume);
 	if (replace)
-		import.volume.name = backup_format(backup, "%.100s-old-%s", volume->name, backup_time_name(backup));
+		import.volume.name = name_old_copy(backup, &import.volume);
 	change.job = BACKUP_FIELD(volume->job);
 	change.name = BACKUP_FIELD(volume->name);
 	change.task = (uint32_t)strtoul(volume->task, NULL, 10);

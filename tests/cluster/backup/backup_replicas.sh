@@ -41,6 +41,11 @@ stop
 succeeds "one replica is restored" "task 2 on c" backup restore --volume db/d --task 2 --replace
 same "from the copy of another" "$(data)" "second0 second1 first1"
 same "the keys still describe the others" "$(keys)" "later=78 leader=78 state=78"
+# As if other restores had taken the names of the next seconds for their old copies.
+for second in 0 1 2 3; do
+	copy=c-volumes/db/d-old-$(date -ud "$second seconds" +%Y%m%dT%H%M%SZ).2
+	mkdir -p "$copy" && touch "$copy/data"
+done
 output=$(of a backup restore --volume db/d --replace 2>&1) || fail "the restore has failed: $output"
 same "all replicas are restored, after the keys" "$(grep -o '^restored [a-z]*' <<<"$output" | cut -d ' ' -f 2 | xargs)" \
 	"the volume volume volume"
