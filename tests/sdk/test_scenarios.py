@@ -300,6 +300,8 @@ def test_a_worker_whose_move_fails_stays_on_exactly_one_node(cluster, worker, ne
             leaves.append(body)
 
     def to_leader(path, body):
+        if path == "/v1/health" and begun.is_set():
+            return None  # Otherwise the monitor may act first, and it takes any node that responds.
         if begun.is_set() and is_poll(path, body):
             refused.set()
         return 503 if refused.is_set() or not begun.is_set() else None
