@@ -173,7 +173,7 @@ enum {
 	FEATURE_SCALED_GROUPS = 9,     /* `job scale` accepts a group, and warns of partitions otherwise */
 	FEATURE_STORED_FILES = 9,      /* the table stored_file, and the release of intermediate files */
 	FEATURE_CR_LINES = 9,          /* the stored warnings of a registration count a lone CR as the end of a line */
-	FEATURE_FAILOVER_DRAINS = 9,   /* a drain is also refused for a replica that is unhealthy for now */
+	FEATURE_FAILOVER_DRAINS = 9,   /* a drain or a move is also refused for a replica that is unhealthy for now */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */
