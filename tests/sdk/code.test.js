@@ -374,9 +374,10 @@ function badInput() {
 describe("workflow functions", { timeout: 250000 * SLOWNESS }, () => {
   before(async () => {
     printed = mock.method(console, "error", () => {});
-    ({ client } = node = await startNode());
+    node = await startNode();
+    client = new Client({ dataDir: node.dataDir, retryForMs: 30000 * SLOWNESS });
   });
-  after(() => node.stop());
+  after(() => (client.close(), node.stop()));
   describe("with a cache", () => semantics(1000));
   describe("without a cache", () => semantics(0));
   describe("deployments", deployments);
