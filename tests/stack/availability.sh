@@ -6,6 +6,7 @@
 # A pause that is too long fails the test at its end, so that one run measures them all.
 # shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
+export CLUSTERD_ELECTION_TIMEOUT=250ms # The default, as in the guide. A longer one delays the start of `lost_after`.
 parts=("${@:4}")
 [ $# -gt 3 ] || parts=(update drain daemon each faults load power disk repairs settings pending restore partial starts outdated timeline diverged replay snapshot)
 guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
