@@ -23,6 +23,7 @@ struct peer {
 	msec small_at; /* when each kind of probe last came back; 0: never */
 	msec large_at;
 	uint32_t unanswered;
+	uint32_t rounds_since_large; /* only those with an answer, because an outage says nothing about sizes */
 	bool silent;
 	bool loses_large;
 };
@@ -46,7 +47,9 @@ static void judge(struct router *router, struct peer *peer)
 {
 	msec limit = loop_now(router->loop) - SILENT_MS;
 	bool silent = peer->added_at < limit && peer->small_at < limit && peer->unanswered >= SILENT_PROBES;
-	bool loses_large = peer->added_at < limit && peer->large_at < limit;
+	if (silent)
+		peer->rounds_since_large = 0;
+	bool loses_large = peer->added_at < limit && peer->large_at < limit && peer->rounds_since_large > SILENT_PROBES;
 	if (silent != peer->silent)
 		router_changed(router);
 	else if (loses_large != peer->loses_large)
@@ -76,8 +79,10 @@ static void on_datagram(void *context, bool readable, bool writable)
 			router_status_changed(router);
 		peer->small_at = loop_now(router->loop);
 		peer->unanswered = 0;
-		if (size > 1)
+		if (size > 1) {
 			peer->large_at = peer->small_at;
+			peer->rounds_since_large = 0;
+		}
 		judge(router, peer);
 	}
 }
@@ -93,6 +98,7 @@ static void on_timer(void *context)
 			.sin_family = AF_INET, .sin_port = htons(RULES_PROBE_PORT), .sin_addr = {htonl(peer->router)}};
 		sendto(probes->socket, bytes, 1, 0, (const void *)&to, sizeof to);
 		sendto(probes->socket, bytes, probes->mtu - HEADERS_SIZE, 0, (const void *)&to, sizeof to);
+		peer->rounds_since_large += peer->small_at != 0 && peer->unanswered == 0;
 		judge(router, peer);
 		peer->unanswered++;
 		early = early || (peer->small_at == 0 && !peer->silent);

@@ -93,8 +93,12 @@ is_listed() { of a problems | grep -A 2 'network_failing a' | grep -q "set a low
 until_true "which is a problem of the cluster" is_listed
 inside c nft add rule inet faults losses udp dport 9191 drop
 until_true "and a closed port" has_problem a "node c does not answer"
+for name in b c; do until_true "also on $name" has_problem $name "does not answer"; done
+count_mtu_warnings() { grep -c "set a lower network-mtu" "$work"/{a,b,c}.log; }
+warnings=$(count_mtu_warnings)
 inside c nft flush chain inet faults losses
-until_true "and their end" status_is a network_problem ""
+for name in a b c; do until_true "and their end on $name" status_is $name network_problem ""; done
+same "a path that returns is not said to lose large packets" "$(count_mtu_warnings)" "$warnings"
 
 # --- A removed node
 peers_of() { # the router's second namespace is its own
