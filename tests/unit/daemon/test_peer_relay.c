@@ -8,6 +8,7 @@
 
 #include "daemon/transport/peers_internal.h"
 #include "peers_fixture.h"
+#include "slowness.h"
 
 enum { SENDER = 1, SERVER, TARGET };
 #define LARGE_FRAMES 50
@@ -29,6 +30,7 @@ static int set_up(void **state)
 	for (uint64_t i = 0; i < 4; i++) {
 		instance_init(all[i], i + 1);
 		all[i]->options.stall_ms = 600000;
+		all[i]->options.connect_ms = (msec)PEERS_CONNECT_MS * slowness(); /* sending blocks the shared loop */
 		instance_start(all[i], 0);
 	}
 	instance_stop(&gone);
