@@ -77,7 +77,8 @@ Clusterd__Log__Assigned *command_assigned_encode(const struct command *command, 
 		to->instance = command->assigned.calls[i].instance;
 		to->ref = command->assigned.calls[i].ref;
 		to->attempt = command->assigned.calls[i].attempt;
-		to->after_refusal = command->assigned.calls[i].after_refusal;
+		to->after_refusal = command->assigned.calls[i].after_refusal &&
+		                    command->machine_version >= FEATURE_CALL_LIMITS;
 	}
 	return message;
 }

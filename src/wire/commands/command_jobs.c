@@ -39,8 +39,8 @@ static Clusterd__Log__Allocations *encode_allocations(const struct command *comm
 		to->id = from->id;
 		to->event = (uint32_t)from->event;
 		to->healthy = from->healthy;
-		to->declined = from->declined;
-		to->backup_stop = from->backup_stop;
+		to->declined = from->declined && command->machine_version >= FEATURE_CONTAINERS;
+		to->backup_stop = from->backup_stop && command->machine_version >= FEATURE_PROBLEMS;
 		to->exit_code = from->exit_code;
 		to->exit_signal = (uint32_t)from->exit_signal;
 		to->text = to_bytes(from->text);
@@ -127,7 +127,8 @@ void command_jobs_encode(const struct command *command, struct arena *arena, Clu
 		entry->drain->state = (uint32_t)command->drain.state;
 		entry->drain->within_ms = (uint64_t)command->drain.within;
 		entry->drain->member = to_bytes(command->drain.member);
-		entry->drain->force = command->drain.force;
+		/* Earlier versions refuse no drain, so there is nothing to force. */
+		entry->drain->force = command->drain.force && command->machine_version >= FEATURE_REPLICAS;
 		break;
 	case COMMAND_JOB_DUE:
 		clusterd__log__job_due__init(entry->job_due = arena_alloc(arena, sizeof *entry->job_due));
