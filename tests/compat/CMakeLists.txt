@@ -1,4 +1,4 @@
-# What the releases offered and stored keeps working. generate.sh wrote the files in released/; upgrade.sh runs in tools/check.
+# What the releases offered and stored keeps working. generate.sh wrote the files in released/.
 add_executable(compat_refusals refusals.c)
 target_link_libraries(compat_refusals PRIVATE clusterd_example_flags libclusterd)
 clusterd_extension(older TEST SOURCES extension_0.2.c) # only for its warnings: the test compiles it against older headers
@@ -10,9 +10,28 @@ foreach(release 0.5 0.6 0.7)
     COMMAND compat_statements ${CMAKE_CURRENT_SOURCE_DIR}/released/${release}/statements.txt)
 endforeach()
 
-add_library(released_log STATIC released_log.c)
-target_link_libraries(released_log PUBLIC clusterd_flags clusterd_wire)
-target_include_directories(released_log PUBLIC ${CMAKE_SOURCE_DIR}/tests)
+# A program that links checked_log aborts at a log entry that a server of the entry's version cannot read.
+add_library(log_check OBJECT log_check.c)
+add_library(log_wrapper OBJECT checked_log.c)
+foreach(target log_check log_wrapper)
+  target_link_libraries(${target} PUBLIC clusterd_wire)
+  target_include_directories(${target} PUBLIC ${CMAKE_SOURCE_DIR}/tests)
+endforeach()
+set(log_objects $<TARGET_OBJECTS:log_check> $<TARGET_OBJECTS:log_wrapper>)
+add_library(checked_log INTERFACE)
+target_sources(checked_log INTERFACE ${log_objects})
+target_link_options(checked_log INTERFACE -Wl,--wrap=command_encode)
+target_include_directories(checked_log INTERFACE ${CMAKE_SOURCE_DIR}/tests)
+
+option(CLUSTERD_CHECK_LOG "The daemon checks each log entry against the versions in log.proto (for tests)" OFF)
+if(CLUSTERD_CHECK_LOG)
+  # It does not link checked_log, because the self-contained daemon takes over its libraries.
+  target_sources(clusterd PRIVATE older_machine.c ${log_objects})
+  target_link_options(clusterd PRIVATE -Wl,--wrap=command_encode,--wrap=node_create)
+  add_test(NAME compat/older_versions
+    COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/older_versions.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
+endif()
+add_test(NAME compat/log_versions COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/log_versions.sh ${CMAKE_COMMAND} ${CMAKE_C_COMPILER})
 
 set(programs $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
 foreach(release 0.1 0.2 0.3 0.4 0.5 0.6 0.7)

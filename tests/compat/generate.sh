@@ -56,7 +56,7 @@ if since 0.3; then
 	pack "$released/sdks.tar.xz" -C "$work/sdks" .
 	install_sdks released
 fi
-! since 0.7 || bash list_log.sh "$source_dir" >"$released/log.inc"
+bash list_log.sh "$source_dir" >"$released/log.txt"
 ! since 0.4 || list_compose_jobs >"$released/compose.flow"
 if since 0.5; then
 	library=wire
@@ -127,3 +127,4 @@ grep -q "^'kv','short-lease'" "$out/data.rows" || fail "the short lease expired 
 grep -rlaF -e "$source_dir" -e "$(realpath "$compat")" "$out" && fail "the files above contain a local path"
 pack "$released/stored.tar.xz" -C "$out" .
 ! since 0.7 || bash generate_cluster.sh "$release" "$CLUSTERD" "$CLUSTERCTL"
+! since 0.8 || bash generate_pipelines.sh "$release" "$CLUSTERD" "$CLUSTERCTL"

@@ -1,22 +1,23 @@
 #!/bin/bash
-# Prints what the log entries of a release may contain, for released_log.c: its state machine version, the numbers of the
-# fields of each message, and the ends of the enumerations that its decoder checks.
-#   list_log.sh RELEASED_SOURCE
+# Prints what a server can read in the log, without using the versions that log.proto declares: the numbers of the fields of
+# each message, and the ends of the enumerations that its decoder checks.
+#   list_log.sh SOURCE
 set -euo pipefail
 cd "$1"
 program=$(mktemp)
 trap 'rm -f "$program"' EXIT
 {
-	printf '#include <%s>\n' stdio.h base/part.h coordinator/command.h
+	printf '#include <%s>\n' stdio.h coordinator/command.h
+	for header in base/part.h coordinator/verdict.h; do [ ! -f src/$header ] || echo "#include <$header>"; done
 	echo 'int main(void) {'
-	for name in MACHINE_VERSION $(grep -ohE '\b[A-Z_]+_END\b' src/wire/commands/*.c | LC_ALL=C sort -u); do
-		printf 'printf("#define RELEASED_%s %%d\\n", %s);\n' "$name" "$name"
-	done
+	grep -rohE --include='command*.c' '\b[A-Z_]+_END\b' src/wire | sed 's/.*/printf("& %d\\n", &);/'
+	[ ! -f src/coordinator/verdict.h ] || printf '%s\n' 'printf("BECAUSE_END %d\n", BECAUSE_END);' # The state machine checks this one.
 	echo '}'
 } | cc -D_GNU_SOURCE -Isrc -x c - -o "$program"
-"$program"
-echo 'static const struct released_message released_messages[] = {'
-perl -0777 -ne 's|//.*||g; while (/^message (\w+) \{(\}|.*?^\})/msg) {
-	my ($name, $body) = ($1, $2);
-	print "\t{\"$name\", {", join(", ", $body =~ /= (\d+)/g, 0), "}},\n" }' proto/log.proto
-echo '};'
+{
+	"$program"
+	perl -0777 -ne 's|//.*||g; while (/^message (\w+) \{(\}|.*?^\})/msg) {
+		my ($name, $body) = ($1, $2);
+		my @numbers = sort { $a <=> $b } $body =~ /= (\d+)/g;
+		print "$name @numbers\n" if @numbers }' proto/log.proto
+} | LC_ALL=C sort -u

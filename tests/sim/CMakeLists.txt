@@ -84,7 +84,7 @@ foreach(library sqlite3 protobuf-c)
     target_link_options(clusterd-sim PRIVATE -Wl,--whole-archive,${ARCHIVE_${library}},--no-whole-archive)
   endif()
 endforeach()
-target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd_faulty_fs faulty_vfs linear released_log
+target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd_faulty_fs faulty_vfs linear checked_log
   PkgConfig::SQLITE PkgConfig::XXHASH m)
 # What sim_bugs.c and pages.c come between. Nothing does where calls are optimized across files (-flto): this one is linked without.
 target_link_options(clusterd-sim PRIVATE -fno-lto)

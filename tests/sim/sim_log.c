@@ -1,7 +1,6 @@
 #include "sim/sim.h"
 
 #include "base/memory.h"
-#include "compat/released_log.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -31,9 +30,6 @@ struct text *known_body(struct sim *sim, const struct wal_record *record)
 		known->name = name;
 		known->body = text_create(record->body);
 		HASH_ADD(hh, sim->known, name, sizeof known->name, known);
-		const char *field = sim->upgraded ? released_log_fault(record->body) : NULL;
-		if (field != NULL)
-			sim_fail(sim, "the field %s of entry %" PRIu64 " would stop a server of the last release", field, record->index);
 	} else if (!slice_equal(text_slice(known->body), record->body)) {
 		sim_fail(sim, "entry %" PRIu64 " of term %" PRIu64 " says one thing in one log, and another thing in another",
 		         record->index, record->term);

@@ -1,6 +1,6 @@
 add_library(node_fixture STATIC ${support}/node_fixture.c ${support}/node_fixture_host.c)
 target_include_directories(node_fixture PUBLIC ${CMAKE_SOURCE_DIR}/tests)
-target_link_libraries(node_fixture PUBLIC clusterd_flags clusterd_node faulty_vfs)
+target_link_libraries(node_fixture PUBLIC clusterd_flags clusterd_node faulty_vfs INTERFACE checked_log)
 
 clusterd_unit_test(node node_fixture)
 clusterd_unit_test(waiters clusterd_node)
