@@ -293,6 +293,42 @@ def test_a_worker_that_cannot_replace_a_child_retires_and_fails_no_call(cluster,
     assert [cluster.client.wait(each, 300) for each in instances] == ["hi ann"] * 2
 
 
+OUTAGE = "import os\nif os.path.exists('outage'):\n    raise OSError('the database is down')\n"
+HASTY = "import clusterd.processes.runner as runner\nrunner.RESTART_SECONDS, runner.RESTART_SECONDS_MAX = 0.1, 0.5\n"
+
+
+def test_a_worker_with_unchanged_source_outlasts_an_outage(cluster, shop, capfd):
+    shop.write_text(OUTAGE + HASTY + shop.read_text())
+    worker, said = cluster.start(shop), []
+    shop.with_name("outage").touch()
+    instances = cluster.client.start_many("Greet", [{"user": "ann"}] * 2)
+    until(lambda: said.append(capfd.readouterr().err) or "again in 0.5 s" in "".join(said))
+    assert all(words in "".join(said) for words in ["the database is down", "in 0.1 s", "in 0.2 s", "in 0.4 s"])
+    shop.with_name("outage").unlink()
+    assert [cluster.client.wait(each, 300) for each in instances] == ["hi ann"] * 2 and worker.poll() is None
+
+
+def test_a_worker_retires_if_its_source_has_gone(cluster, shop):
+    shop.write_text(HASTY + shop.read_text())
+    worker = cluster.start(shop)
+    shop.unlink()
+    cluster.client.start("Greet", {"user": "ann"})
+    assert worker.wait(60 * SLOWNESS) == 79
+
+
+def test_a_deployed_worker_retires_in_an_outage(cluster, shop):
+    outage = shop.with_name("outage")
+    shop.write_text(OUTAGE.replace("outage", str(outage)) + HASTY + shop.read_text())
+    cluster.client.run_jobs(f"""job shop {{ type = worker  count = 1  exec = ["{sys.executable}", "{shop}"]
+        env = {{PYTHONPATH: "{Path(clusterd.__file__).parents[1]}"}} }}""")
+    cluster.stack.callback(until, lambda: not cluster.client.sql("SELECT 1 FROM allocation WHERE state = 'running'"))
+    cluster.stack.callback(cluster.client.stop_job, "shop")
+    until(lambda: cluster.client.sql("SELECT 1 FROM build WHERE state = 'current'"))
+    outage.touch()
+    cluster.client.start("Greet", {"user": "ann"})
+    until(lambda: cluster.client.sql("SELECT 1 FROM allocation WHERE exit_code = 79"))
+
+
 def test_defaults_and_settings_count_as_differences_only_after_the_source_has_changed(shop):
     def step(hint=int, default=1, retries=1):
         def function(n: hint = default): ...

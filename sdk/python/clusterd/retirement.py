@@ -20,7 +20,7 @@ class Limits(NamedTuple):
     @property
     def exits_when_stuck(self) -> bool:
         if self.exit_when_stuck is None:
-            return bool(self.max_calls or self.max_memory or os.environ.get("CLUSTERD_BUILD"))
+            return bool(self.max_calls or self.max_memory or is_deployed())
         return self.exit_when_stuck
 
     def reached(self, attempts: int) -> str | None:
@@ -40,6 +40,11 @@ def _resident_bytes() -> int:
         import resource
 
         return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)
+
+
+def is_deployed() -> bool:
+    """Whether this is a task of a worker job, which the cluster replaces when it exits."""
+    return bool(os.environ.get("CLUSTERD_BUILD"))
 
 
 def exit_soon() -> None:

@@ -278,7 +278,7 @@ class Worker:
         }
         if tasks := [each.declaration() for each in self.definitions.values() if each.kind == "task"]:
             body["tasks"] = tasks  # A node of release 0.4 refuses this member.
-        if _in_build():
+        if retirement.is_deployed():  # Its task becomes healthy only when it has declared its functions.
             body["pinned"] = [each.name for each in self.definitions.values() if each.settings.get("pinned")]
             moves = {name: move for name, each in self.definitions.items() if (move := each.settings.get("move"))}
             if moves:  # A node of release 0.4 refuses this member.
@@ -446,7 +446,7 @@ class Worker:
             except UnavailableError as error:
                 logs.log.warning("cannot declare the worker's functions, retrying: %s", error)
             except APIError as error:
-                if error.status == 403 and not _in_build():
+                if error.status == 403 and not retirement.is_deployed():
                     break  # The cluster warns about any function that nobody else has declared.
                 if error.status not in (404, 501):
                     raise
@@ -515,11 +515,6 @@ def _is_importing_in_child() -> bool:
 
 def _in_pool() -> bool:
     return os.environ.get("CLUSTERD_POOL") == "1"
-
-
-def _in_build() -> bool:
-    """Whether this is a task of a worker job, which becomes healthy only when it has declared its functions."""
-    return bool(os.environ.get("CLUSTERD_BUILD"))
 
 
 def _check_task(client: Client, definition: Definition, row: dict[str, Any]) -> str | None:

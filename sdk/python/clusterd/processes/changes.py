@@ -72,6 +72,11 @@ class Original:
                 "worker, so that all its processes run the same code", Public(", ".join(changed[:FILES_NAMED]) + more),
             )
 
+    def has_changed(self) -> bool:
+        """Whether a file has changed or gone. It checks all, since a child does not report a failed import's file."""
+        with self._lock:
+            return self._has_changed or any(_stamp(path) != stamp for path, stamp in self._stamps.items())
+
     def differing_step(self, theirs: Mapping[str, Declared]) -> str | None:
         """Unchanged source may compute a default or a setting again on each import, as with `date.today()`."""
         for name, ours in self._steps.items():

@@ -19,7 +19,7 @@ from ..calls import Attempt, Call, Result, Runner, failure
 from ..definitions import Definition
 from ..errors import Error
 from ..logs import Public, log
-from ..retirement import Limits
+from ..retirement import Limits, is_deployed
 from ..threads import Mailbox, in_thread
 from .changes import Original
 from .child import Setup
@@ -27,8 +27,9 @@ from .main_module import package_main
 from .program import Loader
 from .supervisor import Child
 
-RESTART_SECONDS = 1.0  # After a child has failed to start.
-FAILED_STARTS_MAX = 3  # In a row, in one slot.
+RESTART_SECONDS = 1.0  # After a child has failed to start. It doubles with each further failure.
+RESTART_SECONDS_MAX = 8.0
+FAILED_STARTS_MAX = 3  # In a row, in one slot, before the worker may retire.
 NOTICE_SECONDS = 0.5  # A slot is withdrawn at most this long before its attempt times out.
 BUFFERED_BYTES = 4096  # Sending this much to an idle child never blocks.
 
@@ -77,7 +78,7 @@ class ProcessRunner(Runner):
 
     def _supervise(self, setup: bytes) -> None:
         """Runs in a thread for each slot."""
-        failures = 0
+        failures, delay = 0, RESTART_SECONDS
         while not self._closed.is_set():
             try:
                 problem = self._run_child(setup)
@@ -85,12 +86,17 @@ class ProcessRunner(Runner):
                 return self._tell(self._give_up_slot, str(error))
             except Exception as error:  # For example, the system allows no more processes.
                 problem = str(error)
-            failures = failures + 1 if problem else 0
-            if problem and not self._closed.is_set():
+            if not problem or self._closed.is_set():
+                failures, delay = 0, RESTART_SECONDS
+                continue
+            failures += 1
+            # Nothing may restart any other worker, and its unchanged program has started before, so the cause can pass.
+            if failures >= FAILED_STARTS_MAX and (is_deployed() or self._original.has_changed()):
                 self._tell(self._cannot_start, problem)
-                if failures == FAILED_STARTS_MAX:
-                    return self._tell(self._give_up_slot, f"{failures} starts of a child process in a row have failed")
-                self._closed.wait(RESTART_SECONDS)
+                return self._tell(self._give_up_slot, f"{failures} starts of a child process in a row have failed")
+            self._tell(self._cannot_start, problem, delay)
+            self._closed.wait(delay)
+            delay = min(2 * delay, RESTART_SECONDS_MAX)
 
     def _run_child(self, setup: bytes) -> str | None:
         """Returns the reason if the child never became ready."""
@@ -126,9 +132,10 @@ class ProcessRunner(Runner):
 
     # The remaining methods run on the worker's loop.
 
-    def _cannot_start(self, problem: str) -> None:
+    def _cannot_start(self, problem: str, delay: float | None = None) -> None:
         if self._started.done():
-            log.error("cannot start a child process: %s", problem)
+            retry = f"; trying again in {delay:g} s" if delay else ""
+            log.error("cannot start a child process: %s%s", problem, Public(retry))
         else:
             self._started.set_exception(Error(f"cannot start a child process: {problem}"))
 
