@@ -1,13 +1,6 @@
 #include "base/error.h"
 #include "election/raft_internal.h"
 
-/* A learner that lags would hold up every commit for which its vote is needed (§4.2.1). */
-static bool has_caught_up(struct raft *raft, uint64_t member)
-{
-	const struct progress *peer = find_peer(raft, member);
-	return peer != NULL && peer->state == RAFT_REPLICATE && peer->match + raft->promote_lag >= raft->log.last_index;
-}
-
 /* Whether most of its voters have answered this leader lately. A configuration counts from when it is in the log, and only its own
  * quorum can undo it: one that leaves the votes with the dead is the end of the group. */
 static bool quorum_answers(const struct raft *raft, const struct raft_configuration *configuration)
@@ -33,7 +26,9 @@ int change_begin(struct raft *raft, const struct raft_change *change)
 	int result = configuration_change(latest(raft), change, &configuration);
 	if (result != 0)
 		return result;
-	if (change->kind == RAFT_PROMOTE && !has_caught_up(raft, change->member))
+	/* A learner that lags would hold up every commit for which its vote is needed (§4.2.1). */
+	const struct progress *peer = find_peer(raft, change->member);
+	if (change->kind == RAFT_PROMOTE && (peer == NULL || !progress_keeps_up(peer, raft->now, raft->election_ms)))
 		return ERR_BUSY;
 	if (!quorum_answers(raft, &configuration))
 		return ERR_BUSY;

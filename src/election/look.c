@@ -106,7 +106,8 @@ bool raft_progress(const struct raft *raft, uint64_t member, struct raft_progres
 	if (peer == NULL)
 		return false;
 	*ret_progress = (struct raft_progress){peer->state, peer->match, peer->next, peer->inflight_count, peer->heard_at,
-	                                       peer->moved_at > peer->advanced_at ? peer->moved_at : peer->advanced_at};
+	                                       peer->moved_at > peer->advanced_at ? peer->moved_at : peer->advanced_at,
+	                                       progress_keeps_up(peer, raft->now, raft->election_ms)};
 	return true;
 }
 

@@ -4,7 +4,8 @@
 
 void progress_init(struct progress *progress, uint64_t id, uint64_t next, msec now)
 {
-	*progress = (struct progress){.id = id, .next = next, .heard_at = now, .advanced_at = now};
+	*progress = (struct progress){.id = id, .next = next, .heard_at = now, .advanced_at = now,
+	                              .catch_up = {next - 1, now, MSEC_NEVER}};
 }
 
 static void enter(struct progress *progress, enum raft_progress_state state)
@@ -63,4 +64,19 @@ void progress_acked(struct progress *progress, uint64_t index)
 		progress->inflight_first = (progress->inflight_first + 1) % RAFT_INFLIGHT_MAX;
 		progress->inflight_count--;
 	}
+}
+
+void progress_catch_up(struct progress *progress, uint64_t commit, msec now)
+{
+	if (progress->match < progress->catch_up.index)
+		return;
+	progress->catch_up.last_ms = now - progress->catch_up.began_at;
+	progress->catch_up.began_at = now;
+	progress->catch_up.index = commit;
+}
+
+bool progress_keeps_up(const struct progress *progress, msec now, msec limit)
+{
+	return progress->state == RAFT_REPLICATE && progress->catch_up.last_ms <= limit &&
+	       now - progress->catch_up.began_at <= limit;
 }

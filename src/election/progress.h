@@ -18,6 +18,11 @@ struct progress {
 	msec heard_at;
 	msec advanced_at; /* when it last had all committed entries, or `match` rose */
 	msec moved_at; /* when the snapshot that it gets went on last */
+	struct {
+		uint64_t index; /* The round ends when `match` reaches this. */
+		msec began_at;
+		msec last_ms; /* how long the previous round took; MSEC_NEVER: this is the first */
+	} catch_up;
 	bool probe_sent;       /* probe: wait for the answer, or the next heartbeat */
 	bool asked_to_lead;    /* TimeoutNow went out since the last heartbeat */
 	uint64_t snapshot_id;  /* snapshot: of which `offset` counts; 0: none yet */
@@ -40,5 +45,10 @@ void progress_sent(struct progress *progress, uint64_t last);
 void progress_shorten(struct progress *progress, uint64_t last);
 /* Entries up to `index` are durable there. */
 void progress_acked(struct progress *progress, uint64_t index);
+/* A member catches up in rounds. If it has finished one, this begins the next, which ends at `commit`. The leader's last index
+ * would ask more of a learner than the voters achieve under load. */
+void progress_catch_up(struct progress *progress, uint64_t commit, msec now);
+/* Whether the last round took at most `limit`, and the present one has not taken longer yet. */
+bool progress_keeps_up(const struct progress *progress, msec now, msec limit);
 
 #endif

@@ -9,7 +9,6 @@
 #define DEFAULT_BATCH 512
 #define DEFAULT_WINDOW 64
 #define DEFAULT_READS 1024
-#define DEFAULT_PROMOTE_LAG 1000
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
@@ -70,7 +69,6 @@ static void settings(struct raft *raft, const struct raft_config *config)
 	raft->batch = config->batch_entries != 0 ? config->batch_entries : DEFAULT_BATCH;
 	raft->window = config->window_batches != 0 ? config->window_batches : DEFAULT_WINDOW;
 	raft->reads_max = config->reads_max != 0 ? config->reads_max : DEFAULT_READS;
-	raft->promote_lag = config->promote_lag != 0 ? config->promote_lag : DEFAULT_PROMOTE_LAG;
 	assert(raft->heartbeat_ms > 0 && raft->heartbeat_ms < raft->promise_ms && raft->promise_ms <= raft->election_ms);
 	assert(raft->heartbeat_slack_ms >= 0 && raft->heartbeat_slack_ms < raft->heartbeat_ms);
 	assert(raft->window <= RAFT_INFLIGHT_MAX);

@@ -51,7 +51,7 @@ struct raft_configuration {
 
 enum raft_change_kind {
 	RAFT_ADD_LEARNER,
-	RAFT_PROMOTE,     /* a learner that has caught up becomes a voter */
+	RAFT_PROMOTE,     /* a learner that keeps up becomes a voter */
 	RAFT_DEMOTE,      /* a voter becomes a learner; the leader may demote itself, and then steps down */
 	RAFT_REMOVE,      /* a voter or learner goes; the leader may remove itself, and then steps down (§4.2.2) */
 };
@@ -215,7 +215,6 @@ struct raft_config {
 	uint32_t batch_entries;      /* in one message; 512 */
 	uint32_t window_batches;     /* on their way to one member; 64, at most RAFT_INFLIGHT_MAX */
 	uint32_t reads_max;          /* waiting at the leader; 1024 */
-	uint64_t promote_lag;        /* a learner lags at most so many entries when it becomes a voter; 1000 */
 };
 
 enum raft_event_kind {
@@ -348,6 +347,7 @@ struct raft_progress {
 	uint32_t inflight;
 	msec heard_at; /* when a response of this term came last */
 	msec advanced_at; /* when it last had all committed entries, or stored more of them or of a snapshot */
+	bool keeps_up; /* It stores what is committed within an election timeout, so it may become a voter. */
 };
 
 /* How far the leader has come with a member; false: not leader, or no such other member. */

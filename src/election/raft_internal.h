@@ -50,7 +50,6 @@ struct raft {
 	uint32_t batch;
 	uint32_t window;
 	uint32_t reads_max;
-	uint64_t promote_lag;
 	struct random random;
 
 	uint64_t term;

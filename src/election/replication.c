@@ -208,6 +208,7 @@ void replication_response(struct raft *raft, struct progress *peer, const struct
 	if (response->match > peer->match)
 		peer->advanced_at = raft->now;
 	progress_acked(peer, response->match);
+	progress_catch_up(peer, raft->commit_index, raft->now);
 	bool agreed = peer->state == RAFT_PROBE && response->accepted >= peer->next - 1;
 	bool installed = peer->state == RAFT_SNAPSHOT && response->accepted >= raft->log.base_index;
 	if (agreed || installed)

@@ -263,7 +263,6 @@ void host_start(struct world *world, struct node *node)
 		.batch_entries = (uint32_t)(1 + roll(world, 8)),
 		.window_batches = (uint32_t)(1 + roll(world, 8)),
 		.reads_max = 16,
-		.promote_lag = 10,
 	};
 	if (config.commit_index > config.last_index)
 		config.commit_index = 0;

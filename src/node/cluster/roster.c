@@ -282,7 +282,7 @@ static struct standing standing_of(const struct node *node, const struct raft_me
 	standing.away = is_away(node, &standing, now);
 	standing.leaving = standing.live && cluster_is_leaving(&standing.member);
 	standing.ready = !seat->voter && standing.live && !standing.leaving && raft_progress(node->raft, seat->id, &progress) &&
-	                 progress.state == RAFT_REPLICATE && now - progress.heard_at < NODE_ELECTION_MIN_MS &&
+	                 progress.keeps_up && now - progress.heard_at < NODE_ELECTION_MIN_MS &&
 	                 refusals_successor(node, &standing.member) == 0;
 	standing.datacenter = SLICE("");
 	if (standing.known)

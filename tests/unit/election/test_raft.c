@@ -180,6 +180,46 @@ static void changes_and_transfers_of_a_group_of_one(void **state)
 	raft_destroy(raft);
 }
 
+static void commit_alone(struct raft *raft, msec now)
+{
+	step(raft, now, (struct raft_event){.kind = RAFT_APPENDED, .count = 1});
+	step(raft, now, (struct raft_event){.kind = RAFT_SYNCED, .index = raft_last_index(raft)});
+}
+
+static bool keeps_up_with(struct raft *raft, msec now, uint64_t match)
+{
+	struct raft_progress progress;
+	hear(raft, now, (struct raft_message){.kind = RAFT_APPEND_RESPONSE,
+	                                      .append_response = {.accepted = raft_last_index(raft), .match = match}});
+	assert_true(raft_progress(raft, 2, &progress));
+	if (!progress.keeps_up)
+		assert_int_equal(step(raft, now, (struct raft_event){.kind = RAFT_CHANGE, .change = {RAFT_PROMOTE, 2}}).result, ERR_BUSY);
+	return progress.keeps_up;
+}
+
+/* The election timeout is 200 ms. */
+static void a_learner_is_promoted_only_after_a_round_within_the_election_timeout(void **state)
+{
+	struct raft *raft = lead_alone(0);
+	(void)state;
+	commit_alone(raft, 0);
+	step(raft, 0, (struct raft_event){.kind = RAFT_CHANGE, .change = {RAFT_ADD_LEARNER, 2}});
+	commit_alone(raft, 0);
+	assert_false(keeps_up_with(raft, 10, 1));   /* The two missing entries may be large. */
+	assert_false(keeps_up_with(raft, 1000, 2)); /* The first round was slow, */
+	commit_alone(raft, 1000);
+	assert_false(keeps_up_with(raft, 1201, 3)); /* and so was the second. */
+	commit_alone(raft, 1201);
+	assert_true(keeps_up_with(raft, 1401, 4));
+	assert_false(keeps_up_with(raft, 1602, 4)); /* It has fallen behind again. */
+	assert_false(keeps_up_with(raft, 1700, 5));
+	for (int i = 0; i < 2000; i++) /* Entries since the start of the round do not count. */
+		commit_alone(raft, 1700);
+	assert_true(keeps_up_with(raft, 1710, 5));
+	assert_int_equal(step(raft, 1710, (struct raft_event){.kind = RAFT_CHANGE, .change = {RAFT_PROMOTE, 2}}).result, 0);
+	raft_destroy(raft);
+}
+
 /* For check-quorum everybody counts as heard when a term begins. But 3 may be the leader that has just died. */
 static void a_new_leader_does_not_count_on_one_that_has_never_answered(void **state)
 {
@@ -239,6 +279,7 @@ int main(void)
 		cmocka_unit_test(many_reads_on_a_slow_network_leave_the_leader_sure_of_itself),
 		cmocka_unit_test(who_does_not_lead_is_asked_in_vain),
 		cmocka_unit_test(changes_and_transfers_of_a_group_of_one),
+		cmocka_unit_test(a_learner_is_promoted_only_after_a_round_within_the_election_timeout),
 		cmocka_unit_test(a_new_leader_does_not_count_on_one_that_has_never_answered),
 		cmocka_unit_test(what_contradicts_itself_is_refused_at_the_start),
 		cmocka_unit_test(a_log_that_was_durable_before_the_term_raises_it),
