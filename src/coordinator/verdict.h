@@ -73,19 +73,20 @@ struct verdict_facts {
 	bool falls_back;     /* If the rollout fails, this version is not tried again. */
 	bool is_tried_again; /* After a failure, new tasks still get this version. */
 	bool is_promoted;
-	bool is_frozen;        /* The cluster is paused. */
-	bool was_unhealthy;    /* It was undone with the cause `unhealthy`. */
-	bool is_crashing;      /* It has the problem service_crashing, and its restarted task has not lasted yet. */
-	msec crash_age;        /* How long ago the last of those crashes was. */
-	bool has_new_secret;   /* The rollout is a restart for a changed secret. */
-	bool has_data;         /* A task has a writable mount. */
-	bool is_complete;      /* Every task that the job should have is healthy. */
-	bool runs;             /* A task of any version runs. */
-	bool has_begun;        /* A task of this version runs. */
-	bool is_locked_out;    /* Other projects hold one of its ports on every node that could run it. */
-	uint64_t unhealthy;    /* The oldest allocation of this version that fails its health check, or 0. */
-	msec unhealthy_age;    /* How long ago that one has started. */
-	msec previous_startup; /* How long the version before this update needed to become healthy, or 0. */
+	bool is_frozen;                 /* The cluster is paused. */
+	bool was_unhealthy;             /* It was undone with the cause `unhealthy`. */
+	bool is_crashing;               /* Its crashes repeat, and its restarted task has not lasted yet. */
+	msec crash_age;                 /* How long ago the last of those crashes was. */
+	bool has_new_secret;            /* The rollout is a restart for a changed secret. */
+	bool has_data;                  /* A task has a writable mount. */
+	bool is_complete;               /* Every task that the job should have is healthy. */
+	bool awaits_restart;            /* A task counts as healthy because it has exited with 0, and will restart. */
+	bool runs;                      /* A task of any version runs. */
+	bool has_begun;                 /* A task of this version runs. */
+	bool is_locked_out;             /* Other projects hold one of its ports on every node that could run it. */
+	uint64_t unhealthy;             /* The oldest allocation of this version that fails its health check, or 0. */
+	msec unhealthy_age;             /* How long ago that one has started. */
+	msec previous_startup;          /* How long the version before this update needed to become healthy, or 0. */
 	struct catalog_awaited awaited; /* All of it is 0 unless a command of its project has asked for it. */
 	struct slice failure;           /* Why the rollout has failed, or else the last task. */
 	struct slice secrets;           /* The names of the changed secrets. */

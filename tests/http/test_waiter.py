@@ -177,6 +177,23 @@ class Waiter(NodeTest):
         self.assertNotIn("timed out", output)
         self.assertIn("top: not ", output)
 
+    def test_a_service_that_exits_with_0_delays_no_command(self):
+        self.end(self.apply("rounds", self.service("rounds")))
+        text = self.service("rounds", script=f"until rm {self.root}/round 2>/dev/null; do sleep 0.1; done")
+        for backoff, exits in ("50ms", 3), ("1h  backoff_max = 1h", 1):
+            text = text.replace("50ms", backoff)
+            self.end(self.apply("rounds", text))
+            for _ in range(exits):
+                last = until(lambda: self.node.sql("SELECT a.id FROM allocation AS a JOIN job ON job.id = a.job"
+                                                   " WHERE name = 'rounds' AND a.finished_ms IS NULL"))[-1][0]
+                (self.root / "round").touch()
+                until(lambda: self.node.sql(f"SELECT 1 FROM allocation WHERE id = {last} AND finished_ms"))
+            said = self.end(self.apply("rounds", text + f"workflow Rounds() -> Number {{ {exits} }}"))
+            said += self.end(self.begin("job", "rollout", "rounds", "--wait"))
+            said += self.end(self.begin("project", "revert", "rounds"))
+            self.assertNotIn("recovering", said)
+            self.assertEqual(set(self.outcomes("rounds")), {"succeeded"})
+
     def test_a_crash_loop_is_not_a_success(self):
         self.end(self.apply("loop", self.service("loop")))
         text = self.service("loop", script=f"until rm {self.root}/crash 2>/dev/null; do sleep 0.1; done; exit 1")

@@ -146,11 +146,12 @@ int catalog_failed_last_in_queue(struct catalog *catalog, struct slice queue, ca
 	return visit_failures(catalog, STATEMENT_FAILED_LAST_IN_QUEUE, 0, queue, each, context);
 }
 
-int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_times[CRASHES_COUNTED],
-                    struct buffer *last)
+int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, bool with_exit_0,
+                    msec ret_times[CRASHES_COUNTED], struct buffer *last)
 {
 	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_CRASHES, &statement, sql_number(job), sql_number(since));
+	int result = STATEMENT_BIND(catalog, STATEMENT_CRASHES, &statement, sql_number(job), sql_number(since),
+	                            sql_number(with_exit_0));
 	if (result != 0)
 		return result;
 	for (size_t i = 0; i < CRASHES_COUNTED && (result = statement_row(catalog, statement)) == 1; i++) {
@@ -183,6 +184,14 @@ int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice dur
 		each(context, (uint32_t)column_number(statement, 0));
 	statement_end(statement);
 	return result;
+}
+
+int catalog_task_exited_with_0(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t version)
+{
+	uint64_t exited = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_TASK_EXITED_WITH_0, &exited, sql_number(job), sql_number(task),
+	                              sql_number(version));
+	return result != 0 ? result : exited != 0;
 }
 
 int catalog_task_stopped_with(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t exit_code)

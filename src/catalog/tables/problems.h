@@ -10,6 +10,7 @@
 #define JOB_IS_NOT_KEPT " AND id NOT IN (SELECT kept_job FROM problem_record WHERE kept_job IS NOT NULL)"
 
 /* clang-format off */
+#define EXITED_WITH_0 "(exit_code IS 0 AND exit_signal IS 0 AND coalesce(error, '') = '')"
 #define PROBLEM_STATEMENTS(X) \
 	X(STATEMENT_PROBLEM_PUT, "INSERT INTO problem_record VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, NULL, ?12)" \
 	  " ON CONFLICT DO UPDATE SET severity = ?3, cause = ?4, remedy = ?5, since_ms = ?6, instance = ?7, job = ?8," \
@@ -52,7 +53,11 @@
 	  " GROUP BY project ORDER BY 1") \
 	X(STATEMENT_CRASHES, "SELECT finished_ms, coalesce(substr(error, 1, 1000), 'signal ' || nullif(exit_signal, 0)," \
 	  " 'exit code ' || exit_code, '') FROM allocation INDEXED BY allocation_ended" \
-	  " WHERE job = ?1 AND finished_ms > ?2 AND state = 'failed' AND NOT backup_stop ORDER BY finished_ms DESC") \
+	  " WHERE job = ?1 AND finished_ms > ?2 AND state = 'failed' AND NOT backup_stop AND (?3 OR NOT " EXITED_WITH_0 ")" \
+	  " ORDER BY finished_ms DESC") \
+	X(STATEMENT_TASK_EXITED_WITH_0, "SELECT state = 'failed' AND NOT backup_stop AND version = ?3 AND " EXITED_WITH_0 \
+	  " FROM allocation INDEXED BY allocation_job WHERE job = ?1 AND task = ?2 AND finished_ms IS NOT NULL" \
+	  " ORDER BY id DESC LIMIT 1") \
 	X(STATEMENT_FAILING_TASK, "SELECT (SELECT name FROM job WHERE id = ?1), ?1, coalesce(substr(error, 1, 1000)," \
 	  " 'signal ' || exit_signal), count(*), 0, 0, max(id) FROM allocation INDEXED BY allocation_job" \
 	  " WHERE job = ?1 AND state = 'failed' AND NOT backup_stop AND task IN (SELECT task FROM job_task WHERE job = ?1" \
@@ -116,13 +121,15 @@ int catalog_failed_last_run(struct catalog *catalog, uint64_t job, catalog_failu
 /* One unfinished task of the job that has failed that often, with its last error. */
 int catalog_failing_task(struct catalog *catalog, uint64_t job, catalog_failures_visitor *each, void *context);
 /* When the job's last tasks that failed after `since` did so, the newest first. Appends how the newest one ended. */
-int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_times[CRASHES_COUNTED],
-                    struct buffer *last);
+int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, bool with_exit_0,
+                    msec ret_times[CRASHES_COUNTED], struct buffer *last);
 
 /* Each task of the job whose last finished attempt was stopped for a backup, during an active batch job named `during`. */
 int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice during,
                          void (*each)(void *context, uint32_t task), void *context);
 /* Whether the task's last finished attempt has stopped with this exit code. Returns 1, 0 or an ERR_ code. */
 int catalog_task_stopped_with(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t exit_code);
+/* Whether that attempt had this version, and has exited with 0 by itself. Returns 1, 0 or an ERR_ code. */
+int catalog_task_exited_with_0(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t version);
 
 #endif

@@ -17,6 +17,7 @@ struct judged_job {
 	uint64_t entry; /* job->verdict.entry when the watch began */
 	struct verdict_watch watch;
 	msec due;
+	bool awaits_restart; /* Nothing reports that a restart is overdue. */
 	msec recorded_at;
 	uint64_t awaited; /* the stamp of the last command that was proposed for it */
 	UT_hash_handle hh;
@@ -109,7 +110,8 @@ void verdicts_describe(const struct node *node, const struct job *job, struct jo
 }
 
 /* Crashes before the end of the last rollout belong to that, or to other tasks than today's. */
-int verdicts_find_crashes(const struct node *node, const struct job *job, msec *ret_times, struct buffer *last)
+int verdicts_find_crashes(const struct node *node, const struct job *job, bool with_exit_0, msec *ret_times,
+                          struct buffer *last)
 {
 	enum rollout_state state = job->rollout.state;
 	msec quiet = machine_settings(node->machine)->problem_quiet;
@@ -121,9 +123,31 @@ int verdicts_find_crashes(const struct node *node, const struct job *job, msec *
 	    state == ROLLOUT_REVERTING)
 		return 0;
 	int code = catalog_crashes(node->catalog, job->id,
-	                           since > job->rollout.finished_ms ? since : job->rollout.finished_ms, ret_times,
-	                           last);
+	                           since > job->rollout.finished_ms ? since : job->rollout.finished_ms, with_exit_0,
+	                           ret_times, last);
 	return code != 0 ? code : verdict_crashes_repeat(ret_times, CRASHES_COUNTED, quiet, node_time(node));
+}
+
+/* Many services do some work, exit with 0, and rely on the restart. A worker has no reason to do that. */
+static bool has_exited_with_0(const struct node *node, const struct job *job, uint32_t task)
+{
+	return !job_is_build(job) &&
+	       catalog_task_exited_with_0(node->catalog, job->id, task, job_placed_definition(job)->version) == 1;
+}
+
+/* The tasks that have exited with 0, and whose restart is neither overdue nor has a result yet. */
+static uint32_t count_restarting(const struct node *node, const struct job *job)
+{
+	msec overdue = node_time(node) - VERDICT_RECOVERY_MS;
+	uint32_t count = 0;
+	for (const struct job_task *task = job->waiting; task != NULL; task = task->hh.next)
+		count += task->failures > 0 && task->due_ms > overdue && has_exited_with_0(node, job, task->task);
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		bool starts = one->phase != ALLOCATION_RUNS || task_health(node, one) == HEALTH_UNKNOWN;
+		count += one->failures > 0 && starts && one->placed_ms > overdue && one->replaces == NULL &&
+		         one->replacement == NULL && has_exited_with_0(node, job, one->task);
+	}
+	return count;
 }
 
 /* A service needs its restarted tasks to last, and a system job or a build any one task. The crashes of a first start are
@@ -139,11 +163,13 @@ static void note_crashes(const struct node *node, const struct job *job, const s
 	bool has_unstable = false, has_lasted = false;
 	for (const struct allocation *one = tasks->allocations; one != NULL; one = allocation_next(one)) {
 		msec uptime = one->phase == ALLOCATION_RUNS ? now - one->started_ms : 0;
-		has_unstable |= !allocation_is_unwanted(one) && verdict_is_unstable(one->failures, uptime);
+		has_unstable |= !allocation_is_unwanted(one) && verdict_is_unstable(one->failures, uptime) &&
+		                !has_exited_with_0(node, tasks, one->task);
 		has_lasted |= uptime >= VERDICT_STABLE_MS;
 	}
 	facts->is_crashing = has_unstable && (job_kind(job) == JOB_SERVICE || !has_lasted) &&
-	                     verdicts_find_crashes(node, tasks, times, &last) == 1 && times[0] > forgiven;
+	                     verdicts_find_crashes(node, tasks, job_is_build(tasks), times, &last) == 1 &&
+	                     times[0] > forgiven;
 	facts->crash_age = facts->is_crashing ? now - times[0] : 0;
 	buffer_finish(&last);
 }
@@ -185,6 +211,14 @@ static void count_tasks(const struct node *node, const struct job *job, struct v
 			describe_check(node, one, &texts->check);
 		}
 	}
+	/* A version that is still being rolled out has yet to show that it works. A group restarts as a whole. */
+	bool is_settled = facts->rollout == ROLLOUT_FAILED
+	                          ? facts->falls_back
+	                          : facts->rollout != ROLLOUT_RUNNING && facts->rollout != ROLLOUT_REVERTING;
+	uint32_t restarting = is_settled ? count_restarting(node, job) : 0;
+	facts->awaits_restart = restarting > 0;
+	facts->runs = facts->runs || facts->awaits_restart;
+	up += facts->awaits_restart && job->definition->job->group ? wanted : restarting;
 	bool varies = job_kind(job) == JOB_SYSTEM || job_is_build(job);
 	facts->is_complete = varies ? up > 0 || !crashes : up >= wanted || up >= job->count;
 }
@@ -306,6 +340,7 @@ uint64_t verdicts_advance(struct node *node, const struct job *job, const struct
 		                                       .since = now,
 		                                       .deadline = judged->watch.deadline};
 	judged->entry = job->verdict.entry;
+	judged->awaits_restart = facts.awaits_restart;
 	enum rollout_step step = verdict_judge(&facts, &judged->watch, now, &reason);
 	bool is_reworded = !slice_is(buffer_slice(&reason),
 	                             job->verdict.reason != NULL ? job->verdict.reason->data : "");
@@ -382,7 +417,9 @@ void verdicts_turn(struct node *node)
 			continue;
 		if (judged->due <= now && machine_last_stamp(node->machine) >= judged->awaited) {
 			verdicts_advance(node, job, NULL, NULL);
-			judged->due = judged->watch.cause == BECAUSE_COMPLETE ? MSEC_NEVER : now + POLL_MS;
+			judged->due = judged->watch.cause == BECAUSE_COMPLETE && !judged->awaits_restart
+			                      ? MSEC_NEVER
+			                      : now + POLL_MS;
 		}
 		placing->verdicts_at = msec_earlier(placing->verdicts_at, judged->due);
 	}

@@ -24,6 +24,7 @@
 struct faults {
 	uint32_t unhealthy, crashing;
 	uint64_t crashing_from;
+	bool exits_with_0;
 };
 
 static const struct job *web(const struct placing_world *world)
@@ -34,6 +35,7 @@ static const struct job *web(const struct placing_world *world)
 static void pass(struct placing_world *world, msec time, struct faults faults)
 {
 	struct node *node = world->fixture.node;
+	world->exit_code = faults.exits_with_0 ? 0 : 1;
 	for (; time > 0; time -= STEP_MS) {
 		for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
 			for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
@@ -287,6 +289,29 @@ static void a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute(void **st
 	assert_int_equal(running_version(world), 2);
 }
 
+static void a_service_that_exits_with_0_stays_ready(void **state)
+{
+	struct placing_world *world = serve(state, WEB("x", CHECKED "count = 2"));
+	for (int i = 0; i < 400; i++) {
+		PASS(world, 500, .crashing = 1, .exits_with_0 = true);
+		assert_verdict(world, "complete", "ready");
+	}
+	assert_true(web(world)->failed > CRASHES_COUNTED);
+	PASS(world, 200000, .crashing = 1);
+	assert_verdict(world, "not_recovered", "code 1");
+}
+
+static void an_overdue_restart_after_an_exit_with_0_is_not_ready(void **state)
+{
+	struct placing_world *world = serve(state, WEB("x", CHECKED));
+	while (web(world)->failed == 0)
+		PASS(world, STEP_MS, .crashing = 1, .exits_with_0 = true);
+	node_fixture_pass(&world->fixture, 5000);
+	assert_verdict(world, "complete", "ready");
+	node_fixture_pass(&world->fixture, VERDICT_RECOVERY_MS);
+	assert_int_not_equal(web(world)->verdict.cause, BECAUSE_COMPLETE);
+}
+
 static void a_first_start_may_crash_in_its_first_minute(void **state)
 {
 	struct placing_world *world = serve(state, WEB("old", CHECKED));
@@ -329,6 +354,8 @@ int main(void)
 		TEST(a_port_of_another_project_fails_an_update_until_it_is_free),
 		TEST(a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute),
 		TEST(a_first_start_may_crash_in_its_first_minute),
+		TEST(a_service_that_exits_with_0_stays_ready),
+		TEST(an_overdue_restart_after_an_exit_with_0_is_not_ready),
 		TEST(a_start_does_not_keep_a_service_that_down_is_stopping),
 		TEST(a_verdict_from_before_a_command_is_ignored),
 	};

@@ -16,6 +16,7 @@ struct placing_world {
 	uint64_t session;
 	uint64_t sequence;
 	uint64_t job; /* that was begun last */
+	int exit_code; /* of the tasks that are reported as ended */
 };
 
 static inline int placing_world_setup(void **state)
@@ -94,6 +95,7 @@ static inline void report_checked(struct placing_world *world, const struct allo
 	Clusterd__Wire__TaskReport *reports[] = {&one};
 	one.id = allocation->id;
 	one.state = state;
+	one.exit_code = state == TASK_ENDED ? world->exit_code : 0;
 	one.checked = healthy != NULL;
 	one.healthy = healthy != NULL && *healthy;
 	message.term = raft_term(world->fixture.node->raft);
