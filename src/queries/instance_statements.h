@@ -1,5 +1,8 @@
 /* The SQL with which clusterctl reads instances. A node runs no other SQL for the client of an `app` token, and limits
- * these statements to the token's workflows (catalog/scoped_query.h). List a new one in instance_statements.c. */
+ * these statements to the token's workflows (catalog/scoped_query.h). List a new one in instance_statements.c.
+ *
+ * An older node refuses a newer statement, which clusterctl's try_ask returns as ERR_UNSUPPORTED. A command that has worked
+ * without that statement must then still work, as tests/compat/scoped_commands.sh checks. */
 #ifndef CLUSTERD_QUERIES_INSTANCE_STATEMENTS_H
 #define CLUSTERD_QUERIES_INSTANCE_STATEMENTS_H
 

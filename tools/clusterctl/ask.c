@@ -4,13 +4,29 @@
 #include "jobs/job_query.h"
 
 #include "os/clock.h"
+#include "queries/instance_statements.h"
 
 #include <inttypes.h>
 #include <unistd.h>
 
+/* A node runs only the statements of its own release for a token with a scope. If it denies one that this release allows,
+ * but runs one that every release allows, then the cause is its age and not the token. */
+static bool is_too_new(struct context *context, const Clusterd__Wire__Query *query)
+{
+	struct error ignored;
+	return instance_statement_is_known(query->sql, (const char *const *)query->parameters, query->n_parameters) &&
+	       client_ask(context->client, SQL(SQL_HAS_LABELS), SLICE(""), NULL, &ignored) == 0;
+}
+
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
 {
-	return client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
+	int code = client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
+	if (code == ERR_DENIED && request->body_case == CLUSTERD__WIRE__REQUEST__BODY_QUERY &&
+	    is_too_new(context, request->query))
+		return error_set(&context->error, ERR_UNSUPPORTED,
+		                 "the node runs an older release, which cannot do this for a token with a scope; "
+		                 "upgrade the node, or use a token without a scope");
+	return code;
 }
 
 int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Request *request, struct reply *ret_reply)

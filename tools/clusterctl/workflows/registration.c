@@ -179,6 +179,8 @@ int cluster_has_feature(struct context *context, int feature)
 {
 	struct slice row;
 	int code = try_row(context, SQL(SQL_MACHINE_VERSION), &row);
+	if (code == ERR_UNSUPPORTED) /* A node before release 0.8 does not tell a token with a scope. */
+		return 0;
 	return code != 0 ? code : cell_number(row, 0) >= feature;
 }
 

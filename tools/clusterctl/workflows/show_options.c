@@ -26,7 +26,7 @@ int instance_options_load(struct context *context, uint64_t id, struct instance_
 	const char *build = cell_text(context, row, 3);
 	/* A server of release 0.4 does not know this statement, and refuses it to an `app` token. */
 	if (build[0] != '\0' && try_row(context, SQL(SQL_MOVES, DECIMAL(id)), &moves) != 0 &&
-	    context->error.code != ERR_DENIED)
+	    context->error.code != ERR_UNSUPPORTED)
 		code = report(context);
 	*ret_options = (struct instance_options){
 		.labels = row.size != 0 ? cell_text(context, row, 0) : "{}",

@@ -22,6 +22,7 @@ struct run {
 	char state[16]; /* as a word before "workflows", with its space */
 	char key[17];   /* an idempotency key, if the user has given none */
 	uint64_t total, done, skipped, refused;
+	enum action_pass first_pass;
 	uint64_t last_sent;
 	uint64_t next_match; /* the instances of this page before it are known to match no longer */
 	msec reported;
@@ -150,12 +151,40 @@ static int count(struct run *run)
 	return 0;
 }
 
+/* Returns the library's code. */
+static int try_count(struct context *context, struct instance_filter filter, long long *ret_count)
+{
+	struct instance_query query;
+	struct slice row;
+	filter.form = COUNT_ALL;
+	int code = instance_query_build(&filter, "", &query, &context->error);
+	if (code != 0)
+		return code;
+	if ((code = try_row(context, QUERY(query.sql, query.parameters, query.parameter_count), &row)) == 0)
+		*ret_count = cell_number(row, 0);
+	instance_query_finish(&query);
+	return code;
+}
+
+/* A node of release 0.4 refuses the earlier passes to a token with a scope. The filter that finds this out matches no id. */
+static enum action_pass choose_first_pass(const struct run *run)
+{
+	enum action_pass pass = action_first_pass(run->action, &run->filter);
+	const struct instance_filter none = {.only = ONLY_BEHIND_QUEUE, .before_id = 1};
+	long long ignored;
+	if (pass == PASS_REST || try_count(run->context, none, &ignored) != ERR_UNSUPPORTED)
+		return pass;
+	print_error("warning: the node runs an older release, so a queued workflow may begin before it is %s",
+	            run->action->past);
+	return PASS_REST;
+}
+
 /* A queued child is taken after its parents. If one of those has its queue's turn, the child may get that turn. */
 static int warn_of_children(const struct run *run)
 {
 	struct instance_filter filter = action_filter_of_pass(&run->filter, PASS_QUEUED);
 	long long children = 0;
-	if (action_first_pass(run->action, &run->filter) != PASS_QUEUED || run->filter.queue != NULL)
+	if (run->first_pass != PASS_QUEUED || run->filter.queue != NULL)
 		return 0;
 	filter.form = COUNT_ALL;
 	for (int sign = -1; sign <= 1; sign += 2, filter.only = run->filter.only) {
@@ -249,14 +278,8 @@ static int await_match(struct run *run, uint64_t id, struct sent_request *take_s
 /* Also false if the server does not tell; see ONLY_AWAITED. */
 static bool none_is_awaited(struct context *context, const struct instance_filter *page, uint64_t last_id)
 {
-	const struct instance_filter awaited = action_count_awaited(page, last_id);
-	struct instance_query query;
-	struct slice row;
-	if (instance_query_build(&awaited, "", &query, &context->error) != 0)
-		return false;
-	int code = try_row(context, QUERY(query.sql, query.parameters, query.parameter_count), &row);
-	instance_query_finish(&query);
-	return code == 0 && cell_number(row, 0) == 0;
+	long long awaited;
+	return try_count(context, action_count_awaited(page, last_id), &awaited) == 0 && awaited == 0;
 }
 
 static int act_on_page(struct run *run, struct instance_filter *page, struct slice rows)
@@ -303,8 +326,7 @@ static int act_on_pages(struct run *run)
 {
 	run->reported = client_clock(run->context->client);
 	int code = 0;
-	for (enum action_pass pass = action_first_pass(run->action, &run->filter); pass <= PASS_REST && code == 0;
-	     pass++)
+	for (enum action_pass pass = run->first_pass; pass <= PASS_REST && code == 0; pass++)
 		code = act_in_order(run, pass);
 	clear_progress(run);
 	fprintf(stderr, "%s %" PRIu64 " of %" PRIu64 " %sworkflows", run->action->past, run->done, run->total,
@@ -347,7 +369,10 @@ static int act_on_all(struct run *run, const struct arguments *arguments)
 	int code = (run->filter.only & ONLY_UNFORKED) != 0 ? need_labels(run->context, "forking") : 0;
 	if (code == 0 && flag_given(arguments, "--dry-run"))
 		return print_selected(run);
-	if (code != 0 || (code = count(run)) != 0 || (code = warn_of_children(run)) != 0)
+	if (code != 0 || (code = count(run)) != 0)
+		return code;
+	run->first_pass = choose_first_pass(run);
+	if ((code = warn_of_children(run)) != 0)
 		return code;
 	if (run->total > 0 && !flag_given(arguments, "--yes") && !confirm(run))
 		return EXIT_FAILED;
