@@ -18,8 +18,10 @@ has "the report is complete" "$(cat "$work/demo.log")" "{\"files\":$files,"
 same "sqlite3 shows one result for each file" "$(grep -cE 'return +Count .* /usr' "$work/demo.log")" "$files"
 killed=$(sed -n 's/^== The leader, \(n.\), is killed.*/\1/p' "$work/demo.log")
 data=$(echo "$work"/clusterd-demo.*)/$killed
+same "the pipeline has counted the words of its file" "$(head -n 1 "$data/../counts/words.txt")" \
+	"$(grep -oiw the /usr/share/common-licenses/GPL-3 | wc -l) the"
 has "the killed node was the leader" "$(cat "$data.log")" "$killed is the leader"
-same "it is back, and has the result" "$(ctl sql -o jsonl 'SELECT state FROM pi_instance')" '{"state":"completed"}'
+same "it is back, and has the result" "$(ctl sql -o jsonl 'SELECT state FROM pi_instance WHERE id = 1')" '{"state":"completed"}'
 has "the web UI is served" "$(curl -sS "$(grep '^http://' "$work/demo.log")")" "<title>"
 "$data/../stop" || fail "cannot stop the cluster"
 until_true "stop removes everything" nothing_is_left
