@@ -41,14 +41,17 @@ add_executable(clusterd-sim
   sim_keepers.c
   sim_keys.c
   sim_liveness.c
+  sim_load.c
   sim_log.c
   sim_main.c
   sim_machines.c
+  sim_mix.c
   sim_net.c
   sim_nodes.c
   sim_operator.c
   sim_paths.c
   sim_placing.c
+  sim_plants.c
   sim_projects.c
   sim_queues.c
   sim_replay.c
@@ -72,10 +75,13 @@ add_executable(clusterd-sim
   sim_topic_checks.c
   sim_topic_watch.c
   sim_topics.c
+  sim_upgrade.c
   sim_verdict_bugs.c
   sim_verdicts.c
   sim_volumes.c
   sim_workers.c
+  sim_workflow_checks.c
+  sim_workflows.c
   simulation.c)
 # Where the system has them as archives, a seed takes 7 % less time than with the shared libraries.
 foreach(library sqlite3 protobuf-c)
@@ -129,7 +135,10 @@ foreach(first RANGE 1 197 4)
   add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first_seed} --seeds 4)
   set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit})
 endforeach()
-add_test(NAME sim/cluster_short COMMAND clusterd-sim --nodes 3 --seed 2 --seeds 3 --seconds 120)
+add_test(NAME sim/cluster_short COMMAND clusterd-sim --nodes 3 --seed 1 --seeds 3 --seconds 60)
+add_test(NAME sim/all_loads COMMAND clusterd-sim --keys --topics --drains --workflows --requests --retries --jobs --builds
+  --projects --deployments --steps --files --upgrade --faults all --seconds 60)
+add_test(NAME sim/mix COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_mix.sh $<TARGET_FILE:clusterd-sim>)
 add_test(NAME sim/operated COMMAND clusterd-sim --nodes 3 --operated --seed 1)
 add_test(NAME sim/liveness_short COMMAND clusterd-sim --liveness --seeds 10)
 clusterd_seeds(11 150)
@@ -138,27 +147,27 @@ clusterd_seeds(1 50)
 add_test(NAME sim/liveness_five COMMAND clusterd-sim --liveness --nodes 5 --seed ${first_seed} --seeds 50)
 add_test(NAME sim/liveness_bites COMMAND clusterd-sim --liveness --bite 40)
 set_tests_properties(sim/liveness sim/liveness_five sim/liveness_bites PROPERTIES TIMEOUT ${long_limit})
-set_tests_properties(sim/cluster_short sim/operated sim/liveness_short PROPERTIES TIMEOUT ${limit})
-add_test(NAME sim/deployments_short COMMAND clusterd-sim --deployments --seed 1)
+set_tests_properties(sim/cluster_short sim/all_loads sim/operated sim/liveness_short PROPERTIES TIMEOUT ${limit})
+add_test(NAME sim/deployments_short COMMAND clusterd-sim --deployments --seconds 40 --seed 1)
 clusterd_seeds(1 200)
 add_test(NAME sim/deployments COMMAND clusterd-sim --deployments --seconds 20 --seed ${first_seed} --seeds 200)
 add_test(NAME sim/deployments_bites COMMAND clusterd-sim --deployments --bite 40)
 set_tests_properties(sim/deployments_short PROPERTIES TIMEOUT ${limit})
 set_tests_properties(sim/deployments sim/deployments_bites PROPERTIES TIMEOUT ${long_limit})
-add_test(NAME sim/files_short COMMAND clusterd-sim --files --seeds 3)
+add_test(NAME sim/files_short COMMAND clusterd-sim --files --seconds 90 --seeds 3)
 add_test(NAME sim/files_bites COMMAND clusterd-sim --files --bite 10)
 clusterd_seeds(4 100)
-add_test(NAME sim/files COMMAND clusterd-sim --files --seed ${first_seed} --seeds 100)
+add_test(NAME sim/files COMMAND clusterd-sim --files --seconds 90 --seed ${first_seed} --seeds 100)
 set_tests_properties(sim/files_short sim/files_bites PROPERTIES TIMEOUT ${limit})
 set_tests_properties(sim/files PROPERTIES TIMEOUT ${long_limit})
-add_test(NAME sim/steps_short COMMAND clusterd-sim --steps --seeds 4)
+add_test(NAME sim/steps_short COMMAND clusterd-sim --steps --drains --seconds 40 --seeds 4)
 add_test(NAME sim/steps_bites COMMAND clusterd-sim --steps --bite 40)
 clusterd_seeds(1 200)
-add_test(NAME sim/steps COMMAND clusterd-sim --steps --seed ${first_seed} --seeds 200)
+add_test(NAME sim/steps COMMAND clusterd-sim --steps --drains --seconds 40 --seed ${first_seed} --seeds 200)
 set_tests_properties(sim/steps_short sim/steps_bites PROPERTIES TIMEOUT ${limit})
 set_tests_properties(sim/steps PROPERTIES TIMEOUT ${long_limit})
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
-set_tests_properties(sim/cluster_short sim/seeds_short PROPERTIES COST 100) # the longest of tools/test start first
+set_tests_properties(sim/cluster_short sim/all_loads sim/seeds_short PROPERTIES COST 100) # the longest of tools/test start first
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES
   PASS_REGULAR_EXPRESSION "to see it: clusterd-sim --seed [1-3] --restless --plant quorum-small --trace")

@@ -1,5 +1,8 @@
 /* The parts of the simulator, for its own files only:
  *   simulation.c   a run from its beginning to its end, the clock
+ *   sim_mix.c      what a seed chooses
+ *   sim_load.h     the interface of the loads
+ *   sim_upgrade.c  a rolling upgrade
  *   sim_tell.c     traces, and what is said of a failure
  *   sim_server.c   a server: its lives, what its host does
  *   sim_disk.c     its log and its vote on a disk that fails
@@ -13,7 +16,7 @@
  *   sim_resets.c   resets of a live leader's connections
  *   sim_calls.c    calls on the servers' machines
  *   sim_workers.c  connected workers
- *   sim_clients.c  clients: what they want, and send
+ *   sim_clients.c  clients: their sessions, and what they send
  *   sim_answers.c  clients: what they are told
  *   sim_keys.c     clients of keys and locks
  *   sim_machines.c  machines that come, go, and are lost
@@ -40,12 +43,18 @@
 #include "store/witness.h"
 
 #define SIM_CATALOG "catalog.db"
-#define SIM_CLIENTS_MAX 6
 #define SIM_WORKERS_COUNT 3
 #define SIM_EXEC_SLOTS 4
 #define SIM_POOL_CALLS 3
+#define SIM_FAULT_WEIGHT_MAX 4
 #define SIM_SERVERS_MAX 16
 #define SIM_CLUSTER_ID "00000000000000000000000000000007"
+
+/* The random streams. The first ones are those of the loads. A file draws from the one that it defines as SIM_STREAM. */
+enum { STREAM_WORLD = LOAD_COUNT, STREAM_MIX, STREAM_FAULTS, STREAM_UPGRADE, STREAM_COUNT };
+#ifndef SIM_STREAM
+#define SIM_STREAM STREAM_WORLD
+#endif
 
 /* How a server goes down next. */
 enum sim_down { UP, DOWN_POWER, DOWN_KILL, DOWN_STOP, DOWN_BROKEN };
@@ -57,7 +66,7 @@ enum sim_count {
 	COUNT_COPIES, COUNT_INSTALLED, COUNT_PARTITION, COUNT_LOST, COUNT_LATE, COUNT_DOUBLED, COUNT_REORDERED, COUNT_BREAK,
 	COUNT_LEADERS, COUNT_MESSAGES, COUNT_DATAGRAMS, COUNT_WORKERS, COUNT_CLIENTS, COUNT_CONTESTED, COUNT_TOLD, COUNT_TURNED,
 	COUNT_AGENTS, COUNT_COMPARED, COUNT_RESET_SURVIVED, COUNT_LIMITS, COUNT_DEADLINES, COUNT_FORKS, COUNT_RESTORES,
-	COUNT_UNDER_HOLD,
+	COUNT_UNDER_HOLD, COUNT_UPGRADES,
 	COUNT_COUNT
 };
 extern const char *const sim_count_names[COUNT_COUNT];
@@ -81,6 +90,7 @@ struct sim_client;
 struct sim_worker;
 struct sim_reference;
 struct sim_keys;
+struct sim_load;
 struct sim_topics;
 struct sim_known;
 struct sim_net;
@@ -120,6 +130,7 @@ struct server {
 	const char *datacenter;
 	bool agent;            /* it only runs work: its log is empty, and its tables say nothing */
 	uint32_t machine_version; /* the highest of the state machine that it knows: some clusters begin with an older program */
+	bool has_new_program;     /* for its next start */
 
 	/* The process. */
 	struct node *node;
@@ -198,7 +209,9 @@ struct server {
 
 struct sim {
 	struct sim_options options;
-	struct random random;
+	const struct sim_load *loads[LOAD_COUNT + 1]; /* ends with NULL */
+	uint32_t fault_weights[SIM_FAULT_KINDS];
+	struct random streams[STREAM_COUNT];
 	struct schedule *schedule;
 	msec now;
 	uint64_t ticks;
@@ -217,7 +230,7 @@ struct sim {
 	uint32_t founder_count;
 	uint64_t founders[RAFT_VOTERS_MAX];
 	bool forms;            /* the founders find one another by themselves */
-	bool upgraded;         /* they begin with an older program, and get a newer one, one after another */
+	uint32_t first_version; /* of the state machine, that the first machines know until they are upgraded */
 	char cluster_id[NODE_CLUSTER_ID_SIZE]; /* ""; it has not begun yet */
 	struct buffer restored; /* the catalog that the first server began with; empty: the cluster is no restored one */
 	uint64_t first_term;   /* of that catalog */
@@ -225,6 +238,7 @@ struct sim {
 	msec epoch;            /* what a correct wall clock shows when `now` is 0 */
 	struct sim_net *net;
 	msec undisturbed_until; /* no fault begins before this */
+	msec next_done_check;
 	msec trouble_pause;    /* between two faults, at most */
 
 	/* What the checks know. */
@@ -242,7 +256,6 @@ struct sim {
 	struct sim_worker *workers;
 	struct sim_client *clients;
 	uint32_t client_count;
-	uint32_t rate;         /* how eager they are to start workflows, in percent */
 	struct flow_run *runs;
 	struct known_key *keys;
 	struct job_run *jobs;
@@ -275,14 +288,19 @@ void sim_trace_(struct sim *sim, const char *name, const char *format, ...) __at
 #define server_trace(server, ...) (sim_traces((server)->sim) ? sim_trace_((server)->sim, (server)->name, __VA_ARGS__) : (void)0)
 
 /* simulation.c */
+static inline struct random *sim_random(struct sim *sim)
+{
+	return &sim->streams[SIM_STREAM];
+}
+
 static inline uint64_t sim_below(struct sim *sim, uint64_t bound)
 {
-	return random_below(&sim->random, bound);
+	return random_below(sim_random(sim), bound);
 }
 
 static inline bool sim_chance(struct sim *sim, uint32_t percent)
 {
-	return random_below(&sim->random, 100) < percent;
+	return random_below(sim_random(sim), 100) < percent;
 }
 
 void sim_after(struct sim *sim, msec delay, schedule_action *action, uint64_t first, uint64_t second);
@@ -291,6 +309,11 @@ void server_after(struct server *server, msec delay, schedule_action *action, ui
 void server_after_any(struct server *server, msec delay, schedule_action *action, uint64_t first, uint64_t second);
 /* Its process does not listen now, and finds out later that nobody waits at the connection any more. */
 void server_closes_later(struct server *server, uint64_t connection);
+static inline bool sim_has_load(const struct sim *sim, enum load_id id)
+{
+	return (sim->options.loads >> id & 1) != 0;
+}
+
 static inline bool sim_faulty(const struct sim *sim, enum sim_fault fault)
 {
 	return !sim->calm && (sim->options.faults & (unsigned int)fault) != 0;
@@ -379,6 +402,11 @@ void faults_before_clock(struct server *server); /* its node is about to read th
 void faults_withdraw(struct server *server);
 void faults_end(struct sim *sim);
 
+/* sim_upgrade.c */
+void upgrade_init(struct sim *sim);
+void upgrade_before_start(struct server *server);
+bool upgrade_is_done(const struct sim *sim);
+
 /* sim_resets.c */
 void resets_break(struct server *leader);
 void resets_refuse(struct server *server); /* after a partition has begun */
@@ -393,7 +421,8 @@ void machines_left(struct server *server);
 uint32_t machines_present(const struct sim *sim);
 bool machines_spread(const struct sim *sim); /* votes, over the data centres */
 void machines_explain(struct sim *sim); /* fails when nobody leads, and says whose votes each server counts on */
-struct server *machines_some(struct sim *sim);
+struct server *machines_draw(const struct sim *sim, struct random *random);
+#define machines_some(sim) machines_draw(sim, sim_random(sim))
 bool server_stays(const struct server *server); /* it is not gone */
 bool server_has_log(const struct server *server); /* nor an agent */
 
@@ -428,15 +457,7 @@ void clients_response(struct server *server, uint64_t connection, uint32_t strea
                       struct slice payload);
 
 /* sim_keys.c */
-void keys_init(struct sim *sim);
-void keys_finish(struct sim *sim);
-void keys_down(struct server *server);
 void keys_tempt(struct server *leader, msec time); /* others do not hear it for so long */
-bool keys_done(const struct sim *sim);
-void keys_check(struct sim *sim); /* of all that was seen */
-/* false: the connection is another one's. */
-bool keys_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
-                   struct slice payload);
 
 /* sim_audit.c */
 /* What holds at any moment between transactions. */

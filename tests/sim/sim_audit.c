@@ -1,13 +1,7 @@
 #include "sim/sim_audit.h"
 #include "sim/sim_backlog.h"
-#include "sim/sim_builds.h"
-#include "sim/sim_projects.h"
-#include "sim/sim_chunks.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_queues.h"
-#include "sim/sim_requests.h"
-#include "sim/sim_retries.h"
-#include "sim/sim_topics.h"
 
 #include <inttypes.h>
 
@@ -21,6 +15,7 @@ sqlite3 *audit_open(struct server *server)
 	if (sqlite3_open_v2(SIM_CATALOG, &database, SQLITE_OPEN_READWRITE, server->vfs_name) != SQLITE_OK)
 		server_fail(server, "the catalog cannot be opened to read");
 	sqlite3_db_config(database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+	loads_define_owner(server->sim, database);
 	return database;
 }
 
@@ -92,13 +87,8 @@ static const char *const always[] = {
 	" JOIN pi_call AS handler ON handler.instance = i.id AND handler.process = 'Left'"
 	" JOIN pi_call AS c ON c.instance = i.id AND c.ref <> handler.ref"
 	" WHERE i.process = 'Saga' AND (c.ref > handler.ref OR c.returned_ms IS NULL OR c.returned_ms > handler.called_ms)",
-	"SELECT 'a gap or repetition in seq before ' || seq FROM (SELECT seq, lag(seq, 1, 0) OVER (ORDER BY seq) AS last"
-	" FROM pi_history) WHERE seq <> last + 1" NOT_SKIPPED("seq - last"),
 	"SELECT 'time goes back at seq ' || seq FROM (SELECT seq, time_ms, lag(time_ms, 1, 0) OVER (ORDER BY seq) AS last"
 	" FROM pi_history) WHERE time_ms < last",
-	"SELECT 'meta.history_seq is not the last seq' FROM meta WHERE key = 'history_seq'"
-	" AND value <> (SELECT coalesce(max(seq), 0) FROM pi_history)"
-	NOT_SKIPPED("value - (SELECT coalesce(max(seq), 0) FROM pi_history)"),
 	"SELECT 'call ' || ref || ' of workflow ' || instance || ' returned ' || count(*) || ' times' FROM pi_history"
 	" WHERE kind = 'return' GROUP BY instance, ref HAVING count(*) > 1",
 	"SELECT 'call ' || ref || ' of workflow ' || instance || ' was called ' || count(*) || ' times' FROM pi_history"
@@ -141,17 +131,26 @@ static const char *const always[] = {
 	"SELECT 'the file is damaged: ' || integrity_check FROM pragma_integrity_check WHERE integrity_check <> 'ok'",
 };
 
+static const char *const with_whole_history[] = {
+	"SELECT 'a gap or repetition in seq before ' || seq FROM (SELECT seq, lag(seq, 1, 0) OVER (ORDER BY seq) AS last"
+	" FROM pi_history) WHERE seq <> last + 1" NOT_SKIPPED("seq - last"),
+	"SELECT 'meta.history_seq is not the last seq' FROM meta WHERE key = 'history_seq'"
+	" AND value <> (SELECT coalesce(max(seq), 0) FROM pi_history)"
+	NOT_SKIPPED("value - (SELECT coalesce(max(seq), 0) FROM pi_history)"),
+};
+
 /* The operator, unlike the other clients, sends more signals than a workflow takes. */
 static const char *const with_exact_signals[] = {
 	"SELECT 'a signal is kept for workflow ' || s.instance || ', which has completed' FROM signal AS s"
 	" LEFT JOIN pi_instance AS i ON i.id = s.instance WHERE i.state IS NULL OR i.state = 'completed'",
 };
 
+/* The workflows of sim_retries.c fail by design, and leave signals unconsumed. */
 static const char *const when_done[] = {
 	("SELECT 'workflow ' || id || ' (' || process || ') is ' || state || ', its calls: ' || (SELECT coalesce(group_concat("
 	 "ref || ' ' || process || ' ' || state, ', '), 'none') FROM pi_call WHERE instance = id AND state <> 'done')"
 	 " FROM pi_instance WHERE state NOT IN ('completed', 'cancelled')"
-	 " AND NOT (state = 'failed' AND process IN (" RETRIES_WORKFLOWS "))"),
+	 " AND NOT (state = 'failed' AND owner(process) = 'retries')"),
 	("SELECT 'call ' || c.ref || ' of workflow ' || i.id || ' is ' || c.state FROM pi_call AS c"
 	 " JOIN pi_instance AS i ON i.id = c.instance WHERE i.state = 'completed' AND c.state <> 'done'"
 	 " AND i.process NOT IN ('Saga', 'Race', 'Rounds', 'Function', 'Cart', 'Till')"),
@@ -162,79 +161,8 @@ static const char *const when_done[] = {
 	 " AND id NOT IN (SELECT instance FROM pi_checkpoint)"),
 	"SELECT 'timers are left' FROM timer",
 	("SELECT 'signals are left for workflow ' || instance FROM signal"
-	 " WHERE instance NOT IN (SELECT id FROM pi_instance WHERE state = 'cancelled' OR process IN (" RETRIES_WORKFLOWS "))"),
+	 " WHERE instance NOT IN (SELECT id FROM pi_instance WHERE state = 'cancelled' OR owner(process) = 'retries')"),
 };
-
-/* --- against what the clients know --------------------------------------------------------------------------------- */
-
-static void check_run(struct sim *sim, const struct flow_run *run, sqlite3_stmt *found)
-{
-	struct buffer expected = BUFFER_EMPTY;
-	uint64_t id = (uint64_t)sqlite3_column_int64(found, 0);
-	struct slice state = audit_text(found, 4);
-	if (run->id != 0 && run->id != id)
-		sim_fail(sim, "x %" PRIu64 " was acknowledged as workflow %" PRIu64 ", and is %" PRIu64, run->x, run->id, id);
-	if (!slice_is(audit_text(found, 1), run->key) || !slice_is(audit_text(found, 2), flow_name(run->flow)))
-		sim_fail(sim, "workflow %" PRIu64 " is not what was started", id);
-	bool too_late = flow_is_function(run->flow) && slice_is(state, "completed");
-	if (!too_late && run->cancelled != slice_is(state, "cancelled"))
-		sim_fail(sim, "workflow %" PRIu64 " is %.*s, though its cancellation was%s acknowledged", id, SLICE_ARGS(state),
-		         run->cancelled ? "" : " not");
-	if (!run->cancelled || too_late) {
-		flow_expected(run->flow, run->x, flows_depth(audit_text(found, 6)), &expected);
-		if (!slice_equal(buffer_slice(&expected), audit_text(found, 5)))
-			sim_fail(sim, "workflow %" PRIu64 " (%s, x %" PRIu64 ") has the result %.*s instead of %.*s", id,
-			         flow_name(run->flow), run->x, SLICE_ARGS(audit_text(found, 5)),
-			         SLICE_ARGS(buffer_slice(&expected)));
-		buffer_finish(&expected);
-	}
-}
-
-static void check_runs(struct sim *sim, sqlite3 *database)
-{
-	uint64_t count = 0;
-	sqlite3_stmt *statement = audit_prepare(sim, database,
-		"SELECT i.id, i.key, i.process, i.version, i.state, i.result, p.source FROM pi_instance AS i"
-		" JOIN process AS p ON p.name = i.process AND p.version = i.version WHERE i.args = ?1");
-	for (const struct flow_run *run = sim->runs; run != NULL; run = run->next) {
-		buffer_clear(&sim->scratch);
-		flow_arguments(run->flow, run->x, &sim->scratch);
-		sqlite3_bind_text(statement, 1, sim->scratch.data, (int)sim->scratch.size, SQLITE_STATIC);
-		if (!audit_row(sim, database, statement))
-			sim_fail(sim, "workflow %" PRIu64 " (x %" PRIu64 "), whose start was acknowledged, is not there", run->id, run->x);
-		check_run(sim, run, statement);
-		count++;
-		if (audit_row(sim, database, statement))
-			sim_fail(sim, "x %" PRIu64 " was started twice", run->x);
-		sqlite3_reset(statement);
-	}
-	sqlite3_finalize(statement);
-	statement = audit_prepare(sim, database,
-		"SELECT count(*) FROM pi_instance WHERE process NOT IN ('Tick', 'Child', 'Till', '" BUILDS_WORKFLOW "', "
-		RETRIES_WORKFLOWS ")");
-	audit_row(sim, database, statement);
-	if ((uint64_t)sqlite3_column_int64(statement, 0) != count)
-		sim_fail(sim, "there are %" PRIu64 " workflows, and %" PRIu64 " were started",
-		         (uint64_t)sqlite3_column_int64(statement, 0), count);
-	sqlite3_finalize(statement);
-}
-
-/* Each call has the result that its process gives for its arguments. */
-static void check_calls(struct sim *sim, sqlite3 *database)
-{
-	sqlite3_stmt *statement = audit_prepare(sim, database,
-		"SELECT instance, ref, process, args, result FROM pi_call WHERE kind = 'process' AND state = 'done'"
-		" AND process <> '" BUILDS_STEP "'");
-	while (audit_row(sim, database, statement)) {
-		buffer_clear(&sim->scratch);
-		flows_compute(audit_text(statement, 2), audit_text(statement, 3), &sim->scratch);
-		if (!slice_equal(buffer_slice(&sim->scratch), audit_text(statement, 4)))
-			sim_fail(sim, "call %d of workflow %lld has the result %.*s instead of %.*s", sqlite3_column_int(statement, 1),
-			         sqlite3_column_int64(statement, 0), SLICE_ARGS(audit_text(statement, 4)),
-			         SLICE_ARGS(buffer_slice(&sim->scratch)));
-	}
-	sqlite3_finalize(statement);
-}
 
 /* --- the doors ----------------------------------------------------------------------------------------------------- */
 
@@ -243,19 +171,19 @@ static void check_calls(struct sim *sim, sqlite3 *database)
 void audit_catalog(struct server *server)
 {
 	sqlite3 *database = audit_open(server);
+	bool has_whole_history = true;
 	audit_expect_nothing(server->sim, database, always, COUNT(always));
-	if (!server->sim->options.operated)
+	if (!sim_has_load(server->sim, LOAD_OPERATED))
 		audit_expect_nothing(server->sim, database, with_exact_signals, COUNT(with_exact_signals));
-	check_calls(server->sim, database);
+	FOR_LOADS_WITH(deletes_history, load, server->sim)
+		has_whole_history = false;
+	if (has_whole_history)
+		audit_expect_nothing(server->sim, database, with_whole_history, COUNT(with_whole_history));
 	backlog_audit(server->sim, database);
 	queues_audit(server->sim, database);
-	chunks_audit(server->sim, database);
-	asks_audit(server->sim, database);
-	builds_audit(server->sim, database);
-	projects_audit(server->sim, database);
-	retries_audit(server->sim, database);
 	jobs_audit_always(server->sim, database);
-	topics_audit_always(server->sim, database);
+	FOR_LOADS_WITH(audit, load, server->sim)
+		load->audit(server->sim, database);
 	sqlite3_close(database);
 }
 
@@ -263,7 +191,6 @@ void audit_end(struct server *server)
 {
 	sqlite3 *database = audit_open(server);
 	audit_expect_nothing(server->sim, database, when_done, COUNT(when_done));
-	check_runs(server->sim, database);
 	sqlite3_close(database);
 }
 

@@ -102,7 +102,7 @@ bool __wrap_backpressure_admits_bulk(const struct node *node);
 /* The frames of the usual load are small. Some seeds get a window to match, so that pieces meet all the other faults. */
 uint64_t __wrap_send_window_size(const struct send_window *window, msec now)
 {
-	if (!sim_running->options.liveness && sim_running->options.seed % 4 == 2)
+	if (!sim_has_load(sim_running, LOAD_LIVENESS) && sim_running->options.seed % 4 == 2)
 		return SMALL_WINDOW;
 	return sim_planted == PLANT_WINDOW_FIXED ? VALUE_MAX : __real_send_window_size(window, now);
 }

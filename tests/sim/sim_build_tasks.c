@@ -1,6 +1,7 @@
 /* The tasks of a worker job. Each connects to its node with its token, declares, and serves one function and one step. The
  * function runs an operation that is named after the build's dialect, waits for a signal, and calls the step. A task fails
  * the run if it is given an instance of another dialect, except for a trial. */
+#define SIM_STREAM LOAD_BUILDS
 #include "sim/sim_builds.h"
 
 #include "base/json.h"
@@ -290,9 +291,10 @@ bool build_tasks_frame(struct sim *sim, uint64_t connection, int frame_type, con
 	return true;
 }
 
-bool build_tasks_response(struct sim *sim, uint64_t connection, uint32_t stream,
+bool build_tasks_response(struct server *server, uint64_t connection, uint32_t stream,
                           const Clusterd__Wire__Response *response, struct slice payload)
 {
+	struct sim *sim = server->sim;
 	struct task_worker *worker = worker_of(connection);
 	struct held_call *call;
 	if (worker == NULL)
@@ -314,8 +316,9 @@ bool build_tasks_response(struct sim *sim, uint64_t connection, uint32_t stream,
 	return true;
 }
 
-void build_tasks_finish(void)
+void build_tasks_finish(struct sim *sim)
 {
+	(void)sim;
 	while (workers != NULL)
 		destroy(workers);
 }

@@ -1,9 +1,10 @@
 /* Deploys, checks and reverts the builds of a worker job while its instances wait for a signal. Some builds cannot replay
  * the instances of others, and some cannot start.
  *
- * The load runs for every second seed, and for half of those the job moves its instances automatically. At its end it
+ * For half of the seeds, the job moves its instances automatically. At its end it
  * waits for every instance, so one that is left without a build makes the run time out. It then waits until no build has
  * a task and only those that a revert can reach are left, and stops the job. */
+#define SIM_STREAM LOAD_BUILDS
 #include "sim/sim_builds.h"
 
 #include "base/json.h"
@@ -35,9 +36,8 @@ enum action {
 };
 
 static struct {
-	const struct sim_client *client; /* NULL: the load has not begun */
 	bool asking, done;
-	bool automatic, states_move;
+	bool automatic;
 	bool is_asked_to_move[INSTANCES];
 	enum action action;
 	uint64_t job;
@@ -52,7 +52,7 @@ static struct {
 
 static bool ask(struct sim_client *client, enum action action, uint64_t target)
 {
-	struct client_request *request = request_add(client, REQUEST_BUILDS, NULL);
+	struct client_request *request = request_add(client, REQUEST_NUMBERED, NULL);
 	request->number = (uint32_t)target * ACTION_COUNT + action;
 	request->wait = action == ACTION_AWAIT;
 	load.action = action;
@@ -93,15 +93,7 @@ static const char *unsettled(const struct machine *machine)
 			return "has tasks, though it has no work";
 		count += build->state != BUILD_CANDIDATE;
 	}
-	return count > 2 + (machine_version(machine) >= FEATURE_BUILD_REPAIRS ? BUILDS_KEPT : 0)
-	               ? "keeps a build that nothing needs"
-	               : NULL;
-}
-
-static bool may_begin(const struct sim *sim, const struct sim_client *client, const struct machine *machine)
-{
-	return sim->options.seed % 2 == 0 && !sim->calm && !sim->sessions_short && !client->may_desert &&
-	       machine_version(machine) >= FEATURE_BUILDS;
+	return count > 2 + BUILDS_KEPT ? "keeps a build that nothing needs" : NULL;
 }
 
 static bool want_change(struct sim *sim, struct sim_client *client)
@@ -132,15 +124,10 @@ static bool want_late_build(struct sim_client *client, const struct machine *mac
 	return ask(client, ACTION_DEPLOY, ++load.editions * (DIALECTS + 1) + load.dialect);
 }
 
-bool builds_want(struct sim *sim, struct sim_client *client)
+static bool choose_request(struct sim *sim, struct sim_client *client)
 {
 	const struct machine *machine = newest_machine(sim);
-	if (machine != NULL && load.client == NULL && may_begin(sim, client, machine)) {
-		load.client = client;
-		load.states_move = machine_version(machine) >= FEATURE_FIRST_BUILD;
-		load.automatic = !load.states_move || sim->options.seed % 4 == 0;
-	}
-	if (machine == NULL || !builds_busy(client) || load.asking || (!sim->calm && sim->now < load.next_at))
+	if (load.done || load.asking || (!sim->calm && sim->now < load.next_at))
 		return false;
 	load.next_at = sim->now + (msec)sim_below(sim, sim_chance(sim, 10) ? PAUSE_MS : 1000);
 	if (load.editions == 0)
@@ -158,9 +145,20 @@ bool builds_want(struct sim *sim, struct sim_client *client)
 	return unsettled(machine) == NULL && ask(client, ACTION_STOP, 0);
 }
 
-bool builds_busy(const struct sim_client *client)
+static void builds_want(struct sim *sim, struct sim_client *client)
 {
-	return load.client == client && !load.done;
+	choose_request(sim, client);
+}
+
+static void begin(struct sim *sim)
+{
+	load.automatic = sim_chance(sim, 50);
+}
+
+static bool is_done(struct sim *sim)
+{
+	(void)sim;
+	return load.done;
 }
 
 static void fill_build(uint32_t target, bool check, Clusterd__Wire__Request *message)
@@ -178,7 +176,7 @@ static void fill_build(uint32_t target, bool check, Clusterd__Wire__Request *mes
 	                    "job " BUILDS_JOB
 	                    " { type = worker exec = [\"%s\", \"%u\"] count = {min: 0, max: 3} idle = 2s\n"
 	                    "backoff = 100ms backoff_max = 2s update = {min_healthy: 200ms, deadline: 20s} %s}",
-	                    kind, target, load.automatic && load.states_move ? "move = automatic " : "");
+	                    kind, target, load.automatic ? "move = automatic " : "");
 	clusterd__wire__source_file__init(&file);
 	file.path = path;
 	file.text = (ProtobufCBinaryData){(size_t)size, (uint8_t *)text};
@@ -190,8 +188,9 @@ static void fill_build(uint32_t target, bool check, Clusterd__Wire__Request *mes
 	body.check_build = check;
 }
 
-void builds_fill(const struct client_request *request, Clusterd__Wire__Request *message, struct buffer *payload)
+static void builds_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
+	struct buffer *payload = &sim->scratch;
 	static Clusterd__Wire__RolloutJob rollout;
 	static Clusterd__Wire__Start start;
 	static Clusterd__Wire__Signal signal;
@@ -241,8 +240,10 @@ void builds_fill(const struct client_request *request, Clusterd__Wire__Request *
 	}
 }
 
-void builds_answer(struct sim *sim, const Clusterd__Wire__Response *response, struct slice payload)
+static void builds_answer(struct sim *sim, const struct client_request *request,
+                          const Clusterd__Wire__Response *response, struct slice payload)
 {
+	(void)request;
 	struct json_iterator jobs;
 	struct slice key;
 	struct slice job;
@@ -273,10 +274,10 @@ void builds_check_verdict(const struct machine *machine)
 		         job->definition->version);
 }
 
-void builds_check_rest(struct sim *sim)
+static void builds_check_rest(struct sim *sim)
 {
 	const struct machine *machine = newest_machine(sim);
-	if (machine == NULL || load.client == NULL || load.done)
+	if (machine == NULL || load.done)
 		return;
 	if (machine_current_build(machine, SLICE(BUILDS_JOB)) == NULL)
 		sim_fail(sim, "the worker job has no current build");
@@ -301,7 +302,7 @@ static void audit_moves(struct sim *sim, sqlite3 *database)
 	buffer_finish(&sql);
 }
 
-void builds_audit(struct sim *sim, sqlite3 *database)
+static void builds_audit(struct sim *sim, sqlite3 *database)
 {
 	static const char *const always[] = {
 		("SELECT 'workflow ' || i.id || ' has no build that can run it' FROM pi_instance AS i LEFT JOIN build "
@@ -316,9 +317,25 @@ void builds_audit(struct sim *sim, sqlite3 *database)
 		"> 6",
 	};
 	audit_expect_nothing(sim, database, always, sizeof always / sizeof always[0]);
-	if (load.client != NULL && !load.automatic)
+	if (!load.automatic)
 		audit_moves(sim, database);
 }
+
+const struct sim_load load_of_builds = {
+	.name = "builds",
+	.summary = "the builds of a worker job",
+	.owns = (const char *const[]){BUILDS_JOB, BUILDS_WORKFLOW, BUILDS_STEP, NULL},
+	.since = FEATURE_FIRST_BUILD,
+	.begin = begin,
+	.want = builds_want,
+	.fill = builds_fill,
+	.answer = builds_answer,
+	.audit = builds_audit,
+	.response = build_tasks_response,
+	.finish = build_tasks_finish,
+	.is_done = is_done,
+	.explain = builds_check_rest,
+};
 
 /* --- a planted bug --- */
 

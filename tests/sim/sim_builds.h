@@ -10,21 +10,14 @@
 #define BUILDS_STEP "Wrap"
 #define BUILDS_TASK_KIND "works" /* followed by a digit, the dialect; builds can replay only their own dialect */
 
-/* Adds the client's next REQUEST_BUILDS, if it has one now. */
-bool builds_want(struct sim *sim, struct sim_client *client);
-bool builds_busy(const struct sim_client *client);
-void builds_fill(const struct client_request *request, Clusterd__Wire__Request *message, struct buffer *payload);
-void builds_answer(struct sim *sim, const Clusterd__Wire__Response *response, struct slice payload);
-void builds_audit(struct sim *sim, sqlite3 *database);
 void builds_check_verdict(const struct machine *machine);
-void builds_check_rest(struct sim *sim); /* fails if the load waits for builds to sleep or to be released */
 
 void build_task_begins(struct server *server, struct sim_task *task);
 /* Both return false if the connection is not a task's. */
 bool build_tasks_frame(struct sim *sim, uint64_t connection, int frame_type, const ProtobufCMessage *message,
                        struct slice payload);
-bool build_tasks_response(struct sim *sim, uint64_t connection, uint32_t stream,
+bool build_tasks_response(struct server *server, uint64_t connection, uint32_t stream,
                           const Clusterd__Wire__Response *response, struct slice payload);
-void build_tasks_finish(void);
+void build_tasks_finish(struct sim *sim);
 
 #endif

@@ -1,4 +1,4 @@
-#include "sim/sim_files.h"
+#include "sim/sim_load.h"
 #include "sim/sim_steps.h"
 
 #include "base/memory.h"
@@ -19,6 +19,7 @@ enum ending {
 
 struct sim_call {
 	struct call_id id;
+	const struct sim_load *load;
 	struct text *process;
 	uint32_t version; /* each version has a pool of its own, and `with` derives a version */
 	struct text *args;
@@ -78,12 +79,7 @@ static void tell_end(void *subject, uint64_t which, uint64_t unused)
 	server_trace(server, "call %" PRIu64 "/%u attempt %" PRIu64 ": ends%s", call->id.instance, call->id.ref, call->id.attempt,
 	          call->ending == END_RESULT ? "" : " badly");
 	call->ended = true;
-	if (sim->options.files)
-		files_compute(server, text_slice(call->args), &value);
-	else if (sim->options.steps)
-		steps_compute(text_slice(call->args), &value);
-	else
-		flows_compute(text_slice(call->process), text_slice(call->args), &value);
+	call->load->compute(server, text_slice(call->process), text_slice(call->args), &value);
 	switch (call->ending) {
 	case END_RESULT:
 		node_call_finished(server->node, call->id, false, false, buffer_slice(&value),
@@ -131,8 +127,8 @@ static void plan(struct server *server, size_t which)
 	if (slice_is(text_slice(call->process), "Pack")) { /* It has no timeout, and is often running when it is cancelled. */
 		takes = (msec)sim_below(sim, 1500);
 		dice = dice < 40 ? 0 : 100;
-	} else if (!sim_faulty(sim, SIM_CALLS)) {
-		takes = (msec)sim_below(sim, sim->options.steps ? 1000 : 60);
+	} else if (!load_programs_fail(sim, call->load)) {
+		takes = (msec)sim_below(sim, call->load == &load_of_steps ? 1000 : 60);
 		dice = 100;
 	}
 	if (dice < 8 || server->programs_fail) {
@@ -218,6 +214,7 @@ void calls_start(struct server *server, struct call_id id, const struct definiti
 	struct sim_call *call = mem_zero(sizeof *call);
 	calls_note_attempt(server->sim, id);
 	call->id = id;
+	call->load = load_owning(process->name);
 	call->process = text_create(process->name);
 	call->version = process->version;
 	call->args = text_create(text_slice(args));
@@ -229,7 +226,7 @@ void calls_start(struct server *server, struct call_id id, const struct definiti
 	check_slots(server, call);
 	check_cleanup(server, call);
 	check_files(server, process);
-	if (server->sim->options.steps)
+	if (call->load == &load_of_steps)
 		step_checks_call_starts(server, id);
 	plan(server, server->call_count - 1);
 }

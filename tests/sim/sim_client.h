@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_SIM_SIM_CLIENT_H
 #define CLUSTERD_SIM_SIM_CLIENT_H
 
-#include "sim/sim.h"
+#include "sim/sim_load.h"
 
 #include <sys/queue.h>
 #include <uthash.h>
@@ -13,15 +13,9 @@
 #define REGISTRATIONS 4 /* versions, one after the other, in a run */
 
 enum request_kind {
-	REQUEST_START, REQUEST_SIGNAL, REQUEST_CANCEL, REQUEST_RETRY, REQUEST_REGISTER, REQUEST_SETTING,
-	REQUEST_RETRIES, /* sim_retries.c */
-	REQUEST_ASKS,    /* sim_requests.c */
-	REQUEST_BUILDS,  /* sim_builds.c */
-	REQUEST_PROJECTS, /* sim_projects.c */
-	REQUEST_DEPLOYMENTS, /* sim_deployments.c */
-	REQUEST_FILES, /* sim_files.c */
-	REQUEST_STEPS, /* sim_steps.c */
-	REQUEST_OPERATOR, /* sim_operator.c */
+	REQUEST_NUMBERED, /* its load knows what `number` means */
+	/* sim_workflows.c */
+	REQUEST_START, REQUEST_SIGNAL, REQUEST_CANCEL, REQUEST_RETRY, REQUEST_REGISTER,
 	/* sim_jobs.c */
 	REQUEST_JOB_REGISTER, REQUEST_JOB_RUN, REQUEST_JOB_DISPATCH, REQUEST_JOB_STOP, REQUEST_JOB_SCALE, REQUEST_JOB_ROLLOUT,
 	/* sim_nodes.c */
@@ -30,6 +24,8 @@ enum request_kind {
 
 /* A request that changes something: sent until it is answered, kept until its answer need not be given again. */
 struct client_request {
+	struct sim_client *client;
+	const struct sim_load *load; /* which fills it in and takes its answer; usually that of the client */
 	enum request_kind kind;
 	uint64_t sequence;
 	struct flow_run *run;
@@ -64,6 +60,7 @@ struct pending {
 };
 
 struct sim_client {
+	const struct sim_load *load;
 	struct flow_run *runs; /* that it has started, until it has seen that they ended */
 	uint64_t number;
 	struct server *server; /* that it is connected to; NULL: none */
@@ -75,7 +72,6 @@ struct sim_client {
 	uint32_t runs_wanted;
 	uint32_t jobs_wanted;
 	uint32_t registrations_wanted;
-	uint32_t settings_wanted;
 	bool may_desert;
 	bool deserted;       /* it left for longer than a session lives */
 	uint64_t deserted_below; /* of requests from before that the answers may be known, though the session's end is under way */
@@ -89,6 +85,10 @@ struct sim_client {
 	TAILQ_HEAD(, pending) pending;
 };
 
+#define FOR_CLIENTS_OF(of_load, client, sim) \
+	for (struct sim_client *client = (sim)->clients; client < (sim)->clients + (sim)->client_count; client++) \
+		if (client->load == (of_load))
+
 /* A key belongs to one instance. */
 struct known_key {
 	char key[24];
@@ -101,8 +101,7 @@ struct client_request *request_find(struct sim_client *client, uint64_t sequence
 void request_forget(struct sim_client *client, struct client_request *request);
 struct pending *pending_add(struct sim *sim, struct sim_client *client, enum pending_kind kind);
 void pending_drop(struct sim_client *client, struct pending *pending);
-/* sim_settings.c: adds a REQUEST_SETTING. */
-void settings_want(struct sim *sim, struct sim_client *client);
+uint32_t client_open_requests(const struct sim_client *client);
 /* The session has ended: what was not answered goes into a new one. */
 void client_session_lost(struct sim *sim, struct sim_client *client);
 

@@ -1,26 +1,15 @@
-#include "sim/sim_builds.h"
-#include "sim/sim_deployments.h"
-#include "sim/sim_files.h"
-#include "sim/sim_projects.h"
 #include "sim/sim_client.h"
-#include "sim/sim_code.h"
-#include "sim/sim_operator.h"
-#include "sim/sim_queues.h"
-#include "sim/sim_requests.h"
-#include "sim/sim_retries.h"
-#include "sim/sim_steps.h"
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
-#include "wire/content.h"
-#include "workflow/code/declaration.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-/* What clients want, and how they ask for it. */
+/* How clients ask for what their loads want. */
 
 #define KEEP_ALIVE_MS 2000
+#define CLIENTS_PER_LOAD 5
 
 static uint32_t next_stream = 1;
 
@@ -89,6 +78,8 @@ void request_forget(struct sim_client *client, struct client_request *request)
 struct client_request *request_add(struct sim_client *client, enum request_kind kind, struct flow_run *run)
 {
 	struct client_request *request = mem_zero(sizeof *request);
+	request->client = client;
+	request->load = client->load;
 	request->kind = kind;
 	request->sequence = client->next_sequence++;
 	request->run = run;
@@ -98,7 +89,7 @@ struct client_request *request_add(struct sim_client *client, enum request_kind 
 	return request;
 }
 
-static uint32_t open_requests(const struct sim_client *client)
+uint32_t client_open_requests(const struct sim_client *client)
 {
 	const struct client_request *request;
 	uint32_t count = 0;
@@ -131,147 +122,14 @@ void client_session_lost(struct sim *sim, struct sim_client *client)
 	}
 }
 
-static void send_signal(struct sim *sim, const struct client_request *request, Clusterd__Wire__Signal *body)
-{
-	body->instance = request->run->id;
-	body->name = (char *)(uintptr_t)flow_signal_name(request->run->flow, request->number);
-	body->key = (char *)(uintptr_t)"\"k\"";
-	flow_signal_value(request->run->flow, request->run->x, request->number, &sim->scratch);
-}
-
-static void send_start(struct sim *sim, const struct client_request *request, Clusterd__Wire__Start *body)
-{
-	body->process = (char *)(uintptr_t)flow_name(request->run->flow);
-	body->key = request->run->key;
-	body->wait = request->wait;
-	flow_arguments(request->run->flow, request->run->x, &sim->scratch);
-}
-
-static void send_register(struct sim *sim, const struct client_request *request, Clusterd__Wire__SourceFile *file)
-{
-	file->path = (char *)(uintptr_t)(request->number == CODE_DECLARATION ? DECLARATION_PATH : "sim.flow");
-	if (request->number == 0)
-		flows_source(net_latency(sim), &sim->scratch);
-	else if (request->number == FLOWS_SCOPED_SOURCE)
-		flows_scoped_source(&sim->scratch);
-	else if (request->number == CODE_DECLARATION)
-		buffer_append_string(&sim->scratch, CODE_DECLARATION_TEXT);
-	else
-		flows_versioned_source(request->number, &sim->scratch);
-	file->text.data = (uint8_t *)sim->scratch.data;
-	file->text.len = sim->scratch.size;
-}
-
-static void send_file(Clusterd__Wire__Attachment *file, char *hash)
-{
-	static char text[] = FLOWS_FILE_TEXT;
-	content_hash(slice_of(text), hash);
-	file->path = (char *)(uintptr_t)FLOWS_FILE;
-	file->hash = hash;
-	file->content.data = (uint8_t *)text;
-	file->content.len = sizeof text - 1;
-}
-
-/* The bodies live here while the node looks at them. */
-struct request_bodies {
-	Clusterd__Wire__Start start;
-	Clusterd__Wire__Signal signal;
-	Clusterd__Wire__Cancel cancel;
-	Clusterd__Wire__Retry retry;
-	Clusterd__Wire__Register registering;
-	Clusterd__Wire__SourceFile file;
-	Clusterd__Wire__SourceFile *files[1];
-	Clusterd__Wire__Attachment attachment;
-	Clusterd__Wire__Attachment *attachments[1];
-	char hash[CONTENT_HASH_SIZE];
-	Clusterd__Wire__SetSetting setting;
-	char value[24];
-};
-
-static void fill(struct sim *sim, const struct client_request *request, struct request_bodies *bodies,
-                 Clusterd__Wire__Request *message)
-{
-	switch (request->kind) {
-	case REQUEST_START:
-		clusterd__wire__start__init(message->start = &bodies->start);
-		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_START;
-		send_start(sim, request, message->start);
-		queues_fill(request->run, message);
-		break;
-	case REQUEST_SIGNAL:
-		clusterd__wire__signal__init(message->signal = &bodies->signal);
-		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_SIGNAL;
-		send_signal(sim, request, message->signal);
-		break;
-	case REQUEST_CANCEL:
-		clusterd__wire__cancel__init(message->cancel = &bodies->cancel);
-		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_CANCEL;
-		message->cancel->instance = request->run->id;
-		break;
-	case REQUEST_RETRY:
-		clusterd__wire__retry__init(message->retry = &bodies->retry);
-		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_RETRY;
-		message->retry->instance = request->run->id;
-		break;
-	case REQUEST_REGISTER:
-		clusterd__wire__register__init(message->register_ = &bodies->registering);
-		clusterd__wire__source_file__init(bodies->files[0] = &bodies->file);
-		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_REGISTER;
-		message->register_->files = bodies->files;
-		message->register_->n_files = 1;
-		send_register(sim, request, &bodies->file);
-		clusterd__wire__attachment__init(bodies->attachments[0] = &bodies->attachment);
-		message->register_->attachments = bodies->attachments;
-		message->register_->n_attachments = request->number == 0;
-		send_file(&bodies->attachment, bodies->hash);
-		break;
-	case REQUEST_SETTING:
-		clusterd__wire__set_setting__init(message->set_setting = &bodies->setting);
-		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_SETTING;
-		snprintf(bodies->value, sizeof bodies->value, "%" PRIu32, request->number);
-		message->set_setting->name = (char *)(uintptr_t)request->setting;
-		message->set_setting->value = request->text != NULL ? (char *)(uintptr_t)request->text : bodies->value;
-		break;
-	case REQUEST_BUILDS:
-		builds_fill(request, message, &sim->scratch);
-		break;
-	case REQUEST_PROJECTS:
-		projects_fill(request, message);
-		break;
-	case REQUEST_DEPLOYMENTS:
-		deployments_fill(sim, request, message);
-		break;
-	case REQUEST_FILES:
-		files_fill(sim, request, message);
-		break;
-	case REQUEST_STEPS:
-		steps_fill(sim, request, message);
-		break;
-	case REQUEST_OPERATOR:
-		operator_fill(sim, request, message);
-		break;
-	case REQUEST_ASKS:
-		asks_fill(request, message);
-		break;
-	case REQUEST_RETRIES:
-		retries_fill(sim, request, message);
-		break;
-	default:
-		jobs_fill(sim, request, message);
-		break;
-	}
-}
-
 static void send_request(struct sim *sim, struct sim_client *client, struct client_request *request)
 {
-	static const char *const words[] = {"start", "signal", "cancel", "retry", "register", "setting", "retries", "asks",
-	                                    "builds", "project", "deploy", "files", "steps", "operator", "register job",
+	static const char *const words[] = {"request", "start", "signal", "cancel", "retry", "register", "register job",
 	                                    "run job", "dispatch job", "stop job", "scale job", "rollout", "eligibility", "drain"};
 	_Static_assert(sizeof words / sizeof words[0] == REQUEST_DRAIN + 1, "each kind of request needs a word");
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
-	struct request_bodies bodies;
 	buffer_clear(&sim->scratch);
-	fill(sim, request, &bodies, &message);
+	request->load->fill(sim, request, &message);
 	if (sim->options.plant == PLANT_SEQUENCE_RENEWED && request->kind == REQUEST_START && request->ever_sent &&
 	    request->answer_pending == 0)
 		request->sequence = client->next_sequence++;
@@ -284,8 +142,8 @@ static void send_request(struct sim *sim, struct sim_client *client, struct clie
 	pending->waits = request->wait;
 	request->answer_pending++;
 	request->sent = true;
-	sim_trace(sim, "client %" PRIu64 ": %s, sequence %" PRIu64 " of session %" PRIu64 " (workflow %" PRIu64 ", x %" PRIu64 ")",
-	          client->number, words[request->kind], request->sequence, client->session,
+	sim_trace(sim, "client %" PRIu64 " (%s): %s, sequence %" PRIu64 " of session %" PRIu64 " (workflow %" PRIu64 ", x %" PRIu64 ")",
+	          client->number, request->load->name, words[request->kind], request->sequence, client->session,
 	          request->run != NULL ? request->run->id : request->job != NULL ? request->job->id : 0,
 	          request->run != NULL ? request->run->x : 0);
 	ask(client, pending->stream, &message, buffer_slice(&sim->scratch));
@@ -340,138 +198,17 @@ static void send_watch(struct sim *sim, struct sim_client *client, struct flow_r
 
 /* --- what a client wants next -------------------------------------------------------------------------------------- */
 
-static bool wants_flows_of(const struct sim *sim, const struct sim_client *client, uint64_t feature)
-{
-	const struct machine *machine = newest_machine(sim);
-	return (client->runs_wanted > 0 || sim->options.operated) && !client->may_desert && open_requests(client) == 0 &&
-	       machine != NULL && machine_version(machine) >= feature;
-}
-
-static void want_start(struct sim *sim, struct sim_client *client)
-{
-	struct flow_run *run = mem_zero(sizeof *run);
-	do {
-		run->flow = (enum flow)sim_below(sim, sim->has_scoped_flows ? FLOW_TASK : FLOW_SAGA);
-		if (sim->has_functions && sim_chance(sim, 20))
-			run->flow = FLOW_FUNCTION;
-		else if (cart_can_start(sim) && sim_chance(sim, 15))
-			run->flow = FLOW_CART;
-		else if (sim->has_functions && sim_chance(sim, 30))
-			run->flow = FLOW_TASK;
-	} while (sim->sessions_short && flow_signal_count(run->flow) > 0);
-	run->x = 1000 + sim->next_x++;
-	if (client->may_desert || sim->sessions_short || sim_chance(sim, 50))
-		snprintf(run->key, sizeof run->key, "key-%" PRIu64, run->x);
-	run->cancel_wanted = !sim->sessions_short && sim_chance(sim, run->flow == FLOW_CART ? 40 : 12);
-	queues_choose(sim, run);
-	run->next = sim->runs;
-	sim->runs = run;
-	run->next_own = client->runs;
-	client->runs = run;
-	client->runs_wanted--;
-	bool alone = flow_signal_count(run->flow) == 0 && !run->cancel_wanted; /* nobody has to do anything about it */
-	request_add(client, REQUEST_START, run)->wait = alone && sim_chance(sim, 20);
-}
-
-/* The same key once more, from whomever: it answers with the instance that is there. */
-static void want_start_again(struct sim *sim, struct sim_client *client)
-{
-	for (struct flow_run *run = sim->runs; run != NULL; run = run->next) {
-		if (run->key[0] != '\0' && run->id != 0 && !run->busy && sim_chance(sim, 20)) {
-			request_add(client, REQUEST_START, run);
-			return;
-		}
-	}
-}
-
-/* Something about a workflow that was started; false: nothing. */
-static bool want_about(struct sim *sim, struct sim_client *client, struct flow_run *run)
-{
-	if (run->id == 0 || run->busy || run->ended)
-		return false;
-	if (run->failed) {
-		request_add(client, REQUEST_RETRY, run);
-		return true;
-	}
-	if (run->cancel_wanted && !run->cancel_sent && (sim->calm || sim_chance(sim, 30))) {
-		run->cancel_sent = true;
-		request_add(client, REQUEST_CANCEL, run);
-		return true;
-	}
-	if (run->signals < flow_signal_count(run->flow) && sim_chance(sim, 40)) {
-		request_add(client, REQUEST_SIGNAL, run)->number = run->signals;
-		return true;
-	}
-	return false;
-}
-
 static void want(struct sim *sim, struct sim_client *client)
 {
-	if (sim->options.files) {
-		files_want(sim, client);
-		return;
-	}
-	if (sim->options.steps) {
-		steps_want(sim, client);
-		return;
-	}
-	if (sim->options.deployments) {
-		deployments_want(sim, client);
-		return;
-	}
-	if (client->prepared < 2) {
-		if (open_requests(client) == 0)
-			request_add(client, REQUEST_REGISTER, NULL)->number = client->prepared;
-		return;
-	}
-	if (!sim->has_functions && wants_flows_of(sim, client, FEATURE_PLAIN_TASKS)) {
-		request_add(client, REQUEST_REGISTER, NULL)->number = CODE_DECLARATION;
-		return;
-	}
-	if (!sim->has_scoped_flows && wants_flows_of(sim, client, FEATURE_SCOPES)) {
-		request_add(client, REQUEST_REGISTER, NULL)->number = FLOWS_SCOPED_SOURCE;
-		return;
-	}
-	if (sim->options.operated) {
-		operator_want(sim, client);
-		return;
-	}
-	if (asks_want(sim, client) || builds_want(sim, client) || retries_want(sim, client) || projects_want(sim, client) ||
-	    (sim_chance(sim, 40) && jobs_want(sim, client)))
-		return;
-	for (struct flow_run *run = client->runs; run != NULL; run = run->next_own) {
-		if (want_about(sim, client, run))
-			return;
-	}
-	if (client->runs_wanted > 0 && sim_chance(sim, sim->calm ? 50 : sim->rate)) {
-		want_start(sim, client);
-	} else if (client->registrations_wanted > 0 && !client->may_desert && sim_chance(sim, 4)) {
-		client->registrations_wanted--;
-		request_add(client, REQUEST_REGISTER, NULL)->number = 1 + (uint32_t)sim_below(sim, 6);
-	} else if (client->settings_wanted > 0 && !client->may_desert && sim_chance(sim, 6)) {
-		settings_want(sim, client);
-	} else if (!sim->expired && sim_chance(sim, 3)) {
-		want_start_again(sim, client);
-	}
-}
-
-static bool all_done(const struct sim *sim, const struct sim_client *client)
-{
-	if (client->runs_wanted > 0 || client->session == 0 || open_requests(client) > 0 || jobs_wait(sim, client) ||
-	    retries_busy(client) ||
-	    asks_busy(client) || builds_busy(client) || projects_busy(client))
-		return false;
-	for (const struct flow_run *run = client->runs; run != NULL; run = run->next_own) {
-		if (!run->ended)
-			return false;
-	}
-	return true;
+	const struct machine *machine = client->load->since != 0 ? newest_machine(sim) : NULL;
+	if (client->load->since == 0 || (machine != NULL && machine_version(machine) >= client->load->since))
+		client->load->want(sim, client);
 }
 
 bool clients_done(const struct sim *sim)
 {
 	for (size_t i = 0; i < sim->client_count; i++) {
-		if (!all_done(sim, &sim->clients[i]))
+		if (sim->clients[i].session == 0 || client_open_requests(&sim->clients[i]) > 0)
 			return false;
 	}
 	return true;
@@ -529,14 +266,6 @@ static bool desert(struct sim *sim, struct sim_client *client)
 	return true;
 }
 
-/* The leader refuses a signal to a failed workflow without a log entry, so a repeat after a retry is a new signal. */
-static bool may_repeat(const struct client_request *request)
-{
-	if (request->kind == REQUEST_OPERATOR)
-		return operator_may_repeat(request);
-	return request->kind != REQUEST_SIGNAL || request->run->flow != FLOW_FUNCTION || request->code != ERR_CONFLICT;
-}
-
 static void send_all(struct sim *sim, struct sim_client *client)
 {
 	struct client_request *request;
@@ -547,7 +276,7 @@ static void send_all(struct sim *sim, struct sim_client *client)
 		if (!request->answered && !request->sent)
 			send_request(sim, client, request);
 		else if (again && request->sequence >= client->answered_below && sim_chance(sim, 5) &&
-		         may_repeat(request)) /* the answer must be the same */
+		         (request->load->may_repeat == NULL || request->load->may_repeat(request))) /* the answer must be the same */
 			send_request(sim, client, request);
 		if (request->answered && request->sequence < client->answered_below &&
 		    request->answer_pending == 0)
@@ -658,7 +387,7 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 	} else {
 		forget_ended(client);
 		raise_answered_below(sim, client);
-		if (open_requests(client) < OPEN_REQUESTS)
+		if (client_open_requests(client) < OPEN_REQUESTS)
 			want(sim, client);
 		send_all(sim, client);
 		ask_about(sim, client);
@@ -669,28 +398,24 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 	}
 }
 
+static void add_client(struct sim *sim, const struct sim_load *load)
+{
+	struct sim_client *client = &sim->clients[sim->client_count];
+	client->load = load;
+	client->number = sim->client_count++;
+	client->next_sequence = client->answered_below = 1;
+	client->patience = sim->founder_count > 1 ? 500 + (msec)sim_below(sim, 4000) : MSEC_NEVER;
+	TAILQ_INIT(&client->requests);
+	TAILQ_INIT(&client->pending);
+	sim_after(sim, (msec)sim_below(sim, 200), act, client->number, 0);
+}
+
 void clients_init(struct sim *sim)
 {
-	bool is_alone = sim->options.deployments || sim->options.files || sim->options.steps;
-	bool is_special = sim->options.operated || is_alone;
-	sim->sessions_short = !is_special && sim->founder_count > 1 && sim_chance(sim, 25);
-	sim->restless = sim_chance(sim, 10) || sim->options.restless;
-	sim->rate = (uint32_t[]){5, 10, 20, 60}[sim_below(sim, 4)];
-	sim->client_count = sim->options.liveness ? 0 : is_alone ? 1 : sim->founder_count > 1 ? 5 : 3;
-	sim->clients = mem_array(sim->client_count, sizeof *sim->clients);
-	for (uint64_t i = 0; i < sim->client_count; i++) {
-		struct sim_client *client = &sim->clients[i];
-		client->number = i;
-		client->next_sequence = client->answered_below = 1;
-		client->runs_wanted = is_special ? 0 : RUNS_PER_CLIENT;
-		client->jobs_wanted = is_special ? 0 : JOBS_PER_CLIENT;
-		client->registrations_wanted = REGISTRATIONS;
-		client->settings_wanted = 4;
-		client->may_desert = !is_special && i == 0 && sim_chance(sim, 30);
-		client->patience = sim->founder_count > 1 ? 500 + (msec)sim_below(sim, 4000) : MSEC_NEVER;
-		TAILQ_INIT(&client->requests);
-		TAILQ_INIT(&client->pending);
-		sim_after(sim, (msec)sim_below(sim, 200), act, i, 0);
+	sim->clients = mem_array(LOAD_COUNT * CLIENTS_PER_LOAD, sizeof *sim->clients);
+	FOR_LOADS_WITH(want, load, sim) {
+		for (int count = !load->has_several_clients ? 1 : sim->founder_count > 1 ? CLIENTS_PER_LOAD : 3; count > 0; count--)
+			add_client(sim, load);
 	}
 }
 
@@ -705,23 +430,11 @@ void clients_down(struct server *server)
 
 void clients_finish(struct sim *sim)
 {
-	struct known_key *key;
-	struct known_key *next;
 	for (size_t i = 0; i < sim->client_count; i++) {
 		struct sim_client *client = &sim->clients[i];
 		forget_connection(client);
 		while (!TAILQ_EMPTY(&client->requests))
 			request_forget(client, TAILQ_FIRST(&client->requests));
 	}
-	while (sim->runs != NULL) {
-		struct flow_run *run = sim->runs;
-		sim->runs = run->next;
-		mem_free(run);
-	}
-	HASH_ITER(hh, sim->keys, key, next) {
-		HASH_DELETE(hh, sim->keys, key);
-		mem_free(key);
-	}
-	jobs_finish(sim);
 	mem_free(sim->clients);
 }

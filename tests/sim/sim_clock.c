@@ -1,5 +1,6 @@
 /* All clocks jump ahead by days and are later corrected, while services and schedules run and servers restart. The jump
  * must delete no history, and afterwards the cluster's time and its schedules must follow the clocks again. */
+#define SIM_STREAM STREAM_FAULTS
 #include "sim/sim_clock.h"
 
 #include "coordinator/state/jobs/jobs.h"
@@ -34,7 +35,7 @@ static void move_clocks(struct sim *sim, msec by)
 		sim->servers[i]->wall_offset += latest + by - server_wall(sim->servers[i]);
 }
 
-static bool follows_clocks(const struct sim *sim)
+static bool follows_clocks(struct sim *sim)
 {
 	const struct server *leader = find_leader(sim);
 	if (leader == NULL || sim->now < phase_end)

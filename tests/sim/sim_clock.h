@@ -5,7 +5,7 @@
 #include "sim/sim.h"
 
 /* Runs the simulation until `done`, and fails after `limit`. */
-typedef void sim_run_until(struct sim *sim, bool (*done)(const struct sim *sim), msec limit, const char *what);
+typedef void sim_run_until(struct sim *sim, bool (*done)(struct sim *sim), msec limit, const char *what);
 
 void clocks_jump(struct sim *sim, sim_run_until *run_until); /* when nothing else fails */
 

@@ -1,4 +1,5 @@
-/* The commands of a run with --deployments. See sim_deployments.h. */
+/* The commands of the load of deployments. See sim_deployments.h. */
+#define SIM_STREAM LOAD_DEPLOYMENTS
 #include "sim/sim_deployments.h"
 
 #include "base/json_reader.h"
@@ -13,6 +14,8 @@
 
 #define SERVICES 3
 #define COMMANDS_MAX 64
+#define COMMANDS_DURING_FAULTS 24
+#define ROUNDS 3
 #define SOLO DEPLOYED_PROJECTS
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define PICK(sim, list) (list)[sim_below(sim, sizeof(list) / sizeof *(list))]
@@ -43,21 +46,11 @@ struct deployed deployed[] = {{.name = "shop"}, {.name = "blog"}, {.name = "solo
 static struct {
 	struct deployment commands[COMMANDS_MAX];
 	struct service files[SOLO + 1][SERVICES];
-	uint32_t count, allowed;
+	uint32_t count, allowed, rounds, taken_down;
 	uint32_t stopped_version; /* `job start` must bring this version back, unless it is 0. */
 	bool asking;
 	msec next_at;
-} load;
-
-void deployments_allow(uint32_t commands)
-{
-	load.allowed = commands;
-}
-
-bool deployments_sent(void)
-{
-	return load.allowed == 0 && !load.asking;
-}
+} load = {.allowed = COMMANDS_DURING_FAULTS};
 
 static void change_service(struct sim *sim, struct service *service)
 {
@@ -134,17 +127,31 @@ static void choose(struct sim *sim, const struct machine *machine, struct deploy
 	}
 }
 
-void deployments_want(struct sim *sim, struct sim_client *client)
+static struct deployment *ask(struct sim_client *client)
 {
-	const struct machine *machine = newest_machine(sim);
-	if (machine == NULL || machine_version(machine) < FEATURE_VERDICTS || load.asking || load.allowed == 0 ||
-	    sim->now < load.next_at)
-		return;
 	assert(load.count < COMMANDS_MAX);
-	request_add(client, REQUEST_DEPLOYMENTS, NULL)->number = load.count;
-	choose(sim, machine, &load.commands[load.count++]);
-	load.allowed--;
+	request_add(client, REQUEST_NUMBERED, NULL)->number = load.count;
 	load.asking = true;
+	return &load.commands[load.count++];
+}
+
+static void take_down_next(const struct machine *machine, struct sim_client *client)
+{
+	const struct job *solo = machine_job_named(machine, SLICE("solo_s0"));
+	uint32_t owner = load.taken_down++;
+	if (owner == SOLO ? solo != NULL : load.files[owner][0].edition != 0)
+		*ask(client) = (struct deployment){
+			.owner = owner, .action = PROJECT_DOWN, .job = solo != NULL ? solo->id : 0};
+}
+
+static void deployments_want(struct sim *sim, struct sim_client *client)
+{
+	if (sim->closing && !load.asking && load.taken_down <= SOLO)
+		take_down_next(newest_machine(sim), client);
+	if (load.asking || load.allowed == 0 || sim->now < load.next_at)
+		return;
+	choose(sim, newest_machine(sim), ask(client));
+	load.allowed--;
 	load.next_at = sim->now + (msec)sim_below(sim, sim_chance(sim, 50) ? 8000 : 500);
 }
 
@@ -272,7 +279,7 @@ static void fill_job(const struct deployment *command, Clusterd__Wire__Request *
 	}
 }
 
-void deployments_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
+static void deployments_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
 	static Clusterd__Wire__PutSecret put;
 	static Clusterd__Wire__ScaleJob scale;
@@ -294,8 +301,8 @@ void deployments_fill(struct sim *sim, const struct client_request *request, Clu
 	}
 }
 
-void deployments_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
-                        struct slice payload)
+static void deployments_answer(struct sim *sim, const struct client_request *request,
+                               const Clusterd__Wire__Response *response, struct slice payload)
 {
 	const struct deployment *command = &load.commands[request->number];
 	struct deployed *owner = &deployed[command->owner];
@@ -320,3 +327,55 @@ void deployments_answer(struct sim *sim, const struct client_request *request, c
 		sim_fail(sim, "a job was stopped with version %u, and starts as %.*s", load.stopped_version,
 		         SLICE_ARGS(payload));
 }
+
+static void faults_ended(struct sim *sim)
+{
+	load.allowed = 0;
+	verdict_checks_begin(sim);
+}
+
+static bool is_done(struct sim *sim)
+{
+	if (!sim->closing)
+		return load.allowed == 0 && !load.asking && verdicts_at_rest();
+	for (const struct job *job = machine_jobs(newest_machine(sim)); job != NULL; job = job->hh.next) {
+		if (load_owning(job->definition->name) == &load_of_deployments)
+			return false;
+	}
+	return load.taken_down > SOLO;
+}
+
+static void explain(struct sim *sim)
+{
+	if (load.allowed == 0 && !load.asking && !sim->closing)
+		verdicts_explain(sim);
+}
+
+static bool next_round(struct sim *sim)
+{
+	verdicts_note_rest(sim);
+	load.allowed = load.rounds++ < ROUNDS ? 1 + (uint32_t)sim_below(sim, 6) : 0;
+	return load.allowed > 0;
+}
+
+/* Servers restart from now on, and their clocks jump. */
+static void check_end(struct server *server)
+{
+	(void)server;
+	verdict_checks_end();
+}
+
+const struct sim_load load_of_deployments = {
+	.name = "deployments",
+	.summary = "random projects with health checks and secrets, and their verdicts",
+	.owns = (const char *const[]){"shop_s?", "blog_s?", "solo_s?", NULL},
+	.since = FEATURE_VERDICTS,
+	.want = deployments_want,
+	.fill = deployments_fill,
+	.answer = deployments_answer,
+	.faults_ended = faults_ended,
+	.is_done = is_done,
+	.explain = explain,
+	.next_round = next_round,
+	.check_end = check_end,
+};

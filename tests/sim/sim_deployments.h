@@ -1,4 +1,4 @@
-/* The run of --deployments, which tests verdicts. One client changes two random projects and a job outside any project,
+/* The load of deployments, which tests verdicts. One client changes two random projects and a job outside any project,
  * first during faults, and then in several rounds without. After each round, everything must come to rest.
  *
  *   sim_deployments.c   the commands
@@ -11,7 +11,7 @@
 #include "sim/sim_jobs.h"
 
 #define DEPLOYED_PROJECTS 2
-#define DEPLOYED_PORT 8080
+#define DEPLOYED_PORT 8090
 
 /* What the client may expect of a project, or of the job outside them. Its secret has the same name. */
 struct deployed {
@@ -23,18 +23,12 @@ struct deployed {
 };
 extern struct deployed deployed[DEPLOYED_PROJECTS + 1];
 
-void deployments_allow(uint32_t commands);
-bool deployments_sent(void);
-void deployments_want(struct sim *sim, struct sim_client *client);
-void deployments_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message);
-void deployments_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
-                        struct slice payload);
-
 const struct secret *sim_cluster_secret(void);
 void health_take_order(struct server *server, struct sim_task *task, const Clusterd__Wire__TaskOrder *order);
 void health_begin(struct server *server, struct sim_task *task);
 
 void verdict_checks_begin(struct sim *sim);
+void verdict_checks_end(void);
 void verdicts_note_command(void);
 void verdicts_note_rest(const struct sim *sim);
 bool verdicts_at_rest(void);

@@ -475,8 +475,8 @@ void disk_turn(struct server *server)
 void disk_init(struct server *server)
 {
 	struct sim *sim = server->sim;
-	server->fs = faulty_fs_create(random_next(&sim->random));
-	server->log_fs = faulty_fs_create(random_next(&sim->random));
+	server->fs = faulty_fs_create(random_next(sim_random(sim)));
+	server->log_fs = faulty_fs_create(random_next(sim_random(sim)));
 	server->releases = sim_chance(sim, 50);
 	server->cutting = UINT64_MAX;
 	if (sim->options.plant == PLANT_SYNC_IGNORED)

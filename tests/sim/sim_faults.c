@@ -1,5 +1,5 @@
+#define SIM_STREAM STREAM_FAULTS
 #include "sim/sim.h"
-#include "sim/sim_steps.h"
 
 #include "node/node_internal.h"
 #include "node/replication/internal.h"
@@ -240,16 +240,26 @@ static void on_server(struct server *server, unsigned int kind)
 	}
 }
 
-/* A trouble of a random kind. An armed cut in SQLite is left alone, so that nothing is taken for it. */
-static void trouble(void *subject, uint64_t unused1, uint64_t unused2)
+/* A kind that the run leaves out is drawn too, so that the others do not become more frequent. */
+static unsigned int draw_kind(struct sim *sim)
 {
 	static const unsigned int alone[] = {SIM_POWER, SIM_KILL, SIM_STOP, SIM_IO, SIM_SPACE, SIM_CLOCK};
 	static const unsigned int several[] = {SIM_POWER, SIM_KILL, SIM_STOP,      SIM_IO,        SIM_SPACE, SIM_CLOCK,
 	                                       SIM_PAUSE, SIM_SLOW, SIM_PARTITION, SIM_PARTITION, SIM_NET,   SIM_MEMBERS,
 	                                       SIM_FLIP};
+	unsigned int kind;
+	do
+		kind = sim->founder_count == 1 ? alone[sim_below(sim, 6)] : several[sim_below(sim, 13)];
+	while (sim_below(sim, SIM_FAULT_WEIGHT_MAX) >= sim->fault_weights[__builtin_ctz(kind)]);
+	return kind;
+}
+
+/* A trouble of a random kind. An armed cut in SQLite is left alone, so that nothing is taken for it. */
+static void trouble(void *subject, uint64_t unused1, uint64_t unused2)
+{
 	struct sim *sim = subject;
 	struct server *server = machines_some(sim);
-	unsigned int kind = sim->founder_count == 1 ? alone[sim_below(sim, 6)] : several[sim_below(sim, 13)];
+	unsigned int kind = draw_kind(sim);
 	(void)unused1;
 	(void)unused2;
 	if (sim->calm)
@@ -269,12 +279,8 @@ static void trouble(void *subject, uint64_t unused1, uint64_t unused2)
 
 void faults_init(struct sim *sim)
 {
-	uint64_t choices = sim->options.operated || sim->options.files || sim->options.steps ? 2 : 4; /* these runs are short */
-	sim->trouble_pause = sim->founder_count == 1 ? 1500 : (msec[]){1000, 3000, 10000, 30000}[sim_below(sim, choices)];
-	if (sim->options.deployments) /* A rollout needs several seconds to make progress. */
-		sim->trouble_pause = 6000;
-	if (sim->options.steps && steps_are_crowded(sim)) /* A hold needs a leader that lasts. */
-		sim->undisturbed_until = STEPS_HOLD_BEGUN_MS;
+	uint64_t choices = sim->options.duration_ms < SIM_LONG_RUN_MS ? 3 : 4;
+	sim->trouble_pause = sim->founder_count == 1 ? 1500 : (msec[]){1000, 3000, 8000, 30000}[sim_below(sim, choices)];
 	for (uint32_t i = 0; i < sim->server_count && sim->founder_count > 1 && (sim->options.faults & SIM_CLOCK) != 0; i++) {
 		struct server *server = sim->servers[i];
 		if (sim_chance(sim, 30)) {

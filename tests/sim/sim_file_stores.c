@@ -1,5 +1,6 @@
 /* The nodes' stores of files; see sim_files.h. It stands in for executor/programs and daemon/services/file_keeper.c. A store
  * survives every fault but the loss of its machine. */
+#define SIM_STREAM LOAD_FILES
 #include "sim/sim_files.h"
 
 #include "base/memory.h"
@@ -75,10 +76,14 @@ void stores_upload(struct server *server, uint32_t file)
 	node_request(server->node, NODE_HOST_CONNECTION, ++requests * SIM_FILES_MAX + file, &request, SLICE(""));
 }
 
-void stores_response(uint32_t stream, const Clusterd__Wire__Response *response)
+bool stores_response(struct server *server, uint64_t connection, uint32_t stream,
+                     const Clusterd__Wire__Response *response, struct slice payload)
 {
-	if (response->error == NULL)
+	(void)server;
+	(void)payload;
+	if (connection == NODE_HOST_CONNECTION && response->error == NULL)
 		files_uploaded(stream % SIM_FILES_MAX);
+	return connection == NODE_HOST_CONNECTION;
 }
 
 /* --- copying --- */
@@ -167,6 +172,5 @@ static void collect(void *subject, uint64_t has_started, uint64_t unused)
 
 void stores_start(struct server *server)
 {
-	if (server->sim->options.files)
-		collect(server, true, 0);
+	collect(server, true, 0);
 }

@@ -1,9 +1,10 @@
-/* The client of the run with --files, and its checks; see sim_files.h.
+/* The client of the load of files, and its checks; see sim_files.h.
  *
  * An item is a key or a workflow that refers to one upload. A workflow also makes an intermediate file and a result. The
  * checks know from the client's own actions which of those must be kept.
  *
  * Each workflow reuses its own intermediate file, and a number from other instances, which are being released and deleted. */
+#define SIM_STREAM LOAD_FILES
 #include "sim/sim_files.h"
 
 #include "base/json_reader.h"
@@ -63,14 +64,13 @@ static void expect_kept(struct sim *sim, struct item *item, enum role role)
 	if (count < (sim->founder_count >= 3 ? 2U : 1U))
 		sim_fail(sim, "file %u is acknowledged while %u servers have it", file_of(item, role), count);
 	item->files[role] = KEPT;
-	sim->operations++;
 }
 
 /* --- the client --- */
 
 static void ask(struct sim_client *client, struct item *item, enum action action)
 {
-	request_add(client, REQUEST_FILES, NULL)->number = (uint32_t)(item - items) * ACTIONS + action;
+	request_add(client, REQUEST_NUMBERED, NULL)->number = (uint32_t)(item - items) * ACTIONS + action;
 	if (action != REGISTER)
 		item->state = BUSY;
 }
@@ -135,12 +135,9 @@ static void drop_references(struct sim *sim, struct sim_client *client, struct i
 	}
 }
 
-void files_want(struct sim *sim, struct sim_client *client)
+static void files_want(struct sim *sim, struct sim_client *client)
 {
 	struct item *item = &items[sim_below(sim, ITEMS)];
-	const struct machine *machine = newest_machine(sim);
-	if (registration == UNREGISTERED && (machine == NULL || machine_version(machine) < FEATURE_STORED_FILES))
-		return; /* A new cluster has version 1 until the leader has heard from all its founders. */
 	if (registration == UNREGISTERED)
 		ask(client, items, REGISTER);
 	if (registration != REGISTERED) {
@@ -187,7 +184,7 @@ static void fill_registration(Clusterd__Wire__Request *message)
 	message->register_ = &body;
 }
 
-void files_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
+static void files_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
 	static Clusterd__Wire__Start start = CLUSTERD__WIRE__START__INIT;
 	static Clusterd__Wire__Control control = CLUSTERD__WIRE__CONTROL__INIT;
@@ -220,8 +217,10 @@ void files_fill(struct sim *sim, const struct client_request *request, Clusterd_
 	}
 }
 
-void files_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response)
+static void files_answer(struct sim *sim, const struct client_request *request,
+                         const Clusterd__Wire__Response *response, struct slice payload)
 {
+	(void)payload;
 	struct item *item = &items[request->number / ACTIONS];
 	enum action action = request->number % ACTIONS;
 	if (response->error != NULL && (action != WRITE || item->is_text || response->error->code != ERR_NOT_FOUND))
@@ -242,10 +241,10 @@ void files_answer(struct sim *sim, const struct client_request *request, const C
 	}
 }
 
-void files_compute(struct server *server, struct slice args, struct buffer *out)
+static void files_compute(struct server *server, struct slice process, struct slice args, struct buffer *out)
 {
 	uint32_t file = (uint32_t)json_get_number(args, "n");
-	if (file == 0) {
+	if (slice_is(process, "Triple")) {
 		buffer_append_decimal(out, 3 * json_get_number(args, "m"));
 		return;
 	}
@@ -256,13 +255,13 @@ void files_compute(struct server *server, struct slice args, struct buffer *out)
 
 /* --- the checks --- */
 
-bool files_sent(const struct sim *sim)
+static bool files_sent(void)
 {
 	for (const struct item *item = items; item < items + ITEMS; item++) {
 		if (item->state != ENDED)
 			return false;
 	}
-	return clients_done(sim);
+	return true;
 }
 
 /* A server that is far behind may delete its own old copy of an upload, and fetches it again later. */
@@ -292,7 +291,7 @@ static const char *check_file(const struct sim *sim, const struct file_inventory
 	return lacking == 0 || (having == 0 && may_be_lost) ? NULL : "a server lacks it";
 }
 
-const char *files_unsettled(struct sim *sim)
+static const char *files_unsettled(struct sim *sim)
 {
 	static char text[80];
 	struct file_inventory inventory;
@@ -312,6 +311,63 @@ const char *files_unsettled(struct sim *sim)
 	file_inventory_finish(&inventory);
 	return fault;
 }
+
+/* --- the load --- */
+
+/* The file may become reachable meanwhile. */
+static bool files_answer_may_change(const struct client_request *request)
+{
+	return request->code == ERR_NOT_FOUND;
+}
+
+/* A search is costly, so it is not repeated at once. */
+static bool files_is_done(struct sim *sim)
+{
+	static msec next_search;
+	if (sim->closing)
+		return true;
+	if (!files_sent() || sim->now < next_search)
+		return false;
+	bool is_settled = files_unsettled(sim) == NULL;
+	next_search = is_settled ? 0 : sim->now + 2000;
+	return is_settled;
+}
+
+static void files_explain(struct sim *sim)
+{
+	const char *fault = files_sent() && !sim->closing ? files_unsettled(sim) : NULL;
+	if (fault != NULL)
+		sim_fail(sim, "%s", fault);
+}
+
+/* The workflows are about to expire. */
+static void files_check_closed(struct server *server)
+{
+	(void)server;
+	for (struct item *item = items; item < items + ITEMS; item++) {
+		if (item->is_workflow)
+			memset(item->files, 0, sizeof item->files);
+	}
+}
+
+const struct sim_load load_of_files = {
+	.name = "files",
+	.summary = "keys and workflows that refer to stored files",
+	.owns = (const char *const[]){"Make", "Triple", "Keep", NULL},
+	.since = FEATURE_STORED_FILES,
+	.excluded_faults = SIM_CLOCK, /* A jump ends the time in which an upload must be used. */
+	.deletes_history = true,
+	.want = files_want,
+	.fill = files_fill,
+	.answer = files_answer,
+	.answer_may_change = files_answer_may_change,
+	.compute = files_compute,
+	.is_done = files_is_done,
+	.explain = files_explain,
+	.check_closed = files_check_closed,
+	.response = stores_response,
+	.server_up = stores_start,
+};
 
 /* --- injected bugs --- */
 

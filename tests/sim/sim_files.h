@@ -1,4 +1,4 @@
-/* The run with --files: a client uploads files, refers to them in keys and workflows, and drops those references again,
+/* The load of files: a client uploads files, refers to them in keys and workflows, and drops those references again,
  * while nodes fail and are replaced. The nodes decide what to wait for, to record and to keep; only the disks' contents and
  * the copying between them are simulated.
  *
@@ -14,21 +14,16 @@
 #define SIM_FILES_KEPT_MS 30000
 
 /* sim_files.c */
-void files_want(struct sim *sim, struct sim_client *client);
-void files_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message);
-void files_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response);
-void files_compute(struct server *server, struct slice args, struct buffer *out); /* the result of a step */
 void files_uploaded(uint32_t file);
 void files_check_deletion(struct server *server, uint32_t file);
-bool files_sent(const struct sim *sim);
-const char *files_unsettled(struct sim *sim); /* what is not yet as it must be in the end, or NULL */
 
 /* sim_file_stores.c. A file is known by its number. */
 struct file_id sim_file_id(uint32_t file);
 void stores_start(struct server *server);
 void stores_add(struct server *server, uint32_t file);
 void stores_upload(struct server *server, uint32_t file); /* files_uploaded follows if the leader records it */
-void stores_response(uint32_t stream, const Clusterd__Wire__Response *response);
+bool stores_response(struct server *server, uint64_t connection, uint32_t stream,
+                     const Clusterd__Wire__Response *response, struct slice payload);
 bool stores_has(const struct server *server, uint32_t file);
 void stores_replicate(void *context, uint64_t token, const struct file_ids *files, uint64_t source,
                       const uint64_t *voters, size_t voter_count);

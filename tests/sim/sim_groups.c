@@ -1,3 +1,4 @@
+#define SIM_STREAM LOAD_JOBS
 #include "sim/sim_jobs.h"
 
 #include <inttypes.h>

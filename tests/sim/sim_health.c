@@ -4,6 +4,7 @@
  *   sick     never passes it                  flaps  passes and fails at random for 15 s, and then passes
  *   tires    passes it, and exits after 7 to 10 s
  *   crashes  exits within two seconds, as every process with a wrong secret does */
+#define SIM_STREAM LOAD_DEPLOYMENTS
 #include "sim/sim_deployments.h"
 
 #include "base/json.h"
@@ -46,7 +47,7 @@ static uint32_t read_secret(struct server *server, const Clusterd__Wire__TaskOrd
 
 void health_take_order(struct server *server, struct sim_task *task, const Clusterd__Wire__TaskOrder *order)
 {
-	if (!server->sim->options.deployments || task->ran == NULL || task->exited)
+	if (task->load != &load_of_deployments || task->ran == NULL || task->exited)
 		return;
 	struct sim_health *health = &task->ran->health;
 	uint32_t secret = read_secret(server, order);

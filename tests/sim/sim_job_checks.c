@@ -1,8 +1,5 @@
-#include "sim/sim_builds.h"
-#include "sim/sim_projects.h"
 #include "sim/sim_due.h"
 #include "sim/sim_jobs.h"
-#include "sim/sim_retries.h"
 
 #include "base/memory.h"
 #include "coordinator/state/jobs/jobs.h"
@@ -194,15 +191,6 @@ static const char *run_lacks(const struct sim *sim, const struct machine *machin
 	return lacks;
 }
 
-static const struct machine *first_machine(const struct sim *sim)
-{
-	for (uint32_t i = 0; i < sim->server_count; i++) {
-		if (server_has_log(sim->servers[i]))
-			return sim->servers[i]->node->machine;
-	}
-	return NULL;
-}
-
 /* Something runs that nobody wants. */
 static const struct sim_ran *astray(const struct sim *sim, const struct machine *machine)
 {
@@ -215,12 +203,17 @@ static const struct sim_ran *astray(const struct sim *sim, const struct machine 
 
 bool jobs_done(const struct sim *sim)
 {
-	const struct machine *machine = first_machine(sim);
+	const struct machine *machine = newest_machine(sim);
 	for (const struct job_run *run = sim->jobs; run != NULL; run = run->next) {
 		if (run_lacks(sim, machine, run) != NULL)
 			return false;
 	}
-	return astray(sim, machine) == NULL;
+	return true;
+}
+
+bool tasks_are_wanted(const struct sim *sim)
+{
+	return astray(sim, newest_machine(sim)) == NULL;
 }
 
 void jobs_explain(struct sim *sim)
@@ -235,8 +228,12 @@ void jobs_explain(struct sim *sim)
 		if (lacks != NULL)
 			sim_fail(sim, "job %s (%" PRIu64 ") %s", run->name, run->id, lacks);
 	}
-	nodes_explain(sim, machine);
-	const struct sim_ran *ran = astray(sim, machine);
+}
+
+void tasks_explain(struct sim *sim)
+{
+	const struct machine *machine = newest_machine(sim);
+	const struct sim_ran *ran = machine != NULL ? astray(sim, machine) : NULL;
 	if (ran != NULL)
 		sim_fail(sim, "task %u of job %" PRIu64 " runs on %s as allocation %" PRIu64 ", which nobody wants", ran->task, ran->job,
 		         ran->server->name, ran->id);
@@ -337,8 +334,7 @@ static void check_jobs(struct sim *sim, sqlite3 *database)
 	}
 	sqlite3_finalize(statement);
 	statement = audit_prepare(sim, database,
-		"SELECT count(*) FROM job WHERE parent IS NULL AND instance IS NULL AND name NOT IN ('" RETRIES_SCHEDULE "', '"
-		BUILDS_JOB "', " PROJECT_JOB_NAMES ")");
+		"SELECT count(*) FROM job WHERE parent IS NULL AND instance IS NULL AND owner(name) = 'jobs'");
 	audit_row(sim, database, statement);
 	if ((uint64_t)sqlite3_column_int64(statement, 0) != count) /* beside runs of periodic ones, and calls */
 		sim_fail(sim, "there are %" PRIu64 " jobs, and %" PRIu64 " were begun", (uint64_t)sqlite3_column_int64(statement, 0),
@@ -383,9 +379,16 @@ static const char *const scheduled[] = {
 void jobs_audit(struct server *server)
 {
 	sqlite3 *database = audit_open(server);
-	jobs_audit_always(server->sim, database);
+	due_define_repeats(server->sim, database);
 	check_jobs(server->sim, database);
-	check_ran(server->sim, database);
 	audit_expect_nothing(server->sim, database, scheduled, sizeof scheduled / sizeof scheduled[0]);
+	sqlite3_close(database);
+}
+
+void tasks_audit(struct server *server)
+{
+	sqlite3 *database = audit_open(server);
+	jobs_audit_always(server->sim, database);
+	check_ran(server->sim, database);
 	sqlite3_close(database);
 }

@@ -1,3 +1,4 @@
+#define SIM_STREAM LOAD_JOBS
 #include "sim/sim_client.h"
 #include "sim/sim_jobs.h"
 
@@ -11,6 +12,8 @@
 /* Clients that want jobs: which, and what they are told. */
 
 #define FORGET_VOLUME ROLLOUT_ACTION_END /* as the number of a REQUEST_JOB_ROLLOUT */
+
+static uint32_t start_percent; /* of a client's turns */
 
 /* --- what is wanted ------------------------------------------------------------------------------------------------ */
 
@@ -52,6 +55,8 @@ static bool shape_is_group(enum job_shape shape)
 /* So many services need nothing: all of them are to have room. */
 static const char *some_small(struct sim *sim)
 {
+	if (sim_has_load(sim, LOAD_STEPS) && !sim->restless) /* Steps fill the nodes, and some need a whole one. */
+		return sim_chance(sim, 75) ? "" : "ports = [\"http\"]";
 	return small[sim->restless ? 0 : sim_below(sim, sizeof small / sizeof small[0])];
 }
 
@@ -279,31 +284,40 @@ static bool want_about(struct sim *sim, struct sim_client *client, struct job_ru
 	return want_rollout(sim, client, run) || want_forget(sim, client, run) || want_change(sim, client, run);
 }
 
-bool jobs_want(struct sim *sim, struct sim_client *client)
+static void jobs_want(struct sim *sim, struct sim_client *client)
 {
-	if (nodes_want(sim, client))
-		return true;
+	if (!sim_chance(sim, 40))
+		return;
 	for (struct job_run *run = sim->jobs; run != NULL; run = run->next) {
 		if ((sim->closing && run->shape >= SHAPE_FIRST_THAT_STAYS) || (sim->calm && strcmp(run->kind, "never") == 0))
 			run->stop_wanted = true;
 		if (run->client == client->number && want_about(sim, client, run))
-			return true;
+			return;
 	}
-	if (client->jobs_wanted == 0 || sim->expired || !sim_chance(sim, sim->calm ? 50 : sim->rate))
-		return false;
+	if (client->jobs_wanted == 0 || sim->expired || !sim_chance(sim, sim->calm ? 50 : start_percent))
+		return;
 	want_job(sim, client);
-	return true;
 }
 
-bool jobs_wait(const struct sim *sim, const struct sim_client *client)
+static void jobs_begin(struct sim *sim)
 {
-	if (client->jobs_wanted > 0 || nodes_wait(sim, client))
-		return true;
-	for (const struct job_run *run = sim->jobs; run != NULL; run = run->next) {
-		if (run->client == client->number && (run->busy || run->id == 0 || run->stop_wanted != run->stopped))
-			return true;
+	sim->restless = sim_chance(sim, 10) || sim->options.restless;
+	start_percent = (uint32_t[]){5, 10, 20, 60}[sim_below(sim, 4)];
+	FOR_CLIENTS_OF(&load_of_jobs, client, sim)
+		client->jobs_wanted = JOBS_PER_CLIENT;
+}
+
+static bool jobs_is_done(struct sim *sim)
+{
+	FOR_CLIENTS_OF(&load_of_jobs, client, sim) {
+		if (client->jobs_wanted > 0)
+			return false;
 	}
-	return false;
+	for (const struct job_run *run = sim->jobs; run != NULL; run = run->next) {
+		if (run->busy || run->id == 0 || run->stop_wanted != run->stopped)
+			return false;
+	}
+	return jobs_done(sim);
 }
 
 /* --- asking -------------------------------------------------------------------------------------------------------- */
@@ -335,7 +349,7 @@ static void fill_text(struct sim *sim, const struct client_request *request, Clu
 	file.text.len = sim->scratch.size;
 }
 
-void jobs_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
+static void jobs_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
 	switch (request->kind) {
 	case REQUEST_JOB_DISPATCH:
@@ -375,10 +389,6 @@ void jobs_fill(struct sim *sim, const struct client_request *request, Clusterd__
 		body.rollout.job = request->job->id;
 		body.rollout.action = request->number;
 		break;
-	case REQUEST_ELIGIBLE:
-	case REQUEST_DRAIN:
-		nodes_fill(request, message);
-		break;
 	default:
 		fill_text(sim, request, message);
 		break;
@@ -414,15 +424,11 @@ bool jobs_lacks_nodes(const struct sim *sim, const struct client_request *reques
 	       sim->counts[COUNT_LEFT] + sim->counts[COUNT_LOST_MACHINES] > 0;
 }
 
-void jobs_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
+static void jobs_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
                  struct slice payload)
 {
 	struct job_run *run = request->job;
 	int code = response->error != NULL ? response->error->code : 0;
-	if (request->member != NULL) {
-		nodes_answer(sim, request, code);
-		return;
-	}
 	run->busy = false;
 	if (request->kind == REQUEST_JOB_ROLLOUT && (code == 0 || code == ERR_CONFLICT))
 		return; /* the rollout may have changed meanwhile */
@@ -451,17 +457,28 @@ void jobs_answer(struct sim *sim, const struct client_request *request, const Cl
 	}
 }
 
-void jobs_finish(struct sim *sim)
+static void jobs_finish(struct sim *sim)
 {
-	struct sim_ran *ran;
-	struct sim_ran *next;
 	while (sim->jobs != NULL) {
 		struct job_run *run = sim->jobs;
 		sim->jobs = run->next;
 		mem_free(run);
 	}
-	HASH_ITER (hh, sim->ran, ran, next) {
-		HASH_DELETE(hh, sim->ran, ran);
-		mem_free(ran);
-	}
 }
+
+const struct sim_load load_of_jobs = {
+	.name = "jobs",
+	.summary = "jobs of every type, with groups, volumes, rollouts and schedules",
+	.owns = (const char *const[]){"j[0-9]*", "group*", "fence*", "skip*", "allow*", "replace*", "Tick", NULL},
+	.survives_lost_sessions = true,
+	.has_several_clients = true,
+	.begin = jobs_begin,
+	.finish = jobs_finish,
+	.want = jobs_want,
+	.fill = jobs_fill,
+	.answer = jobs_answer,
+	.is_done = jobs_is_done,
+	.explain = jobs_explain,
+	.check_end = jobs_audit,
+	.check_closed = jobs_audit,
+};

@@ -10,7 +10,7 @@
 
 #include "base/volume_stamp.h"
 #include "executor/tasks/allocations.h"
-#include "sim/sim.h"
+#include "sim/sim_load.h"
 #include "workflow/job.h"
 
 #include <sqlite3.h>
@@ -43,6 +43,7 @@ struct sim_ran {
 	uint64_t job;
 	uint32_t task;
 	uint32_t attempt;
+	const struct sim_load *load;
 	struct server *server;
 	bool running;
 	bool cut;           /* its machine lost its power, or is gone: what it left may be gone too */
@@ -74,6 +75,7 @@ struct sim_task {
 	uint64_t number;             /* another one when it is told again to who has lost it */
 	uint64_t job;
 	uint32_t task;
+	const struct sim_load *load;
 	char kind[8];
 	struct sim_ran *ran;
 	struct sim_volume *volume;   /* NULL: it has none */
@@ -159,6 +161,7 @@ void tasks_report_all(struct server *server);
 void tasks_up(struct server *server);
 void tasks_down(struct server *server, enum sim_down how);
 void tasks_gone(struct server *server);
+void tasks_finish(struct sim *sim);
 bool tasks_run(const struct server *server, uint64_t id);
 struct sim_ran *ran_of(struct sim *sim, uint64_t id); /* NULL: it has never been begun */
 
@@ -176,7 +179,7 @@ void sim_volumes_use(struct server *server, const struct sim_task *task, bool st
 void sim_volumes_list(void *context, struct buffer *inherited, struct buffer *used, struct buffer *all);
 void sim_volumes_retire(void *context, struct slice job, struct slice name, uint32_t task);
 void sim_volumes_gone(const struct server *server);
-bool sim_volumes_recorded(const struct sim *sim); /* the catalog has the stamps of all that are in use */
+bool sim_volumes_recorded(struct sim *sim); /* the catalog has the stamps of all that are in use */
 
 /* sim_groups.c */
 bool group_kind(const char *kind);
@@ -186,22 +189,8 @@ void groups_down(struct server *server);
 bool groups_response(struct server *server, uint64_t connection, uint32_t stream,
                      const Clusterd__Wire__Response *response);
 
-/* sim_nodes.c: asked for by one client, so that what was asked last counts. */
-bool nodes_want(struct sim *sim, struct sim_client *client);
-bool nodes_wait(const struct sim *sim, const struct sim_client *client);
-void nodes_fill(const struct client_request *request, Clusterd__Wire__Request *message);
-void nodes_answer(struct sim *sim, const struct client_request *request, int code);
-void nodes_explain(struct sim *sim, const struct machine *machine);
-
 /* sim_jobs.c */
-/* Something about a job; false: nothing. */
-bool jobs_want(struct sim *sim, struct sim_client *client);
-bool jobs_wait(const struct sim *sim, const struct sim_client *client); /* for an acknowledgement */
-void jobs_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message);
 bool jobs_lacks_nodes(const struct sim *sim, const struct client_request *request, int code);
-void jobs_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
-                 struct slice payload);
-void jobs_finish(struct sim *sim);
 
 /* sim_rollouts.c */
 /* Called before a change of an allocation is applied. */
@@ -215,6 +204,10 @@ const struct machine *newest_machine(const struct sim *sim); /* NULL: no server 
 bool jobs_done(const struct sim *sim);
 void jobs_explain(struct sim *sim); /* fails with what is not done */
 void jobs_audit(struct server *server); /* when all is done */
+/* These concern the tasks of all loads. */
+bool tasks_are_wanted(const struct sim *sim);
+void tasks_explain(struct sim *sim);
+void tasks_audit(struct server *server); /* when all is done */
 void jobs_audit_always(struct sim *sim, sqlite3 *database); /* what holds at any moment between transactions */
 
 #endif

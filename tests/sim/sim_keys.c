@@ -1,4 +1,5 @@
-#include "sim/sim.h"
+#define SIM_STREAM LOAD_KEYS
+#include "sim/sim_load.h"
 
 #include "base/memory.h"
 #include "sim/linear.h"
@@ -644,7 +645,7 @@ static struct key_client *client_of(struct sim *sim, uint64_t connection)
 	return NULL;
 }
 
-bool keys_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
+static bool keys_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
                    struct slice payload)
 {
 	struct sim *sim = server->sim;
@@ -783,6 +784,8 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 void keys_tempt(struct server *leader, msec time)
 {
 	struct sim *sim = leader->sim;
+	if (!sim_has_load(sim, LOAD_KEYS))
+		return;
 	sim->keyed->tempted = leader;
 	sim->keyed->tempted_until = sim->now + time + TEMPTED_FOR_MS;
 	for (uint64_t i = 0; i < sim->keyed->count; i++) {
@@ -791,7 +794,7 @@ void keys_tempt(struct server *leader, msec time)
 	}
 }
 
-void keys_down(struct server *server)
+static void keys_down(struct server *server)
 {
 	struct sim *sim = server->sim;
 	for (uint32_t i = 0; i < sim->keyed->count; i++) {
@@ -800,7 +803,7 @@ void keys_down(struct server *server)
 	}
 }
 
-bool keys_done(const struct sim *sim)
+static bool keys_done(struct sim *sim)
 {
 	for (uint32_t i = 0; i < sim->keyed->count; i++) {
 		if (sim->keyed->clients[i].requests[SLOT_OPERATION].what != NOTHING)
@@ -811,11 +814,11 @@ bool keys_done(const struct sim *sim)
 
 /* --- the whole ----------------------------------------------------------------------------------------------------- */
 
-void keys_init(struct sim *sim)
+static void keys_init(struct sim *sim)
 {
 	struct sim_keys *keyed = sim->keyed = mem_zero(sizeof *sim->keyed);
 	keyed->history = linear_create();
-	keyed->count = !sim_has_usual_load(&sim->options) ? 0 : sim->founder_count > 1 ? KEY_CLIENTS : 2;
+	keyed->count = sim->founder_count > 1 ? KEY_CLIENTS : 2;
 	keyed->pause = (msec[]){1000, 2000, 3000}[sim_below(sim, 3)];
 	for (uint32_t i = 0; i < keyed->count; i++) {
 		struct key_client *client = &keyed->clients[i];
@@ -826,8 +829,9 @@ void keys_init(struct sim *sim)
 	}
 }
 
-void keys_check(struct sim *sim)
+static void keys_check(struct server *server)
 {
+	struct sim *sim = server->sim;
 	struct buffer explanation = BUFFER_EMPTY;
 	for (uint32_t i = 0; i < sim->keyed->count; i++)
 		let_go(sim, &sim->keyed->clients[i]);
@@ -839,8 +843,20 @@ void keys_check(struct sim *sim)
 	buffer_finish(&explanation);
 }
 
-void keys_finish(struct sim *sim)
+static void keys_finish(struct sim *sim)
 {
 	linear_destroy(sim->keyed->history);
 	mem_free(sim->keyed);
 }
+
+const struct sim_load load_of_keys = {
+	.name = "keys",
+	.summary = "keys, leases and locks",
+	.survives_lost_sessions = true,
+	.begin = keys_init,
+	.finish = keys_finish,
+	.response = keys_response,
+	.server_down = keys_down,
+	.is_done = keys_done,
+	.check_end = keys_check,
+};

@@ -4,6 +4,7 @@
  *
  * A fault that leaves a path through a server may cost a short pause and no task. Any other may cost lost_after. In both
  * cases the problems must name what is broken, and nothing else. At the very end the fault is repaired, and they must go. */
+#define SIM_STREAM LOAD_LIVENESS
 #include "sim/sim_liveness.h"
 
 #include "base/memory.h"
@@ -83,8 +84,12 @@ static void open_session(void *subject, uint64_t unused1, uint64_t unused2)
 	send_request(&message, SLICE(""));
 }
 
-bool liveness_response(struct sim *sim, uint64_t connection, const Clusterd__Wire__Response *response)
+static bool liveness_response(struct server *server, uint64_t connection, uint32_t stream,
+                              const Clusterd__Wire__Response *response, struct slice payload)
 {
+	struct sim *sim = server->sim;
+	(void)stream;
+	(void)payload;
 	if (connection != CONNECTION)
 		return bandwidth_response(sim, connection, response);
 	if (response->error != NULL)
@@ -129,7 +134,7 @@ static void start_workflow(uint32_t x)
 
 bool liveness_has_nat(const struct sim *sim)
 {
-	return sim->options.liveness && sim->options.seed % SCENARIO_COUNT == NAT;
+	return sim_has_load(sim, LOAD_LIVENESS) && sim->options.seed % SCENARIO_COUNT == NAT;
 }
 
 /* The seeds go through all combinations of the two agents. */
@@ -350,7 +355,7 @@ static void look(void *subject, uint64_t count, uint64_t unused)
 	}
 }
 
-void liveness_init(struct sim *sim)
+static void liveness_init(struct sim *sim)
 {
 	run.scenario = (enum scenario)(sim->options.seed % SCENARIO_COUNT);
 	run.client = sim->servers[0];
@@ -358,8 +363,17 @@ void liveness_init(struct sim *sim)
 	sim_after(sim, SETTLED_MS + 1000, look, 0, 0);
 }
 
-bool liveness_done(const struct sim *sim)
+bool liveness_done(struct sim *sim)
 {
 	(void)sim;
 	return run.phase == DONE;
 }
+
+const struct sim_load load_of_liveness = {
+	.name = "liveness",
+	.summary = "alone: steps and jobs under one fault that does not heal",
+	.nodes_min = 3,
+	.excluded_faults = SIM_ALL,
+	.begin = liveness_init,
+	.response = liveness_response,
+};

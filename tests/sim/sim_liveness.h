@@ -2,13 +2,10 @@
 #ifndef CLUSTERD_SIM_SIM_LIVENESS_H
 #define CLUSTERD_SIM_SIM_LIVENESS_H
 
-#include "sim/sim.h"
+#include "sim/sim_load.h"
 
-void liveness_init(struct sim *sim);
-/* false: the connection belongs to another client. */
-bool liveness_response(struct sim *sim, uint64_t connection, const Clusterd__Wire__Response *response);
 bool liveness_has_nat(const struct sim *sim); /* then it needs two agents */
 bool liveness_is_outbound_only(const struct server *server);
-bool liveness_done(const struct sim *sim);
+bool liveness_done(struct sim *sim);
 
 #endif

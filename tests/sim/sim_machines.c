@@ -1,3 +1,4 @@
+#define SIM_STREAM STREAM_FAULTS
 #include "sim/sim_jobs.h"
 #include "sim/sim_liveness.h"
 
@@ -38,11 +39,11 @@ uint32_t machines_present(const struct sim *sim)
 	return count;
 }
 
-struct server *machines_some(struct sim *sim)
+struct server *machines_draw(const struct sim *sim, struct random *random)
 {
 	struct server *server;
 	do
-		server = sim->servers[sim_below(sim, sim->server_count)];
+		server = sim->servers[random_below(random, sim->server_count)];
 	while (!server_stays(server));
 	return server;
 }
@@ -385,7 +386,7 @@ void machines_init(struct sim *sim)
 	if (liveness_has_nat(sim))
 		agents = AGENTS_MAX;
 	for (; agents > 0; agents--) {
-		if (sim->options.liveness || sim_chance(sim, 50))
+		if (sim_has_load(sim, LOAD_LIVENESS) || sim_chance(sim, 50))
 			add_agent(sim); /* it starts with the servers */
 		else /* while there are many calls, or later */
 			sim_after(sim, (msec)sim_below(sim, (uint64_t[]){4000, 200000}[sim_below(sim, 2)]), agent_joins, 0, 0);

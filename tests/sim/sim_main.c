@@ -1,4 +1,4 @@
-#include "sim/simulation.h"
+#include "sim/sim_load.h"
 
 #include <inttypes.h>
 #include <malloc.h>
@@ -18,31 +18,27 @@
 
 static const char usage[] =
 	"usage: clusterd-sim [--seed N] [--seeds COUNT] [--nodes N] [--seconds N | --ticks N] [--operations N]\n"
-	"                    [--faults LIST] [--restless | --operated | --liveness | --deployments | --files | --steps]\n"
-	"                    [--plant NAME] [--trace | --tail N]\n"
+	"                    [--LOAD...] [--faults LIST] [--upgrade] [--restless] [--plant NAME] [--plan | --trace | --tail N]\n"
 	"       clusterd-sim --bite COUNT [--seed N]\n"
 	"\n"
 	"  --seed N        the first seed (1)\n"
 	"  --seeds COUNT   how many seeds, one after the other (1)\n"
 	"  --nodes N       servers: 1 to 7, or mix: 1, 3 or 5, as the seed says (3). With several, a third of the seeds have one or\n"
 	"                  two agents beside them\n"
-	"  --seconds N     how long things go wrong, in virtual time (600)\n"
+	"  --seconds N     how long things go wrong, in virtual time (40 to 600, as the seed says)\n"
 	"  --ticks N       the same in events (3000 for one node)\n"
-	"  --operations N  and so many operations on keys, at least (1000 for several nodes, unless it is said how long)\n"
+	"  --operations N  and so many operations on keys, at least (1000 if the seed chooses 600 s)\n"
 	"  --faults LIST   what goes wrong, of power,kill,stop,io,space,clock,calls,workers,clients,partition,net,pause,slow,\n"
-	"                  members,flip; or none (all)\n"
+	"                  members,flip; or none, or all (as the seed says)\n"
 	"  --restless      most jobs are services that change again and again, which some seeds choose by themselves\n"
-	"  --operated      in place of the usual load: queue limits, deadlines and forks, and then the same in a new cluster that is\n"
-	"                  restored from a backup. Seeds 7, 15, 23 and so on choose this by themselves\n"
-	"  --liveness      in place of the usual load and faults: one fault that does not heal, on at least 3 servers\n"
-	"  --deployments   in place of the usual load: random projects with health checks and secrets, and their verdicts\n"
-	"  --files         in place of the usual load: keys and workflows that refer to stored files\n"
-	"  --steps         in place of the usual load: steps with resources, priorities and limits, on at least 3 servers\n"
+	"  --LOAD          run this load, and no others than those that are named (as the seed says); see below\n"
+	"  --upgrade       upgrade the cluster meanwhile, which a third of the seeds choose by themselves\n"
+	"  --plan          only print what each seed chooses\n"
 	"  --plant NAME    a mistake to be made, to see that it is found\n"
 	"  --trace         tell on stderr what happens\n"
 	"  --tail N        of what happened before a failure, tell so much (40)\n"
 	"  --bite COUNT    make each mistake in up to COUNT seeds: each must be found. With --nodes: those of several servers.\n"
-	"                  With --liveness, --deployments, --files or --steps: those of that mode. With --plant: that one\n"
+	"                  With loads: those of these loads. With --plant: that one\n"
 	"\n"
 	"Exit code 0: all that must hold held. 1: it did not; the seed says where. 2: wrong usage.\n"
 	"\n"
@@ -85,6 +81,8 @@ static unsigned int faults_of(const char *list)
 	unsigned int faults = 0;
 	if (strcmp(list, "none") == 0)
 		return 0;
+	if (strcmp(list, "all") == 0)
+		return SIM_ALL;
 	while (*list != '\0') {
 		size_t size = strcspn(list, ",");
 		size_t i = 0;
@@ -102,11 +100,35 @@ static unsigned int faults_of(const char *list)
 static enum sim_plant plant_of(const char *name)
 {
 	for (int i = 0; i < PLANT_COUNT; i++) {
-		if (strcmp(sim_plant_names[i], name) == 0)
+		if (strcmp(sim_plants[i].name, name) == 0)
 			return (enum sim_plant)i;
 	}
 	refuse("an unknown plant");
 	return PLANT_NONE;
+}
+
+/* Returns 0 if the option names no load. */
+static unsigned int load_of(const char *option)
+{
+	for (unsigned int id = 0; id < LOAD_COUNT && strncmp(option, "--", 2) == 0; id++) {
+		if (strcmp(option + 2, sim_loads[id]->name) == 0)
+			return 1u << id;
+	}
+	return 0;
+}
+
+static void check_loads(const struct sim_options *options)
+{
+	if ((options->loads & SEPARATE_LOADS) != 0 && (__builtin_popcount(options->loads) > 1 || options->restless))
+		refuse("--operated and --liveness cannot be combined with other loads");
+	if (options->loads == LOAD(LIVENESS) && options->upgrade)
+		refuse("--liveness cannot be combined with --upgrade");
+	for (unsigned int id = 0; id < LOAD_COUNT; id++) {
+		if ((options->loads >> id & 1) != 0 && options->nodes < sim_loads[id]->nodes_min) {
+			fprintf(stderr, "clusterd-sim: --%s needs at least %u nodes\n", sim_loads[id]->name, sim_loads[id]->nodes_min);
+			exit(2);
+		}
+	}
 }
 
 static void parse(int count, char **words, struct arguments *ret)
@@ -117,7 +139,9 @@ static void parse(int count, char **words, struct arguments *ret)
 		const char *word = words[i];
 		const char *value = i + 1 < count ? words[i + 1] : "";
 		if (strcmp(word, "--help") == 0) {
-			fputs(usage, stdout);
+			printf("%s\nLoads:\n", usage);
+			for (size_t id = 0; id < LOAD_COUNT; id++)
+				printf("  --%-13s %s\n", sim_loads[id]->name, sim_loads[id]->summary);
 			exit(0);
 		}
 		if (strcmp(word, "--trace") == 0) {
@@ -128,27 +152,20 @@ static void parse(int count, char **words, struct arguments *ret)
 			ret->options.restless = true;
 			continue;
 		}
-		if (strcmp(word, "--operated") == 0) {
-			ret->options.operated = true;
+		if (strcmp(word, "--upgrade") == 0) {
+			ret->options.upgrade = true;
 			continue;
 		}
-		if (strcmp(word, "--liveness") == 0) {
-			ret->options.liveness = ret->several = true;
+		if (strcmp(word, "--plan") == 0) {
+			ret->options.only_plan = true;
 			continue;
 		}
-		if (strcmp(word, "--deployments") == 0) {
-			ret->options.deployments = ret->several = true;
-			continue;
-		}
-		if (strcmp(word, "--files") == 0) {
-			ret->options.files = ret->several = true;
-			continue;
-		}
-		if (strcmp(word, "--steps") == 0) {
-			ret->options.steps = ret->several = true;
+		if (load_of(word) != 0) {
+			ret->options.loads |= load_of(word);
 			continue;
 		}
 		i++;
+		ret->options.names_faults |= strcmp(word, "--faults") == 0;
 		if (strcmp(word, "--seed") == 0)
 			ret->options.seed = number(value);
 		else if (strcmp(word, "--seeds") == 0)
@@ -172,11 +189,7 @@ static void parse(int count, char **words, struct arguments *ret)
 		else
 			refuse("an unknown option");
 	}
-	if (ret->options.deployments + ret->options.files + ret->options.steps +
-	    (ret->options.liveness || ret->options.operated || ret->options.ticks != 0) > 1)
-		refuse("--deployments, --files and --steps cannot be combined with each other, --liveness, --operated or --ticks");
-	if ((ret->options.liveness || ret->options.steps) && ret->options.nodes < 3)
-		refuse("--liveness and --steps need 3 to 7 nodes");
+	check_loads(&ret->options);
 }
 
 /* In a process of its own, for it ends at the first thing that is wrong. true: all held, or, if `quiet`, the injected bug
@@ -224,34 +237,15 @@ static void tell_again(const struct arguments *arguments)
 	fprintf(stderr, " --trace\n");
 }
 
-/* Those of one server and those of several, and of the former those that several servers could hide. */
+/* Without loads in the options, the search leaves out the bugs of those loads that have a test of their own. */
 static bool concerns(enum sim_plant plant, bool several, const struct sim_options *options)
 {
-	if (options->steps || plant >= PLANT_FIRST_OF_STEPS)
-		return options->steps && plant >= PLANT_FIRST_OF_STEPS;
-	if (options->files || plant >= PLANT_FIRST_OF_FILES)
-		return options->files && plant >= PLANT_FIRST_OF_FILES;
-	if (options->deployments || plant >= PLANT_FIRST_OF_DEPLOYMENTS)
-		return options->deployments && plant >= PLANT_FIRST_OF_DEPLOYMENTS;
-	if (options->liveness || plant >= PLANT_FIRST_OF_LIVENESS)
-		return options->liveness && plant >= PLANT_FIRST_OF_LIVENESS;
-	bool both = plant == PLANT_SYNCED_EARLY || plant == PLANT_SYNC_IGNORED || plant == PLANT_VOTE_LOST ||
-	            plant == PLANT_SEQUENCE_RENEWED;
-	return both || (plant >= PLANT_FIRST_OF_SEVERAL) == several;
+	const struct sim_plant_row *row = &sim_plants[plant];
+	if (options->loads != 0)
+		return (row->loads & options->loads) != 0;
+	return (row->loads & (LOAD(LIVENESS) | LOAD(DEPLOYMENTS) | LOAD(FILES) | LOAD(STEPS))) == 0 &&
+	       (row->servers & (several ? SEVERAL_SERVERS : ONE_SERVER)) != 0;
 }
-
-/* Few seeds of three servers find these. The search goes round all seeds that were asked for, and begins so far behind the first that it
- * hits at once when that is 1. A number that is out of date costs time and nothing else. */
-static const uint64_t search_from[PLANT_COUNT] = {
-	[PLANT_SYNC_IGNORED] = 17,
-	[PLANT_PREV_NOT_CHECKED] = 9,
-	[PLANT_BUILD_RELEASED] = 9,
-	[PLANT_PROJECT_PARTIAL] = 2,
-	[PLANT_OLD_VERSION_READY] = 2,
-	[PLANT_EQUALS_PUT_OUT] = 5,
-	[PLANT_VERSION_EARLY] = 18,
-	[PLANT_RATE_FORGOTTEN] = 5,
-};
 
 /* Every planted mistake is found. */
 static int bite(const struct arguments *arguments)
@@ -266,15 +260,17 @@ static int bite(const struct arguments *arguments)
 		uint64_t tried = 0;
 		bool held = true;
 		options.plant = (enum sim_plant)plant;
-		options.nodes = arguments->several ? options.nodes : 1;
+		options.loads |= sim_plants[plant].loads;
+		if (!arguments->several && (sim_plants[plant].servers & ONE_SERVER) != 0)
+			options.nodes = 1;
 		for (; tried < arguments->bite && held; tried++) {
-			options.seed = arguments->options.seed + (search_from[plant] + tried) % arguments->bite;
+			options.seed = arguments->options.seed + (sim_plants[plant].skipped_seeds + tried) % arguments->bite;
 			held = run_seed(&options, true);
 		}
 		if (held)
-			printf("%-22s NOT found in %" PRIu64 " seeds\n", sim_plant_names[plant], tried);
+			printf("%-22s NOT found in %" PRIu64 " seeds\n", sim_plants[plant].name, tried);
 		else
-			printf("%-22s found by seed %" PRIu64 "\n", sim_plant_names[plant], options.seed);
+			printf("%-22s found by seed %" PRIu64 "\n", sim_plants[plant].name, options.seed);
 		missed += held;
 	}
 	return missed == 0 ? 0 : 1;
@@ -315,7 +311,7 @@ int main(int count, char **words)
 			tell_again(&arguments);
 		}
 	}
-	if (arguments.seeds > 1)
+	if (arguments.seeds > 1 && !arguments.options.only_plan)
 		printf("%" PRIu64 " seeds, %d failed\n", arguments.seeds, failed);
 	return failed == 0 ? 0 : 1;
 }

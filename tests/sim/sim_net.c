@@ -143,7 +143,7 @@ static void begin_to_open(struct sim *sim, struct server *from, struct server *t
 	link->from_life = from->life;
 	link->member = sim->net->known[from->number][to->number];
 	link->begun = sim->now > link->retry_at ? sim->now : link->retry_at;
-	link->patience = sim->options.liveness ? STALL_MS : 300 + (msec)sim_below(sim, 5000);
+	link->patience = sim_has_load(sim, LOAD_LIVENESS) ? STALL_MS : 300 + (msec)sim_below(sim, 5000);
 	msec time = link->begun - sim->now + latency(sim) + latency(sim) + latency(sim);
 	sim_after(sim, time, try_to_open, pair_of(from, to), link->epoch);
 }

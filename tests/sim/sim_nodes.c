@@ -1,3 +1,4 @@
+#define SIM_STREAM LOAD_DRAINS
 #include "sim/sim_client.h"
 #include "sim/sim_jobs.h"
 
@@ -47,32 +48,37 @@ static bool want_of(struct sim *sim, struct sim_client *client, struct server *s
 	return false;
 }
 
-bool nodes_want(struct sim *sim, struct sim_client *client)
+static void nodes_want(struct sim *sim, struct sim_client *client)
 {
-	if (client->number != 0 || sim->nodes_busy || client->may_desert || sim->founder_count == 1)
-		return false;
+	if (sim->nodes_busy || (!sim->calm && sim->now < sim->undisturbed_until) || !sim_chance(sim, 40))
+		return;
 	for (uint32_t i = 0; i < sim->server_count; i++) {
 		if (server_stays(sim->servers[i]) && want_of(sim, client, sim->servers[i]))
-			return true;
+			return;
 	}
-	return false;
 }
 
-bool nodes_wait(const struct sim *sim, const struct sim_client *client)
+static bool nodes_done(struct sim *sim)
 {
-	if (client->number == 0 && sim->nodes_busy)
-		return true;
 	for (uint32_t i = 0; i < sim->server_count; i++) {
 		if (server_stays(sim->servers[i]) && (sim->servers[i]->ineligible || sim->servers[i]->emptied))
-			return true;
+			return false;
 	}
-	return false;
+	return !sim->nodes_busy;
 }
 
-void nodes_fill(const struct client_request *request, Clusterd__Wire__Request *message)
+/* A member may become known meanwhile. */
+static bool nodes_answer_may_change(const struct client_request *request)
+{
+	(void)request;
+	return true;
+}
+
+static void nodes_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
 	static Clusterd__Wire__SetEligible eligible;
 	static Clusterd__Wire__DrainNode drain;
+	(void)sim;
 	if (request->kind == REQUEST_ELIGIBLE) {
 		clusterd__wire__set_eligible__init(message->set_eligible = &eligible);
 		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_ELIGIBLE;
@@ -87,10 +93,12 @@ void nodes_fill(const struct client_request *request, Clusterd__Wire__Request *m
 	drain.within_ms = drain.cancel ? 0 : request->number;
 }
 
-void nodes_answer(struct sim *sim, const struct client_request *request, int code)
+static void nodes_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
+                         struct slice payload)
 {
+	(void)payload;
 	sim->nodes_busy = false;
-	if (code != 0)
+	if (response->error != NULL)
 		return; /* it is not known yet, or any more */
 	if (request->kind == REQUEST_ELIGIBLE)
 		request->member->ineligible = request->number == 0;
@@ -98,8 +106,9 @@ void nodes_answer(struct sim *sim, const struct client_request *request, int cod
 		request->member->emptied = request->number != CANCEL;
 }
 
-void nodes_explain(struct sim *sim, const struct machine *machine)
+static void nodes_explain(struct sim *sim)
 {
+	const struct machine *machine = newest_machine(sim);
 	for (uint32_t i = 0; i < sim->server_count; i++) {
 		const struct server *server = sim->servers[i];
 		const struct node_use *use = use_of(machine, server);
@@ -109,3 +118,16 @@ void nodes_explain(struct sim *sim, const struct machine *machine)
 			sim_fail(sim, "%s is not eligible, and nobody has said that it is again", server->name);
 	}
 }
+
+const struct sim_load load_of_drains = {
+	.name = "drains",
+	.summary = "nodes that are drained or made ineligible",
+	.nodes_min = 2,
+	.survives_lost_sessions = true,
+	.want = nodes_want,
+	.fill = nodes_fill,
+	.answer = nodes_answer,
+	.answer_may_change = nodes_answer_may_change,
+	.explain = nodes_explain,
+	.is_done = nodes_done,
+};

@@ -1,10 +1,12 @@
 /* The operator's requests; see sim_operator.h. It looks at the reference catalog twice a second, which is also when the checks of
  * queues, deadlines and forks run. What it acts on is therefore often out of date, as for a person. */
+#define SIM_STREAM LOAD_OPERATED
 #include "sim/sim_operator.h"
 
 #include "base/memory.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_queues.h"
+#include "sim/sim_workflows.h"
 #include "wire/start.h"
 
 #include <inttypes.h>
@@ -101,7 +103,7 @@ static void look(void *subject, uint64_t unused1, uint64_t unused2)
 	}
 }
 
-void operator_init(struct sim *sim)
+static void operator_init(struct sim *sim)
 {
 	memset(&load, 0, sizeof load);
 	load.actions_left = sim->restored.size != 0 ? ACTIONS_RESTORED : ACTIONS;
@@ -174,10 +176,10 @@ static bool choose_signal(struct order *order)
 	return false;
 }
 
-void operator_want(struct sim *sim, struct sim_client *client)
+static void operator_want(struct sim *sim, struct sim_client *client)
 {
-	struct order order = {.dice = (uint32_t)random_next(&sim->random)};
-	if (!sim->has_functions || !sim->has_scoped_flows)
+	struct order order = {.dice = (uint32_t)random_next(sim_random(sim))};
+	if (workflows_prepare(sim, client) || !sim->has_functions || !sim->has_scoped_flows)
 		return;
 	if (!choose_signal(&order)) {
 		if (load.actions_left == 0 || sim_below(sim, (uint64_t)ACTION_EVERY * sim->client_count) != 0)
@@ -187,7 +189,7 @@ void operator_want(struct sim *sim, struct sim_client *client)
 	}
 	mem_grow(load.orders, load.order_capacity, load.order_count + 1);
 	load.orders[load.order_count] = order;
-	request_add(client, REQUEST_OPERATOR, NULL)->number = (uint32_t)load.order_count++;
+	request_add(client, REQUEST_NUMBERED, NULL)->number = (uint32_t)load.order_count++;
 }
 
 /* --- requests and their answers --- */
@@ -209,7 +211,7 @@ static void fill_start(struct sim *sim, const struct order *order, Clusterd__Wir
 	start_attach(message, &start);
 }
 
-void operator_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
+static void operator_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
 	static Clusterd__Wire__SetQueueLimit limit;
 	static Clusterd__Wire__Fork fork;
@@ -257,7 +259,7 @@ void operator_fill(struct sim *sim, const struct client_request *request, Cluste
 }
 
 /* The leader refuses a signal to a failed workflow without a log entry, so a repeat after a retry is a new signal. */
-bool operator_may_repeat(const struct client_request *request)
+static bool operator_may_repeat(const struct client_request *request)
 {
 	return load.orders[request->number].action != ACTION_SIGNAL;
 }
@@ -276,8 +278,10 @@ static bool may_refuse(const struct order *order, int code)
 	}
 }
 
-void operator_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response)
+static void operator_answer(struct sim *sim, const struct client_request *request,
+                            const Clusterd__Wire__Response *response, struct slice payload)
 {
+	(void)payload;
 	static const char *const words[] = {"start", "limit", "fork", "retry", "cancellation", "signal"};
 	struct order *order = &load.orders[request->number];
 	const Clusterd__Wire__Error *error = response->error;
@@ -298,13 +302,13 @@ bool operator_has_acted(void)
 	return load.actions_left == 0;
 }
 
-bool operator_done(const struct sim *sim)
+static bool operator_done(struct sim *sim)
 {
 	return load.actions_left == 0 && !load.wants_backup && load.unfinished == 0 &&
 	       load.looked_at == log_last(&sim->committed);
 }
 
-void operator_explain(struct sim *sim)
+static void operator_explain(struct sim *sim)
 {
 	static const char *const unfinished[] = {
 		"SELECT 'workflow ' || id || ' (' || process || ') does not finish: ' || coalesce(phase, 'running')"
@@ -343,8 +347,10 @@ static void check_result(struct sim *sim, sqlite3_stmt *row)
 		         flow_name(flow), SLICE_ARGS(audit_text(row, 3)), buffer_string(&sim->scratch));
 }
 
-void operator_check_end(struct sim *sim, sqlite3 *database)
+static void operator_check_end(struct server *server)
 {
+	struct sim *sim = server->sim;
+	sqlite3 *database = reference_now(sim);
 	static const char *const checks[] = {
 		("SELECT 'workflow ' || id || ' (' || process || ') is ' || state || ': ' || coalesce(error, '')"
 	         " FROM pi_instance WHERE state NOT IN ('completed', 'cancelled')"
@@ -372,3 +378,19 @@ void operator_check_end(struct sim *sim, sqlite3 *database)
 	                                            "SELECT count(*) FROM pi_history WHERE kind = 'deadline_exceeded'");
 	mem_free(load.orders);
 }
+
+const struct sim_load load_of_operated = {
+	.name = "operated",
+	.summary = "alone: queue limits, deadlines and forks, and then a restore; seeds 7, 15, 23 and so on",
+	.needs_workers = true,
+	.has_several_clients = true,
+	.begin = operator_init,
+	.want = operator_want,
+	.fill = operator_fill,
+	.answer = operator_answer,
+	.may_repeat = operator_may_repeat,
+	.explain = operator_explain,
+	.check_end = operator_check_end,
+	.is_done = operator_done,
+	.audit = workflows_audit,
+};

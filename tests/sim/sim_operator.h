@@ -15,15 +15,7 @@
 #include <sqlite3.h>
 
 /* sim_operator.c */
-void operator_init(struct sim *sim);
-void operator_want(struct sim *sim, struct sim_client *client);
-void operator_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message);
-void operator_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response);
-bool operator_may_repeat(const struct client_request *request);
-bool operator_has_acted(void);             /* it makes no more changes, except for signals */
-bool operator_done(const struct sim *sim); /* and every workflow has finished */
-void operator_explain(struct sim *sim);    /* fails if one has not */
-void operator_check_end(struct sim *sim, sqlite3 *database);
+bool operator_has_acted(void); /* it makes no more changes, except for signals */
 
 /* sim_deadlines.c */
 msec deadline_of(uint64_t x); /* of the workflow with this argument; 0: none */

@@ -2,9 +2,10 @@
  * database, and a web service that needs the migration. Each file has a number, which is in the text of the last two.
  * The database changes with only some files, and some migrations fail.
  *
- * The load runs for every fourth seed. Once faults have stopped, it applies a good file, waits until that runs, takes
- * the project down, and waits for its jobs to end. Half of those seeds use `apply` in place of Compose's commands. */
-#include "sim/sim_projects.h"
+ * Once faults have stopped, the client applies a good file, waits until that runs, takes
+ * the project down, and waits for its jobs to end. Half of the seeds use `apply` in place of Compose's commands. */
+#define SIM_STREAM LOAD_PROJECTS
+#include "sim/sim_client.h"
 
 #include "base/json_reader.h"
 #include "coordinator/state/internal.h"
@@ -21,7 +22,6 @@
 #define PAUSE_MS 8000 /* the longest one between two of them */
 
 static struct {
-	const struct sim_client *client; /* NULL: the load has not begun */
 	bool asking, done;
 	bool applies;
 	bool is_final; /* the last file has been applied */
@@ -38,7 +38,7 @@ static struct {
 
 static bool ask(struct sim_client *client, enum project_action action)
 {
-	request_add(client, REQUEST_PROJECTS, NULL)->number = action;
+	request_add(client, REQUEST_NUMBERED, NULL)->number = action;
 	load.action = action;
 	load.asking = true;
 	return true;
@@ -56,7 +56,7 @@ static bool ask_up(struct sim *sim, struct sim_client *client)
 
 static bool is_in_project(const struct job *job)
 {
-	return job->definition->job->project.size != 0 || job->definition->project.size != 0;
+	return load_owning(job->definition->name) == &load_of_projects;
 }
 
 static bool has_jobs(const struct machine *machine)
@@ -86,17 +86,12 @@ static bool has_failed_update(const struct machine *machine)
 	return false;
 }
 
-bool projects_want(struct sim *sim, struct sim_client *client)
+static bool choose_request(struct sim *sim, struct sim_client *client)
 {
 	static const enum project_action others[] = {PROJECT_REVERT, PROJECT_REVERT, PROJECT_RESTART,
 	                                             PROJECT_STOP,   PROJECT_START,  PROJECT_DOWN};
 	const struct machine *machine = newest_machine(sim);
-	if (machine != NULL && load.client == NULL && sim->options.seed % 4 == 3 && !sim->calm &&
-	    !sim->sessions_short && !client->may_desert && machine_version(machine) >= FEATURE_PROJECTS) {
-		load.client = client;
-		load.applies = sim->options.seed % 16 == 11 && machine_version(machine) >= FEATURE_APPLY;
-	}
-	if (machine == NULL || !projects_busy(client) || load.asking || sim->now < load.next_at)
+	if (load.done || load.asking || sim->now < load.next_at)
 		return false;
 	load.next_at = sim->now + (msec)sim_below(sim, sim_chance(sim, 50) ? PAUSE_MS : 500);
 	if (!sim->calm && load.changes++ < CHANGES)
@@ -114,9 +109,20 @@ bool projects_want(struct sim *sim, struct sim_client *client)
 	return runs_last_file(machine) && ask(client, PROJECT_DOWN);
 }
 
-bool projects_busy(const struct sim_client *client)
+static void projects_want(struct sim *sim, struct sim_client *client)
 {
-	return load.client == client && !load.done;
+	choose_request(sim, client);
+}
+
+static void begin(struct sim *sim)
+{
+	load.applies = sim_chance(sim, 50);
+}
+
+static bool is_done(struct sim *sim)
+{
+	(void)sim;
+	return load.done;
 }
 
 #define JOB(name, settings)                                             \
@@ -124,8 +130,9 @@ bool projects_busy(const struct sim_client *client)
 	"\"} backoff = 50ms backoff_max = 400ms " settings " }\n"
 #define SERVICE "type = service stop_grace = 2s update = {min_healthy: 300ms, drain: 0s, deadline: 1h} "
 
-void projects_fill(const struct client_request *request, Clusterd__Wire__Request *message)
+static void projects_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
+	(void)sim;
 	static Clusterd__Wire__ProjectChange change;
 	static Clusterd__Wire__Register body;
 	static Clusterd__Wire__SourceFile file;
@@ -165,8 +172,10 @@ void projects_fill(const struct client_request *request, Clusterd__Wire__Request
 	body.n_files = 1;
 }
 
-void projects_answer(struct sim *sim, const Clusterd__Wire__Response *response, struct slice payload)
+static void projects_answer(struct sim *sim, const struct client_request *request,
+                            const Clusterd__Wire__Response *response, struct slice payload)
 {
+	(void)request;
 	bool is_up = load.action == PROJECT_UP;
 	load.asking = false;
 	if (response->error != NULL && (response->error->code != ERR_CONFLICT || (is_up && !load.is_stale)))
@@ -183,9 +192,9 @@ void projects_answer(struct sim *sim, const Clusterd__Wire__Response *response, 
 
 /* --- checks --- */
 
-void projects_check_rest(struct sim *sim)
+static void projects_check_rest(struct sim *sim)
 {
-	if (load.client != NULL && !load.done && load.is_final)
+	if (!load.done && load.is_final)
 		sim_fail(sim, "the project has not %s",
 		         load.action == PROJECT_DOWN ? "stopped" : "rolled out its last file");
 }
@@ -198,7 +207,7 @@ void projects_check_rest(struct sim *sim)
 	" JOIN job AS j ON j.id = a.job JOIN v ON v.name = j.name AND v.version = a.version),"             \
 	" t AS (SELECT s.service, v.* FROM project_service AS s JOIN v ON v.name = job_name AND v.version = target) "
 
-void projects_audit(struct sim *sim, sqlite3 *database)
+static void projects_audit(struct sim *sim, sqlite3 *database)
 {
 	static const char *const always[] = {
 		/* Whole or not at all */
@@ -206,11 +215,13 @@ void projects_audit(struct sim *sim, sqlite3 *database)
 		(VERSIONS "SELECT 'the project mixes ' || m.file || ' with other files' FROM t AS d, t AS m, t AS w"
 	                  " WHERE (d.name, m.name, w.name) = ('app_db', 'app_migrate', 'app_web')"
 	                  " AND (m.file <> w.file OR m.base <> d.base)"),
-		("SELECT 'revision ' || revision || ' is not what ' || service || ' is to run' FROM project"
-	         " JOIN project_revision USING (revision), project_service WHERE target <> coalesce("
+		("SELECT 'revision ' || revision || ' is not what ' || service || ' is to run' FROM project AS p"
+	         " JOIN project_revision AS r USING (revision), project_service AS s"
+	         " WHERE (p.name, r.project, s.project) = ('app', 'app', 'app') AND target <> coalesce("
 	         "(SELECT value ->> 'version' FROM json_each(services) WHERE value ->> 'job' = job_name), 0)"),
 		("SELECT 'the project keeps ' || count(*) || ' revisions' FROM project_revision"
-	         " HAVING count(*) <> coalesce((SELECT min(revision, 10) FROM project), 0)"),
+	         " WHERE project = 'app' HAVING count(*) <> coalesce((SELECT min(revision, 10) FROM project WHERE name "
+	         "= 'app'), 0)"),
 		("SELECT 'the project does not own the version of ' || name || ' that it runs' FROM project_definition "
 	         "AS d"
 	         " JOIN project_service ON job_name = name WHERE target <> iif(pruned, 0, d.version)"),
@@ -224,9 +235,22 @@ void projects_audit(struct sim *sim, sqlite3 *database)
 	         " FROM a AS m WHERE name = 'app_migrate' AND NOT EXISTS (SELECT 1 FROM a WHERE name = 'app_db'"
 	         " AND base = m.base AND started_ms IS NOT NULL AND id < m.id)"),
 	};
-	if (load.client != NULL)
-		audit_expect_nothing(sim, database, always, sizeof always / sizeof always[0]);
+	audit_expect_nothing(sim, database, always, sizeof always / sizeof always[0]);
 }
+
+const struct sim_load load_of_projects = {
+	.name = "projects",
+	.summary = "a project with a migration, whose services start in order",
+	.owns = (const char *const[]){"app_*", NULL},
+	.since = FEATURE_APPLY,
+	.begin = begin,
+	.want = projects_want,
+	.fill = projects_fill,
+	.answer = projects_answer,
+	.audit = projects_audit,
+	.is_done = is_done,
+	.explain = projects_check_rest,
+};
 
 int __real_job_run(struct machine *machine, const struct definition *definition, struct job **ret_job);
 int __wrap_job_run(struct machine *machine, const struct definition *definition, struct job **ret_job);
@@ -271,7 +295,8 @@ int __wrap_apply_project(struct machine *machine, const struct command *command,
 	int code = __real_apply_project(machine, command, ret_answer);
 	if (code == 0 && ret_answer->code != 0 && machine_unit_count(machine) != units)
 		sim_fail(sim_running, "a refused file has left its definitions");
-	if (code == 0 && ret_answer->code == 0 && command->registering.file_count > 0)
+	if (code == 0 && ret_answer->code == 0 && command->registering.file_count > 0 &&
+	    slice_is(command->registering.files[0].path, "app"))
 		check_stored(machine, command->registering.files[0].text);
 	return code;
 }

@@ -1,4 +1,4 @@
-#include "sim/sim.h"
+#include "sim/sim_load.h"
 
 #include "base/arena.h"
 #include "base/memory.h"
@@ -187,9 +187,11 @@ sqlite3 *reference_now(struct sim *sim)
 {
 	struct sim_reference *reference = need_reference(sim);
 	reference_advance(sim, log_last(&sim->committed));
-	if (reference->reader == NULL &&
-	    sqlite3_open_v2(REFERENCE, &reference->reader, SQLITE_OPEN_READONLY, REPLAY_VFS) != SQLITE_OK)
+	if (reference->reader != NULL)
+		return reference->reader;
+	if (sqlite3_open_v2(REFERENCE, &reference->reader, SQLITE_OPEN_READONLY, REPLAY_VFS) != SQLITE_OK)
 		sim_fail(sim, "the reference cannot be opened to read");
+	loads_define_owner(sim, reference->reader);
 	return reference->reader;
 }
 

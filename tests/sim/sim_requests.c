@@ -1,10 +1,11 @@
 /* Sends requests to keyed functions that end when they are idle, and checks that each accepted request gets exactly one
  * reply.
  *
- * For every second seed, one client sends the numbers 1 to ASKS to two keys, each with a start of Till. It does not wait
+ * One client sends the numbers 1 to ASKS to two keys, each with a start of Till. It does not wait
  * for a reply before it sends the next request. Till replies with the negated number, in some cases after a run. It
  * refuses some numbers, and for a few it returns without replying. Now and then the client terminates an instance, or
  * reads an earlier reply. At the end it waits for every reply and every instance, so a lost one makes the run time out. */
+#define SIM_STREAM LOAD_REQUESTS
 #include "sim/sim_requests.h"
 
 #include "base/json.h"
@@ -13,7 +14,7 @@
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_code.h"
-#include "sim/sim_jobs.h"
+#include "sim/sim_workflows.h"
 #include "wire/start.h"
 
 #include <inttypes.h>
@@ -29,7 +30,6 @@
 enum action { ACTION_ASK, ACTION_LOOK, ACTION_TERMINATE, ACTION_AWAIT_REPLY, ACTION_AWAIT_END, ACTION_COUNT };
 
 static struct {
-	const struct sim_client *client; /* NULL: the load has not begun */
 	bool asking, done;
 	enum action action;
 	uint32_t number; /* that the action is about */
@@ -102,36 +102,27 @@ static void choose_action(struct sim *sim)
 		choose(ACTION_AWAIT_END, ++load.ended);
 }
 
-static bool may_begin(const struct sim *sim, const struct sim_client *client)
+static void asks_want(struct sim *sim, struct sim_client *client)
 {
-	const struct machine *machine = newest_machine(sim);
-	return sim->options.seed % 2 == 1 && sim->has_functions && !sim->calm && !sim->sessions_short &&
-	       !client->may_desert && machine != NULL && machine_version(machine) >= FEATURE_REQUESTS;
-}
-
-bool asks_want(struct sim *sim, struct sim_client *client)
-{
-	if (load.client == NULL && may_begin(sim, client))
-		load.client = client;
-	if (!asks_busy(client) || load.asking || sim_chance(sim, 30))
-		return false;
+	if (workflows_prepare(sim, client) || !sim->has_functions || load.done || load.asking || sim_chance(sim, 30))
+		return;
 	choose_action(sim);
 	load.asking = true;
 	/* It may be sent again much later, so it has all that it needs. */
 	uint64_t target = load.action == ACTION_TERMINATE || load.action == ACTION_AWAIT_END
 	                          ? load.asks[load.number].instance
 	                          : load.number;
-	struct client_request *request = request_add(client, REQUEST_ASKS, NULL);
+	struct client_request *request = request_add(client, REQUEST_NUMBERED, NULL);
 	request->number = (uint32_t)target * ACTION_COUNT + load.action;
 	request->wait = load.action == ACTION_AWAIT_REPLY || load.action == ACTION_AWAIT_END;
 	if (load.action == ACTION_TERMINATE && target > load.terminated)
 		load.terminated = target;
-	return true;
 }
 
-bool asks_busy(const struct sim_client *client)
+static bool is_done(struct sim *sim)
 {
-	return load.client == client && !load.done;
+	(void)sim;
+	return load.done;
 }
 
 static void fill_ask(uint32_t number, Clusterd__Wire__Request *message)
@@ -149,8 +140,9 @@ static void fill_ask(uint32_t number, Clusterd__Wire__Request *message)
 	start_attach(message, &start);
 }
 
-void asks_fill(const struct client_request *request, Clusterd__Wire__Request *message)
+static void asks_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
+	(void)sim;
 	static Clusterd__Wire__AwaitReply await;
 	static Clusterd__Wire__Control control;
 	static Clusterd__Wire__Wait wait;
@@ -208,8 +200,10 @@ static void take_reply(struct sim *sim, const Clusterd__Wire__Reply *reply, stru
 	load.asks[number].state = reply->state;
 }
 
-void asks_answer(struct sim *sim, const Clusterd__Wire__Response *response, struct slice payload)
+static void asks_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
+                        struct slice payload)
 {
+	(void)request;
 	const Clusterd__Wire__Error *error = response->error;
 	if (error != NULL && (error->code != ERR_CONFLICT || load.action != ACTION_TERMINATE))
 		sim_fail(sim, "action %d on request number %u is refused: %s", load.action, load.number, error->text);
@@ -240,11 +234,23 @@ static const char *const checks[] = {
 	("SELECT 'a reply of workflow ' || instance || ' was dropped' FROM pi_history WHERE kind = 'reply_warning'"),
 };
 
-void asks_audit(struct sim *sim, sqlite3 *database)
+static void asks_audit(struct sim *sim, sqlite3 *database)
 {
-	if (load.client != NULL)
-		audit_expect_nothing(sim, database, checks, sizeof checks / sizeof checks[0]);
+	audit_expect_nothing(sim, database, checks, sizeof checks / sizeof checks[0]);
 }
+
+const struct sim_load load_of_requests = {
+	.name = "requests",
+	.summary = "requests to functions, and their replies",
+	.owns = (const char *const[]){"Till", NULL},
+	.since = FEATURE_REQUESTS,
+	.needs_workers = true,
+	.want = asks_want,
+	.fill = asks_fill,
+	.answer = asks_answer,
+	.audit = asks_audit,
+	.is_done = is_done,
+};
 
 /* --- injected bugs --- */
 

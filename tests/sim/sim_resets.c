@@ -1,5 +1,6 @@
 /* Resets the connections of a live leader, which its followers must not mistake for a crash. If new connections are refused as well,
  * they cannot tell the difference and elect another leader early, while clients go on reading from the old one. */
+#define SIM_STREAM STREAM_FAULTS
 #include "sim/sim.h"
 
 #include "election/raft_internal.h"

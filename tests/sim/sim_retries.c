@@ -1,10 +1,11 @@
 /* Crosses starts that reuse a key, cancellations, retries, queues, delays and the runs of a schedule, and checks in the
  * history that they agree.
  *
- * One client sends these requests, one at a time, for every fourth seed. Each instance fails after a while, since no node
+ * One client sends these requests, one at a time. Each instance fails after a while, since no node
  * can run its step, and Keyed then cleans up for another while. At the end the client waits for every instance, so one
  * that is never let in makes the run time out. */
-#include "sim/sim_retries.h"
+#define SIM_STREAM LOAD_RETRIES
+#include "sim/sim_client.h"
 
 #include "base/json.h"
 #include "coordinator/state/instances/cleanup.h"
@@ -16,6 +17,7 @@
 
 #include <inttypes.h>
 
+#define RETRIES_SCHEDULE "nightly"
 #define ACTIONS 80
 #define INSTANCES_MAX (2 * ACTIONS)
 #define RECENT 4 /* instances of each workflow that are cancelled and retried */
@@ -44,7 +46,6 @@ struct instances {
 };
 
 static struct {
-	const struct sim_client *client; /* NULL: the load has not begun */
 	bool asking, done;
 	enum action action;
 	uint64_t target; /* an instance; for ACTION_START, random bits */
@@ -93,19 +94,10 @@ static void choose_ending(void)
 		load.target = left->ids[left->awaited++];
 }
 
-static bool may_begin(const struct sim *sim, const struct sim_client *client)
+static void retries_want(struct sim *sim, struct sim_client *client)
 {
-	const struct machine *machine = newest_machine(sim);
-	return sim->options.seed % 4 == 0 && !sim->calm && !sim->sessions_short && !client->may_desert &&
-	       machine != NULL && machine_version(machine) >= FEATURE_ORDERED_RETRIES;
-}
-
-bool retries_want(struct sim *sim, struct sim_client *client)
-{
-	if (load.client == NULL && may_begin(sim, client))
-		load.client = client;
-	if (!retries_busy(client) || load.asking || sim_chance(sim, 50))
-		return false;
+	if (load.done || load.asking || sim_chance(sim, 50))
+		return;
 	if (load.schedule == 0)
 		load.action = ACTION_REGISTER;
 	else if (load.actions < ACTIONS)
@@ -113,15 +105,15 @@ bool retries_want(struct sim *sim, struct sim_client *client)
 	else
 		choose_ending();
 	load.asking = true;
-	struct client_request *request = request_add(client, REQUEST_RETRIES, NULL);
+	struct client_request *request = request_add(client, REQUEST_NUMBERED, NULL);
 	request->number = (uint32_t)load.target * ACTION_COUNT + load.action; /* it may be sent again much later */
 	request->wait = load.action == ACTION_WAIT;
-	return true;
 }
 
-bool retries_busy(const struct sim_client *client)
+static bool is_done(struct sim *sim)
 {
-	return load.client == client && !load.done;
+	(void)sim;
+	return load.done;
 }
 
 static void fill_start(struct sim *sim, uint64_t target, Clusterd__Wire__Request *message)
@@ -156,7 +148,7 @@ static void fill_register(Clusterd__Wire__Request *message)
 	registration.run_jobs = true;
 }
 
-void retries_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
+static void retries_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
 	static Clusterd__Wire__ControlSchedule control;
 	static Clusterd__Wire__Cancel cancel;
@@ -215,8 +207,10 @@ static uint64_t first_job_id(struct slice payload)
 	return (uint64_t)id;
 }
 
-void retries_answer(struct sim *sim, const Clusterd__Wire__Response *response, struct slice payload)
+static void retries_answer(struct sim *sim, const struct client_request *request,
+                           const Clusterd__Wire__Response *response, struct slice payload)
 {
+	(void)request;
 	const Clusterd__Wire__Error *error = response->error;
 	bool may_conflict = load.action == ACTION_RUN || load.action == ACTION_CANCEL || load.action == ACTION_RETRY ||
 	                    (load.action == ACTION_RETRY_RUN && error != NULL &&
@@ -242,7 +236,7 @@ void retries_answer(struct sim *sim, const Clusterd__Wire__Response *response, s
 	"'signal'"                                                                                                \
 	"  ORDER BY seq LIMIT 1) AS waits"                                                                        \
 	" FROM pi_instance JOIN pi_history AS h ON instance = id AND kind IN ('start', 'retried')"                \
-	" WHERE process IN (" RETRIES_WORKFLOWS ")),"                                                             \
+	" WHERE owner(process) = 'retries'),"                                                                     \
 	" turn AS MATERIALIZED (SELECT *, iif(waits, (SELECT min(seq) FROM pi_history WHERE instance = id"        \
 	"  AND seq BETWEEN asked AND ended AND kind = 'begin'), asked) AS began FROM asked) "
 
@@ -262,11 +256,22 @@ static const char *const checks[] = {
          "'queued'))"),
 };
 
-void retries_audit(struct sim *sim, sqlite3 *database)
+static void retries_audit(struct sim *sim, sqlite3 *database)
 {
-	if (load.client != NULL)
-		audit_expect_nothing(sim, database, checks, sizeof checks / sizeof checks[0]);
+	audit_expect_nothing(sim, database, checks, sizeof checks / sizeof checks[0]);
 }
+
+const struct sim_load load_of_retries = {
+	.name = "retries",
+	.summary = "retries, reused keys and the runs of a schedule",
+	.owns = (const char *const[]){"Keyed", "Nightly", "Nowhere", RETRIES_SCHEDULE, NULL},
+	.since = FEATURE_ORDERED_RETRIES,
+	.want = retries_want,
+	.fill = retries_fill,
+	.answer = retries_answer,
+	.audit = retries_audit,
+	.is_done = is_done,
+};
 
 /* --- watching the state machine, and injected bugs --- */
 

@@ -51,7 +51,7 @@ void __wrap_updates_turn(struct node *node)
 	job = sim_planted == PLANT_MIN_HEALTHY_IGNORED ? machine_jobs_named(node->machine) : NULL;
 	for (; job != NULL; job = job->by_name.next) {
 		for (struct allocation *one = job->allocations; one != NULL; one = allocation_next(one))
-			one->checked = false; /* the tasks of the usual load have no health checks */
+			one->checked = false; /* the tasks of the load of jobs have no health checks */
 	}
 }
 

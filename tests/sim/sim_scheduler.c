@@ -93,10 +93,10 @@ static bool are_steps(const struct job *one, const struct job *other)
 	return one->role.instance != 0 && other->role.instance != 0;
 }
 
-/* Only the run with --steps has a record of its own. */
+/* Only the load of steps has a record of its own. */
 static int32_t instance_priority(const struct job *job)
 {
-	return sim_running->options.steps ? step_checks_priority(job->role.instance) : job->role.priority;
+	return step_checks_priority(job->role.instance, job->role.priority);
 }
 
 static bool outranks(const struct job *one, const struct job *other)
@@ -356,7 +356,7 @@ bool __wrap_scheduler_next(struct scheduler *scheduler, msec now, struct schedul
 	deciding = true;
 	bool found = __real_scheduler_next(scheduler, now, ret_placement);
 	deciding = false;
-	if (found && sim_running->options.steps)
+	if (found && sim_has_load(sim_running, LOAD_STEPS))
 		step_checks_placed(scheduler, ret_placement->job);
 	if (!found && scheduler_age(scheduler) != seen) {
 		seen = scheduler_age(scheduler);

@@ -6,7 +6,6 @@
 #include "sim/sim_jobs.h"
 #include "sim/sim_steps.h"
 #include "sim/sim_net.h"
-#include "sim/sim_topics.h"
 
 #include "base/memory.h"
 
@@ -475,7 +474,7 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 	if (code != 0)
 		return code;
 	/* In every fourth run the timeouts differ between servers, and between their lives. */
-	bool varies = sim->options.seed % 4 == 0 && !sim->options.liveness;
+	bool varies = sim->options.seed % 4 == 0 && !sim_has_load(sim, LOAD_LIVENESS);
 	server->election_timeout = (msec[]){NODE_ELECTION_MIN_MS, 1000, 2000}[varies ? sim_below(sim, 3) : 0];
 	struct node_config config = {
 		.name = server->name,
@@ -489,14 +488,14 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.first_index = recovery.first_index,
 		.last_index = recovery.last_index,
 		.facts = facts,
-		.secret = sim->options.deployments ? sim_cluster_secret() : NULL,
-		.seed = random_next(&sim->random),
+		.secret = sim_has_load(sim, LOAD_DEPLOYMENTS) ? sim_cluster_secret() : NULL,
+		.seed = random_next(sim_random(sim)),
 		.exec_slots = SIM_EXEC_SLOTS,
 		.pool_calls = SIM_POOL_CALLS,
 		.call_window = sim_call_window(sim),
 		.cpu = SIM_CPU,
 		.memory = SIM_MEMORY,
-		.resources = sim->options.steps ? STEPS_NODE_RESOURCES : NULL,
+		.resources = sim_has_load(sim, LOAD_STEPS) ? STEPS_NODE_RESOURCES : NULL,
 		.port_low = SIM_PORT_LOW,
 		.port_high = SIM_PORT_HIGH,
 		.agent = server->agent,
@@ -552,8 +551,8 @@ static void bring_down(struct server *server)
 	tasks_down(server, how);
 	workers_down(server);
 	clients_down(server);
-	keys_down(server);
-	topics_down(server);
+	FOR_LOADS_WITH(server_down, load, sim)
+		load->server_down(server);
 	server->down = UP;
 	server->due = MSEC_NEVER;
 	server->paused_until = 0;
@@ -572,8 +571,7 @@ void server_start(struct server *server)
 	struct error error = {0};
 	struct log_facts facts = LOG_FACTS_EMPTY;
 	server->life++;
-	if (sim->upgraded && server->life > 1 && sim_chance(sim, 50))
-		server->machine_version = MACHINE_VERSION;
+	upgrade_before_start(server);
 	server->swallow = server->failed = server->draining = server->cut_in_catalog = false;
 	server->cut_at = 0;
 	server->wal_at_checkpoint = 0;
@@ -600,7 +598,8 @@ void server_start(struct server *server)
 	server->touched = true;
 	tasks_up(server);
 	paths_start(server);
-	stores_start(server);
+	FOR_LOADS_WITH(server_up, load, sim)
+		load->server_up(server);
 	node_start(server->node);
 }
 
@@ -663,10 +662,10 @@ struct server *server_create(struct sim *sim, uint32_t number)
 	snprintf(server->address, sizeof server->address, "10.0.0.%u:9189", number + 1);
 	snprintf(server->vfs_name, sizeof server->vfs_name, "sim-%u", number + 1);
 	server->datacenter = !sim->remote ? "" : number < sim->founder_count ? "dc1" : "dc2";
-	server->vfs = faulty_vfs_create(server->vfs_name, false, random_next(&sim->random));
+	server->vfs = faulty_vfs_create(server->vfs_name, false, random_next(sim_random(sim)));
 	server->due = MSEC_NEVER;
 	server->drain_until = MSEC_NEVER;
-	server->machine_version = sim->upgraded && number < sim->founder_count ? MACHINE_VERSION - 1 : MACHINE_VERSION;
+	server->machine_version = sim->now == 0 ? sim->first_version : MACHINE_VERSION;
 	disk_init(server);
 	return server;
 }

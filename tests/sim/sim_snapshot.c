@@ -48,7 +48,7 @@ static bool describe(struct server *server, struct raft_snapshot *snapshot)
 		snapshot->configuration.members[i] =
 			(struct raft_member){configuration.members[i].id, configuration.members[i].voter};
 	snapshot->size = (uint64_t)faulty_vfs_size(server->vfs, OUT);
-	snapshot->id = random_next(&server->sim->random) | 1;
+	snapshot->id = random_next(sim_random(server->sim)) | 1;
 	catalog_facts_finish(&facts);
 	return good;
 }

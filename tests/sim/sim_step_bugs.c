@@ -1,4 +1,4 @@
-/* The injected bugs of the run with --steps; see sim_steps.h. Each replaces a function of the product through the linker. */
+/* The injected bugs of the load of steps; see sim_steps.h. Each replaces a function of the product through the linker. */
 #include "coordinator/dispatch.h"
 #include "coordinator/fair_queue.h"
 #include "coordinator/scheduler/scheduler.h"

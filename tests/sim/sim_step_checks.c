@@ -1,4 +1,4 @@
-/* The checks of the run with --steps; see sim_steps.h.
+/* The checks of the load of steps; see sim_steps.h.
  *
  * The record follows the server that is furthest ahead. A leader's decision is compared with it only if that leader has
  * acted on all of it, because a deposed leader cannot know better. */
@@ -12,7 +12,6 @@
 #include "node/calls/internal.h"
 #include "node/jobs/placing_internal.h"
 #include "sim/sim_audit.h"
-#include "sim/sim_backlog.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"
 
@@ -41,21 +40,23 @@ static struct {
 	bool is_paused[FAN_KINDS];
 	struct handed_out attempts[HANDED_OUT_MAX];
 	size_t attempt_count;
-	msec had_room_since[FAN_KINDS];
+	msec looked_at, had_room_since[FAN_KINDS];
 } record;
 
+/* Returns NULL for an instance of another load. */
 static struct fan *fan_of(uint64_t instance)
 {
 	for (struct fan *fan = fans; fan < fans + fan_count; fan++) {
 		if (fan->instance == instance)
 			return fan;
 	}
-	sim_fail(sim_running, "nobody has started workflow %" PRIu64, instance);
+	return NULL;
 }
 
-int32_t step_checks_priority(uint64_t instance)
+int32_t step_checks_priority(uint64_t instance, int32_t of_other_load)
 {
-	return fan_of(instance)->priority;
+	const struct fan *fan = fan_of(instance);
+	return fan != NULL ? fan->priority : of_other_load;
 }
 
 static bool may_start(const struct fan *fan)
@@ -75,7 +76,7 @@ static bool is_waiting(const struct fan *fan)
 {
 	return fan->instance != 0 && may_start(fan) && fan->kind != FAN_JOB &&
 	       (uint32_t)__builtin_popcount(fan->dispatched) < fan->width &&
-	       (fan->kind != FAN_BRITTLE || fan->failures[0] == 0);
+	       (fan->kind != FAN_FLAKY || fan->failures[0] == 0);
 }
 
 /* --- committed commands --- */
@@ -94,18 +95,20 @@ static void note_assigned(const struct command *command)
 	for (size_t i = 0; i < command->assigned.count && command->assigned.node.size != 0; i++) {
 		const struct command_assignment *call = &command->assigned.calls[i];
 		struct handed_out *attempt = attempt_of(call->instance, call->ref, call->attempt);
-		attempt->is_recorded = !attempt->fan->is_cancelled;
+		if (attempt != NULL)
+			attempt->is_recorded = !attempt->fan->is_cancelled;
 	}
 }
 
 static void note_command(const struct machine *machine, const struct command *command)
 {
-	if (command->kind == COMMAND_START && machine_last_instance(machine) > record.last_instance) {
-		record.last_instance = machine_last_instance(machine);
-		fans[(uint32_t)json_get_number(command->start.args, "x") / FAN_STRIDE].instance = record.last_instance;
-	} else if (command->kind == COMMAND_ASSIGNED) {
+	if (command->kind == COMMAND_START && machine_last_instance(machine) > record.last_instance &&
+	    load_owning(command->start.process) == &load_of_steps)
+		fans[(uint32_t)json_get_number(command->start.args, "x") / FAN_STRIDE].instance = machine_last_instance(
+			machine);
+	else if (command->kind == COMMAND_ASSIGNED)
 		note_assigned(command);
-	}
+	record.last_instance = machine_last_instance(machine);
 	for (size_t kind = 0; kind < FAN_KINDS && command->kind == COMMAND_PAUSE_PROCESS; kind++) {
 		if (slice_is(command->pause_process.name, fan_processes[kind].name))
 			record.is_paused[kind] = command->pause_process.paused;
@@ -167,13 +170,15 @@ int __wrap_apply_control(struct machine *machine, const struct command *command,
                          struct error *error)
 {
 	int code = __real_apply_control(machine, command, ret_answer, error);
-	if (!sim_running->options.steps || code != 0 || ret_answer->code != 0 ||
+	if (!sim_has_load(sim_running, LOAD_STEPS) || code != 0 || ret_answer->code != 0 ||
 	    machine_applied_index(machine) <= record.index || !is_of_live_server(sim_running, machine))
 		return code;
-	if (command->kind == COMMAND_CANCEL)
-		fan_of(command->cancel.instance)->is_cancelled = true;
-	else
-		fan_of(command->control.instance)->is_paused = command->control.action == CONTROL_PAUSE;
+	struct fan *fan = fan_of(command->kind == COMMAND_CANCEL ? command->cancel.instance
+	                                                         : command->control.instance);
+	if (fan != NULL && command->kind == COMMAND_CANCEL)
+		fan->is_cancelled = true;
+	else if (fan != NULL)
+		fan->is_paused = command->control.action == CONTROL_PAUSE;
 	return code;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
@@ -203,7 +208,7 @@ void step_checks_placed(const void *scheduler, uint64_t id)
 {
 	const struct node *node = node_with(scheduler);
 	const struct job *job = machine_job(node->machine, id);
-	if (job != NULL && job->call.of.ref != 0 && knows_all(node))
+	if (job != NULL && job->call.of.ref != 0 && fan_of(job->call.of.instance) != NULL && knows_all(node))
 		check_may_start(fan_of(job->call.of.instance), "given a node");
 }
 
@@ -239,7 +244,8 @@ static void note_plain_attempt(struct sim *sim, const struct fan *fan, struct ca
 	for (const struct handed_out *other = record.attempts; other < record.attempts + record.attempt_count; other++)
 		recent += other->fan->kind == fan->kind && is_known_in(other, term) &&
 		          sim->now - other->at < STEPS_RATE_PERIOD_MS;
-	if (process->rate != 0 && recent >= process->rate)
+	/* The period is measured on the simulation's clock here, so the servers' clocks must agree with it. */
+	if (process->rate != 0 && (sim->options.faults & SIM_CLOCK) == 0 && recent >= process->rate)
 		sim_fail(sim, "more steps of %s are dispatched than its rate allows", process->name);
 	if (record.attempt_count == HANDED_OUT_MAX)
 		sim_fail(sim, "steps are dispatched without end");
@@ -268,7 +274,7 @@ __typeof__(dispatch_next) __real_dispatch_next, __wrap_dispatch_next;
 bool __wrap_dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_assignment)
 {
 	bool found = __real_dispatch_next(dispatch, now, ret_assignment);
-	if (found && sim_running->options.steps)
+	if (found && fan_of(ret_assignment->call.instance) != NULL)
 		check_dispatch(node_with(dispatch), ret_assignment->call);
 	return found;
 }
@@ -314,7 +320,7 @@ void step_checks_progress(struct sim *sim)
 		const struct fan_process *process = &fan_processes[kind];
 		msec *since = &record.had_room_since[kind];
 		uint32_t nodes = 0;
-		bool waits = false, is_first_look = *since == 0;
+		bool waits = false, is_first_look = sim->now - record.looked_at > IDLE_MS / 2;
 		for (uint32_t i = 0; i < sim->server_count; i++)
 			nodes += has_room(sim->servers[i], process);
 		for (const struct fan *fan = fans; fan < fans + fan_count; fan++) {
@@ -326,16 +332,17 @@ void step_checks_progress(struct sim *sim)
 		if (sim->now - *since > IDLE_MS + (process->rate != 0 ? STEPS_RATE_PERIOD_MS : 0))
 			sim_fail(sim, "steps of %s wait although they have room", process->name);
 	}
+	record.looked_at = sim->now;
 }
 
 /* --- what is stored --- */
 
 /* No call has used more retries than its program has failed. A retry of the workflow counts afresh. */
-static void check_retries(struct sim *sim, sqlite3 *database)
+void step_checks_audit(struct sim *sim, sqlite3 *database)
 {
 	sqlite3_stmt *row = audit_prepare(sim, database,
 	                                  "SELECT args ->> 'x', attempts - lost - 1, ref FROM pi_call"
-	                                  " WHERE attempts > 1 AND process <> 'Brittle'");
+	                                  " WHERE attempts > 1 AND owner(process) = 'steps' AND process <> 'Flaky'");
 	while (audit_row(sim, database, row)) {
 		int x = sqlite3_column_int(row, 0);
 		const struct fan *fan = &fans[x / FAN_STRIDE];
@@ -344,11 +351,4 @@ static void check_retries(struct sim *sim, sqlite3 *database)
 			         sqlite3_column_int(row, 2), fan->instance);
 	}
 	sqlite3_finalize(row);
-}
-
-void step_checks_audit(struct sim *sim, sqlite3 *database)
-{
-	check_retries(sim, database);
-	jobs_audit_always(sim, database);
-	backlog_audit(sim, database);
 }

@@ -1,11 +1,14 @@
-/* The client of the run with --steps, and the programs of its steps; see sim_steps.h.
+/* The client of the load of steps, and the programs of its steps; see sim_steps.h.
  *
  * A program fails only where this file says so, and no process has a retry to spare. So a workflow fails if the cluster
  * counts anything else as a failure. */
+#define SIM_STREAM LOAD_STEPS
 #include "sim/sim_steps.h"
 
 #include "base/json_reader.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "sim/sim_audit.h"
+#include "sim/sim_backlog.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_client.h"
 #include "sim/sim_jobs.h"
@@ -18,6 +21,8 @@
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define CONTROL(name) CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_##name
 #define LOOK_MS 1000
+#define HOLD_BEGUN_MS 36000
+#define CROWDED_MS (HOLD_BEGUN_MS + 40000)
 #define GROWN_MEMORY (UINT64_C(600) << 20)
 #define STREAM_LEAD_MS 3000  /* until the small steps fill all nodes */
 #define WHOLE_START_MS 45000 /* 30 s of being overtaken, and two small steps */
@@ -31,7 +36,7 @@ const struct fan_process fan_processes[FAN_KINDS] = {
                       .mebibytes = 300},
 	[FAN_GPU] = {"Gpu", PROGRAM "retries = 0 cpu = 0.25 gpus = 1 timeout = 15s", .cpu = 250, .gpus = 1},
 	[FAN_FEW] = {"Few", PROGRAM "retries = 0 cpu = 1.5 concurrency = 3", .cpu = 1500, .concurrency = 3},
-	[FAN_BRITTLE] = {"Brittle", PROGRAM "retries = 1 backoff = 50ms cpu = 2", .cpu = 2000},
+	[FAN_FLAKY] = {"Flaky", PROGRAM "retries = 1 backoff = 50ms cpu = 2", .cpu = 2000},
 	[FAN_JOB] = {"Named", "retries = 0 job = named", .cpu = 1000},
 	[FAN_RATED] = {"Rated", PROGRAM "retries = 0 rate = \"6/5s\"", .rate = 6},
 	[FAN_CAPPED] = {"Capped", PROGRAM "retries = 0 concurrency = 2", .concurrency = 2},
@@ -48,19 +53,39 @@ static const char *const jobs[] = {
 struct fan fans[FANS_MAX];
 uint32_t fan_count;
 
-enum action { REGISTER, RUN_JOB, PAUSE_PROCESS, RESUME_PROCESS, START, CANCEL, PAUSE, RESUME, RETRY, ACTIONS };
+enum action {
+	REGISTER,
+	RUN_JOB,
+	STOP_JOB,
+	PAUSE_PROCESS,
+	RESUME_PROCESS,
+	START,
+	CANCEL,
+	PAUSE,
+	RESUME,
+	RETRY,
+	ACTIONS
+};
 
 static struct {
 	enum { UNREGISTERED, REGISTERING, REGISTERED } registration;
 	enum fan_kind favourites[2]; /* so that instances meet in the same queues */
 	uint32_t starts_left, job_count;
 	enum { RUNS, CHANGES, IS_PAUSED } processes[FAN_KINDS];
+	/* The nodes are kept full, and faults, pauses and drains begin only when a large step holds a node. */
+	bool is_crowded;
+	bool has_stream, is_closed;
 	bool is_quiet; /* the first round is over */
 	msec next_look;
 	msec stream_since; /* 0: there is no stream */
 	struct fan *whole;
 	msec whole_since;
 } load;
+
+static bool keeps_nodes_full(const struct sim *sim)
+{
+	return load.is_crowded && !sim->calm && sim->now < CROWDED_MS;
+}
 
 /* --- the programs --- */
 
@@ -70,17 +95,19 @@ void steps_task_begins(struct server *server, struct sim_task *task)
 	uint64_t x = strtoull(task->output, NULL, 10) / 4, index = x % FAN_STRIDE;
 	struct fan *fan = &fans[x / FAN_STRIDE];
 	bool fails = fan->kind == FAN_GROW ? index % 2 == 1 && task->ran->memory < GROWN_MEMORY
-	                                   : fan->kind == FAN_BRITTLE && index == 0 && !fan->is_repaired;
+	                                   : fan->kind == FAN_FLAKY && index == 0 && !fan->is_repaired;
 	if (__builtin_popcount(task->ran->gpus) != (int)fan_processes[fan->kind].gpus)
 		server_fail(server, "allocation %" PRIu64 " has the wrong number of GPUs", task->id);
 	fan->failures[index] += fails;
 	fan->started_at = sim->now;
-	bool is_slow = load.stream_since != 0 || (steps_are_crowded(sim) && !sim->calm);
+	bool is_slow = load.stream_since != 0 || keeps_nodes_full(sim);
 	task_ends_after(server, task, (is_slow ? 3000 : 100) + (msec)sim_below(sim, 3000), fails ? 3 : 0);
 }
 
-void steps_compute(struct slice args, struct buffer *out)
+static void steps_compute(struct server *server, struct slice process, struct slice args, struct buffer *out)
 {
+	(void)server;
+	(void)process;
 	buffer_format(out, "%" PRIu64, 4 * (uint64_t)json_get_number(args, "x"));
 }
 
@@ -88,11 +115,11 @@ void steps_compute(struct slice args, struct buffer *out)
 
 static void ask(struct sim_client *client, enum action action, uint32_t subject)
 {
-	static const char *const words[ACTIONS] = {"register",       "run job",    "pause process",
-	                                           "resume process", "start fan",  "cancel fan",
-	                                           "pause fan",      "resume fan", "retry fan"};
+	static const char *const words[ACTIONS] = {"register",       "run job",   "stop job",   "pause process",
+	                                           "resume process", "start fan", "cancel fan", "pause fan",
+	                                           "resume fan",     "retry fan"};
 	sim_trace(sim_running, "the client wants to %s %u", words[action], subject);
-	request_add(client, REQUEST_STEPS, NULL)->number = subject * ACTIONS + action;
+	request_add(client, REQUEST_NUMBERED, NULL)->number = subject * ACTIONS + action;
 	if (action >= START)
 		fans[subject].is_busy = true;
 }
@@ -109,9 +136,9 @@ static void start_some(struct sim *sim, struct sim_client *client)
 {
 	enum fan_kind kind = sim_chance(sim, 60) ? load.favourites[sim_below(sim, 2)]
 	                                         : (enum fan_kind)sim_below(sim, FAN_KINDS);
-	uint32_t width = 1 + (uint32_t)sim_below(sim, kind == FAN_WHOLE || kind == FAN_BRITTLE ? 4 : 14);
+	uint32_t width = 1 + (uint32_t)sim_below(sim, kind == FAN_WHOLE || kind == FAN_FLAKY ? 4 : 14);
 	int32_t priority = (int32_t[]){0, 0, 0, 5, -5}[sim_below(sim, 5)];
-	if (steps_are_crowded(sim) && load.whole == NULL)
+	if (load.is_crowded && load.whole == NULL)
 		load.whole = start(client, FAN_WHOLE, priority > 0 ? priority : 0, 3);
 	else
 		start(client, kind, priority, width);
@@ -179,7 +206,7 @@ static void check_result(struct sim *sim, const struct fan *fan, struct slice re
 
 static void take_end(struct sim *sim, struct sim_client *client, struct fan *fan, struct slice state, struct slice text)
 {
-	if (slice_is(state, "failed") && fan->kind == FAN_BRITTLE && !fan->is_repaired && fan->failures[0] >= 2) {
+	if (slice_is(state, "failed") && fan->kind == FAN_FLAKY && !fan->is_repaired && fan->failures[0] >= 2) {
 		fan->is_repaired = true;
 		fan->is_paused = fan->wants_pause = false; /* A pause ends with its instance. */
 		ask(client, RETRY, (uint32_t)(fan - fans));
@@ -207,40 +234,54 @@ static void look(struct sim *sim, struct sim_client *client)
 		sqlite3_reset(row);
 	}
 	sqlite3_finalize(row);
-	if (sim_chance(sim, 5))
+	if (sim_chance(sim, 5)) {
 		step_checks_audit(sim, database);
+		jobs_audit_always(sim, database);
+		backlog_audit(sim, database);
+	}
 	if (load.is_quiet)
 		step_checks_progress(sim);
 	load.next_look = sim->now + LOOK_MS;
 }
 
+static const struct fan *unfinished_fan(void)
+{
+	for (const struct fan *fan = fans; fan < fans + fan_count; fan++) {
+		if (!fan->has_ended)
+			return fan;
+	}
+	return NULL;
+}
+
 static void prepare(struct sim *sim, struct sim_client *client)
 {
 	load.registration = REGISTERING;
-	for (size_t i = 0; i < 2; i++)
-		load.favourites[i] = (enum fan_kind)sim_below(sim, FAN_KINDS);
-	if (steps_are_crowded(sim))
-		load.favourites[0] = FAN_WHOLE;
 	ask(client, REGISTER, 0);
 	if (sim_chance(sim, 50))
 		clients_settle(sim, "hold_jobs", "true");
 }
 
-void steps_want(struct sim *sim, struct sim_client *client)
+static void steps_want(struct sim *sim, struct sim_client *client)
 {
-	const struct machine *machine = newest_machine(sim);
-	if (load.registration == UNREGISTERED && machine != NULL && machine_version(machine) == MACHINE_VERSION)
+	if (load.registration == UNREGISTERED)
 		prepare(sim, client);
-	bool awaits_hold = steps_are_crowded(sim) && sim->now < STEPS_HOLD_BEGUN_MS && !sim->calm;
-	if (load.registration != REGISTERED || (!awaits_hold && sim_chance(sim, 30) && nodes_want(sim, client)))
+	bool awaits_hold = load.is_crowded && sim->now < HOLD_BEGUN_MS && !sim->calm;
+	if (load.registration != REGISTERED || load.is_closed)
 		return;
-	if (sim->now >= load.next_look)
+	if (sim->closing) {
+		const struct job *service = machine_job_named(newest_machine(sim), SLICE("web"));
+		if (service != NULL)
+			ask(client, STOP_JOB, (uint32_t)service->id);
+		load.is_closed = true;
+		return;
+	}
+	if (sim->now >= load.next_look && unfinished_fan() != NULL)
 		look(sim, client);
 	if (load.stream_since != 0) {
 		feed_stream(sim, client);
 		return;
 	}
-	if (steps_are_crowded(sim) && !sim->calm)
+	if (keeps_nodes_full(sim))
 		keep_nodes_full(client);
 	if (load.starts_left > 0 && sim_chance(sim, sim->calm ? 20 : awaits_hold && load.whole != NULL ? 1 : 5))
 		start_some(sim, client);
@@ -253,47 +294,66 @@ void steps_want(struct sim *sim, struct sim_client *client)
 	control_process(sim, client, (enum fan_kind)sim_below(sim, FAN_KINDS));
 }
 
-void steps_begin_round(uint32_t count)
+static void steps_begin(struct sim *sim)
 {
-	load.is_quiet = fan_count > 0;
-	load.starts_left = count;
+	load.starts_left = 16;
+	load.is_crowded = sim_chance(sim, 25);
+	load.has_stream = sim_chance(sim, 25); /* It takes as long as all the rest. */
+	for (size_t i = 0; i < 2; i++)
+		load.favourites[i] = (enum fan_kind)sim_below(sim, FAN_KINDS);
+	if (load.is_crowded) {
+		load.favourites[0] = FAN_WHOLE;
+		sim->undisturbed_until = HOLD_BEGUN_MS;
+		sim->options.duration_ms += HOLD_BEGUN_MS;
+	}
+	sim_trace(sim, "most steps are %s or %s", fan_processes[load.favourites[0]].name,
+	          fan_processes[load.favourites[1]].name);
 }
 
-void steps_begin_stream(struct sim *sim)
+static bool steps_next_round(struct sim *sim)
 {
+	if (!load.is_quiet) {
+		load.is_quiet = true;
+		load.starts_left = 8;
+		return true;
+	}
+	if (!load.has_stream)
+		return false;
+	load.has_stream = false;
 	load.stream_since = sim->now;
 	load.whole = NULL;
+	return true;
 }
 
-static const struct fan *unfinished_fan(void)
+static const struct job *unsettled_job(const struct sim *sim)
 {
-	for (const struct fan *fan = fans; fan < fans + fan_count; fan++) {
-		if (!fan->has_ended)
-			return fan;
+	const struct machine *machine = newest_machine(sim);
+	for (const struct job *job = machine != NULL ? machine_jobs(machine) : NULL; job != NULL; job = job->hh.next) {
+		bool serves = job_kind(job) == JOB_SERVICE && job->live == job->count && !sim->closing;
+		if (!serves && load_owning(job->definition->name) == &load_of_steps)
+			return job;
 	}
 	return NULL;
 }
 
-#define UNFINISHED_JOB "SELECT id FROM job WHERE iif(name = 'web', running <> 2, finished_ms IS NULL)"
-
-bool steps_done(struct sim *sim)
+static bool steps_done(struct sim *sim)
 {
 	for (size_t kind = 0; kind < FAN_KINDS; kind++) {
 		if (load.processes[kind] != RUNS)
 			return false;
 	}
-	return load.starts_left == 0 && load.stream_since == 0 && unfinished_fan() == NULL && clients_done(sim) &&
-	       audit_number(sim, reference_now(sim), UNFINISHED_JOB) == 0;
+	return load.starts_left == 0 && load.stream_since == 0 && unfinished_fan() == NULL &&
+	       unsettled_job(sim) == NULL;
 }
 
-void steps_explain(struct sim *sim)
+static void steps_explain(struct sim *sim)
 {
 	const struct fan *fan = unfinished_fan();
 	if (fan != NULL)
 		sim_fail(sim, "workflow %" PRIu64 " (%s) does not finish", fan->instance,
 		         fan_processes[fan->kind].name);
-	jobs_explain(sim);
-	sim_fail(sim, "job %" PRIu64 " does not come to rest", audit_number(sim, reference_now(sim), UNFINISHED_JOB));
+	if (unsettled_job(sim) != NULL)
+		sim_fail(sim, "job %" PRIu64 " does not come to rest", unsettled_job(sim)->id);
 }
 
 /* --- requests --- */
@@ -350,8 +410,9 @@ static void fill_control(enum action action, uint64_t instance, Clusterd__Wire__
 		message->control = &control;
 }
 
-void steps_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
+static void steps_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
+	static Clusterd__Wire__StopJob stop = CLUSTERD__WIRE__STOP_JOB__INIT;
 	static Clusterd__Wire__PauseProcess pause = CLUSTERD__WIRE__PAUSE_PROCESS__INIT;
 	uint32_t subject = request->number / ACTIONS;
 	enum action action = request->number % ACTIONS;
@@ -361,6 +422,10 @@ void steps_fill(struct sim *sim, const struct client_request *request, Clusterd_
 	} else if (action == RUN_JOB) {
 		buffer_append_string(&sim->scratch, jobs[subject]);
 		fill_registration(&sim->scratch, true, message);
+	} else if (action == STOP_JOB) {
+		stop.job = subject;
+		message->body_case = BODY(STOP_JOB);
+		message->stop_job = &stop;
 	} else if (action == START) {
 		fill_start(sim, subject, message);
 	} else if (action > START) {
@@ -373,8 +438,10 @@ void steps_fill(struct sim *sim, const struct client_request *request, Clusterd_
 	}
 }
 
-void steps_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response)
+static void steps_answer(struct sim *sim, const struct client_request *request,
+                         const Clusterd__Wire__Response *response, struct slice payload)
 {
+	(void)payload;
 	uint32_t subject = request->number / ACTIONS;
 	enum action action = request->number % ACTIONS;
 	bool may_have_ended = action == CANCEL || action == PAUSE || action == RESUME;
@@ -388,5 +455,23 @@ void steps_answer(struct sim *sim, const struct client_request *request, const C
 		fans[subject].is_busy = false;
 	if (action == START && response->started->instance != fans[subject].instance)
 		sim_fail(sim, "the start of workflow %" PRIu64 " is not in the log", response->started->instance);
-	sim->operations++;
 }
+
+const struct sim_load load_of_steps = {
+	.name = "steps",
+	.summary = "steps with resources, priorities and limits",
+	.owns = (const char *const[]){"Fan*", "Small", "Whole", "Grow", "Gpu", "Few", "Flaky", "Named", "Rated",
+                                      "Capped", "named", "equal", "low", "web", "high", NULL},
+	.since = FEATURE_STEP_RESOURCES,
+	.nodes_min = 3,
+	.has_reliable_programs = true,
+	.begin = steps_begin,
+	.want = steps_want,
+	.fill = steps_fill,
+	.answer = steps_answer,
+	.compute = steps_compute,
+	.explain = steps_explain,
+	.next_round = steps_next_round,
+	.is_done = steps_done,
+	.audit = step_checks_audit,
+};

@@ -1,5 +1,5 @@
-/* The run with --steps: workflows of several priorities fan out into steps with resources, steps with `job`, and plain
- * steps with limits, beside batch jobs and a service. A client cancels, pauses and retries them, and drains nodes. A second
+/* The load of steps: workflows of several priorities fan out into steps with resources, steps with `job`, and plain
+ * steps with limits, beside batch jobs and a service. A client cancels, pauses and retries them. A second
  * round follows when nothing fails any more, and then a step that needs a whole node starts amid a stream of small ones.
  *
  * The checks keep their own record of what the client started and of the committed commands, and compare each decision of a
@@ -13,7 +13,6 @@
 
 #include "sim/sim.h"
 
-struct client_request;
 struct sqlite3;
 
 #define STEPS_TASK_KIND "step"
@@ -28,7 +27,7 @@ enum fan_kind {
 	FAN_GROW,
 	FAN_GPU,
 	FAN_FEW,
-	FAN_BRITTLE,
+	FAN_FLAKY,
 	FAN_JOB,
 	FAN_RATED,
 	FAN_CAPPED,
@@ -64,29 +63,14 @@ struct fan {
 extern struct fan fans[FANS_MAX];
 extern uint32_t fan_count;
 
-/* In these seeds the nodes are kept full, and faults, pauses and drains begin only when a large step holds a node. */
-#define STEPS_HOLD_BEGUN_MS 36000
-static inline bool steps_are_crowded(const struct sim *sim)
-{
-	return sim->options.seed % 4 == 3;
-}
-
 /* sim_steps.c */
-void steps_begin_round(uint32_t count);
-void steps_begin_stream(struct sim *sim);
-bool steps_done(struct sim *sim);
-void steps_explain(struct sim *sim);
-void steps_want(struct sim *sim, struct sim_client *client);
-void steps_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message);
-void steps_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response);
 void steps_task_begins(struct server *server, struct sim_task *task);
-void steps_compute(struct slice args, struct buffer *out); /* the result of a plain step */
 
 /* sim_step_checks.c */
 void step_checks_applied(const struct machine *machine, uint64_t index, const struct command *command);
 void step_checks_placed(const void *scheduler, uint64_t job);
 void step_checks_call_starts(struct server *server, struct call_id call);
-int32_t step_checks_priority(uint64_t instance);
+int32_t step_checks_priority(uint64_t instance, int32_t of_other_load);
 void step_checks_progress(struct sim *sim); /* only while nothing fails */
 void step_checks_audit(struct sim *sim, struct sqlite3 *database);
 

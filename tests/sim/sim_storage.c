@@ -1,6 +1,7 @@
 /* Two faults of storage, each with its check: every disk becomes very slow while the leader dies, and a leader must still
  * be elected; and a stopped server loses part of its vote or log, which its next start must notice (sim_disk.c fails the
  * run if it starts with less than it had synced). */
+#define SIM_STREAM STREAM_FAULTS
 #include "sim/sim.h"
 
 #include "node/node_internal.h"

@@ -238,7 +238,7 @@ static void goes_on(void *subject, uint64_t event, uint64_t steps)
 static void plan(struct server *server, struct sim_task *task)
 {
 	struct sim *sim = server->sim;
-	bool unlucky = sim_faulty(sim, SIM_CALLS) && sim_chance(sim, 8);
+	bool unlucky = load_programs_fail(sim, task->load) && sim_chance(sim, 8);
 	uint64_t event = task_event(server, task);
 	if (strncmp(task->kind, BUILDS_TASK_KIND, strlen(BUILDS_TASK_KIND)) == 0)
 		build_task_begins(server, task);
@@ -308,7 +308,7 @@ static void begins(void *subject, uint64_t event, uint64_t number)
 	struct sim_task *task = task_of_event(sim, event, &server);
 	if (task == NULL || task->number != number || task->never || task->exited)
 		return;
-	if (server->programs_fail || (sim_faulty(sim, SIM_CALLS) && strcmp(task->kind, "fails") != 0 && sim_chance(sim, 3))) {
+	if (server->programs_fail || (load_programs_fail(sim, task->load) && strcmp(task->kind, "fails") != 0 && sim_chance(sim, 3))) {
 		task->text = "it cannot be executed";
 		task->exited = true;
 		task->code = -1;
@@ -378,10 +378,11 @@ static void take_order(struct server *server, struct sim_task *task, const Clust
 		server_fail(server, "is to run a task that is to be on no node with its tags");
 	task->job = order->job;
 	task->task = order->task;
+	task->load = load_owning(to_slice(order->job_name));
 	task->grace = (msec)order->stop_grace_ms;
 	task->deadline = deadline != 0 ? simulated_time(server, deadline) : 0;
 	uint32_t output = order->call != NULL ? order->call->output : order->output;
-	if (output != TASK_OUTPUT_NONE && !(sim_faulty(server->sim, SIM_CALLS) && sim_chance(server->sim, 3))) {
+	if (output != TASK_OUTPUT_NONE && !(load_programs_fail(server->sim, task->load) && sim_chance(server->sim, 3))) {
 		char number[32];
 		snprintf(number, sizeof number, "%.*s", SLICE_ARGS(to_slice(order->argv[1])));
 		snprintf(task->output, sizeof task->output, "%llu", 4 * strtoull(number, NULL, 10));
@@ -396,6 +397,7 @@ static void take_order(struct server *server, struct sim_task *task, const Clust
 	ran->job = order->job;
 	ran->task = order->task;
 	ran->attempt = order->attempt;
+	ran->load = task->load;
 	ran->server = server;
 	ran->cpu = order->cpu;
 	ran->memory = order->memory;
@@ -594,4 +596,14 @@ bool tasks_run(const struct server *server, uint64_t id)
 	const struct sim_task *task;
 	HASH_FIND(hh, server->tasks, &id, sizeof id, task);
 	return task != NULL && task->alive && task->state == ALLOCATION_RUNNING;
+}
+
+void tasks_finish(struct sim *sim)
+{
+	struct sim_ran *ran;
+	struct sim_ran *next;
+	HASH_ITER (hh, sim->ran, ran, next) {
+		HASH_DELETE(hh, sim->ran, ran);
+		mem_free(ran);
+	}
 }

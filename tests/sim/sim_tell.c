@@ -23,6 +23,7 @@ const char *const sim_count_names[COUNT_COUNT] = {
 	"torn", "unsynced", "flipped", "joined", "left", "machines-lost", "handed-over", "copies", "installed", "partition", "lost",
 	"late", "doubled", "reordered", "break", "leaders", "messages", "datagrams", "workers", "clients", "contested", "told", "turned",
 	"agents", "compared", "resets-survived", "queue-limits", "deadlines", "forks", "restores", "placed-under-hold",
+	"upgrades",
 };
 
 static struct sim *running; /* for an assertion that fails */
@@ -46,7 +47,7 @@ static void __attribute__((format(printf, 3, 0))) fail(struct sim *sim, const ch
 	        name[0] != '\0' ? " on " : "", name);
 	vfprintf(stderr, format, args);
 	fprintf(stderr, "\n");
-	const char *expected = sim_plant_findings[sim->options.plant];
+	const char *expected = sim_plants[sim->options.plant].finding;
 	_exit(expected == NULL || strstr(format, expected) != NULL ? 1 : SIM_OTHER_FINDING);
 }
 

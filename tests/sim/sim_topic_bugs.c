@@ -22,7 +22,7 @@ int __wrap_machine_apply(struct machine *machine, uint64_t index, uint64_t term,
 	                  command->kind == COMMAND_CLOSE_SESSION || command->kind == COMMAND_SWEEP;
 	if (code == 0 && may_change)
 		topics_applied(machine, index);
-	if (code == 0 && sim_running->options.steps)
+	if (code == 0 && sim_has_load(sim_running, LOAD_STEPS))
 		step_checks_applied(machine, index, command);
 	return code;
 }

@@ -1,3 +1,4 @@
+#define SIM_STREAM LOAD_TOPICS
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"

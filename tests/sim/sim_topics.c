@@ -1,3 +1,4 @@
+#define SIM_STREAM LOAD_TOPICS
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
@@ -372,8 +373,10 @@ static void take(struct sim *sim, struct topic_client *client, enum slot slot, c
 	request->what = NOTHING;
 }
 
-bool topics_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response)
+static bool topics_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
+                            struct slice payload)
 {
+	(void)payload;
 	struct sim *sim = server->sim;
 	if (watchers_response(server, connection, stream, response))
 		return true;
@@ -495,7 +498,7 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 	act_once(sim, client);
 }
 
-void topics_down(struct server *server)
+static void topics_down(struct server *server)
 {
 	struct sim *sim = server->sim;
 	watchers_down(server);
@@ -521,7 +524,7 @@ static uint64_t left_over(const struct sim *sim)
 	return 0;
 }
 
-bool topics_done(const struct sim *sim)
+static bool topics_done(struct sim *sim)
 {
 	for (uint32_t i = 0; i < sim->topics->count; i++) {
 		if (sim->topics->clients[i].requests[SLOT_OPERATION].what != NOTHING || sim->topics->clients[i].session == 0)
@@ -530,7 +533,7 @@ bool topics_done(const struct sim *sim)
 	return left_over(sim) == 0 && watchers_know(topics_known_up_to());
 }
 
-void topics_explain(struct sim *sim)
+static void topics_explain(struct sim *sim)
 {
 	if (left_over(sim) != 0)
 		sim_fail(sim, "session %" PRIu64 " lives, and its client has been dead for a long time", left_over(sim));
@@ -552,7 +555,7 @@ static bool session_is_there(struct sim *sim, sqlite3 *database, const struct to
 }
 
 /* What living sessions own is there. */
-void topics_audit(struct server *server)
+static void topics_audit(struct server *server)
 {
 	struct sim *sim = server->sim;
 	sqlite3 *database = audit_open(server);
@@ -576,11 +579,9 @@ void topics_audit(struct server *server)
 	sqlite3_close(database);
 }
 
-void topics_init(struct sim *sim)
+static void topics_init(struct sim *sim)
 {
 	struct sim_topics *topics = sim->topics = mem_zero(sizeof *sim->topics);
-	if (!sim_has_usual_load(&sim->options))
-		return;
 	topics->count = sim->founder_count > 1 ? TOPIC_CLIENTS : 2;
 	topics->pause = (msec[]){1000, 2000, 3000}[sim_below(sim, 3)];
 	watchers_init(sim);
@@ -592,10 +593,24 @@ void topics_init(struct sim *sim)
 	}
 }
 
-void topics_finish(struct sim *sim)
+static void topics_finish(struct sim *sim)
 {
 	watchers_finish();
 	keepers_finish();
 	mem_free(sim->topics->left);
 	mem_free(sim->topics);
 }
+
+const struct sim_load load_of_topics = {
+	.name = "topics",
+	.summary = "topics, sessions and watches of tables",
+	.survives_lost_sessions = true,
+	.begin = topics_init,
+	.finish = topics_finish,
+	.response = topics_response,
+	.explain = topics_explain,
+	.server_down = topics_down,
+	.is_done = topics_done,
+	.audit = topics_audit_always,
+	.check_end = topics_audit,
+};

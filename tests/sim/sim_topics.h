@@ -6,20 +6,11 @@
 #ifndef CLUSTERD_SIM_SIM_TOPICS_H
 #define CLUSTERD_SIM_SIM_TOPICS_H
 
-#include "sim/sim.h"
+#include "sim/sim_load.h"
 
 #include <sqlite3.h>
 
 struct sim_topics;
-
-void topics_init(struct sim *sim);
-void topics_finish(struct sim *sim);
-void topics_down(struct server *server);
-bool topics_done(const struct sim *sim);
-void topics_explain(struct sim *sim); /* fails with what is not done */
-void topics_audit(struct server *server); /* when all is done */
-/* false: the connection is another one's. */
-bool topics_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response);
 
 /* sim_topic_checks.c: what is published under a name, as of an entry of the log. */
 struct topic_truth;

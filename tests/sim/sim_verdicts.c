@@ -1,4 +1,4 @@
-/* The checks of a run with --deployments. Rollouts are checked as their entries are applied. Once faults have stopped,
+/* The checks of the load of deployments. Rollouts are checked as their entries are applied. Once faults have stopped,
  * the stored verdicts are also compared with the simulated processes several times a second. */
 #include "sim/sim_deployments.h"
 
@@ -24,8 +24,14 @@ static struct {
 	struct table relapses;   /* by job and command: how often it was called ready during a crash loop */
 	struct error unrest;     /* the last objection */
 	msec resting_for;
+	bool have_ended;
 	uint64_t rested_index; /* the applied index when everything was last at rest */
 } checks;
+
+static bool is_own(const struct job *job)
+{
+	return job != NULL && load_owning(job->definition->name) == &load_of_deployments;
+}
 
 static const struct deployed *owner_of(const struct job *job)
 {
@@ -52,8 +58,7 @@ static bool is_new_and_broken(const struct allocation *one)
 /* During faults, a crash may be reported so late that its task has already counted as healthy. */
 void verdicts_check_stop(const struct machine *machine, const struct allocation *old)
 {
-	if (!sim_running->options.deployments || old == NULL || allocation_is_unwanted(old) ||
-	    !allocation_is_outdated(old))
+	if (old == NULL || !is_own(old->job) || allocation_is_unwanted(old) || !allocation_is_outdated(old))
 		return;
 	const struct job *job = old->job;
 	uint32_t broken = 0;
@@ -89,7 +94,7 @@ int __wrap_verdict_note_secrets(struct machine *machine, struct job *job);
 /* The state machine calls this at the start of each rollout. */
 int __wrap_verdict_note_secrets(struct machine *machine, struct job *job)
 {
-	if (sim_running->options.deployments)
+	if (is_own(job))
 		table_put(&checks.began_with, rollout_key(job, machine->now, machine->next_allocation),
 		          hash_secret(machine, job));
 	return __real_verdict_note_secrets(machine, job);
@@ -126,7 +131,8 @@ int __wrap_apply_rollout(struct machine *machine, const struct command *command,
 /* A user's restart has a session, and that of a project's step has no stamp. */
 int __wrap_apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
-	const struct job *job = sim_running->options.deployments ? machine_job(machine, command->rollout.job) : NULL;
+	const struct job *job = machine_job(machine, command->rollout.job);
+	job = is_own(job) ? job : NULL;
 	if (job != NULL && command->rollout.action == ROLLOUT_RESTART && command->session == 0 && command->stamp != 0 &&
 	    job->rollout.state == ROLLOUT_FAILED && began_with_stored_secret(machine, job))
 		sim_fail(sim_running, "the leader restarts job %.*s with the secret with which its rollout has failed",
@@ -160,7 +166,8 @@ static struct processes count_processes(const struct sim *sim, const struct mach
 	const struct deployed *owner = owner_of(job);
 	for (const struct sim_ran *ran = sim->running; ran != NULL; ran = ran->next) {
 		const struct allocation *one = machine_allocation(machine, ran->id);
-		found.foreign_ports += one != NULL && ran->port_count > 0 && owner_of(one->job) != owner;
+		found.foreign_ports += one != NULL && ran->load == &load_of_deployments && ran->port_count > 0 &&
+		                       owner_of(one->job) != owner;
 		if (ran->job != job->id)
 			continue;
 		found.all++;
@@ -304,6 +311,8 @@ static void sample(void *subject, uint64_t unused1, uint64_t unused2)
 {
 	struct sim *sim = subject;
 	const struct machine *machine = newest_machine(sim);
+	if (checks.have_ended)
+		return;
 	sim_after(sim, SAMPLE_MS, sample, unused1, unused2);
 	if (machine == NULL || catalog_committing(machine->catalog))
 		return;
@@ -328,6 +337,11 @@ void verdict_checks_begin(struct sim *sim)
 	sample(sim, 0, 0);
 }
 
+void verdict_checks_end(void)
+{
+	checks.have_ended = true;
+}
+
 void verdicts_note_command(void)
 {
 	checks.resting_for = 0;
@@ -345,11 +359,11 @@ bool verdicts_at_rest(void)
 
 bool verdicts_have_rested(void)
 {
-	return checks.rested_index != 0;
+	return checks.rested_index != 0 && !checks.have_ended;
 }
 
 void verdicts_explain(struct sim *sim)
 {
-	if (deployments_sent() && !verdicts_at_rest())
+	if (!verdicts_at_rest())
 		sim_fail(sim, "the deployments do not come to rest: %s", checks.unrest.text);
 }

@@ -65,7 +65,7 @@ static void announce(void *subject, uint64_t unused1, uint64_t unused2)
 static void renew(struct sim_volume *volume, struct volume_version replaced)
 {
 	const struct volume_stamp catalog = {.versions = {replaced}};
-	uint64_t id = random_next(&volume->server->sim->random) | 1;
+	uint64_t id = random_next(sim_random(volume->server->sim)) | 1;
 	volume->copy = (struct volume_copy){true, false, volume_stamp_renew(&volume->copy.stamp, &catalog, id)};
 	volume->recorded = volume->rolled_back_for = 0;
 }
@@ -164,7 +164,7 @@ void sim_volumes_gone(const struct server *server)
 	}
 }
 
-bool sim_volumes_recorded(const struct sim *sim)
+bool sim_volumes_recorded(struct sim *sim)
 {
 	const struct machine *machine = newest_machine(sim);
 	if (machine == NULL || machine_version(machine) < FEATURE_VOLUME_STAMPS)

@@ -4,6 +4,7 @@
 #include "coordinator/state/functions/code.h"
 #include "sim/sim_chunks.h"
 #include "sim/sim_code.h"
+#include "sim/sim_load.h"
 #include "wire/frame.h"
 
 #include <inttypes.h>
@@ -415,10 +416,13 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 
 void workers_init(struct sim *sim)
 {
+	bool are_needed = false;
+	FOR_LOADS_WITH(needs_workers, load, sim)
+		are_needed = true;
 	sim->workers = mem_array(SIM_WORKERS_COUNT, sizeof *sim->workers);
 	for (uint64_t i = 0; i < SIM_WORKERS_COUNT; i++) {
 		sim->workers[i].id = sim->workers[i].sender.worker = i + 1;
-		if (!sim->options.liveness && !sim->options.deployments && !sim->options.files && !sim->options.steps)
+		if (are_needed)
 			sim_after(sim, (msec)sim_below(sim, 300), act, i, 0);
 	}
 }

@@ -1,93 +1,39 @@
-#include "sim/sim_builds.h"
-#include "sim/sim_deployments.h"
-#include "sim/sim_files.h"
-#include "sim/sim_projects.h"
 #include "sim/sim_jobs.h"
 #include "sim/pages.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_clock.h"
 #include "sim/sim_liveness.h"
+#include "sim/sim_mix.h"
 #include "sim/sim_operator.h"
-#include "sim/sim_steps.h"
-#include "sim/sim_topics.h"
 
 #include "base/memory.h"
 #include "catalog/tables/problems.h"
 #include "coordinator/state/internal.h"
 #include "node/node_internal.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 /* A run from its beginning to its end. */
 
-#define DEFAULT_TICKS 3000           /* of one server */
-#define DEFAULT_DURATION_MS 600000   /* of several */
-#define DEFAULT_OPERATIONS 1000      /* of several: where almost all fails it takes them longer */
-#define LONGEST_MS (6 * DEFAULT_DURATION_MS)
+#define LONGEST_MS (6 * SIM_LONG_RUN_MS)
 /* Once nothing fails any more everything must be finished within this time; then history expires. */
 #define CALM_LIMIT_MS (5 * 60 * 1000)
 #define SPINS_MAX 20000
 #define DRAIN_MS 3000
 #define SMALL_PAGE 1024
-#define OPERATED_MS 60000            /* of faults in each cluster of an operated run, at most */
-#define DEPLOYMENTS_MS 40000         /* of faults in a run with --deployments, at most */
-#define DEPLOYMENT_ROUNDS 3          /* after those faults */
-#define FILES_MS 90000               /* of faults in a run with --files, at most */
-#define STEPS_MS 40000               /* of faults in a run with --steps, at most */
-#define EPOCH_2023 1700000000000ll
-#define EPOCH_2026 1780000000000ll   /* a restore takes a clock that is before 2025 for a wrong one */
+#define DONE_CHECK_MS 200
 
 const char *const sim_fault_names[] = {"power",   "kill",    "stop",      "io",  "space", "clock", "calls",
                                        "workers", "clients", "partition", "net", "pause", "slow",
                                        "members", "flip",    NULL};
-
-const char *const sim_plant_names[PLANT_COUNT] = {
-	"none",           "synced-early",  "sync-ignored",   "vote-lost",       "result-astray",
-	"catalog-unsynced", "log-rewritten", "entry-repeated", "sequence-renewed", "queue-ignored", "signal-overtakes",
-	"cleanup-early", "request-forgotten", "reply-repeated", "not-redelivered",
-	"chunk-repeated", "chunk-skipped", "queue-reordered",
-	"start-swallowed", "retry-ignores-key", "retries-overlap",
-	"limit-exceeded", "limit-raised-late", "deadline-in-delay", "deadline-not-renewed", "fork-other-result", "fork-and-retry",
-	"restore-reuses-ids", "restore-loses-timers",
-	"votes-twice", "old-term-committed", "prev-not-checked", "quorum-small", "two-changes", "no-first-entry",
-	"read-unconfirmed", "lease-outlived", "applied-unsynced", "stamps-not-heard", "clock-believed", "copy-without-sessions",
-	"sequence-forgotten", "attempt-again", "lease-cut-short", "lease-not-kept", "condition-ignored",
-	"token-again", "timer-unsaved", "loss-unnoticed", "promise-broken",
-	"report-once", "stop-untold", "tasks-kept", "task-again", "code-lost",
-	"group-unknown", "barrier-early", "group-alone", "late-group-kept", "drain-forgotten", "due-twice", "overlap-ignored",
-	"min-healthy-ignored", "lost-at-once", "fence-forgotten", "volume-shared", "stamp-uncounted", "stamp-unrecorded", "build-released",
-	"project-partial", "old-version-ready",
-	"equals-put-out", "room-twice", "share-ignored", "room-unnoticed", "wait-forgotten",
-	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
-	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",
-	"socket-believed", "probe-small", "one-way-ignored", "window-fixed", "bulk-admitted",
-	"no-redial", "no-relay", "relay-kept", "no-dial-back", "dial-back-untold",
-	"verdict-kept", "one-task-suffices", "recovery-endless", "undo-skipped", "crash-unwatched", "secret-retried",
-	"crash-loop-ready", "ready-unstarted",
-	"key-before-file", "upload-unrecorded", "spaces-hide-file", "other-files-released", "key-without-arguments",
-	"step-priority-lost", "turn-kept", "hold-ignored", "placed-uncounted", "rate-forgotten", "process-pause-ignored",
-	"loss-uses-retry", "id-shared",
-};
-
-const char *const sim_plant_findings[PLANT_COUNT] = {
-	[PLANT_STEP_PRIORITY_LOST] = "was to get it",
-	[PLANT_TURN_KEPT] = "out of turn",
-	[PLANT_HOLD_IGNORED] = "starves",
-	[PLANT_PLACED_UNCOUNTED] = "than its concurrency",
-	[PLANT_RATE_FORGOTTEN] = "than its rate",
-	[PLANT_PROCESS_PAUSE_IGNORED] = "a paused or cancelled step",
-	[PLANT_LOSS_USES_RETRY] = "has used a retry",
-	[PLANT_ID_SHARED] = "begins with a GPU",
-};
 
 /* --- what is to happen --------------------------------------------------------------------------------------------- */
 
 static void add_event(struct sim *sim, struct server *server, uint32_t life, msec delay, schedule_action *action,
                       uint64_t first, uint64_t second)
 {
-	struct schedule_event event = {sim->now + delay, random_next(&sim->random), server, life, action, first, second};
+	struct schedule_event event = {sim->now + delay, random_next(sim_random(sim)), server, life, action, first, second};
 	schedule_add(sim->schedule, &event);
 }
 
@@ -190,28 +136,22 @@ static void step(struct sim *sim)
 static void explain(struct sim *sim)
 {
 	machines_explain(sim);
-	if (sim->options.files)
-		sim_fail(sim, "%s", files_sent(sim) ? files_unsettled(sim) : "the client of files does not finish");
-	if (sim->options.steps)
-		steps_explain(sim);
-	if (sim->options.deployments)
-		verdicts_explain(sim);
-	if (sim->options.operated) {
-		operator_explain(sim);
-		jobs_explain(sim);
-		return;
-	}
-	for (uint32_t i = 0; i < sim->server_count; i++) {
+	if (!upgrade_is_done(sim))
+		sim_fail(sim, "the cluster does not reach the newest version of the state machine");
+	FOR_LOADS_WITH(explain, load, sim)
+		load->explain(sim);
+	tasks_explain(sim);
+	for (uint32_t i = 0; i < sim->server_count && !sim_has_load(sim, LOAD_OPERATED); i++) {
 		if (server_is_up(sim->servers[i]) && !sim->servers[i]->agent)
 			audit_end(sim->servers[i]);
 	}
-	builds_check_rest(sim);
-	projects_check_rest(sim);
-	jobs_explain(sim);
-	topics_explain(sim);
+	FOR_LOADS_WITH(is_done, load, sim) {
+		if (newest_machine(sim) != NULL && !load->is_done(sim))
+			sim_fail(sim, "the load of %s does not finish", load->name);
+	}
 }
 
-static void run_steps(struct sim *sim, bool (*done)(const struct sim *sim), msec limit, const char *what)
+static void run_steps(struct sim *sim, bool (*done)(struct sim *sim), msec limit, const char *what)
 {
 	msec begun = sim->now;
 	msec last = sim->now;
@@ -230,8 +170,10 @@ static void run_steps(struct sim *sim, bool (*done)(const struct sim *sim), msec
 	}
 }
 
-static bool trouble_over(const struct sim *sim)
+static bool trouble_over(struct sim *sim)
 {
+	if (sim_has_load(sim, LOAD_OPERATED) && operator_has_acted())
+		return true;
 	if (sim->operations < sim->options.operations)
 		return false;
 	return sim->options.ticks > 0 ? sim->ticks >= sim->options.ticks : sim->now >= sim->options.duration_ms;
@@ -284,24 +226,18 @@ static bool converged(const struct sim *sim)
 	return true;
 }
 
-/* No client waits for the workflows that a function starts on its own. */
-static bool children_done(const struct sim *sim)
+static bool all_done(struct sim *sim)
 {
-	for (const struct running *one = first_of(sim)->node->machine->instances; one != NULL; one = one->hh.next) {
-		if (slice_is(one->workflow->name, "Child"))
-			return false;
-	}
-	for (const struct call_queue *queue = machine_call_queues(first_of(sim)->node->machine); queue != NULL; queue = queue->hh.next) {
-		if (queue->calls != 0 && queue->process != NULL && slice_is(queue->process->name, "Child"))
+	if (sim->now < sim->next_done_check || !clients_done(sim) || !converged(sim))
+		return false;
+	sim->next_done_check = sim->now + DONE_CHECK_MS;
+	if (!upgrade_is_done(sim) || !machines_spread(sim) || !tasks_are_wanted(sim))
+		return false;
+	FOR_LOADS_WITH(is_done, load, sim) {
+		if (!load->is_done(sim))
 			return false;
 	}
 	return true;
-}
-
-static bool all_done(const struct sim *sim)
-{
-	return clients_done(sim) && keys_done(sim) && topics_done(sim) && converged(sim) && machines_spread(sim) &&
-	       jobs_done(sim) && children_done(sim);
 }
 
 /* A problem keeps its job from expiring. Only that of a failed service may last when all jobs have ended. */
@@ -310,7 +246,7 @@ static void find_ending_problem(void *context, const struct problem_row *row)
 	*(bool *)context |= row->job != 0 && !slice_is(row->kind, "service_failed") && !slice_is(row->kind, "job_failed");
 }
 
-static bool empty(const struct sim *sim)
+static bool empty(struct sim *sim)
 {
 	bool ending = false;
 	if (!all_done(sim))
@@ -325,7 +261,7 @@ static bool empty(const struct sim *sim)
 	return !ending;
 }
 
-static bool thinned(const struct sim *sim)
+static bool thinned(struct sim *sim)
 {
 	if (!all_done(sim))
 		return false;
@@ -344,24 +280,41 @@ static void compare_all(struct sim *sim, const char *when)
 	}
 }
 
-static void finish_run(struct sim *sim)
+/* The loads work during the faults, and then in rounds without faults. */
+static void run_loads(struct sim *sim)
 {
+	run_steps(sim, trouble_over, sim->options.operations > 0 ? LONGEST_MS : MSEC_NEVER,
+	          "what the clients of keys are to do");
 	sim->calm = true;
 	faults_end(sim);
 	sim_trace(sim, "--- nothing fails any more");
-	run_steps(sim, all_done, CALM_LIMIT_MS, "what the clients wanted");
+	FOR_LOADS_WITH(faults_ended, load, sim)
+		load->faults_ended(sim);
+	for (bool has_round = true; has_round;) {
+		run_steps(sim, all_done, CALM_LIMIT_MS, "what the clients wanted");
+		sim_trace(sim, "--- all loads are done");
+		has_round = false;
+		FOR_LOADS_WITH(next_round, load, sim)
+			has_round |= load->next_round(sim);
+	}
 	compare_all(sim, "when all is done");
 	audit_catalog(first_of(sim));
+	FOR_LOADS_WITH(check_end, load, sim)
+		load->check_end(first_of(sim));
+}
+
+static void finish_run(struct sim *sim)
+{
 	audit_end(first_of(sim));
-	jobs_audit(first_of(sim));
-	topics_audit(first_of(sim));
-	keys_check(sim);
+	tasks_audit(first_of(sim));
 	run_steps(sim, sim_volumes_recorded, CALM_LIMIT_MS, "the recording of the volumes' stamps");
 	clocks_jump(sim, run_steps);
 	/* What runs all the time is stopped. */
 	sim->closing = true;
 	run_steps(sim, all_done, CALM_LIMIT_MS, "the end of all jobs");
-	jobs_audit(first_of(sim));
+	tasks_audit(first_of(sim));
+	FOR_LOADS_WITH(check_closed, load, sim)
+		load->check_closed(first_of(sim));
 	/* History goes. */
 	sim_trace(sim, "--- history expires");
 	sim->expired = true;
@@ -384,122 +337,6 @@ static void finish_run(struct sim *sim)
 		replay_compare(sim);
 }
 
-/* --- operated runs ------------------------------------------------------------------------------------------------- */
-
-static bool operated_trouble_over(const struct sim *sim)
-{
-	return operator_has_acted() || sim->now >= OPERATED_MS || trouble_over(sim);
-}
-
-static bool operated_done(const struct sim *sim)
-{
-	return operator_done(sim) && clients_done(sim) && converged(sim) && jobs_done(sim);
-}
-
-static void run_operated(struct sim *sim)
-{
-	operator_init(sim);
-	run_steps(sim, operated_trouble_over, MSEC_NEVER, "what the operator is to do");
-	sim->calm = true;
-	faults_end(sim);
-	sim_trace(sim, "--- nothing fails any more");
-	run_steps(sim, operated_done, CALM_LIMIT_MS, "what the operator wanted");
-	compare_all(sim, "when all is done");
-	audit_catalog(first_of(sim));
-	operator_check_end(sim, reference_now(sim));
-}
-
-/* --- deployments --------------------------------------------------------------------------------------------------- */
-
-static bool deployments_trouble_over(const struct sim *sim)
-{
-	return sim->now >= msec_earlier(sim->options.duration_ms, DEPLOYMENTS_MS);
-}
-
-static bool deployments_done(const struct sim *sim)
-{
-	return deployments_sent() && verdicts_at_rest() && converged(sim) && machines_spread(sim) && jobs_done(sim);
-}
-
-static void run_deployments(struct sim *sim)
-{
-	deployments_allow(24);
-	run_steps(sim, deployments_trouble_over, MSEC_NEVER, "the faults");
-	sim->calm = true;
-	faults_end(sim);
-	sim_trace(sim, "--- nothing fails any more");
-	verdict_checks_begin(sim);
-	for (int round = 0; round <= DEPLOYMENT_ROUNDS; round++) {
-		deployments_allow(round == 0 ? 0 : 1 + (uint32_t)sim_below(sim, 6));
-		run_steps(sim, deployments_done, CALM_LIMIT_MS, "a round of deployments");
-		verdicts_note_rest(sim);
-	}
-	compare_all(sim, "when all is done");
-	audit_catalog(first_of(sim));
-}
-
-/* --- stored files -------------------------------------------------------------------------------------------------- */
-
-static bool files_trouble_over(const struct sim *sim)
-{
-	return sim->now >= msec_earlier(sim->options.duration_ms, FILES_MS);
-}
-
-static bool files_done(const struct sim *sim)
-{
-	static msec next_check;
-	if (sim->now < next_check || !converged(sim))
-		return false;
-	next_check = sim->now + 2000;
-	return files_sent(sim) && files_unsettled(sim_running) == NULL;
-}
-
-static void run_files(struct sim *sim)
-{
-	sim->expired = true; /* The client deletes instances. */
-	run_steps(sim, files_trouble_over, MSEC_NEVER, "the faults");
-	sim->calm = true;
-	faults_end(sim);
-	sim_trace(sim, "--- nothing fails any more");
-	run_steps(sim, files_done, CALM_LIMIT_MS, "the copying and deleting of files");
-	compare_all(sim, "when all is done");
-}
-
-/* --- steps --------------------------------------------------------------------------------------------------------- */
-
-static bool steps_trouble_over(const struct sim *sim)
-{
-	return sim->now >= msec_earlier(sim->options.duration_ms, STEPS_MS + (steps_are_crowded(sim) ? STEPS_HOLD_BEGUN_MS : 0));
-}
-
-static bool step_round_done(const struct sim *sim)
-{
-	static msec next_check;
-	if (sim->now < next_check || !converged(sim))
-		return false;
-	next_check = sim->now + 500;
-	return steps_done(sim_running) && jobs_done(sim);
-}
-
-static void run_step_rounds(struct sim *sim)
-{
-	sim->expired = true; /* The audits of the usual load do not know these workflows. */
-	steps_begin_round(16);
-	run_steps(sim, steps_trouble_over, MSEC_NEVER, "the faults");
-	sim->calm = true;
-	faults_end(sim);
-	sim_trace(sim, "--- nothing fails any more");
-	run_steps(sim, step_round_done, CALM_LIMIT_MS, "the first round");
-	steps_begin_round(8);
-	run_steps(sim, step_round_done, CALM_LIMIT_MS, "the second round");
-	if (sim->options.seed % 4 == 1) { /* It takes as long as all the rest. */
-		steps_begin_stream(sim);
-		run_steps(sim, step_round_done, CALM_LIMIT_MS, "the stream of small steps");
-	}
-	compare_all(sim, "when all is done");
-	step_checks_audit(sim, reference_now(sim));
-}
-
 /* --- the whole ----------------------------------------------------------------------------------------------------- */
 
 static void tell_summary(const struct sim *sim)
@@ -515,42 +352,12 @@ static void tell_summary(const struct sim *sim)
 	printf("\n");
 }
 
-/* An injected bug gets the load that can find it, whatever the seed. */
-static bool is_operated(const struct sim_options *options)
-{
-	if (options->operated || options->plant == PLANT_NONE)
-		return options->operated || (options->seed % 8 == 7 && !options->restless);
-	return options->plant >= PLANT_FIRST_OF_OPERATED && options->plant < PLANT_FIRST_OF_SEVERAL;
-}
-
 static void prepare(struct sim *sim, const struct sim_options *options)
 {
-	sim->options = *options;
-	sim->options.operated = !options->liveness && !options->deployments && !options->files && !options->steps && is_operated(options);
-	if (options->files) /* A jump of the clocks ends the time in which an upload must be used. */
-		sim->options.faults &= ~(unsigned)SIM_CLOCK;
-	if (options->steps) /* Programs fail only as sim_steps.c says, and a rate is measured on the simulation's clock. */
-		sim->options.faults &= ~(unsigned)(SIM_CALLS | SIM_CLOCK);
-	if (options->liveness)
-		sim->options.faults = 0;
-	sim->random.state = options->seed * 0x9E3779B97F4A7C15u + 1;
-	sim->epoch = sim->options.operated && sim_chance(sim, 75) ? EPOCH_2026 : EPOCH_2023;
-	sim->founder_count = options->nodes != 0 ? options->nodes : (uint32_t[]){1, 3, 3, 5}[sim_below(sim, 4)];
-	assert(sim->founder_count <= SIM_NODES_MAX);
-	if (options->ticks == 0 && options->duration_ms == 0) {
-		sim->options.ticks = sim->founder_count == 1 && !sim->options.operated ? DEFAULT_TICKS : 0;
-		sim->options.duration_ms = DEFAULT_DURATION_MS;
-		if (options->operations == 0 && sim->founder_count > 1)
-			sim->options.operations = DEFAULT_OPERATIONS;
-	}
-	if (sim->options.operated || options->deployments)
-		sim->options.operations = 0;
+	mix_choose(sim, options);
 	sim_planted = options->plant;
 	/* Small pages, but for some seeds, and for one node, whose catalog is the matter. */
 	pages_set_size(sim->founder_count > 1 && options->seed % 8 != 0 ? SMALL_PAGE : 0);
-	sim->forms = sim->founder_count > 1 && sim_chance(sim, 50);
-	sim->upgraded = sim_chance(sim, 30) && !options->liveness && !options->deployments && !options->files && !options->steps;
-	sim->remote = options->seed % 8 == 5;
 	if (!sim->forms)
 		memcpy(sim->cluster_id, SIM_CLUSTER_ID, sizeof SIM_CLUSTER_ID);
 }
@@ -560,7 +367,8 @@ static void prepare_restored(struct sim *sim, struct sim *original)
 {
 	*sim = (struct sim){
 		.options = original->options,
-		.random = original->random,
+		.loads = {&load_of_operated},
+		.first_version = MACHINE_VERSION,
 		.epoch = original->epoch + original->now + (msec)sim_below(original, 20000),
 		.founder_count = original->founder_count,
 		.first_id = 1000 * (SIM_SERVERS_MAX + 1),
@@ -569,6 +377,8 @@ static void prepare_restored(struct sim *sim, struct sim *original)
 		.next_x = original->next_x,
 		.calls_made = original->calls_made,
 	};
+	memcpy(sim->streams, original->streams, sizeof sim->streams);
+	memcpy(sim->fault_weights, original->fault_weights, sizeof sim->fault_weights);
 	memcpy(sim->counts, original->counts, sizeof sim->counts);
 	original->attempts = NULL;
 }
@@ -589,8 +399,9 @@ static void begin_cluster(struct sim *sim, bool restored)
 	reference_init(sim);
 	workers_init(sim);
 	clients_init(sim);
-	keys_init(sim);
-	topics_init(sim);
+	FOR_LOADS_WITH(begin, load, sim)
+		load->begin(sim);
+	upgrade_init(sim);
 	machines_init(sim);
 	faults_init(sim);
 	for (uint32_t i = 0; i < sim->server_count; i++)
@@ -603,10 +414,10 @@ static void end_cluster(struct sim *sim)
 	for (uint32_t i = 0; i < sim->server_count; i++)
 		server_destroy(sim->servers[i]);
 	clients_finish(sim);
-	keys_finish(sim);
-	topics_finish(sim);
+	FOR_LOADS_WITH(finish, load, sim)
+		load->finish(sim);
 	workers_finish(sim);
-	build_tasks_finish();
+	tasks_finish(sim);
 	reference_finish(sim);
 	net_finish(sim);
 	log_finish(&sim->committed);
@@ -627,7 +438,7 @@ static struct sim *run_restored(struct sim *original)
 	prepare_restored(sim, original);
 	end_cluster(original);
 	begin_cluster(sim, true);
-	run_operated(sim);
+	run_loads(sim);
 	restore_check(sim, reference_now(sim));
 	return sim;
 }
@@ -636,22 +447,19 @@ void simulation_run(const struct sim_options *options)
 {
 	struct sim *sim = mem_zero(sizeof *sim);
 	prepare(sim, options);
+	if (options->only_plan) {
+		mix_print(sim);
+		mem_free(sim);
+		return;
+	}
 	begin_cluster(sim, false);
-	if (sim->options.liveness) {
-		liveness_init(sim);
+	if (sim_has_load(sim, LOAD_LIVENESS)) {
 		run_steps(sim, liveness_done, MSEC_NEVER, "the run");
-	} else if (sim->options.deployments) {
-		run_deployments(sim);
-	} else if (sim->options.files) {
-		run_files(sim);
-	} else if (sim->options.steps) {
-		run_step_rounds(sim);
-	} else if (sim->options.operated) {
-		run_operated(sim);
+	} else if (sim_has_load(sim, LOAD_OPERATED)) {
+		run_loads(sim);
 		sim = run_restored(sim);
 	} else {
-		run_steps(sim, trouble_over, sim->options.operations > 0 ? LONGEST_MS : MSEC_NEVER,
-		          "what the clients of keys are to do");
+		run_loads(sim);
 		finish_run(sim);
 	}
 	tell_summary(sim);

@@ -26,8 +26,19 @@ enum sim_fault {
 	SIM_SLOW = 1 << 12,      /* a disk is slow for a while, or all are during an election */
 	SIM_MEMBERS = 1 << 13,   /* machines join, leave and are replaced, leaders hand over */
 	SIM_FLIP = 1 << 14,      /* bits on disks flip, and files are lost */
-	SIM_ALL = (1 << 15) - 1
+	SIM_FAULT_KINDS = 15,
+	SIM_ALL = (1 << SIM_FAULT_KINDS) - 1
 };
+
+/* See sim_load.h. The driver asks them in this order whether they are done, so those with costly answers come late. */
+#define SIM_LOADS(X) \
+	X(KEYS, keys) X(TOPICS, topics) X(DRAINS, drains) X(WORKFLOWS, workflows) X(REQUESTS, requests) X(RETRIES, retries) \
+	X(JOBS, jobs) X(BUILDS, builds) X(PROJECTS, projects) X(DEPLOYMENTS, deployments) X(STEPS, steps) X(FILES, files) \
+	X(SETTINGS, settings) X(OPERATED, operated) X(LIVENESS, liveness)
+#define NUMBER_LOAD(ID, name) LOAD_##ID,
+enum load_id { SIM_LOADS(NUMBER_LOAD) LOAD_COUNT, LOAD_FIRST_NOT_DRAWN = LOAD_SETTINGS };
+#define LOAD(ID) (1U << LOAD_##ID)
+#define SEPARATE_LOADS (LOAD(OPERATED) | LOAD(LIVENESS)) /* each of these runs alone */
 
 /* Mistakes that a host or a node could make, to see that the simulator finds them. */
 enum sim_plant {
@@ -53,8 +64,7 @@ enum sim_plant {
 	PLANT_RETRY_IGNORES_KEY, /* an instance is retried while another one runs with its key */
 	PLANT_RETRIES_OVERLAP, /* a retried run does not wait for the other runs of its schedule */
 	/* Of operated runs (sim_operator.h). */
-	PLANT_FIRST_OF_OPERATED,
-	PLANT_LIMIT_EXCEEDED = PLANT_FIRST_OF_OPERATED, /* a queue with a limit lets in one more */
+	PLANT_LIMIT_EXCEEDED, /* a queue with a limit lets in one more */
 	PLANT_LIMIT_RAISED_LATE, /* a higher limit does not let in those that wait */
 	PLANT_DEADLINE_IN_DELAY, /* a deadline counts from the start, not from the end of the delay */
 	PLANT_DEADLINE_NOT_RENEWED, /* a retried instance has no deadline */
@@ -63,8 +73,7 @@ enum sim_plant {
 	PLANT_RESTORE_REUSES_IDS, /* a restored cluster counts on from the backup */
 	PLANT_RESTORE_LOSES_TIMERS, /* a restored cluster has no timers */
 	/* Of several servers (sim_bugs.c). */
-	PLANT_FIRST_OF_SEVERAL,
-	PLANT_VOTES_TWICE = PLANT_FIRST_OF_SEVERAL, /* a vote that was given is forgotten */
+	PLANT_VOTES_TWICE, /* a vote that was given is forgotten */
 	PLANT_OLD_TERM_COMMITTED, /* entries of earlier terms are committed by counting */
 	PLANT_PREV_NOT_CHECKED,   /* entries are taken whatever goes before them */
 	PLANT_QUORUM_SMALL,       /* one vote less than a majority suffices */
@@ -127,8 +136,7 @@ enum sim_plant {
 	PLANT_TIME_STAYS_AHEAD,   /* the cluster's time does not follow corrected clocks */
 	PLANT_TABLES_CHANGED,     /* a server's tables are not what the log says */
 	/* Found by --liveness. */
-	PLANT_FIRST_OF_LIVENESS,
-	PLANT_SOCKET_BELIEVED = PLANT_FIRST_OF_LIVENESS, /* an open connection counts as an answer */
+	PLANT_SOCKET_BELIEVED, /* an open connection counts as an answer */
 	PLANT_PROBE_SMALL,        /* a new connection is accepted without a packet of full size */
 	PLANT_ONE_WAY_IGNORED,    /* a member that cannot send counts as in contact */
 	PLANT_WINDOW_FIXED,       /* the window for bulk data ignores the rate of the link */
@@ -139,8 +147,7 @@ enum sim_plant {
 	PLANT_NO_DIAL_BACK,       /* a silent agent is not asked to dial back */
 	PLANT_DIAL_BACK_UNTOLD,   /* an agent does not learn that it cannot be dialed, so its gossip stays on UDP */
 	/* Found by --deployments. */
-	PLANT_FIRST_OF_DEPLOYMENTS,
-	PLANT_VERDICT_KEPT = PLANT_FIRST_OF_DEPLOYMENTS, /* a command does not reset the verdict */
+	PLANT_VERDICT_KEPT, /* a command does not reset the verdict */
 	PLANT_ONE_TASK_SUFFICES,  /* a job counts as healthy if any of its tasks runs */
 	PLANT_RECOVERY_ENDLESS,   /* a job that does not recover is never called failed */
 	PLANT_UNDO_SKIPPED,       /* an unhealthy update is not undone */
@@ -149,15 +156,13 @@ enum sim_plant {
 	PLANT_CRASH_LOOP_READY,   /* a job that keeps crashing is ready after each restart */
 	PLANT_READY_UNSTARTED,    /* a rollout counts a task that has only been placed */
 	/* Found by --files. */
-	PLANT_FIRST_OF_FILES,
-	PLANT_KEY_BEFORE_FILE = PLANT_FIRST_OF_FILES, /* a put does not wait for its files */
+	PLANT_KEY_BEFORE_FILE, /* a put does not wait for its files */
 	PLANT_UPLOAD_UNRECORDED,  /* the leader confirms a node's report of its files without recording it */
 	PLANT_SPACES_HIDE_FILE,   /* only compact JSON refers to a file */
 	PLANT_OTHER_FILES_RELEASED, /* a release also drops the files of another instance */
 	PLANT_KEY_WITHOUT_ARGUMENTS, /* a call reuses the result of other arguments */
 	/* Found by --steps. */
-	PLANT_FIRST_OF_STEPS,
-	PLANT_STEP_PRIORITY_LOST = PLANT_FIRST_OF_STEPS, /* the scheduler is not told the priority of a step's instance */
+	PLANT_STEP_PRIORITY_LOST, /* the scheduler is not told the priority of a step's instance */
 	PLANT_TURN_KEPT,          /* an instance that was served stays first */
 	PLANT_HOLD_IGNORED,       /* no step yields to a large request */
 	PLANT_PLACED_UNCOUNTED,   /* a step no longer counts against `concurrency` once it is placed */
@@ -169,6 +174,7 @@ enum sim_plant {
 };
 
 #define SIM_NODES_MAX 7
+#define SIM_LONG_RUN_MS 600000
 
 struct sim_options {
 	uint64_t seed;
@@ -178,25 +184,31 @@ struct sim_options {
 	uint64_t operations;   /* on keys, to be answered while things fail, however long it takes; 0: a default, unless a time is given */
 	unsigned int faults;   /* of enum sim_fault */
 	bool restless;         /* most jobs are services that change again and again */
-	bool operated;         /* the run of sim_operator.h, in place of the usual load */
-	bool liveness;         /* the run of sim_liveness.c, in place of the usual load and faults */
-	bool deployments;      /* the run of sim_deployments.h, in place of the usual load */
-	bool files;            /* the run of sim_files.h, in place of the usual load */
-	bool steps;            /* the run of sim_steps.h, in place of the usual load */
+	bool names_faults;     /* the seed leaves out none of them */
+	unsigned int loads;    /* of LOAD(); 0: as the seed says */
+	bool upgrade;          /* whatever the seed says */
+	bool only_plan;        /* print what the seed chooses, and do not run */
 	enum sim_plant plant;
 	bool trace;            /* tell on stderr what happens */
 	uint32_t tail;         /* when it fails, tell the last things that happened, so many */
 };
 
-static inline bool sim_has_usual_load(const struct sim_options *options)
-{
-	return !options->operated && !options->liveness && !options->deployments && !options->files && !options->steps;
-}
-
 extern const char *const sim_fault_names[]; /* in the order of their bits; ends with NULL */
-extern const char *const sim_plant_names[PLANT_COUNT];
-/* Words of the message with which an injected bug must be found; NULL: any. Another failure exits with SIM_OTHER_FINDING. */
-extern const char *const sim_plant_findings[PLANT_COUNT];
+
+enum { ONE_SERVER = 1, SEVERAL_SERVERS = 2 };
+
+struct sim_plant_row {
+	const char *name;
+	unsigned int loads;   /* unless the options select some */
+	unsigned int servers; /* with how many it must be found */
+	uint32_t seconds;     /* of faults */
+	unsigned int excluded_faults;
+	/* Few seeds find some bugs. The search skips this many at first, so an outdated number only costs time. */
+	uint32_t skipped_seeds;
+	/* Words of the message with which it must be found; NULL: any. Another failure exits with SIM_OTHER_FINDING. */
+	const char *finding;
+};
+extern const struct sim_plant_row sim_plants[PLANT_COUNT];
 #define SIM_OTHER_FINDING 4
 
 void simulation_run(const struct sim_options *options);
