@@ -101,19 +101,19 @@ static const char *const always[] = {
 	"SELECT 'workflow ' || id || ' did not start once' FROM pi_instance AS i WHERE 1 <>"
 	" (SELECT count(*) FROM pi_history AS h WHERE h.instance = i.id AND h.kind = 'start')",
 	"SELECT 'workflow ' || id || ' is ' || state || ', and has other ends than that' FROM pi_instance AS i WHERE"
-	" (state <> 'running') <>"
+	" (state NOT IN ('running', 'paused')) <>"
 	" (SELECT total(kind IN ('result', 'failed', 'cancelled', 'terminated', 'no_result', 'runaway', 'overflow'))"
 	" - total(kind = 'retried') FROM pi_history AS h WHERE h.instance = i.id)",
 	"SELECT 'workflow ' || instance || ' goes on after its end' FROM pi_history AS h WHERE kind IN ('result', 'cancelled')"
 	" AND EXISTS (SELECT 1 FROM pi_history AS l WHERE l.instance = h.instance AND l.seq > h.seq)",
 	"SELECT 'workflow ' || id || ' is ' || state || ' without a time of its end, or with one' FROM pi_instance"
-	" WHERE (state = 'running') <> (finished_ms IS NULL)",
+	" WHERE (state IN ('running', 'paused')) <> (finished_ms IS NULL)",
 	"SELECT 'workflow ' || i.id || ' is ' || i.state || ', and its call ' || ref || ' is open' FROM pi_call AS c"
-	" JOIN pi_instance AS i ON i.id = c.instance WHERE i.state <> 'running'"
+	" JOIN pi_instance AS i ON i.id = c.instance WHERE i.state NOT IN ('running', 'paused')"
 	" AND c.state IN ('ready', 'running', 'backoff')",
 	"SELECT 'a timer for call ' || t.ref || ' of workflow ' || t.instance || ', which does not wait for it' FROM timer AS t"
 	" LEFT JOIN pi_call AS c ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
-	" AND (c.state = 'backoff' OR c.state = 'running' AND (c.kind IN ('sleep', 'signal') OR c.process IN ('Fourfold', 'Hasty')))"
+	" AND (c.state = 'backoff' OR c.state = 'running' AND (c.kind IN ('sleep', 'signal') OR c.process IN ('Fourfold', 'Hasty', 'Named')))"
 	" WHERE c.instance IS NULL AND t.ref BETWEEN 1 AND 2147483646", /* the others are those of deadlines and activations */
 	"SELECT 'call ' || c.ref || ' of workflow ' || c.instance || ' waits for no timer' FROM pi_call AS c"
 	" LEFT JOIN timer AS t ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
