@@ -2,6 +2,7 @@
 # With a scoped token, each command that a release's clusterctl can run on a node of that release also works with today's
 # clusterctl. The commands come from the release's help, so none can be forgotten.
 #   scoped_commands.sh BUILD RELEASED_BUILD
+# shellcheck disable=SC2034 # variables shared with the sourced files
 CLUSTERD=$2/src/daemon/clusterd CLUSTERCTL=$2/tools/clusterctl/clusterctl
 current=$1/tools/clusterctl/clusterctl
 for library in node nodes; do
@@ -21,8 +22,8 @@ END
 start old
 of old status --wait >/dev/null
 of old process register shop.flow >/dev/null || fail "cannot register the workflows"
-(umask 077 && of old token create shop --role app --workflows 'Shop*' --keys shop/ >token)
-scoped() { "$1" --address "$(address_of old)" --token-file token "${@:2}" 2>&1 </dev/null; } # CLUSTERCTL WORD...
+(umask 077 && of old token create shop --role app --workflows 'Shop*' --keys shop/ >shop.token)
+scoped() { "$1" --address "$(address_of old)" --token-file shop.token "${@:2}" 2>&1 </dev/null; } # CLUSTERCTL WORD...
 
 compared=0
 compare() { # WORD...
