@@ -33,6 +33,7 @@
 
 #define BACKUP_DIRECTORY "cluster" /* in the last snapshot; it has the following files */
 #define BACKUP_CATALOG BACKUP_DIRECTORY "/catalog.db"
+#define BACKUP_FILES_DIRECTORY BACKUP_CATALOG ".files"
 #define BACKUP_STORE BACKUP_DIRECTORY "/store.db"
 #define BACKUP_MANIFEST BACKUP_DIRECTORY "/volumes.json"
 #define BACKUP_ARCHIVE "volume.tar" /* the only file in the snapshot of a volume */
@@ -46,6 +47,7 @@
 #define BACKUP_KEY_QUESTION "cluster_backup/question/"
 #define BACKUP_ATTENDED "attended-restore-"
 
+#define BACKUP_PIECE_SIZE (1U << 20) /* of a stored file, in one request */
 #define BACKUP_POLL_MS 100
 #define BACKUP_STALL_MS 300000 /* for which the repository may take no data */
 #define WORDS PROGRAM_ARGV
@@ -80,8 +82,9 @@ struct backup {
 #define backup_text(backup, value) backup_text_in(&(backup)->arena, value)
 #define backup_member(backup, object, name) backup_member_in(&(backup)->arena, object, name)
 
-void backup_finish(struct backup *backup); /* removes the stage, but leaves the client */
-int backup_need_stage(struct backup *backup, const char *parent);
+void backup_finish(struct backup *backup);                        /* removes the stage, but leaves the client */
+int backup_need_stage(struct backup *backup, const char *parent); /* NULL: TMPDIR, or /var/tmp */
+uint64_t backup_room(const struct backup *backup); /* the free bytes of the stage's disk, above a node's reserve */
 const char *backup_staged(struct backup *backup, const char *name); /* its path */
 void backup_sleep(msec time);
 /* Returns the result of `work`, which runs at a low priority in a task, as do the programs that it starts. */
@@ -247,6 +250,19 @@ int backup_verify_part(struct backup *backup, const struct backup_snapshots *sna
 /* Fills BACKUP_DIRECTORY in the stage. Fails only without a catalog, and counts anything else that is missing in the
  * unsigned `failures`. */
 int backup_copy_cluster(struct backup *backup, void *failures);
+/* Has `fill` write a new file in the stage, to a stream with this context. Returns an ERR_ code, and then leaves no file. */
+typedef int backup_download(struct backup *backup, const char *what, struct backup_stream *stream);
+int backup_save_as(struct backup *backup, const char *name, backup_download *fill, const char *what, void *context);
+
+/* ---- save_files.c ---- */
+
+int backup_save_files(struct backup *backup); /* fills BACKUP_FILES_DIRECTORY for the catalog in the stage */
+
+/* ---- restore_files.c ---- */
+
+/* Uploads the cluster's lost files from its backups, and counts those that are still lost. */
+int backup_supply_files(struct backup *backup, size_t *ret_left);
+int backup_restore_files(struct backup *backup); /* the same, but it fails if any is */
 
 /* ---- host_paths.c ---- */
 

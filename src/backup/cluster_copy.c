@@ -3,28 +3,23 @@
 #include "backup/backup.h"
 
 #include "catalog/file/copy.h"
-#include "catalog/tables/file_references.h"
 #include "client/client.h"
 #include "daemon/storage/backup_checksum.h"
 #include "executor/files/file_io.h"
-#include "workflow/types/file_value.h"
+#include "store/room.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PIECE_SIZE (1U << 20)
-#define DOWNLOAD_TRIES 3
 #define TOKEN_SIZE_MAX 1024
 
-typedef int download(struct backup *backup, const char *what, struct backup_stream *stream);
-
-/* Returns an ERR_ code, and then leaves no file. */
-static int save_as(struct backup *backup, const char *name, download *fill, const char *what)
+int backup_save_as(struct backup *backup, const char *name, backup_download *fill, const char *what, void *context)
 {
 	const char *path = backup_staged(backup, name);
-	struct backup_stream stream = {.file = file_create_below(AT_FDCWD, path, 0600)};
+	struct backup_stream stream = {
+		.file = file_create_below(AT_FDCWD, path, 0600), .reserve = ROOM_RESERVE_BYTES, .context = context};
 	if (stream.file < 0)
 		return error_set(&backup->error, ERR_IO, "cannot create %s: %s", path, strerror(errno));
 	int code = fill(backup, what, &stream);
@@ -98,7 +93,7 @@ static int save_catalog(struct backup *backup)
 	const char *servers;
 	if (backup_query(backup, sql, NULL, &servers) != EXIT_SUCCESS)
 		return EXIT_FAILURE;
-	int code = save_as(backup, BACKUP_CATALOG, download_catalog, servers);
+	int code = backup_save_as(backup, BACKUP_CATALOG, download_catalog, servers, NULL);
 	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
 	if (code == 0)
 		code = catalog_facts_read(path, &facts, &backup->error);
@@ -108,61 +103,6 @@ static int save_catalog(struct backup *backup)
 	if (code == 0 || code == ERR_VERSION) /* one from a newer server is not trimmed */
 		code = backup_checksum_append(path, &backup->error);
 	return code == 0 ? EXIT_SUCCESS : backup_fail("cannot save the catalog: %s", backup->error.text);
-}
-
-/* ---- Stored files ---- */
-
-static int download_file(struct backup *backup, const char *hash, struct backup_stream *stream)
-{
-	Clusterd__Wire__FindFile find = CLUSTERD__WIRE__FIND_FILE__INIT;
-	Clusterd__Wire__ReadProgram read = CLUSTERD__WIRE__READ_PROGRAM__INIT;
-	char found[DIGEST_SIZE];
-	find.hash = read.hash = BACKUP_FIELD(hash);
-	read.size = PIECE_SIZE;
-	int code = backup_ask(backup, BACKUP_REQUEST(FIND_FILE, find_file, &find), SLICE(""));
-	if (code != 0)
-		return code;
-	uint64_t size = backup->response->program->size;
-	struct digest *digest = digest_create();
-	read.node = backup->response->program->node;
-	while (code == 0 && read.offset < size) {
-		code = backup_ask(backup, BACKUP_REQUEST(READ_PROGRAM, read_program, &read), SLICE(""));
-		code = code != 0 ? code : backup_write(backup, stream, backup->payload);
-		digest_add(digest, backup->payload);
-		read.offset = backup->payload.size != 0 ? read.offset + backup->payload.size : size;
-	}
-	digest_end(digest, found);
-	digest_destroy(digest);
-	if (code == 0 && strcmp(found, hash) != 0)
-		code = error_set(&backup->error, ERR_CORRUPT, "its content has the SHA-256 %s", found);
-	return code;
-}
-
-static void add_file(void *files, const struct file_reference *reference)
-{
-	file_ids_add_hash(files, reference->hash, reference->required ? reference->size : FILE_SIZE_UNKNOWN);
-}
-
-/* A hash without a size may be that of anything, such as an image in a registry, so its absence is no error. */
-static int save_files(struct backup *backup)
-{
-	struct file_ids files = {0};
-	int result = 0;
-	const struct file_search search = {.reference = add_file, .context = &files};
-	if (catalog_file_references(backup_staged(backup, BACKUP_CATALOG), &search, &backup->error) != 0)
-		result = backup_fail("cannot list the stored files: %s", backup->error.text);
-	file_ids_unique(&files);
-	for (const struct file_id *file = files.all; file != files.all + files.count; file++) {
-		const char *name = backup_format(backup, BACKUP_CATALOG ".files/%s", file->hash);
-		int code = access(backup_staged(backup, name), F_OK) == 0 ? 0 : ERR_IO;
-		for (int i = 0; i < DOWNLOAD_TRIES && code != 0 && code != ERR_NOT_FOUND; i++)
-			code = save_as(backup, name, download_file, file->hash);
-		if (code != 0 && (code != ERR_NOT_FOUND || file->size != FILE_SIZE_UNKNOWN))
-			result = backup_fail("cannot save the stored file %s: %s%s", file->hash, backup->error.text,
-			                     code == ERR_NOT_FOUND ? "; " LOST_FILE_ADVICE : "");
-	}
-	file_ids_finish(&files);
-	return result;
 }
 
 /* ---- The store ---- */
@@ -235,7 +175,7 @@ static int save_store(struct backup *backup)
 			code = backup_fail("cannot look for the store on %s: %s", node, backup->error.text);
 		else if (!lists_store(backup, backup->payload))
 			continue;
-		else if (save_as(backup, BACKUP_STORE, download_store, node) == 0)
+		else if (backup_save_as(backup, BACKUP_STORE, download_store, node, NULL) == 0)
 			return backup_put(backup, BACKUP_KEY_STORE, node);
 		else
 			code = backup_fail("cannot save the store of %s: %s", node, backup->error.text);
@@ -252,7 +192,7 @@ int backup_copy_cluster(struct backup *backup, void *failures)
 {
 	if (save_catalog(backup) != EXIT_SUCCESS)
 		return EXIT_FAILURE;
-	*(unsigned *)failures += save_files(backup) != EXIT_SUCCESS;
+	*(unsigned *)failures += backup_save_files(backup) != EXIT_SUCCESS;
 	*(unsigned *)failures += save_store(backup) != EXIT_SUCCESS;
 	return EXIT_SUCCESS;
 }

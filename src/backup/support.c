@@ -1,6 +1,7 @@
 /* What the parts of a backup share: a temporary directory, a clock and the report of failures. */
 #include "backup/backup.h"
 #include "os/file.h"
+#include "store/room.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -25,11 +26,21 @@ void backup_finish(struct backup *backup)
 
 int backup_need_stage(struct backup *backup, const char *parent)
 {
+	if (parent == NULL)
+		parent = getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp";
 	char *path = arena_string(&backup->arena, slice_of(backup_format(backup, "%s/clusterd-backup.XXXXXX", parent)));
 	if (mkdtemp(path) == NULL)
 		return backup_fail("cannot create a directory in %s: %s", parent, strerror(errno));
 	backup->stage = path;
 	return EXIT_SUCCESS;
+}
+
+uint64_t backup_room(const struct backup *backup)
+{
+	struct statvfs disk;
+	if (statvfs(backup->stage, &disk) != 0)
+		return UINT64_MAX;
+	return room_bytes(&disk) > ROOM_RESERVE_BYTES ? room_bytes(&disk) - ROOM_RESERVE_BYTES : 0;
 }
 
 const char *backup_staged(struct backup *backup, const char *name)

@@ -112,6 +112,16 @@ static int await_turn(struct backup *backup)
 	return code;
 }
 
+static int restore_files(struct backup *backup)
+{
+	const char *key;
+	int code = backup_query(backup, "SELECT key FROM job WHERE id = CAST(?1 AS INTEGER)", backup->job, &key);
+	if (code == EXIT_SUCCESS && strncmp(key, BACKUP_ADMIN_KEY, strlen(BACKUP_ADMIN_KEY)) != 0)
+		return backup_fail(
+			"restoring files needs the role `admin`; run `clusterctl backup restore --files` with it");
+	return code != EXIT_SUCCESS ? code : backup_restore_files(backup);
+}
+
 static int act(struct backup *backup, const char *job, struct slice request)
 {
 	const char *words[REQUEST_WORDS + 1] = {""};
@@ -129,6 +139,8 @@ static int act(struct backup *backup, const char *job, struct slice request)
 		return backup_take(backup, words + 1);
 	if (strcmp(words[0], "verify") == 0)
 		return backup_verify(backup);
+	if (strcmp(words[0], BACKUP_RESTORE_FILES) == 0 && strcmp(job, BACKUP_TOOL_JOB) == 0)
+		return restore_files(backup);
 	if (strcmp(words[0], "restore") == 0 && (count == 5 || strcmp(count == 6 ? words[5] : "", "replace") == 0))
 		return backup_restore_volumes(backup, &(struct backup_selection){words[1], words[2], words[3], words[4],
 		                                                                 .replace = count == 6});

@@ -31,6 +31,11 @@
 	" WHERE CAST(?1 AS INTEGER) IN (0, instance) AND sha256 > ?2 GROUP BY sha256 ORDER BY sha256 LIMIT 20000"
 #define FILE_PAGE_COLUMNS "sha256", "name", "disk", "kept_by", "instance", "owner"
 
+/* A JSON array of [HASH, SIZE] for a page of the files after the hash ?1. */
+#define FILE_SIZES_PAGE \
+	"SELECT json_group_array(json_array(sha256, size)) FROM (SELECT sha256, size FROM file_reference WHERE sha256 > ?1" \
+	" GROUP BY sha256 ORDER BY sha256 LIMIT 5000)"
+
 /* A row if the JSON array ?1 has the hash of a stored file. */
 #define FILE_ANY_STORED "SELECT 1 FROM json_each(?1) CROSS JOIN stored_file ON hash_prefix = substr(value, 1, 32) LIMIT 1"
 

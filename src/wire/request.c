@@ -1,5 +1,6 @@
 /* The request table. A new type of request needs a row here and one in node/api/handlers.c. */
 #include "wire/request.h"
+#include "workflow/backup_jobs.h"
 
 #include <assert.h>
 #include <string.h>
@@ -221,6 +222,9 @@ enum request_permission request_permission(const Clusterd__Wire__Request *reques
 	if (request->body_case == BODY(CALL_SERVICE))
 		return service_permission(request->call_service);
 	if (request->body_case == BODY(APPLY_PROJECT) && request->apply_project->n_secrets > 0)
+		return PERMISSION_ADMIN;
+	if (request->body_case == BODY(DISPATCH_JOB) && strcmp(request->dispatch_job->name, BACKUP_TOOL_JOB) == 0 &&
+	    strncmp(request->dispatch_job->key, BACKUP_ADMIN_KEY, strlen(BACKUP_ADMIN_KEY)) == 0)
 		return PERMISSION_ADMIN;
 	if (request->body_case == BODY(OPEN_INGRESS_SECRET) && request->open_ingress_secret->without_key)
 		return PERMISSION_READ;

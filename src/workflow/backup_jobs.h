@@ -5,8 +5,12 @@
 #define CLUSTERD_WORKFLOW_BACKUP_JOBS_H
 
 #define BACKUP_JOB "cluster_backup"             /* periodic; takes the backups */
-#define BACKUP_TOOL_JOB "cluster_backup_tool"   /* verifies them, and restores volumes */
+#define BACKUP_TOOL_JOB "cluster_backup_tool"   /* verifies them, and restores volumes and files */
 #define BACKUP_SETUP_JOB "cluster_backup_setup" /* tries a new configuration */
+
+/* This action of BACKUP_TOOL_JOB needs a job key with this prefix, which only the role `admin` may dispatch. */
+#define BACKUP_RESTORE_FILES "restore-files"
+#define BACKUP_ADMIN_KEY "by-admin-"
 
 /* Options that the jobs have in `env`. */
 #define BACKUP_LIMIT_VARIABLE "BACKUP_TIME_LIMIT" /* the job's timeout */

@@ -38,7 +38,7 @@ clusterd_seeds(2 4)
 add_test(NAME http/generated_files_4
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_files.py)
-set_tests_properties(http/generated_files_4 PROPERTIES TIMEOUT 1200)
+set_tests_properties(http/backup_files http/generated_files_4 PROPERTIES TIMEOUT 1200)
 clusterd_seeds(3 30)
 add_test(NAME http/generated_reuse_30
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>

@@ -110,6 +110,7 @@ static const struct kind {
 		"Repair the disk or the file system of the data directory or the volumes on $S. Its kernel log may have details."},
 	[PROBLEM_FILES_AT_RISK] = {"files_at_risk", false, false,
 		"Start the servers that are down, and check the free space and --file-max of $S. If no node has the files, "
+		"restore them with `clusterctl backup restore --files`, "
 		"upload them again, or give them up with `clusterctl file forget`. To see which: clusterctl file list --missing"},
 	[PROBLEM_CLOCK_WRONG] = {"clock_wrong", false, false,
 		"Synchronize the clocks, for example with NTP. If they are right, run: clusterctl time correct"},

@@ -14,7 +14,8 @@
 #define SMALLEST_PAGE 512
 #define READ_SIZE (64U << 10)
 
-int backup_digest(int descriptor, uint64_t size, char ret_hash[DIGEST_SIZE])
+/* The SHA-256 of the next `size` bytes, or of fewer at the end of the file. Returns 0, or -1 with errno set. */
+static int hash_bytes(int descriptor, uint64_t size, char ret_hash[DIGEST_SIZE])
 {
 	struct digest *digest = digest_create();
 	char *block = mem_alloc(READ_SIZE);
@@ -27,6 +28,16 @@ int backup_digest(int descriptor, uint64_t size, char ret_hash[DIGEST_SIZE])
 	digest_destroy(digest);
 	mem_free(block);
 	return got == 0 ? 0 : -1;
+}
+
+bool backup_file_is_intact(const char *path, const char *hash)
+{
+	char found[DIGEST_SIZE];
+	int descriptor = open(path, O_RDONLY | O_CLOEXEC);
+	bool intact = descriptor >= 0 && hash_bytes(descriptor, UINT64_MAX, found) == 0 && strcmp(found, hash) == 0;
+	if (descriptor >= 0)
+		close(descriptor);
+	return intact;
 }
 
 size_t backup_checksum_write(FILE *file, struct digest *digest)
@@ -43,7 +54,7 @@ int backup_checksum_append(const char *path, struct error *error)
 	char hash[DIGEST_SIZE] = "";
 	char line[BACKUP_LINE_SIZE + 1];
 	int descriptor = open(path, O_RDWR | O_CLOEXEC);
-	bool hashed = descriptor >= 0 && backup_digest(descriptor, UINT64_MAX, hash) == 0;
+	bool hashed = descriptor >= 0 && hash_bytes(descriptor, UINT64_MAX, hash) == 0;
 	int code = 0;
 	backup_line_format(hash, line);
 	if (!hashed || file_write_all(descriptor, slice_of(line)) != 0 || fsync(descriptor) != 0)
@@ -65,7 +76,7 @@ static int verify(int descriptor, const char *path, bool *ret_present, struct er
 	*ret_present = rest != 0;
 	if (rest == 0)
 		return 0;
-	if (backup_digest(descriptor, (uint64_t)status.st_size - rest, hash) != 0 ||
+	if (hash_bytes(descriptor, (uint64_t)status.st_size - rest, hash) != 0 ||
 	    file_read_all(descriptor, found, rest) != (ssize_t)rest)
 		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
 	backup_line_format(hash, expected);

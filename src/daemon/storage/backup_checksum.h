@@ -8,8 +8,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* The SHA-256 of the next `size` bytes, or of fewer at the end of the file. Returns 0, or -1 with errno set. */
-int backup_digest(int descriptor, uint64_t size, char ret_hash[DIGEST_SIZE]);
+/* Whether the file can be read, and has this SHA-256. */
+bool backup_file_is_intact(const char *path, const char *hash);
 /* Ends a backup with its checksum. `digest` has seen all that was written to `file`. Returns the bytes written. */
 size_t backup_checksum_write(FILE *file, struct digest *digest);
 /* The same for a complete backup on disk. Durable when it returns 0. */

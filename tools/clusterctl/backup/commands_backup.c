@@ -58,12 +58,13 @@ static const struct command_line commands[] = {
 	{
 		.words = "backup restore",
 		.usage = "[ID]",
-		.summary = "restore a backup into --data-dir as a new cluster, or restore volumes in a running one",
+		.summary = "restore a backup into --data-dir as a new cluster, or restore volumes or lost files in a running one",
 		.example = "clusterctl backup restore --volume db/data",
 		.values_max = 1,
 		.flags = {
 			REPOSITORY_FLAGS,
 			{"--paused", NULL, NULL, "start no job, schedule or step until `setting set paused false`"},
+			{"--files", NULL, NULL, "restore the files of `file list --missing`, each from any backup that has it"},
 			{"--volumes", NULL, NULL, "restore every volume of `volume list` whose data is missing"},
 			{"--volume", NULL, "JOB/NAME", "restore this volume, which must not exist"},
 			{"--replace", NULL, NULL, "it may exist, unused: restore beside it, swap the two, and keep the old one"},

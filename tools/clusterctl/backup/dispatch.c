@@ -100,8 +100,10 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 {
 	const char *words[] = {request != NULL ? backup_request_of(backup, request) : NULL};
 	bool attended = request != NULL && strcmp(request[0], "restore") == 0;
-	const char *key = attended ? backup_format(backup, BACKUP_ATTENDED "%016llx", (unsigned long long)random_id())
-	                           : "";
+	bool needs_admin = request != NULL && strcmp(request[0], BACKUP_RESTORE_FILES) == 0;
+	const char *prefix = attended ? BACKUP_ATTENDED : needs_admin ? BACKUP_ADMIN_KEY : NULL;
+	const char *key = prefix != NULL ? backup_format(backup, "%s%016llx", prefix, (unsigned long long)random_id())
+	                                 : "";
 	struct reply reply;
 	const char *found;
 	int code = backup_query(backup, DEFINITION_EXISTS, job, &found);

@@ -1,5 +1,5 @@
 /* `clusterctl recover`. It makes the first data directory of a new cluster, from a repository or from a surviving server,
- * waits for its node, restores the volumes through the cluster, and lists what is left to do. Its state is in the cluster: once
+ * waits for its node, restores lost files and volumes through the cluster, and lists what is left to do. Its state is in the cluster: once
  * the node runs, the same command continues with the volumes.
  *
  * Stamps do not keep a task from a drill's copy of the same backup, or from an empty host path, and a catalog of 0.5 has
@@ -31,6 +31,8 @@ struct recovery {
 	struct backup *backup;
 	const char *directory;
 	struct buffer list; /* what is paused or missing, a line each */
+	size_t lost_files;
+	bool has_all_files; /* This run has made the data directory, and has found no stored file missing. */
 	bool missing;
 	bool in_doubt; /* a volume has or may have a directory that was not restored */
 };
@@ -83,7 +85,7 @@ static int make_room(struct backup *backup, const char *directory, const char **
 
 static int restore_survivor(struct backup *backup, const char *directory, const char *from)
 {
-	int code = backup_need_stage(backup, getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp");
+	int code = backup_need_stage(backup, NULL);
 	if (code == EXIT_DONE && mkdir(backup_staged(backup, BACKUP_DIRECTORY), 0700) != 0)
 		code = backup_fail("cannot create a directory in %s: %s", backup->stage, strerror(errno));
 	if (code == EXIT_DONE)
@@ -300,6 +302,20 @@ static int recover_path(struct recovery *recovery, const struct backup_snapshot 
 	return EXIT_DONE;
 }
 
+static void recover_files(struct recovery *recovery, bool has_repository)
+{
+	if (has_repository && !recovery->has_all_files &&
+	    backup_supply_files(recovery->backup, &recovery->lost_files) != EXIT_DONE)
+		NOTE_MISSING(recovery, "stored files: the search for lost ones has failed; repeat this\n");
+	if (recovery->lost_files > 0)
+		NOTE_MISSING(recovery,
+		             "%zu stored files: %sdeploy or upload them again, or give them up with `clusterctl file "
+		             "forget`\n",
+		             recovery->lost_files,
+		             has_repository ? "no backup has supplied them; "
+		                            : "run `clusterctl backup restore --files`, ");
+}
+
 static int note_backup(struct recovery *recovery, const struct backup_outcome *outcome)
 {
 	const struct backup_snapshots *snapshots = &outcome->snapshots;
@@ -389,9 +405,8 @@ static int make_cluster(struct recovery *recovery, const char *id, char **enviro
 		return code;
 	if (may_resume) /* If this fails, the pause is listed like any other. */
 		mknod(backup_format(backup, OWN_PAUSE, recovery->directory), S_IFREG | 0600, 0);
-	size_t lost = count_missing_files(backup_staged(backup, BACKUP_CATALOG), recovery->directory);
-	if (lost > 0)
-		NOTE_MISSING(recovery, "%zu stored files: deploy or upload them again\n", lost);
+	recovery->lost_files = count_missing_files(backup_staged(backup, BACKUP_CATALOG), recovery->directory);
+	recovery->has_all_files = recovery->lost_files == 0;
 	return await_node(context_of(backup), argv[0] != NULL ? argv : NULL, environment);
 }
 
@@ -447,6 +462,8 @@ static int recover(struct backup *backup)
 		code = await_listing(backup);
 	if (code == EXIT_DONE && has_repository && flag_given(arguments, "--from"))
 		code = keep_choice(backup, &selection.id);
+	if (code == EXIT_DONE)
+		recover_files(&recovery, has_repository);
 	if (code == EXIT_DONE && has_repository)
 		recovery.missing |= backup_restore_volumes(backup, &selection) != EXIT_DONE;
 	if (code == EXIT_DONE)

@@ -137,7 +137,7 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 	if (code == EXIT_DONE && id[0] == '\0' && (code = backup_need_one_branch(&snapshots)) != EXIT_DONE)
 		print_branches(backup, &snapshots);
 	if (code == EXIT_DONE)
-		code = backup_need_stage(backup, getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp");
+		code = backup_need_stage(backup, NULL);
 	if (code != EXIT_DONE)
 		return code;
 	if (id[0] == '\0')
@@ -171,6 +171,9 @@ static const char *find_fault(struct backup *backup, bool whole)
 	const struct arguments *arguments = arguments_of(backup);
 	const char *volume = flag_value(arguments, "--volume");
 	const char *task = flag_value(arguments, "--task");
+	if (flag_given(arguments, "--files") && (volume != NULL || arguments->value_count > 0 ||
+	                                         flag_given(arguments, "--volumes") || flag_given(arguments, "--node")))
+		return "--files searches all backups, and cannot be combined with an ID, --volume, --volumes or --node";
 	if (volume != NULL && flag_given(arguments, "--volumes"))
 		return "--volume and --volumes cannot be combined";
 	if (volume != NULL && strchr(volume, '/') == NULL)
@@ -184,9 +187,8 @@ static const char *find_fault(struct backup *backup, bool whole)
 	if (flag_given(arguments, "--node"))
 		return "--node needs --volume or --volumes";
 	if (!flag_given(arguments, "--repository") || context_of(backup)->data_dir == NULL)
-		return "give --repository and a new --data-dir to restore a cluster, or --volume or --volumes to "
-		       "restore "
-		       "volumes in a running one";
+		return "give --repository and a new --data-dir to restore a cluster, or --volume, --volumes or --files "
+		       "to restore those in a running one";
 	return NULL;
 }
 
@@ -197,17 +199,22 @@ static int restore(struct backup *backup)
 	                                     flag_or(arguments, "--volume", ""), flag_or(arguments, "--task", ""),
 	                                     flag_or(arguments, "--node", ""),
 	                                     .replace = flag_given(arguments, "--replace")};
-	bool whole = !flag_given(arguments, "--volume") && !flag_given(arguments, "--volumes");
+	bool files = flag_given(arguments, "--files");
+	bool whole = !files && !flag_given(arguments, "--volume") && !flag_given(arguments, "--volumes");
 	const char *fault = find_fault(backup, whole);
 	if (fault != NULL)
 		return FAIL_WITH(EXIT_USAGE, "%s", fault);
+	if (!flag_given(arguments, "--repository") && files)
+		return backup_run_tool(backup, WORDS(BACKUP_RESTORE_FILES));
 	if (!flag_given(arguments, "--repository"))
 		return backup_run_tool(backup, WORDS("restore", selection.id, selection.volume, selection.task,
 		                                     selection.node, selection.replace ? "replace" : NULL));
 	struct slice manifest;
 	int code = backup_use_repository(backup);
-	if (code != EXIT_DONE || !whole)
-		return code != EXIT_DONE ? code : backup_restore_volumes(backup, &selection);
+	if (code != EXIT_DONE)
+		return code;
+	if (!whole)
+		return files ? backup_restore_files(backup) : backup_restore_volumes(backup, &selection);
 	if ((code = backup_restore_cluster(backup, selection.id, &manifest, NULL)) == EXIT_DONE)
 		print_next_steps(backup, manifest);
 	return code;

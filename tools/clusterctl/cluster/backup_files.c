@@ -39,16 +39,6 @@ static int list_files(const char *backup, struct file_ids *ret_files, size_t *re
 	return code;
 }
 
-static bool is_intact(const char *path, const char *hash)
-{
-	char found[DIGEST_SIZE];
-	int descriptor = open(path, O_RDONLY | O_CLOEXEC);
-	bool intact = descriptor >= 0 && backup_digest(descriptor, UINT64_MAX, found) == 0 && strcmp(found, hash) == 0;
-	if (descriptor >= 0)
-		close(descriptor);
-	return intact;
-}
-
 int verify_backup_files(const char *backup, struct error *error)
 {
 	struct file_ids files = {0};
@@ -59,7 +49,7 @@ int verify_backup_files(const char *backup, struct error *error)
 	for (size_t i = 0; i < files.count && code == 0; i++) {
 		char *path = mem_format("%s/%s", directory, files.all[i].hash);
 		bool expected = files.all[i].size != FILE_SIZE_UNKNOWN || access(path, F_OK) == 0;
-		if (expected && !is_intact(path, files.all[i].hash) && bad++ == 0)
+		if (expected && !backup_file_is_intact(path, files.all[i].hash) && bad++ == 0)
 			print_error("%s is missing or damaged", path);
 		mem_free(path);
 	}
@@ -82,7 +72,7 @@ static int download_all(struct context *context, const struct file_ids *files, c
 	for (size_t i = 0; i < files->count; i++) {
 		const struct file_id *file = &files->all[i];
 		char *path = mem_format("%s/%s", directory, file->hash);
-		int code = is_intact(path, file->hash) ? 0 : download_file(context, file->hash, path, 0600);
+		int code = backup_file_is_intact(path, file->hash) ? 0 : download_file(context, file->hash, path, 0600);
 		mem_free(path);
 		if (code != 0 && code != ERR_NOT_FOUND)
 			return code;
@@ -219,7 +209,8 @@ int restore_backup_files(const char *backup, const char *data_dir, struct error 
 	size_t missing = code == 0 ? count_missing_files(backup, data_dir) : 0;
 	if (missing > 0)
 		print_error("%zu of the %zu stored files that the backup refers to are missing or damaged in %s; steps "
-		            "that need them will fail",
+		            "that need them will fail unless another backup supplies them, through `clusterctl "
+		            "recover` or `clusterctl backup restore --files`",
 		            missing, count, path);
 	if (directory != NULL)
 		closedir(directory);

@@ -1,0 +1,213 @@
+/* Gives a running cluster the stored files that its catalog refers to and no reachable node has. A file is named after its
+ * content, which the node verifies, so any backup of the cluster can supply it, whatever its age or branch.
+ *
+ * Each run of restic takes about a second, so files pass through the stage in batches. A file that is alone in its batch is
+ * streamed instead, and needs no space there. */
+#include "backup/backup.h"
+
+#include "os/file.h"
+#include "queries/files.h"
+#include "workflow/types/file_value.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#define BATCH_FILES 1000 /* Each is an argument of restic. */
+#define BATCH_BYTES ((uint64_t)1 << 30)
+#define IN_SNAPSHOT "/" BACKUP_FILES_DIRECTORY
+
+struct restoring {
+	struct file_ids lost; /* by hash */
+	bool *is_back;        /* for each of them */
+	size_t left;
+	char *piece;
+	const struct backup_snapshot *source;
+	const struct file_id *batch[BATCH_FILES];
+	size_t count;
+	uint64_t bytes;
+};
+
+static int list_lost(struct backup *backup, struct file_ids *lost)
+{
+	Clusterd__Wire__FindFile find = CLUSTERD__WIRE__FIND_FILE__INIT;
+	const char *page;
+	do {
+		if (backup_query(backup, FILE_SIZES_PAGE, find.hash, &page) != EXIT_SUCCESS)
+			return EXIT_FAILURE;
+		JSON_EACH (row, slice_of(page)) {
+			find.hash = BACKUP_FIELD(backup_text(backup, json_at(row, 0)));
+			int code = backup_ask(backup, BACKUP_REQUEST(FIND_FILE, find_file, &find), SLICE(""));
+			if (code == ERR_NOT_FOUND)
+				file_ids_add_hash(lost, slice_of(find.hash), (uint64_t)json_number(json_at(row, 1)));
+			else if (code != 0)
+				return backup_fail("cannot look for the stored file %s: %s", find.hash,
+				                   backup->error.text);
+		}
+	} while (json_count(slice_of(page)) > 0);
+	return EXIT_SUCCESS;
+}
+
+/* ---- Uploads, which return an ERR_ code ---- */
+
+struct upload {
+	const struct file_id *file;
+	char *piece;
+	bool is_stored;
+};
+
+static struct slice read_piece(struct backup_stream *stream, char *piece)
+{
+	ssize_t size = stream->program != NULL ? (ssize_t)backup_read(stream, piece, BACKUP_PIECE_SIZE)
+	                                       : file_read_all(stream->file, piece, BACKUP_PIECE_SIZE);
+	return (struct slice){piece, size > 0 ? (size_t)size : 0};
+}
+
+/* The node forgets an idle upload, so that begins only when restic has delivered the first piece. */
+static int upload_stream(struct backup *backup, void *context, struct backup_stream *stream)
+{
+	struct upload *upload = context;
+	Clusterd__Wire__UploadProgram body = CLUSTERD__WIRE__UPLOAD_PROGRAM__INIT;
+	Clusterd__Wire__Request *request = BACKUP_REQUEST(UPLOAD_PROGRAM, upload_program, &body);
+	body.file = true;
+	body.hash = BACKUP_FIELD(upload->file->hash);
+	body.size = upload->file->size;
+	struct slice piece = read_piece(stream, upload->piece);
+	int code = piece.size > 0 || body.size == 0 ? backup_ask_patiently(backup, request, SLICE("")) : 0;
+	for (; code == 0 && piece.size > 0 && !backup->response->program->stored;
+	     piece = read_piece(stream, upload->piece)) {
+		body.upload = backup->response->program->upload;
+		code = backup_ask_patiently(backup, request, piece);
+		body.offset += piece.size;
+	}
+	if (code == 0 && piece.size == 0 && body.offset < body.size) {
+		stream->broken = true; /* restic may know the cause. */
+		code = error_set(&backup->error, ERR_CORRUPT, "the backup has only a part of it");
+	}
+	upload->is_stored = code == 0;
+	return code;
+}
+
+static int upload_staged(struct backup *backup, const char *path, struct upload *upload)
+{
+	struct backup_stream stream = {.file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
+	if (stream.file < 0)
+		return error_set(&backup->error, ERR_IO, "cannot read its download: %s", strerror(errno));
+	int code = upload_stream(backup, upload, &stream);
+	close(stream.file);
+	unlink(path);
+	return code;
+}
+
+/* ---- Backups ---- */
+
+/* restic goes on after a damaged file, so the others are used even if this fails. */
+static void download_batch(struct backup *backup, const struct restoring *restoring, const char *target)
+{
+	enum { FIRST = 5 };
+	const char *words[FIRST + BATCH_FILES + 1] = {"restore", "--no-lock", restoring->source->snapshot, "--target",
+	                                              target};
+	for (size_t i = 0; i < restoring->count; i++)
+		words[FIRST + i] = backup_format(backup, "--include=" IN_SNAPSHOT "/%s", restoring->batch[i]->hash);
+	backup_restic(backup, (struct restic_call){.words = words, .purpose = "download stored files"});
+}
+
+static void restore_batch(struct backup *backup, struct restoring *restoring)
+{
+	const char *target = backup_staged(backup, "lost");
+	if (restoring->count > 1)
+		download_batch(backup, restoring, target);
+	for (size_t i = 0; i < restoring->count; i++) {
+		struct upload upload = {restoring->batch[i], restoring->piece, false};
+		const char *path = backup_format(backup, IN_SNAPSHOT "/%s", upload.file->hash);
+		const char *const *dump = WORDS("dump", "--no-lock", restoring->source->snapshot, path);
+		if (restoring->count > 1)
+			upload_staged(backup, backup_format(backup, "%s%s", target, path), &upload);
+		else
+			backup_try_restic(backup, (struct restic_call){
+							  .words = dump, .drain = upload_stream, .context = &upload});
+		if (!upload.is_stored)
+			backup_fail("cannot restore the stored file %s from the backup %s: %s", upload.file->hash,
+			            restoring->source->id, backup->error.text);
+		restoring->is_back[upload.file - restoring->lost.all] = upload.is_stored;
+		restoring->left -= upload.is_stored;
+	}
+	restoring->count = restoring->bytes = 0;
+}
+
+static int by_hash(const void *hash, const void *file)
+{
+	return strncmp(hash, ((const struct file_id *)file)->hash, FILE_HASH_SIZE - 1);
+}
+
+/* A batch takes at most half of the room, because the node may store its files on the same disk. */
+static void restore_from_source(struct backup *backup, struct restoring *restoring)
+{
+	static const char directory[] = IN_SNAPSHOT;
+	const char *at = "";
+	size_t before = restoring->left;
+	backup_restic(backup, (struct restic_call){
+				      .words = WORDS("ls", "--no-lock", restoring->source->snapshot, directory),
+				      .purpose = backup_format(backup, "list the backup %s", restoring->source->id),
+				      .ret_output = &at});
+	while ((at = strstr(at, IN_SNAPSHOT "/")) != NULL) {
+		at += strlen(IN_SNAPSHOT "/");
+		const struct file_id *file = bsearch(at, restoring->lost.all, restoring->lost.count, sizeof *file,
+		                                     by_hash);
+		if (file == NULL || restoring->is_back[file - restoring->lost.all])
+			continue;
+		uint64_t bytes = restoring->bytes + file->size;
+		if (restoring->count == BATCH_FILES || bytes > BATCH_BYTES || bytes > backup_room(backup) / 2)
+			restore_batch(backup, restoring);
+		restoring->batch[restoring->count++] = file;
+		restoring->bytes += file->size;
+	}
+	restore_batch(backup, restoring);
+	if (restoring->left < before)
+		fprintf(stderr, "restored %zu stored file%s from the backup %s\n", before - restoring->left,
+		        before - restoring->left == 1 ? "" : "s", restoring->source->id);
+}
+
+/* A cluster that has never configured backups has no origin, and takes any. */
+static int search_backups(struct backup *backup, struct restoring *restoring)
+{
+	struct backup_snapshots snapshots;
+	const char *origin;
+	if (backup_get(backup, BACKUP_KEY_ORIGIN, &origin) || backup_read_snapshots(backup, &snapshots) ||
+	    (backup->stage == NULL && backup_need_stage(backup, NULL)))
+		return EXIT_FAILURE;
+	restoring->is_back = arena_alloc(&backup->arena, restoring->lost.count * sizeof *restoring->is_back);
+	restoring->piece = arena_alloc(&backup->arena, BACKUP_PIECE_SIZE);
+	for (size_t i = 0; i < snapshots.count && restoring->left > 0; i++) {
+		restoring->source = &snapshots.all[i];
+		if (restoring->source->is_last && (origin[0] == '\0' || strcmp(restoring->source->origin, origin) == 0))
+			restore_from_source(backup, restoring);
+	}
+	return EXIT_SUCCESS;
+}
+
+int backup_supply_files(struct backup *backup, size_t *ret_left)
+{
+	struct restoring restoring = {0};
+	int code = list_lost(backup, &restoring.lost);
+	restoring.left = restoring.lost.count;
+	if (code == EXIT_SUCCESS && restoring.left > 0)
+		code = search_backups(backup, &restoring);
+	if (code == EXIT_SUCCESS)
+		*ret_left = restoring.left;
+	file_ids_finish(&restoring.lost);
+	return code;
+}
+
+int backup_restore_files(struct backup *backup)
+{
+	size_t left = 0;
+	if (backup_supply_files(backup, &left) != EXIT_SUCCESS)
+		return EXIT_FAILURE;
+	if (left > 0)
+		return backup_fail("%zu stored file%s could not be restored from any backup; see `clusterctl file list "
+		                   "--missing`, and "
+		                   "upload each again, or give it up with `clusterctl file forget`",
+		                   left, left == 1 ? "" : "s");
+	fputs("no stored file is missing\n", stderr);
+	return EXIT_SUCCESS;
+}

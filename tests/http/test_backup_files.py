@@ -1,0 +1,170 @@
+"""How a backup gets the stored files, and how a lost file returns from a backup."""
+
+import contextlib
+import hashlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import unittest
+
+from file_cluster import FileTest
+from harness import CLUSTERCTL, CLUSTERD, SLOWNESS, until
+
+# The real restic, which first waits if the file hold-WORD exists for one of its arguments.
+RESTIC = """#!/bin/sh
+for word; do
+    [ ! -e "{root}/hold-$word" ] || echo $PPID >"{root}/hold-$word"
+    while [ -e "{root}/hold-$word" ]; do sleep 0.05; done
+done
+exec {restic} "$@"
+"""
+
+
+class BackupFiles(FileTest):
+    def configure(self, node):
+        os.environ["XDG_CACHE_HOME"] = str(self.root / "cache")
+        (self.root / "restic").write_text(RESTIC.format(root=self.root, restic=shutil.which("restic")))
+        (self.root / "restic").chmod(0o755)
+        (self.root / "password").write_text("correct horse")
+        self.repository = self.root / f"repository-{node.name}"
+        self.node.ok("PUT", "/v1/secrets/password", b"correct horse")
+        self.run_ok("backup", "configure", "--repository", self.repository, "--password-secret", "password",
+                    "--schedule", "@yearly", "--node", node.name, "--no-prune",
+                    "--env", f"PATH={self.root}:/usr/bin:/bin")
+
+    def store(self, content):
+        (self.root / "data").write_bytes(content)
+        file = json.loads(self.run_ok("file", "put", self.root / "data"))
+        self.run_ok("kv", "put", file["sha256"], json.dumps(file))
+        return self.node.directory / "programs" / file["sha256"]
+
+    def assert_saved(self, file):
+        content = subprocess.check_output(["restic", "-r", self.repository, "-p", self.root / "password", "dump",
+                                           "latest", f"/cluster/catalog.db.files/{file.name}"])
+        self.assertEqual(hashlib.sha256(content).hexdigest(), file.name)
+
+    @contextlib.contextmanager
+    def held_backup(self, word):
+        """Yields the command, and the process id of the task."""
+        gate = self.root / f"hold-{word}"
+        gate.touch()
+        command = subprocess.Popen([CLUSTERCTL, "--data-dir", self.node.directory, "backup", "run"])
+        self.addCleanup(command.kill)
+        try:
+            yield command, int(until(gate.read_text, 60))
+        finally:
+            gate.unlink()
+
+    def test_files_are_linked_and_verified_and_the_links_go_however_it_ends(self):
+        self.begin_cluster("links", 1)
+        self.configure(self.node)
+        kept, deleted, damaged = map(self.store, (b"kept", b"deleted", b"damaged"))
+        before = kept.stat()
+        with self.held_backup("cluster") as (command, task):
+            self.assertEqual(kept.stat().st_nlink, 2)
+            os.kill(task, signal.SIGKILL)
+            self.assertEqual(command.wait(), 1)
+        until(lambda: kept.stat().st_nlink == 1)
+
+        self.agent.post("/v1/files", b"damaged")
+        damaged.chmod(0o755)
+        damaged.write_bytes(b"DAMAGED")
+        os.utime(damaged, ns=(before.st_atime_ns, before.st_mtime_ns))
+        with self.held_backup("cluster") as (command, _):
+            deleted.unlink()
+        self.assertEqual(command.wait(), 0)
+        self.assert_saved(deleted)
+        self.assert_saved(damaged)
+        after = kept.stat()
+        self.assertEqual((after.st_nlink, after.st_mode, after.st_mtime_ns), (1, before.st_mode, before.st_mtime_ns))
+
+    def test_copies_that_do_not_fit_fail_before_any_is_made(self):
+        disk = self.root / "small-agent"
+        disk.mkdir()
+        if "OWN_MOUNTS" not in os.environ:
+            self.skipTest("no right to create a mount namespace")
+        subprocess.check_call(["mount", "-t", "tmpfs", "-o", "size=1g,mode=700", "none", disk])
+        self.addCleanup(subprocess.run, ["umount", "-l", disk])
+        self.begin_cluster("small", 1)
+        self.configure(self.agent)
+        self.store(bytes(20 << 20))
+        with self.held_backup("snapshots") as (command, _):
+            subprocess.check_call(["mount", "-o", "remount,size=80m", disk])
+        self.assertEqual(command.wait(), 1)
+        job = self.node.sql("SELECT max(id) FROM job")[0][0]
+        self.assertIn("they need 40 MiB", self.run_ok("job", "logs", job, "--stderr"))
+        self.assertIn("incomplete", self.run_ok("backup", "list"))
+
+    def test_a_file_that_waits_for_its_download_does_not_expire(self):
+        if not shutil.which("strace") or os.geteuid() != 0:
+            self.skipTest("needs strace and root")
+        self.options = ("--program-kept", f"{4 * SLOWNESS}s")
+        self.begin_cluster("slow", 1)
+        self.configure(self.agent)
+        large = self.store(bytes(64 << 20))
+        waiting = self.store(b"waiting")
+        self.assertLess(large.name, waiting.name)
+        with self.held_backup("snapshots") as (command, task):  # Each write of a piece checks the free space.
+            slowing = subprocess.Popen(["strace", "-fp", str(task), "-b", "execve", "-o", os.devnull, "-e",
+                                        f"inject=fstatfs:delay_enter={int(400 * SLOWNESS)}ms"], stderr=subprocess.PIPE)
+            self.addCleanup(slowing.kill)
+            self.assertIn(b"attached", slowing.stderr.readline())
+        until(lambda: any(large.name in names for _, _, names in os.walk(self.agent.directory)), 60)
+        self.run_ok("kv", "delete", waiting.name)
+        later = self.store(b"This one loses its reference later, and is not in the backup.")
+        self.run_ok("kv", "delete", later.name)
+        until(lambda: not later.exists(), 60)
+        slowing.terminate()
+        slowing.communicate()
+        self.assertEqual(command.wait(), 0)
+        self.assert_saved(waiting)
+
+    def test_any_backup_supplies_a_lost_file(self):
+        self.begin_cluster("lost", 1)
+        self.assertEqual(self.agent.ctl("member", "leave").returncode, 0)
+        self.configure(self.node)
+        early = [self.store(content) for content in (b"", b"small", os.urandom(3 << 19))]
+        self.run_ok("backup", "run")
+        late, never = self.store(os.urandom(3 << 19)), self.store(b"never saved")
+        for file in *early, never:
+            file.unlink()
+        self.assertRegex(self.run_failing("backup", "run"), "backup restore --files.*file forget")
+        late.unlink()
+
+        token = self.root / "writer"
+        token.touch(0o600)
+        token.write_text(self.run_ok("token", "create", "writer", "--role", "write"))
+        denied = subprocess.run([CLUSTERCTL, "--address", self.node.line("endpoint"), "--token-file", token,
+                                 "backup", "restore", "--files"], capture_output=True, text=True)
+        self.assertRegex(denied.stderr, "permission denied.*admin")
+        self.assertEqual(self.node.ctl("backup", "restore", "--files", "--volumes").returncode, 2)
+
+        self.assertRegex(self.run_failing("backup", "restore", "--files"),
+                         "restored 1 stored file .*\nrestored 3 stored files .*\n1 stored file could not")
+        self.assertEqual([row["sha256"] for row in self.rows("file", "list", "--missing")], [never.name])
+        self.run_ok("file", "forget", never.name)
+        repository = ("--repository", self.repository, "--password-file", self.root / "password")
+        self.run_ok("backup", "restore", "--files", *repository)
+
+        new = self.root / "recovered"
+        ctl = (CLUSTERCTL, "--data-dir", new)
+        self.addCleanup(subprocess.run, [*ctl, "node", "stop"])
+        with (self.root / "recover.log").open("w") as log:
+            code = subprocess.call([*ctl, "recover", *repository, "--paused", "--", CLUSTERD, "--data-dir", new,
+                                    "--name", self.node.name, "--listen", "127.0.0.1:0",
+                                    "--secret-file", self.root / "secret"], stderr=log)
+        self.assertIn("1 stored files: no backup has", (self.root / "recover.log").read_text())
+        self.assertEqual(code, 1)
+        for file in *early, late:
+            self.assertEqual((new / "programs" / file.name).read_bytes(), file.read_bytes())
+        subprocess.check_call([*ctl, "file", "forget", never.name])
+        subprocess.check_call([*ctl, "recover", *repository, "--paused"])
+
+
+if __name__ == "__main__":
+    if "OWN_MOUNTS" not in os.environ and subprocess.call(["unshare", "--mount", "true"]) == 0:
+        os.execvpe("unshare", ["unshare", "--mount", sys.executable, "-B", *sys.argv], dict(os.environ, OWN_MOUNTS="1"))
+    unittest.main()
