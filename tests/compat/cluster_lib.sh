@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Shared by generate_cluster.sh and the tests of what it stores. Their arguments are RELEASE CLUSTERD CLUSTERCTL.
+# Shared by generate_cluster.sh, generate_pipelines.sh and the tests of what they store.
+# Their arguments are RELEASE CLUSTERD CLUSTERCTL.
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
 release=$1 CLUSTERD=$2 CLUSTERCTL=$3
 # shellcheck source=/dev/null
@@ -24,4 +25,24 @@ write_project() { # RESULT
 	mkdir -p reports
 	echo "workflow Report() -> Number { $1 }
 		job yearly { type = periodic  schedule = \"0 0 29 2 *\"  workflow = Report }" >reports/all.flow
+}
+
+boot() { start "$@" && of "$1" status --wait >/dev/null; }
+start_outbound_agent() { boot "$2" --role agent --outbound-only --resource gpu=7 --join "$(address_of "$1")"; } # SERVER NAME
+
+# Starts the server `a`, and keeps an early catalog from which its log can be replayed.
+begin_recording() {
+	set -eo pipefail
+	trap 'set +e; cleanup' EXIT
+	(umask 077 && echo "the public secret of a cluster that exists only in tests" >"$secret")
+	boot a
+	of a setting set retention 3650d
+	stop_member a
+	sqlite3 -readonly a/catalog.db ".backup empty_catalog.db"
+	boot a
+}
+pack_cluster() { # NAME PATH...: the nodes must be paused
+	salvaged_rows a >data.rows
+	pack "$released/$1.tar.xz" --exclude={token,lock,endpoint,http-endpoint,clusterd.sock,control} \
+		"${@:2}" cluster-secret data.rows empty_catalog.db
 }

@@ -1,8 +1,10 @@
 # shellcheck shell=bash
-# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to one of 0.1 to 0.7.
+# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to one of 0.1 to 0.8.
 : "${work:?}" "${here:?}" "${release:?}"
 compat=$here/../../compat
 released=$compat/released/$release
+# shellcheck disable=SC2034 # for the tests
+old_version=$((${release#0.} + 1)) # of its state machine
 since() { [ "${release#0.}" -ge "${1#0.}" ]; } # RELEASE: whether the release under test is that one or a later one
 
 skip() {
@@ -89,9 +91,9 @@ list_status_keys() {
 		WHERE key NOTNULL AND path NOT LIKE '%member_versions%' ORDER BY 1"
 }
 list_member_keys() { ctl member list -o jsonl | python3 -c 'import json; print(*json.loads(input()), sep="\n")'; }
-http_get() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat "${data:?}/token")" "$(head -n 1 "$data/http-endpoint")$1"; }
-list_http() { http_get /openapi.json | python3 "$compat/list_http.py"; }
-list_metrics() { http_get /metrics | sed -n 's/version="[^"]*"/version/; s/^# TYPE //p; s/^\([a-z_]*{.*}\) .*/\1/p'; }
+http_request() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat "${data:?}/token")" "$(head -n 1 "$data/http-endpoint")$1" "${@:2}"; }
+list_http() { http_request /openapi.json | python3 "$compat/list_http.py"; }
+list_metrics() { http_request /metrics | sed -n 's/version="[^"]*"/version/; s/^# TYPE //p; s/^\([a-z_]*{.*}\) .*/\1/p'; }
 
 list_compose_jobs() { (
 	cp -r "$compat/project" "$work" && cd "$work/project" && chmod -R u=rwX,go=rX . &&

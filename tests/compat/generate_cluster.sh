@@ -5,16 +5,7 @@
 # shellcheck disable=SC2154,SC2016 # variables of the sourced file, and those of tasks
 # shellcheck source=/dev/null
 . "$(dirname "$0")/cluster_lib.sh"
-set -eo pipefail
-trap 'set +e; cleanup' EXIT
-(umask 077 && echo "the public secret of a cluster that exists only in tests" >"$secret")
-boot() { start "$@" && of "$1" status --wait >/dev/null; }
-
-boot a
-of a setting set retention 3650d
-stop_member a
-sqlite3 -readonly a/catalog.db ".backup empty_catalog.db"
-boot a
+begin_recording
 
 of a setting set instances_cached 100
 post /v1/definitions 'process Echo(n: Number) -> Number { concurrency = 1 }  workflow Queued(n: Number) -> Number { Echo(n) }'
@@ -49,9 +40,7 @@ until_true "the agent is known" capacity_is_known a 2
 "$CLUSTERCTL" --data-dir a volume move db data --node b &
 until_true "a move is half done" test -e reached
 kill -STOP $! "${pid_of[@]}"
-salvaged_rows a >data.rows
-pack "$released/cluster.tar.xz" --exclude={token,lock,endpoint,http-endpoint,clusterd.sock,control} \
-	{a,b}{,-volumes} cluster-secret data.rows empty_catalog.db
+pack_cluster cluster {a,b}{,-volumes}
 
 back_up() { # NODE TEXT
 	of "$1" kv put saved "$2"

@@ -28,7 +28,7 @@ declare -A value_of=([--config]=/dev/null [--listen]=127.0.0.1:1 [--advertise]=1
 	[--election-timeout]=1s [--image-kept]=1s [--image-timeout]=1s [--sandbox-image-root]=false
 	[--http-origins]=https://example.com [--http-link-url]=https://example.com [--log-kept]=1s [--log-kept-size]=1GiB
 	[--log-syslog]=/dev/log [--image-runtime]=off [--backup-every]=1h [--backup-max]=1GiB [--network-mtu]=1280
-	[--cluster]=0123456789abcdef0123456789abcdef [--fill-disk]=false
+	[--cluster]=0123456789abcdef0123456789abcdef [--fill-disk]=false [--resource]=gpu=0 [--outbound-only]=false
 	[-o]=json [--output]=json [--timeout]=1s [--consistency]=local [--token-file]=$work/token)
 echo token >"$work/token"
 

@@ -29,7 +29,7 @@ begin_orders() { # DIRECTORY: for what the test needs to know
 			ctl workflow request "$key" total 100 --idempotency-key "$key" --timeout 1s >/dev/null 2>&1 || true
 			until_true "$key waits" sql_is 1 "SELECT count(*) FROM pi_call JOIN pi_instance i ON id = instance
 				WHERE i.key = '$key' AND kind = 'signal' AND pi_call.process = 'paid'"
-			http_get "/v1/instances/$(instance_of "$key")/published" | grep -o '/v1/links/[^"]*' >"$1/pay-$key"
+			http_request "/v1/instances/$(instance_of "$key")/published" | grep -o '/v1/links/[^"]*' >"$1/pay-$key"
 		done
 	done
 	link_path order-Py-1 >"$1/read-link"

@@ -8,7 +8,7 @@ tar -x --no-same-owner -f "$released/cluster.tar.xz" || fail "cannot unpack the 
 check_stored_rows a
 start a
 start b --role agent --join "$(address_of a)"
-until_true "the cluster is upgraded" is a 1 "SELECT value > 8 AS upgraded FROM meta WHERE key = 'machine_version'"
+until_true "the cluster is upgraded" is a 1 "SELECT value > $old_version AS upgraded FROM meta WHERE key = 'machine_version'"
 
 backlog_is() { [ "$(status_field a calls_waiting)" = "$1" ]; }
 until_true "the whole backlog is counted" backlog_is 300
@@ -23,6 +23,7 @@ until_true "one is ready" verdict_is shop_web complete
 until_true "and the other's update has still failed" verdict_is shop_reverted fell_back
 has "for the same reason" "$(value_of a "SELECT reason FROM verdict")" "of version 2 failed on a"
 took=$(value_of a "SELECT r.finished_ms - r.started_ms AS took FROM rollout AS r JOIN job ON id = job WHERE name = 'shop_web'")
+! since 0.8 || took=$(grep -a "^'job_setting','shop_web',1,'startup_ms'," data.rows | cut -d , -f 5 | tr -d "'") # It has stored the time.
 up web 'true; exec compat-gate --serve'
 until_true "an update goes by the time of the release's rollout" is a "${took:?}" \
 	"SELECT value FROM job_setting WHERE name = 'shop_web' AND version = 1 AND setting = 'startup_ms'"

@@ -1,17 +1,18 @@
 #!/bin/bash
 # Upgrades three servers from a release to this build, one at a time and under load. Old and new servers both lead in
 # each mixed phase, their tables must stay equal, and nothing that was acknowledged may be lost.
-#   upgrade.sh RELEASE NEW_BUILD OLD_BUILD
+#   upgrade.sh RELEASE NEW_BUILD OLD_BUILD [short]    "short" has fewer requests, no SDKs or images, and only the new client
+# ROUNDS (20) is the number of rounds of the load under each leader.
 # Servers compare table hashes only with servers of the same schema version, so this script also compares the rows itself.
-release=$1 new=$2 old=$3
-declare -A machine_version_of=([0.1]=2 [0.2]=3 [0.3]=4 [0.4]=5 [0.5]=6 [0.6]=7 [0.7]=8)
-old_version=${machine_version_of[$release]}
+release=$1 new=$2 old=$3 extent=${4:-all}
 CLUSTERD=$new/src/daemon/clusterd CLUSTERCTL=$new/tools/clusterctl/clusterctl
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/../cluster/lib/nodes.sh"
 . "$(dirname "$0")/../cluster/lib/job_words.sh"
 . "$(dirname "$0")/compat_lib.sh"
-! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
+with_sdks() { since 0.3 && [ "$extent" != short ]; }
+if [ "$extent" = short ]; then rounds=4 old_client=$new; else rounds=${ROUNDS:-20} old_client=$old; fi
+! with_sdks || . "$(dirname "$0")/stored_0.3_lib.sh"
 shown_as=$release
 ! since 0.3 || shown_as+=.0
 patience=120
@@ -48,7 +49,14 @@ load() { # BUILD PREFIX
 			workflow 'completed|"undone"' Undoing
 			[ $((n % 8)) != 0 ] || workflow 'completed|"text"' Stored
 		fi
-		if since 0.3; then
+		if since 0.8; then
+			case $((n % 3)) in
+			0) id=$("${client[@]}" job dispatch array load) && echo "$id|failed" >>"$work/jobs.acknowledged" ;;
+			1) workflow "completed|$((n * 2))" Pipeline "$n" --resume ;;
+			2) workflow "completed|$((n * 2))" Pipeline "$n" --release-files ;;
+			esac
+		fi
+		if with_sdks; then
 			language=${languages[n % 2]}
 			case $((n % 6)) in
 			0 | 1) workflow "completed|${result_of[Parent]}" "${language}Parent" --key "$key" --signal go ;;
@@ -61,7 +69,7 @@ load() { # BUILD PREFIX
 }
 start_load() { # PHASE
 	rm -f "$work/stop"
-	load "$old" "old-client/$1" >/dev/null 2>&1 &
+	load "$old_client" "old-client/$1" >/dev/null 2>&1 &
 	loaders=($!)
 	load "$new" "new-client/$1" >/dev/null 2>&1 &
 	loaders+=($!)
@@ -75,8 +83,17 @@ has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; }
 # Lets one server lead for a number of acknowledged writes, then leaves refused requests in the session table.
 lead_under_load() { # NAME
 	until_true "$1 becomes the leader" transfer_to "$1"
-	until_true "requests succeed while $1 leads" has_lines "$work/keys" $(($(wc -l <"$work/keys") + 20))
+	until_true "requests succeed while $1 leads" has_lines "$work/keys" $(($(wc -l <"$work/keys") + rounds))
+	! since 0.8 || run_pipeline "$1"
 	"$new/tests/compat/compat_refusals" "$all" || fail "an invalid request was accepted"
+}
+# The load may finish under a later leader. This work begins and ends under the present one, and uses the old agent.
+run_pipeline() { # NAME
+	local n=$((1000 + passed)) array
+	array=$(of "$1" job dispatch array led)
+	same "a step on an outbound-only agent gets its GPU and its file" \
+		"$(timeout=$((patience * slowness))s of "$1" workflow start Training $n --release-files --wait)" "\"$n outbound 7 64\""
+	until_true "an array goes on after a failure" is "$1" failed2 "SELECT state || completed AS s FROM job WHERE id = $array"
 }
 transfer_to() { of "$1" leader transfer "$1" >/dev/null 2>&1; agree a b c && [ "$leader" = "$1" ]; }
 
@@ -111,7 +128,7 @@ load_has_finished() { is a 0 "SELECT count(*) AS n FROM pi_instance WHERE state 
 version_is() { [ "$(status_field a machine_version)$(status_field b machine_version)$(status_field c machine_version)" = "$1$1$1" ]; }
 upgrade() { # NAME
 	local http=()
-	! since 0.3 || http=(--http "$(sed -n '1s|^http://||p' "$work/$1/http-endpoint")") # where the workers expect it
+	! with_sdks || http=(--http "$(sed -n '1s|^http://||p' "$work/$1/http-endpoint")") # where the workers expect it
 	stop_member "$1" || fail "server $1 did not stop cleanly"
 	CLUSTERD=$new/src/daemon/clusterd restart "$1" "${http[@]}"
 	timeout=60s of "$1" status --wait >/dev/null || fail "server $1 does not become ready after the upgrade"
@@ -131,13 +148,16 @@ if since 0.2; then
 	echo 'workflow Stored() -> Text { Read(Make("text")) }' | cat "$compat/fixture_0.2.flow" - >"$work/later.flow"
 	of a process register "$work/later.flow" >/dev/null || fail "cannot register the definitions of $release"
 fi
+if since 0.8; then
+	of a process register "$compat/fixture_0.8.flow" >/dev/null || fail "cannot register the pipelines"
+fi
 job_file service "$(grep '^job service ' "$compat/fixture.flow")"
 service=$(run_job a service)
 until_true "a service runs" running_are a "$service" 1
 signalled=$(of a workflow start Signalled)
-has "releasing files asks for the upgrade" "$(of a file release "$signalled" 2>&1)" "file release needs release 0.8"
+since 0.8 || has "releasing files asks for the upgrade" "$(of a file release "$signalled" 2>&1)" "file release needs release 0.8"
 of a workflow signal "$signalled" first '"before"' >/dev/null
-if since 0.3; then
+if with_sdks; then
 	can_run_images || fail "this machine cannot run images"
 	data=$work/a
 	CLUSTERD_URL=$(head -qn 1 "$work"/[abc]/http-endpoint | paste -sd ,) CLUSTERD_TOKEN=$(cat "$work/a/token")
@@ -148,6 +168,10 @@ if since 0.3; then
 	begin_functions released
 	start_workers released first
 fi
+if since 0.8; then
+	CLUSTERD=$old/src/daemon/clusterd start outbound --role agent --outbound-only --resource gpu=7 --join "$(address_of a)"
+	of outbound status --wait >/dev/null || fail "an outbound-only agent cannot join"
+fi
 
 for name in a b; do
 	echo "# upgrading $name"
@@ -155,7 +179,7 @@ for name in a b; do
 	lead_under_load $name
 	upgrade $name
 	lead_under_load c
-	if since 0.3 && [ $name = b ]; then
+	if with_sdks && [ $name = b ]; then
 		kill_workers
 		start_workers current first
 		# Since 0.6, a call that was in two crashes gets a worker to itself. Each language has two that block.
@@ -163,13 +187,13 @@ for name in a b; do
 	fi
 	lead_under_load $name
 	stop_load
-	! since 0.3 || until_true "the functions of the load finish" load_has_finished
+	! with_sdks || until_true "the functions of the load finish" load_has_finished
 	compare_servers 2
 	version_is "$old_version" || fail "the state machine version rose while an old server was left"
 	has "$name shows the old server's version" "$(of $name member list -o jsonl | grep '"name":"c"')" "\"version\":\"$shown_as\""
 	[ "$release" != 0.1 ] || same "$name still accepts nodes without TLS" "$(status_field $name plaintext_peers_allowed)" true
 done
-has "the status counts the versions" "$(of a status -o json)" "\"$shown_as\":1"
+has "the status counts the versions" "$(of a status -o json)" "\"$shown_as\":$((${#pid_of[@]} - 2))"
 has "a new client finds a job on an old server" "$(of c job status service -o json)" '"state":"running"'
 has "and lists its nodes" "$(of c node status c -o json)" '"tasks":'
 has "and its definitions" "$(of c process list)" Signalled
@@ -205,7 +229,7 @@ else
 	same "an old agent still serves requests" "$(of late kv get old-client/a/1)" 1
 	stop_member late || fail "the old agent did not stop cleanly"
 fi
-same "an old client still works" "$(over_tcp "$old" a kv get old-client/a/1)" 1
+[ "$extent" = short ] || same "an old client still works" "$(over_tcp "$old" a kv get old-client/a/1)" 1
 if [ "$release" = 0.1 ]; then
 	has "and is pointed out" "$(of a status)" "clusterctl at 127.0.0.1:"
 	of a setting set require_tls true >/dev/null
@@ -213,7 +237,7 @@ if [ "$release" = 0.1 ]; then
 	until_true "require_tls shuts it out" shut_out
 fi
 
-if since 0.3; then
+if with_sdks; then
 	until_true "the functions of the load finish" load_has_finished
 	kill_workers
 	start_workers current second

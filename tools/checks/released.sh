@@ -1,14 +1,14 @@
 #!/bin/bash
-# The SDK, HTTP and command tests of release 0.7, against the programs, library and SDKs of this tree.
+# The SDK, HTTP and command tests of release 0.8, against the programs, library and SDKs of this tree.
 #   tools/checks/released.sh [CTEST OPTION...]    for example -R '^http/' or -LE long
 # All must pass. An exception is a patch of one assertion, in tests/compat/released/exceptions. Its first line is one of
 #   corrected: the wrong result that the assertion expects
 #   private: the private detail that it reads
 # From the release, only the helper programs of the
-# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_7 has them.
+# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_8 has them.
 . "$(dirname "$0")/../build_lib.sh"
 
-commit=b7cb1344f40e2f7a3ee15dd1615ec5d73b39c43b
+commit=5d0b83dc7fea47f0da46fe091322f12cd68b715c
 shopt -s nullglob
 exceptions=(tests/compat/released/exceptions/*)
 place=$PWD/build/released-tests-${commit:0:8} new=$PWD/build/dev
@@ -24,7 +24,7 @@ if [ ! -f "$old/build.ninja" ]; then
 	git cat-file -e $commit || { echo "commit $commit is missing; fetch the history" && exit 1; }
 	mkdir -p "$source"
 	git archive $commit | tar -x -C "$source"
-	quietly "$place/build.log" cmake -S "$source" -B "$old" -G Ninja -DCLUSTERD_TESTS=ON -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-Og
+	quietly "$place/build.log" cmake -S "$source" -B "$old" -G Ninja -DCLUSTERD_TESTS=ON -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-O0
 fi
 
 # The tests find the SDKs by relative paths, so they run in a copy of the release that has today's product.
@@ -46,7 +46,7 @@ needed=$("$source/tools/test-targets" "$old" "${selection[@]}")
 ours=(clusterd clusterctl libclusterd) helpers=()
 for target in $needed; do
 	case $target in tests/* | examples/* | tools/bench/clusterd-bench)
-		if [ -f "${CLUSTERD_BUILD_0_7:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_7/$target" "$old/$target"; else helpers+=("$target"); fi ;;
+		if [ -f "${CLUSTERD_BUILD_0_8:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_8/$target" "$old/$target"; else helpers+=("$target"); fi ;;
 	*) ours+=("$target") ;;
 	esac
 done
