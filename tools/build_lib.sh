@@ -13,6 +13,9 @@ quietly() { # LOG COMMAND...
 	return 1
 }
 
+# Whether a step runs each of its checks once, as in `tools/check release`, without repeats for more seeds or versions.
+once() { [ -n "${CLUSTERD_CHECK_ONCE:-}" ]; }
+
 skip_step() { echo "skipped: $1" >&2 && exit 77; }
 
 configure() { # PRESET [CMAKE OPTION...]
@@ -23,7 +26,18 @@ build() { # PRESET [TARGET...]
 	local targets=()
 	[ $# -eq 1 ] || targets=(--target "${@:2}")
 	echo "Building ($1)"
-	configure "$1" && quietly "build/$1.log" cmake --build --preset "$1" -j "$jobs" "${targets[@]}" -- -k 0
+	{ # Steps may run side by side.
+		flock 9
+		configure "$1" && quietly "build/$1.log" cmake --build --preset "$1" -j "$jobs" "${targets[@]}" -- -k 0
+	} 9>"build/$1.lock"
+}
+
+# Builds what the tests that these options select need.
+build_selected() { # PRESET [CTEST OPTION...]
+	local list targets
+	list=$({ flock 9 && configure "$1" >&2 && tools/test-targets "build/$1" "${@:2}" && echo test-cost; } 9>"build/$1.lock")
+	mapfile -t targets <<<"$list"
+	build "$1" "${targets[@]}"
 }
 
 build_and_test() { # PRESET [CTEST OPTION...]
