@@ -5,6 +5,11 @@ on:
     - cron: "17 2 * * 6"
   workflow_dispatch:
   workflow_call:
+    inputs:
+      steps:
+        description: A JSON list of arguments of tools/check, each for one job
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -27,7 +32,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: ${{ fromJSON(needs.list.outputs.steps) }}
+        step: ${{ fromJSON(inputs.steps || needs.list.outputs.steps) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
@@ -52,6 +57,6 @@ jobs:
         with:
           init-shell: none
       - run: tools/bootstrap --test --lint --browser --python
-      - if: matrix.step == 'kafka'
+      - if: matrix.step == 'kafka' || matrix.step == 'release'
         run: apt-get install -y --no-install-recommends default-jre-headless maven
       - run: tools/check "$STEP"

@@ -13,6 +13,8 @@ jobs:
 
   checks:
     uses: ./.github/workflows/checks.yml
+    with:
+      steps: '["release"]'
 
   build:
     runs-on: ubuntu-24.04

@@ -23,7 +23,9 @@ check() {
 		"$PWD/$2/node_modules"
 }
 
-tests/agents/install.sh oldest
-check 0.10.5 build/ai-oldest openai==2.24.0 # It fails with the newest client, even without the adapter.
+if ! once; then
+	tests/agents/install.sh oldest
+	check 0.10.5 build/ai-oldest openai==2.24.0 # It fails with the newest client, even without the adapter.
+fi
 tests/agents/install.sh
 check 0.30.0 build/ai

@@ -6,5 +6,6 @@
 build dev clusterd clusterctl
 need_compose
 quietly build/debian.log tests/stack/build_debian.sh build/servers
+! once || export FAULTS=${FAULTS:-2} LOAD_SECONDS=${LOAD_SECONDS:-120}
 KEEP_LOGS=$PWD/build/availability-logs bash "$PWD/tests/stack/availability.sh" "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" \
 	"$PWD/build/servers" "$@"

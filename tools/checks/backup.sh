@@ -9,11 +9,12 @@ servers=$(mktemp -d) # not in the source tree, which the database's user may be 
 trap 'rm -rf "$servers"' EXIT
 chmod 755 "$servers"
 quietly build/backup.log micromamba create -y -p "$servers/env" -c conda-forge rclone postgresql
-quietly build/backup.log micromamba create -y -p "$servers/restic" -c conda-forge restic
+once || quietly build/backup.log micromamba create -y -p "$servers/restic" -c conda-forge restic
 tools/sysroot "$servers/mariadb" "$(dpkg --print-architecture)" mariadb-server mariadb-backup mariadb-client
 unshare --mount tests/own_network bash "$PWD/tests/servers/backup.sh" "$PWD/build/dev/src/daemon/clusterd" \
 	"$PWD/build/dev/tools/clusterctl/clusterctl" "$servers/env/bin"
 for path in "$PATH" "$servers/restic/bin:$PATH"; do
 	PATH=$path tests/own_network bash "$PWD/tests/servers/backup_recipes.sh" "$PWD/build/dev/src/daemon/clusterd" \
 		"$PWD/build/dev/tools/clusterctl/clusterctl" "$servers/env/bin" "$servers/mariadb"
+	! once || break
 done

@@ -18,7 +18,9 @@ fi
 export PATH=$work/env/bin:$PATH PYTHONPATH=$PWD/tests/sdk PYTHONDONTWRITEBYTECODE=1
 run_pytest() { python3 -m pytest -q -p no:cacheprovider -p no:django "$@"; }
 
-for version in 4.2 5.2 6.0 6.1; do
+versions=(4.2 5.2 6.0 6.1)
+! once || versions=("${versions[-1]}")
+for version in "${versions[@]}"; do
 	echo "Django $version"
 	quietly build/django.log pip install "django~=$version.0"
 	run_pytest tests/sdk/test_django.py
@@ -36,4 +38,5 @@ for version in 3.14 3.11 3.8; do
 	quietly build/django.log pip install "django~=5.2.0" "asgiref~=$version.0"
 	run_pytest tests/sdk/test_attempt_context.py
 	run_pytest tests/sdk/test_django_connections.py
+	! once || break
 done

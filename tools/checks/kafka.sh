@@ -26,5 +26,6 @@ fi
 
 build dev clusterd clusterctl extension_kafka kafka_mock kafka_lag
 export CLUSTERD=$PWD/build/dev/src/daemon/clusterd CLUSTERCTL=$PWD/build/dev/tools/clusterctl/clusterctl
+! once || set -- -k 'not kafka3' "$@"
 KAFKA_JARS=$place PYTHONPATH=$PWD/tests/http:$PWD/sdk/python PYTHONDONTWRITEBYTECODE=1 \
 	"$place/python/bin/pytest" -v -s -p no:cacheprovider tests/kafka "$@"

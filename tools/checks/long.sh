@@ -4,4 +4,11 @@
 
 tools/bootstrap --test --browser --python --proxy # without these, the tests of the SDKs and the web UI skip
 ! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
-build_and_test dev -L long
+selection=(-L long)
+if once; then # the tests of stored data and of other programs, and 20 seeds of the simulator
+	data='compat/.*|store/.*|unit/catalog_faults|chaos/three|problems/damage|cluster/(crash|lost_files.*|forked_servers.*|(frozen|hung)_disk)'
+	programs='cluster/(compose_rebuild|container_settings_.*|image_(logins|faults)|ingress_nodes)|sdk/balancers_long'
+	selection+=(-R "^($data|$programs|sim/cluster_1?[0-9])\$")
+fi
+build_selected dev "${selection[@]}"
+ctest --preset dev "${selection[@]}" -j "$jobs"

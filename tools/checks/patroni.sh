@@ -12,6 +12,6 @@ quietly build/debian.log tests/stack/build_variant.sh build/servers/pgvector 's/
 
 arguments=("$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$PWD/build/servers")
 bash tests/patroni/replicas.sh "${arguments[@]}"
-PATRONI=$PWD/build/patroni-4.1 bash tests/patroni/replicas.sh "${arguments[@]}"
-bash tests/patroni/patches.sh "${arguments[@]}"
+once || PATRONI=$PWD/build/patroni-4.1 bash tests/patroni/replicas.sh "${arguments[@]}"
+once || bash tests/patroni/patches.sh "${arguments[@]}"
 bash "$PWD/tests/stack/database_changes.sh" "${arguments[@]}"

@@ -28,6 +28,7 @@ if [ ! -x "$programs/postgres" ]; then
 fi
 
 build dev clusterd clusterctl
+! once || export TRANSFERS=${TRANSFERS:-200}
 tests/postgres/run.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$programs"
 for version in 2.0 2.1; do
 	libraries=$PWD/build/sqlalchemy-$version

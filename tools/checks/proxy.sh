@@ -9,4 +9,4 @@ export CLUSTERD=$PWD/build/dev/src/daemon/clusterd CLUSTERCTL=$PWD/build/dev/too
 PATH=$PATH:/usr/sbin
 tests/own_network python3 -B tests/http/behind_nginx.py
 tests/own_network python3 -B tests/http/haproxy.py
-CLUSTERD_TEST_NGINX=1 tools/test -R '^(http|sdk)/'
+once || CLUSTERD_TEST_NGINX=1 tools/test -R '^(http|sdk)/'

@@ -11,4 +11,5 @@ if [[ " $* " != *" --plan "* ]]; then
 	CLUSTERD_BUILD_0_4=$(tools/released-build 0.4)
 	export CLUSTERD_BUILD_0_4
 fi
+! once || set -- --minutes 5 "$@"
 bash "$PWD/tests/rehearsal/rehearsal.sh" build/dev build/servers --keep build/rehearsal "$@"

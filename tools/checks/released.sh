@@ -41,6 +41,7 @@ for list in tests/{cluster,http,sdk}/CTestTestfile.cmake; do
 	sed -E "s#$source#$tree#g; s#$old(/($programs))?\"#$new\\1\"#g" "$old/$list" >"$tree/$list"
 done
 
+! once || set -- -LE long "$@"
 selection=(-E '^bench/' "$@")
 needed=$("$source/tools/test-targets" "$old" "${selection[@]}")
 ours=(clusterd clusterctl libclusterd) helpers=()

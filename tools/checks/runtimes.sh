@@ -2,6 +2,7 @@
 # The TypeScript SDK on Node.js 18 and 24 and Deno, which come from conda-forge, and on Bun from npm.
 . "$(dirname "$0")/../build_lib.sh"
 
+! once || SEEDS=${SEEDS:-${SEED:=1}-$SEED}
 export DENO_NO_UPDATE_CHECK=1 DO_NOT_TRACK=1 SEEDS=${SEEDS:-${SEED:=1}-$((SEED + 2))}
 runtimes=$PWD/build/runtimes
 

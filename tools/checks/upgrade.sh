@@ -3,6 +3,7 @@
 # Each release is built from the git history, unless CLUSTERD_BUILD_0_1 to _0_8 names its build directory.
 . "$(dirname "$0")/../build_lib.sh"
 
+! once || export ROUNDS=${ROUNDS:-8}
 build dev clusterd clusterctl compat_refusals extension_probe extension_store
 for release in 0.8 0.7 0.6 0.5 0.4 0.3; do
 	old=$(tools/released-build $release)

@@ -81,6 +81,7 @@ check() { # PACKAGE AGE
 	results+=("$(printf '%-15s %-7s %-8s %4d s  %s' "$1" "$2" "$version" $((SECONDS - started)) "$outcome")")
 }
 
+[ $# -gt 0 ] || ! once || set -- "${all[@]/%/:newest}"
 [ $# -gt 0 ] || set -- "${all[@]}"
 for selected in "$@"; do
 	[[ " ${all[*]} " = *" ${selected%%:*} "* && $selected =~ ^[^:]+(:oldest|:newest)?$ ]] ||
