@@ -1,10 +1,11 @@
 #!/bin/bash
 # With a scoped token, each command that a release's clusterctl can run on a node of that release also works with today's
 # clusterctl. The commands come from the release's help, so none can be forgotten.
-#   scoped_commands.sh BUILD RELEASED_BUILD
+#   scoped_commands.sh CLUSTERCTL RELEASE
 # shellcheck disable=SC2034 # variables shared with the sourced files
-CLUSTERD=$2/src/daemon/clusterd CLUSTERCTL=$2/tools/clusterctl/clusterctl
-current=$1/tools/clusterctl/clusterctl
+current=$1
+released=$("$(dirname "$0")/../../tools/released-build" "$2" clusterd clusterctl) || exit
+CLUSTERD=$released/src/daemon/clusterd CLUSTERCTL=$released/tools/clusterctl/clusterctl
 for library in node nodes; do
 	# shellcheck source=/dev/null
 	. "$(dirname "$0")/../cluster/lib/$library.sh"
@@ -53,7 +54,8 @@ compare kv put shop/a 1
 compare lock shop/lock -- true
 compare file get "$(sha256sum <shop.flow | cut -c-64)" got
 
-# A command refuses the arguments that do not suit it. The one that deletes the instances comes last.
+# A command refuses the arguments that do not suit it. The one that deletes the instances comes last. No scoped token
+# may move an instance.
 commands=$(for group in workflow kv file lease link; do "$CLUSTERCTL" $group --help | grep -oE "^ +$group [a-z-]+"; done)
 has "the help lists the commands" "$commands" "workflow history"
 while read -ra command; do
@@ -62,7 +64,7 @@ while read -ra command; do
 	for argument in "" "${arguments[@]}"; do
 		for form in table json; do compare -o $form "${command[@]}" ${argument:+"$argument"}; done
 	done
-done < <(grep -vE 'watch|keep-alive|workflow delete' <<<"$commands" && echo workflow delete)
+done < <(grep -vE 'watch|keep-alive|workflow (move|delete)' <<<"$commands" && echo workflow delete)
 [ $compared -ge 40 ] || fail "only $compared commands have succeeded"
 has "other SQL is still denied" "$(scoped "$current" sql 'SELECT 1')" "permission denied"
 stop_member old
