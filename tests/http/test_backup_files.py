@@ -117,6 +117,8 @@ class BackupFiles(FileTest):
         later = self.store(b"This one loses its reference later, and is not in the backup.")
         self.run_ok("kv", "delete", later.name)
         until(lambda: not later.exists(), 60)
+        self.assertIsNone(command.poll())
+        self.assertTrue(waiting.exists())
         slowing.terminate()
         slowing.communicate()
         self.assertEqual(command.wait(), 0)
