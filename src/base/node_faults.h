@@ -30,8 +30,9 @@ enum node_fault {
 /* Keys of gossip with a few words about a fault. They are empty or absent without one. */
 #define KEY_FAULT_DISK "disk-fault"
 #define KEY_FAULT_NETWORK "net-fault"
-#define KEY_FAULT_FILE "file-fault" /* the hash of a stored file that is not on a majority of the voters */
-#define FAULT_DETAIL_MAX 130        /* bytes, since all that a node says of itself must fit in a datagram */
+#define KEY_FAULT_FILE "file-fault"     /* the hash of a stored file that is not on a majority of the voters */
+#define KEY_FILE_BACKLOG "file-backlog" /* [files, bytes] that a server has yet to fetch */
+#define FAULT_DETAIL_MAX 130            /* bytes, since all that a node says of itself must fit in a datagram */
 
 /* These are no faults, but only the node knows them too. Each is "1" or absent. */
 #define KEY_HAS_FILES "files"

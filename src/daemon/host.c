@@ -41,6 +41,7 @@ static void turn_end(void *context)
 	struct host *host = context;
 	upkeep_turn(&host->upkeep);
 	node_turn(host->node);
+	file_keeper_turn(host->file_keeper);
 	tidings_turn(&host->tidings, host->node);
 	if (!host->ready_said && node_ready(host->node))
 		say_ready(host);

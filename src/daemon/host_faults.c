@@ -43,10 +43,8 @@ void host_review_faults(struct host *host)
 	node_set_faults(host->node, faults);
 	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
 	node_set_fault_detail(host->node, KEY_HAS_STORE, extensions_is_loaded(host->extensions, "store") ? "1" : "");
-	if (host->file_keeper != NULL) {
-		node_set_fault_detail(host->node, KEY_HAS_FILES, programs_is_empty(host->programs) ? "" : "1");
-		node_set_fault_detail(host->node, KEY_FAULT_FILE, file_keeper_scarce_file(host->file_keeper));
-	}
+	node_set_fault_detail(host->node, KEY_HAS_FILES,
+	                      replicator_is_empty(programs_replicator(host->programs)) ? "" : "1");
 }
 
 void host_faults_status(const struct host *host, struct buffer *out)

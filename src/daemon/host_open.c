@@ -84,8 +84,9 @@ static int open_step_services(struct host *host, struct error *error)
 	int code = log_service_create(host->loop, &options, &host->logs, error);
 	if (code == 0)
 		code = usage_service_create(host->loop, host->config, host->allocations, host->gatherer, &host->usage, error);
-	if (code == 0)
-		code = file_keeper_create(host->loop, host->node, host->programs, host->config->agent ? NULL : host->catalog_path,
+	replicator_set_cluster(programs_replicator(host->programs), node_cluster_view(host->node));
+	if (code == 0 && !host->config->agent)
+		code = file_keeper_create(host->loop, host->node, host->programs, host->catalog_path,
 		                          host->config->program_kept, &host->file_keeper, error);
 	if (code == 0 && !host->config->agent)
 		code = local_backups_create(host->loop, host->config, host->node, &host->backups, error);
@@ -279,6 +280,7 @@ void host_close(struct host *host)
 	discovery_destroy(host->discovery);
 	port_probes_destroy(host->port_probes);
 	file_keeper_destroy(host->file_keeper);
+	host->file_keeper = NULL;
 	log_service_destroy(host->logs);
 	host->logs = NULL;
 	usage_service_destroy(host->usage);

@@ -252,12 +252,22 @@ static void host_call_limit(void *context, struct call_id call, msec timeout, ms
 static void host_replicate(void *context, uint64_t token, const struct file_ids *files, uint64_t source, const uint64_t *voters,
                            size_t voter_count)
 {
-	programs_replicate(((struct host *)context)->programs, token, files, source, voters, voter_count);
+	struct host *host = context;
+	replicator_replicate(programs_replicator(host->programs), loop_now(host->loop), token, files, source, voters, voter_count);
+	programs_wake(host->programs);
 }
 
 static struct file_handover host_hand_over_files(void *context, bool begin)
 {
-	return file_keeper_hand_over(((struct host *)context)->file_keeper, begin);
+	struct host *host = context;
+	struct file_handover handover = replicator_hand_over(programs_replicator(host->programs), loop_now(host->loop), begin);
+	programs_wake(host->programs);
+	return handover;
+}
+
+static struct file_backlog host_file_backlog(void *context)
+{
+	return replicator_backlog(programs_replicator(((struct host *)context)->programs));
 }
 
 static void host_task_start(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline)
@@ -478,6 +488,7 @@ const struct node_host host_wishes = {
 	.calls.expedite = host_call_expedite,
 	.calls.drop_secret = host_drop_secret,
 	.calls.replicate = host_replicate,
+	.calls.file_backlog = host_file_backlog,
 	.calls.hand_over_files = host_hand_over_files,
 	.calls.not_compiled = host_not_compiled,
 	.images.resolve = host_resolve_image,

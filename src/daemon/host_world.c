@@ -199,11 +199,6 @@ static void program_ask(void *context, uint32_t stream, const Clusterd__Wire__Re
 	node_request(((struct host *)context)->node, NODE_HOST_CONNECTION, stream, request, SLICE(""));
 }
 
-static size_t program_holders(void *context, const struct slice *names, size_t count, uint64_t *ret_ids, size_t most)
-{
-	return node_others(((struct host *)context)->node, names, count, ret_ids, most);
-}
-
 static void program_keep(void *context, const struct job_program *program)
 {
 	programs_keep(((struct host *)context)->programs, program);
@@ -229,14 +224,14 @@ static void prove_file(void *context, const unsigned char *identity, const char 
 	node_prove_file(((struct host *)context)->node, identity, hash, out);
 }
 
-static void has_unrecorded_files(void *context, bool any)
+static void gossip_about_files(void *context, const char *key, const char *text)
 {
-	node_set_fault_detail(((struct host *)context)->node, KEY_HAS_UNRECORDED_FILES, any ? "1" : "");
+	node_set_fault_detail(((struct host *)context)->node, key, text);
 }
 
-static bool can_record_files(void *context)
+static void inputs_are_awaited(void *context, const struct transfer *transfer)
 {
-	return node_has_feature(((struct host *)context)->node, FEATURE_STORED_FILES);
+	node_fetches_inputs(((struct host *)context)->node, transfer->instance, transfer->ref);
 }
 
 void host_transfer(void *context, struct transfer *take_transfer)
@@ -247,13 +242,12 @@ void host_transfer(void *context, struct transfer *take_transfer)
 
 const struct programs_handler host_programs_handler = {
 	.ask = program_ask,
-	.holders = program_holders,
 	.review = program_review,
 	.supplied = program_supplied,
 	.answer = host_answer,
 	.replicated = files_replicated,
-	.has_unrecorded = has_unrecorded_files,
-	.can_record = can_record_files,
+	.gossip = gossip_about_files,
+	.fetching = inputs_are_awaited,
 	.prove = prove_file,
 };
 

@@ -326,7 +326,8 @@ static void get_snapshot(struct exchange *exchange)
 	"member_versions:{*:integer},unserved?:string?,require_tls:boolean,plaintext_peers_allowed:boolean,"      \
 	"last_plaintext_client:string?,secret_file_problem?:string?,handshakes_refused:{*:integer},"              \
 	"datagrams_refused:{*:integer},discovery:[{source:string,found:[string],looks:integer,errors:integer,"    \
-	"problem:string}],network_tunnel?:string,network_problem?:string,*:integer}"
+	"problem:string}],network_tunnel?:string,network_problem?:string,"                                        \
+	"waiting_for?:string,files_error?:string,*:integer}"
 #define MEMBER_SHAPE                                                                     \
 	"Member{id:integer,name:string,role:" NODE_ROLE_SHAPE ",address:string,"         \
 	"datacenter:string,state:string,seat:string,"                                    \

@@ -1,4 +1,4 @@
-/* Read-only access to a node's membership, for the extension runtime and the handover of stored files. */
+/* Read-only access to a node's membership, for the extension runtime. */
 #ifndef CLUSTERD_NODE_MEMBER_VIEW_H
 #define CLUSTERD_NODE_MEMBER_VIEW_H
 

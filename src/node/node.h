@@ -16,6 +16,7 @@
 #include "membership/path.h"
 #include "proto/wire.pb-c.h"
 #include "store/wal.h"
+#include "stored_files/cluster_view.h"
 #include "wire/crypto/credential.h"
 #include "wire/crypto/link.h"
 
@@ -85,13 +86,6 @@ enum host_service {
 };
 typedef void host_request_handler(void *context, uint64_t connection, uint32_t stream,
                                   const Clusterd__Wire__Request *request, struct slice payload);
-
-/* How far a node has copied its stored files to a majority of the other voters. */
-struct file_handover {
-	bool done;
-	size_t files, copied;
-	struct error failure;
-};
 
 struct node_host {
 	struct {
@@ -204,6 +198,7 @@ struct node_host {
 		                  const uint64_t *voters, size_t voter_count);
 		/* With `begin`, starts a handover in place of any earlier one. Returns its state. NULL: no files. */
 		struct file_handover (*hand_over_files)(void *context, bool begin);
+		struct file_backlog (*file_backlog)(void *context); /* of a server. NULL: no files. */
 		/* An agent cannot compile a definition from the leader. Called once for each; may be NULL. */
 		void (*not_compiled)(void *context, const struct error *error);
 	} calls;
@@ -555,9 +550,13 @@ enum loopback_scope node_loopback_scope(const struct node *node, const char *nam
 bool node_behind(const struct node *node);
 
 uint64_t node_applied_index(const struct node *node);
-/* Ids of other members that are up, those of these names (or ids) first; how many were written. */
-size_t node_others(const struct node *node, const struct slice *names, size_t name_count, uint64_t *ret_ids,
-                   size_t most);
+/* For the replicator of stored files. */
+struct cluster_view node_cluster_view(const struct node *node);
+struct log_position node_log_position(const struct node *node);
+/* Every second while a call waits for a file from another node. */
+void node_fetches_inputs(struct node *node, uint64_t instance, uint32_t ref);
+/* A server has the vote that it is due, and its stored files. `status --wait` waits for this. */
+bool node_has_joined(const struct node *node);
 size_t node_voters(const struct node *node, bool with_self, uint64_t ret_ids[RAFT_MEMBERS_MAX]); /* their number */
 /* Calls `each` for every member that has not left, this node included. */
 void node_visit_members(const struct node *node, void (*each)(void *context, uint64_t id, const char *name, bool live),

@@ -87,7 +87,7 @@ static struct instance_filter read_filter(const char *numbers, const char *const
 #define STORED_REASONS "delayed queued signal sleep child reply"
 #define LEADER_REASONS                                                                                         \
 	"no_worker no_node no_sandbox secret_missing secret_unreadable capacity concurrency rate backoff job " \
-	"unreachable paused stopping dispatching mismatch error stalled invalid lost"
+	"unreachable paused stopping transfer dispatching mismatch error stalled invalid lost"
 
 /* `words` are separated by spaces. */
 static bool is_among(const char *word, const char *words)

@@ -38,6 +38,7 @@ clusterd_purity_test(membership base)
 clusterd_purity_test(coordinator base lang cron overlay workflow catalog membership)
 clusterd_purity_test(wire base membership proto)
 clusterd_purity_test(queries base wire proto)
+clusterd_purity_test(stored_files base lang cron overlay workflow proto)
 clusterd_purity_test(node base lang cron overlay workflow election membership coordinator catalog wire queries proto)
 add_test(NAME layers/purity_bites
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_purity_bites.sh ${CMAKE_C_COMPILER} ${CMAKE_NM} ${CMAKE_AR})

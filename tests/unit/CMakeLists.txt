@@ -32,6 +32,6 @@ clusterd_fixture(registry_fixture clusterd_workflow)
 clusterd_fixture(scheduler_fixture clusterd_coordinator)
 
 foreach(directory base os lang cron overlay workflow election membership catalog store wire net process client discovery coordinator node
-    executor daemon sim compose clusterctl)
+    stored_files executor daemon sim compose clusterctl)
   add_subdirectory(${directory})
 endforeach()

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/terminal.h"
+#include "base/size_text.h"
 
 #include <locale.h>
 #include <poll.h>
@@ -282,21 +283,15 @@ static void column_as_time(struct table *table, size_t column)
 
 static void column_as_size(struct table *table, size_t column)
 {
-	static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
 	bool is_size = strcmp(table->names[column], "memory") == 0 || strcmp(table->names[column], "disk") == 0 ||
 	               strcmp(table->names[column], "releasable") == 0 || strcmp(table->names[column], "peak_memory") == 0;
 	for (size_t r = 0; r < table->rows && is_size; r++) {
 		struct buffer *cell = &table->cells[r * table->columns + column];
 		double size = strtod(buffer_string(cell), NULL);
-		size_t unit = 0;
-		while (size >= 1024 && unit + 1 < sizeof units / sizeof units[0]) {
-			size /= 1024;
-			unit++;
-		}
 		bool empty = cell->size == 0;
 		buffer_clear(cell);
 		if (!empty)
-			buffer_format(cell, "%.*f %s", unit > 0 ? 1 : 0, size, units[unit]);
+			buffer_append_string(cell, SIZE_TEXT(size));
 	}
 }
 

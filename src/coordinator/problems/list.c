@@ -106,6 +106,8 @@ static const struct kind {
 		"Free space in that file system on $S, or repair it. `clusterctl status` on $S may have details."},
 	[PROBLEM_DISK_SLOW] = {"disk_slow", false, false,
 		"Check the disk of $S, and what else uses it."},
+	[PROBLEM_FILES_MISSING] = {"files_missing", false, true,
+		"Do not stop or wipe another server until this has ended. `clusterctl status --wait` on $S shows the progress."},
 	[PROBLEM_DISK_HUNG] = {"disk_hung", true, false,
 		"Repair the disk or the file system of the data directory or the volumes on $S. Its kernel log may have details."},
 	[PROBLEM_FILES_AT_RISK] = {"files_at_risk", false, false,

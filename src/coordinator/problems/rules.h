@@ -83,8 +83,9 @@ struct node_facts {
 	bool outbound; /* no other machine connects to its address */
 	unsigned faults;
 	struct slice disk_fault, network_fault, scarce_file;
-	msec sync_ms;     /* 0: its disk is not slow */
-	msec clock_ahead; /* of most servers; 0 if that is not known */
+	long long missing_files, missing_bytes; /* the backlog of a voter */
+	msec sync_ms;                           /* 0: its disk is not slow */
+	msec clock_ahead;                       /* of most servers; 0 if that is not known */
 };
 void rule_node(struct problem_list *list, const struct node_facts *node);
 /* `time_ahead`: how far the cluster's time is ahead of the clocks. */

@@ -60,6 +60,8 @@ bool call_place_files(struct call *call, const struct process_file *attachments,
 	for (uint32_t i = 0; i < input_count && call->isolated && call->kind != CALL_EXEC; i++)
 		inputs[i].mode |= (inputs[i].mode & 0500) >> 3 | (inputs[i].mode & 0500) >> 6;
 	transfer->isolated = call->isolated;
+	transfer->instance = call->key.instance;
+	transfer->ref = call->key.ref;
 	transfer_add_attachments(transfer, attachments, count);
 	transfer_add_attachments(transfer, inputs, input_count);
 	arena_finish(&arena);

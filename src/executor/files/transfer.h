@@ -27,6 +27,8 @@ struct transfer {
 	bool isolated;         /* the step must not share a file with the store, so its results are copied */
 	bool lasting;          /* the placed files outlive a step, so no other transfer waits for their space */
 	const char *failure;   /* known from the start; the store only reports it */
+	uint64_t instance;     /* with `ref`, the call that waits for its inputs; 0: none */
+	uint32_t ref;
 	struct slice shape;
 	bool has_directories; /* so the result changes even if there is no file to move */
 	struct slice value;

@@ -92,10 +92,17 @@ bool program_has_room(const char *directory, uint64_t size)
 	return program_will_have_room(directory, size, 0);
 }
 
+int program_check_room(const char *directory, uint64_t size, struct error *error)
+{
+	if (program_has_room(directory, size))
+		return 0;
+	return error_set(error, ERR_NO_SPACE, "not enough disk space to store %" PRIu64 " bytes", size);
+}
+
 static int make(struct part *part, struct error *error)
 {
-	if (!program_has_room(part->directory, part->size))
-		return error_set(error, ERR_NO_SPACE, "not enough disk space to store %" PRIu64 " bytes", part->size);
+	if (program_check_room(part->directory, part->size, error) != 0)
+		return ERR_NO_SPACE;
 	part->file = open(part->path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (part->file < 0)
 		return fails("make", part, error);
@@ -134,7 +141,7 @@ static int add(struct part *part, struct slice bytes, struct error *error)
 static void write_piece(struct job *job)
 {
 	struct part *part = (struct part *)job;
-	part->code = part->piece.size == 0 ? make(part, &part->error) : 0;
+	part->code = part->digest == NULL ? make(part, &part->error) : 0;
 	if (part->code == 0 && (part->piece.size != 0 || part->size == 0))
 		part->code = add(part, buffer_slice(&part->piece), &part->error);
 	buffer_clear(&part->piece);

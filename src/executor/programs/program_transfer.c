@@ -21,6 +21,7 @@
 #define READ_SIZE (256U << 10) /* of a read */
 #define LOOK_AHEAD 32          /* files that are checked or fetched at a time */
 #define ROOM_POLL_MS 100
+#define FETCHING_MS 1000
 #define LONE_TRIES 3 /* when the space seems to be there; a quota does not show in it */
 
 struct move {
@@ -224,6 +225,27 @@ static void finish(struct move *move)
 	mem_free(move);
 }
 
+static void set_fetching_timer(struct programs *programs)
+{
+	if (!programs->fetching_timer_set)
+		loop_timer_set(programs->fetching_timer, loop_now(programs->loop) + FETCHING_MS);
+	programs->fetching_timer_set = true;
+}
+
+void moves_fetching_due(void *context)
+{
+	struct programs *programs = context;
+	const struct move *move;
+	programs->fetching_timer_set = false;
+	TAILQ_FOREACH (move, &programs->moves, link) {
+		if (!move->fetching || move->transfer->done == NULL || move->transfer->instance == 0)
+			continue;
+		if (program_stored(programs, move->transfer->items[move->at].id.hash) == NULL)
+			programs->handler.fetching(programs->context, move->transfer);
+		set_fetching_timer(programs);
+	}
+}
+
 /* Finds the next files that can be placed. Fetches those that are missing, and has the others checked. */
 static void look_ahead(struct move *move)
 {
@@ -231,13 +253,15 @@ static void look_ahead(struct move *move)
 	for (size_t i = move->at; i < transfer->count && i < move->at + LOOK_AHEAD; i++) {
 		const struct file_id *id = &transfer->items[i].id;
 		if (!program_is_here(move->programs, id->hash, id->size))
-			fetch_file(move->programs, id, true);
+			program_fetch(move->programs, id->hash, id->size, FETCH_FOR_STEP, NULL);
 		else if (!program_is_verified(move->programs, id->hash, move->since))
 			program_start_check(move->programs, id->hash);
 		else if (move->end == i)
 			move->end++;
 	}
 	move->fetching = move->end == move->at;
+	if (move->fetching)
+		set_fetching_timer(move->programs);
 }
 
 /* ---- Taking turns when the disk is too small ---- */
@@ -261,14 +285,13 @@ static bool is_being_placed(const struct programs *programs, const char *hash)
 
 static void evict_cached(struct programs *programs)
 {
-	struct stored *stored;
-	struct stored *next;
-	HASH_ITER (hh, programs->all, stored, next) {
-		uint64_t size;
-		if (stored->cached && !stored->referenced && !is_being_placed(programs, stored->hash) &&
-		    program_size(programs, stored->hash, &size))
-			room_evict(programs, stored, size);
+	struct file_ids cached = {0};
+	replicator_list_cached(programs->replicator, &cached);
+	for (size_t i = 0; i < cached.count; i++) {
+		if (!is_being_placed(programs, cached.all[i].hash))
+			room_evict(programs, program_stored(programs, cached.all[i].hash), cached.all[i].size);
 	}
+	file_ids_finish(&cached);
 }
 
 /* The bytes that will become free when the other steps have ended. */
@@ -352,8 +375,10 @@ static void proceed(struct move *move)
 static void on_done(struct job *job)
 {
 	struct move *move = (struct move *)job;
-	for (; move->transfer->collects && move->announced < move->at; move->announced++)
-		program_came(move->programs, move->transfer->items[move->announced].id.hash);
+	for (; move->transfer->collects && move->announced < move->at; move->announced++) {
+		const struct file_id *id = &move->transfer->items[move->announced].id;
+		program_came(move->programs, id->hash, id->size);
+	}
 	proceed(move);
 }
 
@@ -396,15 +421,12 @@ static void wake(struct move *move, const struct error *failure)
 	jobs_give(move->programs->movers, &move->job);
 }
 
-void moves_fetched(struct programs *programs, const char *hash, const struct error *failure)
+void moves_fetched(struct programs *programs, const struct file_id *file, const struct error *failure)
 {
-	static const struct error other_size = {.code = ERR_INVALID, .text = "its size differs"};
 	struct move *move;
 	TAILQ_FOREACH (move, &programs->moves, link) {
-		if (!waits_for(move, hash))
-			continue;
-		bool here = failure == NULL && program_is_here(programs, hash, move->transfer->items[move->at].id.size);
-		wake(move, here ? NULL : failure != NULL ? failure : &other_size);
+		if (waits_for(move, file->hash) && move->transfer->items[move->at].id.size == file->size)
+			wake(move, failure);
 	}
 }
 

@@ -52,10 +52,11 @@ static void answer(struct programs *programs, uint64_t connection, uint32_t stre
 	body.proof = (char *)(uintptr_t)proof;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM;
 	response.program = &body;
-	if (stored_hash != NULL && programs->reports != NULL)
-		reports_add_upload(programs, stored_hash, connection, stream, &body);
+	if (stored_hash != NULL)
+		replicator_uploaded(programs->replicator, loop_now(programs->loop), connection, stream, stored_hash, &body);
 	else
 		programs->handler.answer(programs->context, connection, stream, &response, SLICE(""));
+	programs_wake(programs);
 }
 
 static void is_written(struct job *job)
@@ -70,7 +71,7 @@ static void is_written(struct job *job)
 	upload->busy = false;
 	upload->heard = loop_now(programs->loop);
 	if (whole)
-		program_came(programs, part->hash);
+		program_came(programs, part->hash, part->size);
 	if (!programs->closing && !upload->doomed && part->code != 0)
 		program_refuse(programs, upload->connection, upload->stream, part->code, "%s", part->error.text);
 	else if (!programs->closing && !upload->doomed)
@@ -147,14 +148,6 @@ static void go_on(struct programs *programs, uint64_t connection, uint32_t strea
 		give(upload, stream, payload);
 }
 
-/* The client now relies on this copy, so it is no longer a mere cache. */
-static void already_stored(struct programs *programs, uint64_t connection, uint32_t stream,
-                           const Clusterd__Wire__UploadProgram *body)
-{
-	program_stored(programs, body->hash)->cached = false;
-	answer(programs, connection, stream, 0, body->size, body->size, body->hash, "");
-}
-
 void upload_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                     struct slice payload)
 {
@@ -169,7 +162,7 @@ void upload_request(struct programs *programs, uint64_t connection, uint32_t str
 	else if (body->upload != 0)
 		go_on(programs, connection, stream, body, payload);
 	else if (!is_scoped(request) && program_is_here(programs, body->hash, body->size)) /* It must show the content. */
-		already_stored(programs, connection, stream, body);
+		answer(programs, connection, stream, 0, body->size, body->size, body->hash, "");
 	else if (payload.size != 0)
 		program_refuse(programs, connection, stream, ERR_INVALID, "the request that starts an upload must not contain data");
 	else

@@ -41,7 +41,8 @@ struct check {
 	bool running;    /* the thread has it */
 	uint64_t ticket; /* drawn when it began to read for those that wait; 0: it has not */
 	struct held_request *held;
-	size_t budget; /* bytes for the next job */
+	uint64_t task_size; /* of the program, if a task waits for it; otherwise 0 */
+	size_t budget;      /* bytes for the next job */
 	int file;
 	struct stat status;
 	struct digest *digest;
@@ -126,7 +127,6 @@ bool program_is_verified(struct programs *programs, const char *hash, uint64_t s
 static void set_aside(struct check *check, struct stored *stored)
 {
 	struct programs *programs = check->programs;
-	struct file_id id = {.size = (uint64_t)check->status.st_size};
 	char *aside = mem_format("%s" PROGRAM_DAMAGED, check->path);
 	log_write(LOG_ERROR, "programs",
 	          "stored file %s is damaged (%s); it is kept as %s until an intact copy is fetched or uploaded",
@@ -134,8 +134,7 @@ static void set_aside(struct check *check, struct stored *stored)
 	(void)rename(check->path, aside);
 	mem_free(aside);
 	program_discard(programs, stored);
-	memcpy(id.hash, check->hash, sizeof id.hash);
-	fetch_file(programs, &id, false);
+	program_fetch(programs, check->hash, (uint64_t)check->status.st_size, FETCH_SPARE, NULL);
 }
 
 /* Returns the failure if the file is still in the store but could not be checked. */
@@ -211,6 +210,22 @@ static bool was_modified_meanwhile(const struct check *check)
 	        status.st_mtim.tv_nsec != check->status.st_mtim.tv_nsec);
 }
 
+/* The check is gone before a task hears of it, because the task may ask for its program again. */
+static void end_check(struct check *check, const struct error *failure)
+{
+	struct programs *programs = check->programs;
+	struct file_id program = {.size = check->task_size};
+	struct error error = {0};
+	memcpy(program.hash, check->hash, sizeof program.hash);
+	if (failure != NULL)
+		error_set(&error, failure->code, "cannot verify program %.12s…: %s", check->hash, failure->text);
+	destroy(check);
+	if (program.size != 0 && error.code != 0)
+		programs->handler.supplied(programs->context, program.hash, NULL, error.text);
+	else if (program.size != 0)
+		program_fetch(programs, program.hash, program.size, FETCH_FOR_TASK, NULL);
+}
+
 static void on_slice(struct job *job)
 {
 	struct check *check = (struct check *)job;
@@ -235,8 +250,7 @@ static void on_slice(struct job *job)
 		return;
 	const struct error *failure = conclude(check);
 	moves_verified(programs, check->hash, failure);
-	fetch_verified(programs, check->hash, failure);
-	destroy(check);
+	end_check(check, failure);
 }
 
 static struct check *find_or_add(struct programs *programs, const char *hash)
@@ -263,6 +277,12 @@ void program_start_check(struct programs *programs, const char *hash)
 	check->wanted = true;
 	if (!check->running && !check->ended)
 		run(check);
+}
+
+void program_check_for_task(struct programs *programs, const char *hash, uint64_t size)
+{
+	find_or_add(programs, hash)->task_size = size;
+	program_start_check(programs, hash);
 }
 
 bool program_has_damaged_copy(const struct programs *programs, const char *hash)

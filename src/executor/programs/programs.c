@@ -31,8 +31,9 @@ struct stored *program_stored(const struct programs *programs, const char *hash)
 	return program;
 }
 
-static struct stored *add(struct programs *programs, const char *hash)
+static struct stored *add(struct programs *programs, const char *hash, uint64_t size)
 {
+	struct file_id id = {.size = size};
 	struct stored *program = program_stored(programs, hash);
 	if (program == NULL) {
 		program = mem_zero(sizeof *program);
@@ -40,32 +41,29 @@ static struct stored *add(struct programs *programs, const char *hash)
 		program->modified.tv_sec = 1; /* as file_install leaves it */
 		HASH_ADD_STR(programs->all, hash, program);
 	}
-	program->used = loop_now(programs->loop);
-	program->cached = false;
+	program->size = size;
+	memcpy(id.hash, program->hash, sizeof id.hash);
+	replicator_add(programs->replicator, loop_now(programs->loop), &id);
+	programs_wake(programs);
 	return program;
 }
 
-void program_came(struct programs *programs, const char *hash)
+void program_came(struct programs *programs, const char *hash, uint64_t size)
 {
 	char *aside = mem_format("%s/%s" PROGRAM_DAMAGED, programs->directory, hash);
 	program_remove(programs->jobs, aside);
 	mem_free(aside);
-	program_note_intact(programs, add(programs, hash));
-}
-
-static void forget(struct programs *programs, struct stored *program)
-{
-	char *path = program_path(programs, program->hash);
-	program_remove(programs->jobs, path);
-	mem_free(path);
-	HASH_DELETE(hh, programs->all, program);
-	mem_free(program);
+	program_note_intact(programs, add(programs, hash, size));
 }
 
 void program_discard(struct programs *programs, struct stored *program)
 {
-	programs->losses++;
-	forget(programs, program);
+	char *path = program_path(programs, program->hash);
+	program_remove(programs->jobs, path);
+	mem_free(path);
+	replicator_remove(programs->replicator, program->hash);
+	HASH_DELETE(hh, programs->all, program);
+	mem_free(program);
 }
 
 /* A task has a hard link to the file and may write to it, which changes the modification time. So does copying the data
@@ -90,7 +88,9 @@ bool program_size(struct programs *programs, const char *hash, uint64_t *ret_siz
 		program->fresh_until = 0;
 		program_start_check(programs, hash);
 	}
-	program->used = loop_now(programs->loop);
+	if (program->size != (uint64_t)status.st_size)
+		add(programs, hash, (uint64_t)status.st_size);
+	replicator_use(programs->replicator, loop_now(programs->loop), hash);
 	*ret_size = (uint64_t)status.st_size;
 	return true;
 }
@@ -99,12 +99,6 @@ bool program_is_here(struct programs *programs, const char *hash, uint64_t size)
 {
 	uint64_t found;
 	return program_size(programs, hash, &found) && found == size;
-}
-
-uint32_t program_next_stream(struct programs *programs)
-{
-	programs->next_stream += programs->next_stream == 0;
-	return programs->next_stream++;
 }
 
 int program_check_file_size(const struct programs *programs, uint64_t size, struct error *error)
@@ -182,8 +176,10 @@ static void reading_run(struct job *job)
 	struct reading *reading = (struct reading *)job;
 	struct stat status;
 	int file = open(reading->path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-	if (file < 0 || fstat(file, &status) != 0) {
+	if (file < 0 && errno == ENOENT) {
 		reading->code = error_set(&reading->error, ERR_NOT_FOUND, "the program is not stored on this node");
+	} else if (file < 0 || fstat(file, &status) != 0) { /* Other servers must not conclude that the file is lost. */
+		reading->code = error_set(&reading->error, ERR_IO, "%s: %s", reading->path, strerror(errno));
 	} else {
 		char *place = buffer_reserve(&reading->bytes, reading->size + (size_t)1);
 		ssize_t size = pread(file, place, reading->size, (off_t)reading->offset);
@@ -226,8 +222,8 @@ static void reading_done(struct job *job)
 static void read_request(struct programs *programs, uint64_t connection, uint32_t stream,
                          const Clusterd__Wire__ReadProgram *body)
 {
-	struct stored *program = digest_is_hex(slice_of(body->hash)) ? program_stored(programs, body->hash) : NULL;
-	if (program == NULL) {
+	uint64_t size;
+	if (!program_size(programs, body->hash, &size)) {
 		program_refuse(programs, connection, stream, ERR_NOT_FOUND, "the program is not stored on this node");
 		return;
 	}
@@ -236,7 +232,6 @@ static void read_request(struct programs *programs, uint64_t connection, uint32_
 		               "too many concurrent program reads on this node; try again later");
 		return;
 	}
-	program->used = loop_now(programs->loop);
 	struct reading *reading = mem_zero(sizeof *reading);
 	reading->job.run = reading_run;
 	reading->job.done = reading_done;
@@ -252,11 +247,6 @@ static void read_request(struct programs *programs, uint64_t connection, uint32_
 
 /* --- time ---------------------------------------------------------------------------------------------------------- */
 
-static void on_soon(void *context)
-{
-	fetches_due(context);
-}
-
 /* A task has a second name of the file for as long as its directory is there. */
 static bool is_run(const struct programs *programs, const struct stored *program)
 {
@@ -270,20 +260,20 @@ static bool is_run(const struct programs *programs, const struct stored *program
 static void on_sweep(void *context)
 {
 	struct programs *programs = context;
-	struct stored *program;
-	struct stored *next;
+	struct file_ids expired = {0};
 	msec now = loop_now(programs->loop);
 	uploads_sweep(programs, now);
 	room_occupied(programs); /* forgets the steps that have ended */
 	programs->handler.review(programs->context);
-	HASH_ITER (hh, programs->all, program, next) {
-		if (program->referenced || msec_earlier(now, programs->expire_until) - program->used < programs->kept)
-			continue;
+	replicator_list_expired(programs->replicator, now, &expired);
+	for (size_t i = 0; i < expired.count; i++) {
+		struct stored *program = program_stored(programs, expired.all[i].hash);
 		if (is_run(programs, program))
-			program->used = now;
+			replicator_use(programs->replicator, now, program->hash);
 		else
-			forget(programs, program);
+			program_discard(programs, program);
 	}
+	file_ids_finish(&expired);
 	loop_timer_set(programs->sweep, now + (programs->kept < SWEEP_MS ? programs->kept : SWEEP_MS));
 }
 
@@ -293,14 +283,15 @@ static void on_sweep(void *context)
 static int look_through(struct programs *programs, struct error *error)
 {
 	struct dirent *entry;
+	struct stat status;
 	if (mkdir(programs->directory, 0700) != 0 && errno != EEXIST)
 		return error_set(error, ERR_IO, "cannot create %s: %s", programs->directory, strerror(errno));
 	DIR *directory = opendir(programs->directory);
 	if (directory == NULL)
 		return error_set(error, ERR_IO, "cannot open %s: %s", programs->directory, strerror(errno));
 	while ((entry = readdir(directory)) != NULL) {
-		if (digest_is_hex(slice_of(entry->d_name)))
-			add(programs, entry->d_name);
+		if (digest_is_hex(slice_of(entry->d_name)) && fstatat(dirfd(directory), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0)
+			add(programs, entry->d_name, (uint64_t)status.st_size);
 		else if (strncmp(entry->d_name, "part.", 5) == 0)
 			unlinkat(dirfd(directory), entry->d_name, 0);
 	}
@@ -326,22 +317,17 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	programs->size_max = options->size_max != 0 ? options->size_max : PROGRAM_SIZE_MAX;
 	programs->kept = options->kept != 0 ? options->kept : PROGRAM_KEPT_MS;
 	programs->random.state = options->seed;
-	programs->next_stream = 1;
 	programs->due = MSEC_NEVER;
 	programs->file_max = options->file_max != 0 ? options->file_max : FILE_SIZE_DEFAULT;
-	programs->node = options->node;
 	programs->agent = options->agent;
 	programs->scrub.started = MSEC_NEVER;
-	programs->expire_until = MSEC_NEVER;
-	TAILQ_INIT(&programs->fetches);
 	TAILQ_INIT(&programs->moves);
-	TAILQ_INIT(&programs->copies);
-	TAILQ_INIT(&programs->finds);
-	programs->copy_timer = loop_timer_create(loop, copies_due, programs);
-	programs->find_timer = loop_timer_create(loop, finds_due, programs);
+	programs->replicator = replicator_create(&(struct replicator_options){
+		options->node, options->agent, programs->kept, FILE_PIECE_MAX, actions_disk_view(programs)});
+	programs->fetching_timer = loop_timer_create(loop, moves_fetching_due, programs);
 	programs->scrub.timer = loop_timer_create(loop, scrub_due, programs);
 	programs->room_timer = loop_timer_create(loop, moves_room_due, programs);
-	programs->soon = loop_timer_create(loop, on_soon, programs);
+	programs->soon = loop_timer_create(loop, actions_due, programs);
 	programs->sweep = loop_timer_create(loop, on_sweep, programs);
 	int code = look_through(programs, error);
 	if (code == 0) {
@@ -359,7 +345,8 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	programs->movers_watch = jobs_watch(loop, programs->movers);
 	loop_timer_set(programs->sweep, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
 	loop_timer_set(programs->scrub.timer, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
-	reports_create(programs);
+	replicator_report_all(programs->replicator);
+	programs_wake(programs);
 	*ret_programs = programs;
 	return 0;
 }
@@ -374,26 +361,22 @@ void programs_destroy(struct programs *programs)
 	loop_watch_destroy(programs->movers_watch);
 	loop_timer_destroy(programs->soon);
 	loop_timer_destroy(programs->sweep);
-	loop_timer_destroy(programs->copy_timer);
-	loop_timer_destroy(programs->find_timer);
+	loop_timer_destroy(programs->fetching_timer);
 	loop_timer_destroy(programs->scrub.timer);
 	loop_timer_destroy(programs->room_timer);
 	programs->closing = true;
 	moves_finish(programs);
 	checks_finish(programs);
 	room_occupied(programs);
-	reports_destroy(programs);
-	copies_finish(programs);
-	finds_due(programs);
-	file_ids_finish(&programs->missing);
 	uploads_finish(programs);
-	fetches_finish(programs);
+	actions_finish(programs);
 	if (programs->jobs != NULL)
 		jobs_destroy(programs->jobs);
 	HASH_ITER (hh, programs->all, program, next) {
 		HASH_DELETE(hh, programs->all, program);
 		mem_free(program);
 	}
+	replicator_destroy(programs->replicator);
 	mem_free(programs->directory);
 	mem_free(programs);
 }
@@ -407,6 +390,31 @@ void programs_request(struct programs *programs, uint64_t connection, uint32_t s
 		program_serve(programs, connection, stream, request, payload);
 }
 
+/* Both look at the disk first, so that the replicator does not vouch for a file that was removed. */
+static void keep_request(struct programs *programs, uint64_t connection, uint32_t stream,
+                         const Clusterd__Wire__KeepProgram *body)
+{
+	struct error error;
+	uint64_t size;
+	program_size(programs, body->hash, &size);
+	if (program_check_as(programs, body->file != 0, slice_of(body->hash), body->size, &error) != 0)
+		program_refuse(programs, connection, stream, error.code, "%s", error.text);
+	else
+		replicator_serve_keep(programs->replicator, loop_now(programs->loop), connection, stream, body);
+}
+
+static void find_request(struct programs *programs, uint64_t connection, uint32_t stream,
+                         const Clusterd__Wire__FindFile *body)
+{
+	struct error error;
+	uint64_t size;
+	program_size(programs, body->hash, &size);
+	if (program_check_as(programs, true, slice_of(body->hash), 0, &error) != 0)
+		program_refuse(programs, connection, stream, error.code, "%s", error.text);
+	else
+		replicator_serve_find(programs->replicator, loop_now(programs->loop), connection, stream, body->hash);
+}
+
 void program_serve(struct programs *programs, uint64_t connection, uint32_t stream,
                    const Clusterd__Wire__Request *request, struct slice payload)
 {
@@ -415,7 +423,7 @@ void program_serve(struct programs *programs, uint64_t connection, uint32_t stre
 		upload_request(programs, connection, stream, request, payload);
 		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM:
-		fetch_request(programs, connection, stream, request->keep_program);
+		keep_request(programs, connection, stream, request->keep_program);
 		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_FIND_FILE:
 		find_request(programs, connection, stream, request->find_file);
@@ -424,6 +432,7 @@ void program_serve(struct programs *programs, uint64_t connection, uint32_t stre
 		read_request(programs, connection, stream, request->read_program);
 		break;
 	}
+	programs_wake(programs);
 }
 
 void programs_closed(struct programs *programs, uint64_t connection)
@@ -433,72 +442,20 @@ void programs_closed(struct programs *programs, uint64_t connection)
 
 void programs_want(struct programs *programs, const struct job_program *program)
 {
-	fetch_want(programs, program);
+	char hash[DIGEST_SIZE];
+	snprintf(hash, sizeof hash, "%.*s", SLICE_ARGS(program->hash));
+	if (program->size != 0 && program_is_here(programs, hash, program->size) && !program_is_verified(programs, hash, UINT64_MAX))
+		program_check_for_task(programs, hash, program->size);
+	else
+		program_fetch(programs, hash, program->size, FETCH_FOR_TASK, program);
 }
 
 void programs_keep(struct programs *programs, const struct job_program *program)
 {
 	char hash[DIGEST_SIZE];
 	snprintf(hash, sizeof hash, "%.*s", SLICE_ARGS(program->hash));
-	struct stored *stored = program_stored(programs, hash);
-	if (stored != NULL)
-		stored->used = loop_now(programs->loop);
-	else
-		fetch_spare(programs, program);
-}
-
-size_t programs_referenced(struct programs *programs, const struct file_ids *files)
-{
-	msec now = loop_now(programs->loop);
-	for (struct stored *stored = programs->all; stored != NULL; stored = stored->hh.next) {
-		stored->used = stored->referenced ? now : stored->used;
-		stored->referenced = false;
-	}
-	size_t too_large = 0;
-	programs->missing.count = 0;
-	for (size_t i = 0; i < files->count; i++) {
-		struct stored *stored = program_stored(programs, files->all[i].hash);
-		if (stored != NULL)
-			stored->referenced = true;
-		else if (files->all[i].size <= programs->file_max)
-			file_ids_add(&programs->missing, &files->all[i]);
-		else
-			too_large += files->all[i].size != UINT64_MAX; /* a hash without a size may be of anything */
-	}
-	if (programs->missing.count > 0) {
-		programs->due = now;
-		loop_timer_set(programs->soon, now);
-	}
-	return programs->missing.count + too_large;
-}
-
-void programs_expire_until(struct programs *programs, msec limit)
-{
-	programs->expire_until = limit;
-}
-
-uint64_t programs_losses(const struct programs *programs)
-{
-	return programs->losses;
-}
-
-void programs_touch_all(struct programs *programs)
-{
-	for (struct stored *stored = programs->all; stored != NULL; stored = stored->hh.next)
-		stored->used = loop_now(programs->loop);
-}
-
-bool programs_is_empty(const struct programs *programs)
-{
-	return programs->all == NULL;
-}
-
-void programs_list_own(const struct programs *programs, struct file_ids *files)
-{
-	for (const struct stored *stored = programs->all; stored != NULL; stored = stored->hh.next) {
-		struct file_id id = {0};
-		memcpy(id.hash, stored->hash, sizeof id.hash);
-		if (!stored->cached)
-			file_ids_add(files, &id);
-	}
+	if (program_stored(programs, hash) != NULL)
+		replicator_use(programs->replicator, loop_now(programs->loop), hash);
+	else if (program_check(programs, program->hash, program->size, NULL) == 0)
+		program_fetch(programs, hash, program->size, FETCH_SPARE, program);
 }

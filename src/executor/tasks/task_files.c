@@ -57,6 +57,8 @@ int task_files_stage(struct task *task, struct error *error)
 		return code;
 	struct transfer *transfer = transfer_create(files->staging, on_placed, task);
 	transfer->isolated = isolation_applies(&options->isolation, &isolation);
+	transfer->instance = task->order->call->instance;
+	transfer->ref = task->order->call->ref;
 	transfer->lasting = task->order->call->instance == 0;
 	transfer_add_attachments(transfer, list, count);
 	files->transfer = images_start_transfer(options->isolation.images, &isolation.image, task->secrets, transfer,

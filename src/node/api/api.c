@@ -142,7 +142,7 @@ void api_end_turn(struct node *node)
 		availability_turn(node);
 	if (!node->failed)
 		followers_turn(node);
-	if (!node->failed && waiters_count(node->waiters) > 0 && node_ready(node) && !cluster_awaits_vote(node))
+	if (!node->failed && waiters_count(node->waiters) > 0 && node_has_joined(node))
 		tell_ready(node);
 }
 

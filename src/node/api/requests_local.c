@@ -52,42 +52,6 @@ void request_local(const struct request *request)
 
 /* --- what the host wants to know ----------------------------------------------------------------------------------- */
 
-static size_t add_other(const struct node *node, const struct gossip_member *member, uint64_t *ids, size_t count, size_t most)
-{
-	/* It would cost each file a timeout. A silence of a moment may still end with a relay. */
-	if (contact_is_silent(node, member->id) && contact_deadline(node, member->id, 0, 0) <= node->host->clock.now(node->context))
-		return count;
-	if (count == most || member->id == node->id || member->state == GOSSIP_FAILED || member->state == GOSSIP_LEFT)
-		return count;
-	for (size_t i = 0; i < count; i++) {
-		if (ids[i] == member->id)
-			return count;
-	}
-	ids[count] = member->id;
-	return count + 1;
-}
-
-size_t node_others(const struct node *node, const struct slice *names, size_t name_count, uint64_t *ret_ids, size_t most)
-{
-	struct gossip_member member;
-	struct buffer name = BUFFER_EMPTY;
-	size_t count = 0;
-	for (size_t i = 0; i < name_count; i++) {
-		buffer_clear(&name);
-		buffer_append_slice(&name, names[i]);
-		if (cluster_find(node, buffer_string(&name), &member))
-			count = add_other(node, &member, ret_ids, count, most);
-	}
-	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) { /* servers keep all files */
-		if (cluster_is_server(&member))
-			count = add_other(node, &member, ret_ids, count, most);
-	}
-	for (uint64_t id = 0; count < most && gossip_next(node->gossip, id, &member); id = member.id)
-		count = add_other(node, &member, ret_ids, count, most);
-	buffer_finish(&name);
-	return count;
-}
-
 void node_visit_members(const struct node *node, void (*each)(void *context, uint64_t id, const char *name, bool live), void *context)
 {
 	struct gossip_member member;

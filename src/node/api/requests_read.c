@@ -63,7 +63,7 @@ void request_wait_instance(const struct request *request)
 void request_status(const struct request *request)
 {
 	struct node *node = request->node;
-	if (request->message->status->wait_ready && (!node_ready(node) || cluster_awaits_vote(node))) {
+	if (request->message->status->wait_ready && !node_has_joined(node)) {
 		request_wait(request, WAIT_READY, 0, 0, 0);
 		return;
 	}

@@ -360,7 +360,9 @@ void frames_take(struct node *node, uint64_t member, int frame_type, const Proto
 	case FRAME_HEARTBEAT: {
 		const Clusterd__Wire__Heartbeat *heartbeat = (const Clusterd__Wire__Heartbeat *)message;
 		struct call_id call = {heartbeat->instance, heartbeat->ref, heartbeat->attempt};
-		if (heartbeat->renew)
+		if (heartbeat->fetching)
+			transfers_note_inputs(node, member, heartbeat);
+		else if (heartbeat->renew)
 			dispatch_renew(node->calls->dispatch, node->host->clock.now(node->context), call);
 		else
 			node_calls_heartbeat(node, call);

@@ -94,6 +94,7 @@ void calls_destroy(struct node *node)
 	struct calls *calls = node->calls;
 	node_calls_finish(node);
 	files_forget(node, 0);
+	transfers_forget_inputs(node, MSEC_NEVER);
 	runner_finish(node);
 	supply_finish(node);
 	sites_finish(node);

@@ -252,6 +252,8 @@ static const char *explain_call(const struct node *node, const struct call *call
 		              attempt_number(call->attempt), seconds_until(node, call->due_ms));
 		return "backoff";
 	}
+	if (!lookups_have(node, call) && transfers_explain(node, call, message))
+		return "transfer";
 	const struct job *job = machine_job_of(node->machine, call);
 	if (job == NULL)
 		return explain_dispatch(node, call, false, message);

@@ -23,6 +23,8 @@ struct held {
 static void release(struct node *node, struct held *held)
 {
 	node->calls->held_bytes -= text_slice(held->wait.message).size + text_slice(held->wait.payload).size;
+	if (held->wait.call.instance != 0)
+		transfers_end_result(node, held->wait.call);
 	text_release(held->wait.message);
 	text_release(held->wait.payload);
 	file_ids_finish(&held->files);
@@ -67,6 +69,8 @@ static struct held *add_wait(struct node *node, const struct file_wait *take_wai
 	struct held *held = mem_zero(sizeof *held);
 	held->token = ++node->calls->last_token;
 	held->wait = *take_wait;
+	if (held->wait.call.instance != 0)
+		transfers_begin_result(node, held->wait.call, held->wait.member);
 	held->wait.term = raft_term(node->raft);
 	HASH_ADD(hh, node->calls->held, token, sizeof held->token, held);
 	node->calls->held_bytes += text_slice(held->wait.message).size + text_slice(held->wait.payload).size;

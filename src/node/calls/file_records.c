@@ -1,7 +1,7 @@
 /* The leader's use of the table stored_file: it decides which mentions of hashes are files, and proposes the changes.
  *
  * A node acknowledges an upload only when the table has it, or else after it has told the other members that it has
- * unrecorded files (executor/programs/program_reports.c). As long as no member says so, a hash without a row is text, and
+ * unrecorded files (stored_files/reports.c). As long as no member says so, a hash without a row is text, and
  * its write asks no other node. If the file comes later, its upload waits instead (coordinator/mentioned_hashes.h). */
 #include "base/node_faults.h"
 #include "coordinator/file_inventory.h"

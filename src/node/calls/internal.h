@@ -57,6 +57,7 @@ struct calls {
 	bool secrets_changed;
 	struct held *held; /* what waits for files */
 	size_t held_bytes;
+	struct awaited_transfer *inputs_awaited, *results_awaited;
 	uint64_t last_token;
 	const struct held *resumed;  /* what is being resumed, or NULL */
 	uint32_t task_results;       /* of plain tasks, given to the sequencer since results were last proposed */
@@ -78,6 +79,13 @@ void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id ca
 /* file_gate.c: passes the result of a call to the sequencer, once its files are on a majority of the voters. */
 void files_add_result(struct node *node, const struct call *call, struct returned *take_returned);
 void files_list_awaited(const struct node *node, struct file_ids *files); /* adds those that are being copied */
+
+/* transfers.c: which calls wait for files to be copied. */
+void transfers_note_inputs(struct node *node, uint64_t member, const Clusterd__Wire__Heartbeat *message);
+void transfers_begin_result(struct node *node, struct call_id call, uint64_t member);
+void transfers_end_result(struct node *node, struct call_id call);
+bool transfers_explain(const struct node *node, const struct call *call, struct buffer *message);
+void transfers_forget_inputs(struct node *node, msec heard_before);
 
 /* file_records.c: gives the mentions of stored files their sizes, and removes those that are certainly text. */
 void file_records_resolve(struct node *node, struct file_ids *files);

@@ -98,6 +98,12 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);
 		gossip_value(&member, KEY_FAULT_NETWORK, &facts.network_fault);
 		gossip_value(&member, KEY_FAULT_FILE, &facts.scarce_file);
+		struct slice backlog;
+		if (cluster_has_vote(node, use->id) && gossip_value(&member, KEY_FILE_BACKLOG, &backlog) &&
+		    json_check(backlog, NULL) == 0) {
+			facts.missing_files = json_number(json_at(backlog, 0));
+			facts.missing_bytes = json_number(json_at(backlog, 1));
+		}
 		msec away = gossip_is_live(&member) ? 0 : node->host->clock.now(node->context) - member.since;
 		facts.excused = use->drain == DRAIN_DONE && (member.state != GOSSIP_ALIVE || !use->alive) &&
 		                away < machine_settings(node->machine)->problem_quiet;

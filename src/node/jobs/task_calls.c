@@ -139,6 +139,8 @@ bool task_report_held(struct node *node, const struct allocation *allocation, co
 		const struct file_wait wait = {
 			.resume = resume,
 			.member = allocation->node,
+			.call = call != NULL ? (struct call_id){call->owner->id, call->ref, call->attempt}
+		                             : (struct call_id){0},
 			.message = text_create((struct slice){packed, size}),
 			.payload = text_create(output),
 		};

@@ -105,15 +105,33 @@ static void ask(void *context, uint32_t stream, const Clusterd__Wire__Request *r
 }
 
 /* All others, in their order; names are not looked at. */
-static size_t holders(void *context, const struct slice *names, size_t count, uint64_t *ret_ids, size_t most)
+static size_t holders(const void *context, const struct slice *names, size_t count, struct file_peer ret_peers[FILE_PEERS_MAX])
 {
 	size_t found = 0;
 	(void)names, (void)count;
-	for (size_t i = 0; i < STORES && found < most; i++) {
+	for (size_t i = 0; i < STORES; i++) {
 		if (i != index_of(context))
-			ret_ids[found++] = i + 1;
+			ret_peers[found++] = (struct file_peer){.id = i + 1};
 	}
 	return found;
+}
+
+static bool is_live(const void *context, uint64_t id)
+{
+	(void)context, (void)id;
+	return true;
+}
+
+/* There is no leader, and no catalog: the stores are those of agents. */
+static bool records_files(const void *context)
+{
+	(void)context;
+	return false;
+}
+
+static void gossip(void *context, const char *key, const char *text)
+{
+	(void)context, (void)key, (void)text;
 }
 
 static int files_in(size_t store, const char *prefix)
@@ -153,13 +171,16 @@ static void supplied(void *context, const char *hash, const char *path, const ch
 
 static void open_store_keeping(size_t index, msec kept)
 {
-	static const struct programs_handler handler = {ask, holders, review, supplied, take_answer, NULL, NULL, NULL, NULL};
+	static const struct programs_handler handler = {ask, review, supplied, take_answer, NULL, NULL, gossip, NULL};
 	struct error error = {0};
 	char directory[100];
 	snprintf(directory, sizeof directory, "%s/%zu", fixture.top, index);
-	const struct programs_options options = {.directory = directory, .size_max = 3000000, .kept = kept, .seed = 7 + index};
+	const struct programs_options options = {.directory = directory, .size_max = 3000000, .kept = kept,
+	                                         .seed = 7 + index, .agent = true};
 	if (programs_create(fixture.loop, &options, &handler, (void *)(uintptr_t)index, &fixture.stores[index], &error) != 0)
 		fail_msg("%s", error.text);
+	replicator_set_cluster(programs_replicator(fixture.stores[index]),
+	                       (struct cluster_view){holders, NULL, is_live, NULL, records_files, (void *)(uintptr_t)index});
 }
 
 static void open_store(size_t index)

@@ -10,7 +10,8 @@ static const struct command_line commands[] = {
 		.example = "clusterctl status --wait",
 		.flags =
 			{
-				{"--wait", NULL, NULL, "wait until the node is ready"},
+				{"--wait", NULL, NULL,
+                                 "wait until the node is ready, and a server has its vote and its stored files"},
 				{"--follow", "-f", NULL,
                                  "print the state, leader and term as a line of JSON, and again on every change"},
 				{"--all", NULL, NULL, "show every field on a terminal, instead of a summary"},

@@ -7,6 +7,9 @@ struct context;
 
 extern const struct command_topic commands_cluster;
 
+/* Waits as `status --wait` does, and returns the last status. check_joined then fails if the time has run out. */
+int await_status(struct context *context, struct slice *ret_status);
+int check_joined(struct context *context, struct slice status);
 int run_status(struct context *context, const struct arguments *arguments);
 int run_ui(struct context *context, const struct arguments *arguments);
 int run_member_list(struct context *context, const struct arguments *arguments);

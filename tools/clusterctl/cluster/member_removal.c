@@ -194,6 +194,7 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 	if (code != 0)
 		return code;
 	fprintf(stderr, "removed the failed member %s\n", name);
+	bool checked = warn_of_lost_files(context, name);
 	if (json_get_bool(holdings, "alive") && json_get_bool(holdings_of(context, name), "alive")) {
 		print_error("warning: another member named %s counts as alive, so it stays. Use `member leave` on it, "
 		            "or repeat this command when it has failed",
@@ -202,7 +203,7 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 	}
 	holdings_warn(context, name, holdings);
 	holdings_print(context, holdings, "tasks", "it stays listed until these tasks count as lost");
-	if (json_get_bool(holdings, "stored_files"))
+	if (!checked && json_get_bool(holdings, "stored_files"))
 		fprintf(stderr, "%s: it had stored files; `clusterctl problems` will report any that are now scarce\n",
 		        name);
 	if (json_get_bool(holdings, "store"))

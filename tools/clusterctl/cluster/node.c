@@ -113,13 +113,14 @@ static void print_status_summary(struct context *context, struct slice status)
 {
 	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
 	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "tasks_waiting", "problem",
+	                                    "files_missing", "files_error",
 	                                    "unserved", "last_plaintext_client", "version", "member_versions", "extension_store_damaged"};
 	struct buffer summary = BUFFER_EMPTY;
 	struct json_writer json = {.out = &summary};
 	json_begin_object(&json, NULL);
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
 		struct slice value = json_get(status, names[i]);
-		if (strcmp(names[i], "tasks_waiting") == 0 && json_number(value) == 0)
+		if ((strcmp(names[i], "tasks_waiting") == 0 || strcmp(names[i], "files_missing") == 0) && json_number(value) == 0)
 			continue;
 		if (json_kind(value) != JSON_NULL && !(json_is(value, "") && strcmp(names[i], "problem") == 0))
 			json_write_raw(&json, names[i], json_is(value, "") ? SLICE("\"none\"") : value);
@@ -136,39 +137,23 @@ static void print_status_summary(struct context *context, struct slice status)
 
 int run_status(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
-	struct reply reply;
-	int code = flag_given(arguments, "--wait") ? await_node(context) : need_client(context);
+	struct slice status;
+	bool waits = flag_given(arguments, "--wait");
+	int code = waits ? await_node(context) : need_client(context);
 	if (code != 0)
 		return code;
-	body.wait_ready = flag_given(arguments, "--wait") && !flag_given(arguments, "--follow");
-	Clusterd__Wire__Request *request = REQUEST_WITH(status, &body);
 	if (flag_given(arguments, "--follow"))
 		return follow_lead(context);
-	code = try_ask(context, request, &reply);
-	if (code == ERR_TIMEOUT && body.wait_ready) {
-		/* It is there, and not ready: it says why. */
-		body.wait_ready = false;
-		client_set_timeout(context->client, LATE_ANSWER_MS);
-		code = try_ask(context, request, &reply);
-	}
+	code = waits ? await_status(context, &status) : ask_json(context, REQUEST(status, Status, NO_FIELDS), &status);
 	if (code != 0)
-		return report(context);
+		return code;
 	if (context->form == OUTPUT_TABLE && !flag_given(arguments, "--all") && isatty(STDOUT_FILENO))
-		print_status_summary(context, reply.payload);
+		print_status_summary(context, status);
 	else
-		output_object(context->form, reply.payload, stdout);
-	code = json_get_bool(reply.payload, "ready") ? EXIT_DONE : EXIT_TIME;
-	if (code == EXIT_TIME && flag_given(arguments, "--wait")) {
-		struct buffer text = BUFFER_EMPTY;
-		const char *problem = json_get_text(reply.payload, "problem", &text);
-		fflush(stdout);
-		print_error("the node is not ready: %s",
-		            problem[0] != '\0' ? problem : "it is still waiting for a leader, or catching up");
-		buffer_finish(&text);
-	}
-	reply_finish(&reply);
-	return code;
+		output_object(context->form, status, stdout);
+	if (waits)
+		return check_joined(context, status);
+	return json_get_bool(status, "ready") ? EXIT_DONE : EXIT_TIME;
 }
 
 static void note_members(void *context, const struct clusterd_member *member, const struct clusterd_error *error)

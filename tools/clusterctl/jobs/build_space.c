@@ -5,6 +5,7 @@
 
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "base/size_text.h"
 #include "queries/references.h"
 #include "workflow/version.h"
 #include "queries/builds.h"
@@ -58,18 +59,6 @@ static int ask_nodes(struct context *context, const struct job_ref *job, const c
 	return EXIT_DONE;
 }
 
-static void write_size(struct json_writer *json, const char *key, long long bytes)
-{
-	static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-	char text[32];
-	double size = (double)bytes;
-	size_t unit = 0;
-	for (; size >= 1024 && unit + 1 < sizeof units / sizeof *units; unit++)
-		size /= 1024;
-	snprintf(text, sizeof text, "%.*f %s", unit > 0 ? 1 : 0, size, units[unit]);
-	json_write_string(json, key, text);
-}
-
 static void print_table(const struct context *context, const struct space *all, size_t count)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -78,8 +67,8 @@ static void print_table(const struct context *context, const struct space *all, 
 	for (size_t i = 0; i < count; i++) {
 		json_begin_object(&json, NULL);
 		json_write_int(&json, "build", all[i].build);
-		write_size(&json, "files", all[i].files);
-		write_size(&json, "prepared", all[i].prepared);
+		json_write_string(&json, "files", SIZE_TEXT(all[i].files));
+		json_write_string(&json, "prepared", SIZE_TEXT(all[i].prepared));
 		json_end_object(&json);
 	}
 	json_end_array(&json);

@@ -70,15 +70,18 @@ package_version() {
 	dpkg-deb -f clusterd.deb Version
 }
 
+# Without --timeout, the command waits for as long as stored files keep arriving.
 await_node() {
 	ctl --timeout "$patience" status --wait >/dev/null && return
+	[ "$(status_of waiting_for)" = files ] && ctl status --wait >/dev/null && return
 	journalctl -u clusterd --no-pager -n 10 -o cat >&2 || :
 	fail "the node did not become ready; see journalctl -u clusterd there"
 }
 
 # Prints the line that clusterctl reads.
 report() { # [MORE MEMBERS]
-	status=$(ctl --timeout "$patience" status --wait -o json) || fail "the node is down or not ready"
+	status=$(ctl --timeout "$patience" status --wait -o json) || status=$(ctl status -o json) ||
+		fail "the node is down or not ready"
 	members=$(ctl member list -o json)
 	printf 'clusterd-report {"status":%s,"members":%s%s}' "$status" "$members" "${1:-}" | tr -d '\n'
 	echo

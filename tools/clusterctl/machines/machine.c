@@ -106,7 +106,11 @@ static int identify_cluster(struct context *context, struct saved_context *saved
 	context->token = NULL;
 	int code = saved_context_apply(context, &context->arena);
 	if (code == 0)
-		code = ask_json(context, REQUEST(status, Status, .wait_ready = true), &payload);
+		code = need_client(context);
+	if (code == 0)
+		code = await_status(context, &payload);
+	if (code == 0 && !json_get_bool(payload, "ready")) /* Adding a machine takes no file away. */
+		code = check_joined(context, payload);
 	if (code != 0)
 		return code;
 	saved->fields[SAVED_CLUSTER] = json_keep(&context->arena, json_get(payload, "cluster"));

@@ -14,8 +14,11 @@ apt_install --reinstall --download-only ./clusterd.deb
 
 # Gossip needs some seconds to notice a failure, so each voter is asked.
 for voter in $voters; do
-	ctl --address "${voter#*=}" status --wait >/dev/null ||
-		fail "the voter ${voter%%=*} is down or not ready; start it, or remove it with member remove"
+	status=$(ctl --address "${voter#*=}" status --wait -o json) || not_ready=yes
+	case $status in # A client before release 0.9 succeeds in this case.
+	*'"waiting_for":"file'*) fail "the voter ${voter%%=*} has not fetched all stored files; see status --wait there" ;;
+	esac
+	[ -z "${not_ready:-}" ] || fail "the voter ${voter%%=*} is down or not ready; start it, or remove it with member remove"
 done
 if [ -n "$snapshot" ]; then
 	file=/var/backups/clusterd/before-$version-$(date -u +%Y%m%dT%H%M%SZ).db

@@ -8,6 +8,8 @@
 #include "wire/crypto/digest.h"
 #include "workflow/version.h"
 
+#define NAMED_FILES_MAX 20
+
 int check_file_records(struct context *context, const char *what)
 {
 	int found = cluster_has_feature(context, FEATURE_STORED_FILES);
@@ -30,13 +32,26 @@ static int find_file(struct context *context, const char *hash, bool *ret_found)
 	return code == 0 || code == ERR_NOT_FOUND ? 0 : report(context);
 }
 
-static int list_missing(struct context *context, uint64_t instance)
+/* A find makes a node verify its whole copy, so this first tries to read one byte from the node that had the last file. */
+static int find_quickly(struct context *context, const char *hash, uint64_t *node, bool *ret_found)
 {
-	static const char *const columns[] = {FILE_PAGE_COLUMNS};
-	struct buffer missing = BUFFER_EMPTY;
-	struct json_writer json = {.out = &missing};
+	int code = try_ask(context, REQUEST(read_program, ReadProgram, .node = *node, .hash = unconst(hash), .size = 1),
+	                   NULL);
+	if (code != 0 &&
+	    (code = try_send(context, REQUEST(find_file, FindFile, .hash = unconst(hash)), SLICE(""))) == 0 &&
+	    context->last_reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM)
+		*node = context->last_reply.response->program->node;
+	*ret_found = code == 0;
+	return code == 0 || code == ERR_NOT_FOUND ? 0 : report(context);
+}
+
+/* Appends a JSON array of rows of FILE_PAGE. */
+static int collect_missing(struct context *context, uint64_t instance, bool verify, struct buffer *missing)
+{
+	struct json_writer json = {.out = missing};
 	struct slice page;
 	const char *hash = "";
+	uint64_t node = 0;
 	int code;
 	json_begin_array(&json, NULL);
 	do {
@@ -44,17 +59,47 @@ static int list_missing(struct context *context, uint64_t instance)
 		for (struct slice row = {0}; code == 0 && json_step(page, &row);) {
 			bool found;
 			hash = cell_text(context, row, 0);
-			code = find_file(context, hash, &found);
-			if (!found)
+			code = verify ? find_file(context, hash, &found) : find_quickly(context, hash, &node, &found);
+			if (code == 0 && !found)
 				json_write_raw(&json, NULL, row);
 		}
 	} while (code == 0 && json_count(page) > 0);
 	json_end_array(&json);
+	return code;
+}
+
+static int list_missing(struct context *context, uint64_t instance)
+{
+	static const char *const columns[] = {FILE_PAGE_COLUMNS};
+	struct buffer missing = BUFFER_EMPTY;
+	int code = collect_missing(context, instance, true, &missing);
 	if (code == 0)
 		output_report(context->form, ROWS(columns, sizeof columns / sizeof *columns, buffer_slice(&missing)),
 		              stdout);
 	buffer_finish(&missing);
 	return code;
+}
+
+bool warn_of_lost_files(struct context *context, const char *removed)
+{
+	struct buffer missing = BUFFER_EMPTY;
+	size_t named = 0;
+	if (cluster_has_feature(context, FEATURE_STORED_FILES) != 1)
+		return false;
+	int code = collect_missing(context, 0, false, &missing);
+	size_t count = json_count(buffer_slice(&missing));
+	if (count > 0)
+		print_error("warning: no live node has %zu stored file%s; keep the disk of %s, if you still have it:",
+		            count, count == 1 ? "" : "s", removed);
+	JSON_EACH (row, buffer_slice(&missing)) {
+		struct slice name = json_kind(json_at(row, 1)) == JSON_STRING ? json_at(row, 1) : SLICE("");
+		if (named++ < NAMED_FILES_MAX)
+			fprintf(stderr, "  %s %.*s\n", cell_text(context, row, 0), SLICE_ARGS(name));
+	}
+	if (count > 0)
+		fputs("`clusterctl file list --missing` shows all of them, and what refers to them.\n", stderr);
+	buffer_finish(&missing);
+	return code == 0;
 }
 
 int run_file_list(struct context *context, const struct arguments *arguments)

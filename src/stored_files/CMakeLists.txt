@@ -1,0 +1,1 @@
+clusterd_library(stored_files USES clusterd_base clusterd_wire clusterd_workflow)

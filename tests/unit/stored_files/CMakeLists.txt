@@ -1,0 +1,1 @@
+clusterd_unit_test(replicator clusterd_stored_files)

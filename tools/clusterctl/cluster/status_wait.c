@@ -1,0 +1,81 @@
+/* Waits until a node is ready and, if it is a server, has its vote and its stored files. Only then may another server be
+ * stopped or wiped. */
+#include "ask.h"
+
+#include "base/size_text.h"
+
+#include <limits.h>
+
+#define PROGRESS_MS 1000
+
+/* The least that has remained so far. A transfer that keeps starting again makes no progress. */
+struct remaining {
+	long long files, bytes;
+};
+
+static bool has_joined(struct slice status)
+{
+	return json_get_bool(status, "ready") && json_kind(json_get(status, "waiting_for")) != JSON_STRING;
+}
+
+/* Returns whether there was any. */
+static bool show_progress(struct slice status, struct remaining *least)
+{
+	const struct remaining now = {json_get_number(status, "files_missing"),
+	                              json_get_number(status, "files_missing_bytes")};
+	if (json_is(json_get(status, "waiting_for"), "file_search"))
+		return json_kind(json_get(status, "files_error")) != JSON_STRING;
+	if (now.files == 0 || (now.files == least->files && now.bytes >= least->bytes))
+		return false;
+	*least = now;
+	fprintf(stderr, "fetching stored files: %lld left (%s)\n", now.files, SIZE_TEXT(now.bytes));
+	return true;
+}
+
+int await_status(struct context *context, struct slice *ret_status)
+{
+	struct waiting waiting = {.context = context};
+	struct remaining least = {LLONG_MAX, LLONG_MAX};
+	msec progress_at = 0, left = context->timeout;
+	int code;
+	waiting_time(&waiting);
+	do {
+		client_set_timeout(context->client, msec_earlier(left, PROGRESS_MS));
+		code = try_json(context, REQUEST(status, Status, .wait_ready = true), ret_status);
+		if (code != ERR_TIMEOUT)
+			break;
+		client_set_timeout(context->client, left > 2 * PROGRESS_MS ? left - PROGRESS_MS : PROGRESS_MS);
+		code = try_json(context, REQUEST(status, Status, NO_FIELDS), ret_status);
+		/* The status of a release before 0.9 does not say that a server lacks its vote. */
+		if (has_joined(*ret_status) && json_kind(json_get(*ret_status, "files_missing")) == JSON_NUMBER)
+			break;
+		if (code == 0 && show_progress(*ret_status, &least) && !context->timeout_given)
+			progress_at = waiting_time(&waiting);
+		left = context->timeout - (waiting_time(&waiting) - progress_at);
+	} while (code == 0 && left > 0);
+	client_set_timeout(context->client, context->timeout);
+	return code != 0 ? report(context) : 0;
+}
+
+int check_joined(struct context *context, struct slice status)
+{
+	const char *problem = json_keep(&context->arena, json_get(status, "problem"));
+	const char *failure = json_keep(&context->arena, json_get(status, "files_error"));
+	long long files = json_get_number(status, "files_missing");
+	fflush(stdout);
+	if (has_joined(status))
+		return EXIT_DONE;
+	if (!json_get_bool(status, "ready"))
+		return FAIL_WITH(EXIT_TIME, "the node is not ready: %s",
+		                 problem[0] != '\0' ? problem : "it is still waiting for a leader, or catching up");
+	if (files > 0)
+		return FAIL_WITH(
+			EXIT_TIME,
+			"the server still lacks %lld stored file%s (%s), so keep the other servers running%s%s", files,
+			files == 1 ? "" : "s", SIZE_TEXT(json_get_number(status, "files_missing_bytes")),
+			failure[0] != '\0' ? ": " : "", failure);
+	if (json_is(json_get(status, "waiting_for"), "vote"))
+		return FAIL_WITH(EXIT_TIME, "the server has no vote yet, so keep the other servers running");
+	return FAIL_WITH(EXIT_TIME, "the server does not know yet which stored files it needs%s%s",
+	                 failure[0] != '\0' ? ": " : "", failure);
+}
