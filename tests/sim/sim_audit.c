@@ -113,7 +113,8 @@ static const char *const always[] = {
 	" AND c.state IN ('ready', 'running', 'backoff')",
 	"SELECT 'a timer for call ' || t.ref || ' of workflow ' || t.instance || ', which does not wait for it' FROM timer AS t"
 	" LEFT JOIN pi_call AS c ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
-	" AND (c.state = 'backoff' OR c.state = 'running' AND (c.kind IN ('sleep', 'signal') OR c.process IN ('Fourfold', 'Hasty', 'Named')))"
+	" AND (c.state = 'backoff' OR c.state = 'running' AND (c.kind IN ('sleep', 'signal')"
+	" OR c.process IN ('Fourfold', 'Hasty', 'Named')))"
 	" WHERE c.instance IS NULL AND t.ref BETWEEN 1 AND 2147483646", /* the others are those of deadlines and activations */
 	"SELECT 'call ' || c.ref || ' of workflow ' || c.instance || ' waits for no timer' FROM pi_call AS c"
 	" LEFT JOIN timer AS t ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
