@@ -50,13 +50,20 @@ struct log_position node_log_position(const struct node *node)
 	                             .votes = cluster_has_vote(node, node->id)};
 }
 
+/* No other server can have a file that it lacks, so its start need not wait for a search. */
+static bool is_only_server(const struct node *node)
+{
+	struct file_peer servers[FILE_PEERS_MAX];
+	return node->leader && node_cluster_view(node).servers(node, servers) == 1;
+}
+
 static struct file_backlog file_backlog(const struct node *node)
 {
 	if (node->agent || node->host->calls.file_backlog == NULL)
 		return (struct file_backlog){.known = true};
 	struct file_backlog backlog = node->host->calls.file_backlog(node->context);
 	if (cluster_has_vote(node, node->id))
-		backlog.known = backlog.known_as_voter;
+		backlog.known = backlog.known_as_voter || is_only_server(node);
 	return backlog;
 }
 

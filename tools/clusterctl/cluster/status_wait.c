@@ -7,10 +7,12 @@
 #include <limits.h>
 
 #define PROGRESS_MS 1000
+#define SEARCH_POLLS_MAX 300 /* A search shows no progress, so it counts as such for this many polls. */
 
 /* The least that has remained so far. A transfer that keeps starting again makes no progress. */
 struct remaining {
 	long long files, bytes;
+	unsigned search_polls;
 };
 
 static bool has_joined(struct slice status)
@@ -21,21 +23,26 @@ static bool has_joined(struct slice status)
 /* Returns whether there was any. */
 static bool show_progress(struct slice status, struct remaining *least)
 {
-	const struct remaining now = {json_get_number(status, "files_missing"),
-	                              json_get_number(status, "files_missing_bytes")};
-	if (json_is(json_get(status, "waiting_for"), "file_search"))
-		return json_kind(json_get(status, "files_error")) != JSON_STRING;
-	if (now.files == 0 || (now.files == least->files && now.bytes >= least->bytes))
+	long long files = json_get_number(status, "files_missing"),
+		  bytes = json_get_number(status, "files_missing_bytes");
+	if (json_is(json_get(status, "waiting_for"), "file_search")) {
+		if (++least->search_polls == 3)
+			fputs("searching the catalog for stored files\n", stderr);
+		return least->search_polls < SEARCH_POLLS_MAX &&
+		       json_kind(json_get(status, "files_error")) != JSON_STRING;
+	}
+	if (files == 0 || (files == least->files && bytes >= least->bytes))
 		return false;
-	*least = now;
-	fprintf(stderr, "fetching stored files: %lld left (%s)\n", now.files, SIZE_TEXT(now.bytes));
+	least->files = files;
+	least->bytes = bytes;
+	fprintf(stderr, "fetching stored files: %lld left (%s)\n", files, SIZE_TEXT(bytes));
 	return true;
 }
 
 int await_status(struct context *context, struct slice *ret_status)
 {
 	struct waiting waiting = {.context = context};
-	struct remaining least = {LLONG_MAX, LLONG_MAX};
+	struct remaining least = {LLONG_MAX, LLONG_MAX, 0};
 	msec progress_at = 0, left = context->timeout;
 	int code;
 	waiting_time(&waiting);
