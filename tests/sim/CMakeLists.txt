@@ -31,7 +31,7 @@ add_executable(clusterd-sim
   sim_disk.c
   sim_due.c
   sim_faults.c
-  sim_file_stores.c
+  sim_file_hosts.c
   sim_files.c
   sim_forks.c
   sim_groups.c
@@ -90,7 +90,7 @@ foreach(library sqlite3 protobuf-c)
     target_link_options(clusterd-sim PRIVATE -Wl,--whole-archive,${ARCHIVE_${library}},--no-whole-archive)
   endif()
 endforeach()
-target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd_faulty_fs faulty_vfs linear checked_log
+target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd_stored_files clusterd_faulty_fs faulty_vfs linear checked_log
   PkgConfig::SQLITE PkgConfig::XXHASH m)
 # What sim_bugs.c and pages.c come between. Nothing does where calls are optimized across files (-flto): this one is linked without.
 target_link_options(clusterd-sim PRIVATE -fno-lto)
@@ -102,6 +102,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     apply_project catalog_project_put catalog_project_read projects_turn job_run
     apply_rollout verdict_note_secrets verdict_reset verdict_judge verdict_proof_time job_new_secrets
     request_mentions_ready file_records_propose file_mention_next catalog_file_release_put step_key_compute
+    action_respond replicator_written missing_fetch_failed
     dispatch_next apply_control scheduler_job_role fair_queue_remove dispatch_admitted dispatch_note_start process_is_paused
     step_job_assign node_use_choose_ids send_window_size backpressure_admits_bulk
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put

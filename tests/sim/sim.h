@@ -417,6 +417,7 @@ void machines_init(struct sim *sim);
 void machines_trouble(struct sim *sim, unsigned int kind);
 void machines_calm(struct sim *sim);
 void machines_lost(struct server *server);   /* with its disks: another machine takes its place */
+void machines_wipe_oldest(struct sim *sim);  /* a server is lost, if the cluster can bear that now */
 void machines_left(struct server *server);
 uint32_t machines_present(const struct sim *sim);
 bool machines_spread(const struct sim *sim); /* votes, over the data centres */

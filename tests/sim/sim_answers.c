@@ -91,7 +91,8 @@ static void request_answered(struct sim *sim, struct sim_client *client, uint64_
 		client->reset = true;
 		return;
 	}
-	if (code == ERR_IO || code == ERR_NO_SPACE) { /* the disk fails, and with it soon the node */
+	bool is_of_copy = code == ERR_NO_SPACE && strstr(response->error->text, "cannot copy the file") != NULL;
+	if ((code == ERR_IO || code == ERR_NO_SPACE) && !is_of_copy) { /* the disk fails, and with it soon the node */
 		if (!disk_fails(client))
 			sim_fail(sim, "a request is refused: %s", response->error->text);
 		request->sent = false;

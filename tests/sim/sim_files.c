@@ -9,15 +9,20 @@
 
 #include "base/json_reader.h"
 #include "base/memory.h"
+#include "base/problem_row.h"
 #include "node/api/request.h"
 #include "node/calls/calls.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"
+#include "stored_files/internal.h"
 #include "workflow/step_key.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+#define OPERATOR_MS 50
+#define PATIENCE_MS 8000 /* The servers search for some seconds before they refuse a write whose upload is gone. */
 
 enum role { UPLOAD, INTERMEDIATE, RESULT, ROLES };
 #define ITEMS (SIM_FILES_MAX / ROLES)
@@ -38,6 +43,8 @@ static struct item {
 } items[ITEMS];
 static enum { UNREGISTERED, REGISTERING, REGISTERED } registration;
 
+static msec one_voter_at = -1; /* when a server last was the only voter */
+
 static char source[] =
 	"import File\n"
 	"process Make(n: Number, earlier: Json) -> File {\n"
@@ -55,13 +62,13 @@ static uint32_t file_of(const struct item *item, enum role role)
 	return (uint32_t)(item - items) * ROLES + role;
 }
 
-/* A machine that was lost afterwards counts. Fewer than three founders can be down to one voter. */
+/* A machine that was lost afterwards counts. A cluster can be down to one voter when several have left. */
 static void expect_kept(struct sim *sim, struct item *item, enum role role)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < sim->server_count; i++)
 		count += !sim->servers[i]->agent && stores_has(sim->servers[i], file_of(item, role));
-	if (count < (sim->founder_count >= 3 ? 2U : 1U))
+	if (count < (sim->founder_count >= 3 && one_voter_at < item->uploaded ? 2U : 1U))
 		sim_fail(sim, "file %u is acknowledged while %u servers have it", file_of(item, role), count);
 	item->files[role] = KEPT;
 }
@@ -138,6 +145,8 @@ static void drop_references(struct sim *sim, struct sim_client *client, struct i
 static void files_want(struct sim *sim, struct sim_client *client)
 {
 	struct item *item = &items[sim_below(sim, ITEMS)];
+	if (sim->calm && client->patience < PATIENCE_MS)
+		client->patience = PATIENCE_MS;
 	if (registration == UNREGISTERED)
 		ask(client, items, REGISTER);
 	if (registration != REGISTERED) {
@@ -217,13 +226,18 @@ static void files_fill(struct sim *sim, const struct client_request *request, Cl
 	}
 }
 
+static bool is_failed_copy(int code)
+{
+	return code == ERR_NOT_FOUND || code == ERR_NO_SPACE || code == ERR_TIMEOUT || code == ERR_CORRUPT;
+}
+
 static void files_answer(struct sim *sim, const struct client_request *request,
                          const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)payload;
 	struct item *item = &items[request->number / ACTIONS];
 	enum action action = request->number % ACTIONS;
-	if (response->error != NULL && (action != WRITE || item->is_text || response->error->code != ERR_NOT_FOUND))
+	if (response->error != NULL && (action != WRITE || item->is_text || !is_failed_copy(response->error->code)))
 		sim_fail(sim, "a request about files is refused: %s", response->error->text);
 	if (action == REGISTER) {
 		registration = REGISTERED;
@@ -253,8 +267,6 @@ static void files_compute(struct server *server, struct slice process, struct sl
 	file_value_write(out, SLICE("made"), &id);
 }
 
-/* --- the checks --- */
-
 static bool files_sent(void)
 {
 	for (const struct item *item = items; item < items + ITEMS; item++) {
@@ -263,6 +275,71 @@ static bool files_sent(void)
 	}
 	return true;
 }
+
+/* --- the operator --- */
+
+static bool has_joined[SIM_SERVERS_MAX]; /* `status --wait` has succeeded once */
+
+static void find_file_problem(void *found, const struct problem_row *row)
+{
+	*(bool *)found |= slice_is(row->kind, "files_missing") || slice_is(row->kind, "files_at_risk");
+}
+
+/* In odd seeds the operator does not look at problems, because `status --wait` alone must be enough. */
+bool files_allow_loss(const struct sim *sim)
+{
+	struct server *newest = NULL;
+	bool has_problem = false;
+	for (uint32_t i = 0; i < sim->server_count && sim_has_load(sim, LOAD_FILES); i++) {
+		if (!server_has_log(sim->servers[i]))
+			continue;
+		if (!has_joined[i])
+			return false;
+		newest = sim->servers[i];
+	}
+	if (newest == NULL || sim->options.seed % 2 == 1)
+		return true;
+	return !newest->may_break && !newest->cut_in_catalog && !catalog_committing(newest->catalog) &&
+	       node_visit_problems(newest->node, find_file_problem, &has_problem) && !has_problem;
+}
+
+static void check_nothing_is_lost(struct sim *sim)
+{
+	for (uint32_t file = 0; file < SIM_FILES_MAX; file++) {
+		bool is_lost = items[file / ROLES].files[file % ROLES] == KEPT;
+		for (uint32_t i = 0; i < sim->server_count && is_lost; i++)
+			is_lost = !server_has_log(sim->servers[i]) || !stores_has(sim->servers[i], file);
+		if (is_lost)
+			sim_fail(sim, "file %u is lost", file);
+	}
+}
+
+static void operate(void *subject, uint64_t wipes_from, uint64_t unused)
+{
+	struct sim *sim = subject;
+	(void)unused;
+	for (uint32_t i = 0; i < sim->server_count; i++) {
+		uint64_t voters[RAFT_MEMBERS_MAX];
+		if (!server_answers(sim->servers[i]))
+			continue;
+		has_joined[i] = has_joined[i] || node_has_joined(sim->servers[i]->node);
+		if (sim->servers[i]->node->leader && node_voters(sim->servers[i]->node, true, voters) == 1)
+			one_voter_at = sim->now;
+	}
+	if (sim_faulty(sim, SIM_MEMBERS) && sim->now >= (msec)wipes_from)
+		machines_wipe_oldest(sim);
+	check_nothing_is_lost(sim);
+	if (!sim->calm || !files_sent())
+		sim_after(sim, OPERATOR_MS, operate, wipes_from, 0);
+}
+
+static void files_begin(struct sim *sim)
+{
+	if (sim->founder_count > 1)
+		sim_after(sim, OPERATOR_MS, operate, 10000 + sim_below(sim, 20000), 0);
+}
+
+/* --- the checks --- */
 
 /* A server that is far behind may delete its own old copy of an upload, and fetches it again later. */
 void files_check_deletion(struct server *server, uint32_t file)
@@ -278,6 +355,8 @@ static const char *check_file(const struct sim *sim, const struct file_inventory
 	struct file_id id = sim_file_id(file);
 	uint32_t having = 0, lacking = 0;
 	for (uint32_t i = 0; i < sim->server_count; i++) {
+		if (server_stays(sim->servers[i]) && stores_has_part(sim->servers[i], file))
+			return "a partial copy remains";
 		having += server_stays(sim->servers[i]) && stores_has(sim->servers[i], file);
 		lacking += server_has_log(sim->servers[i]) && !stores_has(sim->servers[i], file);
 	}
@@ -287,8 +366,7 @@ static const char *check_file(const struct sim *sim, const struct file_inventory
 		return expected == KEPT ? "a backup would not need it" : "a backup would need it";
 	if (expected == ABSENT)
 		return having > 0 ? "it is not deleted" : NULL;
-	bool may_be_lost = sim->counts[COUNT_LOST_MACHINES] + sim->counts[COUNT_LEFT] >= 2;
-	return lacking == 0 || (having == 0 && may_be_lost) ? NULL : "a server lacks it";
+	return lacking == 0 ? NULL : "a server lacks it";
 }
 
 static const char *files_unsettled(struct sim *sim)
@@ -308,6 +386,10 @@ static const char *files_unsettled(struct sim *sim)
 			fault = text;
 		}
 	}
+	for (uint32_t i = 0; i < sim->server_count && fault == NULL; i++) {
+		if (server_is_up(sim->servers[i]) && !node_has_joined(sim->servers[i]->node))
+			fault = "`status --wait` does not succeed on a server";
+	}
 	file_inventory_finish(&inventory);
 	return fault;
 }
@@ -317,7 +399,7 @@ static const char *files_unsettled(struct sim *sim)
 /* The file may become reachable meanwhile. */
 static bool files_answer_may_change(const struct client_request *request)
 {
-	return request->code == ERR_NOT_FOUND;
+	return is_failed_copy(request->code);
 }
 
 /* A search is costly, so it is not repeated at once. */
@@ -337,7 +419,7 @@ static void files_explain(struct sim *sim)
 {
 	const char *fault = files_sent() && !sim->closing ? files_unsettled(sim) : NULL;
 	if (fault != NULL)
-		sim_fail(sim, "%s", fault);
+		sim_fail(sim, "the files do not settle: %s", fault);
 }
 
 /* The workflows are about to expire. */
@@ -366,7 +448,11 @@ const struct sim_load load_of_files = {
 	.explain = files_explain,
 	.check_closed = files_check_closed,
 	.response = stores_response,
+	.begin = files_begin,
+	.finish = stores_finish,
 	.server_up = stores_start,
+	.server_turn = stores_turn,
+	.server_down = stores_stop,
 };
 
 /* --- injected bugs --- */
@@ -377,6 +463,31 @@ __typeof__(file_records_propose) __real_file_records_propose, __wrap_file_record
 __typeof__(file_mention_next) __real_file_mention_next, __wrap_file_mention_next;
 __typeof__(catalog_file_release_put) __real_catalog_file_release_put, __wrap_catalog_file_release_put;
 __typeof__(step_key_compute) __real_step_key_compute, __wrap_step_key_compute;
+__typeof__(action_respond) __real_action_respond, __wrap_action_respond;
+__typeof__(replicator_written) __real_replicator_written, __wrap_replicator_written;
+__typeof__(missing_fetch_failed) __real_missing_fetch_failed, __wrap_missing_fetch_failed;
+
+void __wrap_action_respond(struct replicator *replicator, uint64_t connection, uint32_t stream,
+                           const Clusterd__Wire__Program *body)
+{
+	Clusterd__Wire__Program changed = *body;
+	changed.stored |= sim_planted == PLANT_PARTIAL_COPY_COUNTS && body->offset > 0;
+	__real_action_respond(replicator, connection, stream, &changed);
+}
+
+void __wrap_replicator_written(struct replicator *replicator, msec now, const struct file_id *file,
+                               const struct error *failure)
+{
+	if (sim_planted == PLANT_DAMAGED_COPY_COUNTS && failure != NULL && failure->code == ERR_CORRUPT)
+		replicator_add(replicator, now, file);
+	__real_replicator_written(replicator, now, file, failure);
+}
+
+void __wrap_missing_fetch_failed(struct replicator *replicator, const struct file_id *id, const struct error *failure)
+{
+	if (sim_planted != PLANT_FETCH_NOT_RETRIED)
+		__real_missing_fetch_failed(replicator, id, failure);
+}
 
 bool __wrap_step_key_compute(const struct step_key_input *input, struct step_key *ret_key)
 {

@@ -44,6 +44,7 @@ struct sim_load {
 	bool (*response)(struct server *server, uint64_t connection, uint32_t stream,
 	                 const Clusterd__Wire__Response *response, struct slice payload);
 	void (*server_up)(struct server *server);
+	void (*server_turn)(struct server *server); /* after each turn of its node */
 	void (*server_down)(struct server *server);
 
 	/* The result of one of its plain steps. */

@@ -1,4 +1,5 @@
 #define SIM_STREAM STREAM_FAULTS
+#include "sim/sim_files.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_liveness.h"
 
@@ -135,7 +136,7 @@ static bool bears_a_loss(const struct sim *sim)
 			return false;
 		voters += has_vote(server, server->vote.node_id);
 	}
-	return voters > 2;
+	return voters > 2 && files_allow_loss(sim);
 }
 
 static struct server *add(struct sim *sim)
@@ -164,6 +165,17 @@ void machines_lost(struct server *server)
 	sim->counts[COUNT_LOST_MACHINES]++;
 	if (!server->agent)
 		join(sim);
+}
+
+void machines_wipe_oldest(struct sim *sim)
+{
+	struct server **server = sim->servers;
+	if (sim->server_count >= MACHINES_MAX + sim->counts[COUNT_AGENTS] || !is_stable(sim) || !bears_a_loss(sim))
+		return;
+	while (!server_has_log(*server))
+		server++;
+	server_go_down(*server, DOWN_POWER);
+	machines_lost(*server);
 }
 
 void machines_left(struct server *server)

@@ -378,6 +378,9 @@ static const struct node_host node_host = {
 	.calls.start = host_call_start,
 	.calls.abandon = host_call_abandon,
 	.calls.replicate = stores_replicate,
+	.calls.hand_over_files = stores_hand_over,
+	.calls.file_backlog = stores_backlog,
+	.clients.local[HOST_FILES] = stores_serve,
 	.tasks.start = host_task_start,
 	.tasks.stop = host_task_stop,
 	.tasks.extend = tasks_extend,
@@ -644,6 +647,8 @@ void server_turn(struct server *server)
 	checks_turn(server);
 	backlog_shrink_cache(server);
 	disk_turn(server);
+	FOR_LOADS_WITH(server_turn, load, sim)
+		load->server_turn(server);
 	server->due = applies ? sim->now : world_time(server, node_deadline(server->node));
 	if (server->draining)
 		server->due = msec_earlier(server->due, server->drain_until);

@@ -161,6 +161,10 @@ enum sim_plant {
 	PLANT_SPACES_HIDE_FILE,   /* only compact JSON refers to a file */
 	PLANT_OTHER_FILES_RELEASED, /* a release also drops the files of another instance */
 	PLANT_KEY_WITHOUT_ARGUMENTS, /* a call reuses the result of other arguments */
+	PLANT_BACKLOG_UNTOLD,     /* neither `status --wait` nor `problems` knows that a new server lacks files */
+	PLANT_PARTIAL_COPY_COUNTS, /* a voter says that it has a file when the first piece has arrived */
+	PLANT_DAMAGED_COPY_COUNTS, /* a fetch succeeds although the hash is wrong */
+	PLANT_FETCH_NOT_RETRIED,  /* a server gives up a missing file after one failed fetch */
 	/* Found by --steps. */
 	PLANT_STEP_PRIORITY_LOST, /* the scheduler is not told the priority of a step's instance */
 	PLANT_TURN_KEPT,          /* an instance that was served stays first */
