@@ -88,7 +88,7 @@ const struct sim_plant_row sim_plants[PLANT_COUNT] = {
 	[PLANT_LOOKUP_OLD] = {"lookup-old", LOAD(TOPICS), SEVERAL_SERVERS, .seconds = 600},
 	[PLANT_WATCH_GAP] = {"watch-gap", LOAD(TOPICS), SEVERAL_SERVERS, .seconds = 600},
 	[PLANT_KEEPER_STAYS] = {"keeper-stays", LOAD(TOPICS), SEVERAL_SERVERS, .seconds = 600},
-	[PLANT_LIST_UNSETTLED] = {"list-unsettled", LOAD(TOPICS) | LOAD(JOBS), SEVERAL_SERVERS, .seconds = 600},
+	[PLANT_LIST_UNSETTLED] = {"list-unsettled", LOAD(TOPICS) | LOAD(JOBS), SEVERAL_SERVERS, .seconds = 40},
 	[PLANT_VERSION_EARLY] = {"version-early", STORAGE, SEVERAL_SERVERS, .seconds = 600},
 	[PLANT_JUMP_AGES_HISTORY] = {"jump-ages-history", STORAGE, SEVERAL_SERVERS, .seconds = 600},
 	[PLANT_TIME_STAYS_AHEAD] = {"time-stays-ahead", STORAGE, SEVERAL_SERVERS, .seconds = 600},

@@ -18,6 +18,7 @@
 #define PAGE_MOST 60
 #define LONGEST_MS 2000      /* that a node lets it wait */
 #define LOOKED_AT_MS 5000    /* between two times that all it has is compared with what the log gives */
+#define BUSY_MS 40000        /* until then the other loads change most rows, so the tables are listed more often */
 #define CHANGES_AT_ONCE 1000 /* of so many rows a part may be told */
 static const char *const tables[WATCHERS] = {"publication", "topic", "job"};
 #define OF_TOPICS 2 /* which are what they will be when all is done */
@@ -259,7 +260,7 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 	struct sim *sim = subject;
 	struct watcher *watcher = &watchers[which];
 	(void)unused;
-	sim_after(sim, 10 + (msec)sim_below(sim, which == LISTER ? 6000 : 500), act, which, 0);
+	sim_after(sim, 10 + (msec)sim_below(sim, which == LISTER && sim->now > BUSY_MS ? 6000 : 500), act, which, 0);
 	if (watcher->server == NULL) {
 		struct server *server = machines_some(sim);
 		if (!server_answers(server))
