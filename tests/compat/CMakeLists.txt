@@ -68,4 +68,5 @@ add_test(NAME compat/upgrade COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_
   $<TARGET_FILE:compat_refusals>)
 set_tests_properties(compat/upgrade PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 COST 200)
 add_test(NAME compat/scoped_commands COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/scoped_commands.sh $<TARGET_FILE:clusterctl> 0.8)
-set_tests_properties(compat/scoped_commands PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 DEPENDS compat/upgrade)
+add_test(NAME compat/mixed_files COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/mixed_files.sh ${programs})
+set_tests_properties(compat/mixed_files compat/scoped_commands PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 DEPENDS compat/upgrade)

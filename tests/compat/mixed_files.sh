@@ -1,7 +1,8 @@
 #!/bin/bash
 # Stored files travel in both directions between this release and release 0.8, whichever of them leads.
-#   mixed_files.sh CLUSTERD CLUSTERCTL OLD_CLUSTERD
-CLUSTERD=$1 CLUSTERCTL=$2 old=$3
+#   mixed_files.sh CLUSTERD CLUSTERCTL
+CLUSTERD=$1 CLUSTERCTL=$2
+old=$("$(dirname "$0")/../../tools/released-build" 0.8 clusterd)/src/daemon/clusterd || exit
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../cluster/lib/node.sh"
 # shellcheck source=tests/cluster/lib/nodes.sh
@@ -25,6 +26,8 @@ CLUSTERD=$old start c --join "$(address_of a)"
 CLUSTERD=$old start old-agent --role agent --join "$(address_of a)"
 start new-agent --role agent --join "$(address_of a)"
 for name in c old-agent new-agent; do joins $name; done
+has "status --wait warns that an old server does not wait" "$(of c status --wait 2>&1)" "does not wait for its stored files"
+same "but not for a new server or an agent" "$({ joins b && joins old-agent; } 2>&1)" ""
 
 for leader in a b; do
 	[ "$(status_field a leader)" = $leader ] || of a leader transfer $leader >/dev/null || fail "$leader does not lead"

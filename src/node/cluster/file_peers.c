@@ -57,7 +57,7 @@ static bool is_gone(const struct node *node, const struct gossip_member *member)
 	struct gossip_member successor;
 	if (gossip_is_live(member))
 		return false;
-	return member->state == GOSSIP_LEFT || roster_is_removed(node, member->id) ||
+	return member->state == GOSSIP_LEFT || cluster_was_removed(node, member) ||
 	       (gossip_find_name(node->gossip, member->name, &successor) && gossip_is_live(&successor));
 }
 

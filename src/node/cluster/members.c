@@ -145,7 +145,7 @@ static void print_unknown(const struct node *node, uint64_t leader, struct json_
 }
 
 /* Gossip remembers a failed member for an hour, even if an operator has removed it. */
-static bool was_removed(const struct node *node, const struct gossip_member *member)
+bool cluster_was_removed(const struct node *node, const struct gossip_member *member)
 {
 	bool knows = !node->agent && (node->leader ? node->ready : replica_caught_up(node));
 	return knows && member->state == GOSSIP_FAILED && !cluster_is_seated(node, member->id) &&
@@ -158,7 +158,7 @@ void cluster_print_members(struct node *node, uint64_t leader, struct buffer *ou
 	struct json_writer json = {.out = out};
 	json_begin_array(&json, NULL);
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (was_removed(node, &member))
+		if (cluster_was_removed(node, &member))
 			continue;
 		const struct node_use *use = machine_node(node->machine, member.id);
 		bool has_networks = value_of(&member, KEY_NO_NETWORKS).size == 0;

@@ -56,4 +56,11 @@ has "its removal counts the lost files" "$said" "no live node has 1 stored file;
 has "and names them" "$said" "$large \"large\""
 joins a
 ok "a file that all servers lack is not awaited"
+start d --join "$(address_of a)"
+joins d
+ok "a server that does not lead also knows of the removal"
+stop_member a
+restart a
+joins a
+ok "and so does a restarted one"
 finish
