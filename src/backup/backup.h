@@ -258,10 +258,17 @@ int backup_save_as(struct backup *backup, const char *name, backup_download *fil
 
 int backup_save_files(struct backup *backup); /* fills BACKUP_FILES_DIRECTORY for the catalog in the stage */
 
+/* ---- cluster_download.c ---- */
+
+struct file_ids;
+/* Downloads the last snapshot of a backup to the stage. A stored file that does not arrive intact is no failure: it is
+ * printed, left out, and added to `damaged`. */
+int backup_download_cluster(struct backup *backup, const struct backup_snapshot *last, struct file_ids *damaged);
+
 /* ---- restore_files.c ---- */
 
-/* Uploads the cluster's lost files from its backups, and counts those that are still lost. */
-int backup_supply_files(struct backup *backup, size_t *ret_left);
+/* Uploads the cluster's lost files and those in `damaged` from its backups, and counts those that are still lost. */
+int backup_supply_files(struct backup *backup, const struct file_ids *damaged, size_t *ret_left);
 int backup_restore_files(struct backup *backup); /* the same, but it fails if any is */
 
 /* ---- host_paths.c ---- */

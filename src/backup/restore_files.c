@@ -5,6 +5,8 @@
  * streamed instead, and needs no space there. */
 #include "backup/backup.h"
 
+#include "base/lost_file.h"
+#include "daemon/storage/backup_checksum.h"
 #include "os/file.h"
 #include "queries/files.h"
 #include "workflow/types/file_value.h"
@@ -89,6 +91,10 @@ static int upload_stream(struct backup *backup, void *context, struct backup_str
 
 static int upload_staged(struct backup *backup, const char *path, struct upload *upload)
 {
+	if (!backup_file_is_intact(path, upload->file->hash)) {
+		unlink(path);
+		return error_set(&backup->error, ERR_CORRUPT, "its copy in that backup is damaged or unreadable");
+	}
 	struct backup_stream stream = {.file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
 	if (stream.file < 0)
 		return error_set(&backup->error, ERR_IO, "cannot read its download: %s", strerror(errno));
@@ -185,10 +191,13 @@ static int search_backups(struct backup *backup, struct restoring *restoring)
 	return EXIT_SUCCESS;
 }
 
-int backup_supply_files(struct backup *backup, size_t *ret_left)
+int backup_supply_files(struct backup *backup, const struct file_ids *damaged, size_t *ret_left)
 {
 	struct restoring restoring = {0};
 	int code = list_lost(backup, &restoring.lost);
+	for (size_t i = 0; i < damaged->count; i++)
+		file_ids_add(&restoring.lost, &damaged->all[i]);
+	file_ids_unique(&restoring.lost);
 	restoring.left = restoring.lost.count;
 	if (code == EXIT_SUCCESS && restoring.left > 0)
 		code = search_backups(backup, &restoring);
@@ -201,12 +210,11 @@ int backup_supply_files(struct backup *backup, size_t *ret_left)
 int backup_restore_files(struct backup *backup)
 {
 	size_t left = 0;
-	if (backup_supply_files(backup, &left) != EXIT_SUCCESS)
+	if (backup_supply_files(backup, &(struct file_ids){0}, &left) != EXIT_SUCCESS)
 		return EXIT_FAILURE;
 	if (left > 0)
 		return backup_fail("%zu stored file%s could not be restored from any backup; see `clusterctl file list "
-		                   "--missing`, and "
-		                   "upload each again, or give it up with `clusterctl file forget`",
+		                   "--missing`, and " UNRESTORED_FILES_ADVICE,
 		                   left, left == 1 ? "" : "s");
 	fputs("no stored file is missing\n", stderr);
 	return EXIT_SUCCESS;

@@ -7,6 +7,7 @@
  * So the files that wait for their turn are read regularly. */
 #include "backup/backup.h"
 
+#include "base/lost_file.h"
 #include "catalog/tables/file_references.h"
 #include "daemon/storage/backup_checksum.h"
 #include "executor/files/file_io.h"
@@ -30,6 +31,7 @@ struct copying {
 	uint64_t node; /* It had the last file that was looked up. */
 	msec renew_at;
 	bool has_failed;
+	bool has_lost_file;
 };
 
 static const char *name_in_stage(struct backup *backup, const struct file_id *file)
@@ -120,8 +122,9 @@ static void copy_waiting(struct backup *backup, struct copying *copying)
 			code = backup_save_as(backup, name_in_stage(backup, file), download, file->hash, copying);
 		if (code == 0 || (code == ERR_NOT_FOUND && file->size == FILE_SIZE_UNKNOWN))
 			continue;
-		backup_fail("cannot save the stored file %s: %s%s", file->hash, backup->error.text,
-		            code == ERR_NOT_FOUND ? "; " LOST_FILE_ADVICE : "");
+		backup_fail("cannot save the stored file %s: %s", file->hash,
+		            code == ERR_NOT_FOUND ? "no reachable node has an intact copy" : backup->error.text);
+		copying->has_lost_file |= code == ERR_NOT_FOUND;
 		copying->has_failed = true;
 		fits = code != ERR_NO_SPACE;
 	}
@@ -169,6 +172,8 @@ int backup_save_files(struct backup *backup)
 		file_ids_add(&copying.files, &linked.all[i]);
 	}
 	copy_waiting(backup, &copying);
+	if (copying.has_lost_file)
+		backup_fail("for each lost file, " LOST_FILE_ADVICE);
 	file_ids_finish(&files);
 	file_ids_finish(&linked);
 	file_ids_finish(&copying.files);

@@ -5,6 +5,8 @@
  * byte. */
 #include "stored_files/internal.h"
 
+#include "base/lost_file.h"
+
 #define ROUNDS 3        /* without a piece, until a fetch fails */
 #define ROUND_MS 500    /* before the second round; each further pause is this much longer */
 #define FAILED_MS 30000 /* a failure is remembered for a node that polls, and so that spare copies are not retried */
@@ -180,7 +182,7 @@ static void end_round(struct replicator *replicator, struct fetch *fetch)
 	if (fetch->error.code == ERR_NOT_FOUND &&
 	    (fetch->saw_corruption || disk->has_damaged_copy(disk->context, fetch->file.hash)))
 		error_set(&fetch->error, ERR_CORRUPT,
-		          "the stored copy is damaged, and no reachable node has an intact one; upload it again");
+		          "the stored copy is damaged, and no reachable node has an intact one; " LOST_FILE_ADVICE);
 	end(replicator, fetch, &fetch->error);
 }
 

@@ -2,6 +2,8 @@
  * fetch a file needs the answers of all other servers. */
 #include "stored_files/internal.h"
 
+#include "base/lost_file.h"
+
 #define FINDS_MAX 128
 #define LOOKUP_MS 5000
 
@@ -75,8 +77,8 @@ static void respond_not_found(struct replicator *replicator, uint64_t connection
 {
 	const struct disk_view *disk = &replicator->options.disk;
 	struct error error;
-	error_set(&error, ERR_NOT_FOUND, "no reachable node has a file with SHA-256 %s%s", hash,
-	          disk->has_damaged_copy(disk->context, hash) ? ", except for a damaged copy; upload it again" : "");
+	error_set(&error, ERR_NOT_FOUND, "no reachable node has a file with SHA-256 %s%s " LOST_FILE_ADVICE, hash,
+	          disk->has_damaged_copy(disk->context, hash) ? ", except for a damaged copy;" : "; if it is lost,");
 	action_refuse(replicator, connection, stream, &error);
 }
 

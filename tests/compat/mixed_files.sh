@@ -22,6 +22,13 @@ of a kv put first "$(of a file put "$work/first")" >/dev/null || fail "cannot st
 start b --join "$(address_of a)"
 joins b
 have "$work/first" b || fail "a new server has not waited for the file of an old one"
+if command -v restic >/dev/null; then
+	echo password | of a secret put password >/dev/null || fail "cannot store the password"
+	of a backup configure --repository "$work/repository" --password-secret password --schedule @yearly --node a ||
+		fail "cannot configure backups"
+	said=$(of b backup restore --files 2>&1) && fail "an old node claims to restore files"
+	has "an old node that cannot restore files is named" "$said" "node a; upgrade that node, or pass --repository"
+fi
 CLUSTERD=$old start c --join "$(address_of a)"
 CLUSTERD=$old start old-agent --role agent --join "$(address_of a)"
 start new-agent --role agent --join "$(address_of a)"

@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -42,8 +43,7 @@ class BackupFiles(FileTest):
         return self.node.directory / "programs" / file["sha256"]
 
     def assert_saved(self, file):
-        content = subprocess.check_output(["restic", "-r", self.repository, "-p", self.root / "password", "dump",
-                                           "latest", f"/cluster/catalog.db.files/{file.name}"])
+        content = self.restic("dump", "latest", f"/cluster/catalog.db.files/{file.name}")
         self.assertEqual(hashlib.sha256(content).hexdigest(), file.name)
 
     @contextlib.contextmanager
@@ -57,6 +57,22 @@ class BackupFiles(FileTest):
             yield command, int(until(gate.read_text, 60))
         finally:
             gate.unlink()
+
+    def recover(self, new, *options):
+        self.addCleanup(subprocess.run, [CLUSTERCTL, "--data-dir", new, "node", "stop"])
+        with (self.root / "recover.log").open("w") as log:
+            code = subprocess.call([CLUSTERCTL, "--data-dir", new, "recover", *options, "--paused", "--", CLUSTERD,
+                                    "--data-dir", new, "--name", self.node.name, "--listen", "127.0.0.1:0",
+                                    "--secret-file", self.root / "secret"], stderr=log)
+        return code, (self.root / "recover.log").read_text()
+
+    def restic(self, *words):
+        return subprocess.check_output(["restic", "-r", self.repository, "-p", self.root / "password", "--no-lock",
+                                        *words])
+
+    def assert_advises_once(self, said):
+        self.assertEqual(re.findall("restore --files|upload it again|file forget", said),
+                         ["restore --files", "upload it again", "file forget"], said)
 
     def test_files_are_linked_and_verified_and_the_links_go_however_it_ends(self):
         self.begin_cluster("links", 1)
@@ -133,7 +149,12 @@ class BackupFiles(FileTest):
         late, never = self.store(os.urandom(3 << 19)), self.store(b"never saved")
         for file in *early, never:
             file.unlink()
-        self.assertRegex(self.run_failing("backup", "run"), "backup restore --files.*file forget")
+        never.write_bytes(b"NEVER SAVED")
+        for command in (("backup", "run"), ("snapshot", "save", self.root / "snapshot", "--with-files"),
+                        ("file", "get", never.name, self.root / "got"),
+                        ("file", "get", early[1].name, self.root / "got")):
+            with self.subTest(command):
+                self.assert_advises_once(self.run_failing(*command))
         late.unlink()
 
         token = self.root / "writer"
@@ -153,17 +174,63 @@ class BackupFiles(FileTest):
 
         new = self.root / "recovered"
         ctl = (CLUSTERCTL, "--data-dir", new)
-        self.addCleanup(subprocess.run, [*ctl, "node", "stop"])
-        with (self.root / "recover.log").open("w") as log:
-            code = subprocess.call([*ctl, "recover", *repository, "--paused", "--", CLUSTERD, "--data-dir", new,
-                                    "--name", self.node.name, "--listen", "127.0.0.1:0",
-                                    "--secret-file", self.root / "secret"], stderr=log)
-        self.assertIn("1 stored files: no backup has", (self.root / "recover.log").read_text())
+        code, said = self.recover(new, *repository)
+        self.assertIn("1 stored files: no backup has", said)
         self.assertEqual(code, 1)
         for file in *early, late:
             self.assertEqual((new / "programs" / file.name).read_bytes(), file.read_bytes())
         subprocess.check_call([*ctl, "file", "forget", never.name])
         subprocess.check_call([*ctl, "recover", *repository, "--paused"])
+
+    def test_damage_in_a_stored_file_costs_only_that_file(self):
+        self.begin_cluster("damage", 1)
+        self.assertEqual(self.agent.ctl("member", "leave").returncode, 0)
+        self.configure(self.node)
+        intact, damaged, mentioned = map(self.store, (os.urandom(8 << 20), b"damaged", b"mentioned"))
+        self.run_ok("kv", "put", mentioned.name, f"sha256:{mentioned.name}")
+        self.run_ok("backup", "run")
+        repository = ("--repository", self.repository, "--password-file", self.root / "password")
+        blobs = {blob["id"]: (self.repository / "data" / pack["id"][:2] / pack["id"], blob["offset"])
+                 for index in (self.repository / "index").iterdir()
+                 for pack in json.loads(self.restic("cat", "index", index.name))["packs"]
+                 for blob in pack["blobs"] if blob["type"] == "data"}
+
+        def flip(*hashes):  # restic names a small file's only blob after its SHA-256.
+            for pack, offset in map(blobs.get, hashes):
+                content = bytearray(pack.read_bytes())
+                content[offset] ^= 1
+                pack.chmod(0o600)
+                pack.write_bytes(content)
+
+        def restore(name, **variables):
+            result = subprocess.run([CLUSTERCTL, "--data-dir", self.root / name, "backup", "restore", *repository],
+                                    capture_output=True, text=True, env=dict(os.environ, **variables))
+            self.assertEqual(result.returncode, 1, result.stderr)
+            return result.stderr
+
+        def assert_rest_is_restored(name, said):
+            for file in damaged, mentioned:
+                self.assertIn(f"the stored file {file.name} is damaged", said)
+                self.assertFalse((self.root / name / "programs" / file.name).exists())
+            self.assertEqual((self.root / name / "programs" / intact.name).read_bytes(), intact.read_bytes())
+
+        flip(damaged.name, mentioned.name)
+        assert_rest_is_restored("partly", restore("partly"))
+        code, said = self.recover(self.root / "searched", *repository)
+        assert_rest_is_restored("searched", said)
+        self.assertRegex(said, f"{damaged.name} from the backup .*: its copy in that backup is damaged")
+        self.assertIn("2 stored files: no backup has", said)
+        self.assertEqual(code, 1)
+
+        if "OWN_MOUNTS" in os.environ:
+            disk = self.root / "full"
+            disk.mkdir()
+            subprocess.check_call(["mount", "-t", "tmpfs", "-o", "size=4m", "none", disk])
+            self.addCleanup(subprocess.run, ["umount", "-l", disk])
+            self.assertIn("no space left", restore("refused", TMPDIR=str(disk)))
+        flip(*blobs)  # Now the catalog is damaged, and those two are intact.
+        self.assertIn("cannot download the backup", restore("refused"))
+        self.assertFalse((self.root / "refused").exists())
 
 
 if __name__ == "__main__":

@@ -8,10 +8,6 @@
 #include "base/file_mention.h"
 #include "catalog/tables/stored_files.h"
 
-#define LOST_FILE_ADVICE                                                                                             \
-	"restore it with `clusterctl backup restore --files`, upload it again, or give it up with `clusterctl file " \
-	"forget`"
-
 struct file_reference {
 	struct slice hash;
 	uint64_t size; /* may be FILE_SIZE_UNKNOWN unless it is required */

@@ -1,6 +1,7 @@
 /* Moves files between the store and the working directories of steps. The work is done on a pool of threads, in
  * slices, so that a large file does not delay small ones and a cancelled transfer stops soon. */
 #include "base/log.h"
+#include "base/lost_file.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/programs/programs_internal.h"
@@ -416,7 +417,8 @@ static void wake(struct move *move, const struct error *failure)
 	if (failure != NULL)
 		error_set(&move->error, failure->code, "%.200s (SHA-256 %s): %s",
 		          slash != NULL ? slash + 1 : item->path, item->id.hash,
-		          failure->code == ERR_NOT_FOUND ? "no reachable node has it" : failure->text);
+		          failure->code == ERR_NOT_FOUND ? "no reachable node has it; " LOST_FILE_ADVICE
+		                                         : failure->text);
 	move->fetching = false;
 	jobs_give(move->programs->movers, &move->job);
 }

@@ -61,8 +61,23 @@ static void explain_wait(struct context *context, const char *name, uint64_t job
 	buffer_finish(&told);
 }
 
-/* A task that is lost with its node starts again on another, so the messages may come from several. */
-static int follow(struct backup *backup, const char *name, const char *id, bool attended)
+/* A node before `release` says only that it has no such action. */
+static void explain_old_node(struct backup *backup, uint64_t node, const char *release)
+{
+	struct slice members;
+	try_json(context_of(backup), REQUEST(members, Members, NO_FIELDS), &members);
+	JSON_EACH (member, members) {
+		if ((uint64_t)json_get_number(member, "id") == node &&
+		    strverscmp(backup_member(backup, member, "version"), release) < 0)
+			backup_fail("this needs release %s on the backup's node %s; upgrade that node, or pass "
+			            "--repository and --password-file",
+			            release, backup_member(backup, member, "name"));
+	}
+}
+
+/* A task that is lost with its node starts again on another, so the messages may come from several. `release` is the
+ * first that has the action, or NULL if all have it. */
+static int follow(struct backup *backup, const char *name, const char *id, bool attended, const char *release)
 {
 	struct context *context = context_of(backup);
 	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
@@ -88,6 +103,8 @@ static int follow(struct backup *backup, const char *name, const char *id, bool 
 		}
 	} while (cell_number(row, 1) == 0 && (code = wait_more(&waiting, consequence)) == EXIT_DONE);
 	bool explained = read.offset > 0 && cell_number(row, 4) != 0;
+	if (release != NULL && cell_number(row, 4) != 0)
+		explain_old_node(backup, read.node, release);
 	if (code == EXIT_DONE && !json_is(json_at(row, 0), "completed"))
 		code = explained ? EXIT_FAILED
 		                 : backup_fail("job %s is %s%s%s", id, json_keep(&backup->arena, json_at(row, 0)),
@@ -100,8 +117,8 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 {
 	const char *words[] = {request != NULL ? backup_request_of(backup, request) : NULL};
 	bool attended = request != NULL && strcmp(request[0], "restore") == 0;
-	bool needs_admin = request != NULL && strcmp(request[0], BACKUP_RESTORE_FILES) == 0;
-	const char *prefix = attended ? BACKUP_ATTENDED : needs_admin ? BACKUP_ADMIN_KEY : NULL;
+	bool restores_files = request != NULL && strcmp(request[0], BACKUP_RESTORE_FILES) == 0;
+	const char *prefix = attended ? BACKUP_ATTENDED : restores_files ? BACKUP_ADMIN_KEY : NULL;
 	const char *key = prefix != NULL ? backup_format(backup, "%s%016llx", prefix, (unsigned long long)random_id())
 	                                 : "";
 	struct reply reply;
@@ -121,7 +138,7 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 		return code;
 	const char *id = backup_format(backup, "%llu", (unsigned long long)started_id(reply.response->started));
 	reply_finish(&reply);
-	return follow(backup, job, id, attended);
+	return follow(backup, job, id, attended, restores_files ? "0.9" : NULL);
 }
 
 int backup_run_tool(struct backup *backup, const char *const *request)

@@ -8,6 +8,7 @@
 #include "support.h"
 
 #include "ask.h"
+#include "base/lost_file.h"
 #include "base/memory.h"
 #include "dev/local_node.h"
 #include "files.h"
@@ -30,7 +31,8 @@
 struct recovery {
 	struct backup *backup;
 	const char *directory;
-	struct buffer list; /* what is paused or missing, a line each */
+	struct buffer list;      /* what is paused or missing, a line each */
+	struct file_ids damaged; /* stored files that the restored backup has, but not intact */
 	size_t lost_files;
 	bool has_all_files; /* This run has made the data directory, and has found no stored file missing. */
 	bool missing;
@@ -305,15 +307,12 @@ static int recover_path(struct recovery *recovery, const struct backup_snapshot 
 static void recover_files(struct recovery *recovery, bool has_repository)
 {
 	if (has_repository && !recovery->has_all_files &&
-	    backup_supply_files(recovery->backup, &recovery->lost_files) != EXIT_DONE)
+	    backup_supply_files(recovery->backup, &recovery->damaged, &recovery->lost_files) != EXIT_DONE)
 		NOTE_MISSING(recovery, "stored files: the search for lost ones has failed; repeat this\n");
 	if (recovery->lost_files > 0)
-		NOTE_MISSING(recovery,
-		             "%zu stored files: %sdeploy or upload them again, or give them up with `clusterctl file "
-		             "forget`\n",
-		             recovery->lost_files,
-		             has_repository ? "no backup has supplied them; "
-		                            : "run `clusterctl backup restore --files`, ");
+		NOTE_MISSING(recovery, "%zu stored files: %s\n", recovery->lost_files,
+		             has_repository ? "no backup has supplied them; " UNRESTORED_FILES_ADVICE
+		                            : "for each, " LOST_FILE_ADVICE);
 }
 
 static int note_backup(struct recovery *recovery, const struct backup_outcome *outcome)
@@ -400,13 +399,13 @@ static int make_cluster(struct recovery *recovery, const char *id, char **enviro
 		argv[i] = arguments->rest[i];
 	bool may_resume = flag_given(arguments, "--host-paths") && !flag_given(arguments, "--paused");
 	int code = from != NULL ? restore_survivor(backup, recovery->directory, from)
-	                        : backup_restore_cluster(backup, id, NULL, &may_resume);
+	                        : backup_restore_cluster(backup, id, &recovery->damaged, NULL, &may_resume);
 	if (code != EXIT_DONE)
 		return code;
 	if (may_resume) /* If this fails, the pause is listed like any other. */
 		mknod(backup_format(backup, OWN_PAUSE, recovery->directory), S_IFREG | 0600, 0);
 	recovery->lost_files = count_missing_files(backup_staged(backup, BACKUP_CATALOG), recovery->directory);
-	recovery->has_all_files = recovery->lost_files == 0;
+	recovery->has_all_files = recovery->lost_files == 0 && recovery->damaged.count == 0;
 	return await_node(context_of(backup), argv[0] != NULL ? argv : NULL, environment);
 }
 
@@ -477,6 +476,7 @@ static int recover(struct backup *backup)
 		        recovery.list.size > 0 ? "Still paused or missing:" : "Nothing is paused or missing.",
 		        buffer_string(&recovery.list));
 	buffer_finish(&recovery.list);
+	file_ids_finish(&recovery.damaged);
 	return code != EXIT_DONE ? code : recovery.missing ? EXIT_FAILED : EXIT_DONE;
 }
 BACKUP_HANDLER(recover, recover)

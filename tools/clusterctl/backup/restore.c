@@ -127,7 +127,8 @@ static bool name_host_paths(const struct backup_snapshots *snapshots)
 	return found;
 }
 
-int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest, bool *ret_may_resume)
+int backup_restore_cluster(struct backup *backup, const char *id, struct file_ids *damaged, struct slice *ret_manifest,
+                           bool *ret_may_resume)
 {
 	const struct backup_snapshot *last = NULL;
 	struct backup_snapshots snapshots;
@@ -146,10 +147,7 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 	fprintf(stderr, "restoring the backup %s%s\n", last->id, last->complete ? "" : ", which is incomplete");
 	if (last->restored[0] != '\0')
 		fprintf(stderr, "It is of a cluster that was itself restored at %s.\n", last->restored);
-	code = backup_restic(
-		backup,
-		(struct restic_call){.words = WORDS("restore", "--no-lock", last->snapshot, "--target", backup->stage),
-	                             .purpose = backup_format(backup, "download the backup to %s", backup->stage)});
+	code = backup_download_cluster(backup, last, damaged);
 	if (code == EXIT_DONE && ret_manifest != NULL)
 		code = backup_read_manifest(backup, last, ret_manifest);
 	if (code != EXIT_DONE) {
@@ -192,6 +190,21 @@ static const char *find_fault(struct backup *backup, bool whole)
 	return NULL;
 }
 
+static int restore_data_directory(struct backup *backup, const char *id)
+{
+	struct file_ids damaged = {0};
+	struct slice manifest;
+	int code = backup_restore_cluster(backup, id, &damaged, &manifest, NULL);
+	if (code == EXIT_DONE)
+		print_next_steps(backup, manifest);
+	if (code == EXIT_DONE && damaged.count > 0)
+		code = backup_fail("the cluster is restored without %zu stored file%s; start its node, and search all "
+		                   "backups with `clusterctl backup restore --files`",
+		                   damaged.count, damaged.count == 1 ? "" : "s");
+	file_ids_finish(&damaged);
+	return code;
+}
+
 static int restore(struct backup *backup)
 {
 	const struct arguments *arguments = arguments_of(backup);
@@ -209,14 +222,11 @@ static int restore(struct backup *backup)
 	if (!flag_given(arguments, "--repository"))
 		return backup_run_tool(backup, WORDS("restore", selection.id, selection.volume, selection.task,
 		                                     selection.node, selection.replace ? "replace" : NULL));
-	struct slice manifest;
 	int code = backup_use_repository(backup);
 	if (code != EXIT_DONE)
 		return code;
 	if (!whole)
 		return files ? backup_restore_files(backup) : backup_restore_volumes(backup, &selection);
-	if ((code = backup_restore_cluster(backup, selection.id, &manifest, NULL)) == EXIT_DONE)
-		print_next_steps(backup, manifest);
-	return code;
+	return restore_data_directory(backup, selection.id);
 }
 BACKUP_HANDLER(backup_restore, restore)

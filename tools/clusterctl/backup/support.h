@@ -29,8 +29,10 @@ int backup_use_repository(struct backup *backup);
  * cluster is paused if `paused` or the option --paused says so. */
 int backup_install_cluster(struct backup *backup, const char *store, bool paused);
 /* Downloads a backup to the stage, and does the same. `id` may be "", and `ret_manifest` NULL. Unless `ret_may_resume` is
- * NULL, the cluster is paused in any case, and that tells whether nothing else has asked for the pause. */
-int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest, bool *ret_may_resume);
+ * NULL, the cluster is paused in any case, and that tells whether nothing else has asked for the pause.
+ * `damaged` gets the stored files that were left out. */
+int backup_restore_cluster(struct backup *backup, const char *id, struct file_ids *damaged, struct slice *ret_manifest,
+                           bool *ret_may_resume);
 
 /* ---- restore_path.c ---- */
 

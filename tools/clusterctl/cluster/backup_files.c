@@ -1,5 +1,6 @@
 /* The stored files that belong to a backup. They are kept in the directory BACKUP.files, each named after its SHA-256. */
 #include "backup.h"
+#include "base/lost_file.h"
 #include "base/memory.h"
 #include "catalog/tables/file_references.h"
 #include "executor/files/file_io.h"
@@ -77,7 +78,8 @@ static int download_all(struct context *context, const struct file_ids *files, c
 		if (code != 0 && code != ERR_NOT_FOUND)
 			return code;
 		if (code != 0 && file->size != FILE_SIZE_UNKNOWN && missing++ == 0)
-			print_error("%s; " LOST_FILE_ADVICE, context->error.text);
+			print_error("no reachable node has an intact copy of the stored file %s; " LOST_FILE_ADVICE,
+			            file->hash);
 		saved += code == 0;
 	}
 	if (file_sync_directory(directory) != 0)
