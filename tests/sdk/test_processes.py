@@ -301,6 +301,7 @@ def test_a_worker_with_unchanged_source_outlasts_an_outage(cluster, shop, capfd)
     shop.write_text(OUTAGE + HASTY + shop.read_text())
     worker, said = cluster.start(shop), []
     shop.with_name("outage").touch()
+    shop.touch()
     instances = cluster.client.start_many("Greet", [{"user": "ann"}] * 2)
     until(lambda: said.append(capfd.readouterr().err) or "again in 0.5 s" in "".join(said))
     assert all(words in "".join(said) for words in ["the database is down", "in 0.1 s", "in 0.2 s", "in 0.4 s"])
@@ -308,12 +309,31 @@ def test_a_worker_with_unchanged_source_outlasts_an_outage(cluster, shop, capfd)
     assert [cluster.client.wait(each, 300) for each in instances] == ["hi ann"] * 2 and worker.poll() is None
 
 
-def test_a_worker_retires_if_its_source_has_gone(cluster, shop):
+def test_a_worker_fails_if_its_first_child_cannot_start(cluster, shop):
+    shop.write_text("assert __name__ == '__main__', 'the database is down'\n" + shop.read_text())
+    ended = subprocess.run([sys.executable, shop], capture_output=True, text=True, timeout=60 * SLOWNESS,
+                           env={**os.environ, "CLUSTERD_DATA_DIR": str(cluster.node.directory)})
+    assert ended.returncode == 1 and "cannot start a child process" in ended.stderr
+
+
+def test_a_worker_retires_if_its_working_directory_is_replaced(cluster, shop, capfd):
+    (directory := shop.with_name("app")).mkdir()
+    shop.write_text(f"import os\nos.chdir('{directory}')\n" + HASTY + shop.read_text())
+    worker = cluster.start(shop)
+    directory.rmdir()
+    directory.mkdir()
+    cluster.client.start("Greet", {"user": "ann"})
+    assert worker.wait(60 * SLOWNESS) == 79
+    assert f"working directory has been deleted or replaced ({directory})" in capfd.readouterr().err
+
+
+def test_a_worker_retires_if_its_source_has_gone(cluster, shop, capfd):
     shop.write_text(HASTY + shop.read_text())
     worker = cluster.start(shop)
     shop.unlink()
     cluster.client.start("Greet", {"user": "ann"})
     assert worker.wait(60 * SLOWNESS) == 79
+    assert f"source has changed or gone ({shop})" in capfd.readouterr().err
 
 
 def test_a_deployed_worker_retires_in_an_outage(cluster, shop):
@@ -340,6 +360,8 @@ def test_defaults_and_settings_count_as_differences_only_after_the_source_has_ch
         return [bool(original.differing_step({"Step": declared(each)})) for each in steps]
 
     original = Original({"Step": step()})
+    assert differences() == [False, True, False, False]
+    os.utime(shop, (1, 1))
     assert differences() == [False, True, False, False]
     shop.write_text("")
     assert differences() == [False, True, True, True]

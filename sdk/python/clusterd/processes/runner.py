@@ -85,15 +85,16 @@ class ProcessRunner(Runner):
             except _ProgramDiffers as error:
                 return self._tell(self._give_up_slot, str(error))
             except Exception as error:  # For example, the system allows no more processes.
-                problem = str(error)
+                problem = self._original.lost_directory() or str(error)
             if not problem or self._closed.is_set():
                 failures, delay = 0, RESTART_SECONDS
                 continue
             failures += 1
             # Nothing may restart any other worker, and its unchanged program has started before, so the cause can pass.
-            if failures >= FAILED_STARTS_MAX and (is_deployed() or self._original.has_changed()):
+            if failures >= FAILED_STARTS_MAX and ((change := self._original.change()) or is_deployed()):
                 self._tell(self._cannot_start, problem)
-                return self._tell(self._give_up_slot, f"{failures} starts of a child process in a row have failed")
+                reason = f"{failures} starts of a child process in a row have failed"
+                return self._tell(self._give_up_slot, f"{reason}, and {change}" if change else reason)
             self._tell(self._cannot_start, problem, delay)
             self._closed.wait(delay)
             delay = min(2 * delay, RESTART_SECONDS_MAX)
