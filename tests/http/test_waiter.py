@@ -214,5 +214,37 @@ class Waiter(NodeTest):
             self.assertIn("stopped", self.end(command, 1))
 
 
+class Drain(NodeTest):
+    def test_a_replacement_that_has_exited_with_0_is_not_awaited(self):
+        def ctl(*words):
+            subprocess.run([*command, *words], cwd=self.root, check=True)
+
+        def count(condition):
+            return node.sql(f"SELECT count(*) FROM allocation WHERE {condition}")[0][0]
+
+        node = self.start("a")
+        node.await_ready()
+        command = [CLUSTERCTL, "--data-dir", node.directory, "--timeout", f"{int(60 * SLOWNESS)}s"]
+        for code in 0, 1:
+            (self.root / "job.flow").write_text(f"""job exits{code} {{ type = service  cpu = 0.01
+                exec = ["sh", "-c", "[ -e {self.root}/moved ] && exit {code}; touch {self.root}/{code}; exec sleep 300"]
+                backoff = 1h  backoff_max = 1h  update = {{min_healthy: 0s, drain: 0s, stop_first: true}} }}""")
+            ctl("apply", "-p", f"exits{code}", "job.flow")
+            until((self.root / str(code)).exists)
+        (self.root / "job.flow").write_text('job holder { cpu = 0.01  exec = ["sleep", "300"] }')
+        ctl("job", "run", "job.flow")
+        until(lambda: count("state = 'running'") == 3)
+        (self.root / "moved").touch()
+        self.start("b", "--role", "agent", "--join", node.line("endpoint")).await_ready()
+        drain = subprocess.Popen([*command, "node", "drain", "a"], stderr=subprocess.PIPE, text=True)
+        self.addCleanup(drain.communicate)
+        self.addCleanup(drain.kill)
+        until(lambda: count("state = 'failed'") == 2)
+        ctl("job", "stop", "holder")
+        self.assertIn("not healthy yet: 1", next(line for line in drain.stderr if "empty" in line))
+        ctl("job", "stop", "exits1")
+        self.assertEqual(drain.wait(), 0)
+
+
 if __name__ == "__main__":
     unittest.main()
