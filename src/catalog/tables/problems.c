@@ -146,12 +146,11 @@ int catalog_failed_last_in_queue(struct catalog *catalog, struct slice queue, ca
 	return visit_failures(catalog, STATEMENT_FAILED_LAST_IN_QUEUE, 0, queue, each, context);
 }
 
-int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, bool with_exit_0,
-                    msec ret_times[CRASHES_COUNTED], struct buffer *last)
+int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_times[CRASHES_COUNTED],
+                    struct buffer *last)
 {
 	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_CRASHES, &statement, sql_number(job), sql_number(since),
-	                            sql_number(with_exit_0));
+	int result = STATEMENT_BIND(catalog, STATEMENT_CRASHES, &statement, sql_number(job), sql_number(since));
 	if (result != 0)
 		return result;
 	for (size_t i = 0; i < CRASHES_COUNTED && (result = statement_row(catalog, statement)) == 1; i++) {

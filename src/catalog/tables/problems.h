@@ -53,8 +53,7 @@
 	  " GROUP BY project ORDER BY 1") \
 	X(STATEMENT_CRASHES, "SELECT finished_ms, coalesce(substr(error, 1, 1000), 'signal ' || nullif(exit_signal, 0)," \
 	  " 'exit code ' || exit_code, '') FROM allocation INDEXED BY allocation_ended" \
-	  " WHERE job = ?1 AND finished_ms > ?2 AND state = 'failed' AND NOT backup_stop AND (?3 OR NOT " EXITED_WITH_0 ")" \
-	  " ORDER BY finished_ms DESC") \
+	  " WHERE job = ?1 AND finished_ms > ?2 AND state = 'failed' AND NOT backup_stop ORDER BY finished_ms DESC") \
 	X(STATEMENT_TASK_EXITED_WITH_0, "SELECT state = 'failed' AND NOT backup_stop AND version = ?3 AND " EXITED_WITH_0 \
 	  " FROM allocation INDEXED BY allocation_job WHERE job = ?1 AND task = ?2 AND finished_ms IS NOT NULL" \
 	  " ORDER BY id DESC LIMIT 1") \
@@ -121,8 +120,8 @@ int catalog_failed_last_run(struct catalog *catalog, uint64_t job, catalog_failu
 /* One unfinished task of the job that has failed that often, with its last error. */
 int catalog_failing_task(struct catalog *catalog, uint64_t job, catalog_failures_visitor *each, void *context);
 /* When the job's last tasks that failed after `since` did so, the newest first. Appends how the newest one ended. */
-int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, bool with_exit_0,
-                    msec ret_times[CRASHES_COUNTED], struct buffer *last);
+int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_times[CRASHES_COUNTED],
+                    struct buffer *last);
 
 /* Each task of the job whose last finished attempt was stopped for a backup, during an active batch job named `during`. */
 int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice during,

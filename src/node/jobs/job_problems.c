@@ -224,7 +224,7 @@ static int look_at_crashes(const struct node *node, const struct job *job, const
 {
 	struct buffer last = BUFFER_EMPTY;
 	msec times[CRASHES_COUNTED] = {0};
-	int code = verdicts_find_crashes(node, job, true, times, &last);
+	int code = verdicts_find_crashes(node, job, times, &last);
 	rule_crashes(list, facts, times, buffer_slice(&last), machine_settings(node->machine)->problem_quiet,
 	             node_time(node));
 	buffer_finish(&last);

@@ -110,8 +110,7 @@ void verdicts_describe(const struct node *node, const struct job *job, struct jo
 }
 
 /* Crashes before the end of the last rollout belong to that, or to other tasks than today's. */
-int verdicts_find_crashes(const struct node *node, const struct job *job, bool with_exit_0, msec *ret_times,
-                          struct buffer *last)
+int verdicts_find_crashes(const struct node *node, const struct job *job, msec *ret_times, struct buffer *last)
 {
 	enum rollout_state state = job->rollout.state;
 	msec quiet = machine_settings(node->machine)->problem_quiet;
@@ -123,8 +122,8 @@ int verdicts_find_crashes(const struct node *node, const struct job *job, bool w
 	    state == ROLLOUT_REVERTING)
 		return 0;
 	int code = catalog_crashes(node->catalog, job->id,
-	                           since > job->rollout.finished_ms ? since : job->rollout.finished_ms, with_exit_0,
-	                           ret_times, last);
+	                           since > job->rollout.finished_ms ? since : job->rollout.finished_ms, ret_times,
+	                           last);
 	return code != 0 ? code : verdict_crashes_repeat(ret_times, CRASHES_COUNTED, quiet, node_time(node));
 }
 
@@ -150,8 +149,8 @@ static uint32_t count_restarting(const struct node *node, const struct job *job)
 	return count;
 }
 
-/* A service needs its restarted tasks to last, and a system job or a build any one task. The crashes of a first start are
- * forgiven for as long as those of its rollout would be. */
+/* A service needs its restarted tasks to last, and a system job or a build any one task. The restarts of a first start are
+ * forgiven for as long as the crashes of its rollout would be. */
 static void note_crashes(const struct node *node, const struct job *job, const struct job *tasks,
                          struct verdict_facts *facts)
 {
@@ -164,12 +163,11 @@ static void note_crashes(const struct node *node, const struct job *job, const s
 	for (const struct allocation *one = tasks->allocations; one != NULL; one = allocation_next(one)) {
 		msec uptime = one->phase == ALLOCATION_RUNS ? now - one->started_ms : 0;
 		has_unstable |= !allocation_is_unwanted(one) && verdict_is_unstable(one->failures, uptime) &&
-		                !has_exited_with_0(node, tasks, one->task);
+		                one->placed_ms > forgiven && !has_exited_with_0(node, tasks, one->task);
 		has_lasted |= uptime >= VERDICT_STABLE_MS;
 	}
 	facts->is_crashing = has_unstable && (job_kind(job) == JOB_SERVICE || !has_lasted) &&
-	                     verdicts_find_crashes(node, tasks, job_is_build(tasks), times, &last) == 1 &&
-	                     times[0] > forgiven;
+	                     verdicts_find_crashes(node, tasks, times, &last) == 1;
 	facts->crash_age = facts->is_crashing ? now - times[0] : 0;
 	buffer_finish(&last);
 }

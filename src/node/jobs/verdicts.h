@@ -23,8 +23,7 @@ uint64_t verdicts_advance(struct node *node, const struct job *job, const struct
                           bool *ret_is_open);
 void verdicts_describe(const struct node *node, const struct job *job, struct job_facts *facts); /* for its problems */
 /* Whether the crashes of the job repeat: 1, 0 or an ERR_ code. The arguments are those of catalog_crashes. */
-int verdicts_find_crashes(const struct node *node, const struct job *job, bool with_exit_0, msec *ret_times,
-                          struct buffer *last);
+int verdicts_find_crashes(const struct node *node, const struct job *job, msec *ret_times, struct buffer *last);
 
 enum task_health {
 	HEALTH_DOWN,    /* It does not exist or run, is to stop, or its node has failed. */

@@ -289,6 +289,35 @@ static void a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute(void **st
 	assert_int_equal(running_version(world), 2);
 }
 
+static void assert_next_restart_is_not_ready(struct placing_world *world)
+{
+	for (uint64_t failed = web(world)->failed; web(world)->failed == failed;) {
+		PASS(world, 500, .crashing = 1);
+		assert_int_not_equal(web(world)->verdict.cause, BECAUSE_COMPLETE);
+	}
+}
+
+static void a_restart_after_the_first_minute_has_to_last(void **state)
+{
+	struct placing_world *world = serve(state, WEB("x", CHECKED "backoff = 15s"));
+	while (web(world)->failed < CRASHES_COUNTED)
+		PASS(world, STEP_MS, .crashing = 1);
+	assert_next_restart_is_not_ready(world);
+	assert_next_restart_is_not_ready(world);
+}
+
+static void a_crash_after_exits_with_0_is_not_ready_until_the_next_exit_with_0(void **state)
+{
+	struct placing_world *world = serve(state, WEB("x", CHECKED "backoff = 15s"));
+	while (web(world)->failed < CRASHES_COUNTED)
+		PASS(world, STEP_MS, .crashing = 1, .exits_with_0 = true);
+	while (web(world)->failed == CRASHES_COUNTED)
+		PASS(world, STEP_MS, .crashing = 1);
+	assert_next_restart_is_not_ready(world);
+	PASS(world, 65000, .crashing = 1, .exits_with_0 = true);
+	assert_verdict(world, "complete", "ready");
+}
+
 static void a_service_that_exits_with_0_stays_ready(void **state)
 {
 	struct placing_world *world = serve(state, WEB("x", CHECKED "count = 2"));
@@ -354,6 +383,8 @@ int main(void)
 		TEST(a_port_of_another_project_fails_an_update_until_it_is_free),
 		TEST(a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute),
 		TEST(a_first_start_may_crash_in_its_first_minute),
+		TEST(a_restart_after_the_first_minute_has_to_last),
+		TEST(a_crash_after_exits_with_0_is_not_ready_until_the_next_exit_with_0),
 		TEST(a_service_that_exits_with_0_stays_ready),
 		TEST(an_overdue_restart_after_an_exit_with_0_is_not_ready),
 		TEST(a_start_does_not_keep_a_service_that_down_is_stopping),
