@@ -149,8 +149,8 @@ static uint32_t count_restarting(const struct node *node, const struct job *job)
 	return count;
 }
 
-/* A service needs its restarted tasks to last, and a system job or a build any one task. The restarts of a first start are
- * forgiven for as long as the crashes of its rollout would be. */
+/* A service needs its restarted tasks to last, and a system job or a build any one task. The crashes of a first start are
+ * forgiven for as long as those of its rollout would be. */
 static void note_crashes(const struct node *node, const struct job *job, const struct job *tasks,
                          struct verdict_facts *facts)
 {
@@ -163,11 +163,11 @@ static void note_crashes(const struct node *node, const struct job *job, const s
 	for (const struct allocation *one = tasks->allocations; one != NULL; one = allocation_next(one)) {
 		msec uptime = one->phase == ALLOCATION_RUNS ? now - one->started_ms : 0;
 		has_unstable |= !allocation_is_unwanted(one) && verdict_is_unstable(one->failures, uptime) &&
-		                one->placed_ms > forgiven && !has_exited_with_0(node, tasks, one->task);
+		                !has_exited_with_0(node, tasks, one->task);
 		has_lasted |= uptime >= VERDICT_STABLE_MS;
 	}
 	facts->is_crashing = has_unstable && (job_kind(job) == JOB_SERVICE || !has_lasted) &&
-	                     verdicts_find_crashes(node, tasks, times, &last) == 1;
+	                     verdicts_find_crashes(node, tasks, times, &last) == 1 && times[0] > forgiven;
 	facts->crash_age = facts->is_crashing ? now - times[0] : 0;
 	buffer_finish(&last);
 }

@@ -297,12 +297,17 @@ static void assert_next_restart_is_not_ready(struct placing_world *world)
 	}
 }
 
-static void a_restart_after_the_first_minute_has_to_last(void **state)
+static void only_a_crash_after_the_first_minute_counts(void **state)
 {
 	struct placing_world *world = serve(state, WEB("x", CHECKED "backoff = 15s"));
 	while (web(world)->failed < CRASHES_COUNTED)
 		PASS(world, STEP_MS, .crashing = 1);
-	assert_next_restart_is_not_ready(world);
+	while (web(world)->live == 0)
+		PASS(world, STEP_MS, .crashing = 0);
+	PASS(world, 5000, .crashing = 0);
+	assert_verdict(world, "complete", "ready");
+	while (web(world)->failed == CRASHES_COUNTED)
+		PASS(world, STEP_MS, .crashing = 1);
 	assert_next_restart_is_not_ready(world);
 }
 
@@ -383,7 +388,7 @@ int main(void)
 		TEST(a_port_of_another_project_fails_an_update_until_it_is_free),
 		TEST(a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute),
 		TEST(a_first_start_may_crash_in_its_first_minute),
-		TEST(a_restart_after_the_first_minute_has_to_last),
+		TEST(only_a_crash_after_the_first_minute_counts),
 		TEST(a_crash_after_exits_with_0_is_not_ready_until_the_next_exit_with_0),
 		TEST(a_service_that_exits_with_0_stays_ready),
 		TEST(an_overdue_restart_after_an_exit_with_0_is_not_ready),
