@@ -24,7 +24,7 @@ mkdir "$work/inputs"
 for i in $(seq 100); do echo "$i" >"$work/inputs/$i"; done
 head -c 3M /dev/urandom >"$work/inputs/large"
 large=$(sha256sum <"$work/inputs/large" | cut -c 1-64)
-printf 'import Directory\nworkflow Main(d: Directory) -> Number { 1 }' >"$work/keep.flow"
+printf 'import Directory\nworkflow Main(d: Directory) -> Text { d.name }' >"$work/keep.flow"
 of a run "$work/keep.flow" "$work/inputs" >/dev/null || fail "cannot upload"
 
 start b --join "$(address_of a)" --file-max 1M
@@ -32,6 +32,10 @@ until_true "the vote does not wait for files" voters_are 2 a
 until_true "a file that does not fit and is on no majority holds status --wait" is_held b "lacks 1 stored file (3.0 MiB).*too large"
 same "the node is ready meanwhile" "$(status_field b ready)" true
 until_true "the problem does not wait for problem_after" problem_is a "the voter has yet to fetch 1 stored file (3.0 MiB)"
+# The rest of that script needs systemd.
+said=$(voters="b=$work/b/clusterd.sock" bash -c "ctl() { '$CLUSTERCTL' --timeout ${slowness}s \"\$@\"; }; fail() { echo \"\$1\" && exit 1; }
+	$(sed -n '/^for voter/,/^done/p' "$here/../../../tools/clusterctl/machines/upgrade.sh")" 2>&1) && fail "machine upgrade goes on"
+has "machine upgrade stops before the next server" "$said" "the voter b has not fetched all stored files"
 stop_member b
 restart b --file-max 1M
 until_true "a restart changes nothing" is_held b "lacks 1 stored file"
