@@ -45,7 +45,7 @@ measure() { # new|old RUN
 mkdir "$work/inputs"
 head -c $((files * 1000)) /dev/urandom | split -a 4 -b 1000 - "$work/inputs/"
 head -c "${mb}000000" /dev/urandom >"$work/inputs/large"
-printf 'import Directory\nworkflow Keep(d: Directory) -> Number { 1 }' >"$work/keep.flow"
+printf 'import Directory\nworkflow Keep(d: Directory) -> Text { d.name }' >"$work/keep.flow"
 prepare new
 prepare old
 rm -r "$work/inputs"

@@ -45,7 +45,14 @@ of a workflow wait 2 >/dev/null || fail "the results have not arrived"
 slow_down 18mbit # 28 MiB need at least 13 s
 start b --join "$(address_of a)"
 until_true "a new server votes" voters_are 2 a
+# The wait of `machine add` and `machine upgrade`, whose other parts need systemd.
+data=$work/b patience=${slowness}s PATH=$(dirname "$CLUSTERCTL"):$PATH \
+	sh -c "$(sed -n '/^ctl()/p; /^status_of()/p; /^await_node()/,/^}/p' "$here/../../../tools/clusterctl/machines/common.sh")
+	await_node && ls \$data/programs" >"$work/awaited" 2>"$work/machine.log" &
+machine=$!
 said=$("$CLUSTERCTL" --data-dir "$work/b" status --wait 2>&1 >/dev/null) || fail "progress has not restarted the timeout: $said"
 has "status --wait shows the progress" "$said" "fetching stored files: 2 left"
 same "and ends when the files are there" "$(ls "$work/b/programs")" "$(ls "$work/a/programs")"
+wait $machine
+same "machine commands wait beyond their timeout too" "$(cat "$work/awaited")" "$(ls "$work/a/programs")"
 finish

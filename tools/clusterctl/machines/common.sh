@@ -73,7 +73,7 @@ package_version() {
 # Without --timeout, the command waits for as long as stored files keep arriving.
 await_node() {
 	ctl --timeout "$patience" status --wait >/dev/null && return
-	[ "$(status_of waiting_for)" = files ] && ctl status --wait >/dev/null && return
+	case $(status_of waiting_for) in file*) ctl status --wait >/dev/null && return ;; esac
 	journalctl -u clusterd --no-pager -n 10 -o cat >&2 || :
 	fail "the node did not become ready; see journalctl -u clusterd there"
 }
