@@ -27,7 +27,7 @@ static const char usage[] =
 	"                  two agents beside them\n"
 	"  --seconds N     how long things go wrong, in virtual time (40 to 600, as the seed says)\n"
 	"  --ticks N       the same in events (3000 for one node)\n"
-	"  --operations N  and so many operations on keys, at least (1000 if the seed chooses 600 s)\n"
+	"  --operations N  the least number of operations on keys (1000 if the seed chooses 600 s)\n"
 	"  --faults LIST   what goes wrong, of power,kill,stop,io,space,clock,calls,workers,clients,partition,net,pause,slow,\n"
 	"                  members,flip; or none, or all (as the seed says)\n"
 	"  --restless      most jobs are services that change again and again, which some seeds choose by themselves\n"
