@@ -188,11 +188,14 @@ static void describe_check(const struct node *node, const struct allocation *one
 static void count_tasks(const struct node *node, const struct job *job, struct verdict_facts *facts,
                         struct texts *texts)
 {
+	const struct scheduler *scheduler = node->placing->scheduler;
 	uint32_t wanted = job_missing(job);
 	uint32_t up = 0;
 	bool crashes = false;
 	for (const struct job_task *task = job->waiting; task != NULL && !crashes; task = task->hh.next)
-		crashes = task->due_ms != 0 && scheduler_waiting(node->placing->scheduler, job->id) > 0;
+		crashes = task->due_ms != 0 &&
+		          (job_kind(job) != JOB_SYSTEM || scheduler_waiting(scheduler, job->id) > 0 ||
+		           scheduler_system_is_missed(scheduler, job->id));
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		bool is_new = one->phase == ALLOCATION_RUNS && !one->stopping && !allocation_is_outdated(one);
 		wanted += one->replaces == NULL;

@@ -289,6 +289,23 @@ static void a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute(void **st
 	assert_int_equal(running_version(world), 2);
 }
 
+/* While its placement is being committed, the task neither waits in the scheduler nor has an allocation. */
+static void a_crashing_system_job_is_not_ready_while_it_is_placed(void **state)
+{
+	struct placing_world *world = *state;
+	node_comes(world, ALICE, "alice", "{\"web\":\"1\"}");
+	up(world,
+	   "job shop_web { type = system on = [\"web=1\"] exec = [\"x\"] backoff_max = 1s"
+	   " project = {name: \"shop\", service: \"web\"} update = {min_healthy: 0s} }",
+	   "");
+	PASS(world, 3 * VERDICT_RECOVERY_MS, .crashing = 1);
+	while (web(world)->allocations != NULL)
+		PASS(world, STEP_MS, .crashing = 1);
+	world->fixture.now += 1000; /* The restart and the verdict are due in the same turn. */
+	PASS(world, 1000, .crashing = 1);
+	assert_verdict(world, "not_recovered", "not ready after a minute");
+}
+
 static void assert_next_restart_is_not_ready(struct placing_world *world)
 {
 	for (uint64_t failed = web(world)->failed; web(world)->failed == failed;) {
@@ -388,6 +405,7 @@ int main(void)
 		TEST(a_port_of_another_project_fails_an_update_until_it_is_free),
 		TEST(a_crash_loop_is_not_ready_until_a_task_has_lasted_a_minute),
 		TEST(a_first_start_may_crash_in_its_first_minute),
+		TEST(a_crashing_system_job_is_not_ready_while_it_is_placed),
 		TEST(only_a_crash_after_the_first_minute_counts),
 		TEST(a_crash_after_exits_with_0_is_not_ready_until_the_next_exit_with_0),
 		TEST(a_service_that_exits_with_0_stays_ready),
