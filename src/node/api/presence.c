@@ -209,11 +209,14 @@ void presence_turn(struct node *node, msec now)
 {
 	struct api *api = node->api;
 	uint64_t leader = node_leader(node);
+	msec period = machine_settings(node->machine)->session_ttl / 3;
+	if (api->next_presence > now + period) /* The node has just applied a shorter session_ttl. */
+		api->next_presence = now;
 	if (node->leader || leader == 0 || leader == node->id || now < api->next_presence || api->sessions == NULL)
 		return;
 	if (!forward_reaches(node, leader))
 		return;
-	api->next_presence = now + machine_settings(node->machine)->session_ttl / 3;
+	api->next_presence = now + period;
 	presence_tell(node, leader, now);
 }
 

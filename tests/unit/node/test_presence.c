@@ -1,5 +1,7 @@
 #include "forward_world.h"
 
+#include "node/node_internal.h"
+
 /* Sessions live while some node tells the leader of their clients. */
 
 static void hear_presence(struct world *world, uint64_t session)
@@ -70,6 +72,22 @@ static void leader_is_told_of_sessions_whose_clients_are_connected(void **state)
 	assert_false(node_fixture_sent(&world->fixture, FRAME_PRESENCE, &frame));
 }
 
+static void leader_is_told_in_time_when_the_node_learns_of_a_shorter_ttl(void **state)
+{
+	struct world *world = *state;
+	struct peer_frame frame;
+	follow(world, ALICE, 10);
+	connect_to(world, ALICE);
+	ask_start(world, CLIENT, 0);
+	node_fixture_pass(&world->fixture, 100);
+	while (node_fixture_sent(&world->fixture, FRAME_PRESENCE, &frame))
+		node_fixture_frame_finish(&frame);
+	((struct machine_settings *)(uintptr_t)machine_settings(world->fixture.node->machine))->session_ttl = 6000;
+	node_fixture_pass(&world->fixture, 2000);
+	assert_true(node_fixture_sent(&world->fixture, FRAME_PRESENCE, &frame));
+	node_fixture_frame_finish(&frame);
+}
+
 static void leader_is_told_at_once_of_a_session_whose_client_has_just_come(void **state)
 {
 	struct world *world = *state;
@@ -95,6 +113,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(session_behind_another_node_lives_while_it_is_told_of),
 		TEST(leader_is_told_of_sessions_whose_clients_are_connected),
+		TEST(leader_is_told_in_time_when_the_node_learns_of_a_shorter_ttl),
 		TEST(leader_is_told_at_once_of_a_session_whose_client_has_just_come),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
