@@ -143,15 +143,15 @@
 	" LEFT JOIN job AS j ON j.id = a.job"
 
 /* How many tasks of active services ran on the node ?1 as allocation ?2 or later, and have no healthy allocation now.
- * A task does not count if its last result is an exit with 0 on another node, without a failing check. */
+ * A task does not count if its last result is an exit with 0 of its own, without a failing check. */
 #define DRAINED_UNHEALTHY DRAINED_TASKS("")
 #define DRAINED_TASKS(condition) \
 	"SELECT count(*) FROM (SELECT DISTINCT a.job, a.task FROM rollout AS r" \
 	" CROSS JOIN job AS j ON j.id = r.job CROSS JOIN allocation AS a ON a.job = j.id" \
 	" WHERE j.type = 'service' AND j.state <> 'stopping' AND a.task < j.count" \
 	" AND a.node = CAST(?1 AS INTEGER) AND a.id >= CAST(?2 AS INTEGER)" condition \
-	" AND 1 IS NOT (SELECT b.node <> a.node AND b.state = 'failed' AND b.exit_code = 0 AND b.exit_signal = 0" \
-	"  AND coalesce(b.error, '') = '' AND b.healthy IS NOT 0 AND b.id > a.id AND j.parent IS NULL" \
+	" AND 1 IS NOT (SELECT b.state = 'failed' AND b.exit_code = 0 AND b.exit_signal = 0" \
+	"  AND coalesce(b.error, '') = '' AND b.healthy IS NOT 0 AND j.parent IS NULL" \
 	"  FROM allocation AS b WHERE b.job = a.job AND b.task = a.task" \
 	"  AND (b.finished_ms IS NOT NULL OR b.healthy = 0) ORDER BY b.id DESC LIMIT 1)" \
 	" EXCEPT SELECT job_id, task FROM " HEALTHY_ENDPOINTS ")"
