@@ -22,7 +22,7 @@
 #define DOWNLOAD_TRIES 3
 #define RENEW_MIN_MS 1000
 #define RENEW_MAX_MS 120000
-#define RENEW_REST_FACTOR 10             /* The pause after a renewal is this many times as long as the renewal. */
+#define RENEW_MS_PER_FILE 5              /* so that renewals take a small part of the time */
 #define RESTIC_ROOM ((uint64_t)64 << 20) /* for the packs that restic writes to the stage before it uploads them */
 
 struct copying {
@@ -56,7 +56,6 @@ static int find(struct backup *backup, const char *hash, uint64_t *ret_node)
 static uint64_t renew(struct backup *backup, struct copying *copying)
 {
 	Clusterd__Wire__ReadProgram read = CLUSTERD__WIRE__READ_PROGRAM__INIT;
-	msec began = monotonic_ms();
 	uint64_t total = 0;
 	read.size = 1;
 	for (size_t i = copying->next; i < copying->files.count; i++) {
@@ -66,8 +65,8 @@ static uint64_t renew(struct backup *backup, struct copying *copying)
 		    find(backup, read.hash, &copying->node) == 0)
 			total += backup->response->program->size;
 	}
-	msec now = monotonic_ms();
-	copying->renew_at = now + msec_earlier(RENEW_MIN_MS + RENEW_REST_FACTOR * (now - began), RENEW_MAX_MS);
+	msec pause = RENEW_MIN_MS + RENEW_MS_PER_FILE * (msec)(copying->files.count - copying->next);
+	copying->renew_at = monotonic_ms() + msec_earlier(pause, RENEW_MAX_MS);
 	return total;
 }
 

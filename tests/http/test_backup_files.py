@@ -117,7 +117,7 @@ class BackupFiles(FileTest):
     def test_a_file_that_waits_for_its_download_does_not_expire(self):
         if not shutil.which("strace") or os.geteuid() != 0:
             self.skipTest("needs strace and root")
-        self.options = ("--program-kept", f"{4 * SLOWNESS}s")
+        self.options = ("--program-kept", f"{8 * SLOWNESS}s")
         self.begin_cluster("slow", 1)
         self.configure(self.agent)
         large = self.store(bytes(64 << 20))
@@ -125,10 +125,12 @@ class BackupFiles(FileTest):
         self.assertLess(large.name, waiting.name)
         with self.held_backup("snapshots") as (command, task):  # Each write of a piece checks the free space.
             slowing = subprocess.Popen(["strace", "-fp", str(task), "-b", "execve", "-o", os.devnull, "-e",
-                                        f"inject=fstatfs:delay_enter={int(400 * SLOWNESS)}ms"], stderr=subprocess.PIPE)
+                                        f"inject=fstatfs:delay_enter={int(800 * SLOWNESS)}ms"], stderr=subprocess.PIPE)
             self.addCleanup(slowing.kill)
             self.assertIn(b"attached", slowing.stderr.readline())
         until(lambda: any(large.name in names for _, _, names in os.walk(self.agent.directory)), 60)
+        for thread in os.listdir(f"/proc/{task}/task"):  # Other tests could starve it for this short grace period.
+            os.setpriority(os.PRIO_PROCESS, int(thread), 0)
         self.run_ok("kv", "delete", waiting.name)
         later = self.store(b"This one loses its reference later, and is not in the backup.")
         self.run_ok("kv", "delete", later.name)
