@@ -68,6 +68,8 @@ static const char *const tables[] = {
 	"SELECT * FROM build ORDER BY job, build",
 	"SELECT * FROM task_build ORDER BY process, version",
 	"SELECT * FROM released_version ORDER BY name, version",
+	"SELECT * FROM reverted_version ORDER BY name, version",
+	"SELECT * FROM early_expiry ORDER BY process",
 	"SELECT * FROM expired_job ORDER BY name",
 	"SELECT * FROM node_restart ORDER BY node",
 	"SELECT * FROM volume ORDER BY job, name, task",

@@ -32,6 +32,7 @@
 #include "catalog/schema10/reuse.h"
 #include "catalog/schema10/steps.h"
 #include "catalog/schema10/waiting.h"
+#include "catalog/schema11/retention.h"
 
 #include <assert.h>
 
@@ -506,7 +507,13 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_10_REUSE
 	SCHEMA_10_JOBS
 	SCHEMA_10_PROJECTS
-	SCHEMA_10_COORDINATION
+	SCHEMA_10_COORDINATION,
+
+	/* 11. The same holds for version 10. */
+	SCHEMA_11_RETENTION
+	"CREATE TABLE reverted_version (" /* coordinator/state/jobs/good_versions.h */
+	"  name TEXT NOT NULL, version INTEGER NOT NULL, PRIMARY KEY (name, version)"
+	") STRICT, WITHOUT ROWID;"
 };
 
 const char *schema_migration(int version)

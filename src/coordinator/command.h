@@ -159,6 +159,8 @@ enum control_action {
 	CONTROL_DELETE,
 	CONTROL_CANCEL_UNSEEN, /* a cancellation waits only for calls that no worker was given; since version 6 */
 	CONTROL_RELEASE_FILES, /* since version 9 */
+	CONTROL_KEEP,          /* since version 10, like the next */
+	CONTROL_UNKEEP,
 	CONTROL_END
 };
 

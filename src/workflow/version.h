@@ -174,6 +174,12 @@ enum {
 	FEATURE_STORED_FILES = 9,      /* the table stored_file, and the release of intermediate files */
 	FEATURE_CR_LINES = 9,          /* the stored warnings of a registration count a lone CR as the end of a line */
 	FEATURE_FAILOVER_DRAINS = 9,   /* a drain or a move is also refused for a replica that is unhealthy for now */
+
+	/* Release 0.9 */
+	FEATURE_KEPT_INSTANCES = 10,    /* `workflow keep`; retention_count counts instances with a key separately */
+	FEATURE_REVERTED_VERSIONS = 10, /* a version that a user has reverted is not good */
+	FEATURE_FINAL_OUTCOMES = 10,    /* a revision that has succeeded stays so, as does its migration */
+	FEATURE_SKIP_ANYWHERE = 10,     /* --skip of `apply` and `compose revert` */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */
