@@ -113,10 +113,8 @@ void __wrap_periodic_turn(struct node *node);
 
 void __wrap_periodic_turn(struct node *node)
 {
-	if (sim_planted == PLANT_DUE_TWICE) {
+	if (sim_planted == PLANT_DUE_TWICE)
 		periodic_clear(node->placing);
-		node->placing->periodic_at = 0;
-	}
 	__real_periodic_turn(node);
 }
 

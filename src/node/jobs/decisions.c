@@ -1,5 +1,7 @@
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -10,6 +12,18 @@
 #define LOOK_AGAIN_MS 100   /* after something that could not be done */
 #define PACE_FACTOR 5
 #define PACE_MAX_MS 150
+
+struct decisions_state {
+	uint32_t placed;   /* proposed, and not applied so far */
+	bool full_pending; /* the last command with placements was full, and has not been applied */
+	msec full_at;      /* when it was proposed */
+	msec rest_until;   /* no placement is made before this time */
+};
+
+static struct decisions_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_DECISIONS];
+}
 
 /* Those that are lower make room. */
 static void put_out(struct node *node, const struct job *job, const struct scheduler_placement *found)
@@ -47,11 +61,11 @@ static bool is_within_reach(struct placing *placing, const struct job *job, stru
  * After a full command, the next one therefore waits for a multiple of the time that it took to be applied. */
 static bool is_resting(struct placing *placing, msec now)
 {
-	if (placing->full_pending && placing->placed == 0) {
-		placing->full_pending = false;
-		placing->rest_until = placing->full_at + msec_earlier(PACE_FACTOR * (now - placing->full_at), PACE_MAX_MS);
+	if (state_of(placing)->full_pending && state_of(placing)->placed == 0) {
+		state_of(placing)->full_pending = false;
+		state_of(placing)->rest_until = state_of(placing)->full_at + msec_earlier(PACE_FACTOR * (now - state_of(placing)->full_at), PACE_MAX_MS);
 	}
-	return now < placing->rest_until;
+	return now < state_of(placing)->rest_until;
 }
 
 void decisions_turn(struct node *node)
@@ -66,7 +80,7 @@ void decisions_turn(struct node *node)
 	scheduler_restrain_jobs(placing->scheduler, machine_settings(node->machine)->hold_jobs);
 	if (is_resting(placing, now))
 		return;
-	while (count < PLACEMENTS_MAX && passed < PASSED_AT_ONCE && placing->placed < PLACED_AT_ONCE &&
+	while (count < PLACEMENTS_MAX && passed < PASSED_AT_ONCE && state_of(placing)->placed < PLACED_AT_ONCE &&
 	       scheduler_next(placing->scheduler, now, &found)) {
 		const struct job *job = machine_job(node->machine, found.job);
 		if (found.victim_count > 0) {
@@ -89,20 +103,31 @@ void decisions_turn(struct node *node)
 		placements[count] = (struct command_placement){found.job, found.task, found.node, ports[count],
 		                                               port_count, 0};
 		count++;
-		placing->placed++;
+		state_of(placing)->placed++;
 	}
 	command.place.placements = placements;
 	command.place.count = count;
 	if (count == 0)
 		return;
 	node_propose(node, &command, true);
-	placing->full_pending = count == PLACEMENTS_MAX;
-	placing->full_at = now;
-	placing->rest_until = placing->full_pending ? now + PACE_MAX_MS : 0;
+	state_of(placing)->full_pending = count == PLACEMENTS_MAX;
+	state_of(placing)->full_at = now;
+	state_of(placing)->rest_until = state_of(placing)->full_pending ? now + PACE_MAX_MS : 0;
 }
 
-msec decisions_deadline(const struct placing *placing)
+void decisions_applied(struct placing *placing)
 {
-	msec due = placing->placed < PLACED_AT_ONCE ? scheduler_deadline(placing->scheduler) : MSEC_NEVER;
-	return due > placing->rest_until ? due : placing->rest_until;
+	state_of(placing)->placed -= state_of(placing)->placed > 0;
+}
+
+msec decisions_deadline(const struct node *node)
+{
+	const struct placing *placing = node->placing;
+	msec due = state_of(placing)->placed < PLACED_AT_ONCE ? scheduler_deadline(placing->scheduler) : MSEC_NEVER;
+	return due > state_of(placing)->rest_until ? due : state_of(placing)->rest_until;
+}
+
+void *decisions_create(void)
+{
+	return mem_zero(sizeof(struct decisions_state));
 }

@@ -7,6 +7,15 @@
 
 #define LOOK_AGAIN_MS 1000 /* whether there is room elsewhere */
 
+struct drains_state {
+	msec due;
+};
+
+static struct drains_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_DRAINS];
+}
+
 static bool gets_tasks(const struct node_use *use)
 {
 	return use->alive && use->eligible && use->drain == DRAIN_NONE;
@@ -117,13 +126,13 @@ void drains_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
 	msec now = node->host->clock.now(node->context);
-	if (now < placing->drains_at)
+	if (now < state_of(placing)->due)
 		return;
-	placing->drains_at = MSEC_NEVER;
+	state_of(placing)->due = MSEC_NEVER;
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		if (use->drain != DRAIN_UNDER_WAY)
 			continue;
-		placing->drains_at = now + LOOK_AGAIN_MS;
+		state_of(placing)->due = now + LOOK_AGAIN_MS;
 		if (TAILQ_EMPTY(&use->allocations))
 			propose_drained(node, use);
 		else
@@ -135,4 +144,19 @@ bool drains_job_needs(const struct node *node, const struct job *job, uint64_t m
 {
 	return node->placing->leading && job->parent == 0 && job->state != JOB_STOPPING &&
 	       scheduler_needs_node(node->placing->scheduler, member, job_placed_definition(job)->job);
+}
+
+void *drains_create(void)
+{
+	return mem_zero(sizeof(struct drains_state));
+}
+
+msec drains_deadline(const struct node *node)
+{
+	return state_of(node->placing)->due;
+}
+
+void drains_wake(struct placing *placing)
+{
+	state_of(placing)->due = 0;
 }

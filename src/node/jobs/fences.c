@@ -10,10 +10,23 @@
  * and pauses at any step only shorten the lease. No clock is compared with another; their rates may differ by 10 %. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
+
 #define KILL_MS 1000         /* for the supervisor to kill the task */
 #define ENTRY_SPACING_MS 100 /* one entry confirms the requests of all nodes */
 #define RENEWALS_PER_LEASE 8
 #define IDS_PER_MESSAGE 4000
+
+struct fences_state {
+	bool asked;      /* A node has a request that is not confirmed. */
+	uint64_t entry;  /* the stamp of the entry that confirms requests; 0: none is in progress */
+	msec rest_until; /* No such entry is proposed before this time. */
+};
+
+static struct fences_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_FENCES];
+}
 
 msec fences_expiry(const struct placing *placing, const struct tenant *tenant, const struct allocation *allocation)
 {
@@ -28,13 +41,13 @@ void fences_placed(struct node *node, const struct allocation *allocation)
 		return;
 	/* Its node gets time to ask for the first lease. */
 	tenant_of(node->placing, allocation->node)->fences_from = node->host->clock.now(node->context);
-	node->placing->losses_at = 0;
+	losses_wake(node->placing);
 }
 
 void fences_request(struct node *node, uint64_t member, const Clusterd__Wire__FenceStamp *stamp)
 {
 	tenant_of(node->placing, member)->asked = (struct fence_request){true, stamp->generation, stamp->clock_ms};
-	node->placing->fences_asked = true;
+	state_of(node->placing)->asked = true;
 }
 
 static void grant_confirmed(struct node *node, msec now)
@@ -47,7 +60,7 @@ static void grant_confirmed(struct node *node, msec now)
 		}
 		tenant->confirmed.present = false;
 	}
-	placing->fence_entry = 0;
+	state_of(placing)->entry = 0;
 }
 
 void fences_turn(struct node *node)
@@ -55,23 +68,24 @@ void fences_turn(struct node *node)
 	struct placing *placing = node->placing;
 	struct command command = {.kind = COMMAND_NOOP};
 	msec now = node->host->clock.now(node->context);
-	if (placing->fence_entry != 0 && machine_last_stamp(node->machine) >= placing->fence_entry)
+	if (state_of(placing)->entry != 0 && machine_last_stamp(node->machine) >= state_of(placing)->entry)
 		grant_confirmed(node, now);
-	if (now < fences_deadline(placing))
+	if (now < fences_deadline(node))
 		return;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
 		tenant->confirmed = tenant->asked;
 		tenant->asked.present = false;
 	}
 	node_propose(node, &command, true);
-	placing->fence_entry = command.stamp;
-	placing->fences_asked = false;
-	placing->fences_at = now + ENTRY_SPACING_MS;
+	state_of(placing)->entry = command.stamp;
+	state_of(placing)->asked = false;
+	state_of(placing)->rest_until = now + ENTRY_SPACING_MS;
 }
 
-msec fences_deadline(const struct placing *placing)
+msec fences_deadline(const struct node *node)
 {
-	return placing->fences_asked && placing->fence_entry == 0 ? placing->fences_at : MSEC_NEVER;
+	const struct placing *placing = node->placing;
+	return state_of(placing)->asked && state_of(placing)->entry == 0 ? state_of(placing)->rest_until : MSEC_NEVER;
 }
 
 /* 0: the node has no fenced allocation. */
@@ -132,4 +146,9 @@ void fences_renew(struct node *node, struct tenant *tenant)
 	do
 		next = renew_some(node, tenant, next);
 	while (next != NULL);
+}
+
+void *fences_create(void)
+{
+	return mem_zero(sizeof(struct fences_state));
 }

@@ -1,23 +1,35 @@
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
 /* Groups that have begun, and of which not all have registered: after their register_timeout they fail, and everything of them is
  * ended. The time counts from when the last of them was placed, which is written down: a new leader goes on with it. */
 
+struct groups_state {
+	struct ids jobs; /* of which not all tasks may have registered */
+	msec due;        /* when one of them may be late */
+};
+
+static struct groups_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_GROUPS];
+}
+
 void groups_note(struct placing *placing, const struct job *job)
 {
 	if (!job->definition->job->group || job->state != JOB_PENDING)
 		return;
-	for (size_t i = 0; i < placing->groups.count; i++) {
-		if (placing->groups.list[i] == job->id) {
-			placing->groups_at = 0;
+	for (size_t i = 0; i < state_of(placing)->jobs.count; i++) {
+		if (state_of(placing)->jobs.list[i] == job->id) {
+			state_of(placing)->due = 0;
 			return;
 		}
 	}
-	ids_add(&placing->groups, job->id);
-	placing->groups_at = 0;
+	ids_add(&state_of(placing)->jobs, job->id);
+	state_of(placing)->due = 0;
 }
 
 /* When the last one was placed; 0: not all are. */
@@ -53,11 +65,11 @@ void groups_turn(struct node *node)
 	msec now = node->host->clock.now(node->context);
 	msec time = node_time(node);
 	size_t kept = 0;
-	if (now < placing->groups_at)
+	if (now < state_of(placing)->due)
 		return;
-	placing->groups_at = MSEC_NEVER;
-	for (size_t i = 0; i < placing->groups.count; i++) {
-		const struct job *job = machine_job(node->machine, placing->groups.list[i]);
+	state_of(placing)->due = MSEC_NEVER;
+	for (size_t i = 0; i < state_of(placing)->jobs.count; i++) {
+		const struct job *job = machine_job(node->machine, state_of(placing)->jobs.list[i]);
 		uint32_t registered;
 		if (job == NULL || job->state != JOB_PENDING || !job->definition->job->group)
 			continue;
@@ -68,8 +80,23 @@ void groups_turn(struct node *node)
 			continue;
 		}
 		if (since != 0)
-			placing->groups_at = msec_earlier(placing->groups_at, now + left);
-		placing->groups.list[kept++] = job->id;
+			state_of(placing)->due = msec_earlier(state_of(placing)->due, now + left);
+		state_of(placing)->jobs.list[kept++] = job->id;
 	}
-	placing->groups.count = kept;
+	state_of(placing)->jobs.count = kept;
+}
+
+void *groups_create(void)
+{
+	return mem_zero(sizeof(struct groups_state));
+}
+
+msec groups_deadline(const struct node *node)
+{
+	return state_of(node->placing)->due;
+}
+
+void groups_clear(struct placing *placing)
+{
+	ids_finish(&state_of(placing)->jobs);
 }

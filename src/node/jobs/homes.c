@@ -3,6 +3,7 @@
  * because it may have left data there. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/assignment.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
@@ -10,6 +11,15 @@
 #include <inttypes.h>
 
 #define NO_ROOM "the volume of task %u is on %s, which has no room for the task or does not match its settings"
+
+struct homes_state {
+	struct table waits; /* by allocation: why its node cannot give it its volumes */
+};
+
+static struct homes_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_HOMES];
+}
 
 /* After a rebuild, an earlier node of the same name may still be listed. */
 const struct node_use *homes_live_node(const struct node *node, const char *name)
@@ -113,20 +123,20 @@ static uint32_t wait_of_release_0_3(struct slice text)
 
 void homes_note_start(struct placing *placing, uint64_t allocation, uint32_t wait, struct slice text)
 {
-	table_remove(&placing->volume_waits, allocation);
+	table_remove(&state_of(placing)->waits, allocation);
 	if (wait == TASK_WAIT_NONE)
 		wait = wait_of_release_0_3(text);
 	if (wait != TASK_WAIT_NONE && wait < TASK_WAITS)
-		table_put(&placing->volume_waits, allocation, wait);
+		table_put(&state_of(placing)->waits, allocation, wait);
 }
 
 uint32_t homes_count_waiting(const struct node *node, const struct job *job)
 {
 	uint32_t count = 0;
-	if (node->placing->volume_waits.count == 0)
+	if (state_of(node->placing)->waits.count == 0)
 		return 0;
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one))
-		count += one->phase == ALLOCATION_PLACED && table_get(&node->placing->volume_waits, one->id, 0) != 0;
+		count += one->phase == ALLOCATION_PLACED && table_get(&state_of(node->placing)->waits, one->id, 0) != 0;
 	return count;
 }
 
@@ -144,7 +154,7 @@ static void offer_empty_volume(const struct definition *definition, uint32_t tas
 static bool explain_allocation(const struct node *node, const struct allocation *one, struct buffer *why)
 {
 	const struct job_settings *settings = job_placed_definition(one->job)->job;
-	uint32_t wait = one->phase == ALLOCATION_PLACED ? table_get(&node->placing->volume_waits, one->id, 0) : 0;
+	uint32_t wait = one->phase == ALLOCATION_PLACED ? table_get(&state_of(node->placing)->waits, one->id, 0) : 0;
 	if (wait != 0)
 		buffer_format(why, "the volume of task %u %s %s; %s", one->task, waits_on_node[wait].state,
 		              one->use->name, waits_on_node[wait].remedy);
@@ -278,4 +288,19 @@ size_t homes_plan(const struct node *node, uint64_t job, const struct definition
 		break;
 	}
 	return placed;
+}
+
+uint32_t homes_wait_of(const struct placing *placing, uint64_t allocation)
+{
+	return table_get(&state_of(placing)->waits, allocation, TASK_WAIT_NONE);
+}
+
+void *homes_create(void)
+{
+	return mem_zero(sizeof(struct homes_state));
+}
+
+void homes_clear(struct placing *placing)
+{
+	table_finish(&state_of(placing)->waits);
 }

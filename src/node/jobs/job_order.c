@@ -3,6 +3,7 @@
  * The jobs that wait are polled, because their conditions depend on health, nodes and finished jobs alike. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/owners.h"
 #include "coordinator/state/projects/projects.h"
@@ -10,6 +11,16 @@
 #include <inttypes.h>
 
 #define POLL_MS 100
+
+struct job_order_state {
+	struct ids awaiting; /* jobs that wait for other jobs */
+	msec due;
+};
+
+static struct job_order_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_JOB_ORDER];
+}
 
 static const char has_failed[] = "has failed or was stopped; run it again";
 
@@ -132,9 +143,9 @@ void job_order_poll(struct node *node, uint64_t job)
 	if (known == NULL)
 		return;
 	if (!known->awaits_others)
-		ids_add(&placing->awaiting, job);
+		ids_add(&state_of(placing)->awaiting, job);
 	known->awaits_others = true;
-	placing->order_at = msec_earlier(placing->order_at, node->host->clock.now(node->context) + POLL_MS);
+	state_of(placing)->due = msec_earlier(state_of(placing)->due, node->host->clock.now(node->context) + POLL_MS);
 }
 
 bool job_order_holds(struct node *node, const struct job *job)
@@ -148,11 +159,11 @@ bool job_order_holds(struct node *node, const struct job *job)
 void job_order_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	if (node->host->clock.now(node->context) < placing->order_at)
+	if (node->host->clock.now(node->context) < state_of(placing)->due)
 		return;
-	struct ids polled = placing->awaiting;
-	placing->awaiting = (struct ids){0};
-	placing->order_at = MSEC_NEVER;
+	struct ids polled = state_of(placing)->awaiting;
+	state_of(placing)->awaiting = (struct ids){0};
+	state_of(placing)->due = MSEC_NEVER;
 	for (size_t i = 0; i < polled.count; i++) {
 		struct known_job *known = job_known(placing, polled.list[i]);
 		if (known != NULL)
@@ -165,4 +176,26 @@ void job_order_turn(struct node *node)
 		scheduler_job_wake(placing->scheduler, polled.list[i]);
 	}
 	ids_finish(&polled);
+}
+
+void *job_order_create(void)
+{
+	struct job_order_state *state = mem_zero(sizeof *state);
+	state->due = MSEC_NEVER;
+	return state;
+}
+
+msec job_order_deadline(const struct node *node)
+{
+	return state_of(node->placing)->due;
+}
+
+void job_order_clear(struct placing *placing)
+{
+	ids_finish(&state_of(placing)->awaiting);
+}
+
+void job_order_wake(struct placing *placing)
+{
+	state_of(placing)->due = 0;
 }

@@ -158,7 +158,7 @@ static void excuse_task(void *context, uint32_t task)
 		return;
 	bool placed = one != NULL && one->phase == ALLOCATION_PLACED;
 	stops->facts->desired--;
-	if (placed && table_get(&placing->volume_waits, one->id, 0) == TASK_WAIT_VOLUME_EXPORTED)
+	if (placed && homes_wait_of(placing, one->id) == TASK_WAIT_VOLUME_EXPORTED)
 		stops->facts->unplaced--;
 }
 

@@ -2,8 +2,19 @@
  * for a large request may restrain it (coordinator/scheduler/scheduler_hold.c). */
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
 #include "coordinator/limit_value.h"
 #include "workflow/backup_jobs.h"
+
+struct job_roles_state {
+	struct table needed; /* hashes of the names in any job's `needs` */
+	bool knows_needed;
+};
+
+static struct job_roles_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_JOB_ROLES];
+}
 
 static bool starts_with(struct slice text, struct slice prefix)
 {
@@ -29,11 +40,11 @@ static bool yields(struct node *node, const struct job *job)
 		return true;
 	if (job_kind(job) != JOB_BATCH || is_own_job(job->definition->name))
 		return false;
-	if (!placing->knows_needed) {
-		registry_each_newest(machine_registry(node->machine), note_needs, &placing->needed);
-		placing->knows_needed = true;
+	if (!state_of(placing)->knows_needed) {
+		registry_each_newest(machine_registry(node->machine), note_needs, &state_of(placing)->needed);
+		state_of(placing)->knows_needed = true;
 	}
-	return table_get(&placing->needed, limit_hash(0, job->definition->name) >> 1, 0) == 0;
+	return table_get(&state_of(placing)->needed, limit_hash(0, job->definition->name) >> 1, 0) == 0;
 }
 
 static int32_t instance_priority(const struct node *node, uint64_t instance)
@@ -57,21 +68,25 @@ void job_role_tell(struct node *node, const struct job *job)
 
 void job_roles_clear(struct placing *placing)
 {
-	table_finish(&placing->needed);
-	placing->knows_needed = false;
+	table_finish(&state_of(placing)->needed);
 }
 
 void placing_registered(struct node *node)
 {
 	struct placing *placing = node->placing;
-	size_t before = placing->needed.count;
-	if (!placing->leading || !placing->knows_needed)
+	size_t before = state_of(placing)->needed.count;
+	if (!placing->leading || !state_of(placing)->knows_needed)
 		return;
-	registry_each_newest(machine_registry(node->machine), note_needs, &placing->needed);
-	for (const struct known_job *known = placing->jobs; known != NULL && placing->needed.count != before;
+	registry_each_newest(machine_registry(node->machine), note_needs, &state_of(placing)->needed);
+	for (const struct known_job *known = placing->jobs; known != NULL && state_of(placing)->needed.count != before;
 	     known = known->hh.next) {
 		const struct job *job = machine_job(node->machine, known->id);
 		if (job != NULL && !(job->definition->job->group && job->live > 0))
 			job_role_tell(node, job);
 	}
+}
+
+void *job_roles_create(void)
+{
+	return mem_zero(sizeof(struct job_roles_state));
 }

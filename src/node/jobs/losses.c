@@ -8,11 +8,26 @@
  * the daemon is missing, which is known because the node's router still answers those of other nodes. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
 #include "coordinator/network_maps.h"
 
 #define RECHECK_MS 1000 /* the setting may change */
 #define CONTINUE_MS 100 /* after a full command, or while entries are being applied */
 #define ROUTER_MS 8000  /* for word that a router answers; the daemon that gives it may restart */
+
+struct losses_state {
+	msec due; /* when an allocation may be lost */
+	struct log_mark {
+		msec applied_as_of; /* Every entry that was proposed before this time has been applied. */
+		msec time;          /* the next such time, once `index` is applied */
+		uint64_t index;
+	} mark;
+};
+
+static struct losses_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_LOSSES];
+}
 
 static void note_absence(struct tenant *tenant, const struct node_use *use, msec now)
 {
@@ -75,7 +90,7 @@ static const char *why_lost(const struct allocation *allocation, const char *end
 /* A node's return may be in the log and not applied yet, so an absence counts only up to the time that this returns. */
 static msec applied_as_of(struct node *node, msec now)
 {
-	struct log_mark *mark = &node->placing->mark;
+	struct log_mark *mark = &state_of(node->placing)->mark;
 	uint64_t applied = machine_applied_index(node->machine);
 	uint64_t last = raft_last_index(node->raft);
 	if (applied >= mark->index)
@@ -92,7 +107,8 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 	if (use->alive && contact_has(node, tenant->member) && use->fenced == 0)
 		return;
 	if (!contact_has(node, use->id))
-		placing->losses_at = msec_earlier(placing->losses_at, restarts_watch_machine(node, tenant, use, now));
+		state_of(placing)->due = msec_earlier(state_of(placing)->due,
+		                                      restarts_watch_machine(node, tenant, use, now));
 	bool abandoned = !use->alive && !TAILQ_EMPTY(&use->allocations);
 	const char *ended = abandoned ? restarts_ended_tasks(node, tenant, use) : NULL;
 	if (abandoned && networks_router_answers(node, use->id))
@@ -100,11 +116,12 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
 		msec at = ended != NULL && !allocation->definition->job->fence ? 0 : lost_at(node, tenant, allocation);
 		if (at > now) {
-			placing->losses_at = msec_earlier(placing->losses_at, msec_earlier(at, now + RECHECK_MS));
+			state_of(placing)->due = msec_earlier(state_of(placing)->due,
+			                                      msec_earlier(at, now + RECHECK_MS));
 		} else if (!allocation->definition->job->fence && at > applied_as_of(node, now)) {
-			placing->losses_at = msec_earlier(placing->losses_at, now + CONTINUE_MS);
+			state_of(placing)->due = msec_earlier(state_of(placing)->due, now + CONTINUE_MS);
 		} else if (placing->change_count >= PLACEMENTS_MAX) {
-			placing->losses_at = msec_earlier(placing->losses_at, now + CONTINUE_MS);
+			state_of(placing)->due = msec_earlier(state_of(placing)->due, now + CONTINUE_MS);
 			return;
 		} else {
 			placing_lose(placing, allocation->id, slice_of(why_lost(allocation, ended)));
@@ -116,9 +133,24 @@ void losses_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
 	msec now = node->host->clock.now(node->context);
-	if (now < placing->losses_at)
+	if (now < state_of(placing)->due)
 		return;
-	placing->losses_at = MSEC_NEVER;
+	state_of(placing)->due = MSEC_NEVER;
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next)
 		check_node(node, use, now);
+}
+
+void *losses_create(void)
+{
+	return mem_zero(sizeof(struct losses_state));
+}
+
+msec losses_deadline(const struct node *node)
+{
+	return state_of(node->placing)->due;
+}
+
+void losses_wake(struct placing *placing)
+{
+	state_of(placing)->due = 0;
 }

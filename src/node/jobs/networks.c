@@ -167,8 +167,9 @@ void networks_turn(struct node *node)
 		send_maps(node);
 }
 
-msec networks_deadline(const struct network_news *news)
+msec networks_deadline(const struct node *node)
 {
+	const struct network_news *news = &node->placing->networks;
 	return news->changed ? news->next_at : MSEC_NEVER;
 }
 

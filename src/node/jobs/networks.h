@@ -15,7 +15,7 @@ struct network_news {
 /* On the leader. */
 void networks_effect(struct node *node, const struct effect *effect);
 void networks_turn(struct node *node); /* before the tenants are served */
-msec networks_deadline(const struct network_news *news);
+msec networks_deadline(const struct node *node);
 void networks_announced(struct node *node, uint64_t member, const Clusterd__Wire__NetworkTunnel *tunnel);
 /* ERR_UNSUPPORTED: the job has `network`, and no member can run it. */
 int networks_check(const struct node *node, const struct job_settings *settings, struct error *error);

@@ -23,13 +23,25 @@ struct proposed_run {
 	UT_hash_handle hh;
 };
 
+struct periodic_state {
+	struct proposed_run *runs;
+	msec due;
+	uint64_t dequeue_entry; /* the stamp of the last command that starts a queued time */
+};
+
+static struct periodic_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_PERIODIC];
+}
+
 void periodic_clear(struct placing *placing)
 {
 	struct proposed_run *run;
 	struct proposed_run *next;
-	placing->dequeue_entry = 0;
-	HASH_ITER (hh, placing->runs, run, next) {
-		HASH_DELETE(hh, placing->runs, run);
+	state_of(placing)->dequeue_entry = 0;
+	state_of(placing)->due = 0;
+	HASH_ITER (hh, state_of(placing)->runs, run, next) {
+		HASH_DELETE(hh, state_of(placing)->runs, run);
 		mem_free(run);
 	}
 }
@@ -38,13 +50,13 @@ void periodic_clear(struct placing *placing)
 static bool note_proposed(struct placing *placing, const struct job *job)
 {
 	struct proposed_run *run;
-	HASH_FIND(hh, placing->runs, &job->id, sizeof job->id, run);
+	HASH_FIND(hh, state_of(placing)->runs, &job->id, sizeof job->id, run);
 	if (run != NULL && run->due == job->next_ms && run->version == job->definition->version)
 		return false;
 	if (run == NULL) {
 		run = mem_zero(sizeof *run);
 		run->job = job->id;
-		HASH_ADD(hh, placing->runs, job, sizeof run->job, run);
+		HASH_ADD(hh, state_of(placing)->runs, job, sizeof run->job, run);
 	}
 	run->due = job->next_ms;
 	run->version = job->definition->version;
@@ -54,10 +66,10 @@ static bool note_proposed(struct placing *placing, const struct job *job)
 static void forget(struct placing *placing, uint64_t id)
 {
 	struct proposed_run *run;
-	HASH_FIND(hh, placing->runs, &id, sizeof id, run);
+	HASH_FIND(hh, state_of(placing)->runs, &id, sizeof id, run);
 	if (run == NULL)
 		return;
-	HASH_DELETE(hh, placing->runs, run);
+	HASH_DELETE(hh, state_of(placing)->runs, run);
 	mem_free(run);
 }
 
@@ -113,7 +125,7 @@ static void propose_dequeue(struct node *node, const struct job *job)
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
 	command.job_control = (struct job_control){.action = JOB_ACTION_DEQUEUE, .job = job->id};
 	node_propose(node, &command, true);
-	node->placing->dequeue_entry = command.stamp;
+	state_of(node->placing)->dequeue_entry = command.stamp;
 }
 
 /* A backup of an earlier configuration may wait for a node that is gone, and would make the schedule skip every time. */
@@ -132,7 +144,7 @@ void periodic_effect(struct node *node, const struct effect *effect)
 	if (job == NULL)
 		forget(node->placing, effect->job);
 	else if (job_kind(job) == JOB_PERIODIC)
-		node->placing->periodic_at = 0;
+		state_of(node->placing)->due = 0;
 	if (job != NULL && job_kind(job) == JOB_PERIODIC && job->error != NULL)
 		forget(node->placing, job->id); /* the same time is proposed again when the zone is available */
 }
@@ -156,14 +168,14 @@ void periodic_turn(struct node *node)
 	struct placing *placing = node->placing;
 	msec now = node->host->clock.now(node->context);
 	msec wall = node_wall(node);
-	if (now < placing->periodic_at)
+	if (now < state_of(placing)->due)
 		return;
 	if (correction_pending(node)) { /* the next times would come from the wrong clock */
-		placing->periodic_at = now + ZONE_RETRY_MS;
+		state_of(placing)->due = now + ZONE_RETRY_MS;
 		return;
 	}
-	placing->periodic_at = MSEC_NEVER;
-	bool dequeuing = machine_last_stamp(node->machine) < placing->dequeue_entry;
+	state_of(placing)->due = MSEC_NEVER;
+	bool dequeuing = machine_last_stamp(node->machine) < state_of(placing)->dequeue_entry;
 	for (const struct job *job = machine_jobs_named(node->machine); job != NULL; job = job->by_name.next) {
 		if (job_kind(job) != JOB_PERIODIC || job->state != JOB_RUNNING)
 			continue;
@@ -171,7 +183,7 @@ void periodic_turn(struct node *node)
 			stop_outdated_backups(node, job);
 		msec wait = job->next_ms - wall;
 		if (wait <= 0 && is_silenced(node, job)) {
-			placing->periodic_at = msec_earlier(placing->periodic_at, now + HEARTBEAT_RETRY_MS);
+			state_of(placing)->due = msec_earlier(state_of(placing)->due, now + HEARTBEAT_RETRY_MS);
 			continue;
 		}
 		if (schedule_may_dequeue(job) && !dequeuing &&
@@ -183,6 +195,16 @@ void periodic_turn(struct node *node)
 			wait = job->error != NULL ? ZONE_RETRY_MS : LOOK_AT_LEAST_MS;
 		if (schedule_may_dequeue(job))
 			wait = msec_earlier(wait, DEQUEUE_RETRY_MS);
-		placing->periodic_at = msec_earlier(placing->periodic_at, now + wait);
+		state_of(placing)->due = msec_earlier(state_of(placing)->due, now + wait);
 	}
+}
+
+void *periodic_create(void)
+{
+	return mem_zero(sizeof(struct periodic_state));
+}
+
+msec periodic_deadline(const struct node *node)
+{
+	return state_of(node->placing)->due;
 }

@@ -13,6 +13,7 @@ struct placing *placing_create(uint64_t seed)
 {
 	struct placing *placing = mem_zero(sizeof *placing);
 	placing->seed = seed;
+	parts_create(placing);
 	return placing;
 }
 
@@ -32,7 +33,6 @@ static void clear(struct placing *placing)
 		HASH_DELETE(hh, placing->jobs, job);
 		mem_free(job);
 	}
-	placing->claims_index = 0;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
 		tenant_clear(tenant);
 		volume_stamps_clear(&tenant->copies);
@@ -41,24 +41,12 @@ static void clear(struct placing *placing)
 		tenant->stop_entry = 0;
 		tenant->asked = tenant->confirmed = tenant->granted = (struct fence_request){0};
 	}
-	placing->mark = (struct log_mark){0};
-	placing->fences_asked = false;
-	placing->fence_entry = placing->last_update = 0;
-	placing->change_count = placing->stopping.count = placing->placed = 0;
+	placing->change_count = placing->stopping.count = 0;
 	arena_reset(&placing->texts);
-	periodic_clear(placing);
-	worker_jobs_clear(placing);
-	traffic_clear(placing);
-	table_finish(&placing->volume_waits);
 	table_finish(&placing->serving);
 	placing_clear_check_causes(placing);
-	buffer_finish(&placing->volume_claims);
-	templates_clear(placing);
-	verdicts_clear(placing);
-	job_roles_clear(placing);
-	placing->groups.count = placing->awaiting.count = 0;
-	placing->order_at = MSEC_NEVER;
-	placing->periodic_at = placing->groups_at = placing->drains_at = placing->losses_at = 0;
+	parts_destroy(placing);
+	parts_create(placing);
 	placing->leading = false;
 }
 
@@ -78,8 +66,7 @@ void placing_destroy(struct placing *placing)
 		mem_free(tenant);
 	}
 	ids_finish(&placing->stopping);
-	ids_finish(&placing->groups);
-	ids_finish(&placing->awaiting);
+	parts_destroy(placing);
 	mem_free(placing->changes);
 	arena_finish(&placing->texts);
 	mem_free(placing);
@@ -195,8 +182,7 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	known->count = job->count;
 	known->missing = job_missing(job);
 	known->rollout = job->rollout.revision;
-	known->awaited = placing->last_update;
-	known->updating = placing->updating = true;
+	updates_add(placing, known);
 	HASH_ADD(hh, placing->jobs, id, sizeof known->id, known);
 	if (job->definition->job->group && job->live > 0)
 		return; /* the scheduler gets it once all of it waits */
@@ -301,7 +287,7 @@ void placing_peer_down(struct node *node, uint64_t member)
 	struct tenant *tenant = tenant_of(node->placing, member);
 	tenant_clear(tenant);
 	tenant->whole = tenant->copies.current = false;
-	node->placing->losses_at = 0;
+	losses_wake(node->placing);
 	placing_member_changed(node, member);
 }
 
@@ -348,7 +334,7 @@ static void job_effect(struct node *node, uint64_t id)
 		for (allocation = job != NULL ? job->allocations : NULL; allocation != NULL;
 		     allocation = allocation_next(allocation))
 			stop_if_unwanted(placing, allocation);
-		placing->losses_at = 0;
+		losses_wake(placing);
 		if (is_wanted(job) && waits_for_itself(job))
 			regroup(placing, job);
 		else if (is_wanted(job) && !job->definition->job->group)
@@ -451,7 +437,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		periodic_effect(node, effect);
 		break;
 	case EFFECT_ALLOCATION_PLACED:
-		placing->placed -= placing->placed > 0;
+		decisions_applied(placing);
 		allocation = machine_allocation(node->machine, effect->allocation);
 		if (allocation == NULL)
 			break; /* it has ended in the same transaction */
@@ -459,51 +445,49 @@ void placing_effect(struct node *node, const struct effect *effect)
 		groups_note(placing, allocation->job);
 		fences_placed(node, allocation);
 		if (!contact_has(node, allocation->node))
-			placing->losses_at = 0;
+			losses_wake(placing);
 		order(placing, allocation);
 		break;
 	case EFFECT_ALLOCATION_CHANGED:
-		placing->drains_at = 0;
+		drains_wake(placing);
 		placing_forget_pending(placing, effect->allocation, false);
 		allocation = machine_allocation(node->machine, effect->allocation);
 		if (allocation != NULL)
 			stop_if_unwanted(placing, allocation);
 		if (allocation != NULL && !allocation->use->alive)
-			placing->losses_at = 0;
+			losses_wake(placing);
 		break;
 	case EFFECT_ALLOCATION_ENDED:
-		placing->drains_at = 0;
+		drains_wake(placing);
 		placing_forget_pending(placing, effect->allocation, true);
 		scheduler_released(placing->scheduler, effect->allocation);
 		homes_note_start(placing, effect->allocation, TASK_WAIT_NONE, SLICE(""));
 		table_remove(&placing->serving, effect->allocation);
 		placing_set_check_cause(placing, effect->allocation, SLICE(""));
-		placing->order_at = 0; /* a job may have waited for this */
+		job_order_wake(placing); /* a job may have waited for this */
 		allocation_effect(node, effect);
 		task_effect(node, effect);
 		break;
 	case EFFECT_PLACEMENT_REFUSED:
-		placing->placed -= placing->placed > 0;
+		decisions_applied(placing);
 		refused_effect(node, effect);
 		break;
 	case EFFECT_CLOCK_CORRECTED:
 		periodic_clear(placing);
-		placing->periodic_at = 0;
 		break;
 	case EFFECT_VOLUME_LEFT:
 		volume_copies_retire(node, effect->node, text_slice(effect->key));
 		break;
 	case EFFECT_VOLUME_CHOSEN:
-		placing->stamps_due = true;
+		volume_stamps_wake(placing, effect->node == 0);
 		if (effect->node != 0)
 			tenant_of(placing, effect->node)->copies.reviewed = false;
-		else
-			placing->volumes_assigned = true;
 		break;
 	case EFFECT_NODE_CHANGED:
-		placing->stamps_due = true; /* a new node may have sent its list already */
+		volume_stamps_wake(placing, false); /* a new node may have sent its list already */
 		placing_member_changed(node, effect->node);
-		placing->drains_at = placing->losses_at = 0;
+		drains_wake(placing);
+		losses_wake(placing);
 		break;
 	default:
 		break;
@@ -555,23 +539,7 @@ void placing_turn(struct node *node)
 	struct placing *placing = node->placing;
 	if (!placing->leading || !node->ready)
 		return;
-	fences_turn(node);
-	losses_turn(node);
-	traffic_turn(node);
-	job_order_turn(node);
-	templates_turn(node);
-	volume_stamps_turn(node);
-	volume_claims_turn(node);
-	if (!machine_settings(node->machine)->paused) {
-		periodic_turn(node);
-		groups_turn(node);
-		drains_turn(node);
-		worker_jobs_turn(node);
-		decisions_turn(node);
-		updates_turn(node); /* what still waits has no room */
-	}
-	verdicts_turn(node);
-	networks_turn(node);
+	parts_turn(node);
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next)
 		tenant_serve(node, tenant);
 	if (!node->failed)
@@ -580,22 +548,5 @@ void placing_turn(struct node *node)
 
 msec placing_deadline(const struct node *node)
 {
-	const struct placing *placing = node->placing;
-	if (!placing->leading || !node->ready)
-		return MSEC_NEVER;
-	if (placing->stamps_due && versions_current(node) >= FEATURE_VOLUME_STAMPS)
-		return 0;
-	if (placing->volume_claims.size != 0 && versions_current(node) >= FEATURE_VOLUMES)
-		return 0;
-	msec watches = msec_earlier(placing->templates_at, verdicts_deadline(node));
-	if (machine_settings(node->machine)->paused)
-		return msec_earlier(msec_earlier(watches, networks_deadline(&placing->networks)),
-		                    msec_earlier(placing->losses_at, fences_deadline(placing)));
-	msec known = msec_earlier(placing->drains_at, msec_earlier(placing->periodic_at, placing->groups_at));
-	known = msec_earlier(known,
-	                     msec_earlier(placing->updates_at, msec_earlier(placing->traffic_at, placing->order_at)));
-	known = msec_earlier(known, msec_earlier(placing->losses_at, fences_deadline(placing)));
-	known = msec_earlier(known, worker_jobs_deadline(node));
-	known = msec_earlier(known, networks_deadline(&placing->networks));
-	return msec_earlier(msec_earlier(known, watches), decisions_deadline(placing));
+	return node->placing->leading && node->ready ? parts_deadline(node) : MSEC_NEVER;
 }

@@ -30,6 +30,7 @@
 #include "node/jobs/builds.h"
 #include "node/jobs/jobs.h"
 #include "node/jobs/networks.h"
+#include "node/jobs/placing_parts.h"
 #include "node/jobs/templates.h"
 #include "node/jobs/verdicts.h"
 #include "node/replication/replication.h"
@@ -93,7 +94,7 @@ struct tenant {
 	bool tasks_end;                 /* together with that daemon */
 	struct stopped_port port;
 	struct fence_request asked;     /* received */
-	struct fence_request confirmed; /* received before the entry `placing.fence_entry` was proposed */
+	struct fence_request confirmed; /* received before the confirming entry was proposed */
 	struct fence_request granted;   /* answered in this turn */
 	UT_hash_handle hh;
 };
@@ -113,7 +114,7 @@ struct known_job {
 	uint32_t missing;   /* tasks that nodes did not have when it was told */
 	uint64_t rollout;   /* the revision of its rollout at that time */
 	uint32_t reached;   /* tasks before this one were placed once all is applied that is proposed */
-	bool awaits_others; /* it is in placing.awaiting */
+	bool awaits_others; /* job_order.c polls it */
 	bool updating;      /* it may have a rollout, or tasks to replace */
 	msec update_at;     /* when to examine it next */
 	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
@@ -131,58 +132,17 @@ struct placing {
 	struct tenant *tenants;
 	struct pending *pending;
 	struct known_job *jobs;
-	struct judged_job *judged; /* see verdicts.c */
-	bool knows_verdicts;       /* false: every job is to be judged again */
-	msec verdicts_at;          /* when one of them is due */
-	msec verdicts_rest;        /* none is judged before this time */
-	bool updating;        /* one of them may be */
-	msec updates_at;      /* when to look at those that had no place */
-	uint64_t last_update; /* the stamp of the last command that updates.c proposed for any job */
-	uint32_t placed;      /* proposed, and not applied so far */
-	bool full_pending;    /* the last command with placements was full, and has not been applied */
-	msec full_at;         /* when it was proposed */
-	msec rest_until;      /* no placement is made before this time */
 	struct command_allocation *changes;
 	size_t change_count;
 	size_t change_capacity;
-	struct ids stopping;       /* to be proposed */
-	struct proposed_run *runs; /* of periodic jobs */
-	msec periodic_at;          /* when one may be due */
-	uint64_t dequeue_entry;    /* the stamp of the last command that starts a queued time */
-	struct ids groups;         /* jobs of which not all may have registered */
-	msec groups_at;            /* when one of them may be late */
-	msec drains_at;            /* when to look at nodes that are drained */
-	msec follower_probes_at; /* restarts.c */
-	msec losses_at;            /* when an allocation may be lost */
-	struct ids awaiting;       /* jobs that wait for other jobs */
-	msec order_at;             /* when to look at them again */
-	struct unlisted *unlisted; /* allocations whose stop signal is or was delayed */
-	msec traffic_at;           /* when the next delay ends */
-	struct log_mark {
-		msec applied_as_of; /* every entry that was proposed before this time has been applied */
-		msec time;          /* the next such time, once `index` is applied */
-		uint64_t index;
-	} mark;
-	struct table volume_waits;   /* why the nodes of these allocations cannot give them their volumes (homes.c) */
-	struct table serving;      /* by allocation: what was last proposed about its check `serves` */
+	struct arena texts;               /* of the changes */
+	struct ids stopping;              /* to be proposed */
+	msec follower_probes_at;          /* restarts.c */
+	struct table serving;             /* by allocation: what was last proposed about its check `serves` */
 	struct check_cause *check_causes; /* by allocation (reports.c) */
-	struct buffer volume_claims; /* see volume_copies.c */
-	uint64_t claims_index; /* of the last claim that was proposed */
-	bool volumes_listed;         /* a tenant has that flag */
-	bool stamps_due;             /* volume_stamps_turn may have work */
-	bool volumes_assigned;       /* a volume has got another copy since its last turn */
-	struct templated *templated; /* jobs that have templates */
-	struct read_key *read_keys;  /* the keys that they read */
-	msec templates_at;           /* when to look at their inputs */
-	uint64_t templates_index;    /* the log index of the last look */
-	struct table needed;         /* hashes of the names in any job's `needs` (job_roles.c) */
-	bool knows_needed;
 	struct network_news networks;
 	msec leading_since;
-	bool fences_asked;    /* a tenant has a request that is not confirmed */
-	uint64_t fence_entry; /* the stamp of the entry that confirms requests; 0: none is in progress */
-	msec fences_at;       /* no such entry is proposed before this */
-	struct arena texts;   /* of the changes */
+	void *states[PARTS]; /* Only the file of each part knows the type. */
 };
 
 void ids_add(struct ids *ids, uint64_t id);
@@ -194,9 +154,7 @@ void tenant_clear(struct tenant *tenant);
 void tenant_serve(struct node *node, struct tenant *tenant);
 void tenant_send(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message);
 /* periodic.c */
-void periodic_clear(struct placing *placing);
 void periodic_effect(struct node *node, const struct effect *effect);
-void periodic_turn(struct node *node);
 
 /* schedule_times.c */
 /* The time that follows the one which is due, given the time `now`. `ret_skipped`: the times that get no run. */
@@ -204,14 +162,15 @@ msec schedule_advance(const struct job *job, const struct timetable *timetable, 
                       msec now, struct job_skip *ret_skipped);
 
 /* decisions.c */
-void decisions_turn(struct node *node);
-msec decisions_deadline(const struct placing *placing); /* when there may be one, if nothing else happens */
+void decisions_applied(struct placing *placing); /* A placement was applied or refused. */
 
 /* drains.c */
-void drains_turn(struct node *node);
+void drains_wake(struct placing *placing);
 
 /* updates.c */
-void updates_turn(struct node *node);
+void updates_add(struct placing *placing, struct known_job *known);
+/* The job is not examined until the command with this stamp has been applied. */
+void updates_await(struct placing *placing, struct known_job *known, uint64_t stamp);
 void updates_wake(struct placing *placing, uint64_t job); /* examines the job in the next turn */
 #define STOPPED_BY_DRAIN "its node is drained"
 
@@ -226,6 +185,7 @@ bool homes_is_absent(const struct node *node, const struct job *job, uint32_t ta
 bool homes_hold(const struct node *node, const struct allocation *allocation);
 /* Takes the text with which a node reports a task that is starting; an empty one when it has ended. */
 void homes_note_start(struct placing *placing, uint64_t allocation, uint32_t wait, struct slice text);
+uint32_t homes_wait_of(const struct placing *placing, uint64_t allocation);
 /* The tasks that are placed, but wait on their node for a volume. */
 uint32_t homes_count_waiting(const struct node *node, const struct job *job);
 /* Whether a task waits for a volume. The reason goes into `why`, which is empty. */
@@ -241,12 +201,11 @@ void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire
 void volume_copies_retire(struct node *node, uint64_t member, struct slice lines);
 struct catalog_volume;
 void volume_copies_supersede(struct node *node, uint64_t member, const struct catalog_volume *volume);
-void volume_claims_turn(struct node *node);
 
 /* volume_stamps.c */
+void volume_stamps_wake(struct placing *placing, bool assigned); /* `assigned`: a volume has got another copy */
 void volume_stamps_take(struct listed_copies *copies, struct slice list);
 void volume_stamps_clear(struct listed_copies *copies);
-void volume_stamps_turn(struct node *node);
 /* Whether the node has listed this version of the volume, a later one, or a replaced one with further writes. */
 struct catalog_volume;
 bool volume_stamps_is_ahead(const struct node *node, const struct node_use *use,
@@ -263,22 +222,19 @@ void job_count_tasks(const struct node *node, const struct job *job, struct job_
 const char *plan_why(const struct node *node, const struct job *job, struct buffer *why);
 
 /* job_order.c */
+void job_order_wake(struct placing *placing);
 /* Whether the job's tasks have to wait for another job. Appends the reason to `why`, unless that is NULL. */
 bool job_awaits_others(const struct node *node, const struct job *job, struct buffer *why);
 struct slice job_failed_need(const struct node *node, const struct job *job); /* a batch job that holds it; empty: none */
 bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
 void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
-void job_order_turn(struct node *node);
 
 /* job_roles.c */
 void job_role_tell(struct node *node, const struct job *job);
-void job_roles_clear(struct placing *placing);
 
 /* traffic.c */
 /* Removes the allocations whose traffic is still draining. traffic_turn stops them when it is time. */
 void traffic_withhold(struct node *node, struct ids *stops);
-void traffic_turn(struct node *node);
-void traffic_clear(struct placing *placing);
 
 /* restarts.c */
 void restarts_announced(struct node *node, uint64_t member, const Clusterd__Wire__DaemonStop *stop);
@@ -304,15 +260,13 @@ uint64_t tasks_leader(const struct node *node); /* that this node reports to; 0:
 void tasks_tell_leader(struct node *node, Clusterd__Wire__TaskReports *message); /* it may get lost */
 
 /* losses.c */
-void losses_turn(struct node *node);
+void losses_wake(struct placing *placing);
 /* Whether its node has been away for `lost_after`. An allocation with a volume may still be kept. */
 bool losses_is_overdue(const struct node *node, const struct allocation *allocation);
 
 /* fences.c */
 void fences_placed(struct node *node, const struct allocation *allocation);
 void fences_request(struct node *node, uint64_t member, const Clusterd__Wire__FenceStamp *stamp);
-void fences_turn(struct node *node);
-msec fences_deadline(const struct placing *placing);
 /* The time from which a fenced allocation is certain to have been killed, unless it is renewed. */
 msec fences_expiry(const struct placing *placing, const struct tenant *tenant, const struct allocation *allocation);
 /* Sends the renewal that was granted to the node in this turn. */
@@ -341,7 +295,6 @@ void placing_clear_check_causes(struct placing *placing);
 
 /* groups.c */
 void groups_note(struct placing *placing, const struct job *job); /* it has changed */
-void groups_turn(struct node *node);
 
 /* A group is begun when all of it is placed: each is told where the others are. */
 bool group_is_placed(const struct job *job);

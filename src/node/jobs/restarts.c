@@ -120,7 +120,7 @@ void node_port_probed(struct node *node, uint64_t member, enum port_answer answe
 		port->silences += port->refused;
 	else if (answer == PORT_REFUSED || !port->unlisted) /* A daemon that starts after a reboot has no tasks. */
 		port->silences = 0;
-	node->placing->losses_at = 0;
+	losses_wake(node->placing);
 }
 
 void restarts_confirm(struct node *node, struct tenant *tenant)

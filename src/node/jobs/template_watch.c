@@ -33,10 +33,22 @@ struct templated {
 	UT_hash_handle hh;
 };
 
+struct templates_state {
+	struct templated *jobs;
+	struct read_key *read_keys;
+	msec due;            /* when to read the inputs again */
+	uint64_t read_index; /* the log index at which they were last read */
+};
+
+static struct templates_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_TEMPLATES];
+}
+
 static struct templated *find(const struct placing *placing, uint64_t id)
 {
 	struct templated *entry;
-	HASH_FIND(hh, placing->templated, &id, sizeof id, entry);
+	HASH_FIND(hh, state_of(placing)->jobs, &id, sizeof id, entry);
 	return entry;
 }
 
@@ -49,7 +61,7 @@ static uint64_t read_inputs(const struct node *node, struct templated *entry, co
 		for (uint32_t k = 0; k < templates->all[i].input_count; k++) {
 			const struct template_input *input = &templates->all[i].inputs[k];
 			if (input->kind == TEMPLATE_KEY)
-				template_reader_add(&node->placing->read_keys, &entry->reader, input->name);
+				template_reader_add(&state_of(node->placing)->read_keys, &entry->reader, input->name);
 			else if (input->kind == TEMPLATE_ENV)
 				reads_count = reads_count || slice_is(input->name, "CLUSTERD_TASKS");
 			else if (input->kind != TEMPLATE_SECRET)
@@ -65,7 +77,7 @@ static uint64_t current_inputs(const struct node *node, struct templated *entry,
 	const struct definition *last = job_placed_definition(job);
 	if (entry->reader.up_to_date && (!entry->reads_services || entry->services_version == services_version))
 		return entry->current;
-	template_reader_clear(&node->placing->read_keys, &entry->reader);
+	template_reader_clear(&state_of(node->placing)->read_keys, &entry->reader);
 	entry->reader.up_to_date = true;
 	entry->reads_services = false;
 	entry->services_version = services_version;
@@ -93,23 +105,23 @@ static struct templated *find_or_add(struct placing *placing, uint64_t id)
 		return entry;
 	entry = mem_zero(sizeof *entry);
 	entry->job = id;
-	HASH_ADD(hh, placing->templated, job, sizeof entry->job, entry);
+	HASH_ADD(hh, state_of(placing)->jobs, job, sizeof entry->job, entry);
 	return entry;
 }
 
 void templates_effect(struct node *node, const struct effect *effect)
 {
 	struct placing *placing = node->placing;
-	if (placing->templated == NULL)
+	if (state_of(placing)->jobs == NULL)
 		return;
 	struct templated *entry = effect->job != 0 ? find(placing, effect->job) : NULL;
 	if (entry != NULL) /* Its count, or the versions that its tasks have, may have changed. */
 		entry->reader.up_to_date = false;
 	if (effect->kind == EFFECT_KEY_CHANGED)
-		template_readers_outdate(placing->read_keys, text_slice(effect->key));
+		template_readers_outdate(state_of(placing)->read_keys, text_slice(effect->key));
 	if (effect->kind != EFFECT_SECRETS_CHANGED)
 		return;
-	for (entry = placing->templated; entry != NULL; entry = entry->hh.next)
+	for (entry = state_of(placing)->jobs; entry != NULL; entry = entry->hh.next)
 		entry->reader.up_to_date = false;
 }
 
@@ -136,7 +148,7 @@ void templates_outdated(struct node *node, const struct allocation *allocation)
 		entry->restart_at = node->host->clock.now(node->context) + SETTLE_MS;
 	if (allocation->id > entry->outdated)
 		entry->outdated = allocation->id;
-	placing->templates_at = msec_earlier(placing->templates_at, entry->restart_at);
+	state_of(placing)->due = msec_earlier(state_of(placing)->due, entry->restart_at);
 }
 
 static void send_again(struct node *node, struct templated *entry, const struct job *job)
@@ -198,7 +210,7 @@ static void restart_if_due(struct node *node, struct templated *entry, const str
 	    awaits_project(node, job))
 		return;
 	if (now < entry->restart_at) {
-		node->placing->templates_at = msec_earlier(node->placing->templates_at, entry->restart_at);
+		state_of(node->placing)->due = msec_earlier(state_of(node->placing)->due, entry->restart_at);
 		return;
 	}
 	const struct allocation *allocation = machine_allocation(node->machine, entry->outdated);
@@ -216,8 +228,8 @@ static void restart_if_due(struct node *node, struct templated *entry, const str
 
 static void forget(struct placing *placing, struct templated *entry)
 {
-	template_reader_clear(&placing->read_keys, &entry->reader);
-	HASH_DELETE(hh, placing->templated, entry);
+	template_reader_clear(&state_of(placing)->read_keys, &entry->reader);
+	HASH_DELETE(hh, state_of(placing)->jobs, entry);
 	mem_free(entry);
 }
 
@@ -225,16 +237,16 @@ void templates_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
 	struct templated *next;
-	if (placing->templated == NULL)
+	if (state_of(placing)->jobs == NULL)
 		return;
 	msec now = node->host->clock.now(node->context);
-	if (placing->templates_index != machine_applied_index(node->machine))
-		placing->templates_at = msec_earlier(placing->templates_at, now + COALESCE_MS);
-	if (now < placing->templates_at)
+	if (state_of(placing)->read_index != machine_applied_index(node->machine))
+		state_of(placing)->due = msec_earlier(state_of(placing)->due, now + COALESCE_MS);
+	if (now < state_of(placing)->due)
 		return;
-	placing->templates_at = MSEC_NEVER;
-	placing->templates_index = machine_applied_index(node->machine);
-	for (struct templated *entry = placing->templated; entry != NULL; entry = next) {
+	state_of(placing)->due = MSEC_NEVER;
+	state_of(placing)->read_index = machine_applied_index(node->machine);
+	for (struct templated *entry = state_of(placing)->jobs; entry != NULL; entry = next) {
 		const struct job *job = machine_job(node->machine, entry->job);
 		next = entry->hh.next;
 		if (job == NULL || job->state == JOB_STOPPING) {
@@ -250,8 +262,18 @@ void templates_turn(struct node *node)
 
 void templates_clear(struct placing *placing)
 {
-	while (placing->templated != NULL)
-		forget(placing, placing->templated);
-	placing->templates_at = MSEC_NEVER;
-	placing->templates_index = 0;
+	while (state_of(placing)->jobs != NULL)
+		forget(placing, state_of(placing)->jobs);
+}
+
+void *templates_create(void)
+{
+	struct templates_state *state = mem_zero(sizeof *state);
+	state->due = MSEC_NEVER;
+	return state;
+}
+
+msec templates_deadline(const struct node *node)
+{
+	return state_of(node->placing)->due;
 }

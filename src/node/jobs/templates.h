@@ -18,7 +18,5 @@ void templates_pack(const struct node *node, const struct allocation *allocation
 void templates_watch(struct node *node, const struct job *job); /* does nothing for a job without templates */
 void templates_ordered(struct node *node, const struct job *job);
 void templates_outdated(struct node *node, const struct allocation *allocation); /* as its node has reported */
-void templates_turn(struct node *node);
-void templates_clear(struct placing *placing);
 
 #endif

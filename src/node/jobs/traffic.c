@@ -12,6 +12,16 @@ struct unlisted {
 	UT_hash_handle hh;
 };
 
+struct traffic_state {
+	struct unlisted *unlisted;
+	msec due; /* when the next delay ends */
+};
+
+static struct traffic_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_TRAFFIC];
+}
+
 static msec delay_of(const struct node *node, const struct allocation *allocation)
 {
 	const struct job *job = allocation->job;
@@ -30,7 +40,7 @@ static bool is_draining(struct node *node, uint64_t id)
 	struct placing *placing = node->placing;
 	const struct allocation *allocation = machine_allocation(node->machine, id);
 	struct unlisted *unlisted;
-	HASH_FIND(hh, placing->unlisted, &id, sizeof id, unlisted);
+	HASH_FIND(hh, state_of(placing)->unlisted, &id, sizeof id, unlisted);
 	if (unlisted != NULL)
 		return unlisted->stop_at != MSEC_NEVER;
 	if (allocation == NULL || (delay_of(node, allocation) == 0 && !job_is_build(allocation->job)))
@@ -38,8 +48,8 @@ static bool is_draining(struct node *node, uint64_t id)
 	unlisted = mem_zero(sizeof *unlisted);
 	unlisted->id = id;
 	unlisted->stop_at = node->host->clock.now(node->context) + delay_of(node, allocation);
-	HASH_ADD(hh, placing->unlisted, id, sizeof unlisted->id, unlisted);
-	placing->traffic_at = msec_earlier(placing->traffic_at, unlisted->stop_at);
+	HASH_ADD(hh, state_of(placing)->unlisted, id, sizeof unlisted->id, unlisted);
+	state_of(placing)->due = msec_earlier(state_of(placing)->due, unlisted->stop_at);
 	return true;
 }
 
@@ -55,7 +65,7 @@ void traffic_withhold(struct node *node, struct ids *stops)
 
 static void forget(struct placing *placing, struct unlisted *unlisted)
 {
-	HASH_DELETE(hh, placing->unlisted, unlisted);
+	HASH_DELETE(hh, state_of(placing)->unlisted, unlisted);
 	mem_free(unlisted);
 }
 
@@ -64,28 +74,37 @@ void traffic_turn(struct node *node)
 	struct placing *placing = node->placing;
 	struct unlisted *next;
 	msec now = node->host->clock.now(node->context);
-	if (now < placing->traffic_at)
+	if (now < state_of(placing)->due)
 		return;
-	placing->traffic_at = MSEC_NEVER;
-	for (struct unlisted *unlisted = placing->unlisted; unlisted != NULL; unlisted = next) {
+	state_of(placing)->due = MSEC_NEVER;
+	for (struct unlisted *unlisted = state_of(placing)->unlisted; unlisted != NULL; unlisted = next) {
 		const struct allocation *allocation = machine_allocation(node->machine, unlisted->id);
 		next = unlisted->hh.next;
 		if (allocation == NULL) {
 			forget(placing, unlisted);
 		} else if (unlisted->stop_at <= now && build_task_must_finish(node, allocation)) {
-			placing->traffic_at = msec_earlier(placing->traffic_at, now + FINISH_POLL_MS);
+			state_of(placing)->due = msec_earlier(state_of(placing)->due, now + FINISH_POLL_MS);
 		} else if (unlisted->stop_at <= now) {
 			unlisted->stop_at = MSEC_NEVER;
 			stop_if_unwanted(placing, allocation);
 		} else {
-			placing->traffic_at = msec_earlier(placing->traffic_at, unlisted->stop_at);
+			state_of(placing)->due = msec_earlier(state_of(placing)->due, unlisted->stop_at);
 		}
 	}
 }
 
 void traffic_clear(struct placing *placing)
 {
-	while (placing->unlisted != NULL)
-		forget(placing, placing->unlisted);
-	placing->traffic_at = MSEC_NEVER;
+	while (state_of(placing)->unlisted != NULL)
+		forget(placing, state_of(placing)->unlisted);
+}
+
+void *traffic_create(void)
+{
+	return mem_zero(sizeof(struct traffic_state));
+}
+
+msec traffic_deadline(const struct node *node)
+{
+	return state_of(node->placing)->due;
 }

@@ -9,10 +9,23 @@
  * last decision about it has been applied. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
+
 #include <stdio.h>
 
 #define POLL_MS 100       /* for capacity, health and time */
 #define SLOW_POLL_MS 1000 /* when no rollout is making progress */
+
+struct updates_state {
+	bool updating;        /* some job may be */
+	msec due;
+	uint64_t last_update; /* the stamp of the last command that was proposed for any job */
+};
+
+static struct updates_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_UPDATES];
+}
 
 /* Tasks are replaced in this order. */
 enum turn { TURN_UNHEALTHY, TURN_UNSTABLE, TURN_HEALTHY, TURN_SERVING, TURNS };
@@ -61,7 +74,7 @@ static bool is_draining(const struct allocation *allocation)
 static void propose(const struct review *review, struct command *command)
 {
 	node_propose(review->node, command, true);
-	review->known->awaited = review->placing->last_update = command->stamp;
+	updates_await(review->placing, review->known, command->stamp);
 }
 
 static void stop(const struct review *review, const struct allocation *allocation, const char *reason)
@@ -361,12 +374,23 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 	known->update_at = known->awaited != awaited ? 0 : now + (review.rolling ? POLL_MS : SLOW_POLL_MS);
 }
 
+void updates_await(struct placing *placing, struct known_job *known, uint64_t stamp)
+{
+	known->awaited = state_of(placing)->last_update = stamp;
+}
+
+void updates_add(struct placing *placing, struct known_job *known)
+{
+	known->awaited = state_of(placing)->last_update;
+	known->updating = state_of(placing)->updating = true;
+}
+
 void updates_wake(struct placing *placing, uint64_t job)
 {
 	struct known_job *known = job_known(placing, job);
 	if (known == NULL)
 		return;
-	known->updating = placing->updating = true;
+	known->updating = state_of(placing)->updating = true;
 	known->update_at = 0;
 }
 
@@ -374,18 +398,28 @@ void updates_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
 	msec now = node->host->clock.now(node->context);
-	placing->updates_at = MSEC_NEVER;
-	if (!placing->updating)
+	state_of(placing)->due = MSEC_NEVER;
+	if (!state_of(placing)->updating)
 		return;
-	placing->updating = false;
+	state_of(placing)->updating = false;
 	for (struct known_job *known = placing->jobs; known != NULL; known = known->hh.next) {
 		const struct job *job = known->updating ? machine_job(node->machine, known->id) : NULL;
 		if (job == NULL || job_kind(job) == JOB_BATCH)
 			known->updating = false;
 		else if (known->update_at <= now && machine_last_stamp(node->machine) >= known->awaited)
 			update_job(node, known, job, now);
-		placing->updating = placing->updating || known->updating;
+		state_of(placing)->updating = state_of(placing)->updating || known->updating;
 		if (known->updating && known->update_at > now)
-			placing->updates_at = msec_earlier(placing->updates_at, known->update_at);
+			state_of(placing)->due = msec_earlier(state_of(placing)->due, known->update_at);
 	}
+}
+
+void *updates_create(void)
+{
+	return mem_zero(sizeof(struct updates_state));
+}
+
+msec updates_deadline(const struct node *node)
+{
+	return state_of(node->placing)->due;
 }

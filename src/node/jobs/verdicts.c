@@ -23,6 +23,18 @@ struct judged_job {
 	UT_hash_handle hh;
 };
 
+struct verdicts_state {
+	struct judged_job *judged;
+	bool knows_all; /* If false, every job is judged again. */
+	msec due;
+	msec rest_until; /* No job is judged before this time. */
+};
+
+static struct verdicts_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_VERDICTS];
+}
+
 /* The texts that the facts point to. */
 struct texts {
 	struct buffer failure, check, obstacle, absent;
@@ -297,11 +309,11 @@ static void texts_finish(struct texts *texts)
 static struct judged_job *judged_job_of(struct placing *placing, uint64_t id)
 {
 	struct judged_job *judged;
-	HASH_FIND(hh, placing->judged, &id, sizeof id, judged);
+	HASH_FIND(hh, state_of(placing)->judged, &id, sizeof id, judged);
 	if (judged == NULL) {
 		judged = mem_zero(sizeof *judged);
 		*judged = (struct judged_job){.id = id, .entry = UINT64_MAX};
-		HASH_ADD(hh, placing->judged, id, sizeof judged->id, judged);
+		HASH_ADD(hh, state_of(placing)->judged, id, sizeof judged->id, judged);
 	}
 	return judged;
 }
@@ -354,7 +366,7 @@ uint64_t verdicts_advance(struct node *node, const struct job *job, const struct
 		judged->recorded_at = now;
 	}
 	if (stamp != 0 && known != NULL) /* No further task may be replaced in the meantime. */
-		known->awaited = node->placing->last_update = stamp;
+		updates_await(node->placing, known, stamp);
 	buffer_finish(&reason);
 	texts_finish(&texts);
 	return stamp;
@@ -369,12 +381,12 @@ bool job_rolled_out_since(const struct node *node, uint64_t id, msec time)
 static void wake(struct node *node, const struct job *job)
 {
 	if (job_has_verdict(node->machine, job))
-		judged_job_of(node->placing, job->id)->due = node->placing->verdicts_at = 0;
+		judged_job_of(node->placing, job->id)->due = state_of(node->placing)->due = 0;
 }
 
 static void forget(struct placing *placing, struct judged_job *judged)
 {
-	HASH_DELETE(hh, placing->judged, judged);
+	HASH_DELETE(hh, state_of(placing)->judged, judged);
 	mem_free(judged);
 }
 
@@ -382,7 +394,7 @@ void verdicts_effect(struct node *node, const struct effect *effect)
 {
 	const struct job *job = machine_job(node->machine, effect->job);
 	if (effect->kind == EFFECT_NODE_CHANGED)
-		node->placing->knows_verdicts = false;
+		state_of(node->placing)->knows_all = false;
 	else if (job != NULL)
 		wake(node, job_is_build(job) ? job->periodic : job);
 }
@@ -390,10 +402,10 @@ void verdicts_effect(struct node *node, const struct effect *effect)
 msec verdicts_deadline(const struct node *node)
 {
 	const struct placing *placing = node->placing;
-	msec due = placing->knows_verdicts ? placing->verdicts_at : 0;
+	msec due = state_of(placing)->knows_all ? state_of(placing)->due : 0;
 	if (due == MSEC_NEVER || machine_version(node->machine) < FEATURE_VERDICTS)
 		return MSEC_NEVER;
-	return due > placing->verdicts_rest ? due : placing->verdicts_rest;
+	return due > state_of(placing)->rest_until ? due : state_of(placing)->rest_until;
 }
 
 void verdicts_turn(struct node *node)
@@ -403,13 +415,13 @@ void verdicts_turn(struct node *node)
 	msec now = node->host->clock.now(node->context);
 	if (now < verdicts_deadline(node))
 		return;
-	for (const struct job *job = machine_jobs_named(node->machine); job != NULL && !placing->knows_verdicts;
+	for (const struct job *job = machine_jobs_named(node->machine); job != NULL && !state_of(placing)->knows_all;
 	     job = job->by_name.next)
 		wake(node, job);
-	placing->knows_verdicts = true;
-	placing->verdicts_at = MSEC_NEVER;
-	placing->verdicts_rest = now + COALESCE_MS;
-	for (struct judged_job *judged = placing->judged; judged != NULL && !node->failed; judged = next) {
+	state_of(placing)->knows_all = true;
+	state_of(placing)->due = MSEC_NEVER;
+	state_of(placing)->rest_until = now + COALESCE_MS;
+	for (struct judged_job *judged = state_of(placing)->judged; judged != NULL && !node->failed; judged = next) {
 		const struct job *job = machine_job(node->machine, judged->id);
 		next = judged->hh.next;
 		if (job == NULL)
@@ -422,13 +434,17 @@ void verdicts_turn(struct node *node)
 			                      ? MSEC_NEVER
 			                      : now + POLL_MS;
 		}
-		placing->verdicts_at = msec_earlier(placing->verdicts_at, judged->due);
+		state_of(placing)->due = msec_earlier(state_of(placing)->due, judged->due);
 	}
 }
 
 void verdicts_clear(struct placing *placing)
 {
-	while (placing->judged != NULL)
-		forget(placing, placing->judged);
-	placing->knows_verdicts = false;
+	while (state_of(placing)->judged != NULL)
+		forget(placing, state_of(placing)->judged);
+}
+
+void *verdicts_create(void)
+{
+	return mem_zero(sizeof(struct verdicts_state));
 }

@@ -11,12 +11,8 @@ struct effect;
 struct job;
 struct job_facts;
 struct node;
-struct placing;
 
 void verdicts_effect(struct node *node, const struct effect *effect);
-void verdicts_turn(struct node *node);
-msec verdicts_deadline(const struct node *node);
-void verdicts_clear(struct placing *placing);
 
 /* Judges the job now. Returns the stamp of the step that it has proposed, or 0. `ret_is_open` may be NULL. */
 uint64_t verdicts_advance(struct node *node, const struct job *job, const struct rollout_progress *progress,

@@ -14,6 +14,7 @@
  * outdated while the volume existed, so the leader has that one marked as superseded as well. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
 #include "base/json.h"
 #include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
@@ -142,12 +143,23 @@ static void review_used(struct node *node, uint64_t id, struct slice lines)
 	buffer_finish(&outdated);
 }
 
+struct volume_claims_state {
+	struct buffer claims;
+	uint64_t last_index; /* of the last claim that was proposed */
+	bool listed;         /* Some node has `volumes_listed` set. */
+};
+
+static struct volume_claims_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_VOLUME_CLAIMS];
+}
+
 /* An inherited directory is kept as the member's id and its line until the cluster supports volumes, which a new one
  * does only after a moment. */
 void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports)
 {
 	struct slice lines = to_slice(reports->inherited_volumes);
-	struct buffer *claims = &node->placing->volume_claims;
+	struct buffer *claims = &state_of(node->placing)->claims;
 	while (lines.size != 0 && claims->size < CLAIMS_SIZE_MAX) {
 		buffer_append(claims, &member, sizeof member);
 		buffer_append_slice(claims, take_until(&lines, '\n'));
@@ -155,11 +167,11 @@ void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire
 	}
 	if (reports->inherited_volumes.len + reports->used_volumes.len != 0 && lines.size == 0) {
 		tenant_of(node->placing, member)->volumes_listed = true;
-		node->placing->volumes_listed = true;
+		state_of(node->placing)->listed = true;
 	}
 	if (reports->volume_directories.len != 0) {
 		volume_stamps_take(&tenant_of(node->placing, member)->copies, to_slice(reports->volume_directories));
-		node->placing->stamps_due = true;
+		volume_stamps_wake(node->placing, false);
 	}
 	struct tenant *tenant = tenant_of(node->placing, member);
 	if (reports->inherited_volumes.len + reports->used_volumes.len != 0) {
@@ -192,26 +204,26 @@ static void claim(struct node *node, uint64_t id, struct slice line)
 	if (catalog_volume_read(node->catalog, &volume, &row) != ERR_NOT_FOUND)
 		return;
 	node_propose(node, &command, true);
-	node->placing->claims_index = raft_last_index(node->raft);
+	state_of(node->placing)->last_index = raft_last_index(node->raft);
 }
 
 /* A node's claims wait until those of the previous node are applied. A second claim of one volume would move it, and mark
  * the first copy as outdated although that may be the newer one. */
 static void propose_claims(struct node *node)
 {
-	struct buffer claims = node->placing->volume_claims;
+	struct buffer claims = state_of(node->placing)->claims;
 	if (claims.size == 0 || versions_current(node) < FEATURE_VOLUMES)
 		return;
-	node->placing->volume_claims = (struct buffer){0};
+	state_of(node->placing)->claims = (struct buffer){0};
 	struct slice rest = buffer_slice(&claims);
 	for (uint64_t member, previous = 0; rest.size != 0 && !node->failed; previous = member) {
 		memcpy(&member, rest.data, sizeof member);
-		if (member != previous && node->placing->claims_index > machine_applied_index(node->machine))
+		if (member != previous && state_of(node->placing)->last_index > machine_applied_index(node->machine))
 			break;
 		rest = (struct slice){rest.data + sizeof member, rest.size - sizeof member};
 		claim(node, member, take_until(&rest, '\n'));
 	}
-	buffer_append_slice(&node->placing->volume_claims, rest);
+	buffer_append_slice(&state_of(node->placing)->claims, rest);
 	buffer_finish(&claims);
 }
 
@@ -231,13 +243,28 @@ void volume_claims_turn(struct node *node)
 	struct placing *placing = node->placing;
 	struct gossip_member member;
 	propose_claims(node);
-	if (!placing->volumes_listed || placing->volume_claims.size != 0 ||
+	if (!state_of(placing)->listed || state_of(placing)->claims.size != 0 ||
 	    versions_current(node) < FEATURE_AWAITED_NODES)
 		return;
-	placing->volumes_listed = false;
+	state_of(placing)->listed = false;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL && !node->failed; tenant = tenant->hh.next) {
 		if (tenant->volumes_listed && gossip_find(node->gossip, tenant->member, &member))
 			placing_end_awaiting(node, member.name);
 		tenant->volumes_listed = false;
 	}
+}
+
+void *volume_claims_create(void)
+{
+	return mem_zero(sizeof(struct volume_claims_state));
+}
+
+msec volume_claims_deadline(const struct node *node)
+{
+	return state_of(node->placing)->claims.size != 0 && versions_current(node) >= FEATURE_VOLUMES ? 0 : MSEC_NEVER;
+}
+
+void volume_claims_clear(struct placing *placing)
+{
+	buffer_finish(&state_of(placing)->claims);
 }

@@ -92,13 +92,23 @@ static void order_again(struct node *node, struct tenant *tenant)
 	}
 }
 
+struct volume_stamps_state {
+	bool is_due;
+	bool assigned; /* A volume has got another copy since the last turn. */
+};
+
+static struct volume_stamps_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_VOLUME_STAMPS];
+}
+
 void volume_stamps_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	if (!placing->stamps_due || versions_current(node) < FEATURE_VOLUME_STAMPS)
+	if (!state_of(placing)->is_due || versions_current(node) < FEATURE_VOLUME_STAMPS)
 		return;
-	bool assigned = placing->volumes_assigned;
-	placing->stamps_due = placing->volumes_assigned = false;
+	bool assigned = state_of(placing)->assigned;
+	state_of(placing)->is_due = state_of(placing)->assigned = false;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL && !node->failed; tenant = tenant->hh.next) {
 		if (tenant->copies.current && (assigned || !tenant->copies.reviewed))
 			propose_stamps(node, tenant);
@@ -250,4 +260,20 @@ static void look_at_volume(void *context, const struct catalog_volume *volume, c
 int volume_stamps_find_problems(struct node *node, struct problem_list *list)
 {
 	return catalog_volumes_each(node->catalog, look_at_volume, &(struct search){node, list});
+}
+
+void volume_stamps_wake(struct placing *placing, bool assigned)
+{
+	state_of(placing)->is_due = true;
+	state_of(placing)->assigned |= assigned;
+}
+
+void *volume_stamps_create(void)
+{
+	return mem_zero(sizeof(struct volume_stamps_state));
+}
+
+msec volume_stamps_deadline(const struct node *node)
+{
+	return state_of(node->placing)->is_due && versions_current(node) >= FEATURE_VOLUME_STAMPS ? 0 : MSEC_NEVER;
 }
