@@ -36,6 +36,7 @@ struct worker {
 	uint32_t pid;
 	uint64_t allocation;
 	int64_t concurrency;
+	int64_t sequence; /* the highest of its polls */
 	struct worker_call *calls;
 	struct call_ending *endings;
 	uint64_t responses;
@@ -180,6 +181,7 @@ static void respond(struct worker *worker)
 	if (node_has_retry_times(worker->http->node))
 		json_write_bool(json, "retry_times", true);
 	json_write_bool(json, "successors", true);
+	json_write_bool(json, "sequences", true);
 	offers_write_advice(&worker->offers, json);
 	json_end_object(json);
 	worker->responses++;
@@ -407,13 +409,24 @@ static void add_held(struct exchange *exchange, struct worker *worker, Clusterd_
 	call_add(worker, name);
 }
 
+/* Polls travel on several connections. One that was overtaken must not bring back slots that the worker has withdrawn. */
+static int64_t newest_concurrency(struct exchange *exchange, struct worker *worker)
+{
+	int64_t sequence = parameter_number(exchange, "sequence");
+	if (sequence != 0 && sequence < worker->sequence)
+		return worker->concurrency;
+	if (sequence != 0)
+		worker->sequence = sequence;
+	return parameter_number(exchange, "concurrency");
+}
+
 /* Sends an offer if it has changed. The first one has the calls that the worker brings from another node. Returns false if
  * it has responded with an error. */
 static bool offer(struct exchange *exchange, struct worker *worker, const struct poll *poll)
 {
 	Clusterd__Wire__Offer message = CLUSTERD__WIRE__OFFER__INIT;
 	struct error error = {0};
-	int64_t concurrency = parameter_number(exchange, "concurrency");
+	int64_t concurrency = newest_concurrency(exchange, worker);
 	bool same = slice_equal(parameter_find(exchange, "processes")->text, buffer_slice(&worker->offers.json));
 	uint64_t allocation = (uint64_t)parameter_number(exchange, "allocation");
 	bool retires = !worker->retiring && parameter_number(exchange, "retiring");
@@ -642,7 +655,7 @@ const struct route worker_routes[] = {
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
 	             "lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
 	             "timed_out?:[string],taken:[string],reset:boolean,"
-	             "protocol?:integer,retry_times?:boolean,successors?:boolean,"
+	             "protocol?:integer,retry_times?:boolean,successors?:boolean,sequences?:boolean,"
 	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
@@ -663,6 +676,7 @@ const struct route worker_routes[] = {
 		MEMBER("pid", AS_NUMBER, "Its process id there"),
 		MEMBER("allocation", AS_NUMBER, "CLUSTERD_ALLOCATION, if it runs in a task"),
 		MEMBER("retiring", AS_BOOL, "It is going to exit, and its job should start a successor"),
+		MEMBER("sequence", AS_NUMBER, "Rises with each poll; the concurrency of an overtaken poll is ignored"),
 		MEMBER("leave", AS_BOOL, "This is the worker's last poll"))},
 	{.method = NULL},
 };

@@ -92,6 +92,19 @@ class Proxies(NodeTest):
         self.node.post("/v1/workflows/Call/start")
         until(lambda: [worker["running"] for worker in self.node.get("/v1/workers")["items"]] == [1], 10)
 
+    def test_an_overtaken_poll_does_not_bring_back_slots(self) -> None:
+        self.node.post("/v1/definitions", "process Late() -> Text  workflow CallLate() -> Text { Late() }")
+        self.node.post("/v1/workflows/CallLate/start")
+
+        def poll(**members: object) -> int:
+            response = self.node.post("/v1/workers/poll", {"worker": "late", "processes": ["Late"], **members})
+            return len(response["calls"])
+
+        self.addCleanup(poll, concurrency=0, leave=True)
+        self.assertEqual(poll(sequence=2, concurrency=0), 0)
+        self.assertEqual(poll(sequence=1, concurrency=3, wait="500ms"), 0)
+        until(lambda: poll(sequence=3, concurrency=1, wait="1s"))
+
     def test_a_worker_outlives_one_of_its_two_connections(self) -> None:
         self.node.post("/v1/definitions", "process Twice() -> Text  workflow CallTwice() -> Text { Twice() }")
         poll = {"worker": "two", "processes": ["Twice"], "concurrency": 1, "pid": 2}

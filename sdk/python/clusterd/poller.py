@@ -127,7 +127,8 @@ class Poller:
         self._backoff_until = 0.0
         self._runner.on_change = self._wake
         self._protocol: int | None = None  # That of its node, once the node has responded.
-        self._takes_retry_times = self._takes_retiring = False  # Likewise.
+        self._takes_retry_times = self._takes_retiring = self._takes_sequence = False  # Likewise.
+        self._sequence = 0
         self._stopping: dict[str, tuple[int, int]] = {}  # The steps of ended calls, whose code may still run.
         self._lists_overdue = limits.exits_when_stuck  # That holds back their retries, until this process exits.
         self._reported: tuple[int, list[str]] = concurrency, []  # What _capacity gave for the last poll.
@@ -380,6 +381,8 @@ class Poller:
             members.update(self._task, stopping=stopping)
         if self._wants_successor and self._takes_retiring and self._protocol is not None:
             members["retiring"] = True
+        if self._takes_sequence and self._protocol is not None:
+            members["sequence"] = self._sequence = self._sequence + 1
         if logs:
             members["logs"] = logs
         if self._target:
@@ -458,6 +461,7 @@ class Poller:
             self._protocol = min(response.get("protocol", 1), 2)
             self._takes_retry_times = response.get("retry_times", False)
             self._takes_retiring = self._runner.may_give_back = response.get("successors", False)
+            self._takes_sequence = response.get("sequences", False)
             self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))

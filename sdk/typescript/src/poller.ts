@@ -80,6 +80,7 @@ interface PollResponse {
   protocol?: number;
   retry_times?: boolean;
   successors?: boolean;
+  sequences?: boolean;
   warnings?: { process: string; message: string }[];
   signatures?: { process: string; signature: string }[];
 }
@@ -117,6 +118,8 @@ export class Poller {
   protocol = 1; // What the node has said, or 0 before release 0.3. A node refuses the members of later protocols.
   #takesRetryTimes = false;
   #takesRetiring?: Pinned; // The node that has said that it accepts `retiring`.
+  #takesSequence?: Pinned; // Likewise for `sequence`.
+  #sequence = 0;
   #wantsSuccessor = false;
   #responded?: Pinned; // The node of the last response, which the watchdog would poll.
   #giveUpAt?: number;
@@ -441,6 +444,7 @@ export class Poller {
       concurrency: this.#target || this.stopping ? 0 : this.#service.concurrency(),
       wait: duration(waitMs),
       retiring: (this.#wantsSuccessor && this.#takesRetiring === this.#pinned) || undefined,
+      sequence: this.#takesSequence === this.#pinned ? ++this.#sequence : undefined,
       held: [...this.#held.keys()].filter((call) => !batch.has(call)), // A result says so too.
       stopping: this.protocol >= 2 ? [...new Set([...this.#stoppingCalls, ...this.#lateCalls])] : undefined,
       heartbeats: large ? undefined : this.#heartbeats.splice(0).filter((call) => this.#held.has(call)),
@@ -519,6 +523,7 @@ export class Poller {
     if (!this.#plain) this.protocol = response.protocol ?? 1;
     this.#takesRetryTimes = response.retry_times ?? false;
     if (response.successors && this.#wantsSuccessor && this.#takesRetiring !== this.#pinned) this.offerAgain();
+    this.#takesSequence = response.sequences ? this.#pinned : undefined;
     this.#takesRetiring = response.successors ? this.#pinned : undefined;
     // A lost response may have had `reset`. The delay keeps frequent errors from doubling the results that are sent.
     if (this.#pinned.mayHaveLostResponse(WAIT_MS) || response.reset) this.#sendResultsAgain();
