@@ -3,11 +3,14 @@
 
 #include "base/memory.h"
 #include "daemon/storage/patrol.h"
+#include "executor/images/images.h"
 #include "net/address.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/socket.h>
+
+#define POOL_REVIEW_MS 3000
 
 /* An advertised address that the machine has never had belongs to a router, and a name follows the machine. */
 static bool has_lost_address(struct host *host)
@@ -18,6 +21,25 @@ static bool has_lost_address(struct host *host)
 	int failure = address_try_bind(&address, 0, SOCK_DGRAM);
 	host->had_address |= failure == 0;
 	return host->had_address && failure == EADDRNOTAVAIL;
+}
+
+/* A pool that is full for a moment is not worth gossip. */
+static void review_pools(struct host *host)
+{
+	if (loop_now(host->loop) < host->next_pool_review)
+		return;
+	host->next_pool_review = loop_now(host->loop) + POOL_REVIEW_MS;
+	struct pool_report report = volume_service_pool_report(host->volumes);
+	if (host->reader != NULL)
+		reader_report_pools(host->reader, &report);
+	programs_report_pool(host->programs, &report);
+	if (host->http != NULL)
+		http_report_pools(host->http, &report);
+	guests_report_pool(host->guests, &report);
+	if (host->isolation.images != NULL)
+		images_report_pool(host->isolation.images, &report);
+	node_set_fault_detail(host->node, KEY_FAULT_POOL, host->had_full_pool ? report.text : "");
+	host->had_full_pool = report.text[0] != '\0';
 }
 
 void host_review_faults(struct host *host)
@@ -41,6 +63,7 @@ void host_review_faults(struct host *host)
 		faults |= FAULT_EXTENSION_FAILED;
 	network_update_disk_alarm(host->network);
 	node_set_faults(host->node, faults);
+	review_pools(host);
 	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
 	node_set_fault_detail(host->node, KEY_HAS_STORE, extensions_is_loaded(host->extensions, "store") ? "1" : "");
 	node_set_fault_detail(host->node, KEY_HAS_FILES,

@@ -69,6 +69,8 @@ struct host {
 	struct doctor *doctor;
 	struct other_disks *other_disks; /* NULL until the first look for faults */
 	struct disks_report disks;
+	msec next_pool_review;
+	bool had_full_pool; /* at the last one */
 	struct zones *zones;
 	struct extensions *extensions;
 	struct node *node;

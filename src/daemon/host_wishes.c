@@ -107,22 +107,34 @@ static void host_send(void *context, uint64_t connection, int frame_type, const 
 }
 
 /* The node has asked for it and must not be called now, whoever the answer is for. */
-void host_refuse_busy(struct host *host, uint64_t connection, uint32_t stream)
+static void refuse_busy(struct host *host, uint64_t connection, uint32_t stream, const char *text)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 	error.code = ERR_BUSY;
-	error.text = (char *)(uintptr_t)"too many requests are queued on this node; try again later";
+	error.text = (char *)(uintptr_t)text;
 	error.retry_after_ms = 1000;
 	response.error = &error;
 	host_answer(host, connection, stream, &response, SLICE(""));
 }
 
+void host_refuse_busy(struct host *host, uint64_t connection, uint32_t stream)
+{
+	refuse_busy(host, connection, stream, "too many requests are queued on this node; try again later");
+}
+
+static struct slice host_job_name(void *context, uint64_t connection, uint64_t allocation)
+{
+	struct host *host = context;
+	return allocations_job_name(host->allocations, allocation, service_client_pid(network_service(host->network), connection));
+}
+
 static void host_query(void *context, uint64_t connection, uint32_t stream, const struct node_query *query)
 {
 	struct host *host = context;
-	if (reader_query(host->reader, connection, stream, query) != 0)
-		host_refuse_busy(host, connection, stream);
+	struct error error;
+	if (reader_query(host->reader, connection, stream, query, &error) != 0)
+		refuse_busy(host, connection, stream, error.text);
 }
 
 static void host_save_snapshot(void *context, uint64_t connection, uint32_t stream)
@@ -469,6 +481,7 @@ const struct node_host host_wishes = {
 	.clients.respond = host_respond,
 	.clients.send = host_send,
 	.clients.query = host_query,
+	.clients.job_name = host_job_name,
 	.clients.save_snapshot = host_save_snapshot,
 	.clients.credential_ended = host_credential_ended,
 	.clients.local[HOST_FILES] = host_serve_files,

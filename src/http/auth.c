@@ -112,16 +112,16 @@ bool auth_check_origin(struct exchange *exchange)
 
 /* --- tokens ------------------------------------------------------------------------------------------------------- */
 
-static const struct credential *find_login(struct exchange *exchange, const char *shown)
+static const struct credential *find_login(struct http *http, const char *shown, msec *expires)
 {
 	unsigned char identity[TOKEN_IDENTITY_SIZE];
 	if (!login_token_identity(shown, identity))
 		return NULL;
-	const struct credential *credential = node_credential(exchange->http->node, identity);
+	const struct credential *credential = node_credential(http->node, identity);
 	if (credential == NULL)
 		return NULL;
-	exchange->login_expires = login_token_verify(&credential->key, shown);
-	return exchange->login_expires > loop_wall(exchange->http->loop) ? credential : NULL;
+	*expires = login_token_verify(&credential->key, shown);
+	return *expires > loop_wall(http->loop) ? credential : NULL;
 }
 
 /* Deriving an identity costs as much as a small request, so the last valid token is remembered. */
@@ -178,21 +178,35 @@ static bool starts_with(const char *text, const char *prefix)
 	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
+static const char *bearer_token(const char *header)
+{
+	if (header == NULL || strncasecmp(header, "Bearer ", strlen("Bearer ")) != 0)
+		return NULL;
+	header += strlen("Bearer");
+	return header + strspn(header, " ");
+}
+
+const struct credential *auth_find_credential(struct http *http, const char *header, msec *login_expires)
+{
+	const char *token = bearer_token(header);
+	if (token == NULL)
+		return NULL;
+	return starts_with(token, LOGIN_TOKEN_PREFIX) ? find_login(http, token, login_expires) : find_token(http, token);
+}
+
 bool auth_check_token(struct exchange *exchange)
 {
 	const char *header = exchange_header(exchange, "Authorization");
-	if (header == NULL || strncasecmp(header, "Bearer ", strlen("Bearer ")) != 0) {
+	const char *token = bearer_token(header);
+	if (token == NULL) {
 		reply_unauthorized(exchange,
 		                   "a token is required: send \"Authorization: Bearer TOKEN\", where TOKEN is from "
 		                   "`clusterctl token create` or the file `token` in the node's data directory");
 		return false;
 	}
-	const char *token = header + strlen("Bearer");
-	token += strspn(token, " ");
-	bool is_login = starts_with(token, LOGIN_TOKEN_PREFIX);
-	const struct credential *credential = is_login ? find_login(exchange, token)
-	                                               : find_token(exchange->http, token);
+	const struct credential *credential = auth_find_credential(exchange->http, header, &exchange->login_expires);
 	if (credential == NULL) {
+		bool is_login = starts_with(token, LOGIN_TOKEN_PREFIX);
 		if ((is_login || starts_with(token, TOKEN_PREFIX)) && node_credentials_pending(exchange->http->node))
 			reply_problem(exchange, 503, "unavailable",
 			              "this node has not received the list of tokens yet");
@@ -202,6 +216,7 @@ bool auth_check_token(struct exchange *exchange)
 	}
 	memcpy(exchange->identity, credential->key.identity, TOKEN_IDENTITY_SIZE);
 	exchange->authenticated = true;
+	exchange_set_user(exchange, node_pool_user(exchange->http->node, credential));
 	return check_role(exchange, credential);
 }
 

@@ -24,8 +24,6 @@
 #define IDLE_MS 60000
 #define REQUEST_MS 10000 /* to send a request, plus one second for each BYTES_PER_SECOND received */
 #define BYTES_PER_SECOND (64 << 10)
-#define BUFFERED_MAX (64u << 20)  /* of all requests together; the same for all responses */
-#define SMALL_REQUEST (32u << 10) /* accepted even beyond BUFFERED_MAX */
 #define HEADER_COST 128           /* bytes of memory */
 #define LINGER_MS 2000
 #define SWEEP_MS 500
@@ -51,7 +49,7 @@ struct http_connection {
 	struct http_progress progress;
 	size_t received; /* of the current request */
 	size_t overhead; /* an estimate of what evhttp has allocated for its headers */
-	size_t unsent;
+	struct http_usage usage;
 	bool watches_close;
 	bool waits;
 	bool has_tls;
@@ -75,8 +73,6 @@ struct http_listener {
 	uint32_t count;
 	uint32_t waiting;   /* how many of them wait for something to happen */
 	uint32_t count_max; /* of those that wait, and separately of the others */
-	size_t received;
-	size_t unsent;
 };
 
 static void set_state(struct http_connection *connection, enum connection_state state)
@@ -85,14 +81,9 @@ static void set_state(struct http_connection *connection, enum connection_state 
 	connection->since = loop_now(connection->listener->http->loop);
 }
 
-static size_t memory_of(const struct http_connection *connection)
-{
-	return connection->received + connection->overhead;
-}
-
 static void set_received(struct http_connection *connection, size_t size, size_t overhead)
 {
-	connection->listener->received += size + overhead - memory_of(connection);
+	pool_claim_resize(&connection->usage.request, size + overhead);
 	connection->received = size;
 	connection->overhead = overhead;
 }
@@ -139,9 +130,7 @@ static void drop_buffers(struct http_connection *connection)
 	connection->socket = NULL;
 	bufferevent_decref(connection->bufferevent);
 	connection->bufferevent = NULL;
-	set_received(connection, 0, 0);
-	connection->listener->unsent -= connection->unsent;
-	connection->unsent = 0;
+	http_usage_finish(&connection->usage);
 }
 
 static void connection_free(struct http_connection *connection)
@@ -282,10 +271,10 @@ static int take_error_page(struct http_connection *connection)
 	return status;
 }
 
-static bool has_too_much(const struct http_connection *connection)
+static bool has_too_much(struct http_connection *connection)
 {
 	return connection->received > HTTP_BODY_MAX + (1u << 20) ||
-	       (memory_of(connection) > SMALL_REQUEST && connection->listener->received > BUFFERED_MAX);
+	       !http_usage_request_fits(connection->listener->http, &connection->usage);
 }
 
 static bool is_busy(const struct http_connection *connection)
@@ -372,18 +361,18 @@ static void inspect(evutil_socket_t descriptor, short what, void *context)
 		return;
 	}
 	int status = take_error_page(connection);
+	struct error error;
 	if (status == 413 || connection->received > HTTP_BODY_MAX + (1u << 20))
 		refuse(connection, 413, "too_large", "the request body exceeds the limit of 16 MiB");
 	else if (status != 0)
 		refuse(connection, 400, "invalid",
 		       "the request is not valid HTTP, or its headers exceed the limit of 16 KiB");
-	else if (has_too_much(connection))
-		refuse(connection, 429, "busy", "requests in progress already use 64 MiB of memory; try again later");
+	else if (has_too_much(connection) && shared_pool_refuse(&connection->listener->http->pools.requests, &error) != 0)
+		refuse(connection, 429, "busy", error.text);
 }
 
 static void on_input(struct evbuffer *buffer, const struct evbuffer_cb_info *change, void *context)
 {
-	(void)buffer;
 	struct http_connection *connection = context;
 	/* A header costs far more than its bytes. evhttp takes each line from the buffer in two steps. */
 	size_t overhead = change->n_deleted != 0 && connection->overhead < HEADER_COST * HTTP_HEADERS_MAX / 2
@@ -393,6 +382,8 @@ static void on_input(struct evbuffer *buffer, const struct evbuffer_cb_info *cha
 		share_the_loop(connection->listener);
 	if (change->n_added != 0 && connection->state == STATE_IDLE)
 		set_state(connection, STATE_READING);
+	if (change->n_added != 0 && connection->state == STATE_READING)
+		http_usage_read_head(&connection->usage, buffer);
 	set_received(connection, connection->received + change->n_added, connection->overhead + overhead);
 	if (has_too_much(connection))
 		event_active(connection->event, 0, 0);
@@ -402,10 +393,9 @@ static void on_output(struct evbuffer *buffer, const struct evbuffer_cb_info *ch
 {
 	struct http_connection *connection = context;
 	size_t unsent = evbuffer_get_length(buffer);
-	if (change->n_deleted != 0 || connection->unsent == 0)
+	if (change->n_deleted != 0 || connection->usage.response.amount == 0)
 		connection->progress.at = loop_now(connection->listener->http->loop);
-	connection->listener->unsent += unsent - connection->unsent;
-	connection->unsent = unsent;
+	pool_claim_resize(&connection->usage.response, unsent);
 	if (change->n_added != 0 && connection->state == STATE_READING)
 		event_active(connection->event, 0, 0); /* `inspect` replaces an error page before it is sent. */
 	else if (change->n_added != 0)
@@ -430,7 +420,8 @@ static bool is_stalled(struct http_connection *connection, msec now)
 {
 	const struct http_listener *listener = connection->listener;
 	struct evhttp_request *request = connection->exchange != NULL ? connection->exchange->request : NULL;
-	bool is_crowded = listener->unsent > BUFFERED_MAX || listener->waiting >= listener->count_max ||
+	const struct shared_pool *unread = &listener->http->pools.responses;
+	bool is_crowded = unread->used > unread->limits.common || listener->waiting >= listener->count_max ||
 	                  listener->count - listener->waiting >= listener->count_max;
 	http_progress_update(&connection->progress, connection->socket, connection->bufferevent, now);
 	return now - connection->progress.at > http_stall_limit(is_crowded, request);
@@ -439,7 +430,7 @@ static bool is_stalled(struct http_connection *connection, msec now)
 static void check_times(struct http_connection *connection, msec now)
 {
 	msec age = now - connection->since;
-	bool unread = connection->unsent != 0 && is_stalled(connection, now);
+	bool unread = connection->usage.response.amount != 0 && is_stalled(connection, now);
 	if (unread || (connection->state == STATE_IDLE && age > IDLE_MS) ||
 	    (connection->state == STATE_LINGERING && age > LINGER_MS))
 		connection_abort(connection);
@@ -473,6 +464,7 @@ static void on_response_sent(struct evhttp_request *request, void *context)
 	(void)request;
 	struct http_connection *connection = context;
 	set_received(connection, evbuffer_get_length(bufferevent_get_input(connection->bufferevent)), 0);
+	http_usage_next_request(&connection->usage, bufferevent_get_input(connection->bufferevent));
 	set_state(connection, connection->received != 0 ? STATE_READING : STATE_IDLE);
 	http_socket_resume(connection->socket);
 	TAILQ_REMOVE(&connection->listener->connections, connection, link);
@@ -504,6 +496,7 @@ static struct bufferevent *accept_on(struct http_listener *listener, struct evco
 {
 	struct http_connection *connection = mem_zero(sizeof *connection);
 	connection->listener = listener;
+	http_usage_init(listener->http, &connection->usage);
 	connection->has_tls = tls != NULL;
 	connection->bufferevent = tls != NULL ? http_tls_accept(tls, base)
 	                                      : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
@@ -689,9 +682,9 @@ uint32_t listener_connections(const struct http *http)
 	return http->listener->count;
 }
 
-bool listener_output_is_full(const struct http *http)
+struct http_usage *connection_usage(struct http_connection *connection)
 {
-	return http->listener->unsent > BUFFERED_MAX;
+	return &connection->usage;
 }
 
 bool listener_certifies(const struct http *http, struct slice host)

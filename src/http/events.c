@@ -13,7 +13,6 @@
 #include <assert.h>
 #include <stdio.h>
 
-#define STREAMS_MAX 256
 #define PAGE_EVENTS 500
 #define PAUSE_MS 100 /* between queries that found the end, because each query commits the catalog */
 #define COMMENT_MS 15000
@@ -282,7 +281,7 @@ static void proceed(struct exchange *exchange)
 			loop_timer_set(stream->timer, now + PAUSE_MS);
 		return;
 	}
-	if (listener_output_is_full(exchange->http))
+	if (exchange_output_is_full(exchange))
 		stream->next_query = now + PAUSE_MS;
 	if (stream->unread && now >= stream->next_query)
 		read_page(exchange);
@@ -327,7 +326,6 @@ static void on_growth(struct exchange *exchange, const Clusterd__Wire__Response 
 static void stream_destroy(struct exchange *exchange)
 {
 	struct event_stream *stream = exchange->state;
-	exchange->http->event_streams--;
 	leave_group(stream);
 	native_finish(&stream->watch);
 	loop_timer_destroy(stream->timer);
@@ -375,11 +373,7 @@ static void stream_create(struct exchange *exchange)
 		              "gaps needs the events of all instances; omit instance, and use a token without a scope");
 		return;
 	}
-	if (exchange->http->event_streams >= STREAMS_MAX) {
-		reply_problem(exchange, 429, "busy", "this node already serves %d event streams", STREAMS_MAX);
-		return;
-	}
-	if (!connection_admit_wait(exchange))
+	if (!exchange_claim(exchange, &exchange->http->pools.event_streams) || !connection_admit_wait(exchange))
 		return;
 	char after[24];
 	snprintf(after, sizeof after, "%" PRIu64, exchange->id);
@@ -387,7 +381,6 @@ static void stream_create(struct exchange *exchange)
 	if (!reply_stream_begin(exchange, "text/event-stream", -1))
 		return;
 	struct event_stream *stream = mem_zero(sizeof *stream);
-	exchange->http->event_streams++;
 	exchange->state = stream;
 	exchange->cleanup = stream_destroy;
 	stream->timer = loop_timer_create(exchange->http->loop, on_timer, exchange);

@@ -32,6 +32,7 @@ static void exchange_free(struct exchange *exchange)
 {
 	if (exchange->cleanup != NULL)
 		exchange->cleanup(exchange);
+	pool_claim_release(&exchange->claim);
 	native_finish(&exchange->native);
 	arena_finish(&exchange->arena);
 	buffer_finish(&exchange->out);
@@ -159,9 +160,8 @@ static void send_response(struct exchange *exchange, int status, const char *con
 
 void reply_bytes(struct exchange *exchange, int status, const char *content_type, struct slice body)
 {
-	if (body.size > SMALL_RESPONSE && listener_output_is_full(exchange->http))
-		reply_problem(exchange, 429, "busy",
-		              "responses that clients have not read use 64 MiB; try again later");
+	if (body.size > SMALL_RESPONSE && exchange_output_is_full(exchange))
+		reply_pool_full(exchange, &exchange->http->pools.responses);
 	else
 		send_response(exchange, status, content_type, body);
 }

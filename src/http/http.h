@@ -68,5 +68,6 @@ void http_credential_ended(struct http *http);
 
 /* Appends the payload of the response to a CreateLoginCode request. The login will have the rights of `caller`. */
 void http_create_login_code(struct http *http, const Clusterd__Wire__Caller *caller, struct buffer *out);
+void http_report_pools(struct http *http, struct pool_report *report);
 
 #endif

@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "catalog/event_queries.h"
 #include "http/http.h"
+#include "http/pools.h"
 #include "http/route.h"
 #include "net/turn.h"
 
@@ -91,6 +92,7 @@ struct exchange {
 	struct link_claims *link_claims;       /* of the link that it was made with, in place of a token; NULL: none */
 	const char *instance_key;              /* the key:KEY that handle_by_key has replaced; NULL: none */
 	const char *part; /* the part of the body that is being read, which reply_error names; NULL: none */
+	struct pool_claim claim; /* of exchange_claim */
 	bool authenticated;
 	bool streaming;
 	bool queued;
@@ -111,10 +113,9 @@ struct http {
 	struct http_auth *auth;
 	struct http_client *client;
 	struct http_workers *workers;
-	uint32_t event_streams;
+	struct http_pools pools;
 	LIST_HEAD(, event_stream) event_sources; /* see events.c */
 	uint32_t open_logs;                      /* of workers */
-	uint32_t log_readers;
 	bool credential_ended;
 	uint64_t responses[6]; /* by the first digit of the status */
 };
@@ -131,7 +132,7 @@ uint16_t listener_bound_port(const struct http *http);
 bool listener_is_loopback(const struct http *http);
 bool listener_is_wildcard(const struct http *http);
 uint32_t listener_connections(const struct http *http);
-bool listener_output_is_full(const struct http *http);               /* too much is waiting for clients to read it */
+struct http_usage *connection_usage(struct http_connection *connection);
 bool listener_certifies(const struct http *http, struct slice host); /* the TLS certificate is valid for this name */
 void listener_check_tokens(struct http *http);               /* calls auth_check_still_valid for each exchange */
 void connection_release(struct http_connection *connection); /* its exchange has finished */
@@ -197,6 +198,8 @@ bool auth_check_origin(struct exchange *exchange);
 bool auth_check_token(struct exchange *exchange); /* and that its role may use the route */
 bool auth_check_still_valid(struct exchange *exchange);
 bool auth_is_scoped(const struct exchange *exchange);
+/* Of an Authorization header; NULL if it is not valid. Sets `login_expires` only for a login token. */
+const struct credential *auth_find_credential(struct http *http, const char *header, msec *login_expires);
 bool list_has_name(const char *list, struct slice name); /* in any case; the list has commas, and may be NULL or * */
 bool is_same_origin(const char *origin, const char *host);
 enum request_permission route_permission(const struct route *route);

@@ -127,6 +127,7 @@ void link_authenticate(struct exchange *exchange)
 		              "changed");
 		return;
 	}
+	exchange_set_user(exchange, POOL_LINKS);
 	exchange->link_claims = mem_copy(&link, sizeof link);
 	native_prepare(exchange, &exchange->native, BODY(CHECK_LINK));
 	exchange->native.failed = check_failed;

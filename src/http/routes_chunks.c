@@ -109,7 +109,7 @@ static void read_next(struct exchange *exchange)
 	struct native *native = &exchange->native;
 	msec deadline = follower->comment_at;
 	msec now = loop_now(exchange->http->loop);
-	if (listener_output_is_full(exchange->http)) {
+	if (exchange_output_is_full(exchange)) {
 		loop_timer_set(follower->timer, now + BUSY_MS);
 		return;
 	}

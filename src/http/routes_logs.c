@@ -2,7 +2,6 @@
 #include "http/internal.h"
 #include "queries/log_merge.h"
 
-#define READERS_MAX 32 /* each may hold 16 MiB */
 #define WRITE_SIZE (64u << 10)
 #define KEEP_ALIVE_MS 15000
 
@@ -55,7 +54,7 @@ static void act(struct exchange *exchange)
 		ask(exchange, &reader->event.request);
 	else if (reader->event.kind == LOG_EVENT_END || reader->event.kind == LOG_EVENT_FAILED)
 		reply_stream_end(exchange);
-	else if (reader->event.kind == LOG_EVENT_WAIT || listener_output_is_full(exchange->http))
+	else if (reader->event.kind == LOG_EVENT_WAIT || exchange_output_is_full(exchange))
 		loop_timer_set(reader->timer, loop_now(exchange->http->loop) + LOG_POLL_MS);
 	else
 		exchange_defer(exchange, advance);
@@ -113,7 +112,6 @@ static void on_timer(void *context)
 static void release(struct exchange *exchange)
 {
 	struct log_reader *reader = exchange->state;
-	exchange->http->log_readers--;
 	loop_timer_destroy(reader->timer);
 	log_merge_destroy(reader->merge);
 }
@@ -136,13 +134,12 @@ static void get_logs(struct exchange *exchange)
 		names[query.name_count++] = strsep(&list, ",");
 	struct log_reader *reader = arena_alloc(&exchange->arena, sizeof *reader);
 	struct error error;
-	if (exchange->http->log_readers >= READERS_MAX) {
-		reply_problem(exchange, 429, "busy", "this node already has %d readers of logs", READERS_MAX);
-	} else if (log_merge_create(&query, &reader->merge, &error) != 0) {
+	if (!exchange_claim(exchange, &exchange->http->pools.log_readers))
+		return;
+	if (log_merge_create(&query, &reader->merge, &error) != 0) {
 		reply_invalid(exchange, "%s", error.text);
 	} else {
 		reader->timer = loop_timer_create(exchange->http->loop, on_timer, exchange);
-		exchange->http->log_readers++;
 		exchange->state = reader;
 		exchange->cleanup = release;
 		native_prepare(exchange, &exchange->native, BODY(QUERY));

@@ -37,7 +37,7 @@ static void service_replied(struct exchange *exchange, const Clusterd__Wire__Res
 		reply_failure(exchange, response->service_reply->code, arena_string(&exchange->arena, payload));
 		return;
 	}
-	if (payload.size != 0 && listener_output_is_full(exchange->http)) {
+	if (payload.size != 0 && exchange_output_is_full(exchange)) {
 		reply_failure(exchange, ERR_BUSY, "the call was handled, but its reply was dropped: " OUTPUT_FULL);
 		return;
 	}
@@ -58,8 +58,8 @@ static void call_service(struct exchange *exchange)
 		              "an RPC call takes no Idempotency-Key, because a repeat would call the service again");
 	} else if (timeout < 1 || timeout > HTTP_WAIT_MAX_MS) {
 		reply_invalid(exchange, "timeout must be from 1ms to 10m");
-	} else if (listener_output_is_full(exchange->http)) {
-		reply_error(exchange, ERR_BUSY, OUTPUT_FULL "; try again later");
+	} else if (exchange_output_is_full(exchange)) {
+		reply_pool_full(exchange, &exchange->http->pools.responses);
 	} else if (connection_admit_wait(exchange)) {
 		Clusterd__Wire__CallService *call = native_bind(exchange);
 		call->timeout_ms = (uint32_t)timeout; /* The node responds by then, so the request needs no deadline. */

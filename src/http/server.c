@@ -69,6 +69,7 @@ int http_create(struct loop *loop, struct node *node, const struct http_options 
 	struct http *http = mem_zero(sizeof *http);
 	http->loop = loop;
 	http->node = node;
+	http_pools_init(&http->pools);
 	http->options = *options;
 	snprintf(http->id, sizeof http->id, "%" PRIu64, options->node_id);
 	http->task = (struct loop_task){.call = run, .context = http};

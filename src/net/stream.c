@@ -31,6 +31,7 @@ struct stream {
 	void *context;
 	int descriptor;
 	int peer_uid;
+	int peer_pid;
 	struct buffer input; /* come and not consumed; no memory while it is empty */
 	struct outbox outbox;
 	struct tls *tls; /* NULL: not encrypted */
@@ -444,8 +445,10 @@ static void inspect(struct stream *stream)
 	if (getsockname(stream->descriptor, (struct sockaddr *)&own, &size) != 0)
 		return;
 	if (own.ss_family == AF_UNIX) {
-		if (getsockopt(stream->descriptor, SOL_SOCKET, SO_PEERCRED, &peer, &peer_size) == 0)
+		if (getsockopt(stream->descriptor, SOL_SOCKET, SO_PEERCRED, &peer, &peer_size) == 0) {
 			stream->peer_uid = (int)peer.uid;
+			stream->peer_pid = peer.pid;
+		}
 		return;
 	}
 	/* Writes are gathered here already; and a host that has vanished must not be waited for without end. */
@@ -544,6 +547,11 @@ void *stream_context(const struct stream *stream)
 const char *stream_peer(const struct stream *stream)
 {
 	return stream->peer;
+}
+
+int stream_peer_pid(const struct stream *stream)
+{
+	return stream->peer_pid;
 }
 
 int stream_peer_uid(const struct stream *stream)

@@ -65,6 +65,7 @@ void *stream_context(const struct stream *stream);
 const char *stream_peer(const struct stream *stream);
 /* Of the other side of a Unix socket; −1 elsewhere. */
 int stream_peer_uid(const struct stream *stream);
+int stream_peer_pid(const struct stream *stream); /* 0 unless it is a Unix socket */
 
 /* Connects; `stream_handler.closed` tells when it could not; what is written meanwhile is queued. Address: "HOST:PORT"
  * (numeric, "[::1]:9189", or name; a name is resolved blocking, so only tools use names) or a path with a slash ("DIR/socket"). Errors

@@ -8,6 +8,7 @@
 #include "base/program_usage.h"
 #include "base/buffer.h"
 #include "base/error.h"
+#include "base/shared_pool.h"
 #include "base/text.h"
 #include "base/time.h"
 #include "catalog/catalog.h"
@@ -36,6 +37,7 @@ struct node_query {
 	size_t parameter_count;
 	uint32_t row_limit;
 	msec time_limit;
+	struct pool_user user;
 };
 
 #define NODE_CLUSTER_ID_SIZE 33 /* 32 hex digits and a NUL; "": none yet */
@@ -177,6 +179,9 @@ struct node_host {
 		void (*close)(void *context, uint64_t connection, const struct error *reason);
 		/* Some credential has ended, for hosts that serve several on one connection. May be NULL. */
 		void (*credential_ended)(void *context);
+		/* The job of a local task: of `allocation`, or if that is 0, of the task that has opened this connection
+		 * to the Unix socket. Empty if there is none. May be NULL. */
+		struct slice (*job_name)(void *context, uint64_t connection, uint64_t allocation);
 	} clients;
 
 	/* Calls on this machine. */
@@ -370,6 +375,7 @@ void node_seeds(struct node *node, const char *const *seeds, size_t count);
 /* Credentials. A result is valid until the next call into the node; NULL: the token is unknown, revoked or expired. */
 const struct credential *node_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 const struct credential *node_credential_of_token(struct node *node, struct slice token);
+struct pool_user node_pool_user(struct node *node, const struct credential *credential);
 const struct credential *node_cluster_credential(struct node *node); /* that of DIR/token */
 /* An agent that has just started does not know the named tokens yet. An unknown token should be told to try again. */
 bool node_credentials_pending(const struct node *node);

@@ -106,6 +106,8 @@ static const struct kind {
 		"Free space in that file system on $S, or repair it. `clusterctl status` on $S may have details."},
 	[PROBLEM_DISK_SLOW] = {"disk_slow", false, false,
 		"Check the disk of $S, and what else uses it."},
+	[PROBLEM_POOL_FULL] = {"pool_full", false, false,
+		"Make that user do less at once. Programs that share its token wait with it, so give each a token of its own."},
 	[PROBLEM_FILES_MISSING] = {"files_missing", false, true,
 		"Do not stop or wipe another server until this has ended. `clusterctl status --wait` on $S shows the progress."},
 	[PROBLEM_DISK_HUNG] = {"disk_hung", true, false,

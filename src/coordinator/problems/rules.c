@@ -344,6 +344,8 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 		problem_add(list, PROBLEM_FILES_AT_RISK, node->name,
 		            "the server lacks stored files that are not on a majority of the voters, such as %.*s",
 		            SLICE_ARGS(node->scarce_file));
+	if (node->full_pool.size != 0)
+		problem_add(list, PROBLEM_POOL_FULL, node->name, "%.*s", SLICE_ARGS(node->full_pool));
 	if (node->network_fault.size != 0)
 		problem_add(list, PROBLEM_NETWORK_FAILING, node->name, "%.*s", SLICE_ARGS(node->network_fault));
 	if (llabs(node->clock_ahead) > CLOCK_TOLERANCE_MS)

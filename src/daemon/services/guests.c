@@ -6,6 +6,7 @@
 #include "process/supervisor.h"
 #include "process/terminal.h"
 #include "net/stream.h"
+#include "wire/pool_users.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -35,6 +36,7 @@ struct guest {
 	struct guests *guests;
 	uint64_t connection;
 	struct child *child;
+	struct pool_claim claim; /* none for an attached task */
 	uint64_t allocation; /* not 0: the command is this task itself, and there is no child */
 	struct stream *input; /* NULL: it is closed */
 	uint64_t input_taken;
@@ -54,7 +56,7 @@ struct guest {
 struct guests {
 	struct loop *loop;
 	struct allocations *allocations;
-	unsigned attached; /* of `all` */
+	struct shared_pool pool;
 	guests_answer *answer;
 	void *context;
 	struct children *children;
@@ -76,7 +78,7 @@ static void stop_opening(struct guest *guest)
 static void guest_destroy(struct guest *guest)
 {
 	HASH_DELETE(hh, guest->guests->all, guest);
-	guest->guests->attached -= guest->allocation != 0;
+	pool_claim_release(&guest->claim);
 	stop_opening(guest);
 	stream_destroy(guest->input);
 	stream_destroy(guest->out.stream);
@@ -379,7 +381,6 @@ static struct guest *guest_create(struct guests *guests, uint64_t id, uint64_t c
 	guest->allocation = allocation;
 	guest->heard = loop_now(guests->loop);
 	guest->out.guest = guest->err.guest = guest;
-	guests->attached += allocation != 0;
 	if (guests->all == NULL)
 		loop_timer_set(guests->sweep, guest->heard + SWEEP_MS);
 	HASH_ADD(hh, guests->all, id, sizeof guest->id, guest);
@@ -405,8 +406,10 @@ static int attach(struct guests *guests, const Clusterd__Wire__ContinueExec *bod
 	return code;
 }
 
-static void begin(struct guests *guests, uint64_t connection, uint32_t stream, const Clusterd__Wire__BeginExec *body)
+static void begin(struct guests *guests, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request)
 {
+	const Clusterd__Wire__BeginExec *body = request->begin_exec;
+	struct pool_claim claim = {0};
 	struct error error = {0};
 	struct guest *guest = find(guests, body->exec);
 	Clusterd__Wire__ExecOptions plain = CLUSTERD__WIRE__EXEC_OPTIONS__INIT;
@@ -423,13 +426,14 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 		error_set(&error, ERR_LIMIT, "a command must have 1 to %u arguments, not %zu", WORDS_MAX, command->n_argv);
 	else if (command->n_env > VARIABLES_MAX)
 		error_set(&error, ERR_LIMIT, "a command can get at most %u variables", VARIABLES_MAX);
-	else if (HASH_COUNT(guests->all) - guests->attached >= GUESTS_MAX)
-		error_set(&error, ERR_LIMIT, "too many exec sessions on this node (limit %u)", GUESTS_MAX);
+	else if (pool_claim_take(&claim, &guests->pool, pool_user_of(request->caller), &error) != 0)
+		error.code = ERR_LIMIT; /* A session can last for hours, so the client does not wait. */
 	if (error.code != 0) {
 		refuse(guests, connection, stream, &error);
 		return;
 	}
 	guest = guest_create(guests, body->exec, connection, 0);
+	guest->claim = claim;
 	if (start(guest, body, command, &error) == 0) {
 		answer(guest, connection, stream);
 		return;
@@ -490,7 +494,7 @@ void guests_request(struct guests *guests, uint64_t connection, uint32_t stream,
                     struct slice payload)
 {
 	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC)
-		begin(guests, connection, stream, request->begin_exec);
+		begin(guests, connection, stream, request);
 	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK)
 		go_on(guests, connection, stream, request->attach_task, true, payload);
 	else
@@ -537,6 +541,7 @@ int guests_create(struct loop *loop, struct allocations *allocations, guests_ans
                   struct guests **ret_guests, struct error *error)
 {
 	struct guests *guests = mem_zero(sizeof *guests);
+	guests->pool.limits = (struct pool_limits){"exec sessions", .common = GUESTS_MAX, .spare = 4, .own = 4};
 	guests->loop = loop;
 	guests->allocations = allocations;
 	guests->answer = answer_call;
@@ -560,4 +565,9 @@ void guests_destroy(struct guests *guests)
 	children_destroy(guests->children);
 	loop_timer_destroy(guests->sweep);
 	mem_free(guests);
+}
+
+void guests_report_pool(struct guests *guests, struct pool_report *report)
+{
+	shared_pool_report(&guests->pool, report);
 }

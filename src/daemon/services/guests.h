@@ -5,6 +5,7 @@
 #define CLUSTERD_DAEMON_SERVICES_GUESTS_H
 
 #include "base/error.h"
+#include "base/shared_pool.h"
 #include "executor/tasks/allocations.h"
 #include "net/loop.h"
 #include "proto/wire.pb-c.h"
@@ -29,5 +30,6 @@ void guests_request(struct guests *guests, uint64_t connection, uint32_t stream,
                     struct slice payload);
 /* The connection that has begun them is closed: they are killed. */
 void guests_closed(struct guests *guests, uint64_t connection);
+void guests_report_pool(struct guests *guests, struct pool_report *report);
 
 #endif

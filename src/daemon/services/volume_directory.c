@@ -31,3 +31,26 @@ char *volume_directory_of(const struct config *config)
 	mem_free(data);
 	return directory;
 }
+
+/* Judges by the nearest directory that exists. */
+static bool lies_in(const char *path, const char *directory)
+{
+	char inner[PATH_MAX];
+	char outer[PATH_MAX];
+	char *existing = mem_string(path);
+	bool found;
+	while (!(found = realpath(existing, inner) != NULL) && strrchr(existing, '/') > existing)
+		*strrchr(existing, '/') = '\0';
+	mem_free(existing);
+	if (!found || realpath(directory, outer) == NULL)
+		return false;
+	size_t size = strlen(outer);
+	return strncmp(inner, outer, size) == 0 && (inner[size] == '/' || inner[size] == '\0');
+}
+
+int volume_directory_check(const char *directory, const struct config *config, struct error *error)
+{
+	if (!lies_in(directory, config->data_dir))
+		return 0;
+	return error_set(error, ERR_INVALID, "volume-dir %s must lie outside the data directory, which recovery may delete", directory);
+}

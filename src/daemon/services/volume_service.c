@@ -17,6 +17,7 @@
 #include "executor/tasks/volume_records.h"
 #include "net/jobs_watch.h"
 #include "process/volume_import.h"
+#include "wire/pool_users.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -29,7 +30,7 @@
 #include <unistd.h>
 
 #define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
-#define TRANSFERS_MAX 8
+#define TRANSFERS_MAX 12 /* in all parts of the pool */
 #define QUEUE_MAX 64
 #define IDLE_MS 60000 /* a transfer that its client does not continue is discarded after this */
 #define SWEEP_MS 5000
@@ -42,6 +43,7 @@ struct volume_transfer {
 	int hold;                       /* of an export that no task may disturb; otherwise -1 */
 	char *path;                     /* of an export; otherwise NULL */
 	bool is_upload;
+	struct pool_claim claim;
 	msec used;
 };
 
@@ -61,6 +63,8 @@ struct volume_service {
 	uint64_t next_id;
 	char prefix[40];                                 /* of the temporary directories of this run of the daemon */
 	struct volume_transfer transfers[TRANSFERS_MAX]; /* only the thread uses them */
+	struct shared_pool pool; /* likewise */
+	struct pool_report report; /* of the last sweep */
 };
 
 struct errand {
@@ -69,6 +73,8 @@ struct errand {
 	int (*work)(struct errand *errand); /* NULL: it was refused, or needs no thread */
 	uint64_t connection;                /* with `answers` */
 	uint32_t stream;
+	struct pool_user user;
+	struct pool_report report;
 	bool answers;
 	bool continues; /* its transfer has more pieces */
 	msec now;
@@ -209,6 +215,7 @@ static void end_transfer(struct volume_transfer *transfer)
 		close(transfer->hold);
 	volume_archive_destroy(transfer->archive);
 	mem_free(transfer->path);
+	pool_claim_release(&transfer->claim);
 	*transfer = (struct volume_transfer){0};
 }
 
@@ -224,14 +231,8 @@ static int empty_deleted(struct errand *errand)
 	return volume_remove(errand->temporary, &errand->error);
 }
 
-static int begin_transfer(struct errand *errand)
+static int open_transfer(struct errand *errand, struct volume_transfer *transfer)
 {
-	struct volume_transfer *transfer = errand->service->transfers;
-	while (transfer < errand->service->transfers + TRANSFERS_MAX && transfer->archive != NULL)
-		transfer++;
-	if (transfer == errand->service->transfers + TRANSFERS_MAX)
-		return error_set(&errand->error, ERR_LIMIT,
-		                 "the node is already transferring %d volumes; try again later", TRANSFERS_MAX);
 	*transfer = (struct volume_transfer){.id = errand->transfer, .hold = errand->hold, .used = errand->now};
 	buffer_format(&errand->data, "{\"transfer\":%" PRIu64 "}", transfer->id);
 	transfer->is_upload = errand->action == ACTION(UPLOAD);
@@ -252,6 +253,22 @@ static int begin_transfer(struct errand *errand)
 		errand->hold = -1;
 		transfer->path = mem_string(errand->path);
 	}
+	return code;
+}
+
+static int begin_transfer(struct errand *errand)
+{
+	struct volume_transfer *transfer = errand->service->transfers;
+	struct pool_claim claim = {0};
+	if (pool_claim_take(&claim, &errand->service->pool, errand->user, &errand->error) != 0)
+		return ERR_LIMIT;
+	while (transfer->archive != NULL)
+		transfer++;
+	assert(transfer < errand->service->transfers + TRANSFERS_MAX);
+	int code = open_transfer(errand, transfer);
+	transfer->claim = claim;
+	if (transfer->archive == NULL)
+		end_transfer(transfer);
 	return code;
 }
 
@@ -287,6 +304,7 @@ static int sweep(struct errand *errand)
 			end_transfer(&service->transfers[i]);
 		errand->live = errand->live || service->transfers[i].archive != NULL;
 	}
+	shared_pool_report(&service->pool, &errand->report);
 	for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
 		if (strncmp(entry->d_name, TEMPORARY, strlen(TEMPORARY)) != 0 ||
 		    strncmp(entry->d_name, service->prefix, strlen(service->prefix)) == 0)
@@ -320,13 +338,15 @@ static void errand_done(struct job *job)
 	error.text = errand->error.text;
 	response.error = errand->code != 0 ? &error : NULL;
 	service->waiting--;
+	if (errand->work == sweep)
+		service->report = errand->report;
 	if (errand->answers && service->answer != NULL && !errand->continues)
 		allocations_volumes_changed(service->allocations,
 		                            errand->work == adopt || errand->action == ACTION(ACCEPT));
 	if (errand->answers && service->answer != NULL)
 		service->answer(service->context, errand->connection, errand->stream, &response,
 		                errand->code == 0 ? buffer_slice(&errand->data) : SLICE(""));
-	if (errand->work == begin_transfer || (errand->work == sweep && errand->live))
+	if ((errand->work == begin_transfer && errand->code == 0) || (errand->work == sweep && errand->live))
 		loop_timer_set(service->sweep, loop_now(service->loop) + SWEEP_MS);
 	if (errand->hold >= 0)
 		close(errand->hold);
@@ -579,6 +599,7 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 		return ERR_BUSY;
 	struct errand *errand = errand_create(service);
 	errand->answers = true;
+	errand->user = pool_user_of(request->caller);
 	errand->connection = connection;
 	errand->stream = stream;
 	bool uploads = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_UPLOAD;
@@ -634,34 +655,17 @@ void volume_service_supersede(const struct volume_service *service, struct slice
 	mem_free(path);
 }
 
-/* Judges by the nearest directory that exists. */
-static bool lies_in(const char *path, const char *directory)
-{
-	char inner[PATH_MAX];
-	char outer[PATH_MAX];
-	char *existing = mem_string(path);
-	bool found;
-	while (!(found = realpath(existing, inner) != NULL) && strrchr(existing, '/') > existing)
-		*strrchr(existing, '/') = '\0';
-	mem_free(existing);
-	if (!found || realpath(directory, outer) == NULL)
-		return false;
-	size_t size = strlen(outer);
-	return strncmp(inner, outer, size) == 0 && (inner[size] == '/' || inner[size] == '\0');
-}
-
 int volume_service_create(struct loop *loop, const struct config *config, uint64_t member,
                           struct allocations *allocations, desk_answer *answer, void *context,
                           struct volume_service **ret_service, struct error *error)
 {
 	char *directory = volume_directory_of(config);
-	if (lies_in(directory, config->data_dir)) {
-		error_set(error, ERR_INVALID,
-		          "volume-dir %s must lie outside the data directory, which recovery may delete", directory);
+	if (volume_directory_check(directory, config, error) != 0) {
 		mem_free(directory);
 		return ERR_INVALID;
 	}
 	struct volume_service *service = mem_zero(sizeof *service);
+	service->pool.limits = (struct pool_limits){"volume transfers", .common = 8, .spare = 2, .own = 2};
 	service->loop = loop;
 	service->allocations = allocations;
 	service->directory = directory;
@@ -690,4 +694,9 @@ void volume_service_destroy(struct volume_service *service)
 		end_transfer(&service->transfers[i]);
 	mem_free(service->directory);
 	mem_free(service);
+}
+
+struct pool_report volume_service_pool_report(const struct volume_service *service)
+{
+	return service->report;
 }

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 #define CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 
+#include "base/shared_pool.h"
 #include "daemon/config.h"
 #include "daemon/services/desk.h"
 
@@ -25,5 +26,7 @@ void volume_service_supersede(const struct volume_service *service, struct slice
 /* ERR_BUSY: the request is not answered. */
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
                            const Clusterd__Wire__Request *request, struct slice payload);
+struct pool_report volume_service_pool_report(const struct volume_service *service);
+int volume_directory_check(const char *directory, const struct config *config, struct error *error);
 
 #endif

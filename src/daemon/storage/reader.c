@@ -6,15 +6,24 @@
 #include "net/jobs_watch.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <sys/queue.h>
 #include <unistd.h>
+
+#define SPARE_THREADS 2
+#define OWN_THREADS 2
+#define ALL_THREADS (QUERY_THREADS + SPARE_THREADS + OWN_THREADS)
+#define TURNS_MAX 64 /* that one thread is given in advance */
 
 /* What the threads read from. The jobs that they are at may outlive the reader: who is the last closes it. */
 struct source {
 	atomic_uint users;
 	char *catalog_path;
-	struct query_reader *queries[QUERY_THREADS]; /* each of its thread; opened by its first one */
+	struct query_reader *queries[ALL_THREADS]; /* each of its thread; opened by its first one */
+	pthread_mutex_t lock; /* for the next two */
+	struct shared_pool running;
+	TAILQ_HEAD(, reader_job) queue; /* the queries that no thread has yet */
 };
 
 struct thread {
@@ -24,14 +33,14 @@ struct thread {
 };
 
 struct reader {
-	struct thread queries[QUERY_THREADS];
+	struct thread queries[ALL_THREADS];
 	struct thread copies;
 	struct source *source;
 	char *copy_directory;
 	LIST_HEAD(, reader_job) given;
 	reader_done *done;
 	void *context;
-	unsigned waiting;
+	struct shared_pool accepted;
 	uint64_t next_copy;
 };
 
@@ -39,8 +48,8 @@ struct reader_job {
 	struct job job;
 	struct reader *reader; /* the loop's */
 	struct source *source;
-	struct thread *thread; /* the loop's */
-	size_t number;         /* of the thread, for a query */
+	struct pool_claim accepted, running; /* of a query */
+	TAILQ_ENTRY(reader_job) queued;
 	LIST_ENTRY(reader_job) link;
 	atomic_bool unwanted; /* who asked has gone */
 	struct reader_answer answer;
@@ -54,12 +63,23 @@ struct reader_job {
 	struct catalog_view *view;
 };
 
+/* Lets a thread run one query. If the turn comes without one, the thread chooses it when it gets there. So no query is
+ * stuck behind a slow one, and a thread need not wait for the loop between two queries. */
+struct turn {
+	struct job job;
+	struct reader *reader; /* only for the loop */
+	struct source *source;
+	size_t thread;
+	struct reader_job *query;
+};
+
 static void source_leave(struct source *source)
 {
 	if (atomic_fetch_sub(&source->users, 1) != 1)
 		return;
-	for (size_t i = 0; i < QUERY_THREADS; i++)
+	for (size_t i = 0; i < ALL_THREADS; i++)
 		query_reader_close(source->queries[i]);
+	pthread_mutex_destroy(&source->lock);
 	mem_free(source->catalog_path);
 	mem_free(source);
 }
@@ -79,12 +99,18 @@ int reader_create(struct loop *loop, const char *catalog_path, const char *copy_
 	struct reader *reader = mem_zero(sizeof *reader);
 	reader->source = mem_zero(sizeof *reader->source);
 	reader->source->users = 1;
+	pthread_mutex_init(&reader->source->lock, NULL);
+	TAILQ_INIT(&reader->source->queue);
+	reader->source->running.limits =
+		(struct pool_limits){"SQL readers", .common = QUERY_THREADS, .spare = SPARE_THREADS, .own = OWN_THREADS};
+	reader->accepted.limits = (struct pool_limits){"pending SQL queries", .common = READER_QUEUE_MAX, .spare = 128,
+	                                               .own = READER_QUEUE_MAX, .light = 32};
 	reader->source->catalog_path = mem_string(catalog_path);
 	reader->copy_directory = mem_string(copy_directory);
 	reader->done = done;
 	reader->context = context;
 	int code = 0;
-	for (size_t i = 0; i < QUERY_THREADS && code == 0; i++)
+	for (size_t i = 0; i < ALL_THREADS && code == 0; i++)
 		code = thread_start(&reader->queries[i], "reader", loop);
 	if (code == 0)
 		code = thread_start(&reader->copies, "copies", loop);
@@ -118,19 +144,47 @@ static void job_drop(struct job *base)
 	job_destroy(job);
 }
 
-static void thread_leave(struct thread *thread)
+static void stop_running(struct reader_job *job)
+{
+	pthread_mutex_lock(&job->source->lock);
+	pool_claim_release(&job->running);
+	pthread_mutex_unlock(&job->source->lock);
+}
+
+static void turn_drop(struct job *base)
+{
+	struct turn *turn = (struct turn *)base;
+	if (turn->query != NULL) {
+		stop_running(turn->query);
+		job_destroy(turn->query);
+	}
+	source_leave(turn->source);
+	mem_free(turn);
+}
+
+static void thread_leave(struct thread *thread, void (*drop)(struct job *job))
 {
 	loop_watch_destroy(thread->watch);
-	jobs_abandon(thread->jobs, job_drop);
+	jobs_abandon(thread->jobs, drop);
 }
 
 void reader_destroy(struct reader *reader)
 {
+	struct reader_job *job;
 	if (reader == NULL)
 		return;
-	for (size_t i = 0; i < QUERY_THREADS; i++)
-		thread_leave(&reader->queries[i]);
-	thread_leave(&reader->copies);
+	LIST_FOREACH(job, &reader->given, link)
+		pool_claim_release(&job->accepted);
+	pthread_mutex_lock(&reader->source->lock);
+	while ((job = TAILQ_FIRST(&reader->source->queue)) != NULL) {
+		TAILQ_REMOVE(&reader->source->queue, job, queued);
+		pool_claim_release(&job->running);
+		job_destroy(job);
+	}
+	pthread_mutex_unlock(&reader->source->lock);
+	for (size_t i = 0; i < ALL_THREADS; i++)
+		thread_leave(&reader->queries[i], turn_drop);
+	thread_leave(&reader->copies, job_drop);
 	source_leave(reader->source);
 	mem_free(reader->copy_directory);
 	mem_free(reader);
@@ -149,10 +203,31 @@ static bool is_wanted(struct reader_job *job)
 	return !unwanted;
 }
 
-static void query_job_run(struct job *base)
+/* Takes the query whose turn it is from the queue. Returns NULL if the pool has room for none. */
+static struct reader_job *next_query(struct source *source)
 {
-	struct reader_job *job = (struct reader_job *)base;
-	struct query_reader **queries = &job->source->queries[job->number];
+	struct reader_job *next = NULL;
+	struct reader_job *job;
+	pthread_mutex_lock(&source->lock);
+	TAILQ_FOREACH(job, &source->queue, queued) {
+		if ((next == NULL || pool_claim_precedes(&job->running, &next->running)) && pool_claim_fits(&job->running, 1))
+			next = job;
+	}
+	if (next != NULL) {
+		TAILQ_REMOVE(&source->queue, next, queued);
+		pool_claim_resize(&next->running, 1);
+	}
+	pthread_mutex_unlock(&source->lock);
+	return next;
+}
+
+static void turn_run(struct job *base)
+{
+	struct turn *turn = (struct turn *)base;
+	if (turn->query == NULL && (turn->query = next_query(turn->source)) == NULL)
+		return;
+	struct reader_job *job = turn->query;
+	struct query_reader **queries = &job->source->queries[turn->thread];
 	struct error *error = &job->answer.error;
 	if (is_wanted(job) && *queries == NULL)
 		job->answer.code = query_reader_open(job->source->catalog_path, queries, error);
@@ -162,6 +237,7 @@ static void query_job_run(struct job *base)
 		                                   job->parameter_types, (uint32_t)job->parameter_count, job->row_limit,
 		                                   job->time_limit, &job->answer.result, error);
 	}
+	stop_running(job);
 }
 
 static void copy_job_run(struct job *base)
@@ -184,40 +260,95 @@ static void hash_job_run(struct job *base)
 static void job_done(struct job *base)
 {
 	struct reader_job *job = (struct reader_job *)base;
-	job->reader->waiting--;
-	job->thread->waiting--;
+	job->reader->copies.waiting -= job->sql == NULL;
+	pool_claim_release(&job->accepted);
 	LIST_REMOVE(job, link);
 	job->reader->done(job->reader->context, &job->answer);
 	job_destroy(job);
 }
 
-static struct reader_job *job_create(struct reader *reader, struct thread *thread, uint64_t connection, uint32_t stream,
-                                     void (*run)(struct job *))
+static struct reader_job *job_create(struct reader *reader, uint64_t connection, uint32_t stream, void (*run)(struct job *))
 {
 	struct reader_job *job = mem_zero(sizeof *job);
 	job->job.run = run;
 	job->job.done = job_done;
 	job->reader = reader;
-	job->thread = thread;
-	thread->waiting++;
 	job->source = reader->source;
 	atomic_fetch_add(&reader->source->users, 1);
 	LIST_INSERT_HEAD(&reader->given, job, link);
 	job->answer.connection = connection;
 	job->answer.stream = stream;
-	reader->waiting++;
 	return job;
 }
 
-int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, const struct node_query *query)
+static void turn_done(struct job *base);
+
+static void give_turn(struct reader *reader, size_t thread, struct reader_job *query)
 {
-	size_t number = 0; /* of the thread with the fewest */
-	if (reader->waiting >= READER_QUEUE_MAX)
+	struct turn *turn = mem_zero(sizeof *turn);
+	*turn = (struct turn){{.run = turn_run, .done = turn_done}, reader, reader->source, thread, query};
+	atomic_fetch_add(&reader->source->users, 1);
+	reader->queries[thread].waiting++;
+	jobs_give(reader->queries[thread].jobs, &turn->job);
+}
+
+/* Returns whether it has started any query. */
+static bool use_idle_threads(struct reader *reader)
+{
+	bool started = false;
+	for (size_t i = 0; i < ALL_THREADS; i++) {
+		if (reader->queries[i].waiting != 0)
+			continue;
+		struct reader_job *query = next_query(reader->source);
+		if (query == NULL)
+			break;
+		give_turn(reader, i, query);
+		started = true;
+	}
+	return started;
+}
+
+static void give_turn_in_advance(struct reader *reader)
+{
+	size_t best = 0;
+	unsigned fewest = TURNS_MAX;
+	for (size_t i = 0; i < ALL_THREADS; i++) {
+		if (reader->queries[i].waiting != 0 && reader->queries[i].waiting < fewest) {
+			fewest = reader->queries[i].waiting;
+			best = i;
+		}
+	}
+	if (fewest < TURNS_MAX)
+		give_turn(reader, best, NULL);
+}
+
+static void turn_done(struct job *base)
+{
+	struct turn *turn = (struct turn *)base;
+	turn->reader->queries[turn->thread].waiting--;
+	use_idle_threads(turn->reader);
+	if (turn->query != NULL)
+		job_done(&turn->query->job);
+	turn->query = NULL;
+	turn_drop(base);
+}
+
+void reader_report_pools(struct reader *reader, struct pool_report *report)
+{
+	pthread_mutex_lock(&reader->source->lock);
+	shared_pool_report(&reader->source->running, report);
+	pthread_mutex_unlock(&reader->source->lock);
+	shared_pool_report(&reader->accepted, report);
+}
+
+int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, const struct node_query *query,
+                 struct error *error)
+{
+	struct pool_claim accepted = {0};
+	if (pool_claim_take(&accepted, &reader->accepted, query->user, error) != 0)
 		return ERR_BUSY;
-	for (size_t i = 1; i < QUERY_THREADS; i++)
-		number = reader->queries[i].waiting < reader->queries[number].waiting ? i : number;
-	struct reader_job *job = job_create(reader, &reader->queries[number], connection, stream, query_job_run);
-	job->number = number;
+	struct reader_job *job = job_create(reader, connection, stream, NULL);
+	job->accepted = accepted;
 	job->sql = mem_string(query->sql);
 	job->parameter_types = mem_string(query->parameter_types != NULL ? query->parameter_types : "");
 	job->parameter_count = query->parameter_count;
@@ -226,15 +357,21 @@ int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, co
 		job->parameters[i] = mem_string(query->parameters[i]);
 	job->row_limit = query->row_limit;
 	job->time_limit = msec_earlier(query->time_limit, READER_TIME_MAX);
-	jobs_give(job->thread->jobs, &job->job);
+	pthread_mutex_lock(&reader->source->lock);
+	pool_claim_set(&job->running, &reader->source->running, query->user, 0);
+	TAILQ_INSERT_TAIL(&reader->source->queue, job, queued);
+	pthread_mutex_unlock(&reader->source->lock);
+	if (!use_idle_threads(reader))
+		give_turn_in_advance(reader);
 	return 0;
 }
 
 int reader_copy(struct reader *reader, uint64_t connection, uint32_t stream)
 {
-	if (reader->waiting >= READER_QUEUE_MAX)
+	if (reader->copies.waiting >= READER_QUEUE_MAX)
 		return ERR_BUSY;
-	struct reader_job *job = job_create(reader, &reader->copies, connection, stream, copy_job_run);
+	struct reader_job *job = job_create(reader, connection, stream, copy_job_run);
+	reader->copies.waiting++;
 	job->copy_path = mem_format("%s/copy-%" PRIu64 ".db", reader->copy_directory, reader->next_copy++);
 	jobs_give(reader->copies.jobs, &job->job);
 	return 0;
@@ -242,7 +379,8 @@ int reader_copy(struct reader *reader, uint64_t connection, uint32_t stream)
 
 void reader_hash(struct reader *reader, uint64_t index)
 {
-	struct reader_job *job = job_create(reader, &reader->copies, 0, 0, hash_job_run);
+	struct reader_job *job = job_create(reader, 0, 0, hash_job_run);
+	reader->copies.waiting++;
 	job->answer.hashed = index;
 	job->answer.code = catalog_view_open(reader->source->catalog_path, &job->view, &job->answer.error);
 	jobs_give(reader->copies.jobs, &job->job);

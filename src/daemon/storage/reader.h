@@ -26,11 +26,13 @@ int reader_create(struct loop *loop, const char *catalog_path, const char *copy_
                   struct reader **ret_reader, struct error *error);
 /* Waits for nothing, and nobody is told: what the threads are at ends by itself, or with the process. NULL is fine. */
 void reader_destroy(struct reader *reader);
-/* At most READER_QUEUE_MAX wait; ERR_BUSY. */
-#define QUERY_THREADS 4 /* so many long queries do not hold up the short ones */
+/* The common parts of two pools: the queries that run, and those that run or wait. As many copies can wait. ERR_BUSY. */
+#define QUERY_THREADS 4
 #define READER_QUEUE_MAX 256
 #define READER_TIME_MAX 60000 /* ms; a query that may take longer is stopped then all the same: others wait for it */
-int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, const struct node_query *query);
+int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, const struct node_query *query,
+                 struct error *error);
+void reader_report_pools(struct reader *reader, struct pool_report *report);
 int reader_copy(struct reader *reader, uint64_t connection, uint32_t stream);
 /* Of all tables as they are now; `index`, not 0, comes back with it. */
 void reader_hash(struct reader *reader, uint64_t index);

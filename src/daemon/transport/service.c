@@ -553,6 +553,12 @@ void service_send(struct service *service, uint64_t connection, int frame_type, 
 		stream_write(client->stream, service->out.data, service->out.size);
 }
 
+int service_client_pid(const struct service *service, uint64_t connection)
+{
+	const struct client *client = client_find(service, connection);
+	return client != NULL && client->stream != NULL ? stream_peer_pid(client->stream) : 0;
+}
+
 void service_close(struct service *service, uint64_t connection, const struct error *reason)
 {
 	struct client *client = client_find(service, connection);

@@ -46,6 +46,7 @@ void service_respond(struct service *service, uint64_t connection, uint32_t stre
                      const Clusterd__Wire__Response *response, struct slice payload);
 void service_send(struct service *service, uint64_t connection, int frame_type, const ProtobufCMessage *message,
                   struct slice payload);
+int service_client_pid(const struct service *service, uint64_t connection); /* 0 unless it uses the Unix socket */
 /* Tells the client why, and ends the connection. Does not call the node. */
 void service_close(struct service *service, uint64_t connection, const struct error *reason);
 /* Sends the file as responses of up to 1 MiB, as fast as the peer takes them, then removes it. */

@@ -67,7 +67,7 @@ bool call_place_files(struct call *call, const struct process_file *attachments,
 	arena_finish(&arena);
 	const struct executor_options *options = &call->executor->options;
 	transfer = images_start_transfer(options->isolation.images, &call->process->settings.isolation.image,
-	                                 call->secrets, transfer, &options->store);
+	                                 call->secrets, transfer, &options->store, POOL_STEPS);
 	if (transfer != NULL)
 		enter(call, transfer);
 	return transfer != NULL;

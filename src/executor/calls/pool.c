@@ -161,7 +161,7 @@ static int stage_files(struct pool *pool, struct error *error)
 	transfer->lasting = true;
 	transfer_add_attachments(transfer, settings->files, settings->file_count);
 	pool->transfer = images_start_transfer(options->isolation.images, &settings->isolation.image, pool->secrets, transfer,
-	                                       &options->store);
+	                                       &options->store, POOL_STEPS);
 	return 0;
 }
 

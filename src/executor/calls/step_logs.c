@@ -239,16 +239,22 @@ void step_log_write(struct step_log *log, struct slice bytes)
 		output_keep(&log->output, bytes.data, bytes.size);
 }
 
+static struct pool_user user_of(const struct step_log_entry *entry)
+{
+	return pool_user_named("process", slice_of(entry->process));
+}
+
 void step_log_close(struct step_log *log, bool failed)
 {
 	if (log == NULL)
 		return;
 	struct step_logs *logs = log->logs;
 	if (log->directory != NULL) {
-		find_entry(logs, log->id)->open = false;
+		struct step_log_entry *entry = find_entry(logs, log->id);
+		entry->open = false;
 		if (log->output.file >= 0)
 			close(log->output.file);
-		retention_add(logs->retention, log->id, log->directory, loop_now(logs->loop));
+		retention_add(logs->retention, log->id, log->directory, user_of(entry), loop_now(logs->loop));
 		if (failed)
 			retention_mark_failed(logs->retention, log->id);
 	}
@@ -277,7 +283,7 @@ static void store_task_entry(struct step_logs *logs, struct step_log_entry *entr
 	if (directory == NULL)
 		return;
 	entry->open = false;
-	retention_add(logs->retention, entry->id, directory, loop_now(logs->loop));
+	retention_add(logs->retention, entry->id, directory, user_of(entry), loop_now(logs->loop));
 	mem_free(directory);
 }
 

@@ -48,6 +48,7 @@ struct pull {
 	struct slice manifests;
 	struct image_record found; /* what the child of a lookup has printed */
 	bool started;
+	struct pool_claim claim; /* 1 while it is started */
 	bool made_room;
 	msec not_before;
 	msec logged;
@@ -71,6 +72,7 @@ struct images {
 	struct loop_timer *turn;
 	struct loop_timer *review;
 	TAILQ_HEAD(, pull) pulls;
+	struct shared_pool pull_pool, lookup_pool;
 };
 
 static struct slice keep(struct pull *pull, struct slice text)
@@ -107,12 +109,14 @@ static void clean_up(struct pull *pull)
 	pull->child = NULL;
 	pull->directory = NULL;
 	pull->started = false;
+	pool_claim_resize(&pull->claim, 0);
 }
 
 static void destroy(struct pull *pull)
 {
 	secret_values_release(pull->secrets);
 	secret_values_release(pull->logins);
+	pool_claim_release(&pull->claim);
 	mem_free(pull->waiting);
 	arena_finish(&pull->arena);
 	mem_free(pull);
@@ -405,6 +409,7 @@ static void start(struct pull *pull)
 	struct images *images = pull->images;
 	struct error error;
 	pull->started = true;
+	pool_claim_resize(&pull->claim, 1);
 	pull->logged = loop_now(images->loop);
 	int code = open_directory(images, &error);
 	if (code == 0 && images->children == NULL)
@@ -443,13 +448,11 @@ static bool is_settled(struct pull *pull)
 static bool must_queue(const struct pull *pull)
 {
 	const struct pull *other;
-	size_t running = 0;
 	TAILQ_FOREACH (other, &pull->images->pulls, link) {
 		if (other->started && wants_the_same(other, pull))
 			return true;
-		running += other->started && other->is_lookup == pull->is_lookup;
 	}
-	return running >= PULLS_AT_ONCE;
+	return !pool_claim_fits(&pull->claim, 1);
 }
 
 static void ask_leader(struct pull *pull)
@@ -465,14 +468,21 @@ static void ask_leader(struct pull *pull)
 static void on_turn(void *context)
 {
 	struct images *images = context;
-	struct pull *pull;
+	struct pull *pull = NULL;
+	struct pull *other;
 	bool settled = false;
 	msec next = MSEC_NEVER;
-	TAILQ_FOREACH (pull, &images->pulls, link) {
-		if (pull->started || (!(settled = is_settled(pull)) && must_queue(pull)))
+	TAILQ_FOREACH (other, &images->pulls, link) {
+		bool is_done = !other->started && is_settled(other);
+		if (other->started || (!is_done && must_queue(other)))
 			continue;
-		next = msec_earlier(next, pull->not_before);
-		if (next <= loop_now(images->loop))
+		next = msec_earlier(next, other->not_before);
+		if (other->not_before > loop_now(images->loop))
+			continue;
+		if (pull == NULL || is_done || pool_claim_precedes(&other->claim, &pull->claim))
+			pull = other;
+		settled = is_done;
+		if (settled)
 			break;
 	}
 	loop_timer_set(images->turn, pull != NULL ? loop_now(images->loop) : next);
@@ -509,13 +519,18 @@ static struct pull *find(const struct images *images, struct slice pin)
 }
 
 static struct pull *find_or_add(struct images *images, const struct image_settings *image,
-                                struct secret_values *secrets)
+                                struct secret_values *secrets, struct pool_user user)
 {
 	struct pull *pull = find(images, image->pin);
+	if (pull != NULL && !pull->started && !pool_claim_fits(&pull->claim, 1)) { /* This user may have room. */
+		pool_claim_set(&pull->claim, &images->pull_pool, user, 0);
+		loop_timer_set(images->turn, loop_now(images->loop));
+	}
 	if (pull != NULL)
 		return pull;
 	log_write(LOG_INFO, "images", "pulling %.*s (%.12s)", SLICE_ARGS(image->name), image_hash(image).data);
 	pull = add(images, image->name, image->pin, secrets);
+	pool_claim_set(&pull->claim, &images->pull_pool, user, 0);
 	pull->questions = image_archive_path(image->name).data == NULL ? QUESTIONS_MAX : 0;
 	return pull;
 }
@@ -535,11 +550,11 @@ void images_answered(struct images *images, struct slice pin, struct slice manif
 
 struct transfer *images_start_transfer(struct images *images, const struct image_settings *image,
                                        struct secret_values *secrets, struct transfer *take_transfer,
-                                       const struct file_store *store)
+                                       const struct file_store *store, struct pool_user user)
 {
 	if (images == NULL || image_hash(image).size == 0 || is_here(images, image))
 		return transfer_start(take_transfer, store);
-	struct pull *pull = find_or_add(images, image, secrets);
+	struct pull *pull = find_or_add(images, image, secrets, user);
 	mem_grow(pull->waiting, pull->waiting_capacity, pull->waiting_count + 1);
 	pull->waiting[pull->waiting_count++] = take_transfer;
 	return take_transfer;
@@ -551,7 +566,7 @@ void images_prepare(struct images *images, const struct image_settings *image, s
 	if (is_here(images, image))
 		images->options.report(images->options.context, image->pin, IMAGE_READY, "");
 	else
-		find_or_add(images, image, secrets);
+		find_or_add(images, image, secrets, POOL_USER("rollouts"));
 }
 
 void images_resolve(struct images *images, uint64_t token, const struct image_query *query,
@@ -559,6 +574,7 @@ void images_resolve(struct images *images, uint64_t token, const struct image_qu
 {
 	struct pull *pull = add(images, query->name, query->digest, secrets);
 	pull->is_lookup = true;
+	pool_claim_set(&pull->claim, &images->lookup_pool, POOL_CLUSTER, 0);
 	pull->token = token;
 	pull->describes = query->describes;
 	pull->dry_run = query->dry_run;
@@ -586,6 +602,8 @@ struct images *images_create(struct loop *loop, const struct images_options *opt
 	images->turn = loop_timer_create(loop, on_turn, images);
 	images->review = loop_timer_create(loop, on_review, images);
 	TAILQ_INIT(&images->pulls);
+	images->pull_pool.limits = (struct pool_limits){"image pulls", .common = PULLS_AT_ONCE, .spare = 2};
+	images->lookup_pool.limits = (struct pool_limits){"image lookups", .common = PULLS_AT_ONCE};
 	/* This removes what an interrupted pull has left. */
 	if (access(images->directory, F_OK) == 0 && open_directory(images, &error) != 0)
 		log_write(LOG_WARNING, "images", "%s", error.text);
@@ -611,4 +629,13 @@ void images_destroy(struct images *images)
 	loop_timer_destroy(images->review);
 	mem_free(images->directory);
 	mem_free(images);
+}
+
+void images_report_pool(struct images *images, struct pool_report *report)
+{
+	const struct pull *pull;
+	TAILQ_FOREACH (pull, &images->pulls, link) {
+		if (!pull->is_lookup && !pull->started)
+			shared_pool_report(&images->pull_pool, report);
+	}
 }

@@ -5,6 +5,7 @@
 #ifndef CLUSTERD_EXECUTOR_IMAGES_IMAGES_H
 #define CLUSTERD_EXECUTOR_IMAGES_IMAGES_H
 
+#include "base/shared_pool.h"
 #include "executor/calls/secret_values.h"
 #include "executor/files/transfer.h"
 #include "net/loop.h"
@@ -36,7 +37,8 @@ void images_destroy(struct images *images); /* ends its pulls; NULL is fine */
  * NULL, and `image` may have no name. `secrets` may contain the registry's credentials. */
 struct transfer *images_start_transfer(struct images *images, const struct image_settings *image,
                                        struct secret_values *secrets, struct transfer *take_transfer,
-                                       const struct file_store *store);
+                                       const struct file_store *store, struct pool_user user);
+void images_report_pool(struct images *images, struct pool_report *report); /* only while a pull waits */
 /* Pulls an image ahead of its use. `report` is called, from inside this call if the image is here. */
 void images_prepare(struct images *images, const struct image_settings *image, struct secret_values *secrets);
 /* The manifests of an image that is about to be pulled, and the login to use unless its work has an `image_secret`. */

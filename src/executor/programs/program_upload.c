@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "wire/crypto/credential.h"
+#include "wire/pool_users.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -14,6 +15,7 @@ struct upload {
 	struct programs *programs;
 	uint64_t connection;
 	struct part *part;
+	struct pool_claim claim;
 	uint32_t stream; /* of the request that is to be answered */
 	bool busy;   /* the thread is at it */
 	bool doomed; /* it goes when the thread has done */
@@ -27,7 +29,7 @@ static void upload_free(struct upload *upload)
 {
 	struct programs *programs = upload->programs;
 	HASH_DELETE(hh, programs->uploads, upload);
-	programs->upload_count--;
+	pool_claim_release(&upload->claim);
 	part_destroy(upload->part);
 	mem_free(upload);
 }
@@ -105,9 +107,10 @@ static bool is_scoped(const Clusterd__Wire__Request *request)
 static void begin(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request)
 {
 	const Clusterd__Wire__UploadProgram *body = request->upload_program;
-	if (programs->upload_count >= PROGRAM_UPLOADS_MAX) {
-		program_refuse(programs, connection, stream, ERR_BUSY,
-		               "too many concurrent program uploads to this node (limit %u)", PROGRAM_UPLOADS_MAX);
+	struct pool_claim claim = {0};
+	struct error error;
+	if (pool_claim_take(&claim, &programs->upload_pool, pool_user_of(request->caller), &error) != 0) {
+		program_refuse(programs, connection, stream, error.code, "%s", error.text);
 		return;
 	}
 	struct upload *upload = mem_zero(sizeof *upload);
@@ -120,7 +123,7 @@ static void begin(struct programs *programs, uint64_t connection, uint32_t strea
 		memcpy(upload->identity, request->caller->identity.data, sizeof upload->identity);
 	upload->part = part_create(programs, body->hash, body->size, is_written, upload);
 	HASH_ADD(hh, programs->uploads, id, sizeof upload->id, upload);
-	programs->upload_count++;
+	upload->claim = claim;
 	give(upload, stream, SLICE(""));
 }
 
@@ -195,4 +198,9 @@ void uploads_finish(struct programs *programs)
 	struct upload *next;
 	HASH_ITER (hh, programs->uploads, upload, next)
 		upload_drop(upload);
+}
+
+void programs_report_pool(struct programs *programs, struct pool_report *report)
+{
+	shared_pool_report(&programs->upload_pool, report);
 }

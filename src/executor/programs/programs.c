@@ -310,6 +310,7 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
                     void *context, struct programs **ret_programs, struct error *error)
 {
 	struct programs *programs = mem_zero(sizeof *programs);
+	programs->upload_pool.limits = (struct pool_limits){"uploads", .common = PROGRAM_UPLOADS_MAX, .spare = 4, .own = 4};
 	programs->loop = loop;
 	programs->handler = *handler;
 	programs->context = context;

@@ -6,6 +6,7 @@
 #define CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_H
 
 #include "base/error.h"
+#include "base/shared_pool.h"
 #include "base/time.h"
 #include "executor/files/transfer.h"
 #include "net/loop.h"
@@ -74,5 +75,6 @@ void programs_transfer(struct programs *programs, struct transfer *take_transfer
 /* The owner must call replicator_set_cluster before the loop runs, and programs_wake after giving it an event. */
 struct replicator *programs_replicator(const struct programs *programs);
 void programs_wake(struct programs *programs);
+void programs_report_pool(struct programs *programs, struct pool_report *report);
 
 #endif

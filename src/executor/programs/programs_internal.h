@@ -55,7 +55,7 @@ struct programs {
 	struct loop_timer *sweep;
 	struct stored *all;
 	struct upload *uploads;
-	uint32_t upload_count;
+	struct shared_pool upload_pool;
 	struct replicator *replicator;
 	LIST_HEAD(, part) fetched_parts;
 	struct loop_timer *fetching_timer;

@@ -142,5 +142,7 @@ void allocations_make_room(const char *directory);
 
 /* What this machine has to give: thousandths of processors, bytes. */
 void allocations_capacity(uint32_t *ret_cpu, uint64_t *ret_memory);
+/* The job of the task `id`, or if that is 0, of the task whose session has the process `pid`. Empty if there is none. */
+struct slice allocations_job_name(const struct allocations *allocations, uint64_t id, int pid);
 
 #endif

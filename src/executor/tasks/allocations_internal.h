@@ -336,6 +336,11 @@ static inline uint64_t task_job(const struct task *task)
 	return task->order->job;
 }
 
+static inline struct pool_user task_pool_user(const struct task *task)
+{
+	return pool_user_named("job", to_slice(task->order->job_name));
+}
+
 static inline bool task_is_isolated(const struct task *task)
 {
 	return task->record.sandbox || task->record.user.len != 0;

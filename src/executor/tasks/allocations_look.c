@@ -2,6 +2,7 @@
 #include "executor/tasks/allocations_internal.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 uint32_t allocations_running(const struct allocations *allocations)
 {
@@ -38,4 +39,15 @@ int allocations_find_output(const struct allocations *allocations, uint64_t id, 
 		                 (unsigned long long)id, allocations->options.node_name);
 	*ret_ended = task == NULL || task->state == ALLOCATION_ENDED;
 	return 0;
+}
+
+struct slice allocations_job_name(const struct allocations *allocations, uint64_t id, int pid)
+{
+	const struct task *task = allocations->tasks;
+	pid_t session = id == 0 && pid > 0 && task != NULL ? getsid(pid) : -1;
+	if (session <= 0)
+		HASH_FIND(hh, allocations->tasks, &id, sizeof id, task);
+	while (session > 0 && task != NULL && (task->supervised == NULL || task->pid != session))
+		task = task->hh.next;
+	return task != NULL ? to_slice(task->order->job_name) : SLICE("");
 }

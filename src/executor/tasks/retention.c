@@ -4,7 +4,9 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/workdir.h"
+#include "os/file.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -17,23 +19,22 @@
 #define KEPT_BYTES ((uint64_t)1 << 30)
 #define KEPT_COUNT 2000           /* directories */
 #define FAILED_MARK "failed"      /* a file in the directory of something that has failed */
+#define USER_FILE "pool-user"     /* in each directory: the job or process that it counts for */
 #define DIRECTORY_COST (16 << 10) /* bytes that one takes beside its output */
 
 struct kept {
 	uint64_t id;
 	msec since; /* on the loop's clock; below 0: before the machine was started */
-	uint64_t size;
 	bool failed;
+	struct pool_claim place, size;
 };
 
 struct retention {
 	char *directory;
 	struct workdirs *workdirs;
 	msec kept_for;
-	uint64_t size_max;
-	size_t count_max;
+	struct shared_pool places, bytes;
 	msec grace;
-	uint64_t size;
 	uint64_t failed_size;
 	size_t failed_count;
 	struct kept *all; /* the oldest first */
@@ -53,20 +54,46 @@ static uint64_t directory_size(const char *path)
 		return size;
 	while ((entry = readdir(directory)) != NULL) {
 		if (fstatat(dirfd(directory), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-		    S_ISREG(status.st_mode))
+		    S_ISREG(status.st_mode) && strcmp(entry->d_name, USER_FILE) != 0)
 			size += (uint64_t)status.st_size;
 	}
 	closedir(directory);
 	return size;
 }
 
-static void push(struct retention *retention, struct kept one)
+/* Directories without this file, as on a full disk, count as one user after a restart. */
+static void write_user(const char *directory, struct pool_user user)
 {
+	char *path = mem_format("%s/" USER_FILE, directory);
+	int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (file >= 0) {
+		file_write_all(file, slice_of(user.name));
+		close(file);
+	}
+	mem_free(path);
+}
+
+static struct pool_user read_user(const char *directory)
+{
+	struct pool_user user = {""};
+	char *path = mem_format("%s/" USER_FILE, directory);
+	int file = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	if (file >= 0) {
+		file_read_all(file, user.name, sizeof user.name - 1);
+		close(file);
+	}
+	mem_free(path);
+	return user;
+}
+
+static void push(struct retention *retention, struct kept one, const char *path, struct pool_user user)
+{
+	pool_claim_set(&one.place, &retention->places, user, 1);
+	pool_claim_set(&one.size, &retention->bytes, user, directory_size(path));
 	retention->failed_count += one.failed;
-	retention->failed_size += one.failed ? one.size : 0;
+	retention->failed_size += one.failed ? one.size.amount : 0;
 	mem_grow(retention->all, retention->capacity, retention->count + 1);
 	retention->all[retention->count++] = one;
-	retention->size += one.size;
 }
 
 static char *path_of(const struct retention *retention, uint64_t id)
@@ -77,20 +104,29 @@ static char *path_of(const struct retention *retention, uint64_t id)
 /* Failures go last, unless they take more than three quarters of the room: new output must be kept for a while, too. */
 static size_t least_valuable(const struct retention *retention)
 {
-	bool failed = retention->failed_count > retention->count_max * 3 / 4 || retention->failed_size > retention->size_max / 4 * 3;
+	bool failed = retention->failed_count > retention->places.limits.common * 3 / 4 ||
+	              retention->failed_size > retention->bytes.limits.common / 4 * 3;
+	bool by_count = retention->count > retention->places.limits.common;
+	size_t oldest = SIZE_MAX;
 	for (size_t i = 0; i < retention->count; i++) {
-		if (retention->all[i].failed == failed)
+		const struct kept *one = &retention->all[i];
+		if (pool_claim_is_protected(by_count ? &one->place : &one->size))
+			continue;
+		if (one->failed == failed)
 			return i;
+		oldest = i < oldest ? i : oldest;
 	}
-	return 0;
+	assert(oldest < retention->count);
+	return oldest;
 }
 
 static void remove_at(struct retention *retention, size_t index)
 {
 	struct kept one = retention->all[index];
-	retention->size -= one.size;
 	retention->failed_count -= one.failed;
-	retention->failed_size -= one.failed ? one.size : 0;
+	retention->failed_size -= one.failed ? one.size.amount : 0;
+	pool_claim_release(&one.place);
+	pool_claim_release(&one.size);
 	memmove(retention->all + index, retention->all + index + 1, (--retention->count - index) * sizeof one);
 	workdirs_remove(retention->workdirs, path_of(retention, one.id));
 	if (retention->removed != NULL)
@@ -101,7 +137,7 @@ void retention_prune(struct retention *retention, msec now)
 {
 	while (retention->count > 0 && now - retention->all[0].since >= retention->kept_for)
 		remove_at(retention, 0);
-	while (retention->size > retention->size_max || retention->count > retention->count_max) {
+	while (retention->bytes.used > retention->bytes.limits.common || retention->count > retention->places.limits.common) {
 		size_t index = least_valuable(retention);
 		if (retention->grace != 0 && now - retention->all[index].since < retention->grace)
 			break;
@@ -124,7 +160,7 @@ void retention_mark_failed(struct retention *retention, uint64_t id)
 		return;
 	retention->all[after - 1].failed = true;
 	retention->failed_count++;
-	retention->failed_size += retention->all[after - 1].size;
+	retention->failed_size += retention->all[after - 1].size.amount;
 	char *path = mem_format("%s/%llu/" FAILED_MARK, retention->directory, (unsigned long long)id);
 	int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (file >= 0)
@@ -132,14 +168,15 @@ void retention_mark_failed(struct retention *retention, uint64_t id)
 	mem_free(path);
 }
 
-void retention_add(struct retention *retention, uint64_t id, const char *directory, msec now)
+void retention_add(struct retention *retention, uint64_t id, const char *directory, struct pool_user user, msec now)
 {
 	char *path = path_of(retention, id);
 	/* Even an empty one goes to the thread: freeing its block can wait for the disk. */
 	workdirs_remove(retention->workdirs, mem_format("%s/work", directory));
 	workdirs_remove(retention->workdirs, mem_format("%s/" TASK_ROOT_CHANGES, directory));
+	write_user(directory, user);
 	if (rename(directory, path) == 0)
-		push(retention, (struct kept){id, now, directory_size(path), false});
+		push(retention, (struct kept){.id = id, .since = now}, path, user);
 	else
 		log_write(LOG_WARNING, "jobs", "cannot move %s to %s: %s", directory, path, strerror(errno));
 	mem_free(path);
@@ -184,8 +221,8 @@ static void look_through(struct retention *retention, DIR *directory, msec now, 
 		char *path = path_of(retention, id);
 		char *mark = mem_format("%s/" FAILED_MARK, path);
 		if (stat(path, &status) == 0)
-			push(retention, (struct kept){id, now - (wall - (msec)status.st_mtime * 1000), directory_size(path),
-			                              access(mark, F_OK) == 0});
+			push(retention, (struct kept){id, now - (wall - (msec)status.st_mtime * 1000), .failed = access(mark, F_OK) == 0},
+			     path, read_user(path));
 		mem_free(mark);
 		mem_free(path);
 	}
@@ -208,8 +245,10 @@ int retention_create(const char *directory, struct workdirs *workdirs, struct re
 	if (retention->kept_for < limits.grace)
 		retention->kept_for = limits.grace;
 	retention->grace = limits.grace;
-	retention->size_max = limits.bytes != 0 ? limits.bytes : KEPT_BYTES;
-	retention->count_max = limits.count != 0 ? limits.count : KEPT_COUNT;
+	retention->bytes.limits.common = limits.bytes != 0 ? limits.bytes : KEPT_BYTES;
+	retention->places.limits.common = limits.count != 0 ? limits.count : KEPT_COUNT;
+	retention->bytes.limits.light = retention->bytes.limits.common / 100;
+	retention->places.limits.light = retention->places.limits.common / 100;
 	look_through(retention, handle, now, wall);
 	closedir(handle);
 	*ret_retention = retention;
@@ -220,6 +259,10 @@ void retention_destroy(struct retention *retention)
 {
 	if (retention == NULL)
 		return;
+	for (size_t i = 0; i < retention->count; i++) {
+		pool_claim_release(&retention->all[i].place);
+		pool_claim_release(&retention->all[i].size);
+	}
 	mem_free(retention->directory);
 	mem_free(retention->all);
 	mem_free(retention);

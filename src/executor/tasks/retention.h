@@ -3,6 +3,7 @@
 #define CLUSTERD_EXECUTOR_TASKS_RETENTION_H
 
 #include "base/error.h"
+#include "base/shared_pool.h"
 #include "base/time.h"
 
 #include <stdbool.h>
@@ -30,7 +31,7 @@ int retention_create(const char *directory, struct workdirs *workdirs, struct re
                      msec wall, struct retention **ret_retention, struct error *error);
 void retention_destroy(struct retention *retention);
 /* Takes over a directory, which becomes ID in the retention's own. */
-void retention_add(struct retention *retention, uint64_t id, const char *directory, msec now);
+void retention_add(struct retention *retention, uint64_t id, const char *directory, struct pool_user user, msec now);
 /* When room is needed, this directory goes after those of successes. An unknown id is ignored. */
 void retention_mark_failed(struct retention *retention, uint64_t id);
 /* From now on, `removed` is called for each directory that is deleted. */

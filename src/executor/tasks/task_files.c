@@ -62,7 +62,7 @@ int task_files_stage(struct task *task, struct error *error)
 	transfer->lasting = task->order->call->instance == 0;
 	transfer_add_attachments(transfer, list, count);
 	files->transfer = images_start_transfer(options->isolation.images, &isolation.image, task->secrets, transfer,
-	                                        &options->store);
+	                                        &options->store, transfer->lasting ? task_pool_user(task) : POOL_STEPS);
 	return 0;
 }
 

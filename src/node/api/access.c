@@ -6,7 +6,10 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
+#include "wire/pool_users.h"
 #include "wire/request.h"
+
+#include <stdio.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 
@@ -25,10 +28,33 @@ static void set_caller(struct request *request, Clusterd__Wire__Caller *caller, 
 }
 
 /* A request without a caller has all rights, so the cluster's own clients need one only where their name matters. */
-static bool needs_caller(const Clusterd__Wire__Request *message, const struct credential *credential)
+static bool needs_caller(const struct request *request, const struct credential *credential)
 {
+	const Clusterd__Wire__Request *message = request->message;
+	bool is_from_daemon = (request->connection & (NODE_HOST_CONNECTION | OWN_CONNECTION)) != 0;
 	return credential->kind != CREDENTIAL_CLUSTER || request_handler_of(message)->audit.action != NULL ||
-	       message->body_case == BODY(CREATE_LOGIN_CODE);
+	       message->body_case == BODY(CREATE_LOGIN_CODE) || (request_uses_pool(message) && !is_from_daemon);
+}
+
+/* All tasks of a job are one user of a pool. `connection` is 0 unless it is one of the Unix socket. */
+static void name_job(struct node *node, uint64_t connection, Clusterd__Wire__Caller *caller, char storage[JOB_SCOPE_NAME_MAX + 1])
+{
+	if (node->host->clients.job_name == NULL || (connection == 0 && caller->allocation == 0))
+		return;
+	struct slice job = node->host->clients.job_name(node->context, connection, caller->allocation);
+	snprintf(storage, JOB_SCOPE_NAME_MAX + 1, "%.*s", SLICE_ARGS(job));
+	caller->job = storage;
+}
+
+struct pool_user node_pool_user(struct node *node, const struct credential *credential)
+{
+	Clusterd__Wire__Caller caller = CLUSTERD__WIRE__CALLER__INIT;
+	char job[JOB_SCOPE_NAME_MAX + 1];
+	caller.name = (char *)(uintptr_t)credential->name;
+	caller.kind = credential->kind;
+	caller.allocation = credential->allocation;
+	name_job(node, 0, &caller, job);
+	return pool_user_of(&caller);
 }
 
 static bool refuse_ended(const struct request *request)
@@ -55,7 +81,7 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 		credentials_of_connection(node, request->connection, &credential);
 	if (credential == NULL)
 		return refuse_ended(request);
-	if (!needs_caller(request->message, credential)) {
+	if (!needs_caller(request, credential)) {
 		set_caller(request, NULL, storage);
 		return true;
 	}
@@ -72,6 +98,9 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 		caller->job = storage->credential.scope.job + strlen(JOB_SCOPE_PREFIX);
 	else if (credential->kind == CREDENTIAL_TASK)
 		caller->keys = storage->credential.scope.keys;
+	/* For a worker, `job` grants rights, so only its credential may set it. */
+	if (credential->role != TOKEN_ROLE_SCOPED_WORK && request_uses_pool(request->message))
+		name_job(node, credential == &local ? request->connection : 0, caller, storage->job);
 	if (credential != &local)
 		caller->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, storage->credential.key.identity};
 	set_caller(request, caller, storage);

@@ -13,6 +13,7 @@ struct identified {
 	Clusterd__Wire__Request message;
 	Clusterd__Wire__Caller caller;
 	struct credential credential;
+	char job[JOB_SCOPE_NAME_MAX + 1];
 	/* What scope_mark replaces. */
 	char idempotency_key[IDEMPOTENCY_KEY_MAX + JOB_SCOPE_NAME_MAX + 16];
 	Clusterd__Wire__GrantLease lease;

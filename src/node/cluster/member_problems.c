@@ -97,6 +97,8 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 		facts.faults = (unsigned)cluster_number(&member, KEY_FAULTS, UINT32_MAX);
 		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);
 		gossip_value(&member, KEY_FAULT_NETWORK, &facts.network_fault);
+		if (versions_current(node) >= FEATURE_POOLS)
+			gossip_value(&member, KEY_FAULT_POOL, &facts.full_pool);
 		gossip_value(&member, KEY_FAULT_FILE, &facts.scarce_file);
 		struct slice backlog;
 		if (cluster_has_vote(node, use->id) && gossip_value(&member, KEY_FILE_BACKLOG, &backlog) &&

@@ -48,10 +48,15 @@ static void wait_for(int count)
 	loop_timer_set(deadline, MSEC_NEVER);
 }
 
+static int ask_as(struct pool_user user, uint64_t connection, const char *sql, msec time_limit)
+{
+	const struct node_query query = {.sql = sql, .time_limit = time_limit, .user = user};
+	return reader_query(reader, connection, 1, &query, &(struct error){0});
+}
+
 static void ask(uint64_t connection, const char *sql, msec time_limit)
 {
-	const struct node_query query = {.sql = (char *)(uintptr_t)sql, .time_limit = time_limit};
-	assert_int_equal(reader_query(reader, connection, 1, &query), 0);
+	assert_int_equal(ask_as(POOL_USER("a"), connection, sql, time_limit), 0);
 }
 
 static int setup(void **state)
@@ -130,10 +135,31 @@ static void queries_and_copies_do_not_wait_for_one_another(void **state)
 	assert_int_equal(codes[2], 0);
 }
 
+static void a_full_queue_holds_up_only_its_user(void **state)
+{
+	(void)state;
+	codes[2] = codes[3] = codes[4] = 1;
+	for (int i = 0; i < READER_QUEUE_MAX; i++)
+		ask(1, WITHOUT_END, READER_TIME_MAX);
+	assert_int_equal(ask_as(POOL_USER("a"), 1, "SELECT 1", 0), ERR_BUSY);
+	for (int i = 0; i < 10; i++)
+		assert_int_equal(ask_as(POOL_USER("b"), 2, "SELECT 1", 0), 0);
+	wait_for(10);
+	for (char name = 'c'; name < 'h'; name++)
+		assert_int_equal(ask_as((struct pool_user){{name}}, 1, WITHOUT_END, READER_TIME_MAX), 0);
+	assert_int_equal(ask_as(POOL_CLUSTER, 3, "SELECT 1", 0), 0);
+	assert_int_equal(reader_copy(reader, 4, 1), 0);
+	wait_for(12);
+	assert_int_equal(codes[2] | codes[3] | codes[4], 0);
+	reader_closed(reader, 1, 0);
+	wait_for(12 + 5 + READER_QUEUE_MAX);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
+		TEST(a_full_queue_holds_up_only_its_user),
 		TEST(closing_waits_for_no_query),
 		TEST(what_somebody_has_asked_who_is_gone_is_not_begun),
 		TEST(query_of_somebody_who_is_gone_ends),

@@ -442,7 +442,7 @@ static void what_can_be_no_program_is_refused(void **state)
 static void there_are_not_too_many_at_once(void **state)
 {
 	(void)state;
-	for (uint32_t i = 0; i < PROGRAM_UPLOADS_MAX; i++)
+	for (uint32_t i = 0; i < PROGRAM_UPLOADS_MAX + 4; i++) /* without a caller, they have the cluster's part too */
 		begin();
 	assert_int_equal(send_piece(MALLORY, 0, 0, SLICE("")), ERR_BUSY);
 	programs_closed(fixture.stores[0], ALICE);
