@@ -226,9 +226,8 @@ class Scopes(NodeTest):
             self.leader.post(f"/v1/leases/{each['id']}/renew")
 
     def test_the_keys_of_backups_are_read_only(self) -> None:
-        token, key = self.create("short-prefix", "app", keys="c"), "cluster_backup/take_over/a"
+        token, key = self.create("backups", "app", keys="cluster_backup/"), "cluster_backup/take_over/a"
         self.leader.ok("PUT", f"/v1/kv/{key}", "none")
-        self.ok(self.agent, "PUT /v1/kv/cluster_backups", "v", token=token)
         self.assertEqual(self.ask(self.agent, f"PUT /v1/kv/{key}", "v", token=token).status, 403)
         self.assertEqual(self.ask(self.agent, f"DELETE /v1/kv/{key}", token=token).status, 403)
         for branch in ("then", "else"):
@@ -236,6 +235,35 @@ class Scopes(NodeTest):
             self.assertEqual(self.ask(self.agent, "POST /v1/transactions", body, token=token).status, 403)
         self.assertEqual(self.ask(self.agent, f"GET /v1/kv/{key}", token=token).body, b"none")
         self.assertEqual(self.leader.sql("SELECT * FROM audit WHERE action = 'backup take-over'"), [])
+
+    def test_a_short_prefix_does_not_reach_the_state_of_the_cluster(self) -> None:
+        cases = {"c": (["cluster_backup/x", "clusterd/x", "lock/clusterd/jobs/db/x"], ["cluster_backups", "cow"]),
+                 "l": (["lock/payroll/1"], ["lock/lamp/1", "low"])}
+        for prefix, (hidden, own) in cases.items():
+            token = self.create(f"short-{prefix}", "app", keys=prefix, workflows="Carts")
+            first = min(self.leader.ok("PUT", f"/v1/kv/{key}", "v")["version"] for key in hidden)
+            for key in hidden:
+                for request in f"GET /v1/kv/{key}", f"DELETE /v1/kv/{key}", f"GET /v1/kv?prefix={key}":
+                    self.assertEqual(self.ask(self.agent, request, token=token).status, 403, request)
+            for key in own:
+                self.ok(self.agent, f"PUT /v1/kv/{key}", "v", token=token)
+            for request in f"GET /v1/kv?prefix={prefix}&limit=2", f"GET /v1/watch?prefix={prefix}&from={first}":
+                body = self.ask(self.leader, request, token=token).body.decode()
+                self.assertEqual(re.findall('"key":"(.*?)"', body), own, body)
+            self.assertEqual(self.ctl(self.agent, "kv", "delete", "--prefix", prefix, token=token), (0, "2\n"))
+            for key in hidden:
+                self.leader.ok("DELETE", f"/v1/kv/{key}")
+            start = "POST /v1/workflows/Carts/start"
+            self.assertEqual(self.ask(self.agent, start, {"queue": "clusterd_notices"}, token=token).status, 403)
+
+    def test_transactions_are_audited_like_puts(self) -> None:
+        token, key = self.create("writer", "write"), "cluster_backup/take_over/"
+        taken = [{"key": key + name, "value": value} for name, value in (("x", "1"), ("y", "1"), ("z", "none"))]
+        for version in 0, 1:
+            body = {"if": [{"key": "absent", "version": version}], "then": taken, "else": [{"key": key, "value": "1"}]}
+            self.ok(self.agent, "POST /v1/transactions", body, token=token)
+        rows = self.leader.sql("SELECT token, object FROM audit WHERE action = 'backup take-over' ORDER BY id")
+        self.assertEqual(rows, [["writer", key + name] for name in ("x", "y", "")])
 
     def test_clusterctl(self) -> None:
         for node in (self.follower, self.agent):

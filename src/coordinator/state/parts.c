@@ -9,6 +9,7 @@
 #include "catalog/tables/jobs/parts.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/cluster/secrets.h"
+#include "coordinator/state/keys/audited_keys.h"
 #include "workflow/backup_jobs.h"
 
 #define IDENTITY_SIZE 16 /* The value of a token's part has the envelope of its key after this. */
@@ -103,7 +104,8 @@ static int put_key(struct machine *machine, const struct part *part, uint32_t ve
 	if (part->kind == PART_OPTIONS)
 		buffer_format(&value, "%u,", version);
 	buffer_append_slice(&value, part->value);
-	int code = run(machine, part, "",
+	bool is_audited = machine->version >= FEATURE_AUDITED_TRANSACTIONS && put_is_take_over(part->name, buffer_slice(&value));
+	int code = run(machine, part, is_audited ? TAKE_OVER_ACTION : "",
 	               (struct command){COMMAND_PUT,
 	                                .put = {.key = part->name, .value = {buffer_string(&value), value.size}}});
 	buffer_finish(&value);

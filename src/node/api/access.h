@@ -32,6 +32,7 @@ bool access_check(const struct request *request);
 /* scope.c. Those that return false or NULL have refused the request, except for the first. */
 bool request_is_scoped(const struct request *request);
 const struct credential *scope_credential(const struct request *request);
+const char *scope_key_prefix(const struct request *request); /* of a request that scope_check allows; "": no scope */
 /* Puts the name of the token or job into the idempotency key and the owner of a new lease, which keeps them apart from others. */
 void scope_mark(struct identified *storage);
 bool scope_check(const struct request *request);  /* on every node that a scoped request passes */

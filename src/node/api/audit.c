@@ -4,10 +4,11 @@
 #include "node/api/access.h"
 
 #include "base/utf8.h"
-#include "catalog/tables/backups.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/jobs/jobs.h"
+#include "coordinator/state/keys/audited_keys.h"
 #include "node/api/handlers.h"
+#include "wire/bytes.h"
 #include "wire/request.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
@@ -23,11 +24,15 @@ static struct slice audit_text(struct slice text)
 	return text;
 }
 
-/* `backup take-over` only puts a key, in every release. */
-static bool is_take_over(const struct request *request)
+/* Returns the first audited key of either branch, or NULL. The state machine records those of the branch that it takes. */
+static const char *audited_key(const Clusterd__Wire__Transact *body)
 {
-	return strncmp(request->message->put->key, BACKUP_KEY_TAKE_OVER, strlen(BACKUP_KEY_TAKE_OVER)) == 0 &&
-	       !slice_is(request->payload, BACKUP_NO_TAKE_OVER);
+	for (size_t i = 0; i < body->n_writes + body->n_otherwise; i++) {
+		const Clusterd__Wire__Write *write = i < body->n_writes ? body->writes[i] : body->otherwise[i - body->n_writes];
+		if (!write->remove && put_is_take_over(slice_of(write->key), to_slice(write->value)))
+			return write->key;
+	}
+	return NULL;
 }
 
 /* Some request types stand for several actions. NULL: this request is not audited. */
@@ -44,7 +49,9 @@ static const char *action_of(const struct request *request)
 	const char *action = request_handler_of(message)->audit.action;
 	switch (message->body_case) {
 	case BODY(PUT):
-		return is_take_over(request) ? action : NULL;
+		return put_is_take_over(slice_of(message->put->key), request->payload) ? action : NULL;
+	case BODY(TRANSACT):
+		return audited_key(message->transact) != NULL ? action : NULL;
 	case BODY(REGISTER):
 		return message->register_->run_jobs ? "job run" : action;
 	case BODY(APPLY_PROJECT):
@@ -117,6 +124,8 @@ static void append_object(const struct request *request, struct buffer *out)
 		struct slice name = audit_text(request->payload);
 		const char *member = message->call_service->member;
 		buffer_format(out, "%.*s on %s", SLICE_ARGS(name), member[0] != '\0' ? member : request->node->name);
+	} else if (message->body_case == BODY(TRANSACT)) {
+		buffer_append_string(out, audited_key(message->transact));
 	} else if (field != NULL) {
 		append_field(request, field, out);
 	} else {

@@ -1,6 +1,7 @@
 /* The handler table. A new type of request needs a row here and one in wire/request.c. */
 #include "node/api/handlers.h"
 
+#include "coordinator/state/keys/audited_keys.h"
 #include "node/api/consistency.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
@@ -64,12 +65,12 @@ static const struct request_handler handlers[] = {
 	[BODY(OPEN_INGRESS_SECRET)] = {.handle = request_open_ingress_secret},
 
 	/* Keys and leases */
-	[BODY(PUT)] = {.handle = request_put, .form = ANSWER_WRITTEN, .audit = {"backup take-over", "key"}},
+	[BODY(PUT)] = {.handle = request_put, .form = ANSWER_WRITTEN, .audit = {TAKE_OVER_ACTION, "key"}},
 	[BODY(GET)] = {.handle = request_get},
 	[BODY(DELETE_KEY)] = {.handle = request_delete_key, .form = ANSWER_WRITTEN, .frees_space = true},
 	[BODY(LIST_KEYS)] = {.handle = request_list_keys},
 	[BODY(WATCH_KEYS)] = {.handle = request_watch_keys},
-	[BODY(TRANSACT)] = {.handle = request_transact, .form = ANSWER_WRITTEN},
+	[BODY(TRANSACT)] = {.handle = request_transact, .form = ANSWER_WRITTEN, .audit = {TAKE_OVER_ACTION}},
 	[BODY(GRANT_LEASE)] = {.handle = request_grant_lease, .form = ANSWER_LEASE},
 	[BODY(KEEP_LEASE)] = {.handle = request_keep_lease, .via = request_keep_lease_arrived},
 	[BODY(REVOKE_LEASE)] = {.handle = request_revoke_lease, .form = ANSWER_WRITTEN, .frees_space = true},

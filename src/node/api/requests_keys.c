@@ -1,7 +1,9 @@
 #include "node/api/handlers.h"
 
 #include "base/memory.h"
+#include "node/api/access.h"
 #include "node/api/key_page.h"
+#include "node/api/scope_rules.h"
 
 #include <inttypes.h>
 
@@ -182,6 +184,7 @@ struct listing {
 	struct key_page page;
 	size_t limit;
 	size_t bytes; /* of values: of keys alone they are read, too */
+	const char *scope; /* as from scope_key_prefix */
 	bool keys_only;
 	bool truncated;
 };
@@ -189,6 +192,8 @@ struct listing {
 static int list_key(void *context, const struct catalog_key *key)
 {
 	struct listing *listing = context;
+	if (listing->scope[0] != '\0' && !scope_has_key(listing->scope, key->key))
+		return 0;
 	if (listing->page.count >= listing->limit || listing->bytes >= KEY_PAGE_BYTES) {
 		listing->truncated = true;
 		return 1;
@@ -201,7 +206,9 @@ static int list_key(void *context, const struct catalog_key *key)
 void request_list_keys(const struct request *request)
 {
 	const Clusterd__Wire__ListKeys *body = request->message->list_keys;
-	struct listing listing = {.limit = KEY_PAGE_COUNT, .keys_only = body->keys_only != 0};
+	struct listing listing = {.limit = KEY_PAGE_COUNT, .keys_only = body->keys_only != 0, .scope = scope_key_prefix(request)};
+	if (listing.scope == NULL)
+		return;
 	if (body->limit != 0 && body->limit < KEY_PAGE_COUNT)
 		listing.limit = body->limit;
 	int code = catalog_keys(request->node->catalog, slice_of(body->prefix), slice_of(body->after), list_key, &listing);

@@ -51,6 +51,14 @@ const struct credential *scope_credential(const struct request *request)
 	return NULL;
 }
 
+const char *scope_key_prefix(const struct request *request)
+{
+	if (!request_is_scoped(request))
+		return "";
+	const struct credential *credential = scope_credential(request);
+	return credential != NULL ? credential->scope.keys : NULL;
+}
+
 /* A key or an owner that is too long stays as it is, and is refused later. */
 void scope_mark(struct identified *storage)
 {

@@ -5,6 +5,7 @@
 #include "base/name_patterns.h"
 #include "base/utf8.h"
 #include "catalog/tables/backups.h"
+#include "coordinator/problems/notice.h"
 #include "queries/instance_statements.h"
 #include "workflow/code/declaration.h"
 #include "workflow/version.h"
@@ -28,17 +29,42 @@ static int deny_name(const struct credential *credential, const char *what, cons
 	                 credential->name, what, credential->scope.keys, SLICE_ARGS(utf8_cut(slice_of(name), 100)));
 }
 
-/* It also checks a prefix, since every key that has an allowed prefix is allowed. */
+static bool is_under(struct slice key, const char *prefix)
+{
+	return prefix[0] != '\0' && key.size >= strlen(prefix) && memcmp(key.data, prefix, strlen(prefix)) == 0;
+}
+
+/* A prefix as short as "c" must not reach the cluster's own state by accident. */
+static bool prefix_matches(const char *prefix, struct slice name)
+{
+	static const char *const reserved[] = {LOCK_DIRECTORY, "clusterd/", BACKUP_KEY_PREFIX};
+	for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++) {
+		if (is_under(name, reserved[i]) && !starts_with(prefix, reserved[i]))
+			return false;
+	}
+	return is_under(name, prefix);
+}
+
+bool scope_has_key(const char *prefix, struct slice key)
+{
+	const size_t skip = strlen(LOCK_DIRECTORY);
+	return prefix_matches(prefix, key) ||
+	       (is_under(key, LOCK_DIRECTORY) && prefix_matches(prefix, (struct slice){key.data + skip, key.size - skip}));
+}
+
+/* It also checks the prefix of a list or a watch, whose handler then skips the keys that the scope lacks. */
 static int check_key(const struct credential *credential, const char *key, struct error *error)
 {
-	const char *prefix = credential->scope.keys;
-	if (starts_with(key, prefix) ||
-	    (starts_with(key, LOCK_DIRECTORY) && starts_with(key + strlen(LOCK_DIRECTORY), prefix)))
+	if (scope_has_key(credential->scope.keys, slice_of(key)))
 		return 0;
+	if (starts_with(key, credential->scope.keys))
+		return error_set(error, ERR_DENIED,
+		                 "permission denied: token \"%s\" cannot use keys under \"%.*s/\", because its prefix does not start with that whole name",
+		                 credential->name, (int)strcspn(key, "/"), key);
 	return deny_name(credential, "keys and locks", key, error);
 }
 
-/* The keys of backups decide which of them expire, and a prefix as short as "c" includes those keys. */
+/* The keys of backups decide which of them expire. */
 static int check_written_key(const struct credential *credential, const char *key, struct error *error)
 {
 	int code = check_key(credential, key, error);
@@ -68,6 +94,8 @@ int scope_check_shared_name(const struct credential *credential, const char *wor
                             const char *name, struct error *error)
 {
 	const char *prefix = credential_is_of_job(credential) ? "" : credential->scope.keys;
+	if (strcmp(name, NOTICE_QUEUE) == 0 || strcmp(name, NOTICE_TEST_QUEUE) == 0)
+		prefix = "";
 	if (name[0] == '\0' || starts_with(name, prefix) || name_begins(slice_of(workflow), slice_of(name)) ||
 	    (name_patterns_match_all(slice_of(credential->scope.workflows)) && !credential->scope.job_has_scope))
 		return 0;

@@ -15,5 +15,7 @@ int scope_check_shared_name(const struct credential *credential, const char *wor
 bool scope_instance_of(const Clusterd__Wire__Request *message, uint64_t *ret_id);
 bool scope_is_start(const Clusterd__Wire__Request *message);
 bool scope_is_request_of_worker(const Clusterd__Wire__Request *message); /* about a call that it serves */
+/* Whether a scope with this prefix of keys may read the key. */
+bool scope_has_key(const char *prefix, struct slice key);
 
 #endif

@@ -1,7 +1,9 @@
 #include "node/api/handlers.h"
 
 #include "base/memory.h"
+#include "node/api/access.h"
 #include "node/api/key_page.h"
+#include "node/api/scope_rules.h"
 
 #include <inttypes.h>
 
@@ -38,6 +40,7 @@ static uint64_t hash_of(struct slice text)
 struct changes {
 	struct key_page page;
 	struct slice key;
+	const char *scope; /* as from scope_key_prefix */
 	bool prefix;
 	size_t looked_at;
 	size_t limit;
@@ -47,6 +50,8 @@ struct changes {
 
 static bool matches(const struct changes *changes, struct slice key)
 {
+	if (changes->scope[0] != '\0' && !scope_has_key(changes->scope, key))
+		return false;
 	if (!changes->prefix)
 		return slice_equal(key, changes->key);
 	return key.size >= changes->key.size && slice_equal((struct slice){key.data, changes->key.size}, changes->key);
@@ -103,7 +108,8 @@ static size_t may_look_at(const struct node *node)
 static void go_on(struct node *node, struct waiter *take_waiter)
 {
 	struct changes changes = {
-		.key = text_slice(take_waiter->text),
+		.key = {text_slice(take_waiter->text).data, take_waiter->second},
+		.scope = text_slice(take_waiter->text).data + take_waiter->second,
 		.prefix = take_waiter->kind == WAIT_PREFIX,
 		.limit = may_look_at(node),
 	};
@@ -138,6 +144,10 @@ void request_watch_keys(const struct request *request)
 	struct slice key = slice_of(body->key);
 	if ((key.size != 0 || !body->prefix) && !request_key_fits(request, body->key))
 		return;
+	const char *scope = scope_key_prefix(request);
+	if (scope == NULL)
+		return;
+	char *both = mem_format("%s%s", body->key, scope);
 	struct waiter waiter = {
 		.kind = body->prefix ? WAIT_PREFIX : WAIT_KEY,
 		.first = hash_of(key),
@@ -145,9 +155,10 @@ void request_watch_keys(const struct request *request)
 		.connection = request->connection,
 		.stream = request->stream,
 		.more = body->from != 0 ? body->from : machine_applied_index(node->machine) + 1,
-		.text = text_create(key),
+		.text = text_create((struct slice){both, strlen(both) + 1}),
 		.until = MSEC_NEVER,
 	};
+	mem_free(both);
 	if (request->message->timeout_ms != 0)
 		waiter.until = node->host->clock.now(node->context) + request->message->timeout_ms;
 	go_on(node, &waiter);

@@ -34,4 +34,11 @@ same "only the matches are stopped" "$(of a job stop --all --name SWEEP --type b
 same "the service is left" "$(value_of a "SELECT name FROM job WHERE finished_ms IS NULL")" kept
 same "without a filter all are stopped" "$(of a job stop --all --wait 2>/dev/null)" "$kept"
 state_is a "$kept" stopped || fail "--wait has not waited"
+for name in cluster_backup clusterd_heartbeat clusterd_ingress clustering; do
+	echo "job $name { type = periodic  schedule = \"@yearly\"  exec = [\"true\"] }"
+done >"$work/own.flow"
+of a job run "$work/own.flow" >/dev/null || fail "cannot run the jobs"
+same "a filter warns of the cluster's own jobs" \
+	"$(of a job stop --all --name cluster 2>&1 | sed -n 's/.*warning: stopping the job \([a-z_]*\).*/\1/p' | sort | xargs)" \
+	"cluster_backup clusterd_heartbeat clusterd_ingress"
 finish

@@ -3,8 +3,11 @@
 #include "ask.h"
 #include "job_query.h"
 
+#include "apps/ingress/caddy.h"
 #include "base/memory.h"
+#include "coordinator/problems/notice.h"
 #include "queries/jobs.h"
+#include "workflow/backup_jobs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -71,6 +74,23 @@ static int pending_first(const void *left, const void *right)
 	return (one->id < other->id) - (one->id > other->id);
 }
 
+/* A filter easily matches more than the user's own jobs. */
+static void warn_of_own_job(struct slice row)
+{
+	static const struct {
+		const char *job, *purpose, *command;
+	} own[] = {
+		{BACKUP_JOB, "backups", "backup configure"},
+		{HEARTBEAT_JOB, "the heartbeat", "notices enable"},
+		{INGRESS_JOB, "the ingress", "ingress enable"},
+		{ISSUER_JOB, "the renewal of certificates", "ingress enable"},
+	};
+	for (size_t i = 0; i < sizeof own / sizeof *own; i++) {
+		if (cell_is(row, 1, own[i].job))
+			print_error("warning: stopping the job %s stops %s; `clusterctl %s` starts it again", own[i].job, own[i].purpose, own[i].command);
+	}
+}
+
 static int find_matches(struct context *context, const struct arguments *arguments, struct matches *matches)
 {
 	struct buffer sql = BUFFER_EMPTY;
@@ -89,6 +109,7 @@ static int find_matches(struct context *context, const struct arguments *argumen
 			mem_grow(matches->all, matches->capacity, matches->count + 1);
 			matches->all[matches->count++] = (struct match){(uint64_t)cell_number(row, 0),
 			                                                cell_is(row, 4, "pending")};
+			warn_of_own_job(row);
 			write_decimal(after, (uint64_t)cell_number(row, 0));
 		}
 		if (flag_given(arguments, "--dry-run"))

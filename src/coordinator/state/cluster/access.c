@@ -3,12 +3,14 @@
 #include "coordinator/state/cluster/access.h"
 
 #include "base/name_patterns.h"
+#include "base/utf8.h"
 #include "catalog/tables/access.h"
 #include "catalog/tables/link_revocations.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/internal.h"
 #include "coordinator/state/jobs/job_builds.h"
+#include "coordinator/state/keys/audited_keys.h"
 
 #define CLUSTER_ISSUER "cluster" /* the name of DIR/token, which has no row */
 
@@ -186,10 +188,25 @@ int apply_in_scope(struct machine *machine, const struct command *command,
 	return 0;
 }
 
+static int audit_branch(struct machine *machine, const struct command *command, bool held)
+{
+	const struct command_write *writes = held ? command->transact.writes : command->transact.otherwise;
+	size_t count = held ? command->transact.write_count : command->transact.otherwise_count;
+	int code = 0;
+	for (size_t i = 0; i < count && code == 0; i++) {
+		const struct catalog_audit row = {machine->now, command->audit.token, command->audit.action, utf8_cut(writes[i].key, AUDIT_TEXT_MAX)};
+		if (!writes[i].remove && put_is_take_over(writes[i].key, writes[i].value))
+			code = catalog_audit_insert(machine->catalog, &row);
+	}
+	return code;
+}
+
 int audit_record(struct machine *machine, const struct command *command, const struct answer *answer)
 {
 	if (command->audit.action.size == 0 || answer->code != 0)
 		return 0;
+	if (command->kind == COMMAND_TRANSACT && machine->version >= FEATURE_AUDITED_TRANSACTIONS)
+		return audit_branch(machine, command, answer->existed);
 	const struct catalog_audit row = {machine->now, command->audit.token, command->audit.action,
 	                                  command->audit.object};
 	return catalog_audit_insert(machine->catalog, &row);
