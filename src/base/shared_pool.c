@@ -9,7 +9,8 @@
 #include <uthash.h>
 
 #define FULL_FORMAT "the node's pool of %s is full (limit %" PRIu64 "%s)"
-#define FULL_ARGS(limits) (limits).name, (limits).common >> ((limits).is_bytes ? 20 : 0), (limits).is_bytes ? " MiB" : ""
+#define FULL_ARGS(limits) \
+	(limits).name, (limits).common >> ((limits).is_bytes ? 20 : 0), (limits).is_bytes ? " MiB" : ""
 
 struct pool_account {
 	struct shared_pool *pool;

@@ -191,7 +191,8 @@ const struct credential *auth_find_credential(struct http *http, const char *hea
 	const char *token = bearer_token(header);
 	if (token == NULL)
 		return NULL;
-	return starts_with(token, LOGIN_TOKEN_PREFIX) ? find_login(http, token, login_expires) : find_token(http, token);
+	return starts_with(token, LOGIN_TOKEN_PREFIX) ? find_login(http, token, login_expires)
+	                                              : find_token(http, token);
 }
 
 bool auth_check_token(struct exchange *exchange)

@@ -24,7 +24,7 @@
 #define IDLE_MS 60000
 #define REQUEST_MS 10000 /* to send a request, plus one second for each BYTES_PER_SECOND received */
 #define BYTES_PER_SECOND (64 << 10)
-#define HEADER_COST 128           /* bytes of memory */
+#define HEADER_COST 128 /* bytes of memory */
 #define LINGER_MS 2000
 #define SWEEP_MS 500
 
@@ -367,7 +367,8 @@ static void inspect(evutil_socket_t descriptor, short what, void *context)
 	else if (status != 0)
 		refuse(connection, 400, "invalid",
 		       "the request is not valid HTTP, or its headers exceed the limit of 16 KiB");
-	else if (has_too_much(connection) && shared_pool_refuse(&connection->listener->http->pools.requests, &error) != 0)
+	else if (has_too_much(connection) &&
+	         shared_pool_refuse(&connection->listener->http->pools.requests, &error) != 0)
 		refuse(connection, 429, "busy", error.text);
 }
 

@@ -377,7 +377,8 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	write_counters(out, "clusterd_http_responses_total", "HTTP responses sent.", "status", classes,
 	               http->responses + 2, 4);
 	write_gauge(out, "clusterd_http_connections", "Open HTTP connections.", listener_connections(http));
-	write_gauge(out, "clusterd_http_event_streams", "Open event streams.", (uint32_t)http->pools.event_streams.used);
+	write_gauge(out, "clusterd_http_event_streams", "Open event streams.",
+	            (uint32_t)http->pools.event_streams.used);
 	write_gauge(out, "clusterd_http_workers", "Workers that poll this node over HTTP.", workers_count(http));
 	reply_bytes(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", buffer_slice(out));
 }

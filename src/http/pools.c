@@ -7,13 +7,14 @@
 #include <strings.h>
 
 #define BUFFERED_MAX (64u << 20)
-#define HEADER "Authorization:"
+#define TOKEN_HEADER "Authorization:"
 #define ANONYMOUS POOL_USER("clients without a token")
 
 void http_pools_init(struct http_pools *pools)
 {
 	const uint64_t largest = HTTP_BODY_MAX + (1u << 20);
-	pools->requests.limits = (struct pool_limits){"HTTP requests", .common = BUFFERED_MAX, .spare = 2 * largest, .light = largest, .is_bytes = true};
+	pools->requests.limits = (struct pool_limits){"HTTP requests", .common = BUFFERED_MAX, .spare = 2 * largest,
+	                                              .light = largest, .is_bytes = true};
 	pools->responses.limits = pools->requests.limits;
 	pools->responses.limits.name = "unread HTTP responses";
 	pools->event_streams.limits = (struct pool_limits){"event streams", .common = 256, .spare = 32};
@@ -62,9 +63,9 @@ void http_usage_read_head(struct http_usage *usage, struct evbuffer *input)
 			return;
 		end[end > line && end[-1] == '\r' ? -1 : 0] = '\0';
 		usage->has_head = line[0] == '\0';
-		if (strncasecmp(line, HEADER, strlen(HEADER)) != 0)
+		if (strncasecmp(line, TOKEN_HEADER, strlen(TOKEN_HEADER)) != 0)
 			continue;
-		line += strlen(HEADER);
+		line += strlen(TOKEN_HEADER);
 		snprintf(usage->authorization, sizeof usage->authorization, "%.255s", line + strspn(line, " "));
 		usage->has_head = true;
 		usage->is_identified = false;
@@ -110,7 +111,8 @@ void reply_pool_full(struct exchange *exchange, struct shared_pool *pool)
 bool exchange_claim(struct exchange *exchange, struct shared_pool *pool)
 {
 	struct error error;
-	if (exchange->connection != NULL && pool_claim_take(&exchange->claim, pool, connection_usage(exchange->connection)->user, &error) != 0)
+	if (exchange->connection != NULL &&
+	    pool_claim_take(&exchange->claim, pool, connection_usage(exchange->connection)->user, &error) != 0)
 		reply_pool_full(exchange, pool);
 	return exchange->connection != NULL;
 }

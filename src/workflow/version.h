@@ -180,7 +180,7 @@ enum {
 	FEATURE_REVERTED_VERSIONS = 10, /* a version that a user has reverted is not good */
 	FEATURE_FINAL_OUTCOMES = 10,    /* a revision that has succeeded stays so, as does its migration */
 	FEATURE_SKIP_ANYWHERE = 10,     /* --skip of `apply` and `compose revert` */
-	FEATURE_POOLS = 10, /* the problem pool_full */
+	FEATURE_POOLS = 10,             /* the problem pool_full */
 	FEATURE_AUDITED_TRANSACTIONS = 10,
 };
 

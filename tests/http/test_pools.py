@@ -91,7 +91,8 @@ class Pools(NodeTest):
         self.node.sql("SELECT hex(zeroblob(100000))")
 
     def test_streams(self) -> None:
-        for path, pool, limit in ("/v1/events", "event streams", 256), ("/v1/logs?follow=true", "log readers", 32):
+        pools = ("/v1/events", "event streams", 256), ("/v1/logs?job=db&follow=true", "log readers", 32)
+        for path, pool, limit in pools:
             with self.subTest(pool):
                 self.assertEqual({self.hold("GET", path).getresponse().status for _ in range(limit)}, {200})
                 self.assertEqual(self.hold("GET", path, None, self.node.authorization).getresponse().status, 200)

@@ -68,9 +68,9 @@ class Scopes(NodeTest):
         self.assertEqual(response.status, 200, (route, response.body))
         return response.json
 
-    def ctl(self, node: Node, *arguments: str) -> tuple[int, str]:
+    def ctl(self, node: Node, *arguments: str, token: str = "") -> tuple[int, str]:
         command = [CLUSTERCTL, "--address", node.line("endpoint"), *arguments]
-        environment = {**os.environ, "CLUSTERD_TOKEN": self.app}
+        environment = {**os.environ, "CLUSTERD_TOKEN": token or self.app}
         result = subprocess.run(
             command, env=environment, capture_output=True, text=True, timeout=60 * SLOWNESS, check=False
         )
@@ -253,8 +253,8 @@ class Scopes(NodeTest):
             self.assertEqual(self.ctl(self.agent, "kv", "delete", "--prefix", prefix, token=token), (0, "2\n"))
             for key in hidden:
                 self.leader.ok("DELETE", f"/v1/kv/{key}")
-            start = "POST /v1/workflows/Carts/start"
-            self.assertEqual(self.ask(self.agent, start, {"queue": "clusterd_notices"}, token=token).status, 403)
+            start = "POST /v1/workflows/Carts/start?queue=clusterd_notices"
+            self.assertEqual(self.ask(self.agent, start, token=token).status, 403)
 
     def test_transactions_are_audited_like_puts(self) -> None:
         token, key = self.create("writer", "write"), "cluster_backup/take_over/"

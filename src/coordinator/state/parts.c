@@ -104,7 +104,8 @@ static int put_key(struct machine *machine, const struct part *part, uint32_t ve
 	if (part->kind == PART_OPTIONS)
 		buffer_format(&value, "%u,", version);
 	buffer_append_slice(&value, part->value);
-	bool is_audited = machine->version >= FEATURE_AUDITED_TRANSACTIONS && put_is_take_over(part->name, buffer_slice(&value));
+	bool is_audited = machine->version >= FEATURE_AUDITED_TRANSACTIONS &&
+	                  put_is_take_over(part->name, buffer_slice(&value));
 	int code = run(machine, part, is_audited ? TAKE_OVER_ACTION : "",
 	               (struct command){COMMAND_PUT,
 	                                .put = {.key = part->name, .value = {buffer_string(&value), value.size}}});

@@ -1,7 +1,10 @@
 /* Where a node keeps its volumes. */
 #include "daemon/services/volume_service.h"
 
+#include "base/log.h"
 #include "base/memory.h"
+#include "executor/tasks/volume_files.h"
+#include "executor/tasks/volume_records.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -52,5 +55,18 @@ int volume_directory_check(const char *directory, const struct config *config, s
 {
 	if (!lies_in(directory, config->data_dir))
 		return 0;
-	return error_set(error, ERR_INVALID, "volume-dir %s must lie outside the data directory, which recovery may delete", directory);
+	return error_set(error, ERR_INVALID,
+	                 "volume-dir %s must lie outside the data directory, which recovery may delete", directory);
+}
+
+void volume_directory_retire(const char *path)
+{
+	struct volume_record record;
+	struct error error;
+	volume_record_read(path, &record);
+	if (!record.outdated && volume_exists(path))
+		log_write(LOG_WARNING, "jobs", "%s is now outdated: its volume was moved, forgotten or deleted", path);
+	record.outdated = true;
+	if (volume_exists(path) && volume_record_write(path, &record, &error) != 0)
+		log_write(LOG_WARNING, "jobs", "cannot mark an outdated copy of a volume: %s", error.text);
 }

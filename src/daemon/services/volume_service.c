@@ -63,8 +63,8 @@ struct volume_service {
 	uint64_t next_id;
 	char prefix[40];                                 /* of the temporary directories of this run of the daemon */
 	struct volume_transfer transfers[TRANSFERS_MAX]; /* only the thread uses them */
-	struct shared_pool pool; /* likewise */
-	struct pool_report report; /* of the last sweep */
+	struct shared_pool pool;                         /* likewise */
+	struct pool_report report;                       /* of the last sweep */
 };
 
 struct errand {
@@ -635,15 +635,8 @@ void volume_service_list(const struct volume_service *service, struct buffer *in
 
 void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task)
 {
-	struct volume_record record;
-	struct error error;
 	char *path = volume_path(service->directory, job, name, task);
-	volume_record_read(path, &record);
-	if (!record.outdated && volume_exists(path))
-		log_write(LOG_WARNING, "jobs", "%s is now outdated: its volume was moved, forgotten or deleted", path);
-	record.outdated = true;
-	if (volume_exists(path) && volume_record_write(path, &record, &error) != 0)
-		log_write(LOG_WARNING, "jobs", "cannot mark an outdated copy of a volume: %s", error.text);
+	volume_directory_retire(path);
 	allocations_volumes_changed(service->allocations, false);
 	mem_free(path);
 }

@@ -28,5 +28,6 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
                            const Clusterd__Wire__Request *request, struct slice payload);
 struct pool_report volume_service_pool_report(const struct volume_service *service);
 int volume_directory_check(const char *directory, const struct config *config, struct error *error);
+void volume_directory_retire(const char *path); /* marks the copy there as outdated */
 
 #endif

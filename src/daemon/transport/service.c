@@ -102,9 +102,8 @@ static void transfer_end(struct client *client, struct transfer *transfer)
 
 static void transfers_end(struct client *client)
 {
-	struct transfer *transfer;
-	while ((transfer = STAILQ_FIRST(&client->transfers)) != NULL)
-		transfer_end(client, transfer);
+	while (!STAILQ_EMPTY(&client->transfers))
+		transfer_end(client, STAILQ_FIRST(&client->transfers));
 }
 
 static void respond_now(struct client *client, uint32_t stream, const Clusterd__Wire__Response *response,
@@ -546,10 +545,9 @@ void service_send(struct service *service, uint64_t connection, int frame_type, 
                   struct slice payload)
 {
 	struct client *client = client_find(service, connection);
-	if (client == NULL || client->ended)
-		return;
 	buffer_clear(&service->out);
-	if (message_frame(&service->out, (enum frame_type)frame_type, 0, message, payload) == 0)
+	if (client != NULL && !client->ended &&
+	    message_frame(&service->out, (enum frame_type)frame_type, 0, message, payload) == 0)
 		stream_write(client->stream, service->out.data, service->out.size);
 }
 

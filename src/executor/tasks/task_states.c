@@ -96,7 +96,8 @@ void task_retire(struct task *task)
 	task_secrets_remove(task);
 	task_call_log_end(task);
 	if (!task->put_by)
-		retention_add(allocations->retention, task->id, task->directory, task_pool_user(task), loop_now(allocations->loop));
+		retention_add(allocations->retention, task->id, task->directory, task_pool_user(task),
+		              loop_now(allocations->loop));
 	if (task->exit_code != 0 && !task->stopping)
 		retention_mark_failed(allocations->retention, task->id);
 	task_set_forgotten(task, false);

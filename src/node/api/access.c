@@ -37,7 +37,8 @@ static bool needs_caller(const struct request *request, const struct credential 
 }
 
 /* All tasks of a job are one user of a pool. `connection` is 0 unless it is one of the Unix socket. */
-static void name_job(struct node *node, uint64_t connection, Clusterd__Wire__Caller *caller, char storage[JOB_SCOPE_NAME_MAX + 1])
+static void name_job(struct node *node, uint64_t connection, Clusterd__Wire__Caller *caller,
+                     char storage[JOB_SCOPE_NAME_MAX + 1])
 {
 	if (node->host->clients.job_name == NULL || (connection == 0 && caller->allocation == 0))
 		return;

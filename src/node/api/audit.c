@@ -28,7 +28,8 @@ static struct slice audit_text(struct slice text)
 static const char *audited_key(const Clusterd__Wire__Transact *body)
 {
 	for (size_t i = 0; i < body->n_writes + body->n_otherwise; i++) {
-		const Clusterd__Wire__Write *write = i < body->n_writes ? body->writes[i] : body->otherwise[i - body->n_writes];
+		const Clusterd__Wire__Write *write = i < body->n_writes ? body->writes[i]
+		                                                        : body->otherwise[i - body->n_writes];
 		if (!write->remove && put_is_take_over(slice_of(write->key), to_slice(write->value)))
 			return write->key;
 	}

@@ -49,7 +49,8 @@ bool scope_has_key(const char *prefix, struct slice key)
 {
 	const size_t skip = strlen(LOCK_DIRECTORY);
 	return prefix_matches(prefix, key) ||
-	       (is_under(key, LOCK_DIRECTORY) && prefix_matches(prefix, (struct slice){key.data + skip, key.size - skip}));
+	       (is_under(key, LOCK_DIRECTORY) &&
+	        prefix_matches(prefix, (struct slice){key.data + skip, key.size - skip}));
 }
 
 /* It also checks the prefix of a list or a watch, whose handler then skips the keys that the scope lacks. */
@@ -59,7 +60,8 @@ static int check_key(const struct credential *credential, const char *key, struc
 		return 0;
 	if (starts_with(key, credential->scope.keys))
 		return error_set(error, ERR_DENIED,
-		                 "permission denied: token \"%s\" cannot use keys under \"%.*s/\", because its prefix does not start with that whole name",
+		                 "permission denied: token \"%s\" cannot use keys under \"%.*s/\", because its prefix "
+		                 "does not start with that whole name",
 		                 credential->name, (int)strcspn(key, "/"), key);
 	return deny_name(credential, "keys and locks", key, error);
 }

@@ -87,7 +87,8 @@ static void warn_of_own_job(struct slice row)
 	};
 	for (size_t i = 0; i < sizeof own / sizeof *own; i++) {
 		if (cell_is(row, 1, own[i].job))
-			print_error("warning: stopping the job %s stops %s; `clusterctl %s` starts it again", own[i].job, own[i].purpose, own[i].command);
+			print_error("warning: stopping the job %s stops %s; `clusterctl %s` starts it again",
+			            own[i].job, own[i].purpose, own[i].command);
 	}
 }
 

@@ -194,7 +194,8 @@ static int audit_branch(struct machine *machine, const struct command *command, 
 	size_t count = held ? command->transact.write_count : command->transact.otherwise_count;
 	int code = 0;
 	for (size_t i = 0; i < count && code == 0; i++) {
-		const struct catalog_audit row = {machine->now, command->audit.token, command->audit.action, utf8_cut(writes[i].key, AUDIT_TEXT_MAX)};
+		const struct catalog_audit row = {machine->now, command->audit.token, command->audit.action,
+		                                  utf8_cut(writes[i].key, AUDIT_TEXT_MAX)};
 		if (!writes[i].remove && put_is_take_over(writes[i].key, writes[i].value))
 			code = catalog_audit_insert(machine->catalog, &row);
 	}

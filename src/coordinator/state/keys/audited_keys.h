@@ -10,7 +10,8 @@
 static inline bool put_is_take_over(struct slice key, struct slice value)
 {
 	const size_t size = strlen(BACKUP_KEY_TAKE_OVER);
-	return key.size >= size && memcmp(key.data, BACKUP_KEY_TAKE_OVER, size) == 0 && !slice_is(value, BACKUP_NO_TAKE_OVER);
+	return key.size >= size && memcmp(key.data, BACKUP_KEY_TAKE_OVER, size) == 0 &&
+	       !slice_is(value, BACKUP_NO_TAKE_OVER);
 }
 
 #endif
