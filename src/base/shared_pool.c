@@ -78,6 +78,8 @@ void pool_claim_set(struct pool_claim *claim, struct shared_pool *pool, struct p
 		account->pool = pool;
 		account->user = user;
 		account->own = strcmp(user.name, POOL_CLUSTER.name) == 0 ? pool->limits.own : 0;
+		if (strcmp(user.name, POOL_PROBLEMS.name) == 0)
+			account->own = pool->limits.problems;
 		account->turn = ++pool->turns;
 		HASH_ADD_STR(pool->accounts, user.name, account);
 	}

@@ -21,6 +21,7 @@ struct pool_user {
 
 #define POOL_USER(text) ((struct pool_user){text})
 #define POOL_CLUSTER POOL_USER("the cluster")
+#define POOL_PROBLEMS POOL_USER("readers of problems")
 #define POOL_LINKS POOL_USER("links")
 #define POOL_STEPS POOL_USER("workflow steps")
 
@@ -29,7 +30,8 @@ struct pool_user pool_user_named(const char *kind, struct slice name);
 struct pool_limits {
 	const char *name; /* in the plural */
 	uint64_t common, spare, own;
-	uint64_t light; /* the most that a light user has; 0 means 1 */
+	uint64_t light;    /* the most that a light user has; 0 means 1 */
+	uint64_t problems; /* like `own`, for POOL_PROBLEMS: any reader can cause that work, so it must not delay DNS */
 	bool is_bytes;
 };
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.client
 import json
+import os
 import select
 import subprocess
 import unittest
@@ -43,6 +44,16 @@ class Pools(NodeTest):
         self.assertEqual(response.problem, (429, "busy"))
         self.assertIn(f"pool of {pool} is full (limit {limit})", response.json["detail"])
 
+    def query_for_ever(self, token: dict[str, str]) -> subprocess.Popen[bytes]:
+        command = [CLUSTERCTL, "--address", self.node.line("endpoint"), "--timeout", "60s", "sql", ENDLESS]
+        process = subprocess.Popen(command, env={**os.environ, "CLUSTERD_TOKEN": token["Authorization"].split()[1]})
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process
+
+    def waits(self, token: dict[str, str]) -> bool:
+        return not select.select([self.hold("POST", "/v1/sql", {"sql": "SELECT 1"}, token).sock], [], [], 0.5)[0]
+
     def test_sql(self) -> None:
         agent = self.start("agent", "--role", "agent", "--join", self.node.line("endpoint"), "--dns", "127.0.0.1:0")
         agent.await_ready()
@@ -52,14 +63,16 @@ class Pools(NodeTest):
         self.node.post("/v1/jobs", f"""job clusterd_probe {{
             exec = {json.dumps(["sh", "-c", script])}  sandbox = false  nodes = ["agent"] }}""")
         until(lambda: len(self.node.sql("SELECT 1 FROM allocation WHERE state = 'running'")) == 2)
-        slow = [self.hold("POST", "/v1/sql", {"sql": ENDLESS}) for _ in range(8)]
+        slow = [self.query_for_ever(self.heavy) for _ in range(5)]
+        until(lambda: self.waits(self.heavy))
         self.assertEqual(agent.sql("SELECT 1"), [[1]])
-        slow += [self.hold("POST", "/v1/sql", {"sql": ENDLESS}, token) for token in others]
-        self.assertIn(agent.ctl("problems").returncode, (0, 1))
+        slow += map(self.query_for_ever, others)
+        until(lambda: self.waits(self.node.authorization))
+        self.assertEqual(agent.ctl("problems").returncode, 0)
         self.assertEqual(ask("127.0.0.1", port_of(agent), "db.service.clusterd"), (0, 1))
         gate.touch()
         until(done.exists)
-        self.assertEqual(select.select([each.sock for each in slow], [], [], 0)[0], [], "a slow query has ended")
+        self.assertEqual({each.poll() for each in slow}, {None}, "a slow query has ended")
 
     def test_uploads_and_the_problem(self) -> None:
         self.node.ctl("setting", "set", "problem_after", "0s")

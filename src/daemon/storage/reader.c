@@ -13,7 +13,8 @@
 
 #define SPARE_THREADS 2
 #define OWN_THREADS 2
-#define ALL_THREADS (QUERY_THREADS + SPARE_THREADS + OWN_THREADS)
+#define PROBLEM_THREADS 1
+#define ALL_THREADS (QUERY_THREADS + SPARE_THREADS + OWN_THREADS + PROBLEM_THREADS)
 #define TURNS_MAX 64 /* that one thread is given in advance */
 
 /* What the threads read from. The jobs that they are at may outlive the reader: who is the last closes it. */
@@ -101,10 +102,10 @@ int reader_create(struct loop *loop, const char *catalog_path, const char *copy_
 	reader->source->users = 1;
 	pthread_mutex_init(&reader->source->lock, NULL);
 	TAILQ_INIT(&reader->source->queue);
-	reader->source->running.limits =
-		(struct pool_limits){"SQL readers", .common = QUERY_THREADS, .spare = SPARE_THREADS, .own = OWN_THREADS};
+	reader->source->running.limits = (struct pool_limits){"SQL readers", .common = QUERY_THREADS, .spare = SPARE_THREADS,
+	                                                      .own = OWN_THREADS, .problems = PROBLEM_THREADS};
 	reader->accepted.limits = (struct pool_limits){"pending SQL queries", .common = READER_QUEUE_MAX, .spare = 128,
-	                                               .own = READER_QUEUE_MAX, .light = 32};
+	                                               .own = READER_QUEUE_MAX, .light = 32, .problems = 32};
 	reader->source->catalog_path = mem_string(catalog_path);
 	reader->copy_directory = mem_string(copy_directory);
 	reader->done = done;

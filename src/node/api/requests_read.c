@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "catalog/scoped_query.h"
 #include "coordinator/state/cluster/access.h"
+#include "queries/problem_statements.h"
 #include "wire/pool_users.h"
 #include "wire/request.h"
 #include "workflow/diagram.h"
@@ -22,7 +23,7 @@ void request_query(const struct request *request)
 		.parameter_count = body->n_parameters,
 		.row_limit = body->row_limit,
 		.time_limit = body->time_limit_ms,
-		.user = pool_user_of(request->message->caller),
+		.user = problem_statement_is_known(body->sql) ? POOL_PROBLEMS : pool_user_of(request->message->caller),
 	};
 	struct buffer scoped = BUFFER_EMPTY;
 	struct link_claims link;

@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "coordinator/limit_value.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/own_jobs.h"
 
 struct job_roles_state {
 	struct table needed; /* hashes of the names in any job's `needs` */
@@ -14,17 +14,6 @@ struct job_roles_state {
 static struct job_roles_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_JOB_ROLES];
-}
-
-static bool starts_with(struct slice text, struct slice prefix)
-{
-	return text.size >= prefix.size && slice_equal((struct slice){text.data, prefix.size}, prefix);
-}
-
-/* Backups, notices and the ingress have jobs with these names. */
-static bool is_own_job(struct slice name)
-{
-	return starts_with(name, SLICE("clusterd_")) || starts_with(name, SLICE(BACKUP_JOB));
 }
 
 static void note_needs(void *needed, const struct definition *definition)
@@ -38,7 +27,7 @@ static bool yields(struct node *node, const struct job *job)
 	struct placing *placing = node->placing;
 	if (job_is_step(job))
 		return true;
-	if (job_kind(job) != JOB_BATCH || is_own_job(job->definition->name))
+	if (job_kind(job) != JOB_BATCH || job_name_is_own(job->definition->name))
 		return false;
 	if (!state_of(placing)->knows_needed) {
 		registry_each_newest(machine_registry(node->machine), note_needs, &state_of(placing)->needed);

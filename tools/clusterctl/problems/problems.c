@@ -5,8 +5,7 @@
 #include "base/memory.h"
 #include "lang/parser.h"
 #include "workflow/version.h"
-#include "queries/problems.h"
-#include "queries/cluster.h"
+#include "queries/problem_statements.h"
 
 enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKNOWLEDGED };
 
@@ -18,7 +17,7 @@ enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKN
 int need_problems(struct context *context, long long *ret_version)
 {
 	struct slice row;
-	int code = ask_row(context, SQL(META_VALUE, "machine_version"), &row);
+	int code = ask_row(context, SQL(PROBLEMS_VERSION), &row);
 	if (ret_version != NULL)
 		*ret_version = cell_number(row, 0);
 	if (code == EXIT_DONE && cell_number(row, 0) < FEATURE_PROBLEMS)
@@ -48,15 +47,10 @@ static void print_paragraphs(struct slice rows)
 	buffer_finish(&text);
 }
 
-/* People read problem_record, because the view lists a failed service twice; see problem_row_alias. */
 static int ask_problems(struct context *context, bool for_people, long long version, const char *job,
                         struct reply *ret_reply)
 {
-	const char *before = for_people ? "datetime(" : "";
-	const char *after = for_people ? " / 1000, 'unixepoch')" : "";
-	char *sql = mem_format(PROBLEMS_FORMAT, before, after, before,
-	                       version >= FEATURE_LASTING_PROBLEMS ? PROBLEM_ACKNOWLEDGED : "NULL", after,
-	                       for_people ? "problem_record WHERE ended_ms IS NULL" : "problem WHERE 1");
+	char *sql = problem_statement(for_people, version >= FEATURE_LASTING_PROBLEMS);
 	int code = try_ask(context, QUERY(sql, &job, 1), ret_reply);
 	mem_free(sql);
 	return code;
@@ -152,7 +146,7 @@ static int need_leader(struct context *context, struct quorum *quorum)
 			            quorum->problem[0] != '\0' ? "\nThe node reports: " : "", quorum->problem);
 		told = told || quorum->lacks_leader;
 		int asked = try_ask_within(context, msec_earlier(context->timeout, QUORUM_CHECK_MS),
-		                           QUERY("SELECT 1", NULL, 0), NULL);
+		                           QUERY(PROBLEMS_VERSION, NULL, 0), NULL);
 		if (asked != ERR_TIMEOUT && asked != ERR_NOT_LEADER)
 			break; /* The real query reports any other error. */
 	}
