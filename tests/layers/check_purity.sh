@@ -3,6 +3,7 @@
 #   check_purity.sh NM NAME=LIBRARY.a [USED=LIBRARY.a…]
 # Prints one line for each symbol that may not be, and fails when there is one.
 #
+# A symbol may have several lines.
 # A list has one symbol a line, and after it, where only one object file may use it, the name of that file. "without FILE": that
 # object file is not looked at, and what it defines is not for the pure libraries. "hidden SYMBOL": likewise, of a library
 # that others use.
@@ -36,7 +37,7 @@ function member() {
 }
 
 $1 == "allowed" && $2 == "without" { without[$3] = 1; next }
-$1 == "allowed" && $2 != "hidden" && NF > 1 && $2 !~ /^#/ { allowed[$2] = 1; if (NF > 2) only[$2] = $3; next }
+$1 == "allowed" && $2 != "hidden" && NF > 1 && $2 !~ /^#/ { allowed[$2] = 1; if (NF > 2) only[$2] = only[$2] " " $3 " "; next }
 $1 == "used" && $2 == "without" { unusable[$3] = 1; next }
 $1 == "used" { hidden[$3] = 1; next }
 
@@ -57,7 +58,7 @@ $1 == "needed" && NF == 3 {
 	if (plain ~ /^__.*_chk$/) # with _FORTIFY_SOURCE
 		plain = substr(plain, 3, length(plain) - 6)
 	sub(/^__isoc23_/, "", plain) # since glibc 2.38
-	if (plain in allowed && (!(plain in only) || only[plain] == file))
+	if (plain in allowed && (!(plain in only) || index(only[plain], " " file " ")))
 		next
 	if (symbol in defined && !(symbol in hidden))
 		next
