@@ -1,5 +1,6 @@
 /* Uploads and downloads the contents of File values, in the chunks that the native requests take. evhttp buffers a
  * whole request, so a file larger than a request body is uploaded in several requests. */
+#include "base/lost_file.h"
 #include "http/internal.h"
 #include "wire/crypto/digest.h"
 #include "workflow/types/file_value.h"
@@ -69,6 +70,8 @@ static void chunk_stored(struct exchange *exchange, const Clusterd__Wire__Respon
 	const struct transfer *transfer = exchange->state;
 	const Clusterd__Wire__Program *progress = response->program;
 	uint64_t sent = progress->offset - transfer->offset;
+	if (progress->unrecorded) /* The body is a File value, which can have no other member. */
+		exchange_set_header(exchange, "Warning", "199 - \"" UNRECORDED_UPLOAD_WARNING "\"");
 	if (progress->proof[0] != '\0')
 		claim(exchange, progress->proof);
 	else if (progress->stored || sent >= exchange->body.size)

@@ -2,7 +2,8 @@
  * reference to a file from any other hash (node/calls/file_records.c).
  *
  * The last response of an upload waits for that. If the leader does not respond, as without a quorum, the node announces
- * by gossip that it has unrecorded files, and acknowledges its uploads once that has had time to spread. If the
+ * by gossip that it has unrecorded files, and acknowledges its uploads once that has had time to spread. The
+ * node cannot tell a missing quorum from being cut off, where the leader hears nothing, so that response warns. If the
  * leader responds that something may refer to the file already, the upload also waits until a majority has it. */
 #include "base/json.h"
 #include "base/node_faults.h"
@@ -123,8 +124,11 @@ static void on_alarm(struct replicator *replicator, void *owner)
 	if (first == NULL)
 		return;
 	bool can_record = replicator->cluster.records_files(replicator->cluster.context);
-	while (!STAILQ_EMPTY(&reports->uploads) && (!can_record || now - SPREAD_MS >= reports->announced))
-		respond(replicator, take_first_upload(reports), NULL);
+	while (!STAILQ_EMPTY(&reports->uploads) && (!can_record || now - SPREAD_MS >= reports->announced)) {
+		struct report *upload = take_first_upload(reports);
+		upload->response.unrecorded = can_record;
+		respond(replicator, upload, NULL);
+	}
 	alarm_set(replicator, &reports->alarm, now + RETRY_MS);
 	if (can_record && reports->question.stream == 0 && now >= reports->retry_at)
 		send_reports(replicator);

@@ -44,7 +44,6 @@ static struct file_host {
 		struct read reads[READS_MAX];
 		msec uplink_free_at;
 		msec wake_at;
-		bool has_unrecorded;
 		uint64_t search_index; /* that the catalog has yet to commit; 0: no search is wanted */
 	} process;
 } hosts[SIM_SERVERS_MAX];
@@ -177,11 +176,11 @@ bool stores_response(struct server *server, uint64_t connection, uint32_t stream
 	return connection == NODE_HOST_CONNECTION;
 }
 
-/* A node that is cut off acknowledges an upload although the leader cannot know of it. The client repeats such uploads. */
+/* A node that is cut off acknowledges an upload with a warning. The client repeats such uploads. */
 static void respond(struct server *server, uint64_t connection, uint32_t stream,
                     const Clusterd__Wire__Response *response, struct slice payload)
 {
-	if (connection == UPLOAD_CONNECTION && response->error == NULL && !process_of(server)->has_unrecorded)
+	if (connection == UPLOAD_CONNECTION && response->error == NULL && !response->program->unrecorded)
 		files_uploaded(stream);
 	else if (connection != UPLOAD_CONNECTION && !stores_response(server, connection, stream, response, payload))
 		node_respond_to_member(server->node, connection & ~NODE_PEER_CONNECTION, stream, response, payload);
@@ -334,8 +333,6 @@ static void carry_out(struct server *server, const struct file_action *action)
 		node_files_replicated(server->node, action->token, action->failure);
 		break;
 	case FILE_GOSSIP:
-		if (strcmp(action->key, KEY_HAS_UNRECORDED_FILES) == 0)
-			process_of(server)->has_unrecorded = action->text[0] != '\0';
 		if (sim_planted != PLANT_BACKLOG_UNTOLD || strcmp(action->key, KEY_FILE_BACKLOG) != 0)
 			node_set_fault_detail(server->node, action->key, action->text);
 		break;

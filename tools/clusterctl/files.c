@@ -2,6 +2,7 @@
 #include "files.h"
 
 #include "ask.h"
+#include "base/lost_file.h"
 #include "transfer_progress.h"
 
 #include "base/json_writer.h"
@@ -134,6 +135,8 @@ static int send_pieces(struct upload *upload, struct transfer_progress *progress
 		bool done = reply.response->program->stored || body.hash[0] == '\0';
 		body.upload = reply.response->program->upload;
 		body.offset = reply.response->program->offset;
+		if (reply.response->program->unrecorded)
+			print_error("warning: " UNRECORDED_UPLOAD_WARNING);
 		if (reply.response->program->proof[0] != '\0')
 			code = claim_file(upload->context, body.hash, reply.response->program->proof);
 		reply_finish(&reply);

@@ -1,5 +1,7 @@
 /* Connects the store with its replicator (stored_files/replicator.h): it carries out the replicator's actions, and
  * reports their results. It decides nothing. */
+#include "base/log.h"
+#include "base/lost_file.h"
 #include "base/memory.h"
 #include "executor/programs/programs_internal.h"
 
@@ -136,6 +138,8 @@ static void carry_out(struct programs *programs, struct file_action *action)
 		handler->ask(programs->context, action->stream, action->request);
 		break;
 	case FILE_RESPOND:
+		if (action->response->program != NULL && action->response->program->unrecorded)
+			log_write(LOG_WARNING, "programs", UNRECORDED_UPLOAD_WARNING);
 		handler->answer(programs->context, action->connection, action->stream, action->response, SLICE(""));
 		break;
 	case FILE_WRITE:
