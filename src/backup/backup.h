@@ -17,6 +17,7 @@
 #include "node/backups/plan.h"
 #include "process/program.h"
 #include "proto/wire.pb-c.h"
+#include "store/room.h"
 #include "workflow/backup_jobs.h"
 
 #include <stdio.h>
@@ -128,7 +129,7 @@ int backup_ask_volume(struct backup *backup, const struct backup_volume *volume,
 struct backup_stream {
 	int file;
 	struct program *program;        /* at the other end of the pipe; NULL: it is a file */
-	uint64_t reserve;               /* writing to a file fails if less than this would be free on its disk */
+	enum room_purpose purpose;      /* writing to a file leaves its reserve free; 0: none is left */
 	uint64_t size;                  /* that has passed */
 	bool broken;                    /* a write has failed */
 	void (*waiting)(void *context); /* called several times a second while a pipe is full; may be NULL */

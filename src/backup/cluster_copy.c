@@ -19,7 +19,7 @@ int backup_save_as(struct backup *backup, const char *name, backup_download *fil
 {
 	const char *path = backup_staged(backup, name);
 	struct backup_stream stream = {
-		.file = file_create_below(AT_FDCWD, path, 0600), .reserve = ROOM_RESERVE_BYTES, .context = context};
+		.file = file_create_below(AT_FDCWD, path, 0600), .purpose = ROOM_FOR_BACKUP, .context = context};
 	if (stream.file < 0)
 		return error_set(&backup->error, ERR_IO, "cannot create %s: %s", path, strerror(errno));
 	int code = fill(backup, what, &stream);

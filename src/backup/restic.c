@@ -38,8 +38,8 @@ static const struct program_rule rules[] = {
 static int write_file(struct backup *backup, struct backup_stream *stream, struct slice bytes)
 {
 	struct statvfs disk;
-	if (stream->reserve > 0 && fstatvfs(stream->file, &disk) == 0 &&
-	    (uint64_t)disk.f_bavail * disk.f_frsize < stream->reserve + bytes.size)
+	if (stream->purpose != 0 && fstatvfs(stream->file, &disk) == 0 &&
+	    !room_is_enough(room_spare_on(&disk, stream->purpose), bytes.size))
 		return error_set(&backup->error, ERR_NO_SPACE,
 		                 "the disk of the node that takes the backup is almost full");
 	if (file_write_all(stream->file, bytes) != 0)

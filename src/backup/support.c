@@ -37,10 +37,8 @@ int backup_need_stage(struct backup *backup, const char *parent)
 
 uint64_t backup_room(const struct backup *backup)
 {
-	struct statvfs disk;
-	if (statvfs(backup->stage, &disk) != 0)
-		return UINT64_MAX;
-	return room_bytes(&disk) > ROOM_RESERVE_BYTES ? room_bytes(&disk) - ROOM_RESERVE_BYTES : 0;
+	int64_t spare = room_spare_at(backup->stage, ROOM_FOR_BACKUP, 0);
+	return spare > 0 ? (uint64_t)spare : 0;
 }
 
 const char *backup_staged(struct backup *backup, const char *name)

@@ -5,15 +5,12 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
-#include "base/node_faults.h"
 #include "queries/volumes.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
-#define COPY_RESERVE (((uint64_t)DISK_LOW_MIB + 256) << 20)
-#define DUMP_RESERVE ((uint64_t)256 << 20) /* A dump cannot be streamed, because a tar archive names its size first. */
 
 struct saving {
 	struct backup *backup;
@@ -141,7 +138,7 @@ static int copy_or_upload(struct saving *saving, const struct backup_volume *vol
 		return upload(saving, volume, 0);
 	const char *path = backup_staged(backup, BACKUP_ARCHIVE);
 	struct backup_stream copy = {.file = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600),
-	                             .reserve = is_dump ? DUMP_RESERVE : COPY_RESERVE};
+	                             .purpose = is_dump ? ROOM_FOR_DUMP : ROOM_FOR_COPY};
 	if (copy.file < 0 || unlink(path) != 0)
 		return backup_fail("cannot create %s: %s", path, strerror(errno));
 	if (read_source(backup, &(struct source){.saving = saving, .volume = volume}, &copy) == 0) {

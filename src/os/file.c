@@ -94,3 +94,9 @@ int file_remove_tree(const char *path)
 	errno = first_failure;
 	return first_failure != 0 ? -1 : 0;
 }
+
+bool file_same_disk(const char *path, const char *other)
+{
+	struct stat first, second;
+	return stat(path, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
+}

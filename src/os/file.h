@@ -23,6 +23,7 @@ int file_replace(int directory, const char *path, struct slice content, mode_t m
 /* Creates the missing directories that `path` is in. If it ends with a slash, that includes its last part. */
 int file_make_parents(int directory, const char *path, mode_t mode);
 int file_sync_directory(const char *path);
+bool file_same_disk(const char *path, const char *other); /* false if either is missing */
 /* Removes as much as it can, and follows no symbolic link. Nobody else may change the tree meanwhile. */
 int file_remove_tree(const char *path);
 

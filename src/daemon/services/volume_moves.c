@@ -11,6 +11,7 @@
 #include "process/volume_import.h"
 #include "proto/wire.pb-c.h"
 #include "sandbox/isolation.h"
+#include "store/room.h"
 #include "wire/crypto/digest.h"
 
 #include <errno.h>
@@ -19,7 +20,6 @@
 #include <glob.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
@@ -121,14 +121,13 @@ static int survey(const struct move_step *step, struct json_writer *json, struct
 	const struct volume_copy copy = volume_copy_at(step->path);
 	char text[PATH_MAX];
 	struct scan scan = {0};
-	struct statvfs disk = {0};
 	glob_t uploads = {0};
 	uint64_t bytes = 0;
 	int code = copy.exists ? volume_measure(step->path, &bytes, error) : volume_make_parents(step->path, error);
 	if (code == 0 && copy.exists)
 		code = scan_files(step->path, false, &scan, error);
 	snprintf(text, sizeof text, "%.*s", (int)(strrchr(step->path, '/') - step->path), step->path);
-	statvfs(text, &disk);
+	int64_t spare = room_spare_at(text, file_same_disk(text, step->data_directory) ? ROOM_FOR_MOVE : ROOM_ON_OTHER_DISK, 0);
 	snprintf(text, sizeof text, "%s{" IMPORT_UPLOAD "*," IMPORT_ACTIVE "}", step->path);
 	glob(text, GLOB_BRACE | GLOB_NOESCAPE, NULL, &uploads);
 	json_write_string(json, "upload", uploads.gl_pathc > 0 ? uploads.gl_pathv[0] : "");
@@ -138,7 +137,7 @@ static int survey(const struct move_step *step, struct json_writer *json, struct
 	json_write_string(json, "stamp", volume_stamp_print(&copy.stamp, text));
 	json_write_string(json, "doubt", volume_verdict_text(volume_check(step->path, step->expected)));
 	json_write_uint(json, "bytes", bytes);
-	json_write_uint(json, "free", (uint64_t)disk.f_bavail * disk.f_frsize);
+	json_write_uint(json, "free", spare > 0 ? (uint64_t)spare : 0);
 	json_write_bool(json, "root", geteuid() == 0);
 	json_write_bool(json, "other_owners", scan.other_owners);
 	globfree(&uploads);

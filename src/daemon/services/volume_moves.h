@@ -22,6 +22,7 @@ struct move_step {
 	uint64_t member;
 	struct volume_version expected; /* on the source the catalog's, and on the target what the client has seen */
 	bool in_use;
+	const char *data_directory;
 };
 
 /* Blocks. `data` has the payload of the request, and then that of the response. ERR_CORRUPT: the copies differ. */

@@ -51,6 +51,7 @@ struct volume_service {
 	struct loop *loop;
 	struct allocations *allocations;
 	char *directory;
+	const char *data_directory;
 	uint64_t member;
 	bool strict;
 	desk_answer *answer; /* NULL: it is being destroyed */
@@ -170,7 +171,8 @@ static int put_back(struct errand *errand)
 
 static int move_step(struct errand *errand)
 {
-	struct move_step step = {errand->path, errand->service->member, errand->stamp.versions[0], errand->in_use};
+	struct move_step step = {errand->path, errand->service->member, errand->stamp.versions[0], errand->in_use,
+	                         errand->service->data_directory};
 	return volume_move_step(errand->action, &step, &errand->data, &errand->error);
 }
 
@@ -662,6 +664,7 @@ int volume_service_create(struct loop *loop, const struct config *config, uint64
 	service->loop = loop;
 	service->allocations = allocations;
 	service->directory = directory;
+	service->data_directory = config->data_dir;
 	service->member = member;
 	service->strict = config->sandbox_strict;
 	service->answer = answer;

@@ -53,7 +53,7 @@ static int64_t look_at(struct disks_report *report, const char *path, dev_t know
 		return (int64_t)room;
 	if (disk.f_flag & ST_RDONLY)
 		note(report, FAULT_OTHER_DISK_FULL, path, "is read-only");
-	else if (room < ROOM_RESERVE_BYTES && disk.f_bavail <= disk.f_blocks / 100)
+	else if (room_spare_on(&disk, ROOM_ON_OTHER_DISK) < 0)
 		note(report, FAULT_OTHER_DISK_FULL, path, "is full");
 	else if (room_lacks_files(&disk) && disk.f_favail <= disk.f_files / 100)
 		note(report, FAULT_OTHER_DISK_FULL, path, "has no free inodes");

@@ -17,7 +17,6 @@
 #include <unistd.h>
 
 #define HELD_TOLD 12 /* it is said each so many times that it still waits */
-#define ROOM_LEFT ((uint64_t)32 << 20) /* bytes of the disk that a copy never takes: log and vote are written beside it */
 
 struct snapshots {
 	struct loop *loop;
@@ -216,7 +215,7 @@ int snapshots_copy(const char *catalog_path, const char *destination, struct err
 	struct stat catalog;
 	struct statvfs disk;
 	if (stat(catalog_path, &catalog) == 0 && statvfs(catalog_path, &disk) == 0 &&
-	    room_bytes(&disk) < (uint64_t)catalog.st_size + ROOM_LEFT)
+	    room_spare_on(&disk, ROOM_FOR_SNAPSHOT) < catalog.st_size)
 		return error_set(error, ERR_NO_SPACE, "not enough disk space for a snapshot of the catalog (%lld MiB)",
 		                 (long long)catalog.st_size >> 20);
 	return catalog_copy(catalog_path, destination, error);
@@ -312,7 +311,7 @@ static int check_room(const struct snapshot_job *job, struct error *error)
 	if (stat(snapshots->catalog_path, &catalog) != 0 || fstatvfs(snapshots->in, &disk) != 0)
 		return 0; /* writing it will tell */
 	uint64_t growth = size > (uint64_t)catalog.st_size ? size - (uint64_t)catalog.st_size : 0;
-	if (room_bytes(&disk) >= 2 * size + growth + ROOM_LEFT)
+	if (room_is_enough(room_spare_on(&disk, ROOM_FOR_SNAPSHOT), 2 * size + growth))
 		return 0;
 	return error_set(error, ERR_NO_SPACE, "not enough disk space to install a snapshot of %" PRIu64 " MiB", size >> 20);
 }

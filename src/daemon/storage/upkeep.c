@@ -138,7 +138,7 @@ static unsigned find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t
 		snprintf(ret_refusal, size, "the disk is nearly full: no space or inodes are left for new files");
 		return FAULT_NO_NEW_FILES;
 	}
-	if (room > 0 && room < ROOM_RESERVE_BYTES) {
+	if (room > 0 && room_spare((uint64_t)room, 0, ROOM_FOR_WORK) < 0) {
 		snprintf(ret_refusal, size,
 		         "the disk is nearly full: %lld MiB free, below the reserve of %u MiB; add space, or lower the setting "
 		         "retention_count to delete finished workflows",

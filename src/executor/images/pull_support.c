@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "os/clock.h"
+#include "store/room.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +19,6 @@
 
 #define CHECK_MS 20
 #define PROGRESS_MS 1000
-#define RESERVE_MAX (UINT64_C(512) << 20) /* left free for the node; a tenth of a smaller disk */
 #define MIB 1048576.0
 #define BLOCK_SIZE 65536
 
@@ -61,10 +61,10 @@ void pull_check_space(void)
 	struct statvfs disk;
 	if (statvfs(".", &disk) != 0)
 		return;
-	uint64_t reserve = disk.f_blocks / 10 * disk.f_frsize;
-	reserve = reserve < RESERVE_MAX ? reserve : RESERVE_MAX;
-	if (disk.f_bavail * disk.f_frsize < reserve)
-		pull_fail(PULL_NO_SPACE, PULL_NO_ROOM ", where %.0f MiB must stay free", (double)reserve / MIB);
+	int64_t spare = room_spare_on(&disk, ROOM_FOR_IMAGE);
+	if (spare < 0)
+		pull_fail(PULL_NO_SPACE, PULL_NO_ROOM ", where %.0f MiB must stay free",
+		          ((double)room_bytes(&disk) - (double)spare) / MIB);
 }
 
 int64_t pull_note_progress(enum pull_phase phase)

@@ -12,7 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ROOM_LEFT ((uint64_t)128 << 20) /* bytes of the disk that a program never takes */
 
 struct removal {
 	struct job job;
@@ -83,8 +82,7 @@ static int fails(const char *what, const struct part *part, struct error *error)
 
 bool program_will_have_room(const char *directory, uint64_t size, uint64_t freed)
 {
-	struct statvfs room;
-	return statvfs(directory, &room) != 0 || room_bytes(&room) + freed >= size + ROOM_LEFT;
+	return room_is_enough(room_spare_at(directory, ROOM_FOR_FILE, freed), size);
 }
 
 bool program_has_room(const char *directory, uint64_t size)

@@ -135,7 +135,7 @@ static int check_nodes(struct move *move, struct moved *one, long long *needed)
 		                 "to move them anyway, use `clusterctl volume export` and `import`",
 		                 name, json_get_bool(target, "root") ? one->from : to);
 	if (*needed > json_get_number(target, "free"))
-		return FAIL_WITH(EXIT_FAILED, "%s has %.1f MiB free, but the move needs %.1f MiB", to,
+		return FAIL_WITH(EXIT_FAILED, "%s has %.1f MiB free above its reserve, but the move needs %.1f MiB", to,
 		                 (double)json_get_number(target, "free") / MIB, (double)*needed / MIB);
 	return 0;
 }
