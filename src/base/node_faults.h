@@ -26,6 +26,8 @@ enum node_fault {
 };
 
 #define DISK_LOW_MIB 1024
+/* Starts the error of an attempt that --protect-disk has ended. Any leader knows from it which node to avoid. */
+#define FILLED_DISK_REASON "the step filled the disk"
 
 /* Keys of gossip with a few words about a fault. They are empty or absent without one. */
 #define KEY_FAULT_DISK "disk-fault"

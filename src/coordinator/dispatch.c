@@ -407,7 +407,8 @@ static struct work *lane_next(struct dispatch *dispatch, const struct lane *lane
 			*ret_place = place;
 			return work;
 		}
-		if ((work->options.before == NULL && duty != DUTY_STARTED) || ++seen == LOOK_AHEAD)
+		bool lacks_disk = work->options.input_bytes > 0 && best_place(lane->queue, &(struct ready_options){0}) != NULL;
+		if ((work->options.before == NULL && !lacks_disk && duty != DUTY_STARTED) || ++seen == LOOK_AHEAD)
 			break;
 	}
 	return NULL;
@@ -583,7 +584,7 @@ void dispatch_reported(struct dispatch *dispatch, struct call_id call, bool fail
 	if (work == NULL || work->attempt != call.attempt)
 		return;
 	if (work->place != NULL && work->place->site != NULL)
-		work->place->site->failures = failed ? work->place->site->failures + 1 : 0;
+		dispatch_site_note_result(work->place->site, failed);
 	work->reported = true;
 	work_set_deadline(dispatch, work, MSEC_NEVER, EXPIRY_FINISH);
 }

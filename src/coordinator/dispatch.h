@@ -4,7 +4,7 @@
  * A place is whatever runs calls: a node's slots for `exec`, one of its pools, a worker that is connected to it. It takes as many
  * calls at once as it has credit. A call goes to the place that has the smallest part of its credit in use; among equals to the node
  * that runs the fewest calls, and to one that is not the `last`. Nodes where several have failed one after another come behind all others.
- * A call that has failed goes to another node than before; where several have, it waits for another one, if there is one that takes it.
+ * A call that has failed goes to another node than before, if one is free. It waits for the nodes of its best `enum site_rank`.
  *
  * Calls of a higher priority go first. Among equal priorities the definitions take turns, then the values of `limit_by`, and then
  * the instances (fair_queue.h). The settings `concurrency` and `rate` hold calls back (dispatch_limits.c). */
@@ -47,6 +47,7 @@ struct place_site {
 	uint32_t failures;        /* calls that have failed there since one has not; kept by dispatch */
 	bool last;                /* among equals, others are taken before it */
 	bool drained;             /* it gets only the calls that no other node accepts */
+	uint64_t input_room;      /* bytes that its disk has for the inputs of a step, plus 1; 0: unknown */
 };
 
 struct offer {
@@ -117,7 +118,22 @@ struct ready_options {
 	enum company company;
 	void *ticket;                    /* the caller's, or NULL; see dispatch_source */
 	msec waited;                     /* under earlier leaders; only for dispatch_each_wait */
+	uint64_t input_bytes;            /* of the files in its arguments */
+	bool filled_disk;                /* that is why the last attempt failed */
 };
+
+/* How well a node suits the next attempt of a step, with or without resources. Of the nodes that could run the step, it
+ * uses only those with the highest rank, even if they are busy. */
+enum site_rank {
+	RANK_FORBIDDEN,  /* The step has filled this disk. The leader fails the call if there is no other node. */
+	RANK_NO_ROOM,    /* for its inputs */
+	RANK_FAILING,    /* Its last attempt has failed here, and so have several calls in a row. */
+	RANK_TIGHT_ROOM, /* The inputs fit only if the node need not fetch them too. */
+	RANK_GOOD,
+};
+enum site_rank dispatch_site_rank(const struct place_site *site, const struct ready_options *options); /* `site` may be NULL */
+void dispatch_site_note_result(struct place_site *site, bool failed);
+
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
                     struct ready_options options);
@@ -245,7 +261,7 @@ struct slice dispatch_unserved(const struct dispatch *dispatch);
 void dispatch_each_unserved(const struct dispatch *dispatch, msec patience_from,
                             void (*each)(void *context, uint64_t instance, uint32_t ref, size_t count), void *context);
 
-/* Call it for each place of a site whose `drained` has changed. */
+/* Call it for each place of a site whose `drained` or `input_room` has changed. */
 void dispatch_place_review(struct dispatch *dispatch, const struct place *place);
 typedef void dispatch_call_visitor(void *context, struct call_id call, const struct definition *process);
 void dispatch_place_calls(const struct place *place, dispatch_call_visitor *visit, void *context);

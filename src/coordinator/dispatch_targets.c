@@ -85,6 +85,25 @@ static bool site_fails(const struct place_site *site)
 	return site != NULL && site->failures >= FAILURES_MANY;
 }
 
+void dispatch_site_note_result(struct place_site *site, bool failed)
+{
+	site->failures = failed ? site->failures + 1 : 0;
+}
+
+enum site_rank dispatch_site_rank(const struct place_site *site, const struct ready_options *options)
+{
+	if (site == NULL)
+		return RANK_GOOD;
+	uint64_t room = site->input_room != 0 ? site->input_room - 1 : UINT64_MAX;
+	if (site == options->before && options->filled_disk)
+		return RANK_FORBIDDEN;
+	if (room < options->input_bytes)
+		return RANK_NO_ROOM;
+	if (site == options->before && site_fails(site))
+		return RANK_FAILING;
+	return room / 2 < options->input_bytes ? RANK_TIGHT_ROOM : RANK_GOOD;
+}
+
 static bool place_is_better(const struct place *place, const struct place *than)
 {
 	if (site_fails(place->site) != site_fails(than->site))
@@ -135,21 +154,38 @@ static bool queue_goes_elsewhere(const struct waiting *queue, const struct place
 	return false;
 }
 
+static bool takes_calls(const struct waiting *queue, const struct place *place)
+{
+	return place->credit > 0 && !(is_drained(place) && queue_goes_elsewhere(queue, place->site));
+}
+
+static enum site_rank highest_rank(const struct waiting *queue, const struct ready_options *options)
+{
+	enum site_rank highest = RANK_FORBIDDEN;
+	for (size_t i = 0; i < queue->place_count && highest != RANK_GOOD; i++) {
+		enum site_rank rank = dispatch_site_rank(queue->places[i]->site, options);
+		if (rank > highest && takes_calls(queue, queue->places[i]))
+			highest = rank;
+	}
+	return highest;
+}
+
 struct place *best_place(const struct waiting *queue, const struct ready_options *options)
 {
 	const struct place_site *before = options->before;
 	bool elsewhere = before != NULL && queue_goes_elsewhere(queue, before);
+	enum site_rank rank = highest_rank(queue, options);
 	struct place *best = NULL;
 	struct place *again = NULL;
 	for (size_t i = 0; i < queue->place_count; i++) {
 		struct place *place = queue->places[i];
-		if (is_drained(place) && queue_goes_elsewhere(queue, place->site))
+		if (!takes_calls(queue, place) || dispatch_site_rank(place->site, options) < rank)
 			continue;
 		struct place **found = elsewhere && place->node == before ? &again : &best;
-		bool reserve = options->urgent && place->kind == PLACE_EXEC && place->credit > 0;
+		bool reserve = options->urgent && place->kind == PLACE_EXEC;
 		if (place->reserved == NULL && place->running < place->credit + reserve &&
 		    (*found == NULL || place_is_better(place, *found)))
 			*found = place;
 	}
-	return best != NULL || (again != NULL && site_fails(again->site)) ? best : again;
+	return best != NULL ? best : again;
 }

@@ -173,6 +173,7 @@ static void host_watch(struct host *host)
 	host->node_timer = loop_timer_create(host->loop, node_due, host);
 	host->apply_pause = loop_pause_create(host->loop, apply, applied, host);
 	host->idle_timer = loop_timer_create(host->loop, idle_due, host);
+	node_set_input_room(host->node, programs_input_room(host->programs));
 	host->sweep_timer = loop_timer_create(host->loop, sweep_due, host);
 	host->drain_timer = loop_timer_create(host->loop, drain_over, host);
 	host->signal_watch = loop_watch_create(host->loop, host->signals, signalled, host);

@@ -559,6 +559,8 @@ uint64_t node_applied_index(const struct node *node);
 /* For the replicator of stored files. */
 struct cluster_view node_cluster_view(const struct node *node);
 struct log_position node_log_position(const struct node *node);
+/* The bytes that the inputs of a step may take here, if need be after other steps have ended. */
+void node_set_input_room(struct node *node, uint64_t bytes);
 /* Every second while a call waits for a file from another node. */
 void node_fetches_inputs(struct node *node, uint64_t instance, uint32_t ref);
 /* A server has the vote that it is due, and its stored files. `status --wait` waits for this. */

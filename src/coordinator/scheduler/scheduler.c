@@ -59,6 +59,7 @@ void job_close(struct scheduler *scheduler, struct job *job)
 	job->settings = NULL;
 	job->held = false;
 	job->role = (struct scheduler_role){0};
+	buffer_finish(&job->avoided);
 	job->refused = 0;
 }
 
@@ -78,7 +79,7 @@ void job_let_go(struct scheduler *scheduler, struct job *job)
 void job_take_settings(struct scheduler *scheduler, struct job *job, const struct job_settings *settings)
 {
 	assert(settings->priority <= JOB_PRIORITY_MAX);
-	struct shape *shape = shape_hold_for(scheduler, settings, job->role);
+	struct shape *shape = shape_hold_for(scheduler, settings, job->role, buffer_slice(&job->avoided));
 	queue_leave(scheduler, job);
 	step_queue_detach(scheduler, job);
 	if (job->settings != NULL && (job->settings->type == JOB_SYSTEM) != (settings->type == JOB_SYSTEM))

@@ -86,6 +86,11 @@ struct scheduler_hold scheduler_current_hold(const struct scheduler *scheduler);
 /* Whether the job has been overtaken for SCHEDULER_OVERTAKEN_MS by jobs that only scheduler_restrain_jobs would restrain. */
 bool scheduler_is_starving(const struct scheduler *scheduler, uint64_t job);
 
+/* Keeps a waiting step off each node that ranks below one where it could fit, and off those of rank 0. The step neither
+ * holds such a node nor preempts there. Returns false if no node above rank 0 could fit it. Repeat it when nodes change. */
+typedef unsigned scheduler_node_ranker(void *context, uint64_t node);
+bool scheduler_avoid_nodes(struct scheduler *scheduler, uint64_t job, scheduler_node_ranker *rank, void *context);
+
 /* While a job is held, its tasks wait but are not placed. An unknown job is ignored, and removing a job ends its hold. */
 void scheduler_job_hold(struct scheduler *scheduler, uint64_t job, bool held);
 /* Nothing of it waits any more, and placements that are not confirmed are taken back: one that is written down nevertheless comes with

@@ -17,6 +17,7 @@ enum reason {
 	REASON_LACKS_TAG,
 	REASON_HAS_TAG,
 	REASON_OLD_RELEASE,
+	REASON_AVOIDED,
 	REASON_LACKS_RESOURCE,
 	REASON_HAS_ONE,
 	REASON_AT_LIMIT,
@@ -74,7 +75,7 @@ static bool lacks_resource(const struct node *node, const struct job *job, enum 
 static struct group reason_of(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
 {
 	static const enum reason mismatches[] = {REASON_ROOM, REASON_DATACENTER, REASON_NOT_LISTED, REASON_LACKS_TAG,
-	                                         REASON_HAS_TAG};
+	                                         REASON_HAS_TAG, REASON_AVOIDED};
 	const struct node *node = scheduler->nodes[slot];
 	const struct request *request = job_request(job);
 	struct group group = {.reason = REASON_ROOM, .nodes = 1};
@@ -244,6 +245,9 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		break;
 	case REASON_INELIGIBLE:
 		buffer_append_string(out, "not eligible, being drained, or its disk is nearly full");
+		break;
+	case REASON_AVOIDED:
+		buffer_append_string(out, "avoided: too little disk space for the inputs, or the last attempt failed there");
 		break;
 	case REASON_NOT_LISTED:
 		buffer_append_string(out, "not among the nodes that the job names");

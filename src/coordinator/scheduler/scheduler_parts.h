@@ -105,6 +105,7 @@ struct class
 	bool needs_inbound;
 	struct slice *nodes;
 	uint32_t node_count;
+	struct slice avoided; /* as in its jobs; the end of `key` */
 	uint64_t *bits; /* by slot of the node: it suits, if it is up and has room */
 	UT_hash_handle hh;
 };
@@ -163,6 +164,7 @@ struct job {
 	struct step_queue *step_queue; /* NULL: it is no step, or has no settings */
 	uint64_t turn;                 /* of that queue, when the job became its first */
 	struct scheduler_role role;
+	struct buffer avoided; /* the ids of the nodes that it must not use (scheduler_avoid.c) */
 	msec overtaken_at; /* when work that a hold restrains first passed it; 0: none has since its last placement */
 	msec starving_at;  /* the same for jobs that only scheduler_restrain_jobs would restrain */
 	uint64_t id;
@@ -406,14 +408,14 @@ uint32_t node_capacity(const struct scheduler *scheduler, const struct request *
 /* --- scheduler_shape.c ---------------------------------------------------------------------------------------------- */
 
 /* Why a node is not of a class. */
-enum mismatch { MATCHES, OTHER_DATACENTER, NOT_LISTED, LACKS_TAG, HAS_TAG };
+enum mismatch { MATCHES, OTHER_DATACENTER, NOT_LISTED, LACKS_TAG, HAS_TAG, AVOIDED };
 bool node_is_named(const struct node *node, struct slice name);
 enum mismatch class_match(const struct class *class, const struct node *node, struct slice *ret_tag);
 void classes_node_changed(struct scheduler *scheduler, uint32_t slot);
 void classes_grow(struct scheduler *scheduler, uint32_t from, uint32_t to);
 struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings *settings);
 struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings,
-                             struct scheduler_role role);
+                             struct scheduler_role role, struct slice avoided);
 void shape_release(struct scheduler *scheduler, struct shape *shape);
 
 /* --- scheduler_queue.c ---------------------------------------------------------------------------------------------- */
@@ -560,6 +562,11 @@ bool preemption_could_help(const struct scheduler *scheduler, const struct job *
 uint32_t preempt(struct scheduler *scheduler, struct job *job);
 /* Nobody was told. The placement has to be unmade. */
 void eviction_undo(struct scheduler *scheduler, uint32_t placement);
+
+/* --- scheduler_stuck.c ---------------------------------------------------------------------------------------------- */
+
+/* Whether one such task fits once the node's batch tasks and workers have ended. */
+bool node_fits_later(const struct scheduler *scheduler, const struct node *node, const struct request *request);
 
 /* --- scheduler_home.c ----------------------------------------------------------------------------------------------- */
 

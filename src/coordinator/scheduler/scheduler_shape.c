@@ -43,6 +43,10 @@ enum mismatch class_match(const struct class *class, const struct node *node, st
 			return class->on[i].without ? HAS_TAG : LACKS_TAG;
 		}
 	}
+	for (size_t at = 0; at < class->avoided.size; at += sizeof node->id) {
+		if (memcmp(class->avoided.data + at, &node->id, sizeof node->id) == 0)
+			return AVOIDED;
+	}
 	return MATCHES;
 }
 
@@ -100,15 +104,17 @@ static struct slice copy(struct slice slice)
 	return (struct slice){mem_copy(slice.data, slice.size), slice.size};
 }
 
-static struct class *class_hold(struct scheduler *scheduler, const struct job_settings *settings)
+static struct class *class_hold(struct scheduler *scheduler, const struct job_settings *settings, struct slice avoided)
 {
 	struct buffer key = BUFFER_EMPTY;
 	struct class *class;
 	class_key(settings, &key);
+	key_add(&key, avoided);
 	HASH_FIND(hh, scheduler->classes, key.data, key.size, class);
 	if (class == NULL) {
 		class = mem_zero(sizeof *class);
 		class->key = copy(buffer_slice(&key));
+		class->avoided = (struct slice){class->key.data + key.size - avoided.size, avoided.size};
 		class->number = ++scheduler->class_number;
 		class->datacenter = copy(settings->datacenter);
 		class->needs_inbound = needs_inbound(settings);
@@ -168,18 +174,18 @@ static void request_make(struct request *request, const struct job_settings *set
 
 struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings *settings)
 {
-	return shape_hold_for(scheduler, settings, (struct scheduler_role){0});
+	return shape_hold_for(scheduler, settings, (struct scheduler_role){0}, SLICE(""));
 }
 
 struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings,
-                             struct scheduler_role role)
+                             struct scheduler_role role, struct slice avoided)
 {
 	bool own = settings->type == JOB_SYSTEM || settings->group || settings->placement == JOB_RANDOM ||
 	           settings->placement == JOB_PINNED || job_has_homes(settings) || settings->max_per_node != 0;
 	struct shape_key key;
 	struct shape *shape = NULL;
 	memset(&key, 0, sizeof key);
-	struct class *class = class_hold(scheduler, settings);
+	struct class *class = class_hold(scheduler, settings, avoided);
 	key.class = class->number;
 	key.of_steps = role.instance != 0;
 	key.yields = role.yields && !settings_last(settings);

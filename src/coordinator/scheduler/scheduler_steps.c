@@ -12,6 +12,7 @@
 struct step_queue {
 	struct step_queue_key {
 		const struct job_settings *settings;
+		const struct class *class; /* which differs if they avoid different nodes */
 		int32_t priority;
 		uint32_t yields;
 	} key;
@@ -24,7 +25,7 @@ struct step_queue {
 
 void step_queue_attach(struct scheduler *scheduler, struct job *job)
 {
-	const struct step_queue_key key = {job->settings, job->role.priority, job->role.yields};
+	const struct step_queue_key key = {job->settings, job->shape->class, job->role.priority, job->role.yields};
 	struct step_queue *queue;
 	if (job->role.instance == 0)
 		return;

@@ -2,6 +2,7 @@
  * space will come back, and fails if it would not be enough. */
 #include "base/memory.h"
 #include "executor/programs/programs_internal.h"
+#include "store/room.h"
 
 #include <unistd.h>
 
@@ -53,4 +54,17 @@ uint64_t room_occupied(struct programs *programs)
 		}
 	}
 	return bytes;
+}
+
+uint64_t programs_input_room(struct programs *programs)
+{
+	struct file_ids cached = {0};
+	uint64_t freed = room_occupied(programs);
+	if (programs->agent)
+		replicator_list_cached(programs->replicator, &cached);
+	for (size_t i = 0; i < cached.count; i++)
+		freed += cached.all[i].size;
+	file_ids_finish(&cached);
+	int64_t spare = room_spare_at(programs->directory, ROOM_FOR_FILE, freed);
+	return spare > 0 ? (uint64_t)spare : 0;
 }

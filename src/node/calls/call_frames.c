@@ -199,6 +199,7 @@ void frames_send_report(struct node *node, uint64_t member, const struct node_re
 	message.key_ids = (uint64_t *)(uintptr_t)report->keys.ids;
 	message.n_key_ids = report->keys.count;
 	message.pool_calls = report->pool_calls;
+	message.input_room = report->input_room;
 	pack_places(&arena, report, &message);
 	message.n_runs = report->run_count;
 	message.runs = arena_alloc(&arena, report->run_count * sizeof(Clusterd__Wire__Run *));
@@ -247,6 +248,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		.name = slice_of(message->node),
 		.tags = slice_of(message->tags),
 		.exec_slots = message->exec_slots,
+		.input_room = message->input_room,
 		.machine_version = message->machine_version,
 		.keys = keys,
 		.pool_calls = message->pool_calls,

@@ -90,6 +90,7 @@ struct node_report {
 	struct key_ids keys;
 	uint32_t exec_slots;
 	uint32_t pool_calls;
+	uint64_t input_room; /* as in struct place_site */
 	const struct place_report *places;
 	size_t place_count;
 	const struct run_report *runs; /* not an answer: those that came with a worker */

@@ -136,9 +136,11 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	struct code_affinity affinity = code_affinity_of(call);
 	struct build_route route = builds_route(node, call);
 	bool paused = lookups_hold(node, call) || route.held || call_is_paused(node->machine, call) || stops_hold(node, call);
-	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
+	const struct ready_options needs = calls_site_needs(node, call);
+	struct ready_options options = {needs.before, call->owner->priority, paused, cause == OFFER_REFUSED,
 	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
-	                                call_is_of_notice(call),  crashes_company(call), ticket,      deferred_earlier_wait(node, call)};
+	                                call_is_of_notice(call),  crashes_company(call), ticket,      deferred_earlier_wait(node, call),
+	                                needs.input_bytes,        needs.filled_disk};
 	options.group = is_scheduled ? admissions_group(call) : options.group;
 	msec since = ticket != NULL ? deferred_since(node, call->process, call->entry.ready_ms) : node->host->clock.now(node->context);
 	dispatch_ready(node->calls->dispatch, since, id, call->process, options);
@@ -329,7 +331,7 @@ void node_calls_pump(struct node *node)
 	while (may_dispatch(node) && dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment)) {
 		if (assignment.place == calls->admissions.place)
 			admissions_add(node, assignment.call);
-		else
+		else if (!site_is_refused(node, &assignment))
 			hand_out(node, &assignment);
 		backlog_fill(node, until);
 		lookups_run(node, until);

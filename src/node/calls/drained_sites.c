@@ -14,9 +14,7 @@ void sites_review_drain(struct node *node, uint64_t member)
 	if (site == NULL || site->exec == NULL || site->on.drained == drained)
 		return;
 	site->on.drained = drained;
-	dispatch_place_review(node->calls->dispatch, site->exec);
-	for (const struct site_pool *pool = site->pools; pool != NULL; pool = pool->next)
-		dispatch_place_review(node->calls->dispatch, pool->place);
+	site_review_places(node, site);
 }
 
 struct listing {

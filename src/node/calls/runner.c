@@ -166,6 +166,7 @@ static void tell_report(struct node *node, struct node_report *report)
 	report->keys = secrets_own_keys(node);
 	report->exec_slots = begins ? runner->exec_slots : 0;
 	report->pool_calls = begins ? runner->pool_calls : 0;
+	report->input_room = runner->input_room;
 	if (runner->leader == node->id)
 		sites_report(node, node->id, report);
 	else

@@ -101,6 +101,7 @@ struct runner {
 	struct run_list untold; /* results */
 	uint32_t exec_slots;
 	uint32_t pool_calls;
+	uint64_t input_room; /* as in struct place_site */
 	bool draining;
 	uint64_t secret_revision; /* of the keys that it reports */
 

@@ -440,6 +440,7 @@ void sites_report(struct node *node, uint64_t member, const struct node_report *
 	site->answered = site->answered || (report->answer && !report->more);
 	site->exec_slots = report->exec_slots;
 	site->pool_calls = report->pool_calls;
+	site_set_input_room(node, site, report->input_room);
 	if (site->reported)
 		give_credit(node, site);
 }

@@ -145,6 +145,12 @@ void sites_recorded(struct node *node, const struct call *call);
 /* Where the call's last attempt has failed, there as long as `node`; NULL: nowhere that is known. */
 const struct place_site *sites_before(const struct node *node, const struct call *call);
 
+/* site_ranks.c */
+void site_review_places(struct node *node, const struct site *site); /* the calls that wait for them choose again */
+void site_set_input_room(struct node *node, struct site *site, uint64_t input_room);
+/* Fails the call and returns true if the dispatcher has found only a node of RANK_FORBIDDEN. */
+bool site_is_refused(struct node *node, const struct assignment *assignment);
+
 /* orphans.c */
 struct orphan *orphan_find(const struct node *node, uint64_t instance, uint32_t ref);
 struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct call_id id);

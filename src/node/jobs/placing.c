@@ -191,6 +191,7 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	for (waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next)
 		scheduler_task_waits(placing->scheduler, job->id, waiting->task,
 		                     anew ? 0 : monotonic(node, waiting->due_ms));
+	avoided_nodes_tell(node, job);
 	job_review_hold(node, job);
 }
 

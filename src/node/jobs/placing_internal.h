@@ -338,4 +338,7 @@ void task_order_unseal(Clusterd__Wire__TaskOrder *order, const struct secret *se
 /* failed_nodes.c */
 scheduler_failure_finder failed_nodes_find; /* its context is the node */
 
+/* avoided_nodes.c */
+void avoided_nodes_tell(struct node *node, const struct job *job); /* after the scheduler has got the job */
+
 #endif

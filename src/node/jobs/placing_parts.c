@@ -22,6 +22,7 @@ static const struct part {
 	[PART_GROUPS] = {groups_create, groups_clear, groups_turn, groups_deadline, true},
 	[PART_DRAINS] = {drains_create, NULL, drains_turn, drains_deadline, true},
 	[PART_WORKER_JOBS] = {NULL, worker_jobs_clear, worker_jobs_turn, worker_jobs_deadline, true},
+	[PART_AVOIDED_NODES] = {avoided_nodes_create, NULL, avoided_nodes_turn, avoided_nodes_deadline, true},
 	[PART_DECISIONS] = {decisions_create, NULL, decisions_turn, decisions_deadline, true},
 	[PART_UPDATES] = {updates_create, NULL, updates_turn, updates_deadline, true},
 	[PART_VERDICTS] = {verdicts_create, verdicts_clear, verdicts_turn, verdicts_deadline, false},

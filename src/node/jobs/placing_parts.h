@@ -17,6 +17,7 @@ enum placing_part {
 	PART_GROUPS,
 	PART_DRAINS,
 	PART_WORKER_JOBS,
+	PART_AVOIDED_NODES,
 	PART_DECISIONS,
 	PART_UPDATES, /* It follows the decisions, so a task that still waits has no room. */
 	PART_VERDICTS,
@@ -76,6 +77,10 @@ msec groups_deadline(const struct node *node);
 void *drains_create(void);
 void drains_turn(struct node *node);
 msec drains_deadline(const struct node *node);
+
+void *avoided_nodes_create(void);
+void avoided_nodes_turn(struct node *node);
+msec avoided_nodes_deadline(const struct node *node);
 
 void *decisions_create(void);
 void decisions_turn(struct node *node);
