@@ -26,6 +26,16 @@ static void add_reference(void *context, const struct file_reference *reference)
 		file_inventory_end(inventory);
 }
 
+static void add_released(void *context, struct slice hash)
+{
+	struct file_inventory *inventory = context;
+	file_ids_add_hash(&inventory->released, hash, FILE_SIZE_UNKNOWN);
+	if (inventory->released.count <= 2 * inventory->sorted_released + 1024)
+		return;
+	file_ids_unique(&inventory->released);
+	inventory->sorted_released = inventory->released.count;
+}
+
 static int compare_prefix(const void *prefix, const void *file)
 {
 	return strncmp(prefix, ((const struct file_id *)file)->hash, STORED_FILE_PREFIX_DIGITS);
@@ -56,7 +66,7 @@ static void add_ended_release(void *context, uint64_t instance)
 struct file_search file_inventory_begin(struct file_inventory *inventory, msec now)
 {
 	*inventory = (struct file_inventory){.now = now};
-	return (struct file_search){add_reference, add_stored, add_ended_release, inventory};
+	return (struct file_search){add_reference, add_stored, add_ended_release, inventory, add_released};
 }
 
 void file_inventory_finish(struct file_inventory *inventory)
@@ -64,6 +74,7 @@ void file_inventory_finish(struct file_inventory *inventory)
 	file_ids_finish(&inventory->mentioned);
 	file_ids_finish(&inventory->required);
 	file_ids_finish(&inventory->unrecorded);
+	file_ids_finish(&inventory->released);
 	file_ids_finish(&inventory->used);
 	file_ids_finish(&inventory->unused);
 }

@@ -11,6 +11,7 @@ struct file_inventory {
 	struct file_ids mentioned;  /* a server keeps these, and fetches those that have a size */
 	struct file_ids required;   /* of those, the ones that are lost if no node has them */
 	struct file_ids unrecorded; /* and the ones that a server must report if it has them */
+	struct file_ids released;   /* intermediate files of released instances, without sizes; they may be mentioned too */
 	/* For the leader. The first two have the prefixes of hashes. */
 	struct file_ids used;   /* unused rows of stored_file that are mentioned */
 	struct file_ids unused; /* rows that are not mentioned, unless they only wait for their time */
@@ -21,6 +22,7 @@ struct file_inventory {
 	uint64_t index;      /* the catalog had at least this log entry; the caller sets it */
 	msec now;            /* since 1970 */
 	size_t sorted_count; /* of `mentioned` */
+	size_t sorted_released;
 };
 
 /* Returns the search that fills the inventory. Call file_inventory_end after it. */

@@ -65,6 +65,7 @@ void host_review_faults(struct host *host)
 	node_set_faults(host->node, faults);
 	review_pools(host);
 	node_set_input_room(host->node, programs_input_room(host->programs));
+	programs_set_full(host->programs, (faults & (FAULT_BELOW_RESERVE | FAULT_NO_NEW_FILES)) != 0);
 	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
 	node_set_fault_detail(host->node, KEY_HAS_STORE, extensions_is_loaded(host->extensions, "store") ? "1" : "");
 	node_set_fault_detail(host->node, KEY_HAS_FILES,

@@ -140,6 +140,8 @@ static void host_query(void *context, uint64_t connection, uint32_t stream, cons
 static void host_save_snapshot(void *context, uint64_t connection, uint32_t stream)
 {
 	struct host *host = context;
+	/* The client may download the snapshot's files next. */
+	replicator_confirm(programs_replicator(host->programs), loop_now(host->loop), NULL);
 	if (reader_copy(host->reader, connection, stream) != 0)
 		host_refuse_busy(host, connection, stream);
 }

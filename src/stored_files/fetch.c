@@ -430,6 +430,7 @@ void replicator_serve_keep(struct replicator *replicator, msec now, uint64_t con
 	progress.size = file.size;
 	if (local_files_has(replicator, &file)) {
 		progress.stored = true;
+		releases_note_kept(local_files_find(replicator, file.hash));
 		progress.offset = file.size;
 	} else if (fetch != NULL && fetch->state == FAILED && (fetch->purposes & FETCH_FOR_PEER)) {
 		error_set(&error, fetch->error.code, "cannot fetch the program: %s", fetch->error.text);

@@ -2,6 +2,7 @@
  *
  *   replicator.c  the queue of actions, alarms, and requests in progress
  *   local_files.c the files that are here, when to search the catalog, and what to delete
+ *   released.c    deleting released files early on a full disk
  *   fetch.c       fetching one file, and choosing its source
  *   budget.c      how many fetches each source serves at once
  *   missing.c     the referenced files that a server lacks
@@ -45,6 +46,8 @@ struct replicator {
 	struct missing_files *missing;
 	struct majorities *majorities;
 	struct reports *reports;
+	struct releases *releases;
+	bool full;
 };
 
 /* ---- replicator.c ---- */
@@ -95,19 +98,34 @@ void file_key_set(struct file_id *key, const char *hash, uint64_t size);
 
 /* ---- local_files.c ---- */
 
+/* See released.c. */
+enum release_stage { RELEASE_NONE, RELEASE_ASKED, RELEASE_CLEARED, RELEASE_SAFE };
+
 struct local_file {
 	struct file_id id;
 	msec used;
 	bool referenced; /* by the catalog */
 	bool cached;     /* an agent has fetched it for a step */
+	bool released;   /* by the last search */
+	enum release_stage release;
+	unsigned outputs; /* results of steps with this content for which the leader has not asked yet */
+	msec confirmed_until;
 	UT_hash_handle hh;
 };
 
 void local_files_create(struct replicator *replicator);
 void local_files_destroy(struct replicator *replicator);
 struct local_file *local_files_find(const struct replicator *replicator, const char *hash);
+struct local_file *local_files_first(const struct replicator *replicator);
 bool local_files_has(const struct replicator *replicator, const struct file_id *file); /* with that size */
 void local_files_list(const struct replicator *replicator, bool cached, struct file_ids *files);
+
+/* ---- released.c ---- */
+
+void releases_create(struct replicator *replicator);
+void releases_destroy(struct replicator *replicator);
+void releases_searched(struct replicator *replicator, uint64_t applied); /* the flags of the files are up to date */
+void releases_note_kept(struct local_file *file); /* KeepProgram has asked for it */
 
 /* ---- budget.c ---- */
 

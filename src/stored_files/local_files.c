@@ -9,6 +9,7 @@
 #define PERIOD_MS 30000
 #define IDLE_PERIOD_MS 150000  /* while the catalog refers to no file */
 #define BACKLOG_PERIOD_MS 2000 /* while `status --wait` may wait for a file that is no longer referenced */
+#define FULL_PERIOD_MS 1000    /* while the disk is full, and releasing files could help */
 #define REST_FACTOR 20         /* the pause after a search is at least this many times as long as the search */
 
 struct local_files {
@@ -46,10 +47,21 @@ struct local_file *local_files_find(const struct replicator *replicator, const c
 	return file;
 }
 
+struct local_file *local_files_first(const struct replicator *replicator)
+{
+	return replicator->store->files;
+}
+
 bool local_files_has(const struct replicator *replicator, const struct file_id *file)
 {
 	const struct local_file *local = local_files_find(replicator, file->hash);
 	return local != NULL && local->id.size == file->size;
+}
+
+static void use(struct local_file *file, msec now)
+{
+	file->used = now;
+	file->release = RELEASE_NONE;
 }
 
 void replicator_add(struct replicator *replicator, msec now, const struct file_id *file)
@@ -63,7 +75,7 @@ void replicator_add(struct replicator *replicator, msec now, const struct file_i
 		replicator->store->settled_index = 0; /* The catalog may mention it without a size. */
 	}
 	local->id.size = file->size;
-	local->used = now;
+	use(local, now);
 	local->cached = false;
 	local->referenced |= missing_file_added(replicator, file);
 	fetches_file_added(replicator, file);
@@ -74,7 +86,7 @@ void replicator_use(struct replicator *replicator, msec now, const char *hash)
 	struct local_file *file = local_files_find(replicator, hash);
 	replicator->now = now;
 	if (file != NULL)
-		file->used = now;
+		use(file, now);
 }
 
 void replicator_remove(struct replicator *replicator, const char *hash)
@@ -120,7 +132,15 @@ void replicator_list_expired(const struct replicator *replicator, msec now, stru
 
 static msec period(const struct replicator *replicator, msec longest)
 {
-	return msec_earlier(replicator->options.kept / 4 + 1, longest);
+	bool hurries = replicator->full && !replicator_is_empty(replicator);
+	return msec_earlier(replicator->options.kept / 4 + 1, hurries ? FULL_PERIOD_MS : longest);
+}
+
+void replicator_set_full(struct replicator *replicator, bool full)
+{
+	if (full && !replicator->full)
+		replicator->store->search_due = 0;
+	replicator->full = full;
 }
 
 /* Up to the entry that gives a server its vote, a majority may have included its predecessor, whose copies are gone. So
@@ -145,7 +165,7 @@ bool replicator_begin_search(struct replicator *replicator, msec now, struct log
 	}
 	/* Entries that the server had not seen may have referred to its files, so their grace period starts again. */
 	for (struct local_file *file = store->files; store->was_behind && file != NULL; file = file->hh.next)
-		file->used = now;
+		use(file, now);
 	store->was_behind = false;
 	if (!lists_backlog && position.applied == store->settled_index) {
 		store->counted_until = now;
@@ -164,16 +184,22 @@ msec replicator_search_deadline(const struct replicator *replicator)
 	return store->searching || store->was_behind ? MSEC_NEVER : store->search_due;
 }
 
-static void mark_referenced(struct replicator *replicator, const struct file_ids *mentioned)
+static void mark_referenced(struct replicator *replicator, const struct file_inventory *inventory)
 {
+	const struct file_ids *mentioned = &inventory->mentioned;
 	for (struct local_file *file = replicator->store->files; file != NULL; file = file->hh.next) {
 		file->used = file->referenced ? replicator->now : file->used;
-		file->referenced = false;
+		file->referenced = file->released = false;
 	}
 	for (size_t i = 0; i < mentioned->count; i++) {
 		struct local_file *file = local_files_find(replicator, mentioned->all[i].hash);
 		if (file != NULL)
 			file->referenced = true;
+	}
+	for (size_t i = 0; i < inventory->released.count; i++) {
+		struct local_file *file = local_files_find(replicator, inventory->released.all[i].hash);
+		if (file != NULL)
+			file->released = !file->referenced;
 	}
 }
 
@@ -182,7 +208,8 @@ static msec take_inventory(struct replicator *replicator, const struct file_inve
 {
 	struct local_files *store = replicator->store;
 	bool new_vote = has_new_vote(store, store->search_position);
-	mark_referenced(replicator, &inventory->mentioned);
+	mark_referenced(replicator, inventory);
+	releases_searched(replicator, store->search_position.applied);
 	size_t missing = missing_update(replicator, inventory, !store->searched || new_vote);
 	reports_add(replicator, &inventory->unrecorded);
 	store->searched = true;

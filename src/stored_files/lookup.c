@@ -102,7 +102,7 @@ void replicator_serve_find(struct replicator *replicator, msec now, uint64_t con
 	const struct local_file *local = local_files_find(replicator, hash);
 	struct file_peer peers[FILE_PEERS_MAX];
 	size_t count;
-	replicator_use(replicator, now, hash);
+	replicator_confirm(replicator, now, hash);
 	if (local != NULL) {
 		respond_found(replicator, connection, stream, replicator->options.node, local->id.size);
 	} else if (replicator->find_count >= FINDS_MAX) {

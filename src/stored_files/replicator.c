@@ -218,6 +218,7 @@ struct replicator *replicator_create(const struct replicator_options *options)
 	missing_create(replicator);
 	majorities_create(replicator);
 	reports_create(replicator);
+	releases_create(replicator);
 	return replicator;
 }
 
@@ -230,6 +231,7 @@ void replicator_destroy(struct replicator *replicator)
 {
 	majorities_destroy(replicator);
 	reports_destroy(replicator);
+	releases_destroy(replicator);
 	lookups_destroy(replicator);
 	fetches_destroy(replicator);
 	budgets_destroy(replicator);

@@ -5,7 +5,8 @@
  * Three rules keep a file for as long as the log survives:
  *  1. A reference is committed only when a majority of the voters has the file (majority.c).
  *  2. A server has replaced another only when it has the files that were referenced before its vote (missing.c).
- *  3. A server deletes a file only if its catalog was current and had no reference for a grace period (local_files.c). */
+ *  3. A server deletes a file only if its catalog was current and had no reference for a grace period (local_files.c).
+ *     A full server need not wait if the file was released, and the leader says that nothing needs it (released.c). */
 #ifndef CLUSTERD_STORED_FILES_REPLICATOR_H
 #define CLUSTERD_STORED_FILES_REPLICATOR_H
 
@@ -84,6 +85,12 @@ void replicator_written(struct replicator *replicator, msec now, const struct fi
 void replicator_add(struct replicator *replicator, msec now, const struct file_id *file); /* it may be known already */
 void replicator_use(struct replicator *replicator, msec now, const char *hash); /* restarts its grace period */
 void replicator_remove(struct replicator *replicator, const char *hash);        /* it was deleted, lost or damaged */
+/* A client may rely on the file for the whole grace period, even on a full disk. NULL stands for all files. */
+void replicator_confirm(struct replicator *replicator, msec now, const char *hash);
+void replicator_note_output(struct replicator *replicator, const char *hash); /* after replicator_add for a step's result */
+void replicator_set_full(struct replicator *replicator, bool full);           /* the disk is below the node's reserve */
+/* Adds the files that a full server deletes before they expire. The host must not be storing an upload or output. */
+void replicator_list_released(const struct replicator *replicator, struct file_ids *files);
 bool replicator_is_empty(const struct replicator *replicator);
 void replicator_list_expired(const struct replicator *replicator, msec now, struct file_ids *files); /* to delete */
 void replicator_list_cached(const struct replicator *replicator, struct file_ids *files); /* to delete for room */

@@ -164,6 +164,7 @@ void replicator_uploaded(struct replicator *replicator, msec now, uint64_t conne
 	struct file_id file;
 	file_key_set(&file, hash, response->size);
 	replicator_add(replicator, now, &file); /* The client relies on this copy, so it is no longer a mere cache. */
+	replicator_confirm(replicator, now, file.hash);
 	struct report *report = add_report(replicator, file.hash);
 	report->added = now;
 	report->waits = true;
@@ -186,6 +187,7 @@ void reports_add(struct replicator *replicator, const struct file_ids *files)
 void replicator_report_all(struct replicator *replicator)
 {
 	struct file_ids files = {0};
+	replicator_confirm(replicator, replicator->now, NULL); /* Clients may have done so before the start. */
 	local_files_list(replicator, false, &files);
 	reports_add(replicator, &files);
 	file_ids_finish(&files);

@@ -156,6 +156,8 @@ static int report_mention(const struct search *search, sqlite3_stmt *row, struct
 	bind_number(search->is_released, 1, reference.instance);
 	bool released = sqlite3_step(search->is_released) == SQLITE_ROW;
 	int code = sqlite3_reset(search->is_released);
+	if (released && search->request->released != NULL)
+		search->request->released(search->request->context, reference.hash);
 	return code != SQLITE_OK || released ? code : report(search, &reference);
 }
 

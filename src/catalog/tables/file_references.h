@@ -28,6 +28,7 @@ struct file_search {
 	void (*stored)(void *context, const struct stored_file *row);
 	void (*ended_release)(void *context, uint64_t instance);
 	void *context;
+	void (*released)(void *context, struct slice hash); /* for each mention that no longer counts; may be NULL */
 };
 
 /* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. */

@@ -379,6 +379,7 @@ static void on_done(struct job *job)
 	for (; move->transfer->collects && move->announced < move->at; move->announced++) {
 		const struct file_id *id = &move->transfer->items[move->announced].id;
 		program_came(move->programs, id->hash, id->size);
+		replicator_note_output(move->programs->replicator, id->hash);
 	}
 	proceed(move);
 }
@@ -439,6 +440,14 @@ void moves_verified(struct programs *programs, const char *hash, const struct er
 		if (waits_for(move, hash))
 			wake(move, failure);
 	}
+}
+
+bool moves_are_collecting(const struct programs *programs)
+{
+	const struct move *move = TAILQ_FIRST(&programs->moves);
+	while (move != NULL && !move->transfer->collects)
+		move = TAILQ_NEXT(move, link);
+	return move != NULL;
 }
 
 void moves_finish(struct programs *programs)

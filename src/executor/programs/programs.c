@@ -227,6 +227,8 @@ static void read_request(struct programs *programs, uint64_t connection, uint32_
 		program_refuse(programs, connection, stream, ERR_NOT_FOUND, "the program is not stored on this node");
 		return;
 	}
+	if (body->size == 0) /* Another node looks the file up for a client. */
+		replicator_confirm(programs->replicator, loop_now(programs->loop), body->hash);
 	if (programs->reading >= PROGRAM_QUEUE_MAX) {
 		program_refuse(programs, connection, stream, ERR_BUSY,
 		               "too many concurrent program reads on this node; try again later");
@@ -257,6 +259,28 @@ static bool is_run(const struct programs *programs, const struct stored *program
 	return run;
 }
 
+static void discard_unless_run(struct programs *programs, struct file_ids *take_files)
+{
+	for (size_t i = 0; i < take_files->count; i++) {
+		struct stored *program = program_stored(programs, take_files->all[i].hash);
+		if (is_run(programs, program))
+			replicator_use(programs->replicator, loop_now(programs->loop), program->hash);
+		else
+			program_discard(programs, program);
+	}
+	file_ids_finish(take_files);
+}
+
+void programs_set_full(struct programs *programs, bool full)
+{
+	struct file_ids released = {0};
+	replicator_set_full(programs->replicator, full);
+	/* A thread may just be storing the same content again. */
+	if (full && programs->uploads == NULL && !moves_are_collecting(programs))
+		replicator_list_released(programs->replicator, &released);
+	discard_unless_run(programs, &released);
+}
+
 static void on_sweep(void *context)
 {
 	struct programs *programs = context;
@@ -266,14 +290,7 @@ static void on_sweep(void *context)
 	room_occupied(programs); /* forgets the steps that have ended */
 	programs->handler.review(programs->context);
 	replicator_list_expired(programs->replicator, now, &expired);
-	for (size_t i = 0; i < expired.count; i++) {
-		struct stored *program = program_stored(programs, expired.all[i].hash);
-		if (is_run(programs, program))
-			replicator_use(programs->replicator, now, program->hash);
-		else
-			program_discard(programs, program);
-	}
-	file_ids_finish(&expired);
+	discard_unless_run(programs, &expired);
 	loop_timer_set(programs->sweep, now + (programs->kept < SWEEP_MS ? programs->kept : SWEEP_MS));
 }
 

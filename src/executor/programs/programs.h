@@ -73,6 +73,7 @@ void programs_keep(struct programs *programs, const struct job_program *program)
 /* Carries out a transfer, as a file_store does. */
 void programs_transfer(struct programs *programs, struct transfer *take_transfer);
 uint64_t programs_input_room(struct programs *programs); /* for node_set_input_room */
+void programs_set_full(struct programs *programs, bool full); /* Call it regularly: it deletes released files. */
 /* The owner must call replicator_set_cluster before the loop runs, and programs_wake after giving it an event. */
 struct replicator *programs_replicator(const struct programs *programs);
 void programs_wake(struct programs *programs);

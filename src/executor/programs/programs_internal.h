@@ -144,6 +144,7 @@ void moves_fetched(struct programs *programs, const struct file_id *file, const 
 void moves_fetching_due(void *context);
 void moves_verified(struct programs *programs, const char *hash, const struct error *failure);
 void moves_room_due(void *context);
+bool moves_are_collecting(const struct programs *programs);
 void moves_finish(struct programs *programs);
 
 /* program_verify.c */

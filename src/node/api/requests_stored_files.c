@@ -3,14 +3,18 @@
 #include "base/json_writer.h"
 #include "base/node_faults.h"
 #include "catalog/tables/stored_files.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/api/handlers.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
+#include "node/jobs/jobs.h"
 #include "wire/crypto/digest.h"
+#include "workflow/backup_jobs.h"
 
 /* An SDK asks with so few digits that it does not disclose the hashes in an encrypted value. */
 #define ASKED_DIGITS 3
 #define ASKED_MAX 256
+#define PENDING_FILES_MAX 100000 /* so that their list fits in a response */
 
 /* If something may refer to one of the files already, the payload is a JSON array of the voters. The node then copies its
  * uploads to a majority of them before it acknowledges those. */
@@ -59,6 +63,46 @@ static void record(const struct request *request, const struct file_ids *files)
 	}
 }
 
+static bool backup_is_running(const struct node *node)
+{
+	const struct job *job = machine_jobs(node->machine);
+	while (job != NULL && !(job->live > 0 && slice_is(job->definition->name, BACKUP_JOB)))
+		job = job->hh.next;
+	return job != NULL;
+}
+
+/* For stored_files/released.c. The lease shows that no later leader has writes of its own. */
+static void list_pending(const struct request *request)
+{
+	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
+	struct node *node = request->node;
+	struct file_ids files = {0};
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	if (node->ready && node->host->clock.now(node->context) < raft_lease_end(node->raft) && !backup_is_running(node) &&
+	    placing_all_proposed(node) && files_list_pending(node, &files) && files.count <= PENDING_FILES_MAX) {
+		json_begin_object(&json, NULL);
+		json_write_uint(&json, "index", raft_last_index(node->raft));
+		json_begin_array(&json, "hashes");
+		for (size_t i = 0; i < files.count; i++)
+			json_write_string(&json, NULL, files.all[i].hash);
+		json_end_array(&json);
+		json_end_object(&json);
+		node_respond(node, request->connection, request->stream, &response, buffer_slice(&text));
+	} else {
+		request_refuse(request, ERR_BUSY, "the leader cannot tell now which files are needed");
+	}
+	buffer_finish(&text);
+	file_ids_finish(&files);
+}
+
+/* A nearly full leader still records files. A node keeps those that it cannot report, so the disk would stay full. */
+static bool can_record(struct node *node)
+{
+	bool has_some_room = node->room == NODE_ROOM_TIGHT || node->room == NODE_ROOM_SCARCE;
+	return node->ready && (node->refusal == NULL || has_some_room) && !node_overloaded(node);
+}
+
 void request_record_files(const struct request *request)
 {
 	const Clusterd__Wire__RecordFiles *body = request->message->record_files;
@@ -74,7 +118,9 @@ void request_record_files(const struct request *request)
 	}
 	if (!valid)
 		request_refuse(request, ERR_INVALID, "expected at most %d hashes, each with a size", STORED_FILES_MAX);
-	else if (!node->ready || node->refusal != NULL || node_overloaded(node))
+	else if (body->list_pending)
+		list_pending(request);
+	else if (!can_record(node))
 		request_refuse(request, ERR_BUSY, "the leader cannot record files now");
 	else
 		record(request, &files);

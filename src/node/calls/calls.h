@@ -163,6 +163,8 @@ struct file_wait {
 };
 /* Leaves the files that a value must wait for, and returns whether there are any. A mention has FILE_SIZE_UNKNOWN. */
 bool files_needed(struct node *node, struct file_ids *files);
+/* Adds the files of the writes that wait for copies. Returns false if other results are on their way to the log. */
+bool files_list_pending(const struct node *node, struct file_ids *files);
 void files_hold(struct node *node, const struct file_ids *files, const struct file_wait *take_wait);
 uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait); /* returns its token */
 size_t files_held_bytes(const struct node *node);

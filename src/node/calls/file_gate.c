@@ -16,6 +16,7 @@ struct held {
 	struct file_ids settled; /* of this and earlier waits, each also without its size */
 	uint64_t voters[RAFT_MEMBERS_MAX];
 	size_t voter_count;
+	uint64_t copy_term;      /* in which the copying began */
 	struct returned outcome; /* of a call; its texts are in `wait` */
 	UT_hash_handle hh;
 };
@@ -64,6 +65,16 @@ void files_list_awaited(const struct node *node, struct file_ids *files)
 	}
 }
 
+bool files_list_pending(const struct node *node, struct file_ids *files)
+{
+	for (const struct held *held = node->calls->held; held != NULL; held = held->hh.next) {
+		for (size_t i = 0; i < held->settled.count; i++)
+			file_ids_add_hash(files, slice_of(held->settled.all[i].hash), FILE_SIZE_UNKNOWN);
+	}
+	file_ids_unique(files);
+	return node->calls->sites.settled && sequencer_waiting(node->calls->sequencer) == 0;
+}
+
 static struct held *add_wait(struct node *node, const struct file_wait *take_wait)
 {
 	struct held *held = mem_zero(sizeof *held);
@@ -86,6 +97,7 @@ uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait)
 
 static void replicate(struct node *node, struct held *held)
 {
+	held->copy_term = raft_term(node->raft);
 	held->voter_count = node_voters(node, true, held->voters);
 	node->host->calls.replicate(node->context, held->token, &held->files, held->wait.member, held->voters,
 	                            held->voter_count);
@@ -131,6 +143,8 @@ void node_files_replicated(struct node *node, uint64_t token, const struct error
 	HASH_FIND(hh, node->calls->held, &token, sizeof token, held);
 	if (held == NULL)
 		return;
+	if (held->copy_term != raft_term(node->raft)) /* Another leader may have let a full server delete a copy. */
+		held->settled.count = 0;
 	if (node->leader && voters_have_changed(node, held)) {
 		replicate(node, held);
 		return;

@@ -50,6 +50,7 @@ int placing_check(const struct node *node, const struct job_settings *settings, 
 int placing_check_rebalance(const struct node *node, uint64_t job, struct error *error);
 /* Proposes that a restored cluster stops waiting for the volumes of this node. False: it does not wait for them. */
 bool placing_end_awaiting(struct node *node, const char *name);
+bool placing_all_proposed(const struct node *node); /* of what tasks have reported */
 void placing_turn(struct node *node);
 msec placing_deadline(const struct node *node);
 

@@ -64,6 +64,11 @@ static void change(struct placing *placing, const struct command_allocation *wha
 	kept->value = (struct slice){arena_string(&placing->texts, what->value), what->value.size};
 }
 
+bool placing_all_proposed(const struct node *node)
+{
+	return node->placing->change_count == 0;
+}
+
 void placing_lose(struct placing *placing, uint64_t id, struct slice reason)
 {
 	change(placing,
