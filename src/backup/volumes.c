@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-
 struct saving {
 	struct backup *backup;
 	const char *origin;

@@ -11,8 +11,9 @@
 	"or give it up with `clusterctl file forget`"
 
 /* For an upload that was acknowledged without the leader. */
-#define UNRECORDED_UPLOAD_WARNING \
-	"the leader has not recorded the upload, so a write that refers to the file may succeed while only one node has it; " \
+#define UNRECORDED_UPLOAD_WARNING                                                                                     \
+	"the leader has not recorded the upload, so a write that refers to the file may succeed while only one node " \
+	"has it; "                                                                                                    \
 	"upload it again when that node can reach the leader"
 
 #endif

@@ -32,6 +32,7 @@ enum node_fault {
 /* Keys of gossip with a few words about a fault. They are empty or absent without one. */
 #define KEY_FAULT_DISK "disk-fault"
 #define KEY_FAULT_POOL "pool-fault"
+#define KEY_DISK_USER "disk-user" /* what has filled a disk */
 #define KEY_FAULT_NETWORK "net-fault"
 #define KEY_FAULT_FILE "file-fault"     /* the hash of a stored file that is not on a majority of the voters */
 #define KEY_FILE_BACKLOG "file-backlog" /* [files, bytes] that a server has yet to fetch */

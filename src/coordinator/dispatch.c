@@ -238,7 +238,7 @@ static void work_enqueue(struct dispatch *dispatch, struct work *work, msec now)
 	msec start_timeout = queue->process->settings.start_timeout;
 	work->since = now;
 	lane_add(dispatch, work);
-	if (work->options.urgent && queue->state == QUEUE_BLOCKED)
+	if ((work->options.urgent || queue->avoids_free_place) && queue->state == QUEUE_BLOCKED)
 		dispatch_queue_enter(dispatch, queue, QUEUE_RUNNABLE);
 	if (start_timeout != 0)
 		work_set_deadline(dispatch, work, now + start_timeout, EXPIRY_START);
@@ -407,8 +407,10 @@ static struct work *lane_next(struct dispatch *dispatch, const struct lane *lane
 			*ret_place = place;
 			return work;
 		}
-		bool lacks_disk = work->options.input_bytes > 0 && best_place(lane->queue, &(struct ready_options){0}) != NULL;
-		if ((work->options.before == NULL && !lacks_disk && duty != DUTY_STARTED) || ++seen == LOOK_AHEAD)
+		bool avoids = duty == DUTY_CALL && (work->options.before != NULL || work->options.input_bytes > 0) &&
+		              best_place(lane->queue, &(struct ready_options){0}) != NULL;
+		lane->queue->avoids_free_place = avoids && seen + 1 < LOOK_AHEAD;
+		if ((work->options.before == NULL && !avoids && duty != DUTY_STARTED) || ++seen == LOOK_AHEAD)
 			break;
 	}
 	return NULL;

@@ -75,6 +75,7 @@ struct waiting {
 	size_t place_count;
 	size_t place_capacity;
 	enum queue_state state;
+	bool avoids_free_place;    /* that is why it is blocked, so a new call may still start */
 	int32_t priority;          /* QUEUE_RUNNABLE: of its first call */
 	uint64_t turn;             /* among queues of equal priority, the lowest is served first */
 	size_t heap_index;         /* in `runnable` */

@@ -11,7 +11,8 @@ struct file_inventory {
 	struct file_ids mentioned;  /* a server keeps these, and fetches those that have a size */
 	struct file_ids required;   /* of those, the ones that are lost if no node has them */
 	struct file_ids unrecorded; /* and the ones that a server must report if it has them */
-	struct file_ids released;   /* intermediate files of released instances, without sizes; they may be mentioned too */
+	struct file_ids
+		released; /* intermediate files of released instances, without sizes; they may be mentioned too */
 	/* For the leader. The first two have the prefixes of hashes. */
 	struct file_ids used;   /* unused rows of stored_file that are mentioned */
 	struct file_ids unused; /* rows that are not mentioned, unless they only wait for their time */

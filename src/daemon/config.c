@@ -145,6 +145,8 @@ static const struct option options[] = {
          "maximum total size of those snapshots, including the one being written (default 8GiB)"},
 	{"fill-disk", OPTION_SWITCH, offsetof(struct config, fill_disk), 0, 0, "[true|false]",
          "go on with steps and cancellations until a write fails, instead of keeping the disk's last MiB"},
+	{"protect-disk", OPTION_SWITCH, offsetof(struct config, protect_disk), 0, 0, "[true|false]",
+         "fail the attempt of a step whose directory has filled the disk, and delete that directory"},
 	{"log-kept", OPTION_DURATION, offsetof(struct config, log_kept), 1000, 31536000000, "DURATION",
          "how long to keep the log of a finished task or step (default 24h)"},
 	{"log-kept-size", OPTION_SIZE, offsetof(struct config, log_kept_size), 1 << 20, 1LL << 50, "SIZE",

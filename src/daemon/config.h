@@ -31,6 +31,7 @@ struct config {
 	char *tls_key;
 	bool log_json;
 	bool fill_disk;
+	bool protect_disk;
 	bool agent;        /* only runs work */
 	char **join;       /* where nodes of the cluster are, as discovery.h has it */
 	size_t join_count;

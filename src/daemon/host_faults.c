@@ -5,6 +5,7 @@
 #include "daemon/storage/patrol.h"
 #include "executor/images/images.h"
 #include "net/address.h"
+#include "store/room.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -42,11 +43,28 @@ static void review_pools(struct host *host)
 	host->had_full_pool = report.text[0] != '\0';
 }
 
+/* A room of 0 can stand for a lack of inodes, which the largest user does not explain. */
+static void review_room(struct host *host, int64_t room)
+{
+	int64_t for_volumes = host->disks.volume_free_bytes;
+	enum full_disk full = FULL_NONE;
+	if (room >= 0 && room < ROOM_RESERVE_BYTES && room_spare_at(host->config->data_dir, ROOM_FOR_WORK, 0) < 0)
+		full = FULL_DATA;
+	else if ((host->disks.faults & FAULT_OTHER_DISK_FULL) && for_volumes >= 0 && for_volumes < ROOM_RESERVE_BYTES)
+		full = FULL_VOLUMES;
+	const char *user = disk_users_review(host->disk_users, loop_now(host->loop), full);
+	host->upkeep.largest_user = full == FULL_DATA && user[0] != '\0' ? user : NULL;
+	node_set_fault_detail(host->node, KEY_DISK_USER, user);
+	node_set_input_room(host->node, programs_input_room(host->programs));
+	programs_set_full(host->programs, full == FULL_DATA);
+}
+
 void host_review_faults(struct host *host)
 {
 	if (host->other_disks == NULL) {
 		char *volumes = volume_directory_of(host->config);
 		host->other_disks = other_disks_create(host->config->data_dir, volumes);
+		host->disk_users = disk_users_create(host->config, volumes, host->executor, host->allocations);
 		mem_free(volumes);
 	}
 	host->disks = other_disks_review(host->other_disks, loop_now(host->loop));
@@ -64,8 +82,7 @@ void host_review_faults(struct host *host)
 	network_update_disk_alarm(host->network);
 	node_set_faults(host->node, faults);
 	review_pools(host);
-	node_set_input_room(host->node, programs_input_room(host->programs));
-	programs_set_full(host->programs, (faults & (FAULT_BELOW_RESERVE | FAULT_NO_NEW_FILES)) != 0);
+	review_room(host, room);
 	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
 	node_set_fault_detail(host->node, KEY_HAS_STORE, extensions_is_loaded(host->extensions, "store") ? "1" : "");
 	node_set_fault_detail(host->node, KEY_HAS_FILES,

@@ -25,6 +25,7 @@
 #include "daemon/transport/network.h"
 #include "daemon/transport/policy_files.h"
 #include "executor/programs/programs.h"
+#include "daemon/storage/disk_users.h"
 #include "daemon/storage/other_disks.h"
 #include "daemon/storage/reader.h"
 #include "daemon/storage/snapshots.h"
@@ -68,6 +69,7 @@ struct host {
 	struct router_control *router;
 	struct doctor *doctor;
 	struct other_disks *other_disks; /* NULL until the first look for faults */
+	struct disk_users *disk_users;   /* likewise */
 	struct disks_report disks;
 	msec next_pool_review;
 	bool had_full_pool; /* at the last one */

@@ -289,6 +289,9 @@ void host_close(struct host *host)
 	host->gatherer = NULL;
 	other_disks_destroy(host->other_disks);
 	host->other_disks = NULL;
+	disk_users_destroy(host->disk_users);
+	host->disk_users = NULL;
+	host->upkeep.largest_user = NULL;
 	doctor_destroy(host->doctor);
 	host->doctor = NULL;
 	executor_destroy(host->executor);

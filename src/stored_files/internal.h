@@ -125,7 +125,7 @@ void local_files_list(const struct replicator *replicator, bool cached, struct f
 void releases_create(struct replicator *replicator);
 void releases_destroy(struct replicator *replicator);
 void releases_searched(struct replicator *replicator, uint64_t applied); /* the flags of the files are up to date */
-void releases_note_kept(struct local_file *file); /* KeepProgram has asked for it */
+void releases_note_kept(struct local_file *file);                        /* KeepProgram has asked for it */
 
 /* ---- budget.c ---- */
 

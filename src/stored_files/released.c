@@ -70,7 +70,8 @@ void releases_searched(struct replicator *replicator, uint64_t applied)
 	const struct releases *releases = replicator->releases;
 	bool asks = false;
 	for (struct local_file *file = local_files_first(replicator); file != NULL; file = file->hh.next) {
-		if (!replicator->full || !file->released || file->outputs > 0 || replicator->now < file->confirmed_until) {
+		if (!replicator->full || !file->released || file->outputs > 0 ||
+		    replicator->now < file->confirmed_until) {
 			file->release = RELEASE_NONE;
 		} else if (file->release == RELEASE_CLEARED && applied >= releases->index) {
 			file->release = RELEASE_SAFE;

@@ -87,8 +87,9 @@ void replicator_use(struct replicator *replicator, msec now, const char *hash); 
 void replicator_remove(struct replicator *replicator, const char *hash);        /* it was deleted, lost or damaged */
 /* A client may rely on the file for the whole grace period, even on a full disk. NULL stands for all files. */
 void replicator_confirm(struct replicator *replicator, msec now, const char *hash);
-void replicator_note_output(struct replicator *replicator, const char *hash); /* after replicator_add for a step's result */
-void replicator_set_full(struct replicator *replicator, bool full);           /* the disk is below the node's reserve */
+void replicator_note_output(struct replicator *replicator,
+                            const char *hash);                      /* after replicator_add for a step's result */
+void replicator_set_full(struct replicator *replicator, bool full); /* the disk is below the node's reserve */
 /* Adds the files that a full server deletes before they expire. The host must not be storing an upload or output. */
 void replicator_list_released(const struct replicator *replicator, struct file_ids *files);
 bool replicator_is_empty(const struct replicator *replicator);

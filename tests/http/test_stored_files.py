@@ -72,8 +72,14 @@ class Writes(FileTest):
 
     def test_an_upload_works_without_a_quorum_and_is_copied_when_it_is_used(self):
         self.begin_cluster("quorum", 2)
+        self.await_voters()
+        until(lambda: "Warning" not in self.agent.request("POST", "/v1/files", b"recorded").headers)
         self.servers[1].kill()
-        file = self.upload()
+        response = self.agent.request("POST", "/v1/files?name=data", os.urandom(1000))
+        file = response.json
+        self.assertIn("has not recorded the upload", response.headers.get("Warning", ""))
+        put = self.agent.ctl("file", "put", __file__)
+        self.assertEqual((put.returncode, "has not recorded the upload" in put.stderr), (0, True))
         self.servers[1] = self.join("quorum1")
         self.run_ok("kv", "put", "k", json.dumps(file), "--timeout", "50s")
         self.assertEqual(self.copies(file["sha256"]), 2)

@@ -103,7 +103,8 @@ static const struct kind {
 	[PROBLEM_DISK_LOW] = {"disk_low", false, false,
 		"Free space in that file system on $S, or enlarge it."},
 	[PROBLEM_DISK_FULL] = {"disk_full", true, true,
-		"Free space in that file system on $S, or repair it. `clusterctl status` on $S may have details."},
+		"Free space in that file system on $S, or repair it. `clusterctl status` on $S may have details."
+		" With the node option --protect-disk, a step that fills the disk fails."},
 	[PROBLEM_DISK_SLOW] = {"disk_slow", false, false,
 		"Check the disk of $S, and what else uses it."},
 	[PROBLEM_POOL_FULL] = {"pool_full", false, false,

@@ -280,15 +280,18 @@ static const char *refusal_cause(unsigned faults)
 static void rule_disks(struct problem_list *list, const struct node_facts *node)
 {
 	struct slice other = node->disk_fault.size != 0 ? node->disk_fault : SLICE("a disk of the node lacks room");
+	struct slice user = node->disk_user.size != 0 ? node->disk_user : SLICE("");
+	const char *colon = user.size != 0 ? ": " : "";
 	if (node->refuses)
-		problem_add(list, PROBLEM_DISK_FULL, node->name, "the node rejects new work, because %s",
-		            refusal_cause(node->faults));
+		problem_add(list, PROBLEM_DISK_FULL, node->name, "the node rejects new work, because %s%s%.*s",
+		            refusal_cause(node->faults), colon, SLICE_ARGS(user));
 	else if (node->faults & FAULT_DISK_LOW)
 		problem_add(list, PROBLEM_DISK_LOW, node->name, "less than %d MiB are free for the data directory",
 		            DISK_LOW_MIB);
 	if (node->faults & (FAULT_OTHER_DISK_LOW | FAULT_OTHER_DISK_FULL))
 		problem_add(list, node->faults & FAULT_OTHER_DISK_FULL ? PROBLEM_DISK_FULL : PROBLEM_DISK_LOW,
-		            node->name, "%.*s", SLICE_ARGS(other));
+		            node->name, "%.*s%s%.*s", SLICE_ARGS(other), node->refuses ? "" : colon,
+		            node->refuses ? 0 : (int)user.size, user.data);
 	if (node->sync_ms > 0)
 		problem_add(list, PROBLEM_DISK_SLOW, node->name, "a sync takes about %lld ms",
 		            (long long)node->sync_ms);

@@ -82,7 +82,7 @@ struct node_facts {
 	bool disk_hangs;
 	bool outbound; /* no other machine connects to its address */
 	unsigned faults;
-	struct slice disk_fault, network_fault, scarce_file, full_pool;
+	struct slice disk_fault, disk_user, network_fault, scarce_file, full_pool;
 	long long missing_files, missing_bytes; /* the backlog of a voter */
 	msec sync_ms;                           /* 0: its disk is not slow */
 	msec clock_ahead;                       /* of most servers; 0 if that is not known */

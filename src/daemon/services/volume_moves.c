@@ -127,7 +127,8 @@ static int survey(const struct move_step *step, struct json_writer *json, struct
 	if (code == 0 && copy.exists)
 		code = scan_files(step->path, false, &scan, error);
 	snprintf(text, sizeof text, "%.*s", (int)(strrchr(step->path, '/') - step->path), step->path);
-	int64_t spare = room_spare_at(text, file_same_disk(text, step->data_directory) ? ROOM_FOR_MOVE : ROOM_ON_OTHER_DISK, 0);
+	int64_t spare = room_spare_at(
+		text, file_same_disk(text, step->data_directory) ? ROOM_FOR_MOVE : ROOM_ON_OTHER_DISK, 0);
 	snprintf(text, sizeof text, "%s{" IMPORT_UPLOAD "*," IMPORT_ACTIVE "}", step->path);
 	glob(text, GLOB_BRACE | GLOB_NOESCAPE, NULL, &uploads);
 	json_write_string(json, "upload", uploads.gl_pathc > 0 ? uploads.gl_pathv[0] : "");

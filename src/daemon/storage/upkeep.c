@@ -125,6 +125,16 @@ void upkeep_checkpointed(struct upkeep *upkeep, bool complete)
 	hold(upkeep, false);
 }
 
+/* Until the disk has been measured, only the size of the node's own state is known. */
+static const char *advise(const struct upkeep *upkeep)
+{
+	if (upkeep->largest_user != NULL)
+		return upkeep->largest_user;
+	if (find_space(upkeep).total + upkeep->wal_peak + disk_log_size(upkeep->disk) < SCARCE_BYTES)
+		return "add space";
+	return "add space, or lower the setting retention_count to delete finished workflows";
+}
+
 /* A full disk, or a reader of the catalog that does not end and so keeps the WAL from beginning anew (INVARIANTS, 28). */
 static unsigned find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal, char *ret_refusal)
 {
@@ -135,14 +145,12 @@ static unsigned find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t
 		return FAULT_CATALOG_LOCKED;
 	}
 	if (room == 0) {
-		snprintf(ret_refusal, size, "the disk is nearly full: no space or inodes are left for new files");
+		snprintf(ret_refusal, size, "the disk is nearly full: no space or inodes are left for new files; %s", advise(upkeep));
 		return FAULT_NO_NEW_FILES;
 	}
 	if (room > 0 && room_spare((uint64_t)room, 0, ROOM_FOR_WORK) < 0) {
-		snprintf(ret_refusal, size,
-		         "the disk is nearly full: %lld MiB free, below the reserve of %u MiB; add space, or lower the setting "
-		         "retention_count to delete finished workflows",
-		         (long long)room >> 20, ROOM_RESERVE_BYTES >> 20);
+		snprintf(ret_refusal, size, "the disk is nearly full: %lld MiB free, below the reserve of %u MiB; %s",
+		         (long long)room >> 20, ROOM_RESERVE_BYTES >> 20, advise(upkeep));
 		return FAULT_BELOW_RESERVE;
 	}
 	if (wal <= WAL_BUSY_BYTES)

@@ -24,7 +24,8 @@ struct upkeep {
 	bool shrink_paused;          /* that was interrupted, for example by a reader */
 	bool held_back;              /* the last checkpoint was incomplete */
 	unsigned fault;              /* the enum node_fault that causes the refusal, or 0 */
-	char refusal[160];           /* why nothing new is begun; empty: it is */
+	const char *largest_user;    /* of the full disk, with advice; NULL: not known yet */
+	char refusal[240];           /* why nothing new is begun; empty: it is */
 };
 
 /* At the end of each turn, before the node's. */

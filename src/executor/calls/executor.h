@@ -7,6 +7,7 @@
 #include "base/program_usage.h"
 #include "base/text.h"
 #include "executor/calls/isolation_policy.h"
+#include "executor/files/directory_user.h"
 #include "executor/files/transfer.h"
 #include "executor/tasks/retention.h"
 #include "net/loop.h"
@@ -96,6 +97,9 @@ void executor_drop_secret(struct executor *executor, struct slice name);
  * not answered within the grace, is killed when nothing else runs in it, otherwise the answer is ignored. `finished` is not
  * called for it. Unknown keys are ignored. */
 void executor_abandon(struct executor *executor, struct executor_key key);
+void executor_each_directory(const struct executor *executor, directory_user_visitor *visit, void *context);
+/* Kills the child that has this call, which deletes its directory, and calls `finished`. False: no child has it. */
+bool executor_kill(struct executor *executor, struct executor_key key, const char *message);
 struct step_logs *executor_logs(const struct executor *executor); /* NULL without `log_directory` */
 uint32_t executor_running(const struct executor *executor);
 

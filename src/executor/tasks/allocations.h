@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "coordinator/assignment.h"
 #include "executor/calls/isolation_policy.h"
+#include "executor/files/directory_user.h"
 #include "executor/files/transfer.h"
 #include "net/loop.h"
 #include "wire/task_order.h"
@@ -139,6 +140,9 @@ const Clusterd__Wire__TaskRecord *task_record_read(const char *directory, struct
 /* Before a start: a task that has filled the disk would keep the node from starting, and so from ending it. The largest ones in the
  * directory of allocations are ended, and have failed, until there is room; nothing while there is. */
 void allocations_make_room(const char *directory);
+void allocations_each_directory(const struct allocations *allocations, directory_user_visitor *visit, void *context);
+/* Kills a task, which fails with "WHAT: WHY". False: it does not run. */
+bool allocations_kill(struct allocations *allocations, uint64_t id, const char *what, const char *why);
 
 /* What this machine has to give: thousandths of processors, bytes. */
 void allocations_capacity(uint32_t *ret_cpu, uint64_t *ret_memory);

@@ -323,6 +323,29 @@ void allocations_make_room(const char *directory)
 	free(root);
 }
 
+/* ---- A disk that fills up later ---- */
+
+void allocations_each_directory(const struct allocations *allocations, directory_user_visitor *visit, void *context)
+{
+	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		const Clusterd__Wire__TaskCall *call = task->order->call;
+		visit(context, &(struct directory_user){.directory = task->directory,
+		                                        .name = to_slice(call->is_step ? call->process : task->order->job_name),
+		                                        .instance = call->is_step ? call->instance : 0,
+		                                        .job = task_job(task),
+		                                        .allocation = task->id});
+	}
+}
+
+bool allocations_kill(struct allocations *allocations, uint64_t id, const char *what, const char *why)
+{
+	const struct task *task = task_find(allocations, id);
+	if (task == NULL || task->state != ALLOCATION_RUNNING)
+		return false;
+	task_exceeded(allocations, id, false, what, why);
+	return true;
+}
+
 /* ---- The glance ---- */
 
 /* Threads of the machine: "0.00 0.01 0.05 1/123 4567". */

@@ -79,8 +79,9 @@ static void list_pending(const struct request *request)
 	struct file_ids files = {0};
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
-	if (node->ready && node->host->clock.now(node->context) < raft_lease_end(node->raft) && !backup_is_running(node) &&
-	    placing_all_proposed(node) && files_list_pending(node, &files) && files.count <= PENDING_FILES_MAX) {
+	if (node->ready && node->host->clock.now(node->context) < raft_lease_end(node->raft) &&
+	    !backup_is_running(node) && placing_all_proposed(node) && files_list_pending(node, &files) &&
+	    files.count <= PENDING_FILES_MAX) {
 		json_begin_object(&json, NULL);
 		json_write_uint(&json, "index", raft_last_index(node->raft));
 		json_begin_array(&json, "hashes");

@@ -60,8 +60,9 @@ static bool has_filled_disk(const struct call *call)
 
 struct ready_options calls_site_needs(const struct node *node, const struct call *call)
 {
-	return (struct ready_options){
-		.before = sites_before(node, call), .input_bytes = input_bytes(call), .filled_disk = has_filled_disk(call)};
+	return (struct ready_options){.before = sites_before(node, call),
+	                              .input_bytes = input_bytes(call),
+	                              .filled_disk = has_filled_disk(call)};
 }
 
 void calls_fail_for_disk(struct node *node, const struct call *call, uint64_t attempt)
@@ -75,7 +76,9 @@ void calls_fail_for_disk(struct node *node, const struct call *call, uint64_t at
 bool site_is_refused(struct node *node, const struct assignment *assignment)
 {
 	const struct spot *spot = dispatch_place_context(assignment->place);
-	const struct call *call = spot->place == 0 ? machine_call(node->machine, assignment->call.instance, assignment->call.ref) : NULL;
+	const struct call *call = spot->place == 0
+	                                  ? machine_call(node->machine, assignment->call.instance, assignment->call.ref)
+	                                  : NULL;
 	if (call == NULL || !has_filled_disk(call) || sites_before(node, call) != &spot->site->on)
 		return false;
 	calls_fail_for_disk(node, call, assignment->call.attempt);

@@ -96,6 +96,7 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 		facts.refuses = !cluster_has_room(&member);
 		facts.faults = (unsigned)cluster_number(&member, KEY_FAULTS, UINT32_MAX);
 		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);
+		gossip_value(&member, KEY_DISK_USER, &facts.disk_user);
 		gossip_value(&member, KEY_FAULT_NETWORK, &facts.network_fault);
 		if (versions_current(node) >= FEATURE_POOLS)
 			gossip_value(&member, KEY_FAULT_POOL, &facts.full_pool);

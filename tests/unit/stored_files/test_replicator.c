@@ -279,6 +279,94 @@ static void a_server_deletes_only_what_current_searches_have_found_unused(void *
 	assert_int_equal(expired_on(1), 2);
 }
 
+/* ---- Released files on a full disk ---- */
+
+/* The files 0 to 3 are released, but the first `referenced` have another reference. If the server asks, the leader
+ * responds with `pending`. Returns a bit for each file that may be deleted. */
+static unsigned search_released(uint64_t applied, size_t referenced, const char *pending)
+{
+	static struct file_inventory inventory = {.has_unused = true};
+	const Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
+	struct file_ids files = {0};
+	unsigned bits = 0;
+	world.now += 30000;
+	inventory.mentioned = files_from(0, referenced);
+	inventory.released = files_from(0, 4);
+	assert_true(
+		replicator_begin_search(FIRST.replicator, world.now, (struct log_position){applied, 1, true, true}));
+	replicator_searched(FIRST.replicator, world.now, &inventory);
+	file_ids_finish(&inventory.mentioned);
+	file_ids_finish(&inventory.released);
+	for (const struct file_action *action; (action = replicator_next(FIRST.replicator, world.now)) != NULL;) {
+		if (action->kind == FILE_ASK)
+			replicator_answered(FIRST.replicator, world.now, action->stream, &response,
+			                    slice_of(action->request->record_files->list_pending ? pending : ""));
+	}
+	replicator_list_released(FIRST.replicator, &files);
+	for (size_t i = 0; i < files.count; i++)
+		bits |= 1U << number_of(files.all[i].hash);
+	file_ids_finish(&files);
+	return bits;
+}
+
+static unsigned search_twice(const char *pending)
+{
+	search_released(5, 0, pending);
+	return search_released(5, 0, pending);
+}
+
+static void keep(size_t number)
+{
+	struct file_id file = file_of(number);
+	replicator_serve_keep(FIRST.replicator, world.now, 2, 1,
+	                      &(Clusterd__Wire__KeepProgram){.hash = file.hash, .size = file.size});
+}
+
+static void only_a_full_server_deletes_early_and_only_with_the_leaders_word(void **state)
+{
+	(void)state;
+	give(1, 0, 5, 10);
+	assert_int_equal(search_twice("{\"index\":5}"), 0);
+	replicator_set_full(FIRST.replicator, true);
+	assert_int_equal(search_twice(""), 0); /* a leader of release 0.8 */
+	assert_int_equal(search_twice("{\"index\":5}"), 0xF);
+	replicator_set_full(FIRST.replicator, false);
+	assert_int_equal(search_twice("{\"index\":5}"), 0);
+}
+
+/* The write of file 0 is in the log, that of file 1 waits for copies, and that of file 2 begins after the response. */
+static void a_pending_write_keeps_a_released_file(void **state)
+{
+	char pending[128];
+	(void)state;
+	give(1, 0, 4, 10);
+	replicator_set_full(FIRST.replicator, true);
+	snprintf(pending, sizeof pending, "{\"index\":9,\"hashes\":[\"%064d\"]}", 1);
+	assert_int_equal(search_released(5, 0, pending), 0);
+	assert_int_equal(search_released(8, 0, pending), 0);
+	keep(2);
+	assert_int_equal(search_released(9, 1, pending), 1 << 3);
+}
+
+static void clients_and_unreported_results_keep_a_released_file(void **state)
+{
+	const char *idle = "{\"index\":5}";
+	Clusterd__Wire__Program upload = CLUSTERD__WIRE__PROGRAM__INIT;
+	(void)state;
+	give(1, 0, 4, upload.size = 10);
+	replicator_set_full(FIRST.replicator, true);
+	replicator_uploaded(FIRST.replicator, world.now, 2, 1, file_of(0).hash, &upload);
+	replicator_serve_find(FIRST.replicator, world.now, 2, 1, file_of(1).hash);
+	replicator_note_output(FIRST.replicator, file_of(2).hash);
+	assert_int_equal(search_twice(idle), 0x8);
+	keep(2);
+	assert_int_equal(search_twice(idle), 0xC);
+	world.now += KEPT_MS;
+	assert_int_equal(search_twice(idle), 0xF);
+	replicator_report_all(FIRST.replicator); /* as after a restart */
+	assert_int_equal(search_twice(idle), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_create, world_destroy)
 
 int main(void)
@@ -299,6 +387,9 @@ int main(void)
 		TEST(a_lost_file_is_exempt_only_when_every_server_has_answered),
 		TEST(a_file_that_does_not_fit_is_exempt_only_on_a_majority),
 		TEST(a_server_deletes_only_what_current_searches_have_found_unused),
+		TEST(only_a_full_server_deletes_early_and_only_with_the_leaders_word),
+		TEST(a_pending_write_keeps_a_released_file),
+		TEST(clients_and_unreported_results_keep_a_released_file),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,312 @@
+/* See disk_users.h.
+ *
+ * Each step, task and volume is one user, and so is each other part of the data directory. All files that are not the
+ * node's count as one user too, so that no step is ended for what another program has written. */
+#include "daemon/storage/disk_users.h"
+
+#include "base/json_reader.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "catalog/query.h"
+#include "executor/tasks/volume_files.h"
+#include "net/jobs.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "store/room.h"
+
+#include <glob.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define PATIENCE_MS 5000 /* below the reserve, before a step is ended */
+#define REST_FACTOR 10   /* the pause after a survey is this many times as long as the survey */
+#define NAME_SHOWN 32
+
+/* The instance that keeps most bytes of stored files, and whether releasing them frees at least half of that. */
+static const char largest_instance_sql[] =
+	"SELECT instance, i.process, i.state = 'completed' AND 2 * sum(size * intermediate) >= sum(size),"
+	" i.finished_ms IS NOT NULL FROM (SELECT instance, size, min(intermediate) AS intermediate FROM file_reference"
+	" GROUP BY instance, sha256) LEFT JOIN pi_instance AS i ON i.id = instance GROUP BY 1 ORDER BY sum(size) DESC "
+        "LIMIT 1";
+static const char largest_workflow_sql[] = "SELECT process FROM pi_instance GROUP BY 1 ORDER BY count(*) DESC LIMIT 1";
+
+/* The thread uses nothing else, because it is abandoned if a disk hangs. */
+struct survey {
+	struct job job; /* first */
+	struct arena arena;
+	struct disk_users *owner; /* only for the loop */
+	const char *data, *volumes, *disk;
+	struct directory_user *running;
+	size_t count, capacity;
+
+	uint64_t total, largest;           /* bytes */
+	const struct directory_user *step; /* NULL: the largest user is no step */
+	char text[FAULT_DETAIL_MAX + 1];
+	msec took;
+};
+
+struct disk_users {
+	const struct config *config;
+	char *volumes;
+	struct executor *executor;
+	struct allocations *allocations;
+	struct jobs *thread;
+	enum full_disk full;
+	msec now, full_since, began, rest_until;
+	char text[FAULT_DETAIL_MAX + 1];
+};
+
+/* ---- Measuring, on the thread ---- */
+
+__attribute__((format(printf, 2, 3))) static const char *format(struct survey *survey, const char *pattern, ...)
+{
+	char text[PATH_MAX];
+	va_list arguments;
+	va_start(arguments, pattern);
+	vsnprintf(text, sizeof text, pattern, arguments);
+	va_end(arguments);
+	return arena_string(&survey->arena, slice_of(text));
+}
+
+static uint64_t measure(const struct survey *survey, const char *path)
+{
+	uint64_t bytes = 0;
+	if (file_same_disk(path, survey->disk))
+		volume_measure(path, &bytes, NULL);
+	return bytes;
+}
+
+static uint64_t measure_data(struct survey *survey, const char *name)
+{
+	return measure(survey, format(survey, "%s/%s", survey->data, name));
+}
+
+/* Counts a user, and returns whether it is the largest so far. */
+static bool count_user(struct survey *survey, uint64_t bytes)
+{
+	survey->total += bytes;
+	if (bytes <= survey->largest)
+		return false;
+	survey->largest = bytes;
+	survey->step = NULL;
+	return true;
+}
+
+/* A command that is cut off could act on something else, so advice that does not fit is left out. */
+static void describe(struct survey *survey, const char *user, const char *advice)
+{
+	const char *size = format(survey, "%" PRIu64 " MiB are used by %s", survey->largest >> 20, user);
+	const char *all = format(survey, "%s; %s", size, advice);
+	snprintf(survey->text, sizeof survey->text, "%s", strlen(all) < sizeof survey->text ? all : size);
+}
+
+static void count_running(struct survey *survey, const struct directory_user *user)
+{
+	if (!count_user(survey, measure(survey, user->directory)))
+		return;
+	const char *name = format(survey, "%.*s", NAME_SHOWN, user->name.data);
+	survey->step = user->instance != 0 ? user : NULL;
+	if (user->instance != 0)
+		describe(survey, format(survey, "the step %s of workflow %" PRIu64, name, user->instance),
+		         format(survey, "use `clusterctl workflow cancel %" PRIu64 "`", user->instance));
+	else if (user->job != 0)
+		describe(survey, format(survey, "a task of the job %s", name),
+		         format(survey, "use `clusterctl job stop %" PRIu64 "`", user->job));
+	else
+		describe(survey, format(survey, "a child of the pool %s", name), "restart the node");
+}
+
+/* A volume is the directory JOB/NAME.TASK. */
+static void count_volumes(struct survey *survey)
+{
+	glob_t found = {0};
+	glob(format(survey, "%s/*/*.*", survey->volumes), GLOB_NOESCAPE, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		if (!count_user(survey, measure(survey, found.gl_pathv[i])))
+			continue;
+		char *name = strrchr(found.gl_pathv[i], '/');
+		*name++ = '\0';
+		const char *job = strrchr(found.gl_pathv[i], '/') + 1, *task = strchr(name, '.') + 1;
+		describe(survey, format(survey, "the volume %s/%s", job, name),
+		         task[strspn(task, "0123456789")] != '\0'
+		                 ? "see `clusterctl volume list`"
+		                 : format(survey, "use `clusterctl volume move %s %.*s --task %s --node NODE`", job,
+		                          (int)(task - 1 - name), name, task));
+	}
+	globfree(&found);
+}
+
+/* Returns a JSON array, or nothing, as on an agent. */
+static struct slice first_row(struct survey *survey, const char *sql)
+{
+	struct query_reader *reader;
+	struct query_result result;
+	struct error error;
+	struct slice row = SLICE("");
+	if (query_reader_open(format(survey, "%s/catalog.db", survey->data), &reader, &error) != 0)
+		return row;
+	if (query_run(reader, sql, NULL, 0, 0, 0, &result, &error) == 0) {
+		row = slice_of(arena_string(&survey->arena, json_at(buffer_slice(&result.rows), 0)));
+		query_result_finish(&result);
+	}
+	query_reader_close(reader);
+	return row;
+}
+
+static void describe_stored_files(struct survey *survey)
+{
+	struct slice row = first_row(survey, largest_instance_sql);
+	long long id = json_number(json_at(row, 0));
+	const char *command = json_number(json_at(row, 2))   ? "file release"
+	                      : json_number(json_at(row, 3)) ? "workflow delete"
+	                                                     : "workflow show";
+	if (id == 0)
+		describe(survey, "stored files", "see `clusterctl file list`");
+	else
+		describe(survey,
+		         format(survey, "stored files, most by workflow %lld (%.20s)", id,
+		                json_keep(&survey->arena, json_at(row, 1))),
+		         format(survey, "use `clusterctl %s %lld`", command, id));
+}
+
+static void describe_catalog(struct survey *survey)
+{
+	const char *name = json_keep(&survey->arena, json_at(first_row(survey, largest_workflow_sql), 0));
+	if (name[0] == '\0')
+		describe(survey, "the catalog", "add space");
+	else
+		describe(survey, format(survey, "the catalog (most instances: %.24s)", name),
+		         "use `clusterctl setting set retention_count 100`");
+}
+
+static void run(struct job *job)
+{
+	static const char *const parts[] = {"images",     "backups", "step-logs", "allocations/ended",
+	                                    "extensions", "damaged"};
+	struct survey *survey = (struct survey *)job;
+	struct statvfs disk = {0};
+	msec began = monotonic_ms();
+	for (size_t i = 0; i < survey->count; i++)
+		count_running(survey, &survey->running[i]);
+	count_volumes(survey);
+	for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+		if (count_user(survey, measure_data(survey, parts[i])))
+			describe(survey, format(survey, "%s/ in the data directory", parts[i]), "add space");
+	}
+	if (count_user(survey, measure_data(survey, "programs")))
+		describe_stored_files(survey);
+	if (count_user(survey, measure_data(survey, "catalog.db") + measure_data(survey, "catalog.db-wal") +
+	                               measure_data(survey, "log")))
+		describe_catalog(survey);
+	statvfs(survey->disk, &disk);
+	uint64_t used = (uint64_t)(disk.f_blocks - disk.f_bfree) * disk.f_frsize;
+	if (used > survey->total && count_user(survey, used - survey->total))
+		describe(survey, "files of no step, task, volume or workflow", "delete some, or add space");
+	survey->took = monotonic_ms() - began;
+}
+
+/* ---- On the loop ---- */
+
+static void drop(struct job *job)
+{
+	struct survey *survey = (struct survey *)job;
+	arena_finish(&survey->arena);
+	mem_free(survey->running);
+	mem_free(survey);
+}
+
+static void protect(struct disk_users *users, const struct survey *survey, msec now)
+{
+	const struct directory_user *step = survey->step;
+	if (!users->config->protect_disk || users->full != FULL_DATA || now - users->full_since < PATIENCE_MS ||
+	    step == NULL || room_spare_at(survey->data, ROOM_FOR_WORK, 0) >= 0 ||
+	    room_spare_at(survey->data, ROOM_FOR_WORK, survey->largest) < 0)
+		return;
+	char *why = mem_format("its directory used %" PRIu64 " MiB, so --protect-disk ended it", survey->largest >> 20);
+	char *message = mem_format(FILLED_DISK_REASON ": %s", why);
+	if (step->allocation != 0
+	            ? allocations_kill(users->allocations, step->allocation, FILLED_DISK_REASON, why)
+	            : executor_kill(users->executor, (struct executor_key){step->instance, step->ref, step->attempt},
+	                            message)) {
+		log_write(LOG_WARNING, "store", "%s of workflow %" PRIu64 ": %s", step->name.data, step->instance,
+		          message);
+		users->full_since = now;
+	}
+	mem_free(message);
+	mem_free(why);
+}
+
+/* A survey from before the disk last filled up says nothing about that. */
+static void take_result(struct job *job)
+{
+	struct survey *survey = (struct survey *)job;
+	struct disk_users *users = survey->owner;
+	users->rest_until = users->began + REST_FACTOR * survey->took;
+	if (users->began >= users->full_since) {
+		memcpy(users->text, survey->text, sizeof users->text);
+		protect(users, survey, users->now);
+	}
+	drop(job);
+}
+
+static void add_running(void *context, const struct directory_user *user)
+{
+	struct survey *survey = context;
+	mem_grow(survey->running, survey->capacity, survey->count + 1);
+	struct directory_user *copy = &survey->running[survey->count++];
+	*copy = *user;
+	copy->directory = arena_string(&survey->arena, slice_of(user->directory));
+	copy->name.data = arena_string(&survey->arena, user->name);
+}
+
+static void begin_survey(struct disk_users *users)
+{
+	struct survey *survey = mem_zero(sizeof *survey);
+	survey->job = (struct job){.run = run, .done = take_result};
+	survey->owner = users;
+	survey->data = arena_string(&survey->arena, slice_of(users->config->data_dir));
+	survey->volumes = arena_string(&survey->arena, slice_of(users->volumes));
+	survey->disk = users->full == FULL_DATA ? survey->data : survey->volumes;
+	executor_each_directory(users->executor, add_running, survey);
+	allocations_each_directory(users->allocations, add_running, survey);
+	users->began = users->now;
+	jobs_give(users->thread, &survey->job);
+}
+
+const char *disk_users_review(struct disk_users *users, msec now, enum full_disk full)
+{
+	users->now = now;
+	if (full != users->full) {
+		users->full = full;
+		users->full_since = now;
+		users->text[0] = '\0';
+	}
+	if (users->thread == NULL && (full == FULL_NONE || jobs_create("disk-users", &users->thread) != 0))
+		return users->text;
+	jobs_collect(users->thread);
+	if (full != FULL_NONE && jobs_idle(users->thread) && now >= users->rest_until)
+		begin_survey(users);
+	return users->text;
+}
+
+struct disk_users *disk_users_create(const struct config *config, const char *volume_directory,
+                                     struct executor *executor, struct allocations *allocations)
+{
+	const struct disk_users users = {.config = config,
+	                                 .volumes = mem_string(volume_directory),
+	                                 .executor = executor,
+	                                 .allocations = allocations};
+	return mem_copy(&users, sizeof users);
+}
+
+void disk_users_destroy(struct disk_users *users)
+{
+	if (users == NULL)
+		return;
+	if (users->thread != NULL)
+		jobs_abandon(users->thread, drop);
+	mem_free(users->volumes);
+	mem_free(users);
+}

@@ -1,0 +1,150 @@
+"""Steps avoid the nodes that are bad for them, and a full disk names what filled it and gets free again."""
+
+import json
+import os
+import shutil
+import subprocess
+import unittest
+
+from file_cluster import FileTest
+from harness import until
+
+FLOWS = """import File
+process Plain(f: File, n: Number) -> Text { exec = ["printenv", "CLUSTERD_NODE"]  stdout = text  retries = 0 }
+process Sized(f: File, n: Number) -> Text {
+    exec = ["printenv", "CLUSTERD_NODE"]  stdout = text  retries = 0  resources = {slot: 1}
+}
+workflow ReadPlain(f: File) -> [Text] { each n in [1, 2, 3] { Plain(f, n) } }
+workflow ReadSized(f: File) -> [Text] { each n in [1, 2, 3] { Sized(f, n) } }
+process RunPlain(script: Text) -> Text { exec = ["sh", "-ec", script]  stdout = text  retries = 4  backoff = 10ms }
+process RunSized(script: Text) -> Text {
+    exec = ["sh", "-ec", script]  stdout = text  retries = 4  backoff = 10ms  resources = {slot: 1}
+}
+process RunPool(script: Text) -> Text { pool = ["sh", "-c", "read l; fallocate -l 90M x; sleep 999"]  backoff = 10ms }
+workflow InPlain(script: Text) -> Text { RunPlain(script) }
+workflow InSized(script: Text) -> Text { RunSized(script) }
+workflow InPool(script: Text) -> Text { RunPool(script) }
+process Make(size: Text) -> File { exec = ["sh", "-c", "fallocate -l $0 made && echo made", size]  stdout = text }
+workflow Intermediate(size: Text) -> Text { Make(size).sha256 }
+"""
+FILL = "fallocate -l 90M scratch; sleep 999"
+
+
+class SmallDisks(FileTest):
+    options = ("--resource", "slot=a", "--exec-slots", "1")
+
+    def small(self, name, *options):
+        """Starts a node whose disk has less than 12 MiB for files, and is full after 76 MiB."""
+        disk = self.root / f"{name}.disk"
+        disk.mkdir()
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=140m", "none", disk], capture_output=True).returncode:
+            self.skipTest("no right to mount a small disk")
+        self.addCleanup(subprocess.run, ["umount", "-l", disk])
+        (disk / "data").mkdir(0o700)
+        (self.root / name).symlink_to(disk / "data")
+        node = self.add(name, "--volume-dir", str(disk / "volumes"), *options)
+        node.await_ready()
+        return node
+
+    def use(self, node):
+        self.node = node
+        node.await_ready()
+        (self.root / "disks.flow").write_text(FLOWS)
+        self.run_ok("process", "register", self.root / "disks.flow")
+        self.run_ok("setting", "set", "problem_after", "100ms")
+
+    def pair(self, name, *options):
+        self.use(self.add(f"{name}-large"))
+        small = self.small(name, "--role", "agent", "--join", self.node.line("endpoint"), *options)
+        until(lambda: len(self.node.sql("SELECT * FROM node WHERE state = 'alive'")) == 2)
+        return small
+
+    def begin_script(self, workflow, script):
+        return int(self.run_ok("workflow", "start", workflow, script))
+
+    def run_job(self, text):
+        (self.root / "job.flow").write_text(text)
+        self.run_ok("job", "run", self.root / "job.flow")
+
+    def await_problem(self, text):
+        until(lambda: text in str(self.node.sql("SELECT cause FROM problem WHERE kind = 'disk_full'")), 60, 0.2)
+
+    def occupy(self, node):
+        self.run_job(f'job busy {{ exec = ["sleep", "999"]  resources = {{slot: 1}}  nodes = ["{node.name}"] }}')
+        until(lambda: self.node.sql("SELECT 1 FROM allocation WHERE state = 'running'"))
+
+    def await_avoidance(self, instance):
+        until(lambda: "avoided" in str(self.node.get(f"/v1/instances/{instance}/waiting")), 60, 0.2)
+
+    def test_steps_wait_for_the_node_with_room_and_a_move_leaves_the_reserve(self):
+        self.pair("room")
+        (self.root / "input").write_bytes(bytes(13 << 20))
+        file = json.loads(self.run_ok("file", "put", self.root / "input"))
+        for workflow in ("ReadPlain", "ReadSized"):
+            self.assertEqual(self.finish(workflow, {"f": file})["result"], ["room-large"] * 3)
+
+        self.run_ok("node", "drain", "room")
+        self.run_job('job db { exec = ["fallocate", "-l", "90M", "data/rows"]  volumes = {data: "data"} }')
+        self.run_ok("job", "wait", "db")
+        self.run_ok("node", "drain", "room", "--cancel")
+        self.assertIn("above its reserve", self.run_failing("volume", "move", "db", "data", "--node", "room"))
+
+    def test_a_step_with_resources_leaves_a_node_where_it_keeps_failing_or_has_filled_the_disk(self):
+        self.pair("bad", "--protect-disk")
+        for on_bad, attempts in (("exit 1", 4), (FILL, 2)):
+            self.occupy(self.node)
+            instance = self.begin_script("InSized", f"[ $CLUSTERD_NODE != bad ] || {{ {on_bad}; }}; echo done")
+            self.await_avoidance(instance)
+            self.run_ok("job", "stop", "busy")
+            self.assertIn("done", self.run_ok("workflow", "wait", instance))
+            self.assertEqual(self.node.sql(f"SELECT attempts FROM pi_call WHERE instance = {instance}"), [[attempts]])
+
+    def test_protection_fails_a_step_that_has_no_other_node_and_only_names_other_users(self):
+        nodes = {name: self.small(name, "--protect-disk") for name in ("task", "volume", "foreign")}
+        nodes["off"] = self.small("off")
+        self.use(nodes["task"])
+        self.run_job(f'job cache {{ exec = ["sh", "-c", "{FILL}"] }}')
+        self.use(nodes["volume"])
+        self.run_job(f'job db {{ exec = ["sh", "-c", "cd data; {FILL}"]  volumes = {{data: "data"}} }}')
+        self.use(nodes["foreign"])
+        (self.root / "foreign.disk" / "other").write_bytes(bytes(55 << 20))
+        self.begin_script("InPlain", FILL.replace("90M", "35M"))
+        self.use(nodes["off"])
+        self.begin_script("InPlain", FILL)
+        expected = {
+            "task": "a task of the job cache; use `clusterctl job stop 1`",
+            "volume": "the volume db/data.0; use `clusterctl volume move db data --task 0 --node NODE`",
+            "foreign": "files of no step",
+            "off": "90 MiB are used by the step RunPlain of workflow 1; use `clusterctl workflow cancel 1`",
+        }
+        for name, self.node in nodes.items():
+            self.await_problem(expected[name])
+
+        protected = [self.small(workflow, "--protect-disk") for workflow in ("InPlain", "InSized", "InPool")]
+        for node in protected:
+            self.use(node)
+            self.begin_script(node.name, FILL)
+        for self.node in protected:
+            self.assertRegex(self.run_failing("workflow", "wait", 1), "no other node.*the step filled the disk")
+            self.run_ok("kv", "put", "k", "v", "--timeout", "50s")
+            self.assertEqual(self.node.log.read_text().count("of workflow 1: the step filled"), 1)
+
+        for name, self.node in nodes.items():  # These have been full for longer.
+            self.assertIn(expected[name], self.node.ctl("kv", "put", "k", "v", "--timeout", "500ms").stderr)
+        self.assertIn("--protect-disk", self.run_ok("sql", "SELECT remedy FROM problem", "-o", "json"))
+        self.run_ok("workflow", "cancel", 1)
+        self.run_ok("kv", "put", "k", "v", "--timeout", "50s")
+
+    def test_a_full_server_deletes_released_files_unless_a_client_has_confirmed_them(self):
+        self.use(self.small("release"))
+        confirmed = self.finish("Intermediate", {"size": "1M"})["result"]
+        self.node.post("/v1/files", bytes(1 << 20))
+        self.finish("Intermediate", {"size": "90M"})
+        self.await_problem("stored files, most by workflow 2 (Intermediate); use `clusterctl file release 2`")
+        self.run_ok("file", "release", "--all", "--yes")
+        until(lambda: shutil.disk_usage(self.node.directory).free > 64 << 20, 60)
+        self.assertEqual(os.listdir(self.node.directory / "programs"), [confirmed])
+
+
+if __name__ == "__main__":
+    unittest.main()
