@@ -177,6 +177,7 @@ enum {
 
 	/* Release 0.9 */
 	FEATURE_KEPT_INSTANCES = 10,    /* `workflow keep`; retention_count counts instances with a key separately */
+	FEATURE_FILLED_DISKS = 10,      /* the retry of a step that has filled a disk can fail without starting */
 	FEATURE_REVERTED_VERSIONS = 10, /* a version that a user has reverted is not good */
 	FEATURE_FINAL_OUTCOMES = 10,    /* a revision that has succeeded stays so, as does its migration */
 	FEATURE_SKIP_ANYWHERE = 10,     /* --skip of `apply` and `compose revert` */

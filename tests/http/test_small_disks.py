@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+import time
 import unittest
 
 from file_cluster import FileTest
@@ -24,7 +25,9 @@ process RunPool(script: Text) -> Text { pool = ["sh", "-c", "read l; fallocate -
 workflow InPlain(script: Text) -> Text { RunPlain(script) }
 workflow InSized(script: Text) -> Text { RunSized(script) }
 workflow InPool(script: Text) -> Text { RunPool(script) }
-process Make(size: Text) -> File { exec = ["sh", "-c", "fallocate -l $0 made && echo made", size]  stdout = text }
+process Make(size: Text) -> File {
+    exec = ["sh", "-c", "fallocate -l $0 made && echo made", size]  stdout = text  on = ["maker=1"]
+}
 workflow Intermediate(size: Text) -> Text { Make(size).sha256 }
 """
 FILL = "fallocate -l 90M scratch; sleep 999"
@@ -135,15 +138,25 @@ class SmallDisks(FileTest):
         self.run_ok("workflow", "cancel", 1)
         self.run_ok("kv", "put", "k", "v", "--timeout", "50s")
 
-    def test_a_full_server_deletes_released_files_unless_a_client_has_confirmed_them(self):
-        self.use(self.small("release"))
+    def test_a_full_server_deletes_released_files_unless_a_client_or_a_backup_needs_them(self):
+        self.use(self.add("release-large"))
+        full = self.small("release", "--tag", "maker=1", "--join", self.node.line("endpoint"))
+        self.assertEqual(full.ctl("status", "--wait").returncode, 0)
+        self.run_job('job cluster_backup { exec = ["sleep", "999"]  nodes = ["release-large"] }')
         confirmed = self.finish("Intermediate", {"size": "1M"})["result"]
-        self.node.post("/v1/files", bytes(1 << 20))
-        self.finish("Intermediate", {"size": "90M"})
+        full.post("/v1/files", bytes(1 << 20))
+        self.finish("Intermediate", {"size": "80M"})
         self.await_problem("stored files, most by workflow 2 (Intermediate); use `clusterctl file release 2`")
         self.run_ok("file", "release", "--all", "--yes")
-        until(lambda: shutil.disk_usage(self.node.directory).free > 64 << 20, 60)
-        self.assertEqual(os.listdir(self.node.directory / "programs"), [confirmed])
+        time.sleep(5)
+        self.assertEqual(len(os.listdir(full.directory / "programs")), 2)
+        self.run_ok("job", "stop", "cluster_backup")
+        until(lambda: shutil.disk_usage(full.directory).free > 64 << 20, 60)
+        self.assertEqual(os.listdir(full.directory / "programs"), [confirmed])
+
+    def test_a_start_that_waits_is_not_refused_after_it_has_taken_effect(self):
+        self.use(self.small("wait"))
+        self.finish("InPlain", {"script": "fallocate -l 90M scratch; sleep 3"})
 
 
 if __name__ == "__main__":

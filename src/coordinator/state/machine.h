@@ -109,6 +109,8 @@ struct call {
 	UT_hash_handle hh;                /* by key, in the machine */
 };
 
+bool call_has_filled_disk(const struct call *call); /* --protect-disk has ended its last attempt */
+
 struct lease {
 	uint64_t id;
 	msec ttl;

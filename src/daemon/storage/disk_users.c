@@ -184,7 +184,7 @@ static void describe_catalog(struct survey *survey)
 static void run(struct job *job)
 {
 	static const char *const parts[] = {"images",     "backups", "step-logs", "allocations/ended",
-	                                    "extensions", "damaged"};
+	                                    "work/trash", "extensions", "damaged"};
 	struct survey *survey = (struct survey *)job;
 	struct statvfs disk = {0};
 	msec began = monotonic_ms();

@@ -1,6 +1,5 @@
 /* Collects the facts by which dispatch_site_rank judges a node for a step: the room on each node's disk, the size of the
  * step's inputs, and how its last attempt failed. */
-#include "base/node_faults.h"
 #include "node/calls/internal.h"
 
 #define ROOM_STEPS 64 /* The room is rounded down to six binary digits, so that small changes need no report. */
@@ -52,24 +51,20 @@ static uint64_t input_bytes(const struct call *call)
 	return bytes;
 }
 
-static bool has_filled_disk(const struct call *call)
-{
-	return call->error != NULL && call->error->size >= strlen(FILLED_DISK_REASON) &&
-	       memcmp(call->error->data, FILLED_DISK_REASON, strlen(FILLED_DISK_REASON)) == 0;
-}
-
 struct ready_options calls_site_needs(const struct node *node, const struct call *call)
 {
 	return (struct ready_options){.before = sites_before(node, call),
 	                              .input_bytes = input_bytes(call),
-	                              .filled_disk = has_filled_disk(call)};
+	                              .filled_disk = call_has_filled_disk(call)};
 }
 
 void calls_fail_for_disk(struct node *node, const struct call *call, uint64_t attempt)
 {
 	const struct call_id id = {call->owner->id, call->ref, attempt};
+	/* Earlier versions accept only a timeout for an attempt that has not started. */
+	enum failure_cause cause = versions_current(node) >= FEATURE_FILLED_DISKS ? CAUSE_ERROR : CAUSE_TIMEOUT;
 	if (node->calls->sites.settled && dispatch_close(node->calls->dispatch, id) != NULL)
-		node_calls_fail(node, id, CAUSE_ERROR, true, "no other node than %s can run it, and there %s",
+		node_calls_fail(node, id, cause, true, "no other node than %s can run it, and there %s",
 		                call->node->data, call->error->data);
 }
 
@@ -79,7 +74,7 @@ bool site_is_refused(struct node *node, const struct assignment *assignment)
 	const struct call *call = spot->place == 0
 	                                  ? machine_call(node->machine, assignment->call.instance, assignment->call.ref)
 	                                  : NULL;
-	if (call == NULL || !has_filled_disk(call) || sites_before(node, call) != &spot->site->on)
+	if (call == NULL || !call_has_filled_disk(call) || sites_before(node, call) != &spot->site->on)
 		return false;
 	calls_fail_for_disk(node, call, assignment->call.attempt);
 	return true;

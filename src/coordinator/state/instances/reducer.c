@@ -1,5 +1,6 @@
 #include "coordinator/state/instances/control.h"
 
+#include "base/node_faults.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/reuse.h"
@@ -343,13 +344,20 @@ void call_over(struct machine *machine, uint64_t instance, uint32_t ref, uint64_
 	effect->attempt = attempt;
 }
 
+bool call_has_filled_disk(const struct call *call)
+{
+	return call->error != NULL && call->error->size >= strlen(FILLED_DISK_REASON) &&
+	       memcmp(call->error->data, FILLED_DISK_REASON, strlen(FILLED_DISK_REASON)) == 0;
+}
+
 /* Only of the current attempt, and once: told again while the call waits for its next attempt, it is known. That it could not be started in
  * time is said with the number of the attempt that it would have been, also of one that is written down as running where it was lost. */
-static bool failure_counts(const struct call *call, const struct command_returned *returned)
+static bool failure_counts(const struct machine *machine, const struct call *call, const struct command_returned *returned)
 {
 	if (call->state == CALL_RUNNING && returned->attempt == call->attempt)
 		return true;
-	return call->state <= CALL_RUNNING && returned->attempt > call->attempt && returned->cause == CAUSE_TIMEOUT;
+	return call->state <= CALL_RUNNING && returned->attempt > call->attempt &&
+	       (returned->cause == CAUSE_TIMEOUT || (machine->version >= FEATURE_FILLED_DISKS && call_has_filled_disk(call)));
 }
 
 static int take_returned(struct machine *machine, struct running *running, const struct command_returned *returned)
@@ -360,7 +368,7 @@ static int take_returned(struct machine *machine, struct running *running, const
 	call_over(machine, running->id, returned->ref, returned->attempt);
 	if (call == NULL || call->state >= CALL_DONE || call->kind != INSTANCE_CALL_PROCESS)
 		return 0;
-	if (returned->failed && !failure_counts(call, returned))
+	if (returned->failed && !failure_counts(machine, call, returned))
 		return 0;
 	process_facts_attempt_ended(machine, call, returned);
 	if (returned->failed)
@@ -383,7 +391,7 @@ static int take_returned(struct machine *machine, struct running *running, const
 static bool was_missed(const struct machine *machine, const struct call *call, const struct command_returned *returned)
 {
 	struct slice type;
-	if (!returned->failed || !failure_counts(call, returned))
+	if (!returned->failed || !failure_counts(machine, call, returned))
 		return false;
 	return failure_is_unreadable(machine->version, returned->metadata) ||
 	       (call->process->duty != DUTY_CALL && json_check(returned->metadata, NULL) == 0 &&
@@ -400,7 +408,7 @@ static int take_for_code(struct machine *machine, struct running *running, struc
 		call_over(machine, running->id, returned.ref, returned.attempt);
 		return code_take_answer(machine, call, &returned, error);
 	}
-	if (open && returned.failed && failure_counts(call, &returned))
+	if (open && returned.failed && failure_counts(machine, call, &returned))
 		code_note_unreadable(machine, call, failure_is_unreadable(machine->version, returned.metadata));
 	if (open && was_missed(machine, call, &returned)) {
 		call->lost++;
