@@ -438,12 +438,14 @@ static bool admit(const struct request *request)
 		request_refuse(request, ERR_CLOSED, "the node is shutting down and is not accepting new requests");
 		return false;
 	}
-	if (node->refusal != NULL && !frees_space(node, message)) {
+	bool is_done = (node->refusal != NULL || node_overloaded(node)) &&
+	               machine_session_answer(node->machine, message->session, message->sequence, &answer) == 1;
+	if (node->refusal != NULL && !is_done && !frees_space(node, message)) {
 		node->counts.busy++;
 		request_refuse(request, ERR_BUSY, "%s", node->refusal);
 		return false;
 	}
-	if (node_overloaded(node)) {
+	if (node_overloaded(node) && !is_done) {
 		node->counts.busy++;
 		request_refuse(request, ERR_BUSY,
 		               "the node is overloaded (%" PRIu64 " commands pending); try again later",
