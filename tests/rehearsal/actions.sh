@@ -163,13 +163,17 @@ restart_daemon() { # NAME
 	start_daemon "$1"
 	timeout=2m of "$1" status --wait >/dev/null || fail "recovery: $1 is not ready after a restart"
 }
-# upgrade a|b|c: from release 0.4. The operator's client follows the last of them.
+# upgrade a|b|c: from the release on which the plan began. The operator's client follows the last of them.
 upgrade() {
+	local version
+	version=$(awk '$2 == "MACHINE_VERSION" { print $3 }' "$source_tree/src/workflow/version.h")
+	note restarting
 	install_release "$1" current
 	restart_daemon "$1"
+	note restarted
 	[ "$(readlink "$work"/programs/{a,b,c} | sort -u)" = current ] || return 0
 	install_release operator current
-	wait_until "recovery: the cluster is upgraded" "is $1 1 \"SELECT value >= 6 AS value FROM meta WHERE key = 'machine_version'\""
+	wait_until "recovery: the cluster is upgraded" "is $1 1 \"SELECT value >= $version AS value FROM meta WHERE key = 'machine_version'\""
 	old_servers=''
 	must ingress status --root-certificate
 	grep -qF "$(sed -n 2p "$work/root.pem")" "$work/output" || fail "recovery: the upgrade has changed the root certificate"
@@ -192,6 +196,7 @@ replicate() {
 	must compose exec db psql -c "CREATE ROLE shop LOGIN PASSWORD 'shop-${setting[password]}'"
 	input=$work/dump must compose exec db psql -v ON_ERROR_STOP=1
 	reopen_shop
+	start_neighbours
 }
 
 # --- Backups

@@ -20,9 +20,15 @@ trouble() { is_calm='' && allow_problems; }
 all_is_well() { is_calm=1 && note recovered; }
 wait_until() { until_true "$1" eval "${*:2} || ! sleep 1"; } # WHAT CODE
 
+# A steady run is too long to repeat for each fault, so it abandons only the present action. The shell cannot unwind its
+# stack, so the rest runs from here, without the variables and redirections of that action.
+fault_count=0
 fail() {
-	echo "FAILED: $*" | tee "$work/verdict" >&2
-	exit 1
+	echo "FAILED: $*" | tee -a "$work/verdict" >&2
+	[ -n "$steady" ] && [ -n "${opened:-}" ] && [ $BASHPID = $$ ] || exit 1
+	fault_count=$((fault_count + 1))
+	cd "$work/jobs/stack" || exit 1
+	patience=360 input='' limit_in_trouble='' timeout='' run_the_rest 1>&"$terminal" 2>&1
 }
 explain_failure() {
 	{
@@ -39,7 +45,7 @@ keep_logs() {
 	[ -n "$keep" ] || return 0
 	mkdir -p "$keep"
 	rm -f "$keep"/{state,verdict}
-	cp "$work"/{events,problems,commands,script,orders,state,verdict,inventory.*,?.log,clone.log} "$keep" 2>/dev/null
+	cp "$work"/{events,problems,commands,script,orders,neighbours,samples,state,verdict,inventory.*,?.log,clone.log} "$keep" 2>/dev/null
 }
 
 # The commands go to each working node in turn.
@@ -125,4 +131,5 @@ check_history() {
 	cp "$work/orders" "$work/acknowledged"
 	wait_until "recovery: the database answers" 'query "SELECT id, item FROM orders" >"$work/rows" 2>>"$work/commands"'
 	verdict=$(python3 -B "$rehearsal/check_orders.py" "$work" 2>&1) || fail "orders: $verdict"
+	check_neighbours
 }

@@ -1,6 +1,6 @@
 """Prints the plan of a seed, or searches for seeds.
 
-    plan.py SEED [--episodes N]
+    plan.py SEED [--episodes N] [--steady]
     plan.py SEED --episodes N --find PATTERN
 
 A plan is a series of episodes, each of which leaves the shop whole. Fewer episodes give the start of the same plan.
@@ -123,19 +123,26 @@ class Planner:
             f"retire {node}; recover; roll_back",
         ).split("; ") + ["notice", "recover"]
 
-    def upgrade(self) -> list[str]:
+    def upgrade(self, release: str) -> list[str]:
         first, second, third = sorted("abc", key=lambda _: self.random())
-        return ["begin 0.4", "hold", "hold", *self.sometimes(0.5, "back_up"), f"upgrade {first}", f"upgrade {second}",
+        self.open_orders["hold"] = 1
+        return [f"begin {release}", "hold", "hold", *self.sometimes(0.5, "back_up"),
+                f"upgrade {first}", f"upgrade {second}",
                 *self.sometimes(0.5, f"signal KILL {self.pick('worker', 'quotes', 'web')} {first}"),
                 f"upgrade {third}", "recover", "release " + self.pick("shop", "quotes") + " good", "approve",
-                "replicate", "recover"]
+                *(["replicate"] if release == "0.4" else []), "recover"]
+
+    def steady_episodes(self, count: int) -> Iterator[list[str]]:
+        """The same commands come in turn, so that the thirds of a run are alike. Tasks crash, but no daemon does."""
+        yield self.upgrade("last") + ["approve", "measure"]
+        for number in range(count):
+            crash = f"signal KILL {self.pick('worker', 'quotes', 'web', 'caddy')} {self.pick('a', 'b', 'c')}"
+            action = ["release shop good", "back_up", "release quotes good", crash][number % 4]
+            yield ["hold", action, "recover", "pause 130", self.pick("approve", "cancel")]
 
     def episodes(self, count: int) -> Iterator[list[str]]:
-        if self.random() < 0.25:
-            self.open_orders["hold"] = 1
-            yield self.upgrade()
-        else:
-            yield ["begin current"]
+        draw = self.random()
+        yield self.upgrade("last" if draw < 0.125 else "0.4") if draw < 0.25 else ["begin current"]
         kinds = ["routine"] * 3 + ["broken_release", "outage", "disturbed_command", "maintenance"] * 2
         for number in range(count):
             kind = self.pick(*kinds, "disturbed_command", "crashes", "dead_registry", "restore")
@@ -146,10 +153,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("seed", type=int)
     parser.add_argument("--episodes", type=int, default=100)
+    parser.add_argument("--steady", action="store_true")
     parser.add_argument("--find", type=re.compile)
     options = parser.parse_args()
     if not options.find:
-        episodes = Planner(options.seed).episodes(options.episodes)
+        planner = Planner(options.seed)
+        episodes = (planner.steady_episodes if options.steady else planner.episodes)(options.episodes)
         print(f"# The plan of seed {options.seed}", *("\n".join(lines) for lines in episodes), sep="\n\n")
         return
     found = []

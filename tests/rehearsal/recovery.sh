@@ -15,6 +15,7 @@ find_defects() {
 			AND j.name = b.job AND j.version = b.build WHERE j.finished_ms ISNULL AND b.healthy < j.count
 		UNION ALL SELECT name || ' is rolling out' FROM rollout r JOIN job j ON j.id = r.job WHERE r.state IN ('running', 'reverting')
 		UNION ALL SELECT name || ' has not finished' FROM job WHERE type = 'batch' AND finished_ms ISNULL
+			AND name NOT IN ('sweep', 'MergeLists')
 		UNION ALL SELECT 'a node is missing' WHERE (SELECT count(*) FROM node WHERE state = 'alive') <> 3" 2>&1 | grep . && return
 	for name in "${machines[@]}"; do # The cluster notices it only when a poll is overdue.
 		! on_machine "$name" pgrep -r T -f "${command_of[worker]}|${command_of[quotes]}" >/dev/null || echo "a worker of $name is frozen"

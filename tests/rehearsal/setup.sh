@@ -62,14 +62,15 @@ fill_registry() {
 prepare_machines() { # RELEASE
 	local name
 	copy_programs current "$build"
-	[ "$1" = current ] || copy_programs 0.4 "${CLUSTERD_BUILD_0_4:?the plan begins on release 0.4}"
+	[ "$1" != last ] || copy_programs last "${CLUSTERD_BUILD_LAST:?the plan begins on the last release}"
+	[ "$1" != 0.4 ] || copy_programs 0.4 "${CLUSTERD_BUILD_0_4:?the plan begins on release 0.4}"
 	for name in operator "${machines[@]}"; do install_release "$name" "$1"; done
 	CLUSTERCTL=$work/programs/operator/clusterctl PATH=$work/programs/operator:$PATH
 	provide_disks
 	sed -i 's/127.0.0.1:5000/:5000/' "$work/registry.yml"
 	printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' $registry >/etc/containers/registries.conf
 	# Release 0.4 gives a service no URL of its node.
-	[ "$1" = current ] || export CLUSTERD_HTTP=0.0.0.0:9180 CLUSTERD_HTTP_INSECURE=true
+	[ "$1" != 0.4 ] || export CLUSTERD_HTTP=0.0.0.0:9180 CLUSTERD_HTTP_INSECURE=true
 	form_cluster
 	registry_process=$!
 	fill_registry
@@ -82,13 +83,13 @@ configure_backups() {
 		--node a --node b --node c
 }
 
-# begin current|0.4: the first action of every plan.
+# begin current|last|0.4: the first action of every plan.
 begin() {
 	prepare_machines "$1"
 	take_inventory before
-	[ "$1" = current ] || single_database=1 old_servers=1
+	[ "$1" != 0.4 ] || single_database=1 old_servers=1
 	create_project
-	if [ "$1" = current ]; then
+	if [ "$1" != 0.4 ]; then
 		must ingress enable --local --all-nodes
 	else
 		must ingress enable --local --node a
@@ -103,6 +104,7 @@ begin() {
 	watcher=$!
 	python3 -B "$rehearsal/../stack/orders.py" "$work/root.pem" "$work/stop" "${address_of_host[@]}" >>"$work/orders" &
 	orders_client=$!
+	[ "$1" = 0.4 ] || start_neighbours
 	recover
 	opened=$SECONDS
 }
