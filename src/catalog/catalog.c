@@ -248,6 +248,7 @@ void catalog_close(struct catalog *catalog)
 	assert(code == SQLITE_OK);
 	wal_writes_destroy(catalog->writes);
 	pending_destroy(catalog->pending);
+	catalog_forget_expiry_groups(catalog);
 	buffer_finish(&catalog->row);
 	mem_free(catalog->recent.ring);
 	mem_free(catalog);

@@ -72,7 +72,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCES_OPEN] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
 				     " WHERE finished_ms IS NULL AND id > ?1 ORDER BY id LIMIT ?2",
 	[STATEMENT_INSTANCES_EXPIRED] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
-					" WHERE finished_ms < ?1 ORDER BY finished_ms, id",
+					" WHERE finished_ms >= " OLDEST_NOT_KEPT " AND finished_ms < ?1 AND kept_by IS NULL"
+					" ORDER BY finished_ms, id",
 	[STATEMENT_INSTANCES_FINISHED] = "SELECT count(*) FROM pi_instance INDEXED BY pi_instance_finished"
 					 " WHERE finished_ms IS NOT NULL",
 	[STATEMENT_INSTANCE_DELETE] = "DELETE FROM pi_instance WHERE id = ?1",
@@ -87,6 +88,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	BACKUP_STATEMENTS(CODE_STATEMENT_TEXT)
 	STORED_FILE_STATEMENTS(CODE_STATEMENT_TEXT)
 	PROBLEM_STATEMENTS(CODE_STATEMENT_TEXT)
+	RETENTION_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_QUEUE_JOIN] = "INSERT INTO queue_entry (instance, queue, position) VALUES (?1, ?2, ?3)",
 	[STATEMENT_QUEUE_LEAVE] = "DELETE FROM queue_entry WHERE instance = ?1",
 	[STATEMENT_QUEUE_FIRST] = "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position LIMIT 1",
@@ -396,8 +398,11 @@ static enum rows_needed rows_needed(enum statement_id id)
 	case STATEMENT_CHECKPOINT_READ:
 	case STATEMENT_CHECKPOINT_OMITS:
 	case STATEMENT_CHECKPOINT_DELETE:
+	case STATEMENT_GROUPS_OF_RANGE: /* for these two, see expiry_count */
+	case STATEMENT_KEPT_BY:
 		return ROWS_NONE;
 	case STATEMENT_INSTANCES_EXPIRED:
+	case STATEMENT_GROUP_OLDEST:
 	case STATEMENT_RANGE_COUNT:
 	case STATEMENT_RANGE_CALLS:
 	case STATEMENT_RANGE_HISTORY:

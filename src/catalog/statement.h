@@ -16,6 +16,7 @@
 #include "catalog/tables/key_buffer.h"
 #include "catalog/tables/operating_statements.h"
 #include "catalog/tables/problems.h"
+#include "catalog/tables/retention.h"
 #include "catalog/tables/stored_files.h"
 #include "base/error.h"
 #include "base/time.h"
@@ -60,6 +61,7 @@ enum statement_id {
 	BACKUP_STATEMENTS(CODE_STATEMENT_ID)
 	STORED_FILE_STATEMENTS(CODE_STATEMENT_ID)
 	PROBLEM_STATEMENTS(CODE_STATEMENT_ID)
+	RETENTION_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_RANGE_COUNT,
 	STATEMENT_RANGE_CALLS,
 	STATEMENT_RANGE_HISTORY,
@@ -216,6 +218,7 @@ struct catalog {
 	sqlite3_stmt *statements[STATEMENT_COUNT]; /* prepared at their first use */
 	enum rows_needed { ROWS_NONE, ROWS_FINISHED, ROWS_ALL } rows_needed[STATEMENT_COUNT]; /* of the pending ones */
 	struct pending *pending;
+	struct expiry_group *expiry_groups;        /* NULL until they are first needed */
 	int failed;                                /* the I/O error that ended this handle; 0: none */
 	bool in_transaction;
 	bool foreign_write;        /* another program has changed the tables */

@@ -9,6 +9,7 @@
 
 #include "base/suggest.h"
 #include "base/utf8.h"
+#include "workflow/unknown_id.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -402,7 +403,7 @@ static void found_position(struct exchange *exchange, const Clusterd__Wire__Resp
 	long long after = parameter_number(exchange, "after");
 	struct slice row;
 	if (!row_first(payload, &row)) {
-		reply_problem(exchange, 404, "not_found", "there is no workflow with the id %s",
+		reply_problem(exchange, 404, "not_found", "there is no workflow with the id %s" RETENTION_HINT,
 		              parameter_text(exchange, "instance"));
 		return;
 	}

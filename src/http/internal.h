@@ -248,10 +248,11 @@ void query_add_text(struct exchange *exchange, struct query *query, const char *
 void query_add_number(struct exchange *exchange, struct query *query, const char *sql, int64_t value);
 void query_filter(struct exchange *exchange, struct query *query, const char *sql,
                   const char *parameter); /* if given */
-/* These three release the query. A list's cursor is its first column. */
+/* These four release the query. A list's cursor is its first column. */
 void query_send(struct exchange *exchange, struct query *query, uint32_t limit, native_done *done);
 void query_reply_list(struct exchange *exchange, struct query *query, const char *order);
 void query_reply_row(struct exchange *exchange, struct query *query, const char *what, const char *name);
+void query_reply_instance(struct exchange *exchange, struct query *query, const char *id);
 /* Responds with 404 unless the table has a row with the parameter `id`, which becomes exchange->id. */
 void query_require(struct exchange *exchange, const char *table, const char *what, exchange_step *next);
 /* The same for the id that is already in exchange->id. */

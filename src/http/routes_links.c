@@ -74,7 +74,7 @@ static void show_instance(struct exchange *exchange)
 	              "SELECT 'read' AS kind, %" PRId64 " AS expires_ms, id, process, state, result FROM pi_instance",
 	              exchange->link_claims->expires);
 	query_add_text(exchange, &query, "WHERE id = ?", id);
-	query_reply_row(exchange, &query, "workflow with the id", id);
+	query_reply_instance(exchange, &query, id);
 }
 
 static bool wants_page(const struct exchange *exchange)

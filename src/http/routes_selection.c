@@ -404,7 +404,7 @@ static void bulk_action(struct exchange *exchange)
 		filter_resolve(exchange, bulk->filter.before_id != 0 ? read_page : find_end);
 }
 
-#define ACTIONS "retry, fork, cancel, terminate, pause, resume, move, signal, delete or release"
+#define ACTIONS "retry, fork, cancel, terminate, pause, resume, move, signal, delete, release, keep or unkeep"
 
 /* clang-format off */
 const struct route selection_routes[] = {

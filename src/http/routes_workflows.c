@@ -270,7 +270,7 @@ static void show_instance(struct exchange *exchange)
 	struct query query = query_begin("SELECT ");
 	buffer_format(&query.sql, "%s FROM pi_instance", instance_columns(exchange));
 	query_filter(exchange, &query, "WHERE id = ?", "id");
-	query_reply_row(exchange, &query, "workflow with the id", parameter_text(exchange, "id"));
+	query_reply_instance(exchange, &query, parameter_text(exchange, "id"));
 }
 
 static void show_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
@@ -386,6 +386,10 @@ static void control(struct exchange *exchange)
 		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_PAUSE;
 	else if (strcmp(action, "/release") == 0)
 		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RELEASE_FILES;
+	else if (strcmp(action, "/keep") == 0)
+		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_KEEP;
+	else if (strcmp(action, "/unkeep") == 0)
+		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_UNKEEP;
 	else if (strcmp(action, "/resume") == 0)
 		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RESUME;
 	else
@@ -508,6 +512,10 @@ const struct route workflow_routes[] = {
 	{"POST", "/v1/instances/{id}/resume", "resumeInstance", "Resume a paused instance", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/release", "releaseFiles", "Release the intermediate files of a completed instance", control,
+	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	{"POST", "/v1/instances/{id}/keep", "keepInstance", "Exempt an instance and its children from retention", control,
+	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	{"POST", "/v1/instances/{id}/unkeep", "unkeepInstance", "Let retention delete a kept instance again", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"GET", "/v1/instances/{id}/waiting", "explainInstance", "Explain why the calls of an instance wait", handle_native,
 	 .request = BODY(EXPLAIN_INSTANCE),

@@ -1,6 +1,8 @@
 /* Reads the catalog for routes that list or show its rows. The queries are ordinary native SQL requests, and the
  * objects in the response have the names of the columns. */
 #include "http/internal.h"
+#include "base/memory.h"
+#include "workflow/unknown_id.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -157,6 +159,13 @@ static void reply_row(struct exchange *exchange, const Clusterd__Wire__Response 
 	reply_json(exchange);
 }
 
+void query_reply_instance(struct exchange *exchange, struct query *query, const char *id)
+{
+	char *name = mem_format("%s" RETENTION_HINT, id);
+	query_reply_row(exchange, query, "workflow with the id", name);
+	mem_free(name);
+}
+
 void query_reply_row(struct exchange *exchange, struct query *query, const char *what, const char *name)
 {
 	struct error missing;
@@ -178,7 +187,7 @@ static void check_required(struct exchange *exchange, const Clusterd__Wire__Resp
 	if (row_first(payload, &row))
 		requirement->next(exchange);
 	else
-		reply_problem(exchange, 404, "not_found", "there is no %s with the id %" PRIu64, requirement->what,
+		reply_problem(exchange, 404, "not_found", "there is no %s with the id %" PRIu64 RETENTION_HINT, requirement->what,
 		              exchange->id);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "catalog/tables/control.h"
+#include "catalog/tables/retention.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/cluster/problems.h"
@@ -63,6 +64,13 @@ static void take_failed_workflow(void *context, const struct catalog_failures *f
 	    !slice_equal(failures->name, buffer_slice(&look->receiver)))
 		look->code = catalog_last_failed_instance(look->node->catalog, failures->name, take_failed_instance,
 		                                          look);
+}
+
+static void take_early_expiry(void *list, struct slice workflow)
+{
+	problem_add(list, PROBLEM_KEYS_EXPIRING, workflow,
+	            "`retention_count` has deleted instances with an idempotency key before `retention` had passed, "
+	            "so a repeated start would run again");
 }
 
 /* Leaves the notice empty if the receiver cannot take it. */
@@ -134,6 +142,8 @@ static int find_all(struct look *look)
 		code = 0;
 	if (code == 0)
 		code = find_outboxes(node, &look->found);
+	if (code == 0)
+		code = catalog_early_expiries(node->catalog, since, take_early_expiry, &look->found);
 	if (code == 0) /* Workflows are counted by the minute. */
 		code = catalog_failed_workflows(node->catalog, since - since % 60000, take_failed_workflow, look);
 	if (code == 0 && look->receiver.size != 0)

@@ -46,6 +46,8 @@ FILL_CONTROL(fill_resume, RESUME)
 FILL_CONTROL(fill_terminate, TERMINATE)
 FILL_CONTROL(fill_delete, DELETE)
 FILL_CONTROL(fill_release, RELEASE_FILES)
+FILL_CONTROL(fill_keep, KEEP)
+FILL_CONTROL(fill_unkeep, UNKEEP)
 
 /* clang-format off */
 static const struct instance_action actions[] = {
@@ -61,6 +63,8 @@ static const struct instance_action actions[] = {
 	{"signal", "signalled", .only = ONLY_UNFINISHED, .request = BODY(SIGNAL), .fill = fill_signal},
 	{"delete", "deleted", .only = ONLY_FINISHED, .request = BODY(CONTROL), .fill = fill_delete},
 	{"release", "released", .state = "completed", .request = BODY(CONTROL), .fill = fill_release},
+	{"keep", "kept", .request = BODY(CONTROL), .fill = fill_keep},
+	{"unkeep", "left to retention", .request = BODY(CONTROL), .fill = fill_unkeep},
 };
 /* clang-format on */
 

@@ -184,6 +184,11 @@ class Api(NodeTest):
         self.node.post(f"/v1/instances/{started['id']}/release")
         self.assertEqual((started["state"], started["result"]), ("completed", "hello, Ada"))
         path = f"/v1/instances/{started['id']}"
+        self.node.post(f"{path}/keep")
+        self.refused(409, "conflict", "DELETE", path)
+        self.node.post(f"{path}/unkeep")
+        self.assertEqual(self.node.sql("SELECT id FROM pi_instance WHERE kept_by"), [])
+        self.assertIn(b"retention", self.node.request("GET", "/v1/instances/999999").body)
         self.assertEqual(self.node.get(path)["args"], {"name": "Ada"})
         self.assertEqual([item["id"] for item in self.node.get("/v1/instances?key=a%20b")["items"]], [started["id"]])
         self.assertEqual(self.node.get(f"{path}/calls")["items"][0]["result"], "hello, Ada")

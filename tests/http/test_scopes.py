@@ -280,10 +280,13 @@ class Scopes(NodeTest):
                 ):
                     code, text = self.ctl(node, "workflow", *command, "-o", form)
                     self.assertEqual((code, "lamp" in text), (0, True), text)
+            for options in ([], ["--undo"]):
+                self.assertIn("a scoped token cannot", self.ctl(node, "workflow", "keep", key, *options)[1])
             self.assertEqual(self.ctl(node, "workflow", "metrics", key)[0], 0)
             self.assertNotIn("Payout", self.ctl(node, "workflow", "list")[1])
             for verb in ("show", "history", "logs", "wait", "cancel", "terminate", "pause", "retry", "metrics"):
-                expected = (1, f"clusterctl: there is no workflow with the id {self.payout}\n")
+                expected = (1, f"clusterctl: there is no workflow with the id {self.payout}; "
+                               "if it has finished, retention may have deleted it\n")
                 self.assertEqual(self.ctl(node, "workflow", verb, str(self.payout)), expected, verb)
             self.assertEqual(self.ctl(node, "kv", "put", f"shop/{key}", "v")[0], 0)
             self.assertEqual(self.ctl(node, "kv", "delete", f"shop/{key}")[0], 0)

@@ -32,14 +32,14 @@ static int by_value(const void *left, const void *right)
 	return (a > b) - (a < b);
 }
 
-/* Returns the number of ids, which are sorted, or an ERR_. */
-static int find_oldest(struct catalog *catalog, msec before, int count, uint64_t *ret_ids)
+int expiry_find_oldest(struct catalog *catalog, struct expiry which, int count, uint64_t *ret_ids)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_INSTANCES_EXPIRED, &statement);
+	int result = which.group.data != NULL
+	                     ? STATEMENT_BIND(catalog, STATEMENT_GROUP_OLDEST, &statement, sql_name(which.group))
+	                     : STATEMENT_BIND(catalog, STATEMENT_INSTANCES_EXPIRED, &statement, sql_number(which.before));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, (uint64_t)before);
 	int found = 0;
 	while (found < count && (result = statement_row(catalog, statement)) == 1)
 		ret_ids[found++] = column_number(statement, 0);
@@ -84,12 +84,12 @@ static int delete_range(struct catalog *catalog, enum statement_id id, const str
 	return result != 0 ? result : statement_run(catalog, statement);
 }
 
-int expire_small_instances(struct catalog *catalog, msec before, int count, int *rows)
+int expire_small_instances(struct catalog *catalog, struct expiry which, int count, int *rows)
 {
 	uint64_t ids[IDS_MAX] = {0};
 	struct range ranges[IDS_MAX];
 	size_t range_count = 0;
-	int found = find_oldest(catalog, before, count < IDS_MAX ? count : IDS_MAX, ids);
+	int found = expiry_find_oldest(catalog, which, count < IDS_MAX ? count : IDS_MAX, ids);
 	for (int i = 0; i < found; i++) {
 		if (i == 0 || ids[i] != ids[i - 1] + 1)
 			ranges[range_count++] = (struct range){.first = ids[i]};
@@ -106,6 +106,8 @@ int expire_small_instances(struct catalog *catalog, msec before, int count, int 
 			result = ranges[i].has[part] ? delete_range(catalog, parts[part], &ranges[i]) : 0;
 		if (result == 0)
 			result = catalog_instance_options_delete(catalog, ranges[i].first, ranges[i].last);
+		if (result == 0)
+			result = expiry_count(catalog, ranges[i].first, ranges[i].last, -1);
 		if (result == 0)
 			result = delete_range(catalog, STATEMENT_RANGE_INSTANCES, &ranges[i]);
 	}

@@ -48,7 +48,7 @@ static int update(struct catalog *catalog, enum statement_id id, const struct ca
 	return result != 0 ? result : sqlite3_changes(catalog->database);
 }
 
-int catalog_instance_update(struct catalog *catalog, const struct catalog_instance *instance)
+static int update_row(struct catalog *catalog, const struct catalog_instance *instance)
 {
 	int changed = 0;
 	if (pending_update_instance(catalog->pending, instance))
@@ -60,6 +60,14 @@ int catalog_instance_update(struct catalog *catalog, const struct catalog_instan
 	if (changed == 0)
 		return error_set(&catalog->error, ERR_NOT_FOUND, "no instance %llu", (unsigned long long)instance->id);
 	return changed < 0 ? changed : 0;
+}
+
+int catalog_instance_update(struct catalog *catalog, const struct catalog_instance *instance)
+{
+	int result = expiry_count(catalog, instance->id, instance->id, -1);
+	if (result == 0)
+		result = update_row(catalog, instance);
+	return result != 0 || instance->finished_ms == 0 ? result : expiry_count(catalog, instance->id, instance->id, 1);
 }
 
 /* Copies the texts to the row buffer, each with a NUL, so that no statement, and no read transaction, has to stay open. */
@@ -169,12 +177,10 @@ static int delete_rows(struct catalog *catalog, enum statement_id id, uint64_t i
 
 static int change_instance(struct catalog *catalog, enum statement_id id, uint64_t instance)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	return statement_run(catalog, statement);
+	int result = expiry_count(catalog, instance, instance, -1);
+	if (result == 0)
+		result = STATEMENT_RUN(catalog, id, sql_number(instance));
+	return result != 0 ? result : expiry_count(catalog, instance, instance, 1);
 }
 
 static int delete_instance(struct catalog *catalog, uint64_t id, int *rows)
@@ -207,21 +213,6 @@ int catalog_instance_delete(struct catalog *catalog, uint64_t id)
 	if (result != 0 || rows > 0)
 		return result != 0 ? result : 1;
 	return change_instance(catalog, STATEMENT_INSTANCE_DISCARD, id);
-}
-
-/* The instance that finished first: 1, 0 when none finished before `before`, or an ERR_. */
-static int first_expired(struct catalog *catalog, msec before, uint64_t *ret_id)
-{
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_INSTANCES_EXPIRED, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, (uint64_t)before);
-	result = statement_row(catalog, statement);
-	if (result == 1)
-		*ret_id = column_number(statement, 0);
-	statement_end(statement);
-	return result;
 }
 
 static int ask(struct catalog *catalog, enum statement_id id, uint64_t *ret_value)
@@ -266,15 +257,15 @@ int catalog_return_pages(struct catalog *catalog)
 	return result != 0 ? result : 1;
 }
 
-int catalog_instances_expire(struct catalog *catalog, msec before, int count)
+static int expire(struct catalog *catalog, struct expiry which, int count)
 {
 	int rows = count > INT32_MAX / EXPIRE_ROWS_PER_INSTANCE ? INT32_MAX : count * EXPIRE_ROWS_PER_INSTANCE;
-	int deleted = expire_small_instances(catalog, before, count, &rows);
+	int deleted = expire_small_instances(catalog, which, count, &rows);
 	if (deleted < 0)
 		return deleted;
 	while (deleted < count && rows > 0) {
 		uint64_t id = 0;
-		int result = first_expired(catalog, before, &id);
+		int result = expiry_find_oldest(catalog, which, 1, &id);
 		if (result < 0)
 			return result;
 		if (result == 0)
@@ -289,10 +280,21 @@ int catalog_instances_expire(struct catalog *catalog, msec before, int count)
 	return result != 0 ? result : deleted;
 }
 
+int catalog_instances_expire(struct catalog *catalog, msec before, int count)
+{
+	return expire(catalog, (struct expiry){.before = before}, count);
+}
+
+int catalog_group_expire(struct catalog *catalog, struct slice group, int count)
+{
+	assert(group.data != NULL);
+	return expire(catalog, (struct expiry){.group = group}, count);
+}
+
 int catalog_finished_before(struct catalog *catalog, msec before)
 {
 	uint64_t id;
-	return first_expired(catalog, before, &id);
+	return expiry_find_oldest(catalog, (struct expiry){.before = before}, 1, &id);
 }
 
 int catalog_finished_count(struct catalog *catalog, uint64_t *ret_count)

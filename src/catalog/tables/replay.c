@@ -70,8 +70,14 @@ static int expire_batch(struct catalog *catalog, uint64_t instance, msec before,
 {
 	sqlite3_stmt *statement;
 	uint64_t last[2] = {0, 0}; /* seq, ref */
-	int result = get_bound(catalog, STATEMENT_HISTORY_EXPIRED,
-	                       (const uint64_t[]){instance, (uint64_t)before, *rows}, &statement);
+	uint64_t kept_by = 0;
+	int result = catalog_kept_by(catalog, instance, &kept_by);
+	if (kept_by != 0) {
+		(*rows)--;
+		return run(catalog, STATEMENT_CHECKPOINT_KEEP, instance, 0, 0);
+	}
+	if (result == 0)
+		result = get_bound(catalog, STATEMENT_HISTORY_EXPIRED, (const uint64_t[]){instance, (uint64_t)before, *rows}, &statement);
 	if (result == 0)
 		result = read_numbers(catalog, statement, last, 2);
 	if (result >= 0)

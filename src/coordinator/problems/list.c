@@ -26,6 +26,9 @@ static const struct kind {
 	[PROBLEM_WORKFLOW_FAILING] = {"workflow_failing", false, true,
 		"Correct the cause, which `clusterctl workflow show $I` explains. Then run: "
 		"clusterctl workflow retry --all --process $S --state failed"},
+	[PROBLEM_KEYS_EXPIRING] = {"keys_expiring", false, true,
+		"Raise the setting `retention_count`, or lower `retention` to the time for which keys must last. "
+		"See: clusterctl setting list"},
 	[PROBLEM_NO_WORKER] = {"no_worker", true, false,
 		"Start a worker that serves $S. See: clusterctl worker list"},
 	[PROBLEM_STEP_UNPLACEABLE] = {"step_unplaceable", true, false,

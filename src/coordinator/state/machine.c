@@ -1,5 +1,6 @@
 #include "coordinator/state/instances/control.h"
 
+#include "catalog/tables/retention.h"
 #include "coordinator/state/cluster/internal.h"
 #include "coordinator/state/cluster/problems.h"
 #include "coordinator/state/functions/code_hooks.h"
@@ -244,6 +245,7 @@ static int load_numbers(struct machine *machine)
 		machine->next_allocation = 1;
 	if (machine->version == 0)
 		machine->version = 1;
+	catalog_forget_expiry_groups(machine->catalog);
 	int code = catalog_finished_count(machine->catalog, &machine->finished_count);
 	if (code == 0)
 		code = machine_clock_load(machine);

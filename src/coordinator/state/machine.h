@@ -269,7 +269,8 @@ uint64_t machine_version(const struct machine *machine);
 msec machine_compared(const struct machine *machine); /* the stamp's time of the last COMMAND_COMPARE; 0: none so far */
 /* 1: COMMAND_EXPIRE would delete something at this time; 0: nothing; or an ERR_. */
 int machine_has_expired(struct machine *machine, msec now);
-uint64_t machine_finished_count(const struct machine *machine); /* of the instances that are still kept */
+/* Whether this value of retention_count would delete an instance: 1, 0 or an ERR_. */
+int machine_exceeds_count(const struct machine *machine, uint64_t count);
 /* The tables are not what the others have: machine_create refuses them from now on, with ERR_CORRUPT and this text. */
 #define MACHINE_DIFFERS \
 	"the tables of this server, as they were after entry %" PRIu64 ", differ from those of the majority, because of a disk or memory" \

@@ -5,6 +5,7 @@
 #include "node/api/commit_waits.h"
 #include "node/api/forward.h"
 #include "wire/message.h"
+#include "workflow/unknown_id.h"
 
 #include <inttypes.h>
 
@@ -128,7 +129,7 @@ void request_await(const struct request *request, uint64_t id, enum awaited_form
 	struct catalog_instance row;
 	int code = catalog_instance_read(node->catalog, id, &row);
 	if (code == ERR_NOT_FOUND) {
-		request_refuse(request, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
+		request_refuse(request, ERR_NOT_FOUND, NO_INSTANCE, id);
 	} else if (code != 0) {
 		request_catalog_fails(request);
 	} else if (row.finished_ms == 0) {

@@ -391,7 +391,7 @@ static bool only_deletes(const Clusterd__Wire__Transact *transact)
 /* Ending an instance adds to its history. With the last of the disk, finished instances must be deleted first. */
 static bool has_room_to_cancel(const struct node *node)
 {
-	return node->room != NODE_ROOM_EXHAUSTED || machine_finished_count(node->machine) <= FINISHED_WORTH_DELETING;
+	return node->room != NODE_ROOM_EXHAUSTED || machine_exceeds_count(node->machine, FINISHED_WORTH_DELETING) == 0;
 }
 
 /* Whether the request frees space or reduces work. For some types, that depends on what it asks for. */

@@ -10,6 +10,7 @@
 #include "coordinator/state/functions/code.h"
 #include "node/api/handlers.h"
 #include "wire/bytes.h"
+#include "workflow/unknown_id.h"
 
 #include <inttypes.h>
 
@@ -80,7 +81,7 @@ void request_read_chunks(const struct request *request)
 	int found = machine_read_chunks(request->node->machine, body->instance, stream, body->after, body->successful,
 	                                &page);
 	if (found == ERR_NOT_FOUND)
-		request_refuse(request, found, "there is no workflow with the id %" PRIu64, body->instance);
+		request_refuse(request, found, NO_INSTANCE, body->instance);
 	else if (found < 0)
 		request_catalog_fails(request);
 	else if (found == 0 && body->wait)

@@ -374,6 +374,16 @@ void request_cancel(const struct request *request)
 	buffer_finish(&warning);
 }
 
+/* A scoped token could otherwise fill the disk with instances that no setting deletes. */
+static void request_keep(const struct request *request, enum control_action action)
+{
+	struct command command = {.kind = COMMAND_CONTROL, .control = {request->message->control->instance, action}};
+	if (request_is_scoped(request))
+		request_refuse(request, ERR_DENIED, "permission denied: a scoped token cannot change which workflows are kept; use a token with the role write");
+	else if (request_supported(request, FEATURE_KEPT_INSTANCES, "keeping a workflow"))
+		request_propose(request, &command);
+}
+
 void request_control(const struct request *request)
 {
 	const Clusterd__Wire__Control *body = request->message->control;
@@ -398,6 +408,12 @@ void request_control(const struct request *request)
 		command.control.action = CONTROL_RELEASE_FILES;
 		if (request_supported(request, FEATURE_STORED_FILES, "releasing files"))
 			request_propose(request, &command);
+		return;
+	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_KEEP:
+		request_keep(request, CONTROL_KEEP);
+		return;
+	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_UNKEEP:
+		request_keep(request, CONTROL_UNKEEP);
 		return;
 	default:
 		request_refuse(request, ERR_INVALID, "the action must be pause, resume, terminate or delete");

@@ -14,6 +14,7 @@
 #include "node/api/handlers.h"
 #include "node/api/link_rules.h"
 #include "wire/bytes.h"
+#include "workflow/unknown_id.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -118,7 +119,7 @@ static int read_target(struct node *node, const Clusterd__Wire__RevokeLinks *bod
 	} else if (body->instance != 0) {
 		struct catalog_instance row;
 		if (catalog_instance_read(node->catalog, body->instance, &row) == ERR_NOT_FOUND)
-			return error_set(error, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64,
+			return error_set(error, ERR_NOT_FOUND, NO_INSTANCE,
 			                 body->instance);
 		snprintf(ret_target, TARGET_SIZE, "instance %" PRIu64, body->instance);
 	} else if (body->workflow[0] != '\0') {
@@ -251,7 +252,7 @@ static int check_instance_link(struct node *node, const Clusterd__Wire__CreateLi
 	int code = body->instance <= INT64_MAX ? catalog_instance_read(node->catalog, body->instance, &row)
 	                                       : ERR_NOT_FOUND;
 	if (code == ERR_NOT_FOUND)
-		return error_set(error, code, "there is no workflow with the id %" PRIu64, body->instance);
+		return error_set(error, code, NO_INSTANCE, body->instance);
 	if (code != 0)
 		return error_set(error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
 	*ret_started = row.started_ms;

@@ -8,6 +8,7 @@
 #include "wire/pool_users.h"
 #include "wire/request.h"
 #include "workflow/diagram.h"
+#include "workflow/unknown_id.h"
 
 #include <inttypes.h>
 
@@ -81,7 +82,7 @@ static void watch(const struct request *request, uint64_t id, uint64_t after)
 	struct catalog_instance row;
 	int code = id != 0 ? catalog_instance_read(node->catalog, id, &row) : 0;
 	if (code == ERR_NOT_FOUND) {
-		request_refuse(request, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
+		request_refuse(request, ERR_NOT_FOUND, NO_INSTANCE, id);
 		return;
 	}
 	if (code == 0 && id != 0 && row.finished_ms != 0) {

@@ -12,6 +12,7 @@
 #include "coordinator/state/jobs/job_builds.h"
 #include "node/api/scope_rules.h"
 #include "wire/crypto/secret.h"
+#include "workflow/unknown_id.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -124,7 +125,7 @@ static bool owns_instance(const struct request *request, uint64_t id, struct sli
 	if (owns < 0)
 		request_catalog_fails(request);
 	else if (owns == 0)
-		request_refuse(request, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
+		request_refuse(request, ERR_NOT_FOUND, NO_INSTANCE, id);
 	return owns == 1;
 }
 

@@ -22,6 +22,7 @@ foreach(test scheduler scheduler_kinds scheduler_late scheduler_order scheduler_
 endforeach()
 clusterd_unit_test(scheduler_random clusterd_coordinator)
 clusterd_unit_test(retry_order job_fixture)
+clusterd_unit_test(instance_retention job_fixture code_fixture)
 clusterd_unit_test(chunks code_fixture)
 clusterd_unit_test(scheduler_resources scheduler_fixture)
 clusterd_unit_test(job_resources job_fixture)

@@ -106,7 +106,7 @@ static void sequence_that_cannot_be_kept_is_refused(void **state)
 	ask_cancel(world, UINT64_MAX, 99);
 	assert_refused(world, ERR_INVALID, "sequence number must be less than 9007199254740992, not 18446744073709551615");
 	ask_cancel(world, (UINT64_C(1) << 53) - 1, 99);
-	assert_refused(world, ERR_NOT_FOUND, "there is no workflow with the id 99");
+	assert_refused(world, ERR_NOT_FOUND, "there is no workflow with the id 99; if it has finished, retention may have deleted it");
 	node_fixture_restart(&world->fixture, true);
 	node_fixture_settle(&world->fixture);
 	assert_true(node_ready(world->fixture.node));

@@ -334,6 +334,15 @@ static const struct command_line commands[] = {
 		.run = run_workflow_delete,
 	},
 	{
+		.words = "workflow keep",
+		.usage = "ID | --all",
+		.summary = "exempt a workflow from retention, with its children, files and reusable results",
+		.example = "clusterctl workflow keep 12",
+		.values_max = 1,
+		.flags = {{"--undo", NULL, NULL, "let retention delete it again"}, BULK_FLAGS},
+		.run = run_keep,
+	},
+	{
 		.words = "workflow pause",
 		.usage = "ID | --all",
 		.summary = "start no more steps of a workflow; running steps finish",

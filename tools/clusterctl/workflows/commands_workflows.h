@@ -33,6 +33,7 @@ int run_file_get(struct context *context, const struct arguments *arguments);
 int run_wait(struct context *context, const struct arguments *arguments);
 int run_cancel(struct context *context, const struct arguments *arguments);
 int run_pause(struct context *context, const struct arguments *arguments);
+int run_keep(struct context *context, const struct arguments *arguments);
 int run_move(struct context *context, const struct arguments *arguments);
 int run_resume(struct context *context, const struct arguments *arguments);
 int run_terminate(struct context *context, const struct arguments *arguments);

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "queries/instance_statements.h"
+#include "workflow/unknown_id.h"
 
 #include <inttypes.h>
 
@@ -123,7 +124,7 @@ int timeline_load(struct timeline_source source, uint64_t id, enum timeline_valu
 	if (code != 0)
 		return code;
 	if (ret_timeline->id == 0)
-		return FAIL_WITH(EXIT_FAILED, "there is no workflow with the id %" PRIu64, id);
+		return FAIL_WITH(EXIT_FAILED, NO_INSTANCE, id);
 	if (ret_timeline->end_ms < ret_timeline->started_ms)
 		ret_timeline->end_ms = ret_timeline->started_ms;
 	snprintf(sql, sizeof sql,

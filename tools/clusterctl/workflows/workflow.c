@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "queries/instance_statements.h"
 #include "queries/workflows.h"
+#include "workflow/unknown_id.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,7 +54,7 @@ static int ask_record(struct context *context, const char *what, const char *id,
 	int code = ask_query(context, sql, &id, 1, ret_reply);
 	if (code != 0 || json_count(ret_reply->payload) > 0)
 		return code;
-	fprintf(stderr, "clusterctl: there is no %s with the id %s\n", what, id);
+	fprintf(stderr, "clusterctl: there is no %s with the id %s" RETENTION_HINT "\n", what, id);
 	reply_finish(ret_reply);
 	return EXIT_FAILED;
 }

@@ -223,6 +223,12 @@ int run_pause(struct context *context, const struct arguments *arguments)
 	return run_action(context, arguments, "pause", &(struct action_options){0});
 }
 
+int run_keep(struct context *context, const struct arguments *arguments)
+{
+	const char *action = flag_given(arguments, "--undo") ? "unkeep" : "keep";
+	return run_action(context, arguments, action, &(struct action_options){0});
+}
+
 int run_resume(struct context *context, const struct arguments *arguments)
 {
 	return run_action(context, arguments, "resume", &(struct action_options){0});

@@ -4,6 +4,7 @@
  * thus never changed from within its own change, and a deep tree of children needs no deep recursion. */
 #include "coordinator/state/functions/code_internal.h"
 
+#include "coordinator/state/instances/keeping.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/labels.h"
@@ -14,6 +15,7 @@
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/starts.h"
+#include "workflow/unknown_id.h"
 
 #include <inttypes.h>
 
@@ -141,7 +143,10 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 		code = warn_of_other_arguments(machine, &link, origin->args);
 	if (code != 0)
 		return code;
-	return link.started ? machine_start_instance(machine, origin, &link.child) : await_existing(machine, &link);
+	if (!link.started)
+		return await_existing(machine, &link);
+	code = machine_start_instance(machine, origin, &link.child);
+	return code != 0 ? code : keeping_inherit(machine, link.parent, link.child);
 }
 
 /* An attached child begins on its parent's build, which has made its arguments and expects its result. */
@@ -211,7 +216,7 @@ static int await_instance(struct machine *machine, struct call *call, uint64_t i
 	struct error why = {0};
 	int code = catalog_instance_read(machine->catalog, id, &row);
 	if (code == ERR_NOT_FOUND || (code == 0 && slice_is(row.state, "expired")))
-		error_set(&why, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
+		error_set(&why, ERR_NOT_FOUND, NO_INSTANCE_STORED(machine->version), id);
 	else if (id == link.parent)
 		error_set(&why, ERR_INVALID, "an instance cannot await itself");
 	if (why.code != 0)

@@ -10,6 +10,7 @@
 #include "catalog/tables/code.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/cluster/file_owners.h"
+#include "workflow/unknown_id.h"
 
 #include <inttypes.h>
 
@@ -307,7 +308,7 @@ static int find_journal(struct machine *machine, struct page *page, struct catal
 		found = code_read_numbers(machine, page->id, &page->numbers);
 	int code = found < 0 ? found : catalog_instance_read(machine->catalog, page->id, ret_row);
 	if (code == ERR_NOT_FOUND || (code == 0 && slice_is(ret_row->state, "expired")))
-		return error_set(error, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, page->id);
+		return error_set(error, ERR_NOT_FOUND, NO_INSTANCE, page->id);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
 	const struct definition *workflow = registry_find(machine->registry, ret_row->process, ret_row->version);

@@ -7,6 +7,7 @@
 
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/keeping.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json_writer.h"
@@ -86,6 +87,9 @@ static int delete_finished(struct machine *machine, uint64_t id, struct answer *
 			"workflow %" PRIu64 " has not finished; cancel or terminate it before you delete it", id);
 		return 0;
 	}
+	code = keeping_check_delete(machine, id, ret_answer);
+	if (code != 0 || ret_answer->code != 0)
+		return code;
 	code = catalog_instance_delete(machine->catalog, id);
 	machine->finished_count -= code == 1;
 	return code < 0 ? code : 0;
@@ -101,6 +105,9 @@ int apply_control(struct machine *machine, const struct command *command, struct
 		return catalog_failed(machine, delete_finished(machine, command->control.instance, ret_answer), error);
 	if (command->control.action == CONTROL_RELEASE_FILES)
 		return catalog_failed(machine, release_files(machine, command->control.instance, ret_answer), error);
+	bool keeps = command->control.action == CONTROL_KEEP;
+	if (keeps || command->control.action == CONTROL_UNKEEP)
+		return catalog_failed(machine, keeping_apply(machine, command->control.instance, keeps, ret_answer), error);
 	int code = machine_load(machine, command->control.instance, &running, error);
 	if (code != 0)
 		return code;

@@ -15,6 +15,7 @@
 #include "coordinator/state/jobs/job_moves.h"
 #include "coordinator/state/jobs/step_jobs.h"
 #include "workflow/types/encoded_value.h"
+#include "workflow/unknown_id.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -310,7 +311,7 @@ int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_ans
 	if (code == 0)
 		*ret_answer = answer_error(ERR_CONFLICT, "workflow %" PRIu64 " is %.*s", id, SLICE_ARGS(row.state));
 	else if (code == ERR_NOT_FOUND)
-		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
+		*ret_answer = answer_error(ERR_NOT_FOUND, NO_INSTANCE_STORED(machine->version), id);
 	return code == ERR_NOT_FOUND ? 0 : code;
 }
 
@@ -448,7 +449,7 @@ static int read_retried(struct machine *machine, const struct command *command, 
 	ret->workflow = NULL;
 	int code = catalog_instance_read(machine->catalog, id, &row);
 	if (code == ERR_NOT_FOUND) {
-		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
+		*ret_answer = answer_error(ERR_NOT_FOUND, NO_INSTANCE_STORED(machine->version), id);
 		return 0;
 	}
 	if (code != 0)

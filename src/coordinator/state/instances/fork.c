@@ -12,6 +12,7 @@
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/starts.h"
+#include "workflow/unknown_id.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -39,7 +40,7 @@ static int read_origin(struct fork *fork, uint64_t id)
 	if (code == 0)
 		code = catalog_instance_read(fork->machine->catalog, id, row);
 	if (code == ERR_NOT_FOUND || (code == 0 && slice_is(row->state, "expired"))) {
-		*fork->answer = answer_error(ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
+		*fork->answer = answer_error(ERR_NOT_FOUND, NO_INSTANCE_STORED(fork->machine->version), id);
 		return 0;
 	}
 	struct slice *texts[] = {&row->key, &row->process, &row->state, &row->args, &row->limits, &row->queue};

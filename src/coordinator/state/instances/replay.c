@@ -3,6 +3,7 @@
  * steps so far, so every server takes the same ones. */
 #include "catalog/tables/replay.h"
 #include "coordinator/state/instances/internal.h"
+#include "workflow/unknown_id.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -131,7 +132,7 @@ int replay_instance(struct machine *machine, uint64_t id, uint32_t step, struct 
 	bool from_checkpoint;
 	int code = catalog_instance_read(machine->catalog, id, &row);
 	if (code == ERR_NOT_FOUND)
-		return error_set(error, code, "there is no workflow with the id %" PRIu64, id);
+		return error_set(error, code, NO_INSTANCE_STORED(machine->version), id);
 	if (code != 0)
 		return catalog_unreadable(machine, code, error);
 	replay.workflow = registry_find(machine->registry, row.process, row.version);

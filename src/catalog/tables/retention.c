@@ -1,0 +1,126 @@
+/* See retention.h. */
+#include "catalog/tables/retention.h"
+
+#include "base/memory.h"
+#include "catalog/statement.h"
+#include "catalog/tables/expire.h"
+#include "catalog/tables/pending.h"
+
+#include <assert.h>
+
+static void resize(struct catalog *catalog, struct slice name, int64_t change)
+{
+	struct expiry_group *group;
+	HASH_FIND(hh, catalog->expiry_groups, name.data, name.size, group);
+	if (group == NULL) {
+		group = mem_zero(sizeof *group + name.size);
+		group->name = (struct slice){memcpy(group + 1, name.data, name.size), name.size};
+		HASH_ADD_KEYPTR(hh, catalog->expiry_groups, group->name.data, name.size, group);
+	}
+	assert((int64_t)group->size + change >= 0);
+	group->size += (uint64_t)change;
+}
+
+static int resize_by_rows(struct catalog *catalog, sqlite3_stmt *statement, int sign)
+{
+	int result;
+	while ((result = statement_row(catalog, statement)) == 1)
+		resize(catalog, column_text(statement, 0), sign * (int64_t)column_number(statement, 1));
+	statement_end(statement);
+	return result;
+}
+
+int catalog_expiry_groups(struct catalog *catalog, const struct expiry_group **ret_groups)
+{
+	if (catalog->expiry_groups == NULL) {
+		sqlite3_stmt *statement;
+		resize(catalog, SLICE(""), 0);
+		int result = statement_get(catalog, STATEMENT_GROUP_SIZES, &statement);
+		if (result != 0 || (result = resize_by_rows(catalog, statement, 1)) != 0) {
+			catalog_forget_expiry_groups(catalog);
+			return result;
+		}
+	}
+	*ret_groups = catalog->expiry_groups;
+	return 0;
+}
+
+void catalog_forget_expiry_groups(struct catalog *catalog)
+{
+	struct expiry_group *group = catalog->expiry_groups;
+	HASH_CLEAR(hh, catalog->expiry_groups);
+	while (group != NULL) {
+		struct expiry_group *next = group->hh.next;
+		mem_free(group);
+		group = next;
+	}
+}
+
+/* A pending row is never kept, because keeping an instance writes its row. */
+int expiry_count(struct catalog *catalog, uint64_t first, uint64_t last, int sign)
+{
+	sqlite3_stmt *statement;
+	if (catalog->expiry_groups == NULL)
+		return 0;
+	const struct catalog_instance *row = pending_instance(catalog->pending, first);
+	if (row != NULL) {
+		assert(first == last);
+		if (row->finished_ms != 0)
+			resize(catalog, row->key.data != NULL ? row->process : SLICE(""), sign);
+		return 0;
+	}
+	int result = STATEMENT_BIND(catalog, STATEMENT_GROUPS_OF_RANGE, &statement, sql_number(first),
+	                            sql_number(last));
+	return result != 0 ? result : resize_by_rows(catalog, statement, sign);
+}
+
+int catalog_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_kept_by)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_KEPT_BY, ret_kept_by, sql_number(id));
+}
+
+int catalog_parent_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_kept_by)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_PARENT_KEPT_BY, ret_kept_by, sql_number(id));
+}
+
+static int set_one(struct catalog *catalog, uint64_t id, uint64_t kept_by)
+{
+	int result = expiry_count(catalog, id, id, -1);
+	if (result == 0)
+		result = STATEMENT_RUN(catalog, STATEMENT_SET_KEPT_BY, sql_number(id), sql_optional(kept_by));
+	if (result == 0 && kept_by == 0) /* The history before its checkpoint may expire again. */
+		result = STATEMENT_RUN(catalog, STATEMENT_CHECKPOINT_ADVANCE, sql_number(id));
+	return result != 0 ? result : expiry_count(catalog, id, id, 1);
+}
+
+/* The statement sorts, so it has read all of its rows before the first of them is changed. */
+int catalog_set_kept_by(struct catalog *catalog, uint64_t id, uint64_t kept_by)
+{
+	sqlite3_stmt *statement;
+	int result = catalog_resume(catalog);
+	if (result != 0 || (result = STATEMENT_BIND(catalog, STATEMENT_FAMILY, &statement, sql_number(id))) != 0)
+		return result;
+	while (result == 0 && (result = statement_row(catalog, statement)) == 1)
+		result = set_one(catalog, column_number(statement, 0), kept_by);
+	statement_end(statement);
+	return result;
+}
+
+int catalog_early_expiry_put(struct catalog *catalog, struct slice workflow, msec time)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_EARLY_EXPIRY_PUT, sql_name(workflow), sql_number(time));
+}
+
+int catalog_early_expiries(struct catalog *catalog, msec since, void (*each)(void *context, struct slice workflow),
+                           void *context)
+{
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_EARLY_EXPIRIES, &statement, sql_number(since));
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, statement)) == 1)
+		each(context, column_text(statement, 0));
+	statement_end(statement);
+	return result;
+}

@@ -1,0 +1,44 @@
+/* See keeping.h. */
+#include "coordinator/state/instances/keeping.h"
+
+#include "catalog/tables/retention.h"
+
+#include <inttypes.h>
+
+static struct answer refuse_kept(uint64_t id, uint64_t kept_by)
+{
+	return answer_error(ERR_CONFLICT,
+	                    "workflow %" PRIu64 " is kept%s; to end that, run: clusterctl workflow keep %" PRIu64
+	                    " --undo",
+	                    id, kept_by != id ? " with its parent" : "", kept_by);
+}
+
+int keeping_apply(struct machine *machine, uint64_t id, bool keeps, struct answer *ret_answer)
+{
+	struct catalog_instance row;
+	uint64_t inherited = 0;
+	int code = catalog_instance_read(machine->catalog, id, &row);
+	if (code == ERR_NOT_FOUND || (code == 0 && slice_is(row.state, "expired")))
+		return refuse_finished(machine, id, ret_answer);
+	if (code == 0 && !keeps)
+		code = catalog_parent_kept_by(machine->catalog, id, &inherited);
+	if (inherited != 0) /* It would stay, although the command had succeeded. */
+		*ret_answer = refuse_kept(id, inherited);
+	return code != 0 || inherited != 0 ? code : catalog_set_kept_by(machine->catalog, id, keeps ? id : 0);
+}
+
+int keeping_inherit(struct machine *machine, uint64_t parent, uint64_t child)
+{
+	uint64_t kept_by = 0;
+	int code = catalog_kept_by(machine->catalog, parent, &kept_by);
+	return kept_by == 0 ? code : catalog_set_kept_by(machine->catalog, child, kept_by);
+}
+
+int keeping_check_delete(struct machine *machine, uint64_t id, struct answer *ret_answer)
+{
+	uint64_t kept_by = 0;
+	int code = catalog_kept_by(machine->catalog, id, &kept_by);
+	if (kept_by != 0)
+		*ret_answer = refuse_kept(id, kept_by);
+	return code;
+}

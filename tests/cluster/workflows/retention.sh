@@ -1,0 +1,38 @@
+#!/bin/bash
+# A kept workflow retains its files and reusable results, and a key that the count deletes is a problem.
+#   retention.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2154 # variables of the sourced files
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../lib/node.sh"
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../lib/nodes.sh"
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../lib/job_words.sh"
+
+start a --program-kept 1s
+of a status --wait >/dev/null || fail "the server does not get ready"
+cat >"$work/make.flow" <<'END'
+import File
+process Draw(name: Text) -> File { exec = ["sh", "-c", "head -c 99 /dev/urandom >out; echo out"]  stdout = text  cache = 1h }
+workflow Make(name: Text) -> File { Draw(name) }
+END
+make_file() { of a run "$work/make.flow" "$1" --output-dir "$work/$2" "${@:3}" >/dev/null || fail "cannot make $2"; } # NAME DIRECTORY
+has_values() { [ "$(value_of a "$2" | xargs)" = "$1" ]; }                                                             # VALUES SQL
+
+for name in kept lost last; do make_file $name $name --key $name; done
+lost=$work/a/programs/$(sha256sum <"$work/lost/out" | cut -c 1-64)
+[ -f "$lost" ] || fail "the node lacks $lost"
+of a workflow keep kept || fail "cannot keep a workflow"
+of a setting set retention_count 1
+until_true "the count spares the kept workflow" has_values "1 3" "SELECT id FROM pi_instance ORDER BY 1"
+until_true "the deleted key is a problem" has_values Make "SELECT subject FROM problem WHERE kind = 'keys_expiring'"
+has "an expired id is explained" "$(of a workflow show 2 2>&1)" retention
+of a setting set problem_quiet 1s
+of a setting set problem_after 100ms
+until_true "the problem ends" has_values 0 "SELECT count(*) AS n FROM problem"
+
+until_true "the file of the expired workflow is deleted" test ! -e "$lost"
+make_file kept again
+cmp "$work"/{kept,again}/out || fail "the result of the kept workflow was not reused"
+finish

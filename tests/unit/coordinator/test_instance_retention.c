@@ -1,0 +1,211 @@
+/* Which finished instances retention deletes: the separate counts, and instances that are kept. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "catalog/tables/retention.h"
+#include "code_fixture.h"
+#include "job_fixture.h"
+#include "workflow/version.h"
+
+#include <stdio.h>
+
+#define IDS "SELECT id FROM pi_instance ORDER BY id"
+#define SIZES "SELECT process, count(*), min(id) FROM pi_instance GROUP BY 1"
+#define CHILD(ref) "{'op':'start','ref':" #ref ",'name':'Child'}"
+#define assert_said(fixture, part) assert_non_null(strstr(buffer_string(&(fixture)->text), part))
+
+static void prepare(struct machine_fixture *fixture, const char *count)
+{
+	registers(fixture, "process Work() -> () { retries = 0 }\nworkflow Slow() -> () { Work() }\n"
+	                   "workflow Pay() -> Number { 1 }\nworkflow Mail() -> Number { 1 }\n"
+	                   "workflow Bulk() -> Number { 1 }\n");
+	sets(fixture, "retention_count", count);
+	sets(fixture, "retention", "10s");
+}
+
+static void finishes(struct machine_fixture *fixture, const char *workflow, int count, bool has_key)
+{
+	for (int i = 0; i < count; i++) {
+		char key[32];
+		snprintf(key, sizeof key, "%s-%d", workflow, i);
+		starts_with_key(fixture, workflow, "{}", has_key ? key : "");
+	}
+}
+
+static int controls(struct machine_fixture *fixture, uint64_t instance, enum control_action action)
+{
+	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, action}});
+	return fixture->answer.code;
+}
+
+static void expires_after(struct machine_fixture *fixture, msec time)
+{
+	idles(fixture, time);
+	expires(fixture);
+	assert_int_equal(machine_has_expired(fixture->machine, fixture->now), 0);
+}
+
+static void instances_without_a_key_erase_no_key(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	prepare(fixture, "2");
+	finishes(fixture, "Pay", 2, true);
+	finishes(fixture, "Pay", 5, false);
+	expires_after(fixture, 0);
+	assert_tells(fixture, IDS, "1,2,6,7");
+	assert_tells(fixture, "SELECT process FROM early_expiry", "");
+	assert_int_equal(machine_exceeds_count(fixture->machine, 2), 0); /* A full disk accepts cancellations again. */
+	assert_int_equal(machine_exceeds_count(fixture->machine, 1), 1);
+}
+
+static void an_older_cluster_has_one_count_and_the_old_error(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_KEPT_INSTANCES - 1;
+	prepare(fixture, "2");
+	finishes(fixture, "Pay", 2, true);
+	finishes(fixture, "Pay", 5, false);
+	expires_after(fixture, 0);
+	assert_tells(fixture, IDS, "6,7");
+	assert_tells(fixture, "SELECT process FROM early_expiry", "");
+	controls(fixture, 1, CONTROL_PAUSE);
+	assert_string_equal(buffer_string(&fixture->text), "there is no workflow with the id 1");
+}
+
+static void keys_go_from_the_workflow_that_has_the_most(void **state)
+{
+	prepare(*state, "9");
+	finishes(*state, "Pay", 2, true);
+	finishes(*state, "Mail", 5, true);
+	finishes(*state, "Bulk", 9, true);
+	expires_after(*state, 0);
+	assert_tells(*state, SIZES, "Bulk|3|14,Mail|4|4,Pay|2|1");
+	assert_tells(*state, "SELECT process FROM early_expiry", "Bulk,Mail");
+}
+
+static void old_keys_go_before_the_count_takes_any(void **state)
+{
+	prepare(*state, "3");
+	finishes(*state, "Pay", 2, true);
+	idles(*state, 11000);
+	finishes(*state, "Bulk", 3, true);
+	expires_after(*state, 0);
+	assert_tells(*state, IDS, "3,4,5");
+	assert_tells(*state, "SELECT process FROM early_expiry", "");
+}
+
+static void a_kept_instance_neither_expires_nor_counts(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	prepare(fixture, "2");
+	finishes(fixture, "Pay", 4, true);
+	assert_int_equal(controls(fixture, 1, CONTROL_KEEP), 0);
+	expires_after(fixture, 0);
+	assert_tells(fixture, IDS, "1,3,4");
+	expires_after(fixture, 11000);
+	assert_int_equal(controls(fixture, 1, CONTROL_DELETE), ERR_CONFLICT);
+	assert_said(fixture, "workflow keep 1 --undo");
+	assert_tells(fixture, IDS, "1");
+	assert_int_equal(controls(fixture, 1, CONTROL_UNKEEP), 0);
+	expires_after(fixture, 0);
+	assert_int_equal(controls(fixture, 1, CONTROL_KEEP), ERR_NOT_FOUND);
+	assert_said(fixture, "retention");
+}
+
+static void descendants_are_kept(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	sets(fixture, "retention", "10s");
+	function_answers(fixture, CHILD(1) "," CHILD(2));
+	controls(fixture, 3, CONTROL_KEEP);
+	controls(fixture, 1, CONTROL_KEEP);
+	instance_answers(fixture, 2, CHILD(1));
+	assert_tells(fixture, "SELECT kept_by FROM pi_instance ORDER BY id", "1,1,3,1");
+	assert_int_equal(controls(fixture, 4, CONTROL_UNKEEP), ERR_CONFLICT);
+	assert_said(fixture, "workflow keep 1 --undo");
+	for (uint64_t id = 4; id > 0; id--)
+		controls(fixture, id, CONTROL_TERMINATE);
+	expires_after(fixture, 11000);
+	assert_tells(fixture, IDS, "1,2,3,4");
+	controls(fixture, 1, CONTROL_UNKEEP);
+	expires_after(fixture, 0);
+	assert_tells(fixture, IDS, "3");
+}
+
+static void the_history_before_a_checkpoint_is_kept(void **state)
+{
+	const char *first_call = "SELECT count(*) FROM pi_call WHERE ref = 1";
+	function_starts(*state);
+	sets(*state, "retention", "10s");
+	controls(*state, 1, CONTROL_KEEP);
+	function_answers(*state, WAIT(1, "go"));
+	signals(*state, 1, "go", "null", "1");
+	function_answers(*state, "{'op':'restart','args':{}}");
+	expires_after(*state, 11000);
+	assert_tells(*state, first_call, "1");
+	controls(*state, 1, CONTROL_UNKEEP);
+	expires_after(*state, 0);
+	assert_tells(*state, first_call, "0");
+}
+
+static void assert_sizes_are_current(struct machine_fixture *fixture)
+{
+	const struct expiry_group *group;
+	assert_int_equal(catalog_expiry_groups(fixture->catalog, &group), 0);
+	for (; group != NULL; group = group->hh.next) {
+		char sql[256];
+		snprintf(sql, sizeof sql, "SELECT count(*) = %d" FROM_GROUPS " AND " EXPIRY_GROUP " = '%.*s'",
+		         (int)group->size, SLICE_ARGS(group->name));
+		assert_tells(fixture, sql, "1");
+	}
+}
+
+/* A server that has restarted counts anew, and must delete the same instances as the others. */
+static void sizes_follow_every_change(void **state)
+{
+	static const enum control_action actions[] = {CONTROL_TERMINATE, CONTROL_DELETE, CONTROL_KEEP, CONTROL_UNKEEP};
+	struct machine_fixture *fixture = *state;
+	prepare(fixture, "3");
+	for (unsigned turn = 0; turn < 120; turn++) {
+		struct command start = {.kind = COMMAND_START};
+		start.start.process = slice_of(turn % 3 != 0 ? "Slow" : "Pay");
+		start.start.args = SLICE("{}");
+		start.start.key = (struct slice){start.start.process.data, turn % 4};
+		start.start.reuse_key = turn % 4 != 0;
+		asks(fixture, &start);
+		uint64_t id = fixture->answer.number;
+		machine_fixture_begin(fixture);
+		if (turn % 3 != 0)
+			fails_for_good(fixture, id, 1, assigns(fixture, id, 1), "broken");
+		if (turn % 5 == 1) {
+			retries(fixture, id);
+			cancels(fixture, id);
+		}
+		starts(fixture, "Bulk", "{}");
+		struct command control = {COMMAND_CONTROL, .control = {id > 7 ? id - turn % 7 : id, actions[turn % 11 % 4]}};
+		machine_fixture_apply(fixture, &control);
+		if (turn % 13 == 0)
+			expires(fixture);
+		machine_fixture_commit(fixture);
+		assert_sizes_are_current(fixture);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		MACHINE_TEST(instances_without_a_key_erase_no_key),
+		MACHINE_TEST(an_older_cluster_has_one_count_and_the_old_error),
+		MACHINE_TEST(keys_go_from_the_workflow_that_has_the_most),
+		MACHINE_TEST(old_keys_go_before_the_count_takes_any),
+		MACHINE_TEST(a_kept_instance_neither_expires_nor_counts),
+		MACHINE_TEST(descendants_are_kept),
+		MACHINE_TEST(the_history_before_a_checkpoint_is_kept),
+		cmocka_unit_test_setup_teardown(sizes_follow_every_change, machine_setup, machine_teardown),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
