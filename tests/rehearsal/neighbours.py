@@ -22,6 +22,7 @@ from check_problems import periods
 from history import clock, read
 
 WORK = Path(sys.argv[2])
+FLOW = Path(__file__).resolve().parent / "shop/neighbours.flow"
 DASHBOARD = [
     "SELECT process, state, count(*), avg(finished_ms - started_ms) FROM pi_instance GROUP BY 1, 2",
     "SELECT j.name, a.node, count(*) FROM allocation a JOIN job j ON j.id = a.job GROUP BY 1, 2",
@@ -57,8 +58,8 @@ def pipeline(turn: int) -> None:
         for index, numbers in enumerate(lists):
             Path(directory, str(index)).write_text(as_lines(numbers))
         for index in (1, 2):
-            result = clusterctl(turn + index, "workflow", "start", "Pipeline", f"{directory}/0", f"{directory}/{index}",
-                                "--wait", "--resume", "--output-dir", f"{directory}/out{index}")
+            result = clusterctl(turn + index, "run", str(FLOW), "-p", "Pipeline", f"{directory}/0",
+                                f"{directory}/{index}", "--resume", "--output-dir", f"{directory}/out{index}")
             if Path(directory, f"out{index}", "merged").read_text() != as_lines(sorted(lists[0] + lists[index])):
                 raise Wrong("the merged file differs from the sorted inputs")
     if "1 of 3 steps" not in result.stderr:
