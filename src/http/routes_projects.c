@@ -85,6 +85,24 @@ static bool read_secrets(struct exchange *exchange, Clusterd__Wire__Register *bo
 	return valid && (body->n_secrets == 0 || secret_check_transport(exchange));
 }
 
+static char **split_names(struct exchange *exchange, const char *parameter, size_t *ret_count)
+{
+	char *list = arena_string(&exchange->arena, slice_of(parameter_text(exchange, parameter)));
+	char **names = arena_alloc(&exchange->arena, (strlen(list) + 1) * sizeof list);
+	for (*ret_count = 0; list != NULL && *list != '\0'; ++*ret_count)
+		names[*ret_count] = strsep(&list, ",");
+	return names;
+}
+
+/* A leader of release 0.8 would ignore `skip`, except in the revert of an applied project. */
+static bool check_skip(struct exchange *exchange, const Clusterd__Wire__ProjectChange *change)
+{
+	if (change->n_services == 0 || node_has_feature(exchange->http->node, FEATURE_SKIP_ANYWHERE))
+		return true;
+	reply_error(exchange, ERR_UNSUPPORTED, "skip needs release 0.9 on all servers; upgrade them first");
+	return false;
+}
+
 static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum project_action action)
 {
 	Clusterd__Wire__Register *body = native_bind(exchange);
@@ -93,13 +111,10 @@ static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum pr
 	body->plan = body->project->dry_run = parameter_number(exchange, "dry_run") != 0;
 	if (action == PROJECT_UP)
 		return body;
-	char *list = arena_string(&exchange->arena, slice_of(parameter_text(exchange, "abandon_volumes")));
 	body->commit = parameter_text(exchange, "message");
 	body->project->release = parameter_number(exchange, "release") != 0;
 	body->project->adopt = parameter_number(exchange, "adopt") != 0;
-	body->project->remove = arena_alloc(&exchange->arena, (strlen(list) + 1) * sizeof list);
-	while (list != NULL && *list != '\0')
-		body->project->remove[body->project->n_remove++] = strsep(&list, ",");
+	body->project->remove = split_names(exchange, "abandon_volumes", &body->project->n_remove);
 	return body;
 }
 
@@ -126,7 +141,8 @@ static void apply(struct exchange *exchange)
 {
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_APPLY);
 	body->project->remove_orphans = parameter_number(exchange, "prune") != 0;
-	if (sources_read(exchange, body, NULL))
+	body->project->services = split_names(exchange, "skip", &body->project->n_services);
+	if (check_skip(exchange, body->project) && sources_read(exchange, body, NULL))
 		send_applied(exchange, body);
 }
 
@@ -153,18 +169,27 @@ static void up(struct exchange *exchange)
 /* The action is the last segment of the route's path. */
 static void control(struct exchange *exchange)
 {
-	static const char *const actions[] = {"/up", "/down", "/stop", "/start", "/restart", "/revert"};
+	static const char *const actions[] = {"/up", "/down", "/stop", "/start", "/restart"};
 	Clusterd__Wire__ProjectChange *body = native_bind(exchange);
 	enum project_action action = PROJECT_DOWN;
-	while (action < PROJECT_REVERT && strcmp(actions[action], strrchr(exchange->route->path, '/')) != 0)
+	while (action < PROJECT_RESTART && strcmp(actions[action], strrchr(exchange->route->path, '/')) != 0)
 		action++;
 	fill_change(exchange, body, action);
-	if (action != PROJECT_DOWN && action != PROJECT_REVERT)
+	if (action != PROJECT_DOWN)
 		body->services = parameter_array(exchange, "services", read_service, &body->n_services);
-	if (exchange->request != NULL && body->n_services == 0 && action != PROJECT_DOWN && action != PROJECT_REVERT &&
+	if (exchange->request != NULL && body->n_services == 0 && action != PROJECT_DOWN &&
 	    parameter_find(exchange, "services") != NULL)
 		reply_invalid(exchange, "services is empty; name a service, or leave it out to mean all");
 	else
+		sources_send(exchange);
+}
+
+static void revert(struct exchange *exchange)
+{
+	Clusterd__Wire__ProjectChange *body = native_bind(exchange);
+	fill_change(exchange, body, PROJECT_REVERT);
+	body->services = parameter_array(exchange, "skip", read_skipped, &body->n_services);
+	if (exchange->request != NULL && check_skip(exchange, body))
 		sources_send(exchange);
 }
 
@@ -196,6 +221,7 @@ const struct route project_routes[] = {
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
 	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE "}",
 	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT, ABANDON, MESSAGE,
+		QUERY("skip", AS_TEXT, "The batch jobs that count as completed in this revision, separated by commas"),
 		QUERY("prune", AS_BOOL, "Remove the definitions that the body lacks"),
 		QUERY("release", AS_BOOL, "Instead leave them without an owner"),
 		QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
@@ -213,9 +239,10 @@ const struct route project_routes[] = {
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
 	{"POST", "/v1/projects/{name}/restart", "restartProject", "Replace the tasks of services", control,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
-	{"POST", "/v1/projects/{name}/revert", "revertProject", "Return to an earlier revision", control,
+	{"POST", "/v1/projects/{name}/revert", "revertProject", "Return to an earlier revision", revert,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE,
 	 .parameters = PARAMETERS(NAME, EXPECTED,
+		MEMBER("skip", AS_ARRAY, "The batch services that count as completed in this revision", .shape = "[string]"),
 		MEMBER("revision", AS_NUMBER, "The revision; default: the last good one", .field = "revert_to"))},
 	{.method = NULL},
 };

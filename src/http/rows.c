@@ -187,8 +187,8 @@ static void check_required(struct exchange *exchange, const Clusterd__Wire__Resp
 	if (row_first(payload, &row))
 		requirement->next(exchange);
 	else
-		reply_problem(exchange, 404, "not_found", "there is no %s with the id %" PRIu64 RETENTION_HINT, requirement->what,
-		              exchange->id);
+		reply_problem(exchange, 404, "not_found", "there is no %s with the id %" PRIu64 RETENTION_HINT,
+		              requirement->what, exchange->id);
 }
 
 void query_require(struct exchange *exchange, const char *table, const char *what, exchange_step *next)

@@ -100,7 +100,7 @@ class Apply(NodeTest):
         self.write("alter-1", "")
         self.apply("bills", text(1))
         self.ctl("job", "dispatch", "alter", "/absent", "--wait", code=1)
-        waits("bills", "alter")  # That failure is not the one of a release.
+        self.ctl("job", "dispatch", "bills", "--wait")  # The run of the release had succeeded.
         self.apply("bills", text(2), code=1)
         until(lambda: self.shown("bills", "bills", "state") == ["blocked"])
         for name in "bills", "same":
@@ -221,6 +221,62 @@ class Apply(NodeTest):
         self.assertIn("files of revision 3", self.ctl("project", "revert", "again", "--skip", "tables"))
         self.assertEqual(self.shown("again", "pages", "version", "running_versions"), [3, "3"])
         self.assertIn("undoes the revert in revision 3", self.ctl("project", "revert", "again", "--no-wait"))
+
+    def test_apply_skips_a_migration_that_has_failed(self):
+        text = self.migration("columns", 1) + f'job forms {{ {SERVES}  needs = "columns" }}'
+        self.apply("onward", text, code=1)
+        self.assertIn("forms cannot be skipped", self.apply("onward", text, "--skip", "forms", code=1))
+        self.assertIn("columns is skipped", self.apply("onward", text, "--skip", "columns"))
+        self.node.post("/v1/projects/onward/apply?skip=columns", text + " process Onward() -> ()")
+        until(lambda: self.revisions("onward") == ["succeeded"] * 2)
+        self.assertEqual(self.jobs("columns") + self.jobs("forms"), [[1, "failed"], [1, "running"]])
+
+    def test_compose_revert_skips_a_migration(self):
+        def job(name, settings):
+            return f'job mall_{name} {{ project = {{name: "mall", service: "{name}"}}  {settings} }}\n'
+
+        def up(release):
+            needs = f'needs = "mall_schema"  env = {{R: "{release}"}}'
+            text = job("schema", f'exec = ["test", "-e", "{self.root}/mall-{release}"]  retries = 0  cpu = 0.01')
+            text += job("web", f"{SERVES}  {needs}") + job("mails", f'{RARELY}  exec = ["true"]  cpu = 0.01  {needs}')
+            self.node.post("/v1/projects/mall/up", text)
+            until(lambda: not self.node.sql("SELECT 1 FROM project_service WHERE project = 'mall' AND state <> 'done'"))
+            self.ctl("job", "rollout", "mall_web", "--wait")
+
+        for release in 1, 2:
+            gate = self.root / self.write(f"mall-{release}", "")
+            up(release)
+            gate.unlink()
+        revert = ["compose", "-p", "mall", "revert"]
+        self.assertIn(b"web cannot be", self.node.request("POST", "/v1/projects/mall/revert", {"skip": ["web"]}).body)
+        self.ctl(*revert, code=1)
+        self.assertIn("schema is skipped", self.ctl(*revert, "--skip", "schema"))
+        self.assertEqual(self.jobs("mall_web"), [[1, "running"]])
+        self.ctl("job", "dispatch", "mall_mails", "--wait")
+        up(1)
+        self.assertEqual(self.jobs("mall_schema"), [[1, "completed"], [2, "completed"], [1, "failed"]])
+
+    def test_a_revert_passes_a_release_that_was_taken_back(self):
+        def text(release):
+            return f'job till {{ {SERVES}  env = {{R: "{release}"}} }}'
+
+        for release in 1, 2:
+            self.apply("taken", text(release))
+        self.ctl("job", "revert", "till", "--wait")
+        self.apply("taken", text(3))
+        output = self.ctl("project", "revert", "taken")
+        self.assertIn("skipping revision 2, because version 2 of till was reverted", output)
+        self.assertIn("files of revision 1", output)
+        self.assertIn("files of revision 3", self.ctl("project", "revert", "taken", "--no-wait"))
+
+    def test_a_later_outage_changes_no_outcome(self):
+        gate = self.root / self.write("ledger-1", "")
+        self.apply("after", f"""
+            job books {{ type = service  exec = ["sh", "-c", "while [ -e {gate} ]; do sleep 0.2; done; false"]
+                retries = 0  cpu = 0.01  update = {{min_healthy: 0s}} }}""")
+        gate.unlink()
+        until(lambda: self.jobs("books") == [[1, "failed"]])
+        self.assertEqual(self.revisions("after"), ["succeeded"])
 
     def test_a_revision_keeps_its_message_and_outcome(self):
         text = f'job slow {{ exec = ["sleep", "300"]  cpu = 0.01 }}  job late {{ {SERVES}  needs = "slow" }}'

@@ -28,7 +28,7 @@ stop_neighbours() {
 }
 
 # With the defaults, logs and files would accumulate for longer than a run lasts.
-[ -z "$steady" ] || export ORDER_PAUSE=6 CLUSTERD_LOG_KEPT=2m CLUSTERD_PROGRAM_KEPT=2m CLUSTERD_LOG_TAIL=1000
+[ -z "$steady" ] || export ORDER_PAUSE=12 CLUSTERD_LOG_KEPT=2m CLUSTERD_PROGRAM_KEPT=2m CLUSTERD_LOG_TAIL=1000
 
 # The volumes are left out, because the shop's database grows with its orders.
 sample_node() { # NAME

@@ -37,7 +37,8 @@ int expiry_find_oldest(struct catalog *catalog, struct expiry which, int count, 
 	sqlite3_stmt *statement;
 	int result = which.group.data != NULL
 	                     ? STATEMENT_BIND(catalog, STATEMENT_GROUP_OLDEST, &statement, sql_name(which.group))
-	                     : STATEMENT_BIND(catalog, STATEMENT_INSTANCES_EXPIRED, &statement, sql_number(which.before));
+	                     : STATEMENT_BIND(catalog, STATEMENT_INSTANCES_EXPIRED, &statement,
+	                                      sql_number(which.before));
 	if (result != 0)
 		return result;
 	int found = 0;

@@ -77,7 +77,8 @@ static int expire_batch(struct catalog *catalog, uint64_t instance, msec before,
 		return run(catalog, STATEMENT_CHECKPOINT_KEEP, instance, 0, 0);
 	}
 	if (result == 0)
-		result = get_bound(catalog, STATEMENT_HISTORY_EXPIRED, (const uint64_t[]){instance, (uint64_t)before, *rows}, &statement);
+		result = get_bound(catalog, STATEMENT_HISTORY_EXPIRED,
+		                   (const uint64_t[]){instance, (uint64_t)before, *rows}, &statement);
 	if (result == 0)
 		result = read_numbers(catalog, statement, last, 2);
 	if (result >= 0)

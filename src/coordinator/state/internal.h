@@ -138,6 +138,7 @@ struct machine {
 	size_t effect_count;
 	size_t effect_capacity;
 	struct buffer scratch;
+	struct buffer progressed_projects; /* see projects/outcomes.c */
 	struct buffer detail; /* of history_format */
 
 	/* Of the command that is being applied. */

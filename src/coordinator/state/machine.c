@@ -7,6 +7,7 @@
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/keys/internal.h"
+#include "coordinator/state/projects/projects.h"
 #include "coordinator/state/topics/internal.h"
 #include "base/json.h"
 #include "base/memory.h"
@@ -341,6 +342,7 @@ void machine_destroy(struct machine *machine)
 	topics_release(machine);
 	registry_destroy(machine->registry);
 	buffer_finish(&machine->scratch);
+	buffer_finish(&machine->progressed_projects);
 	buffer_finish(&machine->detail);
 	mem_free(machine->effects);
 	mem_free(machine);
@@ -558,6 +560,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	if (!session_admit(machine, command, &session))
 		return 0;
 	int code = execute(machine, command, &answer, error);
+	if (code == 0 && (code = projects_store_outcomes(machine)) != 0)
+		error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	if (code == 0 && command->session != 0)
 		session_answer(machine, session, command, answer);
 	else

@@ -72,7 +72,8 @@ static struct share *largest_share(struct share *shares, size_t count)
 {
 	struct share *largest = shares;
 	for (struct share *one = shares; one < shares + count; one++) {
-		if (one->left > largest->left || (one->left == largest->left && slice_compare(one->workflow, largest->workflow) < 0))
+		if (one->left > largest->left ||
+		    (one->left == largest->left && slice_compare(one->workflow, largest->workflow) < 0))
 			largest = one;
 	}
 	assert(largest->left > 0);
@@ -120,7 +121,8 @@ static int expire_instances(struct machine *machine, msec before)
 	uint64_t allowed = machine->settings.retention_count;
 	bool has_groups = machine->version >= FEATURE_KEPT_INSTANCES;
 	if (!has_groups && machine_exceeds_count(machine, allowed))
-		return note_deleted(machine, catalog_instances_expire(machine->catalog, MSEC_NEVER, at_once(machine->finished_count, allowed)));
+		return note_deleted(machine, catalog_instances_expire(machine->catalog, MSEC_NEVER,
+		                                                      at_once(machine->finished_count, allowed)));
 	int code = note_deleted(machine, catalog_instances_expire(machine->catalog, before, EXPIRE_AT_ONCE));
 	if (code != 0 || !has_groups)
 		return code;

@@ -379,7 +379,9 @@ static void request_keep(const struct request *request, enum control_action acti
 {
 	struct command command = {.kind = COMMAND_CONTROL, .control = {request->message->control->instance, action}};
 	if (request_is_scoped(request))
-		request_refuse(request, ERR_DENIED, "permission denied: a scoped token cannot change which workflows are kept; use a token with the role write");
+		request_refuse(request, ERR_DENIED,
+		               "permission denied: a scoped token cannot change which workflows are kept; use a token "
+		               "with the role write");
 	else if (request_supported(request, FEATURE_KEPT_INSTANCES, "keeping a workflow"))
 		request_propose(request, &command);
 }

@@ -119,8 +119,7 @@ static int read_target(struct node *node, const Clusterd__Wire__RevokeLinks *bod
 	} else if (body->instance != 0) {
 		struct catalog_instance row;
 		if (catalog_instance_read(node->catalog, body->instance, &row) == ERR_NOT_FOUND)
-			return error_set(error, ERR_NOT_FOUND, NO_INSTANCE,
-			                 body->instance);
+			return error_set(error, ERR_NOT_FOUND, NO_INSTANCE, body->instance);
 		snprintf(ret_target, TARGET_SIZE, "instance %" PRIu64, body->instance);
 	} else if (body->workflow[0] != '\0') {
 		if (registry_find(machine_registry(node->machine), slice_of(body->workflow), 0) == NULL)

@@ -164,6 +164,9 @@ void request_project(const struct request *request)
 			request_revert_applied(request);
 		return;
 	}
+	bool may_skip = body->action == PROJECT_REVERT || (body->action == PROJECT_APPLY && body->revert_to == 0);
+	if (may_skip && body->n_services > 0 && !request_supported(request, FEATURE_SKIP_ANYWHERE, "skipping a job"))
+		return;
 	struct slice awaited = slice_of(versions_current(request->node) >= FEATURE_VERDICTS ? body->awaited : "");
 	if (awaited.size > AWAITED_SIZE_MAX ||
 	    (awaited.size != 0 && (json_check(awaited, &(struct error){0}) != 0 || awaited.data[0] != '{'))) {

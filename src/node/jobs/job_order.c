@@ -24,20 +24,24 @@ static struct job_order_state *state_of(const struct placing *placing)
 
 static const char has_failed[] = "has failed or was stopped; run it again";
 
-/* Whether an applied project lets its job do without its batch job `name`, which has no completed last run. Either a
- * revert has skipped that, or it has held back a release, and the job is a run of a schedule that was started before. */
+/* Whether a project lets its job do without its batch job `name`, which has no completed last run. Either the revision
+ * skips that, or the job is a run of a schedule that the project has already started. The needs of that version were met
+ * then, and neither a later release nor a manual run takes that back. */
 static bool project_waives(const struct node *node, const struct job *job, struct slice name)
 {
 	struct name_owner owner = owner_of_name(node->machine, name);
 	struct project_service schedule;
-	if (owner.kind != OWNED_BY_APPLY ||
-	    !slice_equal(owner.name, registry_find(machine_registry(node->machine), job->definition->name, 0)->project))
+	struct slice project =
+		owner.kind == OWNED_BY_COMPOSE
+			? job->definition->job->project
+			: registry_find(machine_registry(node->machine), job->definition->name, 0)->project;
+	if ((owner.kind != OWNED_BY_APPLY && owner.kind != OWNED_BY_COMPOSE) || !slice_equal(owner.name, project))
 		return false;
-	int state = catalog_project_batch_state(node->catalog, name);
-	return state == PROJECT_BATCH_SKIPPED ||
-	       (state == PROJECT_BATCH_INCOMPLETE && job->definition->job->type == JOB_PERIODIC &&
-	        catalog_project_service_read(node->catalog, job->definition->name, &schedule) == 0 &&
-	        job->definition->version <= schedule.version);
+	if (catalog_project_batch_state(node->catalog, name) == PROJECT_BATCH_SKIPPED)
+		return true;
+	return job->definition->job->type == JOB_PERIODIC &&
+	       catalog_project_service_read(node->catalog, job->definition->name, &schedule) == 0 &&
+	       job->definition->version <= schedule.version;
 }
 
 /* Why the need is not met, or NULL. A job that is already in service may restart its tasks after the batch job that it

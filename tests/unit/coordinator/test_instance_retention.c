@@ -186,7 +186,8 @@ static void sizes_follow_every_change(void **state)
 			cancels(fixture, id);
 		}
 		starts(fixture, "Bulk", "{}");
-		struct command control = {COMMAND_CONTROL, .control = {id > 7 ? id - turn % 7 : id, actions[turn % 11 % 4]}};
+		struct command control = {COMMAND_CONTROL,
+		                          .control = {id > 7 ? id - turn % 7 : id, actions[turn % 11 % 4]}};
 		machine_fixture_apply(fixture, &control);
 		if (turn % 13 == 0)
 			expires(fixture);

@@ -67,6 +67,27 @@ static void replacement_takes_over_its_task(void **state)
 	assert_tells(fixture, "SELECT task, attempts FROM job_task", "0|2");
 }
 
+static void a_second_revert_undoes_the_first_only_before_a_release(void **state)
+{
+	const char *reverted = "SELECT version FROM reverted_version";
+	serves(*state, WEB("old", ""));
+	runs(*state, WEB("new", ""));
+	decides(*state, ROLLOUT_COMPLETE);
+	requests(*state, ROLLOUT_REVERT, 0);
+	assert_tells(*state, reverted, "2");
+	requests(*state, ROLLOUT_REVERT, 0);
+	assert_tells(*state, "SELECT version FROM job", "2");
+	assert_tells(*state, reverted, "");
+	requests(*state, ROLLOUT_REVERT, 0);
+	runs(*state, WEB("new", ""));
+	assert_tells(*state, reverted, "");
+	decides(*state, ROLLOUT_COMPLETE);
+	requests(*state, ROLLOUT_REVERT, 0);
+	runs(*state, WEB("old", "count = 2"));
+	requests(*state, ROLLOUT_REVERT, 0);
+	assert_tells(*state, "SELECT version FROM job", "1");
+}
+
 static void failed_update_restarts_tasks_with_the_previous_version(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -303,6 +324,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(replacement_takes_over_its_task),
+		MACHINE_TEST(a_second_revert_undoes_the_first_only_before_a_release),
 		MACHINE_TEST(failed_update_restarts_tasks_with_the_previous_version),
 		MACHINE_TEST(failure_of_a_new_version_does_not_use_up_the_retries_of_the_job),
 		MACHINE_TEST(revert_skips_a_version_that_keeps_crashing),

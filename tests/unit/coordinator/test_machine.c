@@ -217,7 +217,8 @@ static void request_told_again_is_answered_again_and_done_once(void **state)
 	fixture->sequence = 3;
 	cancels(fixture, 1); /* whatever it is now: the answer is the first one's */
 	assert_int_equal(fixture->answer.code, ERR_NOT_FOUND);
-	assert_string_equal(buffer_string(&fixture->text), "there is no workflow with the id 99; if it has finished, retention may have deleted it");
+	assert_string_equal(buffer_string(&fixture->text),
+	                    "there is no workflow with the id 99; if it has finished, retention may have deleted it");
 	assert_tells(fixture, "SELECT count(*) FROM pi_instance WHERE state = 'running'", "2");
 }
 

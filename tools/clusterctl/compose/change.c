@@ -98,6 +98,23 @@ static void warn_of_old_values(struct compose *compose)
 		        cells.all[i], cells.all[i + 1], cells.all[i + 2]);
 }
 
+struct compose_words compose_flag_words(struct context *context, const char *flag)
+{
+	struct compose_words words = {0};
+	FLAG_EACH (given, context->arguments, flag)
+		compose_words_add(&words, &context->arena, given->value);
+	return words;
+}
+
+/* A server of release 0.8 would ignore the option, and run the job. */
+int compose_check_skip(struct context *context)
+{
+	int supported = cluster_has_feature(context, FEATURE_SKIP_ANYWHERE);
+	if (supported == 0)
+		return FAIL_WITH(EXIT_FAILED, "--skip needs release 0.9 on every server; upgrade them first");
+	return supported < 0 ? report(context) : EXIT_DONE;
+}
+
 int compose_change(struct compose *compose, enum project_action action, struct compose_words services,
                    uint64_t revert_to)
 {
@@ -112,6 +129,8 @@ int compose_change(struct compose *compose, enum project_action action, struct c
 	change.revert_to = revert_to;
 	change.services = compose_names(services, &change.n_services);
 	int code = compose_read_revision(compose);
+	if (code == EXIT_DONE && action == PROJECT_REVERT && services.count > 0)
+		code = compose_check_skip(compose->context);
 	/* The default revision must be the same to the user and to the cluster. */
 	change.conditional = action == PROJECT_REVERT;
 	change.expected = compose->revision;
@@ -185,13 +204,16 @@ static int revert(struct compose *compose)
 	if (arguments->value_count > 0 &&
 	    (lists || json_integer(slice_of(arguments->values[0]), 1, INT64_MAX, &revision) != 0))
 		return FAIL_WITH(EXIT_USAGE, "give either the number of a revision, or --list to show them");
+	if (lists && flag_given(arguments, "--skip"))
+		return FAIL_WITH(EXIT_USAGE, "--list changes nothing, so it cannot be combined with --skip");
 	int code = compose_find_name(compose);
 	if (code != EXIT_DONE)
 		return code;
 	compose->project.job_count = 0; /* The file's health checks are not those of that revision. */
 	if (lists)
 		return list_revisions(compose);
-	code = compose_change(compose, PROJECT_REVERT, (struct compose_words){0}, (uint64_t)revision);
+	code = compose_change(compose, PROJECT_REVERT, compose_flag_words(compose->context, "--skip"),
+	                      (uint64_t)revision);
 	if (compose->revision > 0 && compose_query(compose, PROJECT_HAS_CHANGED_IMPORTS, NULL, &cells) == EXIT_DONE &&
 	    cells.count > 0)
 		fprintf(stderr,

@@ -68,6 +68,7 @@ static const struct command_line commands[] = {
 	{VERB("revert", "[REVISION]", 0, 1, revert), .example = "clusterctl compose -p shop revert",
 	 .summary = "return a project to an earlier revision (default: the last good one)",
 	 .flags = {PROJECT_FLAGS("-f"),
+		{"--skip", NULL, "SERVICE", "count this batch service as completed instead of running it; may be repeated"},
 		{"--list", NULL, NULL, "only list the revisions that are kept"}}},
 	{VERB("ps", "[SERVICE…]", 0, -1, ps), .example = "clusterctl compose ps",
 	 .summary = "list the tasks of a project, with their nodes and published ports",

@@ -122,6 +122,12 @@ static void suggest_skip(struct context *context, const char *name, struct slice
 /* A server of release 0.7 would ignore these. */
 static int check_options(struct context *context, const Clusterd__Wire__ProjectChange *change)
 {
+	for (size_t i = 0; i < change->n_services; i++) {
+		if (!check_text(change->services[i], "the job"))
+			return EXIT_USAGE;
+	}
+	if (change->n_services > 0 && change->action == PROJECT_APPLY)
+		return compose_check_skip(context);
 	if (change->n_services == 0 && !flag_given(context->arguments, "--message"))
 		return EXIT_DONE;
 	int supported = cluster_has_feature(context, FEATURE_APPLY_SKIPS);
@@ -184,10 +190,8 @@ static int send_change(struct context *context, Clusterd__Wire__ProjectChange *c
 
 static void read_consent(struct context *context, Clusterd__Wire__ProjectChange *change)
 {
-	struct compose_words volumes = {0};
-	FLAG_EACH (given, context->arguments, "--abandon-volume")
-		compose_words_add(&volumes, &context->arena, given->value);
-	change->remove = compose_names(volumes, &change->n_remove);
+	change->remove = compose_names(compose_flag_words(context, "--abandon-volume"), &change->n_remove);
+	change->services = compose_names(compose_flag_words(context, "--skip"), &change->n_services);
 	change->adopt = flag_given(context->arguments, "--adopt");
 }
 
@@ -215,13 +219,6 @@ int run_project_revert(struct context *context, const struct arguments *argument
 	change.name = unconst(arguments->values[0]);
 	change.release = flag_given(arguments, "--release");
 	change.revert_to = (uint64_t)revision;
-	struct compose_words skipped = {0};
-	FLAG_EACH (given, arguments, "--skip") {
-		if (!check_text(given->value, "the job"))
-			return EXIT_USAGE;
-		compose_words_add(&skipped, &context->arena, given->value);
-	}
-	change.services = compose_names(skipped, &change.n_services);
 	read_consent(context, &change);
 	return send_change(context, &change, NULL, 0);
 }

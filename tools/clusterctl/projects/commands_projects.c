@@ -10,6 +10,7 @@
 	{"--message", "-m", "TEXT", "keep this with the new revision, such as a commit"}, \
 	{"--no-wait", NULL, NULL, "do not wait until the services are ready"}
 #define CONSENT_FLAGS \
+	{"--skip", NULL, "JOB", "count this batch job as completed instead of running it; may be repeated"}, \
 	{"--abandon-volume", NULL, "NAME", "let a job stop mounting this volume; may be repeated"}, \
 	{"--adopt", NULL, NULL, "also take names without an owner whose definitions differ"}
 /* clang-format on */
@@ -68,8 +69,6 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 2,
 		.flags = {{"--release", NULL, NULL, "leave what those files lack running, without an owner"},
-                          {"--skip", NULL, "JOB",
-                           "count this batch job as completed instead of running it; may be repeated"},
                           CONSENT_FLAGS,
                           CHANGE_FLAGS},
 		.run = run_project_revert,

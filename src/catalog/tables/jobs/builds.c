@@ -128,6 +128,17 @@ int catalog_version_release(struct catalog *catalog, struct slice name, uint32_t
 	               : STATEMENT_RUN(catalog, STATEMENT_VERSION_FILES_DELETE, sql_name(name), sql_number(version));
 }
 
+int catalog_version_set_reverted(struct catalog *catalog, struct slice name, uint32_t version, bool reverted)
+{
+	return STATEMENT_RUN(catalog, reverted ? STATEMENT_VERSION_REVERT : STATEMENT_VERSION_UNREVERT, sql_name(name),
+	                     sql_number(version));
+}
+
+int catalog_version_is_reverted(struct catalog *catalog, struct slice name, uint32_t version)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_VERSION_IS_REVERTED, sql_name(name), sql_number(version));
+}
+
 int catalog_version_is_released(struct catalog *catalog, struct slice name, uint32_t version)
 {
 	return STATEMENT_HAS_ROW(catalog, STATEMENT_VERSION_IS_RELEASED, sql_name(name), sql_number(version));

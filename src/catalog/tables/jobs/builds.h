@@ -65,6 +65,9 @@ int catalog_open_in_group(struct catalog *catalog, struct slice group, uint64_t 
 int catalog_version_release(struct catalog *catalog, struct slice name, uint32_t version);
 int catalog_version_is_released(struct catalog *catalog, struct slice name, uint32_t version); /* 1 or 0 */
 int catalog_version_restore(struct catalog *catalog, struct slice name, uint32_t version);     /* removes the mark */
+/* The table reverted_version; see coordinator/state/jobs/good_versions.h. */
+int catalog_version_set_reverted(struct catalog *catalog, struct slice name, uint32_t version, bool reverted);
+int catalog_version_is_reverted(struct catalog *catalog, struct slice name, uint32_t version); /* 1 or 0 */
 /* Records which build runs this version of a plain task. */
 int catalog_task_build_put(struct catalog *catalog, struct slice task, uint32_t version, struct slice job,
                            uint32_t build);

@@ -211,10 +211,15 @@ int catalog_project_keep_outcome(struct catalog *catalog, const struct project *
 	                     sql_number(project->revision));
 }
 
-int catalog_project_keep_result(struct catalog *catalog, const struct project *project)
+int catalog_project_keep_result(struct catalog *catalog, struct slice project)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_KEEP_RESULT, sql_name(project->name),
-	                     sql_number(project->revision));
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_KEEP_RESULT, sql_name(project));
+}
+
+int catalog_project_is_revert(struct catalog *catalog, const struct project *project)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_PROJECT_IS_REVERT, sql_name(project->name),
+	                         sql_number(project->revision));
 }
 
 int catalog_project_revert_failed(struct catalog *catalog, const struct project *project)

@@ -12,12 +12,15 @@
 /* Among the `services` of an `up`: it only starts what a one-off task needs, and so is no revision. */
 #define PROJECT_FOR_RUN "(run)"
 #define PROJECT_NEEDS_FAILED "it needs %.*s, which has failed or was stopped" /* the reason of a blocked step */
+/* The `reason` of a skipped step in a Compose project, where STEP_KEEP has another meaning. */
+#define PROJECT_SKIPPED "it is skipped"
 
 /* clang-format off */
 /* The last revision of an applied project that was rolled out stays. Before FEATURE_APPLY_SKIPS, none has an outcome. */
 #define OF_PRUNED_REVISIONS \
 	" WHERE project = ?1 AND revision <= ?2 - ?3 AND revision IS NOT (SELECT max(revision) FROM project_source" \
 	" JOIN project_revision USING (project, revision) WHERE project = ?1 AND rolled_out AND outcome IS NOT NULL)"
+#define OF_NEWEST_REVISION " WHERE project = ?1 AND revision = (SELECT revision FROM project WHERE name = ?1)"
 #define PROJECT_STATEMENTS(X) \
 	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes, EXISTS (SELECT 1 FROM project_source WHERE project = ?1)" \
 	  ", strict FROM project WHERE name = ?1") \
@@ -27,10 +30,12 @@
 	X(STATEMENT_PROJECT_KEEP_OUTCOME, "UPDATE project_source SET outcome = coalesce((SELECT nullif(outcome, 'pending')" \
 	  " FROM applied_revision WHERE project = ?1 AND revision = ?2), outcome, 'interrupted') WHERE project = ?1 AND revision = ?2") \
 	X(STATEMENT_PROJECT_KEEP_RESULT, "UPDATE project_source SET outcome = coalesce((SELECT outcome FROM applied_revision" \
-	  " WHERE project = ?1 AND revision = ?2 AND outcome IN ('succeeded', 'failed')), outcome) WHERE project = ?1 AND revision = ?2") \
+	  OF_NEWEST_REVISION " AND outcome IN ('succeeded', 'failed')), outcome)" OF_NEWEST_REVISION " AND outcome IS NOT 'succeeded'") \
 	X(STATEMENT_PROJECT_REVERT_FAILED, "SELECT count(*) FROM applied_revision JOIN project_revision USING (project, revision)" \
 	  " WHERE project = ?1 AND revision = ?2 AND action = 'revert' AND outcome <> 'succeeded'") \
-	X(STATEMENT_PROJECT_BATCH_STATE, "SELECT coalesce((SELECT CASE WHEN step = 'keep' THEN 1 WHEN state = 'done' AND" \
+	X(STATEMENT_PROJECT_IS_REVERT, "SELECT 1 FROM project_revision WHERE project = ?1 AND revision = ?2 AND action = 'revert'") \
+	X(STATEMENT_PROJECT_BATCH_STATE, "SELECT coalesce((SELECT CASE WHEN reason = '" PROJECT_SKIPPED "' OR step = 'keep'" \
+	  " AND EXISTS (SELECT 1 FROM project_source WHERE project = s.project) THEN 1 WHEN state = 'done' AND" \
 	  " (SELECT state FROM job WHERE id = s.job) = 'completed' THEN 2 END FROM project_service AS s" \
 	  " WHERE job_name = ?1 AND target > 0), 0)") \
 	X(STATEMENT_PROJECT_SOURCES_PRUNE, "DELETE FROM project_source" OF_PRUNED_REVISIONS) \
@@ -121,7 +126,7 @@ int catalog_project_put(struct catalog *catalog, const struct project *project);
 int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *service);
 /* Reads only `job`, `version`, `workflow_version`, and whether `state` is STEP_WAITING. All are 0 without a row. */
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service);
-/* What has become of the run that an applied project wants of a batch job. Returns one of these, or an error. It reads
+/* What has become of the run that a project wants of a batch job. Returns one of these, or an error. It reads
  * the table `job`, whose rows are written late, so it is only for the leader. */
 enum { PROJECT_BATCH_INCOMPLETE, PROJECT_BATCH_SKIPPED, PROJECT_BATCH_COMPLETED };
 int catalog_project_batch_state(struct catalog *catalog, struct slice job_name);
@@ -159,8 +164,9 @@ int catalog_project_source_put(struct catalog *catalog, const struct project *pr
                                const struct project_source *source);
 /* Stores the outcome of `project->revision`. Call it before the steps of the next revision are written. */
 int catalog_project_keep_outcome(struct catalog *catalog, const struct project *project);
-/* The same, but only if it is `succeeded` or `failed`. */
-int catalog_project_keep_result(struct catalog *catalog, const struct project *project);
+/* The same for the newest revision, but only if it is `succeeded` or `failed`. */
+int catalog_project_keep_result(struct catalog *catalog, struct slice project);
+int catalog_project_is_revert(struct catalog *catalog, const struct project *project); /* its newest revision: 1 or 0 */
 /* 1 if its newest revision is a revert that has not succeeded. */
 int catalog_project_revert_failed(struct catalog *catalog, const struct project *project);
 

@@ -107,7 +107,8 @@ int apply_control(struct machine *machine, const struct command *command, struct
 		return catalog_failed(machine, release_files(machine, command->control.instance, ret_answer), error);
 	bool keeps = command->control.action == CONTROL_KEEP;
 	if (keeps || command->control.action == CONTROL_UNKEEP)
-		return catalog_failed(machine, keeping_apply(machine, command->control.instance, keeps, ret_answer), error);
+		return catalog_failed(machine, keeping_apply(machine, command->control.instance, keeps, ret_answer),
+		                      error);
 	int code = machine_load(machine, command->control.instance, &running, error);
 	if (code != 0)
 		return code;

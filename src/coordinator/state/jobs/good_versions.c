@@ -1,6 +1,7 @@
 /* See good_versions.h. */
 #include "coordinator/state/jobs/good_versions.h"
 
+#include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/verdict.h"
 
@@ -28,6 +29,28 @@ static int keeps_crashing(struct machine *machine, const struct definition *defi
 	return code != 0 ? code : version_keeps_crashing(machine, definition->name, definition->version);
 }
 
+/* A return to a reverted version only undoes that revert, and says nothing against the version that it leaves. */
+int version_note_reverted(struct machine *machine, const struct definition *definition, uint32_t target)
+{
+	if (machine->version < FEATURE_REVERTED_VERSIONS || definition->job->type == JOB_BATCH)
+		return 0;
+	int undoes = catalog_version_is_reverted(machine->catalog, definition->name, target);
+	if (undoes != 0)
+		return undoes < 0 ? undoes : 0;
+	return catalog_version_set_reverted(machine->catalog, definition->name, definition->version, true);
+}
+
+int version_note_deployed(struct machine *machine, const struct definition *definition)
+{
+	return catalog_version_set_reverted(machine->catalog, definition->name, definition->version, false);
+}
+
+int version_was_reverted(const struct machine *machine, const struct definition *definition)
+{
+	return definition != NULL ? catalog_version_is_reverted(machine->catalog, definition->name, definition->version)
+	                          : 0;
+}
+
 bool rollout_is_unfinished_update(const struct rollout *rollout)
 {
 	return rollout->kind == ROLLOUT_KIND_UPDATE && rollout->state != ROLLOUT_COMPLETED && rollout->previous != NULL;
@@ -52,8 +75,11 @@ int job_find_fallback(struct machine *machine, const struct job *job, const stru
 	if (*ret_version != job->definition || (job_kind(job) != JOB_SERVICE && job_kind(job) != JOB_SYSTEM))
 		return 0;
 	int crashes = keeps_crashing(machine, job->definition);
-	*ret_version = crashes == 1 ? job->rollout.previous : *ret_version;
-	return crashes < 0 ? crashes : 0;
+	if (crashes != 1)
+		return crashes;
+	int reverted = version_was_reverted(machine, job->rollout.previous);
+	*ret_version = reverted == 0 ? job->rollout.previous : NULL;
+	return reverted < 0 ? reverted : 0;
 }
 
 bool build_is_good(const struct build *build)

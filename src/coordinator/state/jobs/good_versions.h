@@ -11,6 +11,12 @@ int version_keeps_crashing(const struct machine *machine, struct slice job_name,
 /* Whether a project's revert overlooks the crashes of a version that it would leave as it is. */
 bool revert_overlooks_unchanged(const struct machine *machine);
 
+/* A version that a user has reverted is not good until it is deployed again. `target` is the version that replaces it,
+ * or 0 if the revert removes the job. */
+int version_note_reverted(struct machine *machine, const struct definition *definition, uint32_t target);
+int version_note_deployed(struct machine *machine, const struct definition *definition);
+int version_was_reverted(const struct machine *machine, const struct definition *definition); /* NULL was not */
+
 bool rollout_is_unfinished_update(const struct rollout *rollout);
 /* The version to which the next update can fall back. NULL: the job has never worked. */
 int job_find_fallback(struct machine *machine, const struct job *job, const struct definition **ret_version);

@@ -165,7 +165,10 @@ int rollout_update(struct machine *machine, struct job *job, const struct defini
 	if (!continues)
 		return start(machine, job, ROLLOUT_KIND_UPDATE, previous, false);
 	rollout->version = definition->version;
-	return save_and_reset_verdict(machine, job);
+	int reverted = version_was_reverted(machine, rollout->previous);
+	if (reverted == 1) /* After this release, another revert no longer undoes the first. */
+		rollout->previous = previous;
+	return reverted < 0 ? reverted : save_and_reset_verdict(machine, job);
 }
 
 static int fail(struct machine *machine, struct job *job, struct slice reason)
@@ -330,6 +333,8 @@ static int revert_to(struct machine *machine, struct job *job, const struct defi
 	else {
 		int code = job_find_fallback(machine, job, &previous);
 		code = code != 0 ? code : project_keep_result(machine, job->id);
+		code = code != 0 ? code : version_note_reverted(machine, job->definition, target->version);
+		code = code != 0 ? code : version_note_deployed(machine, target);
 		code = code != 0 ? code : job_set_version(machine, job, target);
 		return code == 0 ? start(machine, job, ROLLOUT_KIND_REVERT, previous, false) : code;
 	}

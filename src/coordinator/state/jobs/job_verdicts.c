@@ -2,6 +2,7 @@
 #include "coordinator/state/jobs/job_verdicts.h"
 
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/projects/projects.h"
 #include "coordinator/verdict.h"
 
 bool job_has_verdict(const struct machine *machine, const struct job *job)
@@ -136,7 +137,12 @@ int verdict_record(struct machine *machine, const struct command *command)
 	    command->rollout.version >= BECAUSE_END)
 		return 0; /* A command came after the leader's decision. */
 	enum verdict_cause cause = (enum verdict_cause)command->rollout.version;
-	int code = save(machine, job, cause, command->rollout.reason);
+	/* A rollout that ended under an earlier release has no stored outcome yet. */
+	if (verdict_of(job->verdict.cause) == VERDICT_READY)
+		project_note_job_progress(machine, job);
+	int code = projects_store_outcomes(machine);
+	code = code != 0 ? code : save(machine, job, cause, command->rollout.reason);
+	project_note_job_progress(machine, job);
 	return code != 0 || verdict_of(cause) < VERDICT_READY
 	               ? code
 	               : catalog_awaited_end(machine->catalog, job->definition->name, job->id);

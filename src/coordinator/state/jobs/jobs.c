@@ -1,6 +1,7 @@
 #include "coordinator/state/instances/control.h"
 
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/jobs/good_versions.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "base/json.h"
@@ -243,15 +244,16 @@ static int run_job(struct machine *machine, const struct definition *definition,
                    enum change *ret_change)
 {
 	*ret_change = change_of(machine, definition);
+	int noted = version_note_deployed(machine, definition);
 	if (*ret_change == CHANGE_STARTED) {
 		struct buffer args = BUFFER_EMPTY;
 		job_default_args(definition, &args, NULL);
 		int code = job_create(machine, definition, &(struct job_origin){.args = buffer_slice(&args)}, ret_job);
 		buffer_finish(&args);
-		return code;
+		return noted != 0 ? noted : code;
 	}
 	*ret_job = job_named(machine, definition->name);
-	return *ret_change == CHANGE_UPDATED ? rollout_update(machine, *ret_job, definition) : 0;
+	return noted == 0 && *ret_change == CHANGE_UPDATED ? rollout_update(machine, *ret_job, definition) : noted;
 }
 
 int job_run(struct machine *machine, const struct definition *definition, struct job **ret_job)

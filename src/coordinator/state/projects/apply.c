@@ -184,49 +184,10 @@ static int has_run(const struct plan *plan, struct project_service *service, con
 	                           (job != NULL ? job->state != JOB_STOPPING : last.completed);
 }
 
-static struct project_names jobs_to_skip(const struct plan *plan)
-{
-	bool may_skip = plan->machine->version >= FEATURE_APPLY_SKIPS && plan->reverted_to != 0;
-	return may_skip ? plan->change->services : (struct project_names){0};
-}
-
-/* A job stays skipped until the next revision. Nothing is updated under a migration, so it must not be running. */
-static bool plan_skip(const struct applying *applying, struct project_service *service,
-                      const struct definition *definition)
-{
-	struct plan *plan = applying->plan;
-	if (definition->job->type != JOB_BATCH ||
-	    (!project_names_have(jobs_to_skip(plan), service->name) &&
-	     (applying->makes_revision || !project_skips(plan->project, service))))
-		return false;
-	if (machine_job(plan->machine, service->job) != NULL)
-		changes_refuse(&plan->changes,
-		               "job %.*s cannot be skipped while it is active; let it finish, or stop it with "
-		               "`clusterctl job stop`",
-		               SLICE_ARGS(service->name));
-	else if (plan->trial != NULL)
-		buffer_format(applying->warnings, "warning: job %.*s is skipped in this revision\n",
-		              SLICE_ARGS(service->name));
-	service->target = definition->version;
-	service->entry = plan->entry;
-	service->step = STEP_KEEP;
-	service->state = STEP_DONE;
-	service->reason = SLICE("");
-	return true;
-}
-
 static void check_options(const struct applying *applying)
 {
 	struct plan *plan = applying->plan;
-	struct project_names names = jobs_to_skip(plan);
-	for (size_t i = 0; i < names.count; i++) {
-		const struct project_service *service = project_service_of(plan->project, names.all[i]);
-		if (!slice_is(names.all[i], PROJECT_LAST_GOOD) &&
-		    (service == NULL || !project_skips(plan->project, service)))
-			changes_refuse(&plan->changes,
-			               "%.*s cannot be skipped, because it is not a batch job that this revision needs",
-			               SLICE_ARGS(names.all[i]));
-	}
+	plan_check_skips(plan);
 	if (plan->machine->version >= FEATURE_APPLY_SKIPS && !applying->makes_revision &&
 	    plan->command->registering.commit.size != 0)
 		buffer_append_string(applying->warnings,
@@ -264,7 +225,7 @@ static int plan_job(const struct applying *applying, const struct definition *de
 	if (job_check_run(plan->machine, definition, &error) != 0)
 		changes_refuse(&plan->changes, "%s", error.text);
 	service->job = job != NULL ? job->id : service->job;
-	bool is_skipped = plan_skip(applying, service, definition);
+	bool is_skipped = plan_skip(plan, service, definition, !applying->makes_revision, applying->warnings);
 	if (definition->job->type != JOB_BATCH)
 		plan_service(plan, service, definition);
 	else if (!is_skipped && (code = has_run(plan, service, definition)) >= 0)

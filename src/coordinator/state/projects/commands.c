@@ -120,6 +120,8 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 		return code;
 	warn_of_conflicts(plan, diagnostics);
 	code = is_rolled_out ? catalog_project_mark_rolled_out(plan->machine->catalog, project, crashing) : 0;
+	if (code == 0 && plan->reverted_to != 0)
+		code = project_note_reverted(plan->machine, project, before);
 	if (project->is_applied)
 		return code != 0 ? code : plan_save_apply(plan);
 	code = code != 0 ? code : project_note_awaited(plan->machine, project, change);

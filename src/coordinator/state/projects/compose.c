@@ -177,6 +177,8 @@ static int is_batch_current(const struct plan *plan, const struct project_servic
 {
 	const struct job *job = machine_job(plan->machine, service->job);
 	struct catalog_job_outcome last;
+	if (project_skips(plan->project, service) && job == NULL)
+		return service->target == definition->version;
 	if (service->step == STEP_RECREATE && service->state != STEP_DONE)
 		return service->state == STEP_WAITING && service->target == definition->version;
 	int code = catalog_job_newest(plan->machine->catalog, service->job_name, &last);
@@ -186,10 +188,11 @@ static int is_batch_current(const struct plan *plan, const struct project_servic
 }
 
 /* The batch jobs run again if anything else starts or changes, and also if there is nothing else. */
-static int plan_versions(struct plan *plan, const struct registered *versions, size_t count)
+static int plan_versions(struct plan *plan, const struct registered *versions, size_t count, struct buffer *warnings)
 {
 	bool changes = plan->secrets_change;
-	bool has_service = plan->change->services.count > (plan_is_for_run(plan) ? 1U : 0U);
+	bool has_service = plan->change->services.count - plan_jobs_to_skip(plan).count >
+	                   (plan_is_for_run(plan) ? 1U : 0U);
 	for (size_t i = 0; i < count; i++) {
 		const struct definition *definition = versions[i].definition;
 		struct project_service *service = project_service_add(plan->project, definition);
@@ -208,6 +211,9 @@ static int plan_versions(struct plan *plan, const struct registered *versions, s
 			continue;
 		bool runs = changes || !has_service ||
 		            (service->step == STEP_RECREATE && service->state == STEP_WAITING);
+		bool is_unchanged = !runs && machine_job(plan->machine, service->job) == NULL;
+		if (plan_skip(plan, service, versions[i].definition, is_unchanged, warnings))
+			continue;
 		plan_batch(plan, service, versions[i].definition, runs);
 		if (runs && plan->trial == NULL && !project_batch_is_busy(plan->machine, service))
 			code = project_stop_jobs(plan->machine, plan->project, service->job_name);
@@ -224,7 +230,7 @@ static void plan_keep(struct plan *plan, struct project_service *service)
 	EACH_SERVICE (other, plan->project)
 		is_awaited = is_awaited || (other->state == STEP_WAITING && project_step_updates(other) &&
 		                            !plan_has_step(plan, other));
-	if (is_awaited && !project_step_stops(service))
+	if ((is_awaited && !project_step_stops(service)) || project_skips(plan->project, service))
 		service->entry = plan->entry;
 	else
 		set_step(plan, service, STEP_KEEP);
@@ -378,7 +384,7 @@ int plan_up(struct plan *plan, struct buffer *diagnostics)
 		assert(answer.code == 0);
 		for (uint32_t i = 0; i < versions->count && code == 0; i++)
 			code = prefer_target(plan, &versions->entries[i]);
-		code = code != 0 ? code : plan_versions(plan, versions->entries, versions->count);
+		code = code != 0 ? code : plan_versions(plan, versions->entries, versions->count, diagnostics);
 		registration_finish(&registration);
 	}
 	EACH_SERVICE (service, plan->project) {
@@ -396,12 +402,25 @@ int plan_up(struct plan *plan, struct buffer *diagnostics)
 	return code != 0 || plan->trial != NULL ? code : put_secrets(plan);
 }
 
+/* With jobs to skip, the command repeats a revert that has failed, instead of undoing it. */
+static int find_default_revision(const struct plan *plan, uint64_t *ret_revision, struct buffer *diagnostics)
+{
+	struct project *project = plan->project;
+	int is_revert = plan_jobs_to_skip(plan).count > 0 ? catalog_project_is_revert(plan->machine->catalog, project)
+	                                                  : 0;
+	int is_done = is_revert == 1 ? project_is_rolled_out(plan->machine, project, &(struct slice){0}) : 1;
+	if (is_revert < 0 || is_done < 0)
+		return is_revert < 0 ? is_revert : is_done;
+	*ret_revision = project->revision;
+	return is_done ? project_way_back(plan->machine, project, ret_revision, diagnostics) : 0;
+}
+
 /* `adopted` stands for the first revision, if that is not stored yet. */
 int plan_revert(struct plan *plan, struct slice adopted, struct buffer *diagnostics)
 {
 	struct project *project = plan->project;
 	uint64_t revision = plan->change->revert_to;
-	int code = revision == 0 ? project_way_back(plan->machine, project, &revision, diagnostics) : 0;
+	int code = revision == 0 ? find_default_revision(plan, &revision, diagnostics) : 0;
 	struct slice services = revision == 1 ? adopted : (struct slice){0};
 	if (code == 0 && services.data == NULL)
 		code = catalog_project_revision_read(plan->machine->catalog, project, revision, &services);
@@ -441,11 +460,12 @@ int plan_revert(struct plan *plan, struct slice adopted, struct buffer *diagnost
 	if (plan->refusal.code != 0)
 		return 0;
 	plan->reverted_to = revision;
-	code = plan_versions(plan, versions, count);
+	code = plan_versions(plan, versions, count, diagnostics);
 	EACH_SERVICE (service, project) {
 		if (!plan_has_step(plan, service))
 			plan_stop(plan, service, STEP_REMOVE);
 	}
+	plan_check_skips(plan);
 	return code;
 }
 

@@ -48,6 +48,15 @@ void plan_stop(struct plan *plan, struct project_service *service, enum project_
 int plan_apply(struct plan *plan, struct buffer *diagnostics);
 int plan_save_apply(struct plan *plan);
 
+/* skips.c */
+struct project_names plan_jobs_to_skip(const struct plan *plan);
+/* Gives the service its step and returns true, if the command skips it. If the command leaves the project unchanged, a job
+ * that was skipped stays so. */
+bool plan_skip(struct plan *plan, struct project_service *service, const struct definition *definition,
+               bool is_unchanged, struct buffer *warnings);
+/* Refuses the names that plan_skip has not used. */
+void plan_check_skips(struct plan *plan);
+
 /* revisions.c */
 /* Finds the service of this job, or adds it, which moves the others. */
 struct project_service *project_service_add(struct project *project, const struct definition *definition);
@@ -58,6 +67,8 @@ int project_adopt(struct machine *machine, struct project *project);
 int project_is_rolled_out(const struct machine *machine, struct project *project, struct slice *ret_crashing);
 /* The services with their `target`, as a revision stores them; in the project's arena. */
 struct slice project_print_targets(struct project *project);
+/* Marks the versions of such a text that a revert has just replaced. */
+int project_note_reverted(struct machine *machine, struct project *project, struct slice before);
 /* Sets `target` of all services from such a text. */
 void project_set_targets(struct project *project, struct slice services);
 

@@ -38,6 +38,10 @@ int project_job_completed(struct machine *machine, const struct job *job);
 int project_job_reverted(struct machine *machine, const struct job *job);
 /* Call it before the job is stopped or reverted, which does not change how far the newest revision has come. */
 int project_keep_result(struct machine *machine, uint64_t job);
+/* outcomes.c. The first two say that the rollout of an applied project may have ended. */
+void project_note_progress(struct machine *machine, struct slice project);
+void project_note_job_progress(struct machine *machine, const struct job *job);
+int projects_store_outcomes(struct machine *machine);
 /* For `job run`, which does not enforce PROJECT_SERVICES_MAX, because release 0.5 did not. */
 void projects_warn_of_size(const struct registration *registration, struct buffer *warnings);
 
@@ -50,7 +54,7 @@ bool project_is_one_off(const struct definition *definition);
 const struct definition *job_serving_definition(const struct job *job);
 bool job_update_has_failed(const struct job *job);
 
-/* The last revision that was rolled out, does not keep crashing, and differs from the present one; 0: there is none.
+/* The last revision that has only good versions, and differs from the present one; 0: there is none.
  * Appends a warning for each one that it skips, unless `skipped` is NULL. */
 int project_way_back(const struct machine *machine, struct project *project, uint64_t *ret_revision,
                      struct buffer *skipped);
@@ -61,7 +65,8 @@ bool project_batch_is_busy(const struct machine *machine, const struct project_s
 /* Whether it is a batch job that counts as completed in the newest revision, without having run. */
 static inline bool project_skips(const struct project *project, const struct project_service *service)
 {
-	return project->is_applied && service->target != 0 && service->step == STEP_KEEP;
+	return service->target != 0 &&
+	       (project->is_applied ? service->step == STEP_KEEP : slice_is(service->reason, PROJECT_SKIPPED));
 }
 
 static inline bool project_step_stops(const struct project_service *service)

@@ -57,6 +57,7 @@ int project_job_completed(struct machine *machine, const struct job *job)
 	struct project project;
 	if (name.size == 0 || job_kind(job) != JOB_BATCH)
 		return 0;
+	project_note_progress(machine, name);
 	int code = catalog_project_read(machine->catalog, name, &project);
 	code = code != 0 ? code : resume(machine, &project, job);
 	project_finish(&project);
@@ -73,7 +74,7 @@ static int keep_result(struct machine *machine, struct slice name)
 	code = code != 0 ? code : project_is_rolled_out(machine, &project, &crashing);
 	if (code == 1)
 		code = catalog_project_mark_rolled_out(machine->catalog, &project, crashing);
-	code = code != 0 ? code : catalog_project_keep_result(machine->catalog, &project);
+	code = code != 0 ? code : catalog_project_keep_result(machine->catalog, name);
 	project_finish(&project);
 	return code;
 }

@@ -191,6 +191,39 @@ struct slice project_print_targets(struct project *project)
 	return kept;
 }
 
+static const struct definition *listed_version(const struct machine *machine, struct project *project,
+                                               struct slice item)
+{
+	const char *name = json_keep(&project->arena, json_get(item, "job"));
+	return registry_find(machine->registry, slice_of(name), (uint32_t)json_get_number(item, "version"));
+}
+
+int project_note_reverted(struct machine *machine, struct project *project, struct slice before)
+{
+	int code = 0;
+	JSON_EACH (item, before) {
+		const struct definition *left = listed_version(machine, project, item);
+		uint32_t target = project_service_of(project, left->name)->target;
+		if (code == 0 && target != left->version)
+			code = version_note_reverted(machine, left, target);
+	}
+	return code;
+}
+
+/* A second revert undoes the first, so it may return to the revision that the first has ended. */
+static int find_reverted(const struct machine *machine, struct project *project, uint64_t revision,
+                         struct slice services, struct buffer *why)
+{
+	int code = revision + 1 == project->revision ? catalog_project_is_revert(machine->catalog, project) : 0;
+	JSON_EACH (item, services) {
+		const struct definition *listed = listed_version(machine, project, item);
+		if (code == 0 && (code = version_was_reverted(machine, listed)) == 1)
+			buffer_format(why, "version %u of %s was reverted", listed->version,
+			              json_keep(&project->arena, json_get(item, "service")));
+	}
+	return code < 0 ? code : 0;
+}
+
 /* Appends why a revert without a number must skip this revision, if it must. */
 static int find_flaw(const struct machine *machine, struct project *project, uint64_t revision, struct slice services,
                      struct buffer *why)
@@ -213,6 +246,8 @@ static int find_flaw(const struct machine *machine, struct project *project, uin
 			buffer_format(why, "version %u of %s keeps crashing", version,
 			              json_keep(&project->arena, json_get(item, "service")));
 	}
+	if (code == 0 && why->size == 0)
+		return find_reverted(machine, project, revision, services, why);
 	return code < 0 ? code : 0;
 }
 

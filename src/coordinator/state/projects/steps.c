@@ -264,6 +264,8 @@ int project_advance(struct machine *machine, struct project *project, const stru
 	int code = 0;
 	if (project->entry != change->expected)
 		return 0; /* Another command came after the leader's decision. */
+	if (project->is_applied)
+		project_note_progress(machine, project->name);
 	for (const struct project_item *item = change->items; item < change->items + change->item_count && code == 0;
 	     item++) {
 		struct project_service *service = project_service_of(project, item->name);
