@@ -6,12 +6,15 @@ import json
 import os
 import subprocess
 import sys
+import threading
+import time
 from pathlib import Path
 
 import clusterd
 import pytest
 from clusterd.encryption import Encryption
 from clusterd.testing import Node
+from proxy import Proxy
 from support import until
 
 PROGRAM = Path(__file__).with_name("disposable_worker.py")
@@ -27,8 +30,11 @@ class Cluster:
     def environment(self, options):
         return {"EVENTS": str(self.file), "OPTIONS": json.dumps(options), "PYTHONPATH": os.environ["PYTHONPATH"]}
 
-    def start(self, **options):
+    def start(self, address=None, **options):
         environment = {**os.environ, **self.environment(options), "CLUSTERD_DATA_DIR": str(self.node.directory)}
+        if address:
+            del environment["CLUSTERD_DATA_DIR"]
+            environment.update(CLUSTERD_URL=address, CLUSTERD_TOKEN=(self.node.directory / "token").read_text().strip())
         process = subprocess.Popen(COMMAND, env=environment)
         self.stack.callback(process.wait)
         self.stack.callback(process.kill)
@@ -117,6 +123,23 @@ def test_a_worker_exits_at_its_limit_of_calls(cluster):
     assert (len(cluster.began()), cluster.client.count(state="completed")) == (3, 3)
     second = cluster.start()
     assert {cluster.client.wait(each) for each in instances} == {worker.pid, second.pid}
+
+
+def test_the_limit_of_calls_holds_if_a_poll_is_overtaken(cluster):
+    is_delayed = threading.Event()
+
+    def delay(path, body):
+        if path.endswith("/poll") and len(json.loads(body).get("held", ())) == 3 and not is_delayed.is_set():
+            is_delayed.set()
+            cluster.open("later")
+            until(lambda: cluster.client.count(state="completed") == 3)
+            time.sleep(0.2)
+
+    address = (cluster.node.directory / "http-endpoint").read_text().split()[0].split("//")[-1]
+    with Proxy(delay, [address], "unused") as proxy:
+        worker = cluster.start(f"http://127.0.0.1:{proxy.server_port}", max_calls=3)
+        cluster.client.start_many("Once", [{"name": str(n), "gate": "later"} for n in range(5)])
+        assert (worker.wait(), len(cluster.began())) == (79, 3)
 
 
 def test_a_worker_exits_at_its_limit_of_memory(cluster):
