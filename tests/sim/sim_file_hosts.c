@@ -156,6 +156,10 @@ static void sweep(void *subject, uint64_t unused1, uint64_t unused2)
 	(void)unused1, (void)unused2;
 	server_after(server, SWEEP_MS, sweep, 0, 0);
 	replicator_list_expired(process_of(server)->replicator, server_now(server), &expired);
+	/* Most servers act as if their disks were full, so that a wrong early deletion can lose a file. */
+	replicator_set_full(process_of(server)->replicator, server->number % 3 != 0);
+	replicator_list_released(process_of(server)->replicator, &expired);
+	file_ids_unique(&expired);
 	for (size_t i = 0; i < expired.count; i++) {
 		uint32_t file = number_of(server, expired.all[i].hash);
 		server_trace(server, "deletes file %u", file);
