@@ -228,7 +228,7 @@ static void list(struct exchange *exchange)
 /* clang-format off */
 const struct route file_routes[] = {
 	{"POST", "/v1/files", "uploadFile", "Upload a file, or a part of one, and get its File value", upload,
-	 .request = BODY(UPLOAD_PROGRAM), .body = "application/octet-stream",
+	 .request = BODY(UPLOAD_PROGRAM), .body = "application/octet-stream", .response_header = "Warning",
 	 .response = "{name?:string,size?:integer,sha256?:string,upload?:string,offset?:integer}",
 	 .parameters = PARAMETERS(
 		QUERY("name", AS_TEXT, "The name in the File value; default: file"),

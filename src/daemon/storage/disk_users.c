@@ -29,7 +29,7 @@ static const char largest_instance_sql[] =
 	"SELECT instance, i.process, i.state = 'completed' AND 2 * sum(size * intermediate) >= sum(size),"
 	" i.finished_ms IS NOT NULL FROM (SELECT instance, size, min(intermediate) AS intermediate FROM file_reference"
 	" GROUP BY instance, sha256) LEFT JOIN pi_instance AS i ON i.id = instance GROUP BY 1 ORDER BY sum(size) DESC "
-        "LIMIT 1";
+	"LIMIT 1";
 static const char largest_workflow_sql[] = "SELECT process FROM pi_instance GROUP BY 1 ORDER BY count(*) DESC LIMIT 1";
 
 /* The thread uses nothing else, because it is abandoned if a disk hangs. */
@@ -183,7 +183,7 @@ static void describe_catalog(struct survey *survey)
 
 static void run(struct job *job)
 {
-	static const char *const parts[] = {"images",     "backups", "step-logs", "allocations/ended",
+	static const char *const parts[] = {"images",     "backups",    "step-logs", "allocations/ended",
 	                                    "work/trash", "extensions", "damaged"};
 	struct survey *survey = (struct survey *)job;
 	struct statvfs disk = {0};

@@ -442,7 +442,8 @@ static bool admit(const struct request *request)
 	               machine_session_answer(node->machine, message->session, message->sequence, &answer) == 1;
 	if (node->refusal != NULL && !is_done && !frees_space(node, message)) {
 		node->counts.busy++;
-		request_refuse(request, ERR_BUSY, "%s", node->refusal);
+		request_refuse(request, ERR_BUSY, "%s%s", node->refusal,
+		               has_room_to_cancel(node) ? "" : "; to cancel workflows, first lower the setting retention_count");
 		return false;
 	}
 	if (node_overloaded(node) && !is_done) {
