@@ -192,6 +192,7 @@ struct command_placement {
 	const uint32_t *ports; /* one for each that the job declares */
 	size_t port_count;
 	uint64_t replaces; /* the allocation of this task that keeps running until the new one is healthy; 0: none */
+	uint32_t version;  /* of the job, during an unfinished update; 0: that of job_placed_definition */
 };
 
 /* Clients request the first three. The leader decides the others. */

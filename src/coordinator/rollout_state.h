@@ -21,4 +21,8 @@ enum rollout_state {
 };
 extern const char *const rollout_state_names[];
 
+/* The reason of an allocation that an update has stopped although no other task was healthy, or in favor of a canary.
+ * Clients find the allocation by this text, and warn. */
+#define STOPPED_FOR_ROOM "it was stopped before its replacement started, because batch work left no room for both"
+
 #endif

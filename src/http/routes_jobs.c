@@ -432,7 +432,7 @@ const struct route job_routes[] = {
 	             "version:integer,previous_version:integer?,reason:string?,"
 	             "started_ms:integer,finished_ms:integer?,promoted:integer,name:string,desired:integer,"
 	             "updated:integer,healthy:integer,outdated:integer,restart:integer,"
-	             "first_allocation:integer?,revision:integer}"},
+	             "first_allocation:integer?,revision:integer,warning:string?}"},
 	{"GET", "/v1/jobs/{job}/builds", "listBuilds", "List the builds of a worker job, newest first", list_builds,
 	 .request = BODY(QUERY), .parameters = PARAMETERS(JOB, PAGE(AS_NUMBER)),
 	 .response = LIST_OF("Build{build:integer,job:string,state:(candidate|current|old|released),tasks:integer,healthy:integer,"

@@ -10,6 +10,7 @@
 #define CLUSTERD_QUERIES_JOBS_H
 
 #include "catalog/endpoint_query.h"
+#include "coordinator/rollout_state.h"
 #include "queries/health.h"
 
 /* clang-format off */
@@ -105,7 +106,9 @@
 	" (SELECT count(DISTINCT a.task) " ROLLOUT_TASKS " AND NOT a.stopping AND " ROLLOUT_IS_CURRENT ") AS updated," \
 	" (SELECT count(DISTINCT e.task) FROM " HEALTHY_ENDPOINTS " AS e JOIN allocation AS a ON a.id = e.allocation" \
 	"  WHERE e.job_id IN " JOB_AND_BUILDS " AND " ROLLOUT_IS_CURRENT ") AS healthy," \
-	" (SELECT count(*) " ROLLOUT_TASKS " AND NOT (" ROLLOUT_IS_CURRENT ")) AS outdated" \
+	" (SELECT count(*) " ROLLOUT_TASKS " AND NOT (" ROLLOUT_IS_CURRENT ")) AS outdated," \
+	" (SELECT 'task ' || a.task || ': ' || a.error FROM allocation AS a WHERE a.job IN " JOB_AND_BUILDS \
+	"  AND coalesce(a.finished_ms, r.started_ms) >= r.started_ms AND a.error = '" STOPPED_FOR_ROOM "') AS warning" \
 	" FROM " table " AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)"
 
 /* The state of the schedule of the active periodic job with the id ?1. */
@@ -169,6 +172,7 @@
 #define QUEUED_UPDATE \
 	"SELECT s.target, s.state, s.project FROM job AS j JOIN project_service AS s ON s.job_name = j.name" \
 	" WHERE j.id = CAST(?1 AS INTEGER) AND s.state IN ('waiting', 'blocked') AND s.target NOT IN (0, j.version)"
+#define ROLLOUT_WARNING "SELECT name, warning FROM (" ROLLOUT_OF_JOB ") WHERE warning IS NOT NULL"
 #define ROLLOUT_SUMMARY \
 	"SELECT job, name, kind, state, version, previous_version, desired, updated, healthy," \
 	" outdated, started_ms, finished_ms, reason FROM (" ROLLOUT_OF_JOB ")"

@@ -176,6 +176,8 @@ enum {
 	FEATURE_FAILOVER_DRAINS = 9,   /* a drain or a move is also refused for a replica that is unhealthy for now */
 
 	/* Release 0.9 */
+	FEATURE_SHARED_CPU = 10,        /* a replacement may share the CPU of its predecessor */
+	FEATURE_TASK_VERSIONS = 10,     /* a placement can name a version, and only canaries get a new one */
 	FEATURE_KEPT_INSTANCES = 10,    /* `workflow keep`; retention_count counts instances with a key separately */
 	FEATURE_FILLED_DISKS = 10,      /* the retry of a step that has filled a disk can fail without starting */
 	FEATURE_REVERTED_VERSIONS = 10, /* a version that a user has reverted is not good */

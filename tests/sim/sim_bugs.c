@@ -1,6 +1,7 @@
 /* Bugs of a cluster that people make, planted by reaching into what the parts of a node say to each other: the linker gives the calls of
  * these functions to the ones here (--wrap). Each is what a line too few would give. */
 #include "sim/sim_bugs.h"
+#include "sim/sim_room.h"
 
 #include "coordinator/state/internal.h"
 #include "node/api/lease_clock.h"
@@ -144,6 +145,7 @@ void __wrap_node_propose(struct node *node, struct command *command, bool urgent
 
 void __wrap_node_propose(struct node *node, struct command *command, bool urgent)
 {
+	room_check_proposal(node, command);
 	bool fresh = node->host->clock.now(node->context) - node->cluster->autopilot.leader_since < FRESH_MS;
 	if (sim_planted == PLANT_NO_FIRST_ENTRY && command->kind == COMMAND_NOOP)
 		return;

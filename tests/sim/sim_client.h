@@ -98,6 +98,7 @@ struct known_key {
 
 struct client_request *request_add(struct sim_client *client, enum request_kind kind, struct flow_run *run);
 struct client_request *request_find(struct sim_client *client, uint64_t sequence);
+void request_fill_registration(const struct buffer *text, bool runs_jobs, Clusterd__Wire__Request *message);
 void request_forget(struct sim_client *client, struct client_request *request);
 struct pending *pending_add(struct sim *sim, struct sim_client *client, enum pending_kind kind);
 void pending_drop(struct sim_client *client, struct pending *pending);

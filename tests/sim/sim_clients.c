@@ -438,3 +438,17 @@ void clients_finish(struct sim *sim)
 	}
 	mem_free(sim->clients);
 }
+
+void request_fill_registration(const struct buffer *text, bool runs_jobs, Clusterd__Wire__Request *message)
+{
+	static Clusterd__Wire__Register body = CLUSTERD__WIRE__REGISTER__INIT;
+	static Clusterd__Wire__SourceFile file = CLUSTERD__WIRE__SOURCE_FILE__INIT, *files[] = {&file};
+	static char path[] = "load.flow";
+	file.path = path;
+	file.text = (ProtobufCBinaryData){text->size, (uint8_t *)text->data};
+	body.files = files;
+	body.n_files = 1;
+	body.run_jobs = runs_jobs;
+	message->body_case = CLUSTERD__WIRE__REQUEST__BODY_REGISTER;
+	message->register_ = &body;
+}

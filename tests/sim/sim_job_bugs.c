@@ -1,4 +1,5 @@
 #include "sim/sim_bugs.h"
+#include "sim/sim_room.h"
 #include "sim/sim_due.h"
 #include "sim/sim_jobs.h"
 
@@ -59,6 +60,7 @@ void __wrap_placing_effect(struct node *node, const struct effect *effect);
 void __wrap_placing_effect(struct node *node, const struct effect *effect)
 {
 	bool was_known = known_of(node, effect->job) != NULL;
+	room_note_effect(node, effect);
 	__real_placing_effect(node, effect);
 	struct known_job *known = known_of(node, effect->job);
 	if (sim_planted == PLANT_GROUP_UNKNOWN && !was_known && known != NULL)
@@ -125,7 +127,7 @@ bool __wrap_node_use_has_room(const struct node_use *use, const struct job_setti
 
 bool __wrap_node_use_has_room(const struct node_use *use, const struct job_settings *settings, const uint16_t *ports)
 {
-	return sim_planted == PLANT_ROOM_TWICE || __real_node_use_has_room(use, settings, ports);
+	return sim_planted == PLANT_ROOM_TWICE || sim_planted == PLANT_PAIR_SHARES_MEMORY || __real_node_use_has_room(use, settings, ports);
 }
 
 static struct job_settings *settings_of(const struct definition *definition)

@@ -76,9 +76,17 @@ static void check_ports(struct server *server, const struct sim_ran *ran, const 
 	}
 }
 
+/* A task and its replacement on one machine need only the larger `cpu`. */
+static uint32_t shared_cpu(const struct sim_ran *ran, const struct sim_ran *other)
+{
+	while (other != NULL && (other->server != ran->server || other->job != ran->job || other->task != ran->task))
+		other = other->next;
+	return other == NULL ? 0 : other->cpu < ran->cpu ? other->cpu : ran->cpu;
+}
+
 void jobs_check_start(struct server *server, const struct sim_ran *ran)
 {
-	uint32_t cpu = ran->cpu;
+	uint32_t cpu = ran->cpu - shared_cpu(ran, server->sim->running);
 	uint64_t memory = ran->memory;
 	if (ran->server != server)
 		server_fail(server, "allocation %" PRIu64 " begins here, and was given to %s", ran->id, ran->server->name);
@@ -93,7 +101,7 @@ void jobs_check_start(struct server *server, const struct sim_ran *ran)
 		check_ports(server, ran, other);
 		if ((ran->gpus & other->gpus) != 0)
 			server_fail(server, "allocation %" PRIu64 " begins with a GPU that %" PRIu64 " has", ran->id, other->id);
-		cpu += other->cpu;
+		cpu += other->cpu - shared_cpu(other, other->next);
 		memory += other->memory;
 	}
 	if (memory > SIM_MEMORY)

@@ -55,7 +55,7 @@ static bool shape_is_group(enum job_shape shape)
 /* So many services need nothing: all of them are to have room. */
 static const char *some_small(struct sim *sim)
 {
-	if (sim_has_load(sim, LOAD_STEPS) && !sim->restless) /* Steps fill the nodes, and some need a whole one. */
+	if (sim_has_load(sim, LOAD_STEPS) && !sim->restless) /* Some steps need a whole node, which no service would leave. */
 		return sim_chance(sim, 75) ? "" : "ports = [\"http\"]";
 	return small[sim->restless ? 0 : sim_below(sim, sizeof small / sizeof small[0])];
 }

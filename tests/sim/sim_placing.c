@@ -1,4 +1,5 @@
 #include "sim/sim_bugs.h"
+#include "sim/sim_room.h"
 #include "sim/sim_scheduler.h"
 
 #include "coordinator/state/jobs/jobs.h"
@@ -55,6 +56,8 @@ void __wrap_placing_turn(struct node *node)
 	static uint64_t seen;
 	const struct placing *placing = node->placing;
 	__real_placing_turn(node);
+	if (placing->leading && node->ready && !node->failed && sim_has_load(sim_running, LOAD_ROOM))
+		room_check_restarts(node);
 	if (!placing->leading || !node->ready || node->failed || scheduler_age(placing->scheduler) == seen)
 		return;
 	seen = scheduler_age(placing->scheduler);

@@ -117,19 +117,32 @@ static bool take_same_resource(const struct amounts *one, const struct amounts *
 	return false;
 }
 
-/* Whether the hold may keep a task of the job off the node, because it would take something that the holder needs. */
+static bool claims_from(struct room *room, const struct request *needed, const struct request *each)
+{
+	room->cpu -= needed->cpu;
+	room->memory -= needed->memory;
+	return (each->cpu != 0 && needed->cpu != 0 && each->cpu > room->cpu) ||
+	       (each->memory != 0 && needed->memory != 0 && each->memory > room->memory) ||
+	       (each->port_count != 0 && needed->port_count != 0) || take_same_resource(&each->resources, &needed->resources);
+}
+
+/* Whether a hold or a reservation may keep a task of the job off the node, because it would take something that they need. */
 static bool is_restrained(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
 {
-	const struct hold *hold = &scheduler->hold;
-	if (hold->job == NULL || hold->node != slot || hold->job == job || hold->stalled || outranks(job, hold->job))
+	const struct job *holder = scheduler->nodes[slot]->holder;
+	const struct reservation *one;
+	struct room room = scheduler->rooms[slot];
+	if (job_least(job) > 1 && (holder != NULL || !LIST_EMPTY(&scheduler->nodes[slot]->reservations)))
+		return true; /* Only some of its tasks may be allowed. */
+	LIST_FOREACH (one, &scheduler->nodes[slot]->reservations, of_node) {
+		if ((job->priority <= one->priority || job->replacement != NULL) && claims_from(&room, &one->request, job_request(job)))
+			return true;
+	}
+	if (holder == NULL || holder == job || holder->hold.lapsed || outranks(job, holder))
 		return false;
-	if (job->settings->step_of == NULL && !(hold->restrains_jobs && job->role.yields))
-		return false;
-	const struct request *needed = job_request(hold->job), *each = job_request(job);
-	const struct room *room = &scheduler->rooms[slot];
-	return (each->cpu != 0 && needed->cpu != 0 && each->cpu + needed->cpu > room->cpu) ||
-	       (each->memory != 0 && needed->memory != 0 && each->memory + needed->memory > room->memory) ||
-	       (each->port_count != 0 && needed->port_count != 0) || take_same_resource(&each->resources, &needed->resources);
+	bool restrains_jobs = scheduler->holds.restrain_jobs || settings_last(holder->settings);
+	return (job->settings->step_of != NULL || (restrains_jobs && job->role.yields)) &&
+	       claims_from(&room, job_request(holder), job_request(job));
 }
 
 /* What waits of the job has room as things are, without anybody going for it. The simulation has no jobs that name their nodes. */
@@ -137,6 +150,8 @@ static bool has_room(const struct scheduler *scheduler, const struct job *job)
 {
 	const struct request *request = job_request(job);
 	uint64_t room = 0;
+	if (job->replacement != NULL && job->replacement->stops_first)
+		return false;
 	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
 		const struct node *node = scheduler->nodes[slot];
 		struct slice tag;
@@ -196,7 +211,9 @@ static bool comes_before(const struct scheduler *scheduler, const struct taken *
 		return one->priority > other->priority;
 	if (passes != other_passes)
 		return other_passes;
-	if (other == scheduler->hold.job || are_steps(one, other))
+	if ((one->replacement == NULL) != (other->replacement == NULL))
+		return one->replacement == NULL;
+	if ((passes && other->hold.has_node) || are_steps(one, other))
 		return outranks(one, other);
 	if (passes && one->role.instance != 0 && steps_count_together(scheduler))
 		return share_of_steps(scheduler) < than - least;
@@ -260,7 +277,7 @@ void __wrap_step_queue_update(struct scheduler *scheduler, struct job *job, bool
 /* An equal step with room, which has waited since before the last turn of the chosen one's definition or instance. */
 static const struct job *skipped_step(const struct scheduler *scheduler, const struct job *chosen)
 {
-	for (uint32_t i = 0; i < scheduler->job_count && chosen != scheduler->hold.job; i++) {
+	for (uint32_t i = 0; i < scheduler->job_count && !chosen->hold.has_node; i++) {
 		const struct job *job = scheduler->jobs[i];
 		if (job == NULL || !job_wants(job) || !are_steps(job, chosen) || outranks(job, chosen) || outranks(chosen, job))
 			continue;
@@ -302,7 +319,7 @@ bool __wrap_place_job(struct scheduler *scheduler, struct job *job, uint32_t *re
 		         "job %" PRIu64 " (priority %u, with %.4f of the cluster) gets a place, and job %" PRIu64
 		         " (priority %u, with %.4f) was to get it: it waits, and has room",
 		         job->id, job->priority, claim.than, claim.job->id, claim.job->priority, claim.share);
-	sim_running->counts[COUNT_UNDER_HOLD] += placed && deciding && scheduler->hold.job != NULL;
+	sim_running->counts[COUNT_UNDER_HOLD] += placed && deciding && !LIST_EMPTY(&scheduler->holds.holders);
 	if (placed && is_step)
 		note_turn(job, skipped);
 	return placed;
@@ -328,6 +345,20 @@ void __wrap_node_gained(struct scheduler *scheduler, uint32_t slot)
 		__real_node_gained(scheduler, slot);
 	else
 		node_update_room(scheduler, slot);
+}
+
+__typeof__(restraint_quota) __real_restraint_quota, __wrap_restraint_quota;
+
+uint32_t __wrap_restraint_quota(const struct scheduler *scheduler, const struct job *job, const struct request *each, uint32_t slot)
+{
+	struct node *node = scheduler->nodes[slot];
+	struct job *holder = node != NULL ? node->holder : NULL;
+	if (sim_planted != PLANT_SERVICE_HOLDS_NOTHING || holder == NULL || !settings_last(holder->settings))
+		return __real_restraint_quota(scheduler, job, each, slot);
+	node->holder = NULL;
+	uint32_t allowed = __real_restraint_quota(scheduler, job, each, slot);
+	node->holder = holder;
+	return allowed;
 }
 
 /* --- when all is decided ------------------------------------------------------------------------------------------- */
@@ -391,4 +422,10 @@ uint32_t scheduler_proposed(const struct scheduler *scheduler, uint64_t id)
 		count += allocation->job != NO_SLOT && allocation->id == 0 && scheduler->jobs[allocation->job]->id == id;
 	}
 	return count;
+}
+
+bool scheduler_may_use(const struct scheduler *scheduler, uint64_t node)
+{
+	uint32_t slot = table_get(&scheduler->node_slots, node, NO_SLOT);
+	return slot != NO_SLOT && node_is_usable(scheduler->nodes[slot]);
 }

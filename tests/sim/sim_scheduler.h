@@ -14,6 +14,7 @@
 uint64_t scheduler_age(const struct scheduler *scheduler);
 /* Whether it has the allocation, of this task, there; `ports` is not looked at. */
 bool scheduler_has(const struct scheduler *scheduler, const struct scheduler_allocation *facts);
+bool scheduler_may_use(const struct scheduler *scheduler, uint64_t node);
 size_t scheduler_allocation_count(const struct scheduler *scheduler);
 /* Tasks of the job that it has decided on, and that are not written down so far. */
 uint32_t scheduler_proposed(const struct scheduler *scheduler, uint64_t job);

@@ -498,7 +498,7 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.call_window = sim_call_window(sim),
 		.cpu = SIM_CPU,
 		.memory = SIM_MEMORY,
-		.resources = sim_has_load(sim, LOAD_STEPS) ? STEPS_NODE_RESOURCES : NULL,
+		.resources = sim_has_load(sim, LOAD_STEPS) || sim_has_load(sim, LOAD_ROOM) ? STEPS_NODE_RESOURCES : NULL,
 		.port_low = SIM_PORT_LOW,
 		.port_high = SIM_PORT_HIGH,
 		.agent = server->agent,

@@ -368,20 +368,6 @@ static void write_definitions(struct buffer *out)
 	buffer_append_string(out, "job named { parameters = {x: Number} " PROGRAM "cpu = 1 retries = 0 }\n");
 }
 
-static void fill_registration(const struct buffer *text, bool runs_jobs, Clusterd__Wire__Request *message)
-{
-	static Clusterd__Wire__Register body = CLUSTERD__WIRE__REGISTER__INIT;
-	static Clusterd__Wire__SourceFile file = CLUSTERD__WIRE__SOURCE_FILE__INIT, *files[] = {&file};
-	static char path[] = "steps.flow";
-	file.path = path;
-	file.text = (ProtobufCBinaryData){text->size, (uint8_t *)text->data};
-	body.files = files;
-	body.n_files = 1;
-	body.run_jobs = runs_jobs;
-	message->body_case = BODY(REGISTER);
-	message->register_ = &body;
-}
-
 static void fill_start(struct sim *sim, uint32_t number, Clusterd__Wire__Request *message)
 {
 	static Clusterd__Wire__Start body = CLUSTERD__WIRE__START__INIT;
@@ -418,10 +404,10 @@ static void steps_fill(struct sim *sim, const struct client_request *request, Cl
 	enum action action = request->number % ACTIONS;
 	if (action == REGISTER) {
 		write_definitions(&sim->scratch);
-		fill_registration(&sim->scratch, false, message);
+		request_fill_registration(&sim->scratch, false, message);
 	} else if (action == RUN_JOB) {
 		buffer_append_string(&sim->scratch, jobs[subject]);
-		fill_registration(&sim->scratch, true, message);
+		request_fill_registration(&sim->scratch, true, message);
 	} else if (action == STOP_JOB) {
 		stop.job = subject;
 		message->body_case = BODY(STOP_JOB);

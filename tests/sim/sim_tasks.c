@@ -1,4 +1,5 @@
 #include "sim/sim_bugs.h"
+#include "sim/sim_room.h"
 #include "sim/sim_deployments.h"
 #include "wire/bytes.h"
 #include "sim/sim_builds.h"
@@ -77,7 +78,8 @@ static void set_running(struct sim *sim, struct sim_ran *ran, bool running)
 
 static void report(struct server *server, const struct sim_task *task)
 {
-	bool is_of_call = strcmp(task->kind, "gives") == 0 || strcmp(task->kind, STEPS_TASK_KIND) == 0;
+	bool is_of_call = strcmp(task->kind, "gives") == 0 || strcmp(task->kind, STEPS_TASK_KIND) == 0 ||
+	                  (task->ran != NULL && task->ran->is_step);
 	bool prints = is_of_call && task->exited && (task->code == 0 || (task->ran->is_step && !task->lost));
 	bool good = task->output[0] != '\0' && task->code == 0;
 	const struct allocation_report report = {
@@ -242,7 +244,9 @@ static void plan(struct server *server, struct sim_task *task)
 	uint64_t event = task_event(server, task);
 	if (strncmp(task->kind, BUILDS_TASK_KIND, strlen(BUILDS_TASK_KIND)) == 0)
 		build_task_begins(server, task);
-	if (group_kind(task->kind))
+	if (task->load == &load_of_room)
+		room_task_begins(server, task);
+	else if (group_kind(task->kind))
 		group_begins(server, task);
 	else if (strcmp(task->kind, STEPS_TASK_KIND) == 0)
 		steps_task_begins(server, task);

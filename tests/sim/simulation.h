@@ -34,7 +34,7 @@ enum sim_fault {
 #define SIM_LOADS(X) \
 	X(KEYS, keys) X(TOPICS, topics) X(DRAINS, drains) X(WORKFLOWS, workflows) X(REQUESTS, requests) X(RETRIES, retries) \
 	X(JOBS, jobs) X(BUILDS, builds) X(PROJECTS, projects) X(DEPLOYMENTS, deployments) X(STEPS, steps) X(FILES, files) \
-	X(SETTINGS, settings) X(OPERATED, operated) X(LIVENESS, liveness)
+	X(ROOM, room) X(SETTINGS, settings) X(OPERATED, operated) X(LIVENESS, liveness)
 #define NUMBER_LOAD(ID, name) LOAD_##ID,
 enum load_id { SIM_LOADS(NUMBER_LOAD) LOAD_COUNT, LOAD_FIRST_NOT_DRAWN = LOAD_SETTINGS };
 #define LOAD(ID) (1U << LOAD_##ID)
@@ -174,6 +174,11 @@ enum sim_plant {
 	PLANT_PROCESS_PAUSE_IGNORED, /* the calls of a paused process are not held */
 	PLANT_LOSS_USES_RETRY,    /* a step whose task was lost or stopped has used a retry */
 	PLANT_ID_SHARED,          /* each task gets the first ids of its node */
+	PLANT_BACKOFF_UNRESERVED, /* a service in backoff keeps no room */
+	PLANT_RESERVATION_FORGOTTEN, /* a new leader keeps none for it */
+	PLANT_LAST_TASK_STOPPED,  /* an update on full nodes stops the last healthy task first */
+	PLANT_SERVICE_HOLDS_NOTHING, /* batch work ignores the hold of a service */
+	PLANT_PAIR_SHARES_MEMORY, /* a replacement reserves no memory */
 	PLANT_COUNT
 };
 

@@ -50,6 +50,8 @@ target_link_libraries(clusterd-rpc-baseline PRIVATE clusterd_flags PkgConfig::LI
 # The scheduler of jobs alone.
 add_executable(clusterd-bench-scheduler scheduler.c)
 target_link_libraries(clusterd-bench-scheduler PRIVATE clusterd_coordinator clusterd_base)
+add_executable(clusterd-bench-day day.c)
+target_link_libraries(clusterd-bench-day PRIVATE clusterd_coordinator clusterd_base)
 
 # Streams against a plain copy and a TLS copy; what others may use of the library, and nothing else.
 add_executable(clusterd-bench-streams streams.c)

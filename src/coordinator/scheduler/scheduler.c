@@ -11,7 +11,7 @@ struct scheduler *scheduler_create(uint64_t seed)
 	scheduler->free_allocation = NO_SLOT;
 	LIST_INIT(&scheduler->systems);
 	TAILQ_INIT(&scheduler->evictions);
-	scheduler->hold = (struct hold){.node = NO_SLOT, .review_at = MSEC_NEVER};
+	scheduler->holds.review_at = scheduler->reservations_due = MSEC_NEVER;
 	queue_init(scheduler);
 	delays_init(scheduler);
 	return scheduler;
@@ -39,6 +39,7 @@ struct job *job_open(struct scheduler *scheduler, uint64_t id)
 		mem_grow(scheduler->jobs, scheduler->job_capacity, scheduler->job_count + 1);
 		job->slot = scheduler->job_count++;
 	}
+	job->tally_slot = job->slot;
 	scheduler->jobs[job->slot] = job;
 	table_put(&scheduler->job_slots, id, job->slot);
 	return job;
@@ -57,6 +58,8 @@ void job_close(struct scheduler *scheduler, struct job *job)
 	job->pins = NULL;
 	job->shape = NULL;
 	job->settings = NULL;
+	mem_free(job->replacement);
+	job->replacement = NULL;
 	job->held = false;
 	job->role = (struct scheduler_role){0};
 	buffer_finish(&job->avoided);
@@ -106,6 +109,7 @@ void scheduler_job_role(struct scheduler *scheduler, uint64_t id, struct schedul
 {
 	struct job *job = job_open(scheduler, id);
 	uint32_t whole = job->whole;
+	job->role.owner = role.owner;
 	if (job->role.instance == role.instance && job->role.priority == role.priority && job->role.yields == role.yields)
 		return;
 	queue_leave(scheduler, job);
@@ -182,6 +186,7 @@ void scheduler_job_remove(struct scheduler *scheduler, uint64_t id)
 	struct job *job = scheduler_job_find(scheduler, id);
 	if (job == NULL || job->settings == NULL)
 		return;
+	scheduler_withdraw_replacement(scheduler, id);
 	job_close(scheduler, job);
 	job->live++; /* keeps it until the end */
 	take_back_unsent(scheduler, job);
@@ -198,6 +203,7 @@ void scheduler_destroy(struct scheduler *scheduler)
 {
 	if (scheduler == NULL)
 		return;
+	reservations_expire(scheduler, MSEC_NEVER);
 	for (uint32_t i = 0; i < scheduler->job_count; i++) {
 		struct job *job = scheduler->jobs[i];
 		if (job == NULL)
@@ -221,8 +227,10 @@ void scheduler_destroy(struct scheduler *scheduler)
 void placement_tell(const struct scheduler *scheduler, uint32_t slot, struct scheduler_placement *ret_placement)
 {
 	const struct allocation *allocation = &scheduler->allocations[slot];
+	const struct job *job = scheduler->jobs[allocation->job];
 	memset(ret_placement, 0, sizeof *ret_placement);
-	ret_placement->job = scheduler->jobs[allocation->job]->id;
+	ret_placement->job = job_public_id(job);
+	ret_placement->replaces = job->replacement != NULL ? job->replacement->asked.old : 0;
 	ret_placement->task = allocation->task;
 	ret_placement->node = scheduler->nodes[allocation->node]->id;
 	if (allocation->port_count > 0)
@@ -244,6 +252,8 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 		}
 		hold_review(scheduler);
 		struct job *first = queue_first(scheduler), *job = hold_choose(scheduler, first);
+		if (job == NULL && reservations_expire(scheduler, now))
+			continue;
 		if (job == NULL)
 			return false;
 		if (place_job(scheduler, job, &slot, &missing)) {
@@ -262,6 +272,7 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 			hold_forget(scheduler, job); /* Its home has changed. */
 		} else {
 			scheduler_queue_block(scheduler, job->shape, missing);
+			hold_note_block(scheduler, job);
 		}
 	}
 }
@@ -271,7 +282,8 @@ msec scheduler_deadline(const struct scheduler *scheduler)
 	const struct job *job = heap_top(&scheduler->delays);
 	if (queue_first(scheduler) != NULL || scheduler->outbox_head < scheduler->outbox_count)
 		return 0;
-	return msec_earlier(scheduler->hold.review_at, job != NULL ? job_first_delay(job) : MSEC_NEVER);
+	msec due = msec_earlier(scheduler->holds.review_at, scheduler->reservations_due);
+	return msec_earlier(due, job != NULL ? job_first_delay(job) : MSEC_NEVER);
 }
 
 uint32_t scheduler_waiting(const struct scheduler *scheduler, uint64_t id)

@@ -17,6 +17,7 @@
  * smallest dominant share of the cluster (Ghodsi et al., Dominant Resource Fairness, §4), by tasks where nobody asks for resources. One
  * for which nothing fits does not hold up others, and is looked at again when something that matters to it has changed. The steps of
  * workflows have an order among themselves (scheduler_steps.c), and a job that is overtaken for long holds a node (scheduler_hold.c).
+ * Services, system jobs and workers are *lasting* work: they hold a node at once, and keep their room between two attempts.
  *
  * Preemption: a task of priority p that fits nowhere may put out allocations of priority ≤ p − 10, the fewest and lowest, on one node;
  * never of a system job: of the nodes those where the highest victim is the lowest, of them the one with the fewest. The victims are
@@ -71,18 +72,18 @@ struct scheduler_role {
 	uint64_t instance; /* whose step it runs; 0: none */
 	int32_t priority;  /* of that instance */
 	bool yields; /* a hold may restrain it, if it is a step with resources or scheduler_restrain_jobs says so */
+	uint64_t owner; /* the worker job whose build it is; 0: none */
 };
 void scheduler_job_role(struct scheduler *scheduler, uint64_t job, struct scheduler_role role);
 void scheduler_restrain_jobs(struct scheduler *scheduler, bool restrain);
-/* The node that is held for a large request. */
+/* The node that a job or its replacement holds. */
 struct scheduler_hold {
-	uint64_t job; /* 0: there is no hold */
-	uint64_t node;
-	bool stalled; /* no awaited task has ended for SCHEDULER_STALL_MS, so it restrains nothing */
+	uint64_t node; /* 0: there is no hold */
+	bool stalled; /* no awaited task has ended for SCHEDULER_STALL_MS or more, so it restrains nothing */
 };
 #define SCHEDULER_OVERTAKEN_MS 30000
 #define SCHEDULER_STALL_MS 600000
-struct scheduler_hold scheduler_current_hold(const struct scheduler *scheduler);
+struct scheduler_hold scheduler_hold_of(const struct scheduler *scheduler, uint64_t job);
 /* Whether the job has been overtaken for SCHEDULER_OVERTAKEN_MS by jobs that only scheduler_restrain_jobs would restrain. */
 bool scheduler_is_starving(const struct scheduler *scheduler, uint64_t job);
 
@@ -106,6 +107,8 @@ struct scheduler_allocation {
 	uint64_t node;
 	const uint16_t *ports;
 	msec timeout_at; /* when its timeout ends it; 0: never */
+	uint64_t replaces; /* the allocation beside which it runs; 0: none */
+	bool may_share_cpu; /* with that allocation */
 };
 void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_allocation *allocation,
                          const struct job_settings *settings);
@@ -122,6 +125,7 @@ struct scheduler_placement {
 	const uint64_t
 		*victims;    /* allocations to be stopped first: the placement itself comes once they were released */
 	size_t victim_count; /* 0: place it now */
+	uint64_t replaces;   /* see scheduler_replace; 0: none */
 };
 bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_placement *ret_placement);
 void scheduler_refused(struct scheduler *scheduler, uint64_t job, uint32_t task);
@@ -170,10 +174,40 @@ bool scheduler_can_move(struct scheduler *scheduler, uint64_t job, const struct 
 void scheduler_explain_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings,
                             struct buffer *out);
 
-/* Finds a node and ports for a replacement of this allocation that starts while the allocation still runs. Nothing is preempted, and
- * nothing is reserved until scheduler_allocated. False: no node has the capacity. */
-bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocation,
-                                 struct scheduler_placement *ret_placement);
+/* The request for the replacement of an allocation. A job has one at a time. */
+struct scheduler_replacement {
+	uint64_t old;
+	const struct job_settings *settings; /* not those of a group */
+	bool stops_first;                    /* It must not run beside `old`. */
+	bool stays;                          /* It must run on the node of `old`. */
+	bool may_share_cpu;                  /* If nothing else fits, the pair reserves only the larger `cpu`. */
+	bool may_preempt;                    /* Only batch tasks are preempted. */
+};
+enum replacement_state {
+	REPLACEMENT_QUEUED,      /* It has not had its turn yet. */
+	REPLACEMENT_PREEMPTS,    /* It starts when its victims have ended. */
+	REPLACEMENT_KEPT_OUT,    /* It would run beside `old` if there were no batch work. */
+	REPLACEMENT_STOPS_FIRST, /* Even then it would fit only after `old`. It is not placed, but holds a node. */
+	REPLACEMENT_NEVER_FITS,  /* Only the end of other lasting work, or another node, could make room. */
+};
+/* Puts the request into the queue, or updates it. scheduler_next returns its placement. Repeat the call only after that
+ * placement has been applied or refused. The request ends with its allocation, with `old`, or with the job. */
+enum replacement_state scheduler_replace(struct scheduler *scheduler, const struct scheduler_replacement *asked);
+void scheduler_withdraw_replacement(struct scheduler *scheduler, uint64_t job);
+void scheduler_explain_replacement(const struct scheduler *scheduler, uint64_t job, struct buffer *out);
+
+/* Keeps room for the next attempt of a lasting task. A second call for the task changes everything but the node. */
+struct scheduler_reservation {
+	uint64_t job;
+	uint64_t owner; /* as in scheduler_role */
+	uint32_t task;
+	uint64_t node;     /* of its last allocation */
+	uint64_t stopping; /* That allocation, if it has not ended. The room may then be kept on another node. */
+	msec due;          /* The reservation ends when the task has had its turn at this time. */
+};
+void scheduler_reserve(struct scheduler *scheduler, const struct scheduler_reservation *asked, const struct job_settings *settings);
+void scheduler_unreserve(struct scheduler *scheduler, uint64_t job, uint32_t task);
+void scheduler_unreserve_job(struct scheduler *scheduler, uint64_t job);
 
 /* The node to which a task returns, if job_has_homes. A required home without a node keeps the task waiting. */
 struct scheduler_home {

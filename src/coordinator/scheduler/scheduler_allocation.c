@@ -76,13 +76,26 @@ static void count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
 	else
 		ports_release(node, allocation, slot);
 	resources_use(node, allocation, sign);
+	batch_count(scheduler, slot, sign);
 	node_update_room(scheduler, allocation->node);
 	job_update_share(scheduler, job);
 }
 
-void allocation_count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
+void allocation_borrow_cpu(struct scheduler *scheduler, uint32_t slot, uint32_t most)
 {
-	count(scheduler, slot, sign);
+	struct allocation *allocation = &scheduler->allocations[slot];
+	uint32_t before = allocation->cpu, asked = allocation->cpu + allocation->borrowed_cpu;
+	bool has_level = allocation->id != 0 && !allocation->leaving;
+	if (has_level)
+		level_leave(scheduler, slot);
+	count(scheduler, slot, -1);
+	allocation->borrowed_cpu = asked < most ? asked : most;
+	allocation->cpu = asked - allocation->borrowed_cpu;
+	count(scheduler, slot, 1);
+	if (has_level)
+		level_enter(scheduler, slot);
+	if (allocation->leaving)
+		scheduler->nodes[allocation->node]->cpu_leaving += (int64_t)allocation->cpu - before;
 }
 
 /* --- what could be put out ------------------------------------------------------------------------------------------ */
@@ -353,6 +366,7 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 	assert(facts->id != 0 && settings->priority <= JOB_PRIORITY_MAX && settings->port_count <= JOB_PORTS_MAX);
 	if (table_get(&scheduler->allocation_slots, facts->id, NO_SLOT) != NO_SLOT)
 		return;
+	bool shares_cpu = replacement_confirm(scheduler, facts);
 	struct job *job = job_open(scheduler, facts->job);
 	uint64_t key = pair_key(job->slot, facts->task);
 	uint32_t slot = table_get(&scheduler->singles, key, NO_SLOT), left = NO_SLOT;
@@ -374,6 +388,11 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 		placement->outbox_index = HEAP_OUT;
 		table_remove(&scheduler->singles, key);
 	}
+	struct allocation *lender = shares_cpu ? allocation_with_id(scheduler, facts->replaces) : NULL;
+	if (lender != NULL && lender->node == scheduler->allocations[slot].node) {
+		lender->borrower = facts->id;
+		allocation_borrow_cpu(scheduler, slot, lender->cpu);
+	}
 	scheduler->allocations[slot].id = facts->id;
 	scheduler->allocations[slot].timeout_at = facts->timeout_at;
 	table_put(&scheduler->allocation_slots, facts->id, slot);
@@ -381,6 +400,7 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 	if (settings->type == JOB_SYSTEM)
 		system_settle(scheduler, job, facts);
 	queue_update(scheduler, job);
+	scheduler_unreserve(scheduler, facts->job, facts->task);
 	queue_node_preemptible(scheduler, scheduler->allocations[slot].node);
 	if (left != NO_SLOT) {
 		node_gained(scheduler, left);
@@ -422,6 +442,8 @@ void scheduler_released(struct scheduler *scheduler, uint64_t id)
 	struct job *job = scheduler->jobs[allocation->job];
 	uint32_t node = allocation->node;
 	struct eviction *eviction = allocation->eviction;
+	if (allocation->lasts)
+		replacement_note_end(scheduler, allocation);
 	if (allocation->leaving) {
 		scheduler->nodes[node]->cpu_leaving -= allocation->cpu;
 		scheduler->nodes[node]->memory_leaving -= allocation->memory;

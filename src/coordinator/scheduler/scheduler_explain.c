@@ -23,6 +23,7 @@ enum reason {
 	REASON_AT_LIMIT,
 	REASON_RESOURCE,
 	REASON_HELD,
+	REASON_RESERVED,
 	REASON_CPU,
 	REASON_MEMORY,
 	REASON_PORT,
@@ -107,8 +108,11 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 		group.reason = REASON_PORT;
 	else if (!ports_fit(node, request))
 		group.reason = REASON_FREE_PORTS;
-	if (group.reason == REASON_ROOM && quota(scheduler, job, slot) == 0)
-		group = (struct group){.reason = REASON_HELD, .nodes = 1, .most = (int64_t)scheduler->hold.job->id};
+	if (group.reason == REASON_ROOM && quota(scheduler, job, slot) == 0) {
+		bool lasts;
+		group.most = (int64_t)restraint_cause(scheduler, job, slot, &lasts);
+		group.reason = lasts ? REASON_RESERVED : REASON_HELD;
+	}
 	if (group.reason == REASON_CPU)
 		group.most = node->cpu - node->cpu_used;
 	if (group.reason == REASON_MEMORY)
@@ -123,7 +127,8 @@ static void groups_add(struct groups *groups, struct group group)
 	groups->nodes++;
 	for (size_t i = 0; i < groups->count; i++) {
 		struct group *same = &groups->items[i];
-		if (same->reason != group.reason || same->port != group.port || !slice_equal(same->tag, group.tag))
+		if (same->reason != group.reason || same->port != group.port || !slice_equal(same->tag, group.tag) ||
+		    ((group.reason == REASON_HELD || group.reason == REASON_RESERVED) && same->most != group.most))
 			continue;
 		same->nodes++;
 		same->most = group.most > same->most ? group.most : same->most;
@@ -260,6 +265,9 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		break;
 	case REASON_HELD:
 		buffer_format(out, "held for the larger job %lld, which has been overtaken", (long long)group->most);
+		break;
+	case REASON_RESERVED:
+		buffer_format(out, "its free room is kept for the next task of job %lld", (long long)group->most);
 		break;
 	case REASON_ROOM:
 	case REASON_COUNT:

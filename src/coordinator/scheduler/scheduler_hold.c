@@ -1,380 +1,365 @@
-/* Keeps a large request from starving while smaller ones take each bit of room that comes free.
+/* Keeps a request from starving while smaller ones take each bit of room that comes free. The request holds a node on
+ * which it would fit without batch work, and scheduler_restraint.c then keeps new batch work out of the room that it needs.
  *
- * A job is overtaken when it fits nowhere, and other batch work is placed on a node that suits it. After
- * SCHEDULER_OVERTAKEN_MS it may hold one node on which it would fit if the batch tasks ended. There is one hold at a time, for
- * the job of the highest priority that was overtaken first. Work that yields may then use there only what the job does not
- * need, unless its timeout ends before the job could start anyway.
+ * Lasting work holds a node as soon as it waits. Batch work must first be overtaken on that node, and wait for
+ * SCHEDULER_OVERTAKEN_MS. A hold moves to a node with a better forecast. A node has one holder.
  *
- * A task that the job awaits may itself wait for restrained work. So after SCHEDULER_STALL_MS in which none has ended, the
- * hold restrains nothing until one does, and a job of the same priority may take it for another node. */
+ * A task that the holder awaits may itself wait for restrained work. So a hold lapses after SCHEDULER_STALL_MS in which no
+ * such task has ended. That time doubles with each lapse, so it eventually exceeds the longest task. */
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
 
+#include <assert.h>
 #include <inttypes.h>
-#include <stdlib.h>
 
 #define REVIEW_MS 1000
+#define LAPSES_MAX 20
 
-static bool has_higher_priority(const struct job *job, const struct job *other)
+/* The values of `hold.nodes`. After a lapse, a request returns to a node only when other work has started there. */
+enum { NOT_OVERTAKEN, OVERTAKEN, LAPSED };
+
+static bool goes_before(const struct job *job, const struct job *other)
 {
-	if (job->priority != other->priority)
-		return job->priority > other->priority;
-	return job->role.instance != 0 && other->role.instance != 0 && job->role.priority > other->role.priority;
+	if (job_outranks(job, other) || job_outranks(other, job))
+		return job_outranks(job, other);
+	if (settings_last(job->settings) != settings_last(other->settings))
+		return settings_last(job->settings);
+	return job->hold.overtaken_at != other->hold.overtaken_at ? job->hold.overtaken_at < other->hold.overtaken_at
+	                                                          : job->id < other->id;
 }
 
-static bool is_restrainable(const struct scheduler *scheduler, const struct job *job)
+static bool takes_over(const struct job *job, const struct job *holder)
 {
-	return job->shape->key.yields && (job->shape->key.has_resources || scheduler->hold.restrains_jobs);
+	return job_outranks(job, holder) ||
+	       (job->priority == holder->priority && settings_last(job->settings) && !settings_last(holder->settings));
 }
 
-/* --- restraining --- */
-
-/* How many times `each` fits into what is left of `room` after `needed`, but at most `most`. */
-static int64_t fitting(int64_t room, int64_t needed, int64_t each, int64_t most)
+struct job *hold_choose(const struct scheduler *scheduler, struct job *first)
 {
-	if (each == 0 || needed == 0)
-		return most;
-	int64_t count = room > needed ? (room - needed) / each : 0;
-	return count < most ? count : most;
-}
-
-static int32_t amount_of(const struct amounts *amounts, uint32_t kind)
-{
-	for (uint32_t i = 0; i < amounts->count; i++) {
-		if (amounts->items[i].kind == kind)
-			return amounts->items[i].number;
+	struct job *job = NULL, *one;
+	LIST_FOREACH (one, &scheduler->holds.holders, hold.link) {
+		if (!settings_last(one->settings) && job_fits(scheduler, one, one->hold.node) &&
+		    (job == NULL || goes_before(one, job)))
+			job = one;
 	}
-	return 0;
+	if (job == NULL || first == NULL)
+		return job != NULL ? job : first;
+	const struct shape *steps = heap_top(&scheduler->queues[true]); /* They may be behind a plain job. */
+	return takes_over(first, job) || (steps != NULL && job_outranks(heap_top(&steps->jobs), job)) ? first : job;
 }
 
-static bool share_fixed_port(const struct request *one, const struct request *other)
+/* --- where a request could go --- */
+
+static bool task_may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t task, uint32_t slot)
 {
-	for (uint32_t i = 0; i < one->port_count; i++) {
-		for (uint32_t k = 0; k < other->port_count; k++) {
-			if (one->ports[i] != 0 && one->ports[i] == other->ports[k])
+	bool required = false;
+	if (job->settings->volume_count > 0)
+		return home_slot(scheduler, job, task, &required) == slot || !required;
+	return job->settings->placement != JOB_PINNED ||
+	       (task < job->settings->node_count && job_pins(scheduler, job)[task] == slot);
+}
+
+static bool may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t slot)
+{
+	if (job->replacement != NULL)
+		return replacement_may_go_to(scheduler, job, slot);
+	if (job_is_system(job))
+		return system_lacks(scheduler, job, slot);
+	if (own_quota(scheduler, job, slot) == 0 ||
+	    (job->settings->placement == JOB_RANDOM && tally(scheduler, job, slot) > 0))
+		return false;
+	for (size_t i = 0; i < job->range_count; i++) {
+		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
+			if (task_may_go_to(scheduler, job, task, slot))
 				return true;
 		}
 	}
 	return false;
 }
 
-uint32_t hold_quota(const struct scheduler *scheduler, const struct job *job)
+static bool would_fit(const struct scheduler *scheduler, struct job *job, uint32_t slot)
 {
-	const struct hold *hold = &scheduler->hold;
-	if (hold->job == NULL || hold->job == job || hold->stalled || !is_restrainable(scheduler, job) ||
-	    has_higher_priority(job, hold->job))
-		return UINT32_MAX;
-	if (job->settings->timeout != 0 && scheduler->now + job->settings->timeout < hold->fits_at)
-		return UINT32_MAX;
-	const struct request *needed = job_request(hold->job), *each = job_request(job);
-	const struct room *room = &scheduler->rooms[hold->node];
-	int64_t most = share_fixed_port(needed, each) ? 0 : UINT32_MAX;
-	most = fitting(room->cpu, needed->cpu, each->cpu, most);
-	most = fitting(room->memory, needed->memory, each->memory, most);
-	most = fitting(scheduler->nodes[hold->node]->ports_free, needed->free_ports, each->free_ports, most);
-	const struct amounts free = resources_supply(scheduler->nodes[hold->node], each, SUPPLY_FREE);
-	for (uint32_t i = 0; i < free.count; i++)
-		most = fitting(free.items[i].number, amount_of(&needed->resources, free.items[i].kind),
-		               each->resources.items[i].number, most);
-	return (uint32_t)most;
+	if (!bit_get(job->shape->class->bits, slot) || (job_is_system(job) && tally(scheduler, job, slot) > 0))
+		return false;
+	const struct request request = job_request_on(scheduler, job, slot);
+	return fits_without_batch(scheduler, &request, slot) && may_go_to(scheduler, job, slot);
 }
 
-struct job *hold_choose(const struct scheduler *scheduler, struct job *first)
+static struct forecast forecast_on(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
 {
-	struct job *job = scheduler->hold.job;
-	if (job == NULL || !job_fits(scheduler, job, scheduler->hold.node))
-		return first;
-	if (first == NULL)
-		return job;
-	const struct shape *steps = heap_top(&scheduler->queues[true]); /* They may be behind a plain job. */
-	if (steps != NULL && has_higher_priority(heap_top(&steps->jobs), job))
-		return first;
-	bool is_service_first = settings_last(first->settings) && first->priority == job->priority;
-	return is_service_first || has_higher_priority(first, job) ? first : job;
+	const struct request request = job_request_on(scheduler, job, slot);
+	return batch_forecast(scheduler, &request, slot);
 }
 
 /* --- events --- */
 
-static void review_by(struct hold *hold, msec time)
+static void review_by(struct scheduler *scheduler, msec time)
 {
-	hold->review_at = msec_earlier(hold->review_at, time);
+	scheduler->holds.review_at = msec_earlier(scheduler->holds.review_at, time);
+}
+
+/* The next review wakes the work that was restrained, because the queue may be changing now. */
+static void let_go(struct scheduler *scheduler, struct job *job)
+{
+	if (!job->hold.has_node)
+		return;
+	struct node *node = scheduler->nodes[job->hold.node];
+	assert(node->holder == job);
+	node->holder = NULL;
+	node->was_held = true;
+	job->hold.has_node = job->hold.lapsed = false;
+	LIST_REMOVE(job, hold.link);
+	review_by(scheduler, 0);
 }
 
 void hold_forget(struct scheduler *scheduler, struct job *job)
 {
-	job->overtaken_at = job->starving_at = 0;
-	if (scheduler->hold.job != job)
+	let_go(scheduler, job);
+	table_finish(&job->hold.nodes);
+	job->hold = (struct hold){0};
+}
+
+/* When the job may hold a node, if its shape is blocked. */
+static msec hold_due(const struct scheduler *scheduler, const struct job *job)
+{
+	if (job_least(job) > 1 || scheduler->batch_tasks == 0)
+		return MSEC_NEVER;
+	if (settings_last(job->settings))
+		return 0;
+	return job->hold.overtaken_at != 0 ? job->hold.overtaken_at + SCHEDULER_OVERTAKEN_MS : MSEC_NEVER;
+}
+
+void hold_note_block(struct scheduler *scheduler, const struct job *job)
+{
+	if (!job->hold.has_node)
+		review_by(scheduler, hold_due(scheduler, job));
+}
+
+void hold_note_node(struct scheduler *scheduler, uint32_t slot)
+{
+	struct node *node = scheduler->nodes[slot];
+	if (node->holder != NULL && !node_is_usable(node))
+		let_go(scheduler, node->holder);
+	node->has_changed = true;
+	if (scheduler->batch_tasks > 0 || !LIST_EMPTY(&scheduler->holds.holders))
+		review_by(scheduler, 0);
+}
+
+static void note_overtaking(struct scheduler *scheduler, struct job *passed, const struct allocation *placed)
+{
+	struct hold *hold = &passed->hold;
+	struct node *node = scheduler->nodes[placed->node];
+	bool restrains = hold_would_restrain(scheduler, passed, scheduler->jobs[placed->job]);
+	if (restrains ? table_get(&hold->nodes, node->id, NOT_OVERTAKEN) == OVERTAKEN : hold->starving_at != 0)
 		return;
-	scheduler->hold.job = NULL;
-	review_by(&scheduler->hold, 0);
+	const struct request request = job_request_on(scheduler, passed, placed->node);
+	if (!would_fit(scheduler, passed, placed->node) || !batch_takes_from(scheduler, placed, &request))
+		return;
+	msec *since = restrains ? &hold->overtaken_at : &hold->starving_at;
+	if (*since == 0)
+		*since = scheduler->now > 0 ? scheduler->now : 1;
+	if (!restrains)
+		return;
+	table_put(&hold->nodes, node->id, OVERTAKEN);
+	node->has_changed = true;
+	review_by(scheduler, scheduler->now + REVIEW_MS);
 }
 
 void hold_note_placement(struct scheduler *scheduler, uint32_t placement)
 {
 	const struct allocation *placed = &scheduler->allocations[placement];
 	struct job *job = scheduler->jobs[placed->job];
-	msec now = scheduler->now > 0 ? scheduler->now : 1;
 	hold_forget(scheduler, job);
-	for (size_t i = 0; job->shape->key.yields && i < scheduler->blocked_count; i++) {
-		const struct shape *shape = scheduler->blocked[i];
-		struct job *passed = heap_top(&shape->jobs);
-		if (passed == job || !bit_get(shape->class->bits, placed->node) || has_higher_priority(job, passed) ||
-		    job_is_system(passed) || job_least(passed) > 1)
-			continue;
-		msec *since = is_restrainable(scheduler, job) ? &passed->overtaken_at : &passed->starving_at;
-		*since = *since != 0 ? *since : now;
-		if (since == &passed->starving_at)
-			continue;
-		msec due = passed->overtaken_at + SCHEDULER_OVERTAKEN_MS,
-		     rested = scheduler->hold.reviewed_at + REVIEW_MS;
-		review_by(&scheduler->hold, due > rested ? due : rested);
+	if (placed->lasts)
+		hold_note_node(scheduler, placed->node);
+	for (size_t i = 0; job->shape->key.yields && allocation_is_batch(placed) && i < scheduler->blocked_count; i++) {
+		struct job *passed = heap_top(&scheduler->blocked[i]->jobs);
+		if (passed != job && !job_outranks(job, passed) && job_least(passed) <= 1)
+			note_overtaking(scheduler, passed, placed);
 	}
 }
 
 void hold_note_end(struct scheduler *scheduler, const struct allocation *allocation)
 {
-	struct hold *hold = &scheduler->hold;
-	if (hold->job == NULL || allocation->node != hold->node)
-		return;
-	if (allocation->awaited)
-		hold->progress_at = 0;
-	review_by(hold, 0);
+	struct job *holder = scheduler->nodes[allocation->node]->holder;
+	if (holder != NULL && allocation_is_batch(allocation) && allocation->awaited)
+		holder->hold.has_progressed = true;
+	if (allocation->lasts || !LIST_EMPTY(&scheduler->holds.holders))
+		hold_note_node(scheduler, allocation->node);
 }
 
 void scheduler_restrain_jobs(struct scheduler *scheduler, bool restrain)
 {
-	struct hold *hold = &scheduler->hold;
-	if (hold->restrains_jobs == restrain)
+	const struct job *job;
+	if (scheduler->holds.restrain_jobs == restrain)
 		return;
-	hold->restrains_jobs = restrain;
-	if (hold->job != NULL)
-		node_gained(scheduler, hold->node);
+	scheduler->holds.restrain_jobs = restrain;
+	LIST_FOREACH (job, &scheduler->holds.holders, hold.link)
+		node_gained(scheduler, job->hold.node);
 }
 
-/* --- supposing that batch tasks end --- */
+/* --- reviews --- */
 
-struct ending {
-	msec at;
-	uint32_t slot;
-};
-
-static int by_time(const void *left, const void *right)
+static void await_present_tasks(struct scheduler *scheduler, const struct node *node)
 {
-	const struct ending *one = left, *other = right;
-	if (one->at != other->at)
-		return one->at < other->at ? -1 : 1;
-	return one->slot < other->slot ? -1 : 1;
+	for (uint32_t i = 0; i < node->batch.count; i++)
+		scheduler->allocations[node->batch.slots[i]].awaited = true;
 }
 
-/* Those of one node, or of all with NO_SLOT. The caller frees the list. */
-static size_t list_batch_tasks(const struct scheduler *scheduler, uint32_t node, struct ending **ret_tasks)
+static void review_holder(struct scheduler *scheduler, struct job *job)
 {
-	struct ending *tasks = NULL;
-	size_t count = 0, capacity = 0;
-	for (uint32_t slot = 0; slot < scheduler->allocation_count; slot++) {
-		const struct allocation *allocation = &scheduler->allocations[slot];
-		if (allocation->job == NO_SLOT || (allocation->lasts && !allocation->leaving) ||
-		    (node != NO_SLOT && allocation->node != node))
-			continue;
-		mem_grow(tasks, capacity, count + 1);
-		tasks[count++] = (struct ending){allocation->timeout_at != 0 ? allocation->timeout_at : MSEC_NEVER,
-		                                 slot};
+	struct hold *hold = &job->hold;
+	struct node *node = scheduler->nodes[hold->node];
+	if (job_least(job) > 1 || !would_fit(scheduler, job, hold->node)) {
+		let_go(scheduler, job);
+		return;
 	}
-	*ret_tasks = tasks;
-	return count;
+	hold->forecast = forecast_on(scheduler, job, hold->node);
+	msec lapses_at = hold->progress_at + ((msec)SCHEDULER_STALL_MS << hold->lapses);
+	bool lapsed = !hold->has_progressed && (hold->lapsed || scheduler->now >= lapses_at);
+	hold->progress_at = hold->has_progressed ? scheduler->now : hold->progress_at;
+	hold->has_progressed = false;
+	if (lapsed == hold->lapsed)
+		return;
+	hold->lapsed = lapsed;
+	hold->lapses += lapsed && hold->lapses < LAPSES_MAX;
+	node->was_held = true;
+	table_put(&hold->nodes, node->id, lapsed ? LAPSED : OVERTAKEN);
+	await_present_tasks(scheduler, node);
 }
 
-static void count_all(struct scheduler *scheduler, const struct ending *tasks, size_t count, int32_t sign)
+static bool is_open_to(const struct node *node, const struct job *job)
 {
-	for (size_t i = 0; i < count; i++)
-		allocation_count(scheduler, tasks[i].slot, sign);
-}
-
-static bool may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t node)
-{
-	uint32_t task = tasks_first(job);
-	bool required = false;
-	if (!bit_get(job->shape->class->bits, node) || !node_fits(scheduler, job_request(job), node) ||
-	    own_quota(scheduler, job, node) == 0)
+	if (node->holder != NULL &&
+	    (node->holder == job || !(node->holder->hold.lapsed || takes_over(job, node->holder))))
 		return false;
-	if (job->settings->placement == JOB_RANDOM)
-		return tally(scheduler, job, node) == 0;
-	if (job_has_homes(job->settings))
-		return home_slot(scheduler, job, task, &required) == node || !required;
-	return job->settings->placement != JOB_PINNED ||
-	       (task < job->settings->node_count && job_pins(scheduler, job)[task] == node);
+	uint32_t state = table_get(&job->hold.nodes, node->id, NOT_OVERTAKEN);
+	return settings_last(job->settings) ? state != LAPSED : state == OVERTAKEN;
 }
 
-/* Updates `fits_at`. Returns false if the job would not fit on its node even without the batch tasks. */
-static bool forecast(struct scheduler *scheduler)
+static bool is_better(struct forecast one, struct forecast other)
 {
-	struct hold *hold = &scheduler->hold;
-	struct ending *tasks;
-	size_t count = list_batch_tasks(scheduler, hold->node, &tasks), ended = 0;
-	if (count > 1)
-		qsort(tasks, count, sizeof *tasks, by_time);
-	while (ended < count && !may_go_to(scheduler, hold->job, hold->node))
-		allocation_count(scheduler, tasks[ended++].slot, -1);
-	bool fits = may_go_to(scheduler, hold->job, hold->node);
-	hold->fits_at = ended > 0 && tasks[ended - 1].at != MSEC_NEVER ? tasks[ended - 1].at : 0;
-	count_all(scheduler, tasks, ended, 1);
-	mem_free(tasks);
-	return fits;
+	return one.fits_at != other.fits_at ? one.fits_at < other.fits_at : one.lack < other.lack;
 }
 
-/* --- choosing --- */
-
-static bool goes_before(const struct job *job, const struct job *other)
+static void choose_node(struct scheduler *scheduler, struct job *job)
 {
-	if (has_higher_priority(job, other) || has_higher_priority(other, job))
-		return has_higher_priority(job, other);
-	return job->overtaken_at != other->overtaken_at ? job->overtaken_at < other->overtaken_at : job->id < other->id;
-}
-
-/* The job of the blocked shape, if it may have the hold now. */
-static struct job *candidate_of(struct scheduler *scheduler, const struct shape *shape)
-{
-	struct job *job = heap_top(&shape->jobs);
-	msec due = job->overtaken_at + SCHEDULER_OVERTAKEN_MS;
-	if (job->overtaken_at == 0 || job_least(job) > 1)
-		return NULL;
-	if (due > scheduler->now)
-		review_by(&scheduler->hold, due);
-	const struct hold *hold = &scheduler->hold;
-	bool is_free = hold->job == NULL || has_higher_priority(job, hold->job) ||
-	               (hold->stalled && job != hold->job && !has_higher_priority(hold->job, job));
-	return due <= scheduler->now && is_free ? job : NULL;
-}
-
-/* The larger of the parts of the request's cpu and memory that the node lacks now. */
-static double lack(const struct room *room, const struct request *request)
-{
-	double cpu = request->cpu > room->cpu ? 1 - (double)room->cpu / (double)(request->cpu + 1) : 0;
-	double memory = request->memory > room->memory ? 1 - (double)room->memory / (double)(request->memory + 1) : 0;
-	return cpu > memory ? cpu : memory;
-}
-
-/* The node that lacks least, by the rooms as they really are; NO_SLOT if the job would fit on none. */
-static uint32_t best_node(const struct scheduler *scheduler, struct job *job, const struct room *rooms)
-{
-	const struct hold *hold = &scheduler->hold;
+	struct hold *hold = &job->hold;
+	bool is_settled = hold->has_node && !hold->lapsed;
+	struct forecast forecast = hold->forecast;
 	uint32_t best = NO_SLOT;
-	uint32_t stalled = hold->job != NULL && !has_higher_priority(job, hold->job) ? hold->node : NO_SLOT;
-	for (uint32_t node = 0; node < scheduler->slot_count; node++) {
-		if (node != stalled && may_go_to(scheduler, job, node) &&
-		    (best == NO_SLOT || lack(&rooms[node], job_request(job)) < lack(&rooms[best], job_request(job))))
-			best = node;
-	}
-	return best;
-}
-
-static struct job *choose(struct scheduler *scheduler, uint32_t *ret_node)
-{
-	struct job *best = NULL;
-	struct room *rooms = NULL;
-	struct ending *tasks = NULL;
-	size_t count = 0;
-	for (size_t i = 0; i < scheduler->blocked_count; i++) {
-		struct job *job = candidate_of(scheduler, scheduler->blocked[i]);
-		if (job == NULL || (best != NULL && !goes_before(job, best)))
+	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
+		const struct node *node = scheduler->nodes[slot];
+		if (node == NULL || (is_settled && !node->has_changed) || !is_open_to(node, job) ||
+		    !would_fit(scheduler, job, slot))
 			continue;
-		if (rooms == NULL) {
-			rooms = mem_copy(scheduler->rooms, scheduler->slot_count * sizeof *rooms);
-			count = list_batch_tasks(scheduler, NO_SLOT, &tasks);
-			count_all(scheduler, tasks, count, -1);
-		}
-		uint32_t node = best_node(scheduler, job, rooms);
-		if (node != NO_SLOT) {
-			best = job;
-			*ret_node = node;
+		const struct forecast there = forecast_on(scheduler, job, slot);
+		if ((best == NO_SLOT && !is_settled) || is_better(there, forecast)) {
+			best = slot;
+			forecast = there;
 		}
 	}
-	count_all(scheduler, tasks, count, 1);
-	mem_free(tasks);
-	mem_free(rooms);
-	return best;
+	if (best == NO_SLOT)
+		return;
+	struct node *node = scheduler->nodes[best];
+	let_go(scheduler, job);
+	if (node->holder != NULL)
+		let_go(scheduler, node->holder);
+	node->holder = job;
+	hold->has_node = true;
+	hold->node = best;
+	hold->forecast = forecast;
+	hold->progress_at = scheduler->now;
+	LIST_INSERT_HEAD(&scheduler->holds.holders, job, hold.link);
+	await_present_tasks(scheduler, node);
 }
 
-static void await_present_tasks(struct scheduler *scheduler)
+static bool is_first(const void *left, const void *right)
 {
-	for (uint32_t slot = 0; slot < scheduler->allocation_count; slot++) {
-		struct allocation *allocation = &scheduler->allocations[slot];
-		allocation->awaited = allocation->node == scheduler->hold.node && !allocation->lasts;
+	return goes_before(left, right);
+}
+
+static void choose_nodes(struct scheduler *scheduler)
+{
+	struct heap requests = {.before = is_first};
+	struct job *job, *next;
+	for (job = LIST_FIRST(&scheduler->holds.holders); job != NULL; job = next) {
+		next = LIST_NEXT(job, hold.link);
+		review_holder(scheduler, job);
+		if (job->hold.has_node)
+			heap_insert(&requests, job);
 	}
+	for (size_t i = 0; i < scheduler->blocked_count; i++) {
+		job = heap_top(&scheduler->blocked[i]->jobs);
+		msec due = job->hold.has_node ? MSEC_NEVER : hold_due(scheduler, job);
+		if (due <= scheduler->now)
+			heap_insert(&requests, job);
+		else
+			review_by(scheduler, due);
+	}
+	if (requests.size > 0)
+		review_by(scheduler, scheduler->now + REVIEW_MS);
+	while ((job = heap_top(&requests)) != NULL) {
+		heap_remove(&requests, 0);
+		choose_node(scheduler, job);
+	}
+	heap_finish(&requests);
 }
 
-/* Returns whether the hold has just stalled. */
-static bool review_progress(struct scheduler *scheduler)
-{
-	struct hold *hold = &scheduler->hold;
-	bool was_stalled = hold->stalled;
-	if (hold->progress_at == 0)
-		hold->progress_at = scheduler->now > 0 ? scheduler->now : 1;
-	hold->stalled = scheduler->now - hold->progress_at >= SCHEDULER_STALL_MS;
-	if (hold->stalled != was_stalled)
-		await_present_tasks(scheduler);
-	return hold->stalled && !was_stalled;
-}
-
+/* A request that loses or leaves a node causes another round. Each such step raises the rank of a node's holder, improves
+ * a forecast or ends a lapse, so the rounds end. */
 void hold_review(struct scheduler *scheduler)
 {
-	struct hold *hold = &scheduler->hold;
-	if (scheduler->now < hold->review_at)
-		return;
-	const struct job *before = hold->job;
-	uint32_t node = hold->node, old_node = hold->node;
-	hold->review_at = MSEC_NEVER;
-	hold->reviewed_at = scheduler->now;
-	if (hold->job != NULL && !forecast(scheduler))
-		hold->job = NULL;
-	struct job *chosen = choose(scheduler, &node);
-	if (chosen != NULL) {
-		hold->job = chosen;
-		hold->node = node;
-		hold->progress_at = 0;
-		hold->stalled = false;
-		await_present_tasks(scheduler);
-		forecast(scheduler);
+	while (scheduler->now >= scheduler->holds.review_at) {
+		scheduler->holds.review_at = MSEC_NEVER;
+		choose_nodes(scheduler);
+		for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
+			struct node *node = scheduler->nodes[slot];
+			if (node == NULL)
+				continue;
+			if (node->was_held)
+				node_gained(scheduler, slot);
+			node->has_changed = node->was_held;
+			node->was_held = false;
+		}
 	}
-	bool lets_go = before == NULL || hold->job != before || hold->node != old_node;
-	if (hold->job == NULL) {
-		hold->node = NO_SLOT;
-	} else {
-		lets_go = review_progress(scheduler) || lets_go;
-		review_by(hold, scheduler->now + REVIEW_MS);
-	}
-	if (lets_go && old_node != NO_SLOT && scheduler->nodes[old_node] != NULL)
-		node_gained(scheduler, old_node);
 }
 
 /* --- questions --- */
 
-struct scheduler_hold scheduler_current_hold(const struct scheduler *scheduler)
+struct scheduler_hold scheduler_hold_of(const struct scheduler *scheduler, uint64_t id)
 {
-	const struct hold *hold = &scheduler->hold;
-	if (hold->job == NULL || scheduler->nodes[hold->node] == NULL)
+	const struct job *job = scheduler_job_find(scheduler, id);
+	if (job == NULL || !job->hold.has_node)
+		job = scheduler_job_find(scheduler, id | REPLACEMENT_JOB);
+	if (job == NULL || !job->hold.has_node)
 		return (struct scheduler_hold){0};
-	return (struct scheduler_hold){hold->job->id, scheduler->nodes[hold->node]->id, hold->stalled};
+	return (struct scheduler_hold){scheduler->nodes[job->hold.node]->id, job->hold.lapsed};
 }
 
 bool scheduler_is_starving(const struct scheduler *scheduler, uint64_t id)
 {
 	const struct job *job = scheduler_job_find(scheduler, id);
-	return job != NULL && job->starving_at != 0 && scheduler->now - job->starving_at >= SCHEDULER_OVERTAKEN_MS &&
-	       !scheduler->hold.restrains_jobs && !scheduler_is_stuck(scheduler, id);
+	return job != NULL && job->hold.starving_at != 0 &&
+	       scheduler->now - job->hold.starving_at >= SCHEDULER_OVERTAKEN_MS && !scheduler->holds.restrain_jobs &&
+	       !scheduler_is_stuck(scheduler, id);
 }
 
 void hold_explain(const struct scheduler *scheduler, const struct job *job, struct buffer *out)
 {
-	const struct scheduler_hold hold = scheduler_current_hold(scheduler);
-	if (hold.job == job->id)
+	const struct job *other = LIST_FIRST(&scheduler->holds.holders);
+	while (other != NULL &&
+	       table_get(&job->hold.nodes, scheduler->nodes[other->hold.node]->id, NOT_OVERTAKEN) != OVERTAKEN)
+		other = LIST_NEXT(other, hold.link);
+	if (job->hold.has_node)
 		buffer_format(out, "It holds node %.*s, and starts when enough batch tasks have ended there.%s\n",
-		              SLICE_ARGS(scheduler->nodes[scheduler->hold.node]->name),
-		              hold.stalled ? " None has for ten minutes, so other work may start there again." : "");
-	else if (hold.job != 0 && job->overtaken_at != 0 && !scheduler_is_stuck(scheduler, job->id))
+		              SLICE_ARGS(scheduler->nodes[job->hold.node]->name),
+		              job->hold.lapsed ? " None has for ten minutes, so other work may start there again."
+		                               : "");
+	else if (other != NULL && hold_due(scheduler, job) <= scheduler->now && !scheduler_is_stuck(scheduler, job->id))
 		buffer_format(out, "Smaller work overtakes it, and it can hold a node only after job %" PRIu64 ".\n",
-		              hold.job);
+		              job_public_id(other));
 	if (scheduler_is_starving(scheduler, job->id))
 		buffer_append_string(out, "Smaller jobs keep overtaking it. A hold restrains them only after "
 		                          "`clusterctl setting set hold_jobs true`.\n");

@@ -99,6 +99,7 @@ static void node_destroy(struct node *node)
 	facts_finish(node);
 	ports_finish(node);
 	mem_free(node->levels);
+	mem_free(node->batch.slots);
 	mem_free(node->stocks);
 	mem_free(node);
 }
@@ -204,6 +205,7 @@ void scheduler_node_set(struct scheduler *scheduler, const struct scheduler_node
 	classes_node_changed(scheduler, slot);
 	if (!node_is_usable(node))
 		evictions_cancel(scheduler, slot);
+	hold_note_node(scheduler, slot);
 	node_gained(scheduler, slot);
 }
 
@@ -219,6 +221,8 @@ void scheduler_node_remove(struct scheduler *scheduler, uint64_t id)
 	node->known = node->up = node->eligible = false;
 	classes_node_changed(scheduler, slot);
 	node_update_room(scheduler, slot);
+	hold_note_node(scheduler, slot);
+	reservations_leave_node(scheduler, slot);
 	evictions_cancel(scheduler, slot);
 	systems_forget(scheduler, slot);
 	node_let_go(scheduler, slot);

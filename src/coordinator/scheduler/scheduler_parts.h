@@ -12,6 +12,8 @@
 #include <uthash.h>
 
 #define NO_SLOT UINT32_MAX
+#define PLANNED_JOB UINT64_MAX              /* no job has this id */
+#define REPLACEMENT_JOB (UINT64_C(1) << 62) /* see scheduler_replace.c */
 #define BLOCK 64u /* nodes that share one word of bits, and one bound of what they have left */
 
 #define SAMPLE 64u /* feasible nodes that are looked at for one task: among so many the best is found for certain */
@@ -89,6 +91,16 @@ struct node {
 	struct level *levels; /* by priority, rising */
 	size_t level_count;
 	size_t level_capacity;
+	struct batch_tasks {
+		uint32_t *slots;
+		uint32_t count;
+		size_t capacity;
+		int64_t cpu, memory;
+	} batch;
+	LIST_HEAD(, reservation) reservations;
+	struct job *holder;
+	bool was_held;    /* The work that a hold has restrained here has yet to be woken. */
+	bool has_changed; /* Holders of other nodes have yet to compare their forecasts with it. */
 };
 
 /* --- what nodes have to be like ------------------------------------------------------------------------------------- */
@@ -120,7 +132,7 @@ struct request {
 };
 
 /* What fits for one task fits for all of one shape. When nothing fits, all its jobs wait together. Jobs that are placed whole,
- * pinned or on all nodes have one of their own. */
+ * pinned or lasting have one of their own. */
 struct shape {
 	struct shape_key {
 		uint64_t class;
@@ -159,16 +171,45 @@ struct home {
 	msec not_before;
 };
 
+/* When a request will fit on a node. */
+struct forecast {
+	msec fits_at; /* at the latest, by the timeouts of the batch tasks; MSEC_NEVER: unknown */
+	double lack;  /* how much of the request is not free now */
+};
+
+/* A job's wait for its next placement. */
+struct hold {
+	msec overtaken_at;  /* when work that its hold would restrain first passed it; 0: none has */
+	msec starving_at;   /* the same for jobs that only scheduler_restrain_jobs would restrain */
+	struct table nodes; /* by id: where it was overtaken, or its hold has lapsed */
+	uint32_t lapses;
+	bool has_node; /* The remaining members are valid only then. */
+	bool lapsed;
+	bool has_progressed; /* An awaited task has ended since the last review. */
+	uint32_t node;
+	struct forecast forecast;
+	msec progress_at;
+	LIST_ENTRY(job) link;
+};
+
+struct replacement {
+	struct scheduler_replacement asked;
+	struct job_settings settings;
+	bool stops_first; /* as asked, or for lack of room even without batch work */
+	bool was_tried;
+};
+
 struct job {
 	struct fair_entry entry;       /* in its `step_queue`; first, so that an entry can be cast to its job */
 	struct step_queue *step_queue; /* NULL: it is no step, or has no settings */
 	uint64_t turn;                 /* of that queue, when the job became its first */
 	struct scheduler_role role;
 	struct buffer avoided; /* the ids of the nodes that it must not use (scheduler_avoid.c) */
-	msec overtaken_at; /* when work that a hold restrains first passed it; 0: none has since its last placement */
-	msec starving_at;  /* the same for jobs that only scheduler_restrain_jobs would restrain */
+	struct hold hold;
+	struct replacement *replacement; /* NULL: it is a real job */
 	uint64_t id;
 	uint32_t slot;
+	uint32_t tally_slot; /* the same, except in a replacement */
 	const struct job_settings *settings; /* NULL: removed, or only its allocations are known */
 	struct shape *shape;
 	uint32_t priority;
@@ -216,6 +257,9 @@ struct allocation {
 	uint32_t task;
 	uint32_t node;
 	uint32_t cpu;
+	uint32_t borrowed_cpu; /* It shares this much more with the allocation that it replaces. */
+	uint32_t batch_index;  /* in the list of its node */
+	uint64_t borrower;     /* the id of the replacement that shares its CPU; 0: none */
 	int64_t memory;
 	uint16_t *ports;
 	struct amounts *resources; /* NULL: none */
@@ -233,14 +277,17 @@ struct allocation {
 	size_t outbox_index;
 };
 
-struct hold {
-	struct job *job; /* NULL: there is none */
-	uint32_t node;   /* NO_SLOT once the work that it has restrained has been woken */
-	msec fits_at;    /* when the job fits there at the latest, by the timeouts of the tasks; 0: unknown */
-	msec progress_at;
-	bool stalled;
-	bool restrains_jobs;
-	msec review_at, reviewed_at;
+struct reservation {
+	struct reservation_key {
+		uint64_t job, task;
+	} key;
+	uint64_t owner; /* that job, or the worker job whose build it is */
+	uint32_t node;
+	uint32_t priority;
+	msec due;
+	struct request request;
+	LIST_ENTRY(reservation) of_node;
+	UT_hash_handle hh;
 };
 
 struct scheduler {
@@ -287,7 +334,14 @@ struct scheduler {
 	struct heap queues[2]; /* of shapes, by their `of_steps` */
 	struct step_queue *step_queues;
 	uint64_t turns;
-	struct hold hold;
+	struct {
+		LIST_HEAD(, job) holders;
+		bool restrain_jobs;
+		msec review_at;
+	} holds;
+	struct reservation *reservations;
+	msec reservations_due;
+	uint32_t batch_tasks; /* in the lists of all nodes */
 	struct {
 		int64_t cpu, memory;
 	} steps;            /* what all steps with resources use */
@@ -353,6 +407,17 @@ static inline bool settings_last(const struct job_settings *settings)
 static inline const struct request *job_request(const struct job *job)
 {
 	return &job->shape->key.request;
+}
+
+static inline uint64_t job_public_id(const struct job *job)
+{
+	return job->replacement != NULL ? job->id & ~REPLACEMENT_JOB : job->id;
+}
+
+static inline struct allocation *allocation_with_id(const struct scheduler *scheduler, uint64_t id)
+{
+	uint32_t slot = table_get(&scheduler->allocation_slots, id, NO_SLOT);
+	return slot != NO_SLOT ? &scheduler->allocations[slot] : NULL;
 }
 
 /* --- scheduler_port.c ----------------------------------------------------------------------------------------------- */
@@ -452,16 +517,49 @@ const struct job *step_queue_first(const struct job *job); /* the one that stand
 
 /* --- scheduler_hold.c ----------------------------------------------------------------------------------------------- */
 
-/* Begins, moves or ends the hold, if that is due. */
+/* Begins, moves or ends holds, if that is due. */
 void hold_review(struct scheduler *scheduler);
 /* The job to place next: `first`, which may be NULL, or the one that holds a node which has room now. */
 struct job *hold_choose(const struct scheduler *scheduler, struct job *first);
 void hold_note_placement(struct scheduler *scheduler, uint32_t placement);
 void hold_note_end(struct scheduler *scheduler, const struct allocation *allocation);
 void hold_forget(struct scheduler *scheduler, struct job *job); /* it has had its turn, or no longer waits */
-/* How many tasks of the job the hold allows on its node. */
-uint32_t hold_quota(const struct scheduler *scheduler, const struct job *job);
+void hold_note_block(struct scheduler *scheduler, const struct job *job);
+void hold_note_node(struct scheduler *scheduler, uint32_t slot); /* Its state or its lasting work has changed. */
 void hold_explain(const struct scheduler *scheduler, const struct job *job, struct buffer *out);
+
+/* --- scheduler_batch.c ---------------------------------------------------------------------------------------------- */
+
+bool allocation_is_batch(const struct allocation *allocation); /* and takes something */
+void batch_count(struct scheduler *scheduler, uint32_t slot, int32_t sign);
+bool fits_without_batch(const struct scheduler *scheduler, const struct request *request, uint32_t slot);
+struct forecast batch_forecast(const struct scheduler *scheduler, const struct request *request, uint32_t slot);
+/* Whether the placement takes a resource of which its node now has too little for the request. */
+bool batch_takes_from(const struct scheduler *scheduler, const struct allocation *placed, const struct request *request);
+bool request_has_port(const struct request *request, uint16_t port); /* as a fixed one */
+/* What the request needs beyond the resources of an allocation that ends first. */
+struct request request_after(const struct scheduler *scheduler, const struct request *request, const struct allocation *ending);
+
+/* --- scheduler_reservation.c and scheduler_restraint.c -------------------------------------------------------------- */
+
+bool reservations_expire(struct scheduler *scheduler, msec now); /* false: none has ended */
+void reservations_leave_node(struct scheduler *scheduler, uint32_t slot);
+bool job_outranks(const struct job *job, const struct job *other);
+bool hold_would_restrain(const struct scheduler *scheduler, const struct job *holder, const struct job *job);
+/* How many tasks of the job the node's holder and reservations allow. */
+uint32_t restraint_quota(const struct scheduler *scheduler, const struct job *job, const struct request *each, uint32_t slot);
+/* If they allow none: the id of a job for which the room is kept. */
+uint64_t restraint_cause(const struct scheduler *scheduler, const struct job *job, uint32_t slot, bool *ret_lasts);
+
+/* --- scheduler_replace.c -------------------------------------------------------------------------------------------- */
+
+/* What must be free on the node for one task. A replacement needs less on the node of its predecessor. */
+struct request job_request_on(const struct scheduler *scheduler, const struct job *job, uint32_t slot);
+bool replacement_may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t slot); /* if it has room */
+bool place_replacement(struct scheduler *scheduler, struct job *job);
+/* Ends the request that has led to this allocation. Returns whether the pair shares its CPU, if it is on one node. */
+bool replacement_confirm(struct scheduler *scheduler, const struct scheduler_allocation *facts);
+void replacement_note_end(struct scheduler *scheduler, const struct allocation *ended);
 
 /* --- scheduler.c ---------------------------------------------------------------------------------------------------- */
 
@@ -504,8 +602,8 @@ void level_enter(struct scheduler *scheduler, uint32_t slot);
 /* It is as if it had ended, until it is put back: nothing but plans may be made meanwhile. */
 void allocation_set_aside(struct scheduler *scheduler, uint32_t slot);
 void allocation_put_back(struct scheduler *scheduler, uint32_t slot);
-/* The same for an allocation or a placement, and only until node_fits has been asked. `sign` is -1, and then 1. */
-void allocation_count(struct scheduler *scheduler, uint32_t slot, int32_t sign);
+/* From now on, up to `most` of its CPU is counted only for the allocation that it replaces. */
+void allocation_borrow_cpu(struct scheduler *scheduler, uint32_t slot, uint32_t most);
 void eviction_destroy(struct scheduler *scheduler, struct eviction *eviction);
 void outbox_add(struct scheduler *scheduler, uint32_t slot);
 uint32_t outbox_take(struct scheduler *scheduler); /* NO_SLOT: empty */
@@ -514,7 +612,7 @@ void allocations_finish(struct scheduler *scheduler);
 void evictions_cancel(struct scheduler *scheduler, uint32_t node);
 static inline uint32_t tally(const struct scheduler *scheduler, const struct job *job, uint32_t node)
 {
-	return table_get(&scheduler->tallies, pair_key(job->slot, node), 0);
+	return table_get(&scheduler->tallies, pair_key(job->tally_slot, node), 0);
 }
 
 /* How many more tasks of the job its `max_per_node` allows on the node. */
@@ -528,11 +626,13 @@ static inline uint32_t own_quota(const struct scheduler *scheduler, const struct
 	return there < limit ? limit - there : 0;
 }
 
-/* The same, together with the hold. */
+/* The same, together with holds and reservations. */
 static inline uint32_t quota(const struct scheduler *scheduler, const struct job *job, uint32_t node)
 {
 	uint32_t own = own_quota(scheduler, job, node);
-	uint32_t allowed = node == scheduler->hold.node ? hold_quota(scheduler, job) : UINT32_MAX;
+	if (LIST_EMPTY(&scheduler->holds.holders) && scheduler->reservations == NULL)
+		return own;
+	uint32_t allowed = restraint_quota(scheduler, job, job_request(job), node);
 	return own < allowed ? own : allowed;
 }
 
@@ -585,6 +685,8 @@ static inline bool job_reserves_homes(const struct job *job)
 /* Decides on the job's next tasks. What is decided lies in the outbox, or is *ret_notice: a placement whose victims are to be told,
  * else NO_SLOT. False: nothing fits, and room for *ret_missing tasks has to come free at least. */
 bool place_job(struct scheduler *scheduler, struct job *job, uint32_t *ret_notice, uint64_t *ret_missing);
+/* The best node that has room for the replacement of `old`, or NO_SLOT. */
+uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, const struct allocation *old);
 /* The next bit that is set from `from` on; `end` when there is none before it. */
 uint32_t bits_next(const uint64_t *bits, uint32_t from, uint32_t end);
 /* The slots of the nodes that a pinned job names, for each entry of `nodes`; NO_SLOT: none. */

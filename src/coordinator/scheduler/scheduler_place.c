@@ -32,7 +32,7 @@ static struct scheduler_failures failures_of(const struct scheduler *scheduler, 
 {
 	if (scheduler->find_failures == NULL)
 		return no_failures;
-	return scheduler->find_failures(scheduler->failure_context, job->id, task);
+	return scheduler->find_failures(scheduler->failure_context, job_public_id(job), task);
 }
 
 /* 0 if the task has not failed on the node. The more recent its failure, the higher. */
@@ -199,7 +199,7 @@ static bool place_system(struct scheduler *scheduler, struct job *job)
 	for (uint32_t round = 0; round < 2; round++) {
 		uint32_t slot = round == 0 ? from : 0, to = round == 0 ? end : from;
 		for (slot = bits_next(bits, slot, to); slot < to; slot = bits_next(bits, slot + 1, to)) {
-			if (!node_fits(scheduler, job_request(job), slot) || !system_lacks(scheduler, job, slot))
+			if (!job_fits(scheduler, job, slot) || !system_lacks(scheduler, job, slot))
 				continue;
 			uint32_t task = system_number(job, scheduler->nodes[slot]->id);
 			outbox_add(scheduler, place(scheduler, job, task, slot));
@@ -295,41 +295,23 @@ static bool place_at_home(struct scheduler *scheduler, struct job *job)
 
 /* --- replacements --------------------------------------------------------------------------------------------------- */
 
-static bool may_hold_replacement(const struct scheduler *scheduler, struct job *job, uint32_t task, uint32_t slot)
+uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, const struct allocation *old)
 {
-	const struct job_settings *settings = job->settings;
-	if (settings->placement == JOB_PINNED && (task >= settings->node_count || job_pins(scheduler, job)[task] != slot))
-		return false;
-	return (settings->placement != JOB_RANDOM || tally(scheduler, job, slot) == 0) &&
-	       job_fits(scheduler, job, slot);
-}
-
-bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocation, struct scheduler_placement *ret_placement)
-{
-	uint32_t old_slot = table_get(&scheduler->allocation_slots, allocation, NO_SLOT);
-	const struct allocation *old = old_slot != NO_SLOT ? &scheduler->allocations[old_slot] : NULL;
-	struct job *job = old != NULL ? scheduler->jobs[old->job] : NULL;
-	if (job == NULL || job->settings == NULL)
-		return false;
 	const uint64_t *bits = job->shape->class->bits;
 	const struct scheduler_failures failures = failures_of(scheduler, job, old->task);
 	struct look look = {job, &failures, .slot = NO_SLOT, .spread = job->settings->placement != JOB_PACK};
 	uint32_t end = scheduler->slot_count;
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
-		if (!may_hold_replacement(scheduler, job, old->task, slot))
+		if (!replacement_may_go_to(scheduler, job, slot) || !job_fits(scheduler, job, slot))
 			continue;
 		/* The tasks should be spread evenly once the old allocation is gone, so it is not counted. */
 		if (slot == old->node)
-			table_add(&scheduler->tallies, pair_key(job->slot, slot), -1);
+			table_add(&scheduler->tallies, pair_key(job->tally_slot, slot), -1);
 		consider(scheduler, &look, slot);
 		if (slot == old->node)
-			table_add(&scheduler->tallies, pair_key(job->slot, slot), 1);
+			table_add(&scheduler->tallies, pair_key(job->tally_slot, slot), 1);
 	}
-	if (look.slot == NO_SLOT)
-		return false;
-	*ret_placement = (struct scheduler_placement){.job = job->id, .task = old->task, .node = scheduler->nodes[look.slot]->id};
-	ports_choose(scheduler->nodes[look.slot], job_request(job), ret_placement->ports);
-	return true;
+	return look.slot;
 }
 
 bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t id)
@@ -434,6 +416,8 @@ static bool place_pinned_group(struct scheduler *scheduler, struct job *job)
 
 static bool place_where_room_is(struct scheduler *scheduler, struct job *job, uint64_t *ret_missing)
 {
+	if (job->replacement != NULL)
+		return place_replacement(scheduler, job);
 	if (job_is_system(job))
 		return place_system(scheduler, job);
 	if (job->settings->placement == JOB_RANDOM)

@@ -5,8 +5,6 @@
 
 #include <assert.h>
 
-#define PLANNED_JOB UINT64_MAX /* no job has this id */
-
 /* In the opposite order, so that each node looks for ports where it did before. */
 static void undo(struct scheduler *scheduler, const uint32_t *slots, size_t count)
 {

@@ -29,10 +29,17 @@ static bool is_enough(struct room short_of, const struct amounts *supply, const 
 	return short_of.cpu <= 0 && short_of.memory <= 0 && supply_capacity(supply, request) > 0;
 }
 
+/* A replacement takes no other service down. */
+static bool is_spared(const struct job *job, const struct allocation *allocation)
+{
+	return job->replacement != NULL && allocation->lasts;
+}
+
 /* Whether those that have ports that are asked for could go; *priority is that of the highest of them, if it is higher. */
 static bool ports_could_be_had(const struct scheduler *scheduler, const struct node *node,
-                               const struct request *request, uint32_t most, uint32_t *priority)
+                               const struct job *job, uint32_t most, uint32_t *priority)
 {
+	const struct request *request = job_request(job);
 	uint32_t needed = request->free_ports;
 	for (uint32_t i = 0; i < request->port_count; i++) {
 		size_t cursor = 0;
@@ -41,7 +48,7 @@ static bool ports_could_be_had(const struct scheduler *scheduler, const struct n
 			continue;
 		while ((slot = port_holder(node, request->ports[i], &cursor)) != NO_SLOT) {
 			const struct allocation *holder = &scheduler->allocations[slot];
-			if (holder->id == 0 || holder->system || holder->leaving || holder->priority > most)
+			if (holder->id == 0 || holder->system || holder->leaving || holder->priority > most || is_spared(job, holder))
 				return false;
 			*priority = holder->priority > *priority ? holder->priority : *priority;
 		}
@@ -58,7 +65,7 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 	uint32_t price = 0, most = job->priority > PREEMPTION_DISTANCE ? job->priority - PREEMPTION_DISTANCE : 0;
 	if (!node_is_usable(node) || node->level_count == 0 || node->levels[0].priority > most)
 		return 0;
-	if (quota(scheduler, job, slot) == 0 || !ports_could_be_had(scheduler, node, request, most, &price))
+	if (quota(scheduler, job, slot) == 0 || !ports_could_be_had(scheduler, node, job, most, &price))
 		return 0;
 	struct room short_of = shortage(node, request);
 	struct amounts supply = resources_supply(node, request, SUPPLY_AFTER_VICTIMS);
@@ -68,8 +75,13 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 			return 0;
 		short_of.cpu -= level->cpu;
 		short_of.memory -= level->memory;
-		for (uint32_t at = level->first; supply.count > 0 && at != NO_SLOT; at = scheduler->allocations[at].next)
-			supply_add(&supply, &scheduler->allocations[at], 1);
+		uint32_t at = supply.count > 0 || job->replacement != NULL ? level->first : NO_SLOT;
+		for (; at != NO_SLOT; at = scheduler->allocations[at].next) {
+			const struct allocation *allocation = &scheduler->allocations[at];
+			short_of.cpu += is_spared(job, allocation) ? allocation->cpu : 0;
+			short_of.memory += is_spared(job, allocation) ? allocation->memory : 0;
+			supply_add(&supply, allocation, !is_spared(job, allocation));
+		}
 		price = level->priority > price ? level->priority : price;
 	}
 	return is_enough(short_of, &supply, request) ? price : 0;
@@ -126,6 +138,8 @@ static size_t victims_choose(const struct scheduler *scheduler, const struct job
 		uint32_t at = node->levels[i].first;
 		for (; at != NO_SLOT; at = scheduler->allocations[at].next) {
 			const struct allocation *allocation = &scheduler->allocations[at];
+			if (is_spared(job, allocation))
+				continue;
 			mem_grow(victims, capacity, count + 1);
 			victims[count++] = (struct victim){at, allocation->priority, size_of(node, allocation),
 			                                   allocation->id, has_port_of(allocation, request)};
@@ -247,6 +261,8 @@ uint32_t preempt(struct scheduler *scheduler, struct job *job)
 	uint32_t end = scheduler->slot_count;
 	struct bargain bargain = {0};
 	if (job_is_whole(job) || !anybody_could_go(scheduler, job))
+		return NO_SLOT;
+	if (job->replacement != NULL && (job->replacement->stops_first || !job->replacement->asked.may_preempt))
 		return NO_SLOT;
 	for (size_t i = 0; job->settings->volume_count > 0 && i < job->range_count; i++) {
 		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {

@@ -19,6 +19,8 @@ static bool job_before(const void *left, const void *right)
 		return one->priority > other->priority;
 	if (job_lasts(one) != job_lasts(other))
 		return job_lasts(one);
+	if ((one->replacement == NULL) != (other->replacement == NULL))
+		return one->replacement == NULL; /* A task that is down is more urgent than one that is outdated. */
 	if (one->step_queue != NULL && other->step_queue != NULL)
 		return one->role.priority != other->role.priority ? one->role.priority > other->role.priority
 		                                                  : one->turn < other->turn;
@@ -198,6 +200,8 @@ static uint64_t gain_of(const struct scheduler *scheduler, const struct shape *s
 	const struct job *job = shape->jobs.items[0];
 	if (!bit_get(shape->class->bits, slot))
 		return 0;
+	if (job->replacement != NULL)
+		return 1;
 	if (shape->own && job_is_system(job) && tally(scheduler, job, slot) > 0)
 		return 0;
 	bool whole = shape->own && job_is_whole(job);

@@ -180,7 +180,7 @@ struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings 
 struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings,
                              struct scheduler_role role, struct slice avoided)
 {
-	bool own = settings->type == JOB_SYSTEM || settings->group || settings->placement == JOB_RANDOM ||
+	bool own = settings_last(settings) || settings->group || settings->placement == JOB_RANDOM ||
 	           settings->placement == JOB_PINNED || job_has_homes(settings) || settings->max_per_node != 0;
 	struct shape_key key;
 	struct shape *shape = NULL;

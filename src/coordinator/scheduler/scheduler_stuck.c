@@ -63,8 +63,8 @@ bool scheduler_is_stuck(const struct scheduler *scheduler, uint64_t id)
 	for (uint32_t slot = 0; slot < scheduler->slot_count && missing > 0; slot++) {
 		const struct node *node = scheduler->nodes[slot];
 		int64_t most = job->settings->placement == JOB_RANDOM ? 1 : missing;
-		if (job->settings->type == JOB_SERVICE && quota(scheduler, job, slot) < most)
-			most = quota(scheduler, job, slot);
+		if (job->settings->type == JOB_SERVICE && own_quota(scheduler, job, slot) < most)
+			most = own_quota(scheduler, job, slot);
 		if (node != NULL && node_is_usable(node) && bit_get(job->shape->class->bits, slot) &&
 		    is_wanted(job, node) && most > 0)
 			missing -= later_capacity(scheduler, node, job_request(job), most);

@@ -59,13 +59,35 @@ static bool is_within_reach(struct placing *placing, const struct job *job, stru
 
 /* Placing a large job at full speed would saturate every server, although the nodes start its tasks far more slowly.
  * After a full command, the next one therefore waits for a multiple of the time that it took to be applied. */
-static bool is_resting(struct placing *placing, msec now)
+static bool is_resting(struct decisions_state *state, msec now)
 {
-	if (state_of(placing)->full_pending && state_of(placing)->placed == 0) {
-		state_of(placing)->full_pending = false;
-		state_of(placing)->rest_until = state_of(placing)->full_at + msec_earlier(PACE_FACTOR * (now - state_of(placing)->full_at), PACE_MAX_MS);
+	if (state->full_pending && state->placed == 0) {
+		state->full_pending = false;
+		state->rest_until = state->full_at + msec_earlier(PACE_FACTOR * (now - state->full_at), PACE_MAX_MS);
 	}
-	return now < state_of(placing)->rest_until;
+	return now < state->rest_until;
+}
+
+static struct command_placement placement_of(const struct job *job, const struct definition *definition,
+                                             const struct scheduler_placement *found, uint32_t *ports)
+{
+	uint32_t port_count = definition->job->port_count;
+	uint32_t version = definition != job_placed_definition(job) ? definition->version : 0;
+	for (uint32_t i = 0; i < port_count; i++)
+		ports[i] = found->ports[i];
+	return (struct command_placement){found->job, found->task, found->node, ports, port_count, found->replaces, version};
+}
+
+/* The job is examined again once its replacement has been applied or refused. */
+static void await_replacements(struct placing *placing, const struct command *command)
+{
+	for (size_t i = 0; i < command->place.count; i++) {
+		const struct command_placement *placement = &command->place.placements[i];
+		if (placement->replaces == 0)
+			continue;
+		updates_await(placing, job_known(placing, placement->job), command->stamp);
+		updates_wake(placing, placement->job);
+	}
 }
 
 void decisions_turn(struct node *node)
@@ -78,7 +100,7 @@ void decisions_turn(struct node *node)
 	size_t count = 0, passed = 0;
 	msec now = node->host->clock.now(node->context);
 	scheduler_restrain_jobs(placing->scheduler, machine_settings(node->machine)->hold_jobs);
-	if (is_resting(placing, now))
+	if (is_resting(state_of(placing), now))
 		return;
 	while (count < PLACEMENTS_MAX && passed < PASSED_AT_ONCE && state_of(placing)->placed < PLACED_AT_ONCE &&
 	       scheduler_next(placing->scheduler, now, &found)) {
@@ -92,24 +114,23 @@ void decisions_turn(struct node *node)
 			scheduler_refused(placing->scheduler, found.job, found.task);
 			continue;
 		}
-		if (!is_within_reach(placing, job, &found)) {
+		if (found.replaces == 0 && !is_within_reach(placing, job, &found)) {
 			scheduler_task_waits(placing->scheduler, found.job, found.task, now + LOOK_AGAIN_MS);
 			passed++;
 			continue;
 		}
-		uint32_t port_count = job_placed_definition(job)->job->port_count;
-		for (uint32_t i = 0; i < port_count; i++)
-			ports[count][i] = found.ports[i];
-		placements[count] = (struct command_placement){found.job, found.task, found.node, ports[count],
-		                                               port_count, 0};
+		const struct definition *definition =
+			found.replaces != 0 ? job_known(placing, job->id)->replacement.version : job_next_definition(node, job);
+		placements[count] = placement_of(job, definition, &found, ports[count]);
 		count++;
-		state_of(placing)->placed++;
+		state_of(placing)->placed += found.replaces == 0;
 	}
 	command.place.placements = placements;
 	command.place.count = count;
 	if (count == 0)
 		return;
 	node_propose(node, &command, true);
+	await_replacements(placing, &command);
 	state_of(placing)->full_pending = count == PLACEMENTS_MAX;
 	state_of(placing)->full_at = now;
 	state_of(placing)->rest_until = state_of(placing)->full_pending ? now + PACE_MAX_MS : 0;

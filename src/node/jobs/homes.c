@@ -48,7 +48,7 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 	struct volume_home volumes;
 	if (job == NULL)
 		return home;
-	const struct definition *definition = job_placed_definition(job);
+	const struct definition *definition = job_next_definition(node, job);
 	if (machine_volume_home(node->machine, definition, task, &volumes) != 0 ||
 	    awaits_node(node, job, &volumes, NULL)) {
 		job_order_poll(node, id); /* Nothing else would make the scheduler ask again. */

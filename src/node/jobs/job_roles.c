@@ -47,7 +47,7 @@ static int32_t instance_priority(const struct node *node, uint64_t instance)
 
 void job_role_tell(struct node *node, const struct job *job)
 {
-	struct scheduler_role role = {.yields = yields(node, job)};
+	struct scheduler_role role = {.owner = job_is_build(job) ? job->parent : 0, .yields = yields(node, job)};
 	if (job->call.of.ref != 0) {
 		role.instance = job->call.of.instance;
 		role.priority = instance_priority(node, role.instance);

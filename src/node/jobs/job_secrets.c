@@ -5,7 +5,7 @@
 
 bool job_lacks_secrets(const struct node *node, const struct job *job)
 {
-	return secrets_obstacle(node, job_placed_definition(job)->job->secrets, node->id, NULL) != NULL ||
+	return secrets_obstacle(node, job_next_definition(node, job)->job->secrets, node->id, NULL) != NULL ||
 	       templates_fail(node, job, NULL);
 }
 
@@ -20,7 +20,7 @@ void placing_secrets_changed(struct node *node)
 	if (!placing->leading)
 		return;
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
-		if (job_placed_definition(job)->job->secrets.count > 0)
+		if (job_next_definition(node, job)->job->secrets.count > 0)
 			job_review_hold(node, job);
 		for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 			if (may_wait_for_secrets(one) && group_is_placed(job) && !allocation_is_unwanted(one))
@@ -42,7 +42,7 @@ void task_order_add_secrets(const struct node *node, const struct allocation *al
 
 const char *job_explain_secrets(const struct node *node, const struct job *job, struct buffer *why)
 {
-	const struct definition *placed = job_placed_definition(job);
+	const struct definition *placed = job_next_definition(node, job);
 	bool needed = job->state != JOB_STOPPING && scheduler_waiting(node->placing->scheduler, job->id) > 0;
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		needed = needed || allocation_is_outdated(one);

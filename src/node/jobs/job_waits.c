@@ -104,8 +104,8 @@ static void report_wait(const struct node *node, const struct job *job, const st
 
 static void report_large_request(const struct node *node, const struct job *job, struct problem_list *list)
 {
-	const struct scheduler_hold hold = scheduler_current_hold(node->placing->scheduler);
-	if (hold.job == job->id && hold.stalled)
+	const struct scheduler_hold hold = scheduler_hold_of(node->placing->scheduler, job->id);
+	if (hold.stalled)
 		problem_add(list, PROBLEM_HOLD_STALLED, job->definition->name,
 		            "job %" PRIu64 " holds a node on which no task has ended for ten minutes, so smaller work "
 		            "starts there again",

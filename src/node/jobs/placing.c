@@ -116,7 +116,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 }
 
 /* The machine's times are those of stamps; the scheduler's are the node's. */
-static msec monotonic(const struct node *node, msec time)
+msec placing_monotonic(const struct node *node, msec time)
 {
 	msec wait = time - node_time(node);
 	return time == 0 || wait <= 0 ? 0 : node->host->clock.now(node->context) + wait;
@@ -148,7 +148,7 @@ static bool waits_for_itself(const struct job *job)
  * and larger again. Their turn comes with their end (task_effect). */
 static void tell_tasks(struct placing *placing, const struct job *job, uint32_t from)
 {
-	const struct job_settings *settings = job_placed_definition(job)->job;
+	const struct job_settings *settings = job_known(placing, job->id)->definition->job;
 	const struct allocation *allocation = job->allocations;
 	while (allocation != NULL && allocation->task < from)
 		allocation = allocation->by_task.next;
@@ -171,6 +171,19 @@ uint32_t job_missing(const struct job *job)
 	return job_placed_definition(job)->job->end_alone && waiting < missing ? waiting : missing;
 }
 
+static const struct definition *choose_definition(const struct node *node, const struct job *job)
+{
+	if (job_has_all_canaries(node->machine, job))
+		return job->rollout.previous;
+	return templates_restart_new_version(node->placing, job) ? job->definition : job_placed_definition(job);
+}
+
+const struct definition *job_next_definition(const struct node *node, const struct job *job)
+{
+	const struct known_job *known = job_mixes_versions(job) ? job_known(node->placing, job->id) : NULL;
+	return known != NULL ? known->definition : job_placed_definition(job);
+}
+
 /* `anew`: it has another version now, which is not to wait for what the last one has failed at. */
 static void tell_job(struct node *node, const struct job *job, bool anew)
 {
@@ -178,19 +191,20 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	const struct job_task *waiting;
 	struct known_job *known = mem_zero(sizeof *known);
 	known->id = job->id;
-	known->definition = job_placed_definition(job);
+	known->definition = choose_definition(node, job);
 	known->count = job->count;
 	known->missing = job_missing(job);
 	known->rollout = job->rollout.revision;
 	updates_add(placing, known);
 	HASH_ADD(hh, placing->jobs, id, sizeof known->id, known);
+	reservations_derive(node, job, anew);
 	if (job->definition->job->group && job->live > 0)
 		return; /* the scheduler gets it once all of it waits */
 	job_role_tell(node, job);
 	tell_tasks(placing, job, job->next_task);
 	for (waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next)
 		scheduler_task_waits(placing->scheduler, job->id, waiting->task,
-		                     anew ? 0 : monotonic(node, waiting->due_ms));
+		                     anew ? 0 : placing_monotonic(node, waiting->due_ms));
 	avoided_nodes_tell(node, job);
 	job_review_hold(node, job);
 }
@@ -204,6 +218,8 @@ struct known_job *job_known(const struct placing *placing, uint64_t id)
 
 static void forget_job(struct placing *placing, struct known_job *known)
 {
+	if (known->definition->job->type == JOB_SERVICE || known->definition->job->type == JOB_SYSTEM)
+		scheduler_unreserve_job(placing->scheduler, known->id);
 	scheduler_job_remove(placing->scheduler, known->id);
 	HASH_DELETE(hh, placing->jobs, known);
 	mem_free(known);
@@ -219,7 +235,9 @@ static void tell_allocation(struct node *node, const struct allocation *allocati
 		.task = allocation->task,
 		.node = allocation->node,
 		.ports = allocation->ports,
-		.timeout_at = timeout != 0 ? monotonic(node, since + timeout) : 0,
+		.timeout_at = timeout != 0 ? placing_monotonic(node, since + timeout) : 0,
+		.replaces = allocation->replaces != NULL ? allocation->replaces->id : 0,
+		.may_share_cpu = machine_version(node->machine) >= FEATURE_SHARED_CPU,
 	};
 	scheduler_allocated(node->placing->scheduler, &told, allocation->definition->job);
 }
@@ -318,7 +336,7 @@ static void job_effect(struct node *node, uint64_t id)
 	const struct job *job = machine_job(node->machine, id);
 	struct known_job *known = job_known(placing, id);
 	const struct allocation *allocation;
-	bool anew = known != NULL && job != NULL && job_placed_definition(job) != known->definition;
+	bool anew = known != NULL && job != NULL && choose_definition(node, job) != known->definition;
 	/* A group is placed as a whole, so the scheduler cannot add tasks to it. */
 	anew = anew || (known != NULL && job != NULL && job->definition->job->group && job->count != known->count);
 	/* A rollout starts the tasks again that have ended alone. */
@@ -384,7 +402,7 @@ static void task_effect(struct node *node, const struct effect *effect)
 		job_review_hold(node, job);
 	HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
 	if (waiting != NULL)
-		scheduler_task_waits(node->placing->scheduler, effect->job, task, monotonic(node, waiting->due_ms));
+		scheduler_task_waits(node->placing->scheduler, effect->job, task, placing_monotonic(node, waiting->due_ms));
 	else if (job_kind(job) != JOB_SYSTEM && task >= job->next_task && task < job->count && task < known->count)
 		scheduler_task_waits(node->placing->scheduler, effect->job, task, 0); /* it counts as never placed */
 }
@@ -396,6 +414,8 @@ static void refused_effect(struct node *node, const struct effect *effect)
 	scheduler_refused(node->placing->scheduler, effect->job, effect->task);
 	if (known != NULL)
 		known->reached = 0;
+	if (is_wanted(job) && job_mixes_versions(job))
+		job_effect(node, job->id); /* Its version may have been refused. */
 	if (!is_wanted(job) || !job->definition->job->group)
 		return;
 	regroup(node->placing, job);
@@ -448,6 +468,8 @@ void placing_effect(struct node *node, const struct effect *effect)
 		if (!contact_has(node, allocation->node))
 			losses_wake(placing);
 		order(placing, allocation);
+		if (job_mixes_versions(allocation->job) && allocation->definition == allocation->job->definition)
+			job_effect(node, effect->job); /* The next task may get another version. */
 		break;
 	case EFFECT_ALLOCATION_CHANGED:
 		drains_wake(placing);
@@ -455,6 +477,8 @@ void placing_effect(struct node *node, const struct effect *effect)
 		allocation = machine_allocation(node->machine, effect->allocation);
 		if (allocation != NULL)
 			stop_if_unwanted(placing, allocation);
+		if (allocation != NULL && allocation->stopping)
+			reservations_note_stop(node, allocation);
 		if (allocation != NULL && !allocation->use->alive)
 			losses_wake(placing);
 		break;
@@ -467,6 +491,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		placing_set_check_cause(placing, effect->allocation, SLICE(""));
 		job_order_wake(placing); /* a job may have waited for this */
 		allocation_effect(node, effect);
+		reservations_note_end(node, effect);
 		task_effect(node, effect);
 		break;
 	case EFFECT_PLACEMENT_REFUSED:

@@ -31,6 +31,7 @@
 #include "node/jobs/jobs.h"
 #include "node/jobs/networks.h"
 #include "node/jobs/placing_parts.h"
+#include "node/jobs/replacements.h"
 #include "node/jobs/templates.h"
 #include "node/jobs/verdicts.h"
 #include "node/replication/replication.h"
@@ -118,6 +119,8 @@ struct known_job {
 	bool updating;      /* it may have a rollout, or tasks to replace */
 	msec update_at;     /* when to examine it next */
 	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
+	struct replacement_wait replacement;
+	enum replacement_step step; /* as last decided for that replacement */
 	bool lacks_room;    /* the last replacement that was tried could not start */
 	uint64_t awaited;   /* the stamp of the last command proposed for it by updates.c */
 	msec retry_at;      /* a task failed: no replacement starts before this */
@@ -274,7 +277,15 @@ void fences_renew(struct node *node, struct tenant *tenant);
 /* Adds a renewal to a message, without ids: the granted one, or else a demand to ask for one. In the node's arena. */
 void fences_attach(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message);
 
+/* reservations.c */
+void reservations_derive(struct node *node, const struct job *job, bool skips_backoff);
+void reservations_note_stop(struct node *node, const struct allocation *one);
+void reservations_note_end(struct node *node, const struct effect *effect);
+
 /* placing.c */
+/* The version with which the job's waiting tasks start. */
+const struct definition *job_next_definition(const struct node *node, const struct job *job);
+msec placing_monotonic(const struct node *node, msec time);
 struct known_job *job_known(const struct placing *placing, uint64_t id); /* NULL: the scheduler does not have it */
 uint32_t job_missing(const struct job *job);                             /* so many of its tasks no node has */
 void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason);

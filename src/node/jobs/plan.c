@@ -293,6 +293,11 @@ static bool explain_update(const struct node *node, const struct job *job, struc
 {
 	const struct known_job *known = job_known(node->placing, job->id);
 	struct scheduler_placement place;
+	if (known != NULL && (known->step == REPLACE_IS_PATIENT || known->step == REPLACE_AWAITS_BATCH)) {
+		buffer_format(why, "batch work has the room for the next task of version %u\n", known->replacement.version->version);
+		scheduler_explain_replacement(node->placing->scheduler, job->id, why);
+		return true;
+	}
 	if (known == NULL || !known->lacks_room || !job_is_rolling_out(job))
 		return false;
 	buffer_format(why, "no node has room for another task of version %u\n", job->definition->version);

@@ -320,7 +320,7 @@ static Clusterd__Wire__TaskTemplates *render_all(const struct node *node, const 
 bool templates_fail(const struct node *node, const struct job *job, struct buffer *why)
 {
 	struct arena arena = {0};
-	struct allocation trial = {.id = 1, .attempt = 1, .definition = job_placed_definition(job)};
+	struct allocation trial = {.id = 1, .attempt = 1, .definition = job_next_definition(node, job)};
 	if (trial.definition->job->templates.count == 0)
 		return false;
 	trial.job = (struct job *)(uintptr_t)job; /* it is only read */

@@ -30,6 +30,15 @@ struct templated {
 	uint64_t restarted_with; /* `wanted` at that time */
 	msec restart_seen;       /* The start time of the last restart for a changed secret. */
 	uint32_t version_seen;   /* the job's version then, which auto_revert changes */
+	/* For the restart of single tasks: */
+	struct table stale; /* the allocations that were reported as outdated */
+	bool restarts_tasks;
+	bool has_failed; /* A task has failed with the inputs `failed_with`. */
+	uint64_t failed_with;
+	struct {
+		uint64_t allocation; /* 0: none */
+		uint32_t task, attempt, version;
+	} last; /* that was restarted */
 	UT_hash_handle hh;
 };
 
@@ -109,6 +118,43 @@ static struct templated *find_or_add(struct placing *placing, uint64_t id)
 	return entry;
 }
 
+static void note_end(struct templated *entry, const struct effect *effect)
+{
+	bool was_stale = table_get(&entry->stale, effect->allocation, 0) != 0;
+	table_remove(&entry->stale, effect->allocation);
+	if (entry->restarts_tasks && !was_stale && entry->last.allocation != 0 && effect->task == entry->last.task &&
+	    slice_is(slice_of(effect->state), allocation_phase_names[ALLOCATION_FAILED])) {
+		entry->has_failed = true;
+		entry->failed_with = entry->wanted;
+	}
+	entry->restarts_tasks = entry->restarts_tasks && entry->stale.count > 0 && !entry->has_failed;
+}
+
+bool templates_need_restart(const struct placing *placing, const struct allocation *allocation)
+{
+	const struct templated *entry = find(placing, allocation->job->id);
+	return entry != NULL && entry->restarts_tasks && job_mixes_versions(allocation->job) &&
+	       table_get(&entry->stale, allocation->id, 0) != 0;
+}
+
+void templates_note_restart(struct placing *placing, const struct allocation *old)
+{
+	struct templated *entry = find(placing, old->job->id);
+	entry->last.allocation = old->id;
+	entry->last.task = old->task;
+	entry->last.attempt = old->attempt;
+	entry->last.version = old->definition->version;
+}
+
+bool templates_restart_new_version(const struct placing *placing, const struct job *job)
+{
+	const struct templated *entry = job_mixes_versions(job) ? find(placing, job->id) : NULL;
+	const struct job_task *waiting = NULL;
+	if (entry != NULL && entry->last.version == job->definition->version && job_missing(job) <= 1)
+		HASH_FIND(hh, job->waiting, &entry->last.task, sizeof entry->last.task, waiting);
+	return waiting != NULL && waiting->attempts == entry->last.attempt;
+}
+
 void templates_effect(struct node *node, const struct effect *effect)
 {
 	struct placing *placing = node->placing;
@@ -117,6 +163,8 @@ void templates_effect(struct node *node, const struct effect *effect)
 	struct templated *entry = effect->job != 0 ? find(placing, effect->job) : NULL;
 	if (entry != NULL) /* Its count, or the versions that its tasks have, may have changed. */
 		entry->reader.up_to_date = false;
+	if (entry != NULL && effect->kind == EFFECT_ALLOCATION_ENDED)
+		note_end(entry, effect);
 	if (effect->kind == EFFECT_KEY_CHANGED)
 		template_readers_outdate(state_of(placing)->read_keys, text_slice(effect->key));
 	if (effect->kind != EFFECT_SECRETS_CHANGED)
@@ -144,8 +192,9 @@ void templates_outdated(struct node *node, const struct allocation *allocation)
 	    job_kind(allocation->job) == JOB_BATCH)
 		return;
 	struct templated *entry = find_or_add(placing, allocation->job->id);
-	if (entry->outdated == 0)
+	if (entry->outdated == 0 || entry->stale.count == 0)
 		entry->restart_at = node->host->clock.now(node->context) + SETTLE_MS;
+	table_put(&entry->stale, allocation->id, 1);
 	if (allocation->id > entry->outdated)
 		entry->outdated = allocation->id;
 	state_of(placing)->due = msec_earlier(state_of(placing)->due, entry->restart_at);
@@ -183,8 +232,10 @@ static void note_restart(const struct node *node, struct templated *entry, const
 		return;
 	entry->version_seen = job->definition->version;
 	entry->restart_seen = job->rollout.started_ms;
-	if (job_new_secrets(node->machine, job, job->rollout.started_ms, &newer) == 0 && newer.size == 0)
-		entry->restarted_with = entry->wanted;
+	if (job_new_secrets(node->machine, job, job->rollout.started_ms, &newer) == 0 && newer.size == 0) {
+		entry->restarted_with = entry->failed_with = entry->wanted;
+		entry->has_failed = true;
+	}
 	buffer_finish(&newer);
 }
 
@@ -226,10 +277,24 @@ static void restart_if_due(struct node *node, struct templated *entry, const str
 	entry->restarted_with = entry->wanted;
 }
 
+static void restart_tasks_if_due(struct node *node, struct templated *entry, const struct job *job, msec now)
+{
+	entry->has_failed = entry->has_failed && entry->failed_with == entry->wanted;
+	bool is_needed = entry->stale.count > 0 && !entry->has_failed &&
+	                 job_placed_definition(job) != job->definition &&
+	                 versions_current(node) >= FEATURE_TASK_VERSIONS && !awaits_project(node, job);
+	entry->restarts_tasks = is_needed && now >= entry->restart_at;
+	if (entry->restarts_tasks)
+		updates_wake(node->placing, job->id);
+	else if (is_needed)
+		state_of(node->placing)->due = msec_earlier(state_of(node->placing)->due, entry->restart_at);
+}
+
 static void forget(struct placing *placing, struct templated *entry)
 {
 	template_reader_clear(&state_of(placing)->read_keys, &entry->reader);
 	HASH_DELETE(hh, state_of(placing)->jobs, entry);
+	table_finish(&entry->stale);
 	mem_free(entry);
 }
 
@@ -257,6 +322,7 @@ void templates_turn(struct node *node)
 			send_again(node, entry, job);
 		note_restart(node, entry, job);
 		restart_if_due(node, entry, job, now);
+		restart_tasks_if_due(node, entry, job, now);
 	}
 }
 

@@ -18,5 +18,10 @@ void templates_pack(const struct node *node, const struct allocation *allocation
 void templates_watch(struct node *node, const struct job *job); /* does nothing for a job without templates */
 void templates_ordered(struct node *node, const struct job *job);
 void templates_outdated(struct node *node, const struct allocation *allocation); /* as its node has reported */
+/* A rollout cannot restart a job whose update is paused or has failed, so updates.c replaces each task that needs it. */
+bool templates_need_restart(const struct placing *placing, const struct allocation *allocation);
+void templates_note_restart(struct placing *placing, const struct allocation *old);
+/* Whether the job's waiting task was stopped for that reason, and had the new version. */
+bool templates_restart_new_version(const struct placing *placing, const struct job *job);
 
 #endif

@@ -3,7 +3,9 @@
  *
  * Where there is capacity, the replacement starts first, and the old allocation is stopped when the new one has been
  * healthy for `min_healthy` ("proven"). Otherwise, and for groups, system jobs, fenced jobs and jobs with `stop_first`,
- * the old one is stopped first, but only if its replacement will then fit.
+ * the old one is stopped first, but only if its replacement will then fit (replacements.c).
+ *
+ * While an update is paused or has failed, a task whose templates have changed ("stale") is replaced in its own version.
  *
  * Each decision is derived from the catalog, so a new leader simply continues. A job is not examined again until the
  * last decision about it has been applied. */
@@ -46,6 +48,7 @@ struct review {
 	uint32_t warming;                      /* first attempts that are healthy, but not proven */
 	uint32_t leaving;                      /* outdated ones that were told to stop, and have no replacement yet */
 	bool in_flux;                          /* a task has two allocations, or one on a draining node */
+	bool any_stale;
 	bool any_new;                          /* this rollout has started an allocation that has not ended */
 	bool is_failing;                       /* the exit of such an allocation is proposed, and may fail the rollout */
 	bool any_candidate[TURNS];             /* to be replaced */
@@ -69,6 +72,11 @@ static bool is_draining(const struct allocation *allocation)
 	const struct job *job = allocation->job;
 	return allocation->use->drain == DRAIN_UNDER_WAY && job_kind(job) == JOB_SERVICE &&
 	       !job->definition->job->group && allocation->definition->job->volume_count == 0;
+}
+
+static bool is_stale(const struct review *review, const struct allocation *allocation)
+{
+	return !review->rolling && templates_need_restart(review->placing, allocation);
 }
 
 static void propose(const struct review *review, struct command *command)
@@ -96,8 +104,11 @@ static void stop_old(const struct review *review, const struct allocation *old)
 static bool is_needed(const struct review *review, const struct allocation *old, const struct allocation *new)
 {
 	const struct job *job = review->job;
-	if (new->use->drain != DRAIN_NONE)
+	if (new->use->drain != DRAIN_NONE || is_stale(review, new))
 		return false;
+	/* A canary makes way, because a task has at most two allocations. The rollout starts it again afterwards. */
+	if (is_stale(review, old) && !is_draining(old))
+		return new->definition == old->definition;
 	if (is_draining(old) && new->definition == job_placed_definition(job))
 		return true;
 	return allocation_is_outdated(old) && !allocation_is_outdated(new) && job->rollout.state != ROLLOUT_FAILED;
@@ -116,7 +127,7 @@ static void review_pair(struct review *review, const struct allocation *old, con
 		return;
 	if (!is_needed(review, old, new))
 		stop(review, new, "this replacement is no longer needed");
-	else if (proven && review->progress.canaries > 0 && !is_draining(old))
+	else if (proven && review->progress.canaries > 0 && !is_draining(old) && !is_stale(review, old))
 		review->busy--;
 	else if (proven)
 		stop_old(review, old);
@@ -145,8 +156,10 @@ static void review_single(struct review *review, const struct allocation *alloca
 	review->in_flux = review->in_flux || is_draining(allocation);
 	if (!placing_stays(review->placing, allocation) || !use->alive)
 		review->busy++;
-	else if ((outdated && review->rolling) || is_draining(allocation))
+	else if ((outdated && review->rolling) || is_draining(allocation) || is_stale(review, allocation))
 		note_candidate(review, allocation, healthy);
+	else if (review->any_stale)
+		review->busy += !is_proven(review->node, review, allocation);
 	else if (!outdated && !proven && healthy && allocation->attempt == 1)
 		review->warming++;
 	else if (outdated ? !healthy : !proven)
@@ -167,26 +180,6 @@ static bool lacks_tasks(const struct placing *placing, const struct known_job *k
 	return missing > known->missing || missing > scheduler_without_room(placing->scheduler, job->id);
 }
 
-static bool start_replacement(const struct review *review, const struct allocation *old)
-{
-	struct scheduler_placement found;
-	uint32_t ports[JOB_PORTS_MAX];
-	if (!scheduler_place_replacement(review->placing->scheduler, old->id, &found))
-		return false;
-	for (uint32_t i = 0; i < JOB_PORTS_MAX; i++)
-		ports[i] = found.ports[i];
-	const struct command_placement placement = {
-		.job = found.job,
-		.task = found.task,
-		.node = found.node,
-		.ports = ports,
-		.port_count = job_placed_definition(review->job)->job->port_count,
-		.replaces = old->id,
-	};
-	propose(review, &(struct command){.kind = COMMAND_PLACE, .place = {&placement, 1}});
-	return true;
-}
-
 /* No task is stopped before its replacement's image is there. A pull has its own timeout. If it fails, only a drain
  * goes on, because its task has to leave in any case. */
 static bool has_image(const struct review *review, const struct allocation *old)
@@ -201,28 +194,45 @@ static bool has_image(const struct review *review, const struct allocation *old)
 	return state == IMAGE_READY || (state == IMAGE_FAILED && is_draining(old) && !allocation_is_outdated(old));
 }
 
-/* False: there is no capacity for its replacement. */
-static bool replace(const struct review *review, const struct allocation *old)
+/* Whether the job can rely on this allocation while `old` is down. A new one may yet fail. */
+static bool covers_for(const struct review *review, const struct allocation *one, const struct allocation *old)
+{
+	if (one == old || task_health(review->node, one) != HEALTH_GOOD)
+		return false;
+	return allocation_is_outdated(one) || is_proven(review->node, review, one);
+}
+
+static enum replacement_step replace(const struct review *review, const struct allocation *old)
 {
 	const struct job *job = review->job;
-	const struct job_settings *settings = job_placed_definition(job)->job;
-	struct scheduler *scheduler = review->placing->scheduler;
+	bool keeps_version = is_stale(review, old) && !is_draining(old);
+	struct replacement_facts facts = {
+		.old = old,
+		.version = keeps_version ? old->definition : job_placed_definition(job),
+		.is_draining = is_draining(old),
+		.is_canary = review->rolling && review->progress.canaries > 0 && allocation_is_outdated(old),
+		.is_last_healthy = task_health(review->node, old) >= HEALTH_UNCONFIRMED,
+		.is_last_old = true,
+	};
 	if (job_lacks_secrets(review->node, job) || job_awaits_others(review->node, job, NULL))
-		return false;
-	if (versions_current(review->node) >= FEATURE_ROLLOUTS && allocation_may_overlap(old) &&
-	    !allocation_stops_first(old) && start_replacement(review, old))
-		return true;
-	if (homes_hold(review->node, old)) {
-		if (!scheduler_can_stay(scheduler, old->id, settings))
-			return false;
-	} else if (is_draining(old)
-	                   ? !scheduler_can_move(scheduler, job->id, settings, 1)
-	                   : !scheduler_can_replace(scheduler, old->id, settings, settings->group ? job->count : 1)) {
-		return false;
+		return REPLACE_LACKS_ROOM;
+	for (const struct allocation *one = job->allocations; one != NULL && facts.is_last_old; one = allocation_next(one)) {
+		if (covers_for(review, one, old)) {
+			facts.is_last_healthy = false;
+			facts.is_last_old = !allocation_is_outdated(one);
+		}
 	}
-	if (has_image(review, old))
+	enum replacement_step step = replacement_decide(review->node, &facts, &review->known->replacement);
+	if (keeps_version)
+		templates_note_restart(review->placing, old);
+	if ((step != REPLACE_AFTER_STOP && step != REPLACE_WITH_WARNING) || !has_image(review, old) || review->is_failing)
+		return step;
+	if (step == REPLACE_WITH_WARNING)
+		stop(review, old, STOPPED_FOR_ROOM);
+	else
 		stop_old(review, old);
-	return true;
+	reservations_note_stop(review->node, old);
+	return step;
 }
 
 /* Unhealthy tasks go first, and no healthy one goes while there are any: it may be all that serves. If the replacement
@@ -234,18 +244,23 @@ static void replace_next(const struct review *review)
 		turn++;
 	const struct allocation *next = review->candidate[turn];
 	bool trial = review->rolling && review->progress.outdated > 0; /* the new version still has to prove itself */
-	uint32_t limit = review->job->definition->job->group ? 1 : review->policy->max_parallel;
+	uint32_t limit = review->job->definition->job->group || review->any_stale ? 1 : review->policy->max_parallel;
 	/* The replicas that are left may be just enough for a quorum. */
 	bool counts_missing = review->job->definition->job->serves.kind != JOB_CHECK_NONE && turn != TURN_UNHEALTHY;
 	uint32_t down = review->busy + (counts_missing ? job_missing(review->job) : 0);
 	if (down + (trial ? review->warming : 0) >= limit || review->now < review->known->retry_at)
 		return;
 	if (trial && review->progress.canaries > 0 &&
-	    review->progress.fresh + review->leaving >= review->progress.canaries)
+	    (review->progress.fresh + review->leaving >= review->progress.canaries ||
+	     job_has_all_canaries(review->node->machine, review->job)))
 		return;
-	review->known->passed = next == NULL || replace(review, next) ? 0 : next->id;
+	struct known_job *known = review->known;
+	known->step = next != NULL ? replace(review, next) : REPLACE_NOTHING;
 	if (next != NULL)
-		review->known->lacks_room = review->known->passed != 0;
+		known->lacks_room = known->step == REPLACE_LACKS_ROOM;
+	/* A request that is in the queue stays with its task. */
+	if (next == NULL || known->lacks_room)
+		known->passed = next != NULL ? next->id : 0;
 }
 
 bool job_awaits_absent_nodes(const struct node *node, const struct job *job, struct buffer *left)
@@ -310,7 +325,9 @@ static bool judge(struct review *review)
 	progress->purpose = job->rollout.revision;
 	progress->tasks = HASH_CNT(by_task, job->allocations);
 	progress->missing = job_missing(job);
-	progress->lacks_tasks = lacks_tasks(review->placing, review->known, job);
+	/* Tasks of the previous version may keep crashing, which must not fail its successor. */
+	progress->lacks_tasks = lacks_tasks(review->placing, review->known, job) && !job_has_all_canaries(review->node->machine, job);
+	progress->is_excused = progress->is_excused || review->known->step == REPLACE_IS_PATIENT;
 	progress->is_excused = progress->is_excused || job_awaits_others(review->node, job, NULL) || is_left_for_later(review);
 	progress->awaited = progress->fresh > progress->proven ? "became healthy" : "could be placed";
 	snprintf(reason, sizeof reason, "a task had to restart while the update waited for job %.*s, which has failed",
@@ -350,7 +367,8 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		.rolling = rollout->state != ROLLOUT_FAILED && rollout->state != ROLLOUT_PAUSED,
 	};
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		review.progress.is_moving |= one->stopping || is_draining(one);
+		review.any_stale = review.any_stale || is_stale(&review, one);
+		review.progress.is_moving |= one->stopping || is_draining(one) || review.any_stale;
 		review.any_new = review.any_new || one->id >= rollout->first_allocation;
 		review.is_failing = review.is_failing || (undecided && one->id >= rollout->first_allocation &&
 		                                          placing_is_ending(node->placing, one->id));
@@ -368,9 +386,12 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 	}
 	known->lacks_room = known->lacks_room && review.progress.outdated > 0;
 	bool watched = judge(&review);
+	known->step = REPLACE_NOTHING;
 	if (known->awaited == awaited && !review.progress.lacks_tasks)
 		replace_next(&review);
-	known->updating = watched || review.in_flux || (review.rolling && review.progress.outdated > 0);
+	if (known->step == REPLACE_NOTHING || known->step == REPLACE_LACKS_ROOM || known->awaited != awaited)
+		scheduler_withdraw_replacement(node->placing->scheduler, job->id);
+	known->updating = watched || review.in_flux || review.any_stale || (review.rolling && review.progress.outdated > 0);
 	known->update_at = known->awaited != awaited ? 0 : now + (review.rolling ? POLL_MS : SLOW_POLL_MS);
 }
 

@@ -22,6 +22,7 @@ static Clusterd__Log__Place *encode_place(const struct command *command, struct 
 		to->n_ports = from->port_count;
 		to->ports = (uint32_t *)(uintptr_t)from->ports;
 		to->replaces = from->replaces;
+		to->version = from->version;
 	}
 	return place;
 }
@@ -170,7 +171,7 @@ static int decode_place(const Clusterd__Log__Place *place, struct arena *arena, 
 			return error_set(error, ERR_CORRUPT, "a log entry places a task with %zu ports (limit %d)",
 			                 from->n_ports, ALLOCATION_PORTS_MAX);
 		placements[i] = (struct command_placement){from->job,   from->task,    from->node,
-		                                           from->ports, from->n_ports, from->replaces};
+		                                           from->ports, from->n_ports, from->replaces, from->version};
 	}
 	command->kind = COMMAND_PLACE;
 	command->place.placements = placements;

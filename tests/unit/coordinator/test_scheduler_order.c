@@ -34,7 +34,8 @@ static void add(struct fixture *fixture, uint64_t job, const struct job_settings
                 int32_t priority)
 {
 	settings_of[job] = settings;
-	scheduler_job_role(fixture->scheduler, job, (struct scheduler_role){instance, priority, true});
+	scheduler_job_role(fixture->scheduler, job,
+	                   (struct scheduler_role){.instance = instance, .priority = priority, .yields = true});
 	job_add(fixture, job, settings);
 }
 
@@ -82,9 +83,13 @@ static const char *explained(struct fixture *fixture, uint64_t job)
 	return text;
 }
 
+/* Of node 1. */
 static uint64_t holder(struct fixture *fixture)
 {
-	return scheduler_current_hold(fixture->scheduler).job;
+	uint64_t job = JOBS_MAX;
+	while (job > 0 && scheduler_hold_of(fixture->scheduler, job).node != 1)
+		job--;
+	return job;
 }
 
 static void instances_take_turns_after_their_priorities(void **state)
@@ -268,12 +273,12 @@ static void a_hold_without_progress_lets_work_start(void **state)
 	assert_int_equal(next(fixture), 0);
 	fixture->now = scheduler_deadline(fixture->scheduler);
 	assert_int_equal(next(fixture), 6);
-	assert_true(scheduler_current_hold(fixture->scheduler).stalled);
+	assert_true(scheduler_hold_of(fixture->scheduler, LARGE).stalled);
 	end(fixture, 6); /* which was not awaited */
 	assert_int_equal(next(fixture), 7);
 	end(fixture, 3);
 	assert_int_equal(next(fixture), 0);
-	assert_false(scheduler_current_hold(fixture->scheduler).stalled);
+	assert_false(scheduler_hold_of(fixture->scheduler, LARGE).stalled);
 }
 
 static void a_higher_priority_takes_the_hold_and_a_stop_ends_it(void **state)
@@ -281,6 +286,7 @@ static void a_higher_priority_takes_the_hold_and_a_stop_ends_it(void **state)
 	struct fixture *fixture = *state;
 	struct job_settings *higher = batch(fixture, 4), *spare = step(fixture, 0);
 	higher->priority++;
+	higher->memory = 1024 * MIB;
 	spare->memory = MIB;
 	overtake(fixture, step(fixture, 1), batch(fixture, 4));
 	add(fixture, LARGE + 1, higher, 0, 0);
@@ -352,29 +358,139 @@ static void steps_share_a_node_with_an_array(void **state)
 	assert_int_equal(tasks, 2);
 }
 
-static void a_stalled_hold_passes_to_a_request_for_another_node(void **state)
+static void pass(struct fixture *fixture, msec time)
 {
-	struct fixture *fixture = *state;
-	struct job_settings *other = step(fixture, 4);
-	overtake(fixture, step(fixture, 1), step(fixture, 4));
-	other->memory = MIB;
+	fixture->now += time;
+	assert_int_equal(next(fixture), 0);
+}
+
+/* Node 2 joins. Job 6, whose priority is higher, takes 3 of its CPUs, and job 7 overtakes the requests on the last. */
+static void overtake_on_second_node(struct fixture *fixture, msec timeout)
+{
+	struct job_settings *first = step(fixture, 3), *second = step(fixture, 1);
+	first->timeout = second->timeout = timeout;
 	node_add(fixture, 2);
-	add(fixture, 6, step(fixture, 1), 3, 1); /* which takes the new node before the large request does */
+	add(fixture, 6, first, 3, 1);
 	assert_int_equal(next(fixture), 6);
+	assert_int_equal(next(fixture), 0);
+	add(fixture, 7, second, 1, 0);
+	assert_int_equal(next(fixture), 7);
+	pass(fixture, SCHEDULER_OVERTAKEN_MS);
+}
+
+static void add_second_request(struct fixture *fixture)
+{
+	struct job_settings *other = step(fixture, 4);
+	other->memory = 1024 * MIB;
 	add(fixture, LARGE + 1, other, 2, 0);
 	assert_int_equal(next(fixture), 0);
-	add(fixture, 7, settings_of[2], 1, 0);
-	assert_int_equal(next(fixture), 7);
-	fixture->now += SCHEDULER_OVERTAKEN_MS;
-	assert_int_equal(next(fixture), 0);
+}
+
+static void a_second_request_holds_another_node(void **state)
+{
+	struct fixture *fixture = *state;
+	overtake(fixture, step(fixture, 1), step(fixture, 4));
+	add_second_request(fixture);
+	overtake_on_second_node(fixture, 0);
+	assert_int_equal(holder(fixture), LARGE);
+	assert_int_equal(scheduler_hold_of(fixture->scheduler, LARGE + 1).node, 2);
+}
+
+static void take_only_memory(struct fixture *fixture, uint64_t job)
+{
+	struct job_settings *spare = step(fixture, 0);
+	spare->memory = MIB;
+	add(fixture, job, spare, 1, 0);
+	assert_int_equal(next(fixture), job);
+	pass(fixture, SCHEDULER_OVERTAKEN_MS);
+}
+
+static void a_lapsed_hold_excludes_no_one(void **state)
+{
+	struct fixture *fixture = *state;
+	overtake(fixture, step(fixture, 1), step(fixture, 4));
+	add_second_request(fixture);
+	take_only_memory(fixture, 6);
 	assert_int_equal(holder(fixture), LARGE);
 	assert_non_null(strstr(explained(fixture, LARGE + 1), "only after job 1000"));
-	for (int i = 0; i < 2; i++) {
-		fixture->now += i == 0 ? SCHEDULER_STALL_MS : 1000;
-		assert_int_equal(next(fixture), 0);
-	}
+	pass(fixture, SCHEDULER_STALL_MS);
 	assert_int_equal(holder(fixture), LARGE + 1);
-	assert_int_equal(scheduler_current_hold(fixture->scheduler).node, 2);
+}
+
+static void other_resources_do_not_overtake(void **state)
+{
+	struct fixture *fixture = *state;
+	node_add(fixture, 1);
+	add(fixture, 1, step(fixture, 1), 1, 0);
+	assert_int_equal(next(fixture), 1);
+	add(fixture, LARGE, step(fixture, 4), 2, 0);
+	pass(fixture, 1000);
+	take_only_memory(fixture, 2);
+	assert_int_equal(holder(fixture), 0);
+}
+
+static void each_lapse_doubles_the_patience(void **state)
+{
+	struct fixture *fixture = *state;
+	overtake(fixture, step(fixture, 1), step(fixture, 4));
+	for (uint32_t lapses = 0; lapses < 3; lapses++) {
+		pass(fixture, ((msec)SCHEDULER_STALL_MS << lapses) - 1000);
+		assert_false(scheduler_hold_of(fixture->scheduler, LARGE).stalled);
+		pass(fixture, 1000);
+		assert_true(scheduler_hold_of(fixture->scheduler, LARGE).stalled);
+		end(fixture, 2 + lapses);
+		pass(fixture, 0);
+	}
+}
+
+static void a_hold_moves_for_an_earlier_forecast(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *small = step(fixture, 1);
+	small->timeout = 1000000;
+	overtake(fixture, small, step(fixture, 4));
+	overtake_on_second_node(fixture, 100000);
+	assert_int_equal(scheduler_hold_of(fixture->scheduler, LARGE).node, 2);
+}
+
+static void a_hold_moves_after_a_lapse(void **state)
+{
+	struct fixture *fixture = *state;
+	overtake(fixture, step(fixture, 1), step(fixture, 4));
+	overtake_on_second_node(fixture, 0);
+	assert_int_equal(holder(fixture), LARGE);
+	pass(fixture, SCHEDULER_STALL_MS);
+	assert_int_equal(scheduler_hold_of(fixture->scheduler, LARGE).node, 2);
+}
+
+static void add_service(struct fixture *fixture, uint64_t job)
+{
+	struct job_settings *service = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1);
+	service->cpu = 3000;
+	add(fixture, job, service, 0, 0);
+	assert_int_equal(next(fixture), 0);
+}
+
+static void a_service_holds_at_once_against_jobs(void **state)
+{
+	struct fixture *fixture = *state;
+	node_add(fixture, 1);
+	add(fixture, 1, batch(fixture, 2), 0, 0);
+	assert_int_equal(next(fixture), 1);
+	add_service(fixture, LARGE);
+	add(fixture, 2, batch(fixture, 1), 0, 0);
+	assert_int_equal(next(fixture), 0);
+	assert_non_null(strstr(explained(fixture, 2), "kept for the next task of job 1000"));
+	scheduler_job_hold(fixture->scheduler, LARGE, true); /* It waits for a secret. */
+	assert_int_equal(next(fixture), 2);
+}
+
+static void a_service_takes_over_a_hold(void **state)
+{
+	struct fixture *fixture = *state;
+	overtake(fixture, step(fixture, 1), step(fixture, 4));
+	add_service(fixture, LARGE + 1);
+	assert_int_equal(holder(fixture), LARGE + 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, scheduler_setup, scheduler_teardown)
@@ -387,7 +503,14 @@ int main(void)
 		TEST(an_instance_does_not_outrank_a_job),
 		TEST(steps_share_a_node_with_an_array),
 		TEST(a_large_request_holds_a_node),
-		TEST(a_stalled_hold_passes_to_a_request_for_another_node),
+		TEST(a_second_request_holds_another_node),
+		TEST(a_lapsed_hold_excludes_no_one),
+		TEST(each_lapse_doubles_the_patience),
+		TEST(a_hold_moves_for_an_earlier_forecast),
+		TEST(a_hold_moves_after_a_lapse),
+		TEST(other_resources_do_not_overtake),
+		TEST(a_service_holds_at_once_against_jobs),
+		TEST(a_service_takes_over_a_hold),
 		TEST(what_the_request_does_not_need_is_used),
 		TEST(work_that_ends_in_time_may_start),
 		TEST(some_work_is_never_restrained),

@@ -363,7 +363,7 @@ static void settle(struct world *world, struct taken *taken)
 	}
 	taken->id = ++world->last_id;
 	struct scheduler_allocation allocation = {taken->id, world->job_ids[taken->job], taken->task,
-	                                          world->nodes[taken->node].id, taken->ports, 0};
+	                                          world->nodes[taken->node].id, taken->ports, .timeout_at = 0};
 	scheduler_allocated(world->scheduler, &allocation, taken->settings);
 	world->placed++;
 }

@@ -164,12 +164,12 @@ static void more_and_smaller_tasks_have_the_room_of_the_old_version(void **state
 static void service_that_has_lost_its_room_is_replaced_nowhere_else(void **state)
 {
 	struct placing_world *world = *state;
-	three_nodes_run(world, "job s { type = service exec = [\"old\"] count = 3 cpu = 10 }");
+	three_nodes_run(world, "job s { type = service exec = [\"old\"] count = 3 memory = \"100MiB\" }");
 	uint64_t job = world->job;
-	run_job(world, "job full { exec = [\"x\"] cpu = 90 count = 3 }");
-	run_job(world, "job waits { exec = [\"x\"] cpu = 10 count = 10 priority = 55 }");
+	run_job(world, "job full { exec = [\"x\"] memory = \"900MiB\" count = 3 }");
+	run_job(world, "job waits { exec = [\"x\"] memory = \"100MiB\" count = 10 priority = 55 }");
 	world->job = job;
-	run_job(world, "job s { type = service exec = [\"new\"] count = 3 cpu = 10 }");
+	run_job(world, "job s { type = service exec = [\"new\"] count = 3 memory = \"100MiB\" }");
 	nodes_obey(world);
 	assert_int_equal(count_of_version(world, 1), 2);
 }

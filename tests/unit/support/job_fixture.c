@@ -52,7 +52,7 @@ uint64_t runs(struct machine_fixture *fixture, const char *source)
 void places_with(struct machine_fixture *fixture, uint64_t job, uint32_t task, uint64_t node,
                         const uint32_t *ports, size_t port_count)
 {
-	struct command_placement placement = {job, task, node, ports, port_count, 0};
+	struct command_placement placement = {job, task, node, ports, port_count, .replaces = 0};
 	struct command command = {.kind = COMMAND_PLACE};
 	command.place.placements = &placement;
 	command.place.count = 1;

@@ -57,7 +57,7 @@ struct watched {
 	bool is_dependency; /* this command does not change it, so a failed update is no failure of the command */
 	bool stops;
 	bool only_starts;
-	bool has_warned;
+	bool has_warned, has_checked_gap;
 	bool is_left; /* it serves, and the rest waits for absent nodes */
 };
 
@@ -194,6 +194,10 @@ static enum outcome show(struct compose *compose, const char *const *row, struct
 	enum outcome outcome = judge_step(row, watched, client_clock(compose->context->client), &line);
 	if (waiter_is_news(watched->job, buffer_slice(&line)))
 		fprintf(stderr, "%s: %s\n", row[SERVICE], buffer_string(&line));
+	if (outcome != WAITING && watched->is_changed && !is(row, ROLLOUT, "") && !watched->has_checked_gap) {
+		watched->has_checked_gap = true;
+		warn_of_gap(compose->context, row[ID]);
+	}
 	if (outcome == FAILED && is(row, STEP_STATE, "done") && compose->is_applied)
 		fprintf(stderr, "See: clusterctl job logs %s\n", row[SERVICE]);
 	else if (outcome == FAILED && is(row, STEP_STATE, "done"))

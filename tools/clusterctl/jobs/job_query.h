@@ -40,6 +40,8 @@ long long current_build(struct context *context, const struct job_ref *job);
 void tell_left_behind(struct context *context, const struct job_ref *job, long long build);
 /* job_usage.c: prints what the running tasks use for `job status`. */
 void print_usage(struct context *context, const struct job_ref *job);
+/* job_rollout.c: warns if batch work has made the last rollout of the job with this id stop a task first. */
+void warn_of_gap(struct context *context, const char *job);
 /* job_rollout.c: prints the rollout for `job status`, if the job has one. */
 void print_rollout_summary(struct context *context, const struct job_ref *job);
 /* job_rollout.c: prints the rollout, optionally after following it to its end. Returns its result as an exit code. */

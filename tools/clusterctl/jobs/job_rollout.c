@@ -139,6 +139,15 @@ static void describe_obstacle(struct waiting *waiting, const struct job_ref *job
 		buffer_format(out, "Waiting%s\n", obstacle);
 }
 
+void warn_of_gap(struct context *context, const char *job)
+{
+	struct slice row;
+	if (try_row(context, SQL(ROLLOUT_WARNING, job), &row) == 0 && row.size != 0)
+		fprintf(stderr,
+		        "warning: %s, %s. To avoid that, give the job a priority at least 10 above the batch work.\n",
+		        cell_text(context, row, 0), cell_text(context, row, 1));
+}
+
 /* A server of the previous release has no table rollout, so an error is not reported. */
 void print_rollout_summary(struct context *context, const struct job_ref *job)
 {
@@ -147,6 +156,7 @@ void print_rollout_summary(struct context *context, const struct job_ref *job)
 		puts("\nRollout");
 		print_described(row);
 		print_verdict(context, read_verdict(context, job));
+		warn_of_gap(context, job->text);
 	}
 }
 
@@ -217,6 +227,7 @@ static int pause_following(struct waiter *waiter)
 
 static int print_rollout(struct context *context, const struct job_ref *job, struct slice row)
 {
+	warn_of_gap(context, job->text);
 	if (context->form != OUTPUT_TABLE)
 		return print_record(context, "job", job->text, ROLLOUT_SUMMARY);
 	struct slice verdict = read_verdict(context, job);

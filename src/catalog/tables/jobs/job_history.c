@@ -8,6 +8,15 @@ int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task,
 	return STATEMENT_NUMBER(catalog, STATEMENT_TASK_LAST_NODE, ret_node, sql_number(job), sql_number(task));
 }
 
+int catalog_task_crashes_since(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t version, msec since,
+                               msec stable)
+{
+	uint64_t answer = 0;
+	int code = STATEMENT_NUMBER(catalog, STATEMENT_TASK_CRASHES_SINCE, &answer, sql_number(job), sql_number(task),
+	                            sql_number(version), sql_number(since), sql_number(stable));
+	return code != 0 ? code : answer == 0 ? ERR_NOT_FOUND : answer == 2;
+}
+
 static int read_nodes(struct catalog *catalog, sqlite3_stmt *statement, uint64_t *ret_nodes)
 {
 	int count = 0;

@@ -6,6 +6,10 @@
 
 /* The node of the task's newest allocation; 0 if there is none. */
 int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t *ret_node);
+/* Whether this version of the task crashed at or before `since`, and every later attempt has crashed within `stable`.
+ * Returns 1, 0 or an error. ERR_NOT_FOUND: all attempts that the catalog has are such later crashes. */
+int catalog_task_crashes_since(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t version, msec since,
+                               msec stable);
 /* These write the nodes of up to `limit` failed allocations, the latest first, and return their number or an error.
  * The first considers only allocations with an id above `after`. */
 int catalog_task_failed_nodes(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t after, uint32_t limit,

@@ -113,7 +113,7 @@ static bool ends_first(const struct job *job)
 }
 
 /* Whether the task is one to be placed, and what the job says of nodes that only the state machine can tell for sure. */
-static bool may_place(const struct job *job, uint32_t task, const struct node_use *use)
+static bool may_place(const struct job *job, const struct job_settings *settings, uint32_t task, const struct node_use *use)
 {
 	if (job->state == JOB_STOPPING || job_kind(job) == JOB_PERIODIC || task_allocation(job, task) != NULL)
 		return false;
@@ -123,14 +123,15 @@ static bool may_place(const struct job *job, uint32_t task, const struct node_us
 		return false;
 	if (task < job->next_task ? task_waiting(job, task) == NULL : task - job->next_task > PLACEMENTS_MAX)
 		return false;
-	return job_placed_definition(job)->job->placement != JOB_RANDOM || !runs_on(job, use);
+	return settings->placement != JOB_RANDOM || !runs_on(job, use);
 }
 
-static bool may_replace(const struct allocation *old, const struct job *job, const struct node_use *use)
+static bool may_replace(const struct allocation *old, const struct job *job, const struct job_settings *settings,
+                        const struct node_use *use)
 {
 	return old != NULL && old->job == job && old->replacement == NULL && old->replaces == NULL &&
 	       !allocation_is_unwanted(old) && allocation_may_overlap(old) &&
-	       (job_placed_definition(job)->job->placement != JOB_RANDOM || !runs_on(job, use));
+	       (settings->placement != JOB_RANDOM || !runs_on(job, use));
 }
 
 static struct text *free_ids(struct machine *machine, const struct node_use *use, const struct resource_request *request)
@@ -143,10 +144,9 @@ static struct text *free_ids(struct machine *machine, const struct node_use *use
 	return text_create(buffer_slice(&machine->scratch));
 }
 
-static struct allocation *allocation_place(struct machine *machine, struct job *job, uint32_t task, struct node_use *use,
-                                           const uint16_t *ports)
+static struct allocation *allocation_place(struct machine *machine, struct job *job, const struct definition *definition,
+                                           uint32_t task, struct node_use *use, const uint16_t *ports)
 {
-	const struct definition *definition = job_placed_definition(job);
 	struct allocation *allocation = allocation_add(machine, job, definition, use, machine->next_allocation++);
 	allocation->task = task;
 	allocation->attempt = 1;
@@ -163,13 +163,14 @@ static struct allocation *allocation_place(struct machine *machine, struct job *
 	return allocation;
 }
 
-static int place(struct machine *machine, struct job *job, uint32_t task, struct node_use *use, const uint16_t *ports)
+static int place(struct machine *machine, struct job *job, const struct definition *definition, uint32_t task,
+                 struct node_use *use, const uint16_t *ports)
 {
 	int code = job_kind(job) == JOB_SYSTEM ? 0 : reach_task(machine, job, task);
 	struct job_task *waiting = task_waiting(job, task);
 	if (code != 0)
 		return code;
-	struct allocation *allocation = allocation_place(machine, job, task, use, ports);
+	struct allocation *allocation = allocation_place(machine, job, definition, task, use, ports);
 	if (waiting != NULL) {
 		allocation->attempt = waiting->attempts + 1;
 		allocation->failures = waiting->failures;
@@ -185,10 +186,10 @@ static int place(struct machine *machine, struct job *job, uint32_t task, struct
 	return code == 0 ? networks_add_task(machine, allocation) : code;
 }
 
-static int place_replacement(struct machine *machine, struct allocation *old, struct node_use *use,
-                             const uint16_t *ports)
+static int place_replacement(struct machine *machine, struct allocation *old, const struct definition *definition,
+                             struct node_use *use, const uint16_t *ports)
 {
-	struct allocation *allocation = allocation_place(machine, old->job, old->task, use, ports);
+	struct allocation *allocation = allocation_place(machine, old->job, definition, old->task, use, ports);
 	allocation->attempt = old->attempt + 1;
 	allocation->failures = old->failures;
 	allocation->window_ms = old->window_ms;
@@ -197,32 +198,67 @@ static int place_replacement(struct machine *machine, struct allocation *old, st
 	return networks_add_task(machine, allocation);
 }
 
+/* The version that the task would get, or NULL if the job's rollout no longer allows what the leader has decided. */
+static const struct definition *version_to_place(const struct machine *machine, const struct job *job,
+                                                 const struct allocation *old, uint32_t version)
+{
+	const struct definition *definition = job_placed_definition(job);
+	if (version != 0 && version != definition->version)
+		definition = job_mixes_versions(job) ? registry_find(machine->registry, job->definition->name, version) : NULL;
+	bool adds_new = definition == job->definition && (old == NULL || allocation_is_outdated(old));
+	if (definition == NULL || definition->kind != DEFINITION_JOB || (adds_new && job_has_all_canaries(machine, job)))
+		return NULL;
+	return definition;
+}
+
+static uint32_t smaller_cpu(const struct job_settings *settings, const struct allocation *old, const struct node_use *use)
+{
+	if (old == NULL || old->use != use)
+		return 0;
+	return settings->cpu < old->definition->job->cpu ? settings->cpu : old->definition->job->cpu;
+}
+
+/* The scheduler decides which pairs on one node share their CPU. This check allows it for all of them. */
+static bool has_room(const struct machine *machine, const struct node_use *use, const struct job_settings *settings,
+                     const struct allocation *old, const uint16_t *ports)
+{
+	const struct allocation *one;
+	if (node_use_has_room(use, settings, ports))
+		return true;
+	struct node_use sharing = *use;
+	sharing.cpu += smaller_cpu(settings, old, use);
+	TAILQ_FOREACH (one, &use->allocations, of_node)
+		sharing.cpu += smaller_cpu(one->definition->job, one->replaces, use);
+	return machine->version >= FEATURE_SHARED_CPU && node_use_has_room(&sharing, settings, ports);
+}
+
 static int try_to_place(struct machine *machine, const struct command_placement *placement)
 {
 	uint16_t ports[JOB_PORTS_MAX] = {0};
 	struct job *job = job_find(machine, placement->job);
 	struct node_use *use = node_use_find(machine, placement->node);
-	const struct job_settings *settings = job != NULL ? job_placed_definition(job)->job : NULL;
-	bool fits = job != NULL && use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE &&
+	struct allocation *old = placement->replaces != 0 ? allocation_find(machine, placement->replaces) : NULL;
+	const struct definition *definition = job != NULL ? version_to_place(machine, job, old, placement->version) : NULL;
+	const struct job_settings *settings = definition != NULL ? definition->job : NULL;
+	bool fits = settings != NULL && use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE &&
 	            placement->port_count == settings->port_count;
 	for (size_t i = 0; fits && i < placement->port_count; i++) {
 		fits = placement->ports[i] <= UINT16_MAX;
 		ports[i] = (uint16_t)placement->ports[i];
 	}
-	fits = fits && node_use_has_room(use, settings, ports);
-	if (placement->replaces != 0) { /* no refusal is reported: the scheduler has reserved nothing for it */
-		struct allocation *old = allocation_find(machine, placement->replaces);
-		if (fits && may_replace(old, job, use) &&
-		    (machine->version < FEATURE_STOP_FIRST || !allocation_stops_first(old)))
-			return place_replacement(machine, old, use, ports);
+	fits = fits && has_room(machine, use, settings, old, ports);
+	if (placement->replaces != 0) { /* no refusal is reported: the leader examines the job again in any case */
+		if (fits && may_replace(old, job, settings, use) &&
+		    (machine->version < FEATURE_STOP_FIRST || !(allocation_stops_first(old) || job_stops_first(settings))))
+			return place_replacement(machine, old, definition, use, ports);
 		return 0;
 	}
-	fits = fits && may_place(job, placement->task, use);
-	int code = fits ? volumes_bind(machine, job, placement->task, use, &fits) : 0;
+	fits = fits && may_place(job, settings, placement->task, use);
+	int code = fits ? volumes_bind(machine, definition, placement->task, use, &fits) : 0;
 	if (code != 0)
 		return code;
 	if (fits)
-		return place(machine, job, placement->task, use, ports);
+		return place(machine, job, definition, placement->task, use, ports);
 	struct effect *effect = effect_add(machine, EFFECT_PLACEMENT_REFUSED, 0);
 	effect->job = placement->job;
 	effect->task = placement->task;
@@ -474,7 +510,9 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation->exit.code = change->exit_code;
 	allocation->exit.signal = change->exit_signal;
 	allocation->exit.backup_stop = machine->version >= FEATURE_PROBLEMS && change->backup_stop;
-	if (change->text.size != 0) { /* else why it was told to */
+	bool has_warning = machine->version >= FEATURE_SHARED_CPU && allocation->exit.error != NULL &&
+	                   slice_is(text_slice(allocation->exit.error), STOPPED_FOR_ROOM);
+	if (change->text.size != 0 && !has_warning) { /* else why it was told to */
 		text_release(allocation->exit.error);
 		allocation->exit.error = text_create(change->text);
 	}

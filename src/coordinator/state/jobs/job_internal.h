@@ -66,8 +66,8 @@ void job_answer_start(const struct job *job, const char *change, struct slice wa
 
 /* job_volumes.c */
 /* Binds the task's volumes to the node. `ret_bound` is false if they are elsewhere or in use. */
-int volumes_bind(struct machine *machine, const struct job *job, uint32_t task, const struct node_use *use,
-                 bool *ret_bound);
+int volumes_bind(struct machine *machine, const struct definition *definition, uint32_t task,
+                 const struct node_use *use, bool *ret_bound);
 int volumes_used(struct machine *machine, const struct allocation *allocation); /* its command has run */
 /* Call it before the node's row changes. If the node has a new name, its volumes are bound to that. */
 int volumes_follow_name(struct machine *machine, uint64_t node, struct slice name);

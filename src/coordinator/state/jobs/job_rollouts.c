@@ -276,6 +276,18 @@ bool rollout_abandoned(const struct allocation *allocation)
 	       allocation->definition != job_placed_definition(job);
 }
 
+bool job_has_all_canaries(const struct machine *machine, const struct job *job)
+{
+	uint32_t wanted = job->definition->job->update.canary, count = 0;
+	if (machine->version < FEATURE_TASK_VERSIONS || wanted == 0 || !job_is_rolling_out(job) ||
+	    job->rollout.promoted || !job_mixes_versions(job))
+		return false;
+	for (const struct allocation *one = job->allocations; one != NULL && count < wanted; one = one->by_task.next)
+		count += !allocation_is_outdated(one) ||
+		         (one->replacement != NULL && !allocation_is_outdated(one->replacement));
+	return count == wanted && !job_same_tasks(machine, job->rollout.previous->job, job->definition->job);
+}
+
 static bool has_healthy_canary(const struct job *job)
 {
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {

@@ -60,10 +60,9 @@ struct allocation *machine_volume_writer(const struct machine *machine, struct s
 	return NULL;
 }
 
-int volumes_bind(struct machine *machine, const struct job *job, uint32_t task, const struct node_use *use,
-                 bool *ret_bound)
+int volumes_bind(struct machine *machine, const struct definition *definition, uint32_t task,
+                 const struct node_use *use, bool *ret_bound)
 {
-	const struct definition *definition = job_placed_definition(job);
 	struct volume_home home;
 	int code = machine_volume_home(machine, definition, task, &home);
 	*ret_bound = code == 0 &&

@@ -295,6 +295,17 @@ static inline const struct definition *job_placed_definition(const struct job *j
 	return rollout->previous;
 }
 
+/* Whether an update has neither completed nor been reverted, so that its tasks can have different versions. */
+static inline bool job_mixes_versions(const struct job *job)
+{
+	const struct rollout *rollout = &job->rollout;
+	return rollout->kind == ROLLOUT_KIND_UPDATE && rollout->previous != NULL && !rollout->previous->job->group &&
+	       !job->definition->job->group && rollout->state != ROLLOUT_COMPLETED && rollout->state <= ROLLOUT_FAILED;
+}
+
+/* Whether a running update has placed all its canaries. Further tasks then start with the previous version. */
+bool job_has_all_canaries(const struct machine *machine, const struct job *job);
+
 static inline bool job_is_rolling_out(const struct job *job)
 {
 	return job->rollout.state == ROLLOUT_RUNNING;

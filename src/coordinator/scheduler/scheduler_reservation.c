@@ -1,0 +1,113 @@
+/* Keeps the room of a lasting task while the task is stopped or in backoff. A reservation takes nothing from its node.
+ * It only restrains other work (scheduler_restraint.c), until its task has had a turn in the queue. A task that then fits
+ * nowhere goes on to hold a node. */
+#include "coordinator/scheduler/scheduler_parts.h"
+
+#include "base/memory.h"
+
+static struct reservation *find(const struct scheduler *scheduler, uint64_t job, uint32_t task)
+{
+	const struct reservation_key key = {job, task};
+	struct reservation *found;
+	HASH_FIND(hh, scheduler->reservations, &key, sizeof key, found);
+	return found;
+}
+
+static void drop(struct scheduler *scheduler, struct reservation *reservation)
+{
+	uint32_t slot = reservation->node;
+	LIST_REMOVE(reservation, of_node);
+	HASH_DELETE(hh, scheduler->reservations, reservation);
+	mem_free(reservation);
+	node_gained(scheduler, slot);
+}
+
+/* The node on which a task will fit once `old` has ended. Its own node comes first. */
+static uint32_t next_node(const struct scheduler *scheduler, const struct allocation *old, const struct shape *shape,
+                          const struct job_settings *settings)
+{
+	const struct request rest = request_after(scheduler, &shape->key.request, old);
+	const uint64_t *bits = shape->class->bits;
+	uint32_t end = scheduler->slot_count, best = old->node, fewest = UINT32_MAX;
+	if (settings->type == JOB_SYSTEM || settings->volume_count > 0 || settings->placement == JOB_PINNED ||
+	    (bit_get(bits, old->node) && node_fits(scheduler, &rest, old->node)))
+		return old->node;
+	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
+		uint32_t there = tally(scheduler, scheduler->jobs[old->job], slot), kept = 0;
+		const struct reservation *other;
+		LIST_FOREACH (other, &scheduler->nodes[slot]->reservations, of_node)
+			kept += other->key.job == scheduler->jobs[old->job]->id;
+		if (there + kept < fewest && node_capacity(scheduler, &shape->key.request, slot) > kept) {
+			best = slot;
+			fewest = there + kept;
+		}
+	}
+	return best;
+}
+
+void scheduler_reserve(struct scheduler *scheduler, const struct scheduler_reservation *asked,
+                       const struct job_settings *settings)
+{
+	struct reservation *reservation = find(scheduler, asked->job, asked->task);
+	const struct allocation *old = allocation_with_id(scheduler, asked->stopping);
+	uint32_t slot = table_get(&scheduler->node_slots, asked->node, NO_SLOT);
+	if (reservation == NULL && (slot == NO_SLOT || !scheduler->nodes[slot]->known))
+		return;
+	struct shape *shape = shape_hold(scheduler, settings);
+	if (reservation == NULL) {
+		reservation = mem_zero(sizeof *reservation);
+		reservation->key = (struct reservation_key){asked->job, asked->task};
+		reservation->node = old != NULL ? next_node(scheduler, old, shape, settings) : slot;
+		LIST_INSERT_HEAD(&scheduler->nodes[reservation->node]->reservations, reservation, of_node);
+		HASH_ADD(hh, scheduler->reservations, key, sizeof reservation->key, reservation);
+	}
+	reservation->owner = asked->owner != 0 ? asked->owner : asked->job;
+	reservation->priority = settings->priority;
+	reservation->due = asked->due;
+	reservation->request = old != NULL && old->node == reservation->node
+	                               ? request_after(scheduler, &shape->key.request, old)
+	                               : shape->key.request;
+	scheduler->reservations_due = msec_earlier(scheduler->reservations_due, asked->due);
+	shape_release(scheduler, shape);
+	node_gained(scheduler, reservation->node); /* The request may have become smaller. */
+}
+
+void scheduler_unreserve(struct scheduler *scheduler, uint64_t job, uint32_t task)
+{
+	struct reservation *reservation = find(scheduler, job, task);
+	if (reservation != NULL)
+		drop(scheduler, reservation);
+}
+
+void scheduler_unreserve_job(struct scheduler *scheduler, uint64_t job)
+{
+	struct reservation *reservation, *next;
+	HASH_ITER (hh, scheduler->reservations, reservation, next) {
+		if (reservation->key.job == job)
+			drop(scheduler, reservation);
+	}
+}
+
+void reservations_leave_node(struct scheduler *scheduler, uint32_t slot)
+{
+	struct reservation *next;
+	for (struct reservation *one = LIST_FIRST(&scheduler->nodes[slot]->reservations); one != NULL; one = next) {
+		next = LIST_NEXT(one, of_node);
+		drop(scheduler, one);
+	}
+}
+
+bool reservations_expire(struct scheduler *scheduler, msec now)
+{
+	struct reservation *reservation, *next;
+	if (now < scheduler->reservations_due)
+		return false;
+	scheduler->reservations_due = MSEC_NEVER;
+	HASH_ITER (hh, scheduler->reservations, reservation, next) {
+		if (reservation->due <= now)
+			drop(scheduler, reservation);
+		else
+			scheduler->reservations_due = msec_earlier(scheduler->reservations_due, reservation->due);
+	}
+	return true;
+}

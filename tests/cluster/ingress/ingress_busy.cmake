@@ -1,0 +1,1 @@
+clusterd_cluster_test(ingress_busy 600)

@@ -1,0 +1,309 @@
+/* Services beside batch work: restarts, updates and canaries on a full node, which has 100 CPUs and 1 GiB. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "placing_world.h"
+
+#define WEB(program, more) "job web { type = service exec = [\"" program "\"] " more " }"
+#define QUICK(more) " update = {min_healthy: 1s, drain: 0s, deadline: 20s" more "}"
+#define STEP_MS 250
+
+static const struct job *web(const struct placing_world *world)
+{
+	return machine_job_named(world->fixture.node->machine, SLICE("web"));
+}
+
+static const struct job *array(const struct placing_world *world)
+{
+	const struct job *job = machine_jobs(world->fixture.node->machine);
+	while (job_kind(job) != JOB_BATCH)
+		job = job->hh.next;
+	return job;
+}
+
+static uint32_t running(const struct placing_world *world, uint32_t version)
+{
+	uint32_t count = 0;
+	for (const struct allocation *one = web(world)->allocations; one != NULL; one = allocation_next(one))
+		count += one->definition->version == version && one->phase == ALLOCATION_RUNS && !one->stopping;
+	return count;
+}
+
+struct seen {
+	uint32_t fewest; /* running tasks of the service */
+	uint32_t warnings, preemptions;
+};
+
+/* Nodes start and stop tasks as they are told. */
+static struct seen pass(struct placing_world *world, msec time)
+{
+	struct seen seen = {.fewest = UINT32_MAX};
+	for (; time > 0; time -= STEP_MS) {
+		uint32_t count = running(world, 1) + running(world, 2);
+		seen.fewest = count < seen.fewest ? count : seen.fewest;
+		for (const struct job *job = machine_jobs(world->fixture.node->machine); job != NULL;
+		     job = job->hh.next) {
+			for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+				seen.warnings += one->exit.error != NULL &&
+				                 slice_is(text_slice(one->exit.error), STOPPED_FOR_ROOM);
+				seen.preemptions += one->stopping && job != web(world);
+				report(world, one, one->stopping ? TASK_ENDED : TASK_RUNNING);
+			}
+		}
+		node_fixture_pass(&world->fixture, STEP_MS);
+	}
+	return seen;
+}
+
+static void serve(struct placing_world *world, const char *source)
+{
+	node_comes(world, ALICE, "alice", "{}");
+	run_job(world, source);
+	pass(world, 2000);
+}
+
+static void fill(struct placing_world *world)
+{
+	run_job(world, "job array { count = 1000 cpu = 10 memory = 100M exec = [\"work\"] }");
+	pass(world, 500);
+}
+
+static void end(struct placing_world *world, const struct job *job, int code)
+{
+	world->exit_code = code;
+	report(world, job->allocations, TASK_ENDED);
+	node_fixture_settle(&world->fixture);
+}
+
+static void elect_again(struct placing_world *world)
+{
+	placing_lead(world->fixture.node);
+	node_fixture_settle(&world->fixture);
+}
+
+static void expect_restart(struct placing_world *world, const char *source, uint32_t tasks)
+{
+	serve(world, source);
+	fill(world);
+	end(world, web(world), 1);
+	pass(world, 1000);
+	assert_int_equal(array(world)->live, 6);
+	elect_again(world);
+	assert_int_equal(array(world)->live, 6);
+	assert_int_equal(running(world, 1), 0);
+	pass(world, 3000);
+	assert_int_equal(running(world, 1), tasks);
+}
+
+static void a_service_keeps_its_room_in_backoff(void **state)
+{
+	expect_restart(*state, WEB("old", "cpu = 40 backoff = 3s" QUICK("")), 1);
+}
+
+static void a_group_keeps_its_room_in_backoff(void **state)
+{
+	expect_restart(*state, WEB("old", "count = 2 group = restart cpu = 20 backoff = 3s"), 2);
+}
+
+static void a_system_job_keeps_its_room_in_backoff(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, "job web { type = system nodes = \"alice\" exec = [\"old\"] cpu = 40 backoff = 3s }");
+	fill(world);
+	end(world, web(world), 1);
+	pass(world, 4000);
+	assert_int_equal(running(world, 1), 1);
+}
+
+static void a_higher_priority_may_take_that_room(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 40 priority = 49" QUICK("")));
+	fill(world);
+	end(world, web(world), 1);
+	assert_int_equal(array(world)->live, 10);
+}
+
+static void a_service_that_batch_work_keeps_out_does_not_take_that_room(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 40" QUICK("")));
+	fill(world);
+	run_job(world, "job other { type = service cpu = 40 exec = [\"other\"] }");
+	end(world, web(world), 1);
+	pass(world, 2000);
+	assert_int_equal(running(world, 1), 1);
+}
+
+static void ten_minutes_of_crashes_release_the_room(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 40 backoff = 100s backoff_max = 100s" QUICK("")));
+	fill(world);
+	for (int i = 0; i < 6; i++) {
+		end(world, web(world), 1);
+		assert_int_equal(array(world)->live, 6);
+		pass(world, 101000);
+	}
+	end(world, web(world), 1);
+	assert_int_equal(array(world)->live, 10);
+}
+
+static void a_pair_shares_its_cpu(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 40" QUICK("")));
+	fill(world);
+	run_job(world, WEB("new", "cpu = 30" QUICK("")));
+	pass(world, 500);
+	elect_again(world);
+	end(world, array(world), 0);
+	assert_int_equal(array(world)->live, 6);
+	assert_int_equal(pass(world, 3000).fewest, 1);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_COMPLETED);
+	assert_int_equal(array(world)->live, 7);
+}
+
+static void a_drain_waits_for_room_elsewhere(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 40" QUICK("")));
+	node_comes(world, BOB, "bob", "{}");
+	fill(world);
+	struct command drain = {.kind = COMMAND_DRAIN,
+	                        .drain = {.node = ALICE, .state = DRAIN_UNDER_WAY, .within = 600000}};
+	node_propose(world->fixture.node, &drain, true);
+	assert_int_equal(pass(world, 35000).fewest, 1);
+	assert_int_equal(web(world)->live, 1);
+	for (int i = 0; i < 16; i++)
+		end(world, array(world), 0);
+	assert_int_equal(pass(world, 3000).fewest, 1);
+	assert_int_equal(web(world)->allocations->node, BOB);
+}
+
+static void the_last_task_preempts_only_batch_work(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "memory = 300M priority = 60" QUICK("")));
+	run_job(world, "job other { type = service memory = 300M priority = 10 exec = [\"other\"] }");
+	run_job(world, "job array { count = 1000 memory = 100M priority = 15 exec = [\"work\"] }");
+	run_job(world, WEB("new", "memory = 300M priority = 60" QUICK("")));
+	struct seen seen = pass(world, 3000);
+	assert_int_equal(seen.fewest, 1);
+	assert_int_equal(seen.preemptions, 3);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_COMPLETED);
+}
+
+static void the_last_task_stops_first_after_30_seconds(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "memory = 300M" QUICK("")));
+	fill(world);
+	run_job(world, WEB("new", "memory = 300M" QUICK("")));
+	assert_int_equal(pass(world, 29000).fewest, 1);
+	assert_non_null(strstr(web(world)->verdict.reason->data, "batch work has the room"));
+	assert_int_equal(pass(world, 4000).warnings, 1);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_COMPLETED);
+}
+
+static void a_canary_never_stops_the_last_old_task(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "memory = 300M" QUICK("")));
+	fill(world);
+	run_job(world, WEB("new", "memory = 300M" QUICK(", canary: 1")));
+	assert_int_equal(pass(world, 40000).fewest, 1);
+	for (int i = 0; i < 3; i++)
+		end(world, array(world), 0);
+	pass(world, 2000);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_PAUSED);
+	assert_int_equal(running(world, 1), 1);
+}
+
+static void expect_quick_update(struct placing_world *world, const char *old, const char *new, uint32_t fewest)
+{
+	serve(world, old);
+	fill(world);
+	run_job(world, new);
+	struct seen seen = pass(world, 6000);
+	assert_int_equal(seen.fewest, fewest);
+	assert_int_equal(seen.warnings, 0);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_COMPLETED);
+}
+
+static void one_of_two_tasks_stops_first_at_once(void **state)
+{
+	expect_quick_update(*state, WEB("old", "count = 2 memory = 300M" QUICK("")),
+	                    WEB("new", "count = 2 memory = 300M" QUICK("")), 1);
+}
+
+static void what_stops_first_when_idle_does_so_at_once(void **state)
+{
+	expect_quick_update(*state, WEB("old", "cpu = 60" QUICK("")), WEB("new", "cpu = 60" QUICK("")), 0);
+}
+
+static void a_larger_version_gets_its_room_before_the_stop_and_keeps_it(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 60" QUICK("")));
+	fill(world);
+	run_job(world, WEB("new", "cpu = 80" QUICK("")));
+	for (int i = 0; i < 2; i++) {
+		assert_int_equal(pass(world, 1000).fewest, 1);
+		end(world, array(world), 0);
+	}
+	pass(world, 3000);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_COMPLETED);
+}
+
+static void only_canaries_get_the_new_version_when_count_rises(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "count = 2 cpu = 1" QUICK("")));
+	run_job(world, WEB("new", "count = 6 cpu = 1 ports = [\"http\"]" QUICK(", canary: 2")));
+	pass(world, 3000);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_PAUSED);
+	assert_int_equal(running(world, 2), 2);
+	assert_int_equal(running(world, 1), 4);
+}
+
+static void an_old_task_that_crashes_beside_a_starting_canary_stays_old(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "count = 2 cpu = 1" QUICK("")));
+	run_job(world, WEB("new", "count = 2 cpu = 1 update = {canary: 1}"));
+	pass(world, 500);
+	report(world, web(world)->allocations->by_task.next, TASK_ENDED);
+	pass(world, 3000);
+	assert_int_equal(running(world, 2), 1);
+	assert_int_equal(running(world, 1), 2);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup_upgraded, placing_world_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_service_keeps_its_room_in_backoff),
+		TEST(a_group_keeps_its_room_in_backoff),
+		TEST(a_system_job_keeps_its_room_in_backoff),
+		TEST(a_higher_priority_may_take_that_room),
+		TEST(a_service_that_batch_work_keeps_out_does_not_take_that_room),
+		TEST(ten_minutes_of_crashes_release_the_room),
+		TEST(a_pair_shares_its_cpu),
+		TEST(a_drain_waits_for_room_elsewhere),
+		TEST(the_last_task_preempts_only_batch_work),
+		TEST(the_last_task_stops_first_after_30_seconds),
+		TEST(a_canary_never_stops_the_last_old_task),
+		TEST(one_of_two_tasks_stops_first_at_once),
+		TEST(what_stops_first_when_idle_does_so_at_once),
+		TEST(a_larger_version_gets_its_room_before_the_stop_and_keeps_it),
+		TEST(only_canaries_get_the_new_version_when_count_rises),
+		TEST(an_old_task_that_crashes_beside_a_starting_canary_stays_old),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
