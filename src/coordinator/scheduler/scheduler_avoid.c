@@ -19,8 +19,8 @@ bool scheduler_avoid_nodes(struct scheduler *scheduler, uint64_t id, scheduler_n
 		return true;
 	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
 		const struct node *node = scheduler->nodes[slot];
-		if (matches(job, node) && node_is_usable(node) && rank(context, node->id) > highest &&
-		    node_fits_later(scheduler, node, job_request(job)))
+		if (matches(job, node) && rank(context, node->id) > highest &&
+		    fits_without_batch(scheduler, job_request(job), slot))
 			highest = rank(context, node->id);
 	}
 	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {

@@ -663,11 +663,6 @@ uint32_t preempt(struct scheduler *scheduler, struct job *job);
 /* Nobody was told. The placement has to be unmade. */
 void eviction_undo(struct scheduler *scheduler, uint32_t placement);
 
-/* --- scheduler_stuck.c ---------------------------------------------------------------------------------------------- */
-
-/* Whether one such task fits once the node's batch tasks and workers have ended. */
-bool node_fits_later(const struct scheduler *scheduler, const struct node *node, const struct request *request);
-
 /* --- scheduler_home.c ----------------------------------------------------------------------------------------------- */
 
 /* The slot of the task's home, if that node suits the job; else NO_SLOT. `ret_required`: no other node will do. */

@@ -40,11 +40,6 @@ static int64_t later_capacity(const struct scheduler *scheduler, const struct no
 	return request->memory > 0 && memory / request->memory < most ? memory / request->memory : most;
 }
 
-bool node_fits_later(const struct scheduler *scheduler, const struct node *node, const struct request *request)
-{
-	return later_capacity(scheduler, node, request, 1) > 0;
-}
-
 static bool is_wanted(const struct job *job, const struct node *node)
 {
 	for (uint32_t i = 0; job->settings->placement == JOB_PINNED && i < job->settings->node_count; i++) {
