@@ -72,7 +72,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCES_OPEN] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
 				     " WHERE finished_ms IS NULL AND id > ?1 ORDER BY id LIMIT ?2",
 	[STATEMENT_INSTANCES_EXPIRED] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
-					" WHERE finished_ms >= " OLDEST_NOT_KEPT " AND finished_ms < ?1 AND kept_by IS NULL"
+					" WHERE finished_ms >= " OLDEST_NOT_KEPT " AND finished_ms < ?1 AND keep_id IS NULL"
 					" ORDER BY finished_ms, id",
 	[STATEMENT_INSTANCES_FINISHED] = "SELECT count(*) FROM pi_instance INDEXED BY pi_instance_finished"
 					 " WHERE finished_ms IS NOT NULL",

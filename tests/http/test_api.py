@@ -187,7 +187,7 @@ class Api(NodeTest):
         self.node.post(f"{path}/keep")
         self.refused(409, "conflict", "DELETE", path)
         self.node.post(f"{path}/unkeep")
-        self.assertEqual(self.node.sql("SELECT id FROM pi_instance WHERE kept_by"), [])
+        self.assertEqual(self.node.sql("SELECT id FROM pi_instance WHERE keep_id"), [])
         self.assertIn(b"retention", self.node.request("GET", "/v1/instances/999999").body)
         self.assertEqual(self.node.get(path)["args"], {"name": "Ada"})
         self.assertEqual([item["id"] for item in self.node.get("/v1/instances?key=a%20b")["items"]], [started["id"]])

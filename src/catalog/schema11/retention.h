@@ -5,10 +5,10 @@
 /* tables/retention.h describes the column, the index and the table. */
 /* clang-format off */
 #define SCHEMA_11_RETENTION \
-	"ALTER TABLE pi_instance ADD COLUMN kept_by INTEGER;" \
-	"CREATE INDEX pi_instance_kept ON pi_instance (kept_by) WHERE kept_by IS NOT NULL;" \
+	"ALTER TABLE pi_instance ADD COLUMN keep_id INTEGER;" \
+	"CREATE INDEX pi_instance_kept ON pi_instance (keep_id) WHERE keep_id IS NOT NULL;" \
 	"CREATE INDEX pi_instance_expiry ON pi_instance (CASE WHEN key IS NULL THEN '' ELSE process END, finished_ms)" \
-	" WHERE finished_ms IS NOT NULL AND kept_by IS NULL;" \
+	" WHERE finished_ms IS NOT NULL AND keep_id IS NULL;" \
 	"CREATE TABLE early_expiry (process TEXT PRIMARY KEY, time_ms INTEGER NOT NULL) STRICT, WITHOUT ROWID;"
 /* clang-format on */
 

@@ -84,25 +84,25 @@ int catalog_parent_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_k
 	return STATEMENT_NUMBER(catalog, STATEMENT_PARENT_KEPT_BY, ret_kept_by, sql_number(id));
 }
 
-static int set_one(struct catalog *catalog, uint64_t id, uint64_t kept_by)
+static int set_one(struct catalog *catalog, uint64_t id, uint64_t keep_id)
 {
 	int result = expiry_count(catalog, id, id, -1);
 	if (result == 0)
-		result = STATEMENT_RUN(catalog, STATEMENT_SET_KEPT_BY, sql_number(id), sql_optional(kept_by));
-	if (result == 0 && kept_by == 0) /* The history before its checkpoint may expire again. */
+		result = STATEMENT_RUN(catalog, STATEMENT_SET_KEPT_BY, sql_number(id), sql_optional(keep_id));
+	if (result == 0 && keep_id == 0) /* The history before its checkpoint may expire again. */
 		result = STATEMENT_RUN(catalog, STATEMENT_CHECKPOINT_ADVANCE, sql_number(id));
 	return result != 0 ? result : expiry_count(catalog, id, id, 1);
 }
 
 /* The statement sorts, so it has read all of its rows before the first of them is changed. */
-int catalog_set_kept_by(struct catalog *catalog, uint64_t id, uint64_t kept_by)
+int catalog_set_kept_by(struct catalog *catalog, uint64_t id, uint64_t keep_id)
 {
 	sqlite3_stmt *statement;
 	int result = catalog_resume(catalog);
 	if (result != 0 || (result = STATEMENT_BIND(catalog, STATEMENT_FAMILY, &statement, sql_number(id))) != 0)
 		return result;
 	while (result == 0 && (result = statement_row(catalog, statement)) == 1)
-		result = set_one(catalog, column_number(statement, 0), kept_by);
+		result = set_one(catalog, column_number(statement, 0), keep_id);
 	statement_end(statement);
 	return result;
 }

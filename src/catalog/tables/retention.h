@@ -1,6 +1,6 @@
 /* Which finished instances retention may delete.
  *
- * pi_instance.kept_by exempts an instance. It has the id that a user has asked to keep: the instance's own, or that of
+ * pi_instance.keep_id exempts an instance. It has the id that a user has asked to keep: the instance's own, or that of
  * its nearest such ancestor. The other finished instances form groups, which the index pi_instance_expiry orders by age.
  * Those without a key are the group with an empty name, and those with a key are grouped by workflow.
  *
@@ -14,11 +14,11 @@
 
 /* clang-format off */
 #define EXPIRY_GROUP "CASE WHEN key IS NULL THEN '' ELSE process END"
-#define MAY_EXPIRE " finished_ms IS NOT NULL AND kept_by IS NULL"
+#define MAY_EXPIRE " finished_ms IS NOT NULL AND keep_id IS NULL"
 #define FROM_GROUPS " FROM pi_instance INDEXED BY pi_instance_expiry WHERE" MAY_EXPIRE
 /* A search by age starts here, so that it does not pass all kept instances each time. */
 #define OLDEST_NOT_KEPT \
-	"iif(NOT EXISTS (SELECT 1 FROM pi_instance INDEXED BY pi_instance_kept WHERE kept_by IS NOT NULL), 0," \
+	"iif(NOT EXISTS (SELECT 1 FROM pi_instance INDEXED BY pi_instance_kept WHERE keep_id IS NOT NULL), 0," \
 	" (WITH RECURSIVE each(name) AS (SELECT '' UNION ALL SELECT (SELECT " EXPIRY_GROUP FROM_GROUPS \
 	"  AND " EXPIRY_GROUP " > name ORDER BY 1 LIMIT 1) FROM each WHERE name IS NOT NULL)" \
 	" SELECT min((SELECT finished_ms" FROM_GROUPS " AND " EXPIRY_GROUP " = name ORDER BY 1 LIMIT 1)) FROM each))"
@@ -27,13 +27,13 @@
 	X(STATEMENT_GROUPS_OF_RANGE, "SELECT " EXPIRY_GROUP ", 1 FROM pi_instance NOT INDEXED" \
 	  " WHERE id BETWEEN ?1 AND ?2 AND" MAY_EXPIRE) \
 	X(STATEMENT_GROUP_OLDEST, "SELECT id" FROM_GROUPS " AND " EXPIRY_GROUP " = ?1 ORDER BY finished_ms, id") \
-	X(STATEMENT_KEPT_BY, "SELECT kept_by FROM pi_instance WHERE id = ?1") \
-	X(STATEMENT_PARENT_KEPT_BY, "SELECT max(kept_by) FROM instance_parent CROSS JOIN pi_instance ON id = parent" \
+	X(STATEMENT_KEPT_BY, "SELECT keep_id FROM pi_instance WHERE id = ?1") \
+	X(STATEMENT_PARENT_KEPT_BY, "SELECT max(keep_id) FROM instance_parent CROSS JOIN pi_instance ON id = parent" \
 	  " WHERE instance = ?1 AND started") \
 	X(STATEMENT_FAMILY, "WITH RECURSIVE family(member) AS (SELECT ?1 UNION SELECT id FROM family" \
 	  " CROSS JOIN instance_parent ON parent = member CROSS JOIN pi_instance ON id = instance" \
-	  " WHERE started AND kept_by IS NOT id AND state <> 'expired') SELECT member FROM family ORDER BY 1") \
-	X(STATEMENT_SET_KEPT_BY, "UPDATE pi_instance SET kept_by = ?2 WHERE id = ?1") \
+	  " WHERE started AND keep_id IS NOT id AND state <> 'expired') SELECT member FROM family ORDER BY 1") \
+	X(STATEMENT_SET_KEPT_BY, "UPDATE pi_instance SET keep_id = ?2 WHERE id = ?1") \
 	X(STATEMENT_CHECKPOINT_KEEP, "UPDATE pi_checkpoint SET oldest_ms = NULL WHERE instance = ?1") \
 	X(STATEMENT_EARLY_EXPIRY_PUT, "INSERT OR REPLACE INTO early_expiry VALUES (?1, ?2)") \
 	X(STATEMENT_EARLY_EXPIRIES, "SELECT process FROM early_expiry WHERE time_ms >= ?1 ORDER BY 1")
@@ -57,7 +57,7 @@ int catalog_group_expire(struct catalog *catalog, struct slice group, int count)
 int catalog_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_kept_by);
 int catalog_parent_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_kept_by);
 /* Changes the instance and its descendants, down to those that are kept by their own id. 0 lets them expire. */
-int catalog_set_kept_by(struct catalog *catalog, uint64_t id, uint64_t kept_by);
+int catalog_set_kept_by(struct catalog *catalog, uint64_t id, uint64_t keep_id);
 
 int catalog_early_expiry_put(struct catalog *catalog, struct slice workflow, msec time);
 int catalog_early_expiries(struct catalog *catalog, msec since, void (*each)(void *context, struct slice workflow),

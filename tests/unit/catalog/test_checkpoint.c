@@ -249,7 +249,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO released_version VALUES ('j', 1)",
 		"INSERT INTO reverted_version VALUES ('j', 1)",
 		"INSERT INTO early_expiry VALUES ('p', 1)",
-		"UPDATE pi_instance SET kept_by = 1",
+		"UPDATE pi_instance SET keep_id = 1",
 		"INSERT INTO image VALUES ('i', '{}', '{}', 1)",
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",

@@ -124,7 +124,7 @@ static void descendants_are_kept(void **state)
 	controls(fixture, 3, CONTROL_KEEP);
 	controls(fixture, 1, CONTROL_KEEP);
 	instance_answers(fixture, 2, CHILD(1));
-	assert_tells(fixture, "SELECT kept_by FROM pi_instance ORDER BY id", "1,1,3,1");
+	assert_tells(fixture, "SELECT keep_id FROM pi_instance ORDER BY id", "1,1,3,1");
 	assert_int_equal(controls(fixture, 4, CONTROL_UNKEEP), ERR_CONFLICT);
 	assert_said(fixture, "workflow keep 1 --undo");
 	for (uint64_t id = 4; id > 0; id--)

@@ -5,12 +5,12 @@
 
 #include <inttypes.h>
 
-static struct answer refuse_kept(uint64_t id, uint64_t kept_by)
+static struct answer refuse_kept(uint64_t id, uint64_t keep_id)
 {
 	return answer_error(ERR_CONFLICT,
 	                    "workflow %" PRIu64 " is kept%s; to end that, run: clusterctl workflow keep %" PRIu64
 	                    " --undo",
-	                    id, kept_by != id ? " with its parent" : "", kept_by);
+	                    id, keep_id != id ? " with its parent" : "", keep_id);
 }
 
 int keeping_apply(struct machine *machine, uint64_t id, bool keeps, struct answer *ret_answer)
@@ -29,16 +29,16 @@ int keeping_apply(struct machine *machine, uint64_t id, bool keeps, struct answe
 
 int keeping_inherit(struct machine *machine, uint64_t parent, uint64_t child)
 {
-	uint64_t kept_by = 0;
-	int code = catalog_kept_by(machine->catalog, parent, &kept_by);
-	return kept_by == 0 ? code : catalog_set_kept_by(machine->catalog, child, kept_by);
+	uint64_t keep_id = 0;
+	int code = catalog_kept_by(machine->catalog, parent, &keep_id);
+	return keep_id == 0 ? code : catalog_set_kept_by(machine->catalog, child, keep_id);
 }
 
 int keeping_check_delete(struct machine *machine, uint64_t id, struct answer *ret_answer)
 {
-	uint64_t kept_by = 0;
-	int code = catalog_kept_by(machine->catalog, id, &kept_by);
-	if (kept_by != 0)
-		*ret_answer = refuse_kept(id, kept_by);
+	uint64_t keep_id = 0;
+	int code = catalog_kept_by(machine->catalog, id, &keep_id);
+	if (keep_id != 0)
+		*ret_answer = refuse_kept(id, keep_id);
 	return code;
 }
