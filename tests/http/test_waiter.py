@@ -90,7 +90,8 @@ class Waiter(NodeTest):
             self.end(self.apply("whole", self.service("whole", script=f"sleep {seconds}")))
         self.end(self.begin("job", "revert", "whole", "--wait"))
         self.end(self.apply("whole", self.service("whole", script="sleep 302")))
-        self.assertIn("files of revision 2\n", self.end(self.begin("project", "revert", "whole")))
+        self.assertEqual(self.outcomes("whole"), ["succeeded"] * 3)
+        self.assertIn("version 2 of whole was reverted", self.end(self.begin("project", "revert", "whole")))
 
     def test_a_rollout_ends_the_problem_that_it_repairs(self):
         def is_unhealthy():
@@ -208,7 +209,7 @@ class Waiter(NodeTest):
                    "loop: recovering": self.apply("loop", text)}
         for words, command in waiting.items():
             self.read_until(command, words)
-        self.assertEqual(self.outcomes("loop"), ["succeeded", "failed"])
+        self.assertEqual(self.outcomes("loop"), ["succeeded"] * 2)  # The crashes began after the rollout.
         self.end(self.begin("job", "stop", "loop"))
         for command in waiting.values():
             self.assertIn("stopped", self.end(command, 1))
