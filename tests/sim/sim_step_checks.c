@@ -136,7 +136,7 @@ static void check_jobs(const struct machine *machine)
 {
 	uint32_t admitted[FAN_KINDS] = {0};
 	for (const struct job *job = machine_jobs(machine); job != NULL; job = job->hh.next) {
-		if (job_is_step(job))
+		if (job_is_step(job) && load_owning(job->definition->name) == &load_of_steps)
 			check_step_job(job, admitted);
 	}
 	record.last_job = machine->next_job - 1;

@@ -97,6 +97,26 @@ void reservations_leave_node(struct scheduler *scheduler, uint32_t slot)
 	}
 }
 
+/* A placement that waits for its victims counts in addition to them, which can hide the reserved room until they have
+ * ended. Such batch tasks go back into the queue if the reservation's task has found no place. */
+static void requeue_preemptors(struct scheduler *scheduler, const struct reservation *reservation)
+{
+	const struct job *job = scheduler_job_find(scheduler, reservation->key.job);
+	const struct eviction *eviction;
+	if (job == NULL || !job_wants(job) ||
+	    (job_is_system(job) ? !system_lacks(scheduler, job, reservation->node)
+	                        : !task_is_ready(job, (uint32_t)reservation->key.task)))
+		return;
+	TAILQ_FOREACH (eviction, &scheduler->evictions, link) {
+		if (eviction->placement_count == 0)
+			continue;
+		const struct allocation *placement = &scheduler->allocations[eviction->placements[0]];
+		if (placement->node == reservation->node &&
+		    hold_would_restrain(scheduler, job, scheduler->jobs[placement->job]))
+			placement_take_back(scheduler, eviction->placements[0]);
+	}
+}
+
 bool reservations_expire(struct scheduler *scheduler, msec now)
 {
 	struct reservation *reservation, *next;
@@ -104,10 +124,12 @@ bool reservations_expire(struct scheduler *scheduler, msec now)
 		return false;
 	scheduler->reservations_due = MSEC_NEVER;
 	HASH_ITER (hh, scheduler->reservations, reservation, next) {
-		if (reservation->due <= now)
+		if (reservation->due <= now) {
+			requeue_preemptors(scheduler, reservation);
 			drop(scheduler, reservation);
-		else
+		} else {
 			scheduler->reservations_due = msec_earlier(scheduler->reservations_due, reservation->due);
+		}
 	}
 	return true;
 }

@@ -139,6 +139,20 @@ static void a_service_that_batch_work_keeps_out_does_not_take_that_room(void **s
 	assert_int_equal(running(world, 1), 1);
 }
 
+static void a_restart_does_not_wait_for_the_victims_of_batch_work(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 40" QUICK("")));
+	run_job(world, "job low { cpu = 60 priority = 10 exec = [\"work\"] }");
+	run_job(world, "job equal { cpu = 60 exec = [\"work\"] }");
+	assert_true(array(world)->allocations->stopping);
+	end(world, web(world), 1);
+	node_fixture_pass(&world->fixture, 2000);
+	assert_int_equal(web(world)->live, 1);
+	pass(world, 1000);
+	assert_int_equal(machine_job(world->fixture.node->machine, world->job)->live, 1);
+}
+
 static void ten_minutes_of_crashes_release_the_room(void **state)
 {
 	struct placing_world *world = *state;
@@ -293,6 +307,7 @@ int main(void)
 		TEST(a_system_job_keeps_its_room_in_backoff),
 		TEST(a_higher_priority_may_take_that_room),
 		TEST(a_service_that_batch_work_keeps_out_does_not_take_that_room),
+		TEST(a_restart_does_not_wait_for_the_victims_of_batch_work),
 		TEST(ten_minutes_of_crashes_release_the_room),
 		TEST(a_pair_shares_its_cpu),
 		TEST(a_drain_waits_for_room_elsewhere),
