@@ -36,6 +36,7 @@ struct api {
 	uint32_t own_stream; /* the last one used on OWN_CONNECTION */
 	struct session_seen *sessions;
 	msec next_presence;
+	msec checked_ttl; /* session_ttl when this node last looked for expired sessions */
 	struct lease_clock *leases;
 	uint64_t next_nonce;
 	bool handing_over;    /* as a request asked: it is answered when another leads, or when that came to nothing */

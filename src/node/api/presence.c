@@ -5,10 +5,14 @@
 #include "wire/frame.h"
 
 /* Who is there: sessions live as long as somebody is heard of, connections take with them what hangs on them. Each node knows the
- * connections of its own clients; one that does not lead tells the leader of their sessions now and then (FRAME_PRESENCE). */
+ * connections of its own clients; one that does not lead tells the leader of their sessions now and then (FRAME_PRESENCE).
+ *
+ * Agents do not have the settings, and report often enough for the default session_ttl. While the setting is shorter, the leader
+ * asks them for each report with an empty frame. */
 
 #define SESSIONS_EXPIRED_AT_ONCE 1000
 #define SESSIONS_TOLD_AT_ONCE 4096
+#define TTL_OF_AGENTS 60000 /* the default of session_ttl */
 
 static struct session_seen *seen_find(const struct node *node, uint64_t id)
 {
@@ -38,12 +42,12 @@ static struct session_seen *session_heard(struct node *node, uint64_t id)
 	return seen;
 }
 
-static void tell(struct node *node, uint64_t leader, uint64_t *sessions, size_t count)
+static void tell(struct node *node, uint64_t member, uint64_t *sessions, size_t count)
 {
 	Clusterd__Wire__Presence presence = CLUSTERD__WIRE__PRESENCE__INIT;
 	presence.sessions = sessions;
 	presence.n_sessions = count;
-	node->host->peers.send(node->context, leader, FRAME_PRESENCE, 0, &presence.base, NULL, 0);
+	node->host->peers.send(node->context, member, FRAME_PRESENCE, 0, &presence.base, NULL, 0);
 }
 
 /* Its client has come from elsewhere, perhaps from a node that is gone: much of its time may be over. */
@@ -159,6 +163,12 @@ bool sessions_keep(struct node *node, msec now)
 	uint64_t *known = session_ids(node, &known_count);
 	msec ttl = machine_settings(node->machine)->session_ttl;
 	bool leased = false;
+	/* Other nodes have reported at the pace of the longer TTL so far, so the shorter one counts from now. */
+	for (size_t i = 0; ttl < node->api->checked_ttl && i < known_count; i++) {
+		if (machine_session_ttl(node->machine, known[i]) == 0)
+			session_heard(node, known[i]);
+	}
+	node->api->checked_ttl = ttl;
 	for (size_t i = 0; i < known_count && count < SESSIONS_EXPIRED_AT_ONCE; i++) {
 		leased = leased || machine_session_ttl(node->machine, known[i]) != 0;
 		struct session_seen *seen = seen_find(node, known[i]);
@@ -205,6 +215,20 @@ static void presence_tell(struct node *node, uint64_t leader, msec now)
 		tell(node, leader, sessions, count);
 }
 
+static bool asks_agents(const struct node *node)
+{
+	return node->leader && node->api->sessions != NULL && machine_settings(node->machine)->session_ttl < TTL_OF_AGENTS;
+}
+
+static void ask_agents(struct node *node)
+{
+	struct gossip_member member;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (!member.self && !cluster_is_server(&member) && forward_reaches(node, member.id))
+			tell(node, member.id, NULL, 0);
+	}
+}
+
 void presence_turn(struct node *node, msec now)
 {
 	struct api *api = node->api;
@@ -212,6 +236,10 @@ void presence_turn(struct node *node, msec now)
 	msec period = machine_settings(node->machine)->session_ttl / 3;
 	if (api->next_presence > now + period) /* The node has just applied a shorter session_ttl. */
 		api->next_presence = now;
+	if (asks_agents(node) && now >= api->next_presence) {
+		api->next_presence = now + period;
+		ask_agents(node);
+	}
 	if (node->leader || leader == 0 || leader == node->id || now < api->next_presence || api->sessions == NULL)
 		return;
 	if (!forward_reaches(node, leader))
@@ -224,11 +252,13 @@ msec presence_deadline(const struct node *node)
 {
 	uint64_t leader = node_leader(node);
 	bool tells = !node->leader && node->api->sessions != NULL && leader != 0 && forward_reaches(node, leader);
-	return tells ? node->api->next_presence : MSEC_NEVER;
+	return tells || asks_agents(node) ? node->api->next_presence : MSEC_NEVER;
 }
 
 void presence_heard(struct node *node, const Clusterd__Wire__Presence *presence)
 {
+	if (node->agent && presence->n_sessions == 0)
+		node->api->next_presence = 0;
 	for (size_t i = 0; i < presence->n_sessions; i++) {
 		if (is_known(node, presence->sessions[i]) && machine_session_ttl(node->machine, presence->sessions[i]) == 0)
 			session_heard(node, presence->sessions[i]);

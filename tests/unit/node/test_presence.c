@@ -1,6 +1,8 @@
 #include "forward_world.h"
 
+#include "call_messages.h"
 #include "node/node_internal.h"
+#include "node/replication/replication.h"
 
 /* Sessions live while some node tells the leader of their clients. */
 
@@ -108,6 +110,81 @@ static void leader_is_told_at_once_of_a_session_whose_client_has_just_come(void 
 	assert_false(node_fixture_sent(&world->fixture, FRAME_PRESENCE, &frame));
 }
 
+static void set_ttl(struct world *world, const char *ttl)
+{
+	struct command command = {.kind = COMMAND_SET_SETTING, .set_setting = {SLICE("session_ttl"), slice_of(ttl)}};
+	node_propose(world->fixture.node, &command, true);
+	node_fixture_settle(&world->fixture);
+}
+
+static void pass_in_steps(struct world *world, msec time)
+{
+	for (; time > 0; time -= 100)
+		node_fixture_pass(&world->fixture, 100);
+}
+
+/* Lets time pass, and counts the presence frames, which must all go to `member`. */
+static int frames_within(struct world *world, msec time, uint64_t member)
+{
+	struct peer_frame frame;
+	int count = 0;
+	pass_in_steps(world, time);
+	for (; node_fixture_sent(&world->fixture, FRAME_PRESENCE, &frame); count++) {
+		assert_int_equal(frame.member, member);
+		node_fixture_frame_finish(&frame);
+	}
+	return count;
+}
+
+static void a_shorter_ttl_counts_from_the_change(void **state)
+{
+	struct world *world = *state;
+	node_fixture_close(&world->fixture, CLIENT);
+	hear_presence(world, world->session);
+	pass_in_steps(world, 15000);
+	set_ttl(world, "10000");
+	pass_in_steps(world, 9000);
+	assert_int_equal(machine_session_count(world->fixture.node->machine), 1);
+	pass_in_steps(world, 12000);
+	assert_false(session_is_there(world));
+}
+
+static void leader_asks_agents_for_reports_only_while_the_ttl_is_short(void **state)
+{
+	enum { AGENT = 20 };
+	struct world *world = *state;
+	struct gossip_pair server = {.key = SLICE(GOSSIP_KEY_ROLE), .value = SLICE("server")};
+	node_fixture_meet(&world->fixture, ALICE, "alice", "127.0.0.1:98", &server, 1);
+	node_fixture_meet(&world->fixture, AGENT, "agent", "127.0.0.1:99", NULL, 0);
+	connect_to(world, ALICE);
+	connect_to(world, AGENT);
+	assert_int_equal(frames_within(world, 200, AGENT), 0);
+	set_ttl(world, "1200");
+	assert_int_equal(frames_within(world, 1000, AGENT), 3);
+}
+
+static int setup_agent(void **state)
+{
+	struct world *world = mem_zero(sizeof *world);
+	node_fixture_init_agent(&world->fixture);
+	world->session = world->sequence = 1;
+	*state = world;
+	return 0;
+}
+
+static void agent_reports_when_the_leader_asks(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__Presence empty = CLUSTERD__WIRE__PRESENCE__INIT;
+	hear_survey(&world->fixture, ALICE, 10, 1);
+	connect_to(world, ALICE);
+	ask_start(world, CLIENT, 0);
+	assert_true(frames_within(world, 100, ALICE) > 0);
+	assert_int_equal(frames_within(world, 1000, ALICE), 0);
+	node_fixture_hear(&world->fixture, ALICE, FRAME_PRESENCE, 0, &empty.base, SLICE(""));
+	assert_int_equal(frames_within(world, 100, ALICE), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -115,6 +192,9 @@ int main(void)
 		TEST(leader_is_told_of_sessions_whose_clients_are_connected),
 		TEST(leader_is_told_in_time_when_the_node_learns_of_a_shorter_ttl),
 		TEST(leader_is_told_at_once_of_a_session_whose_client_has_just_come),
+		TEST(a_shorter_ttl_counts_from_the_change),
+		TEST(leader_asks_agents_for_reports_only_while_the_ttl_is_short),
+		cmocka_unit_test_setup_teardown(agent_reports_when_the_leader_asks, setup_agent, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
