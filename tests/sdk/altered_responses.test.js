@@ -155,3 +155,11 @@ test("a refusal of a proxy has its cause", async (t) => {
     await assert.rejects(client.get("missing"), { message: "HTTP status 400: Too large" });
   }
 });
+
+test("the warning of an upload is printed each time", async (t) => {
+  const [client] = await proxied(t, "/files", (headers, body) => [{ ...headers, warning: '199 - "a, b"' }, body], 2);
+  const printed = [];
+  t.mock.method(console, "error", (line) => printed.push(line));
+  for (let n = 0; n < 3; n++) await client.upload("helpers.js");
+  assert.deepEqual(printed, ["warning: a, b", "warning: a, b"]);
+});

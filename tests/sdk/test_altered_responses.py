@@ -195,3 +195,13 @@ def test_a_refusal_of_a_proxy_has_its_cause(node, kind, text):
     with proxied(node, "/kv", lambda *_: ({"content-type": f"text/{kind}"}, text), status=400) as (client, _):
         with pytest.raises(clusterd.APIError, match="^HTTP status 400: Too large$"):
             client.get("missing")
+
+
+def test_the_warning_of_an_upload_is_logged_each_time(node, caplog):
+    def warned(headers, body):
+        return {**headers, "warning": '199 - "a, b"'}, body
+
+    with proxied(node, "/files", warned, 2) as (client, _):
+        for _ in range(3):
+            client.upload(__file__)
+    assert caplog.messages == ["a, b"] * 2

@@ -28,7 +28,7 @@ from .connection import Connection, Response
 from .contexts import Trust
 from .errors import APIError, UnavailableError, UnavailableInTime
 from .local import current_url
-from .logs import warn
+from .logs import Public, log, warn
 from .loop import in_workflow
 from .monitor import INTERVAL_SECONDS, Monitor
 from .values import to_json
@@ -48,6 +48,7 @@ VALUE_BYTES = (64 << 20) + 1024  # The same for a value that goes into a stored 
 VALUE_DEPTH = 100
 CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
 NODE_HEADER = "Clusterd-Node"
+_WARNING = re.compile(r'199 - "([^"]*)"')
 PADDING = {"Clusterd-Padding": "x" * 1500}  # A probe and its response then need packets of full size.
 UNAVAILABLE_HEADER = "Clusterd-Unavailable"
 MISSES_MAX = 64  # Attempts in a row that do not reach a node, after which it is taken to have left its load balancer.
@@ -655,6 +656,8 @@ class Pinned:
         while True:
             try:
                 with self._transport.open(self.node, "POST", path, body, headers, timeout) as response:
+                    if warning := _WARNING.search(response.getheader("Warning")):
+                        log.warning("%s", Public(warning[1]))
                     return read_json(response)
             except APIError as error:
                 misses, now = misses + 1, time.monotonic()

@@ -589,7 +589,10 @@ export class Pinned {
     let giveUpAt = Infinity;
     for (let attempt = 1; ; attempt++) {
       try {
-        return await readJson<T>(await this.transport.open(this.node, request, signal));
+        const response = await this.transport.open(this.node, request, signal);
+        const warning = /199 - "([^"]*)"/.exec(response.headers.warning ?? "");
+        if (warning) console.error(`warning: ${warning[1]}`);
+        return await readJson<T>(response);
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         const now = steadyNow();
