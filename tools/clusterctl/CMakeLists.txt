@@ -20,5 +20,6 @@ if(CLUSTERD_QUICK_CLUSTERCTL)
   check_source_compiles(C "int SSL_new(void), sqlite3_open(void); int main(void) { return SSL_new() + sqlite3_open(); }"
     HAVE_ARCHIVES)
   set_target_properties(clusterctl PROPERTIES LINKS_ARCHIVES "${HAVE_ARCHIVES}")
+  target_link_options(clusterctl PRIVATE -no-pie) # Relocating the tables of those archives takes a third of the rest.
 endif()
 install(TARGETS clusterctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
