@@ -80,6 +80,7 @@ int machine_teardown(void **state)
 	struct machine_fixture *fixture = *state;
 	static const char *const suffixes[] = {"", "-wal", "-shm"};
 	machine_destroy(fixture->machine);
+	sqlite3_close(fixture->reader);
 	catalog_close(fixture->catalog);
 	for (size_t i = 0; i < 3; i++) {
 		char *path = mem_format("%s%s", fixture->path, suffixes[i]);
@@ -432,9 +433,10 @@ void closes_session(struct machine_fixture *fixture, uint64_t session)
 
 const char *tells(struct machine_fixture *fixture, const char *sql)
 {
-	sqlite3 *database;
 	sqlite3_stmt *statement;
-	assert_int_equal(sqlite3_open_v2(fixture->path, &database, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
+	if (fixture->reader == NULL)
+		assert_int_equal(sqlite3_open_v2(fixture->path, &fixture->reader, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
+	sqlite3 *database = fixture->reader;
 	if (sqlite3_prepare_v2(database, sql, -1, &statement, NULL) != SQLITE_OK)
 		fail_msg("%s: %s", sql, sqlite3_errmsg(database));
 	buffer_clear(&fixture->column);
@@ -446,7 +448,6 @@ const char *tells(struct machine_fixture *fixture, const char *sql)
 		}
 	}
 	sqlite3_finalize(statement);
-	sqlite3_close(database);
 	return buffer_string(&fixture->column);
 }
 

@@ -10,6 +10,7 @@ struct machine_fixture {
 	char *path;
 	struct catalog *catalog;
 	struct machine *machine;
+	struct sqlite3 *reader; /* stays open, because each new connection parses the whole schema */
 	bool cold;
 	bool open;             /* between machine_fixture_begin and …_commit: one transaction for all */
 	uint64_t term;

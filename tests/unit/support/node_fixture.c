@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/statement.h"
 #include "coordinator/state/machine.h"
 #include "node/node_internal.h"
 #include "node/replication/replication.h"
@@ -101,6 +102,7 @@ static void init(struct node_fixture *fixture, uint32_t voters, uint32_t cpu)
 	fixture->voters = voters;
 	fixture->cpu = cpu;
 	fixture->next_stream = 1;
+	sqlite_set_up(); /* The next call starts SQLite, which would then take a lock for each allocation. */
 	fixture->vfs = faulty_vfs_create("fixture", true, 1);
 	put_empty_catalog(fixture->vfs, CATALOG);
 	open_node(fixture);
