@@ -15,7 +15,7 @@ build_sdks() { # SOURCE DIRECTORY
 	mkdir -p "$package"
 	tar -C "$1/sdk/python" -c --exclude=__pycache__ clusterd | tar -C "$2" -x
 	cp "$1/sdk/typescript/package.json" "$package"
-	"$root/node_modules/.bin/tsc" --project "$1/sdk/typescript" --outDir "$package/dist" --noCheck --declaration false \
+	node --no-opt "$root/node_modules/.bin/tsc" --project "$1/sdk/typescript" --outDir "$package/dist" --noCheck --declaration false \
 		--typeRoots "$root/node_modules/@types" || fail "cannot compile the TypeScript SDK"
 }
 
@@ -28,6 +28,7 @@ install_sdks() { # released|current
 	else
 		tar -C "$directory" -x --no-same-owner -f "$released/sdks.tar.xz" || fail "cannot unpack the SDKs"
 	fi
+	"$python" -m compileall -q "$directory/clusterd" || fail "cannot compile the Python SDK" # or each start would do it
 	echo '{"type": "module"}' >"$directory/package.json"
 	cp "$compat"/{functions,client,tasks}.{py,js} "$directory"
 }

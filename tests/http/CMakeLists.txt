@@ -1,5 +1,5 @@
 # Tests of the HTTP API against real nodes. They use only Python's standard library.
-find_program(PYTHON3 python3 REQUIRED)
+find_program(PYTHON3 python3 HINTS /usr/bin REQUIRED)
 file(GLOB scripts CONFIGURE_DEPENDS test_*.py)
 foreach(script ${scripts})
   cmake_path(GET script STEM name)

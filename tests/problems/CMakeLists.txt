@@ -1,5 +1,5 @@
 # The list of problems in all the places that show it, and notices, against real nodes.
-find_program(PYTHON3 python3 REQUIRED)
+find_program(PYTHON3 python3 HINTS /usr/bin REQUIRED)
 function(clusterd_problems_test name timeout script)
   add_test(NAME problems/${name}
     COMMAND ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>

@@ -43,7 +43,6 @@ fill_cluster() {
 	must of a process register read.flow
 	echo kept >notes/first
 	must of a volume import notes data --node a < <(tar -C notes -c .)
-	cp -r "$source/sdk/python/clusterd" project/
 	head -c 2000000 /dev/urandom >project/model
 	cat >project/main.py <<-'END'
 		import os
@@ -54,7 +53,8 @@ fill_cluster() {
 		    return os.path.getsize("model")
 		worker.run()
 	END
-	(cd project && of a deploy --name scale -- python3 main.py) >deploy.log 2>&1 || fail "cannot deploy"
+	(cd project && of a deploy --name scale --env "PYTHONPATH=$source/sdk/python" -- python3 -B main.py) >deploy.log 2>&1 ||
+		fail "cannot deploy"
 	rm -r project
 }
 

@@ -9,7 +9,7 @@
 # shellcheck source=../typescript_lib.sh
 . "$(dirname "$0")/../typescript_lib.sh"
 namespaces_begin
-export patience=60 PYTHONPATH=$root/sdk/python PYTHONDONTWRITEBYTECODE='' PYTHONPYCACHEPREFIX=$work/bytecode
+export patience=60 PYTHONPATH=$root/sdk/python PYTHONDONTWRITEBYTECODE=1
 cp "$tests"/coordination/program.* .
 
 hosts a b c

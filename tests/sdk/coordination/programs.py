@@ -10,13 +10,12 @@ from pathlib import Path
 from support import SLOWNESS, until
 
 PYTHON = [sys.executable, str(Path(__file__).with_name("program.py"))]
-CACHE = {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": os.path.abspath("bytecode")}  # They start much faster.
 SDKS = {"python": PYTHON, "asyncio": [*PYTHON, "async"], "typescript": ["node", "program.js"]}
 
 
 class Program(subprocess.Popen):
     def __init__(self, command, environment):
-        command, environment = list(map(str, command)), {**os.environ, **CACHE, **environment}
+        command, environment = list(map(str, command)), {**os.environ, **environment}
         super().__init__(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.lines = []
         self.reader = threading.Thread(target=lambda: [self.lines.append(line) for line in self.stdout], daemon=True)
