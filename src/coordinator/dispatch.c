@@ -586,7 +586,7 @@ void dispatch_reported(struct dispatch *dispatch, struct call_id call, bool fail
 	if (work == NULL || work->attempt != call.attempt)
 		return;
 	if (work->place != NULL && work->place->site != NULL)
-		dispatch_site_note_result(work->place->site, failed);
+		dispatch_site_note_result(work->place->site, work->queue->process->name, failed);
 	work->reported = true;
 	work_set_deadline(dispatch, work, MSEC_NEVER, EXPIRY_FINISH);
 }

@@ -48,6 +48,11 @@ struct place_site {
 	bool last;                /* among equals, others are taken before it */
 	bool drained;             /* it gets only the calls that no other node accepts */
 	uint64_t input_room;      /* bytes that its disk has for the inputs of a step, plus 1; 0: unknown */
+	/* Like `failures`, for each of the processes that have failed there last. A node may lack what only one of them needs. */
+	struct failure_streak {
+		uint64_t name; /* its hash */
+		uint32_t count;
+	} by_process[8];
 };
 
 struct offer {
@@ -131,8 +136,9 @@ enum site_rank {
 	RANK_TIGHT_ROOM, /* The inputs fit only if the node need not fetch them too. */
 	RANK_GOOD,
 };
-enum site_rank dispatch_site_rank(const struct place_site *site, const struct ready_options *options); /* `site` may be NULL */
-void dispatch_site_note_result(struct place_site *site, bool failed);
+enum site_rank dispatch_site_rank(const struct place_site *site, const struct ready_options *options,
+                                  struct slice process); /* `site` may be NULL */
+void dispatch_site_note_result(struct place_site *site, struct slice process, bool failed);
 
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,

@@ -1,6 +1,7 @@
 /* The dispatcher's choice of where a call runs: which places (exec slots, pools and workers) can serve a process, and
  * which of them is best. dispatch.h describes the policy. */
 #include "coordinator/dispatch_internal.h"
+#include "coordinator/limit_value.h"
 
 #include "workflow/code/signature.h"
 
@@ -85,12 +86,34 @@ static bool site_fails(const struct place_site *site)
 	return site != NULL && site->failures >= FAILURES_MANY;
 }
 
-void dispatch_site_note_result(struct place_site *site, bool failed)
+/* The process's entry, or else the oldest. */
+static size_t failures_index(const struct place_site *site, uint64_t name)
 {
-	site->failures = failed ? site->failures + 1 : 0;
+	size_t at = 0;
+	while (at + 1 < sizeof site->by_process / sizeof *site->by_process && site->by_process[at].name != name)
+		at++;
+	return at;
 }
 
-enum site_rank dispatch_site_rank(const struct place_site *site, const struct ready_options *options)
+static uint32_t failures_of(const struct place_site *site, uint64_t name)
+{
+	const struct failure_streak *entry = &site->by_process[failures_index(site, name)];
+	return entry->name == name ? entry->count : 0;
+}
+
+void dispatch_site_note_result(struct place_site *site, struct slice process, bool failed)
+{
+	site->failures = failed ? site->failures + 1 : 0;
+	uint64_t name = limit_hash(0, process);
+	uint32_t before = failures_of(site, name);
+	if (!failed && before == 0)
+		return;
+	memmove(site->by_process + 1, site->by_process, failures_index(site, name) * sizeof *site->by_process);
+	site->by_process[0] = (struct failure_streak){name, failed ? before + 1 : 0};
+}
+
+enum site_rank dispatch_site_rank(const struct place_site *site, const struct ready_options *options,
+                                  struct slice process)
 {
 	if (site == NULL)
 		return RANK_GOOD;
@@ -99,7 +122,7 @@ enum site_rank dispatch_site_rank(const struct place_site *site, const struct re
 		return RANK_FORBIDDEN;
 	if (room < options->input_bytes)
 		return RANK_NO_ROOM;
-	if (site == options->before && site_fails(site))
+	if (site == options->before && (site_fails(site) || failures_of(site, limit_hash(0, process)) >= FAILURES_MANY))
 		return RANK_FAILING;
 	return room / 2 < options->input_bytes ? RANK_TIGHT_ROOM : RANK_GOOD;
 }
@@ -163,7 +186,7 @@ static enum site_rank highest_rank(const struct waiting *queue, const struct rea
 {
 	enum site_rank highest = RANK_FORBIDDEN;
 	for (size_t i = 0; i < queue->place_count && highest != RANK_GOOD; i++) {
-		enum site_rank rank = dispatch_site_rank(queue->places[i]->site, options);
+		enum site_rank rank = dispatch_site_rank(queue->places[i]->site, options, queue->process->name);
 		if (rank > highest && takes_calls(queue, queue->places[i]))
 			highest = rank;
 	}
@@ -179,7 +202,7 @@ struct place *best_place(const struct waiting *queue, const struct ready_options
 	struct place *again = NULL;
 	for (size_t i = 0; i < queue->place_count; i++) {
 		struct place *place = queue->places[i];
-		if (!takes_calls(queue, place) || dispatch_site_rank(place->site, options) < rank)
+		if (!takes_calls(queue, place) || dispatch_site_rank(place->site, options, queue->process->name) < rank)
 			continue;
 		struct place **found = elsewhere && place->node == before ? &again : &best;
 		bool reserve = options->urgent && place->kind == PLACE_EXEC;

@@ -259,6 +259,7 @@ static struct table waiting_since, last_served;
 static uint64_t party_of(const struct job *job, bool with_instance)
 {
 	uint64_t definition = table_mix(table_mix((uintptr_t)job->settings) + (uint32_t)job->role.priority);
+	definition = table_mix(definition + job->shape->class->number); /* Steps that avoid a node have their own queue. */
 	return with_instance ? definition + job->role.instance : definition;
 }
 
@@ -281,7 +282,7 @@ static const struct job *skipped_step(const struct scheduler *scheduler, const s
 		const struct job *job = scheduler->jobs[i];
 		if (job == NULL || !job_wants(job) || !are_steps(job, chosen) || outranks(job, chosen) || outranks(chosen, job))
 			continue;
-		bool by_instance = job->settings == chosen->settings;
+		bool by_instance = job->settings == chosen->settings && job->shape->class == chosen->shape->class;
 		uint32_t turn = table_get(&last_served, party_of(chosen, by_instance), 0);
 		if (turn > table_get(&last_served, party_of(job, by_instance), 0) &&
 		    turn > table_get(&waiting_since, (uintptr_t)job, UINT32_MAX) && has_room(scheduler, job))

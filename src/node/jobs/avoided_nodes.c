@@ -8,6 +8,7 @@
 struct ranking {
 	const struct node *node;
 	struct ready_options needs;
+	struct slice process;
 };
 
 static msec *review_time(const struct node *node)
@@ -23,18 +24,18 @@ static void review_later(const struct node *node)
 static unsigned rank(void *context, uint64_t member)
 {
 	const struct ranking *ranking = context;
-	return dispatch_site_rank(calls_site(ranking->node, member), &ranking->needs);
+	return dispatch_site_rank(calls_site(ranking->node, member), &ranking->needs, ranking->process);
 }
 
 /* Returns false if the step must fail. */
 static bool choose(struct node *node, const struct job *job, const struct call *call)
 {
-	struct ranking ranking = {node, calls_site_needs(node, call)};
+	struct ranking ranking = {node, calls_site_needs(node, call), job->definition->name};
 	if (ranking.needs.input_bytes == 0 && call->attempts == 0)
 		return true;
 	review_later(node);
 	return scheduler_avoid_nodes(node->placing->scheduler, job->id, rank, &ranking) ||
-	       dispatch_site_rank(ranking.needs.before, &ranking.needs) != RANK_FORBIDDEN;
+	       dispatch_site_rank(ranking.needs.before, &ranking.needs, ranking.process) != RANK_FORBIDDEN;
 }
 
 void avoided_nodes_tell(struct node *node, const struct job *job)

@@ -241,7 +241,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 			failing_nodes_note_failure(node, member, id, allocation->definition->name, what.text);
 		struct place_site *site = job_is_step(allocation->job) ? calls_site(node, member) : NULL;
 		if (site != NULL && !allocation->stopping)
-			dispatch_site_note_result(site, what.exit_code != 0);
+			dispatch_site_note_result(site, allocation->definition->name, what.exit_code != 0);
 		take_output(node, allocation, report->output, output, &what);
 		change(placing, &what);
 		break;

@@ -35,7 +35,7 @@ static const struct example {
 
 static unsigned rank(void *step, uint64_t node)
 {
-	return dispatch_site_rank(&sites[node], step);
+	return dispatch_site_rank(&sites[node], step, SLICE("Align"));
 }
 
 static bool dispatches(struct dispatch *dispatch, uint64_t instance, struct ready_options step)
@@ -121,12 +121,28 @@ static void a_step_holds_no_node_that_it_avoids_and_returns_if_the_other_fails(v
 	assert_false(nothing_next(fixture));
 }
 
+static void successes_of_another_process_do_not_hide_a_bad_node(void **state)
+{
+	struct ready_options retry = {.before = &sites[1]};
+	(void)state;
+	sites[1] = (struct place_site){0};
+	for (int i = 0; i < 3; i++) {
+		assert_int_equal(rank(&retry, 1), RANK_GOOD);
+		dispatch_site_note_result(&sites[1], SLICE("Align"), true);
+		dispatch_site_note_result(&sites[1], SLICE("Other"), false);
+	}
+	assert_int_equal(rank(&retry, 1), RANK_FAILING);
+	dispatch_site_note_result(&sites[1], SLICE("Align"), false);
+	assert_int_equal(rank(&retry, 1), RANK_GOOD);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, scheduler_setup, scheduler_teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(steps_with_and_without_resources_wait_alike_and_hold_up_no_other),
+		cmocka_unit_test(successes_of_another_process_do_not_hide_a_bad_node),
 		TEST(a_step_does_not_wait_for_a_node_that_a_service_fills),
 		TEST(a_step_holds_no_node_that_it_avoids_and_returns_if_the_other_fails),
 	};
