@@ -122,7 +122,9 @@ static void choose(struct sim *sim, const struct machine *machine, struct deploy
 		choose_file(sim, command);
 	if (command->owner == SOLO && command->action != PROJECT_START) {
 		bool stops = command->action == PROJECT_STOP || command->action == PROJECT_DOWN;
-		bool is_known = stops && job != NULL && verdicts_at_rest();
+		bool is_known = stops && job != NULL && verdicts_at_rest() &&
+		                (job->rollout.state != ROLLOUT_PAUSED ||
+		                 machine_version(newest_machine(sim)) >= FEATURE_TASK_VERSIONS);
 		load.stopped_version = is_known ? job_placed_definition(job)->version : 0;
 	}
 }

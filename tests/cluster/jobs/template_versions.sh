@@ -46,6 +46,8 @@ of a kv put setting two >/dev/null
 expect_setting two
 
 for job in later canary; do of a job stop $job; done
+has "a start does not promote the canary" "$(of a job start canary)" canary@1
+of a job stop canary
 of a kv put setting bad >/dev/null
 failures="SELECT failed AS n FROM job WHERE name = 'beside'"
 until_true "a restart fails" is a 2 "$failures"

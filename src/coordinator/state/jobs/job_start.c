@@ -14,11 +14,15 @@
 
 #include <inttypes.h>
 
-/* The rows of the rollout and the schedule are deleted when the job ends. An update that has failed is not repeated,
- * unless the job itself has failed. */
+/* The rows of the rollout and the schedule are deleted when the job ends. An update that has failed, or that awaits
+ * promotion, is not repeated, unless the job itself has failed. */
 int job_save_for_start(struct machine *machine, const struct job *job)
 {
-	uint32_t version = job->error == NULL && job_update_has_failed(job) ? job->rollout.previous->version : 0;
+	bool is_unpromoted = machine->version >= FEATURE_TASK_VERSIONS && job_mixes_versions(job) &&
+	                     job->definition->job->update.canary > 0 && !job->rollout.promoted;
+	uint32_t version = job->error == NULL && (job_update_has_failed(job) || is_unpromoted)
+	                           ? job->rollout.previous->version
+	                           : 0;
 	if (machine->version < FEATURE_JOB_START || (version == 0 && !job->schedule.paused))
 		return 0;
 	return catalog_job_set_start(machine->catalog, job->id, version, job->schedule.paused);
