@@ -123,13 +123,13 @@ void __wrap_reservations_note_end(struct node *node, const struct effect *effect
 {
 	__real_reservations_note_end(node, effect);
 	if (sim_planted == PLANT_BACKOFF_UNRESERVED)
-		scheduler_unreserve(node->placing->scheduler, effect->job, effect->task);
+		scheduler_unreserve(node->placing->scheduler, effect->job, effect->task, false);
 }
 
-void __wrap_reservations_derive(struct node *node, const struct job *job, bool skips_backoff)
+void __wrap_reservations_derive(struct node *node, const struct job *job)
 {
 	if (sim_planted != PLANT_RESERVATION_FORGOTTEN)
-		__real_reservations_derive(node, job, skips_backoff);
+		__real_reservations_derive(node, job);
 }
 
 enum replacement_step __wrap_replacement_decide(const struct node *node, const struct replacement_facts *facts,

@@ -144,6 +144,7 @@ void scheduler_task_waits(struct scheduler *scheduler, uint64_t id, uint32_t tas
 	uint32_t placed = table_get(&scheduler->singles, pair_key(job->slot, task), NO_SLOT);
 	if (placed != NO_SLOT && placed != SINGLE_DELAYED)
 		placement_take_back(scheduler, placed);
+	reservation_set_turn(scheduler, id, task, not_before);
 	if (job_is_system(job)) {
 		system_wait(scheduler, job, task, not_before);
 		return;

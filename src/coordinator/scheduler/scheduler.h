@@ -196,18 +196,20 @@ enum replacement_state scheduler_replace(struct scheduler *scheduler, const stru
 void scheduler_withdraw_replacement(struct scheduler *scheduler, uint64_t job);
 void scheduler_explain_replacement(const struct scheduler *scheduler, uint64_t job, struct buffer *out);
 
-/* Keeps room for the next attempt of a lasting task. A second call for the task changes everything but the node. */
+/* Keeps room for the next attempt of a lasting task, until the task has had its turn. Call it before scheduler_task_waits,
+ * which says when that turn is. A second call for the task changes everything but the node. */
 struct scheduler_reservation {
 	uint64_t job;
 	uint64_t owner; /* as in scheduler_role */
 	uint32_t task;
-	uint64_t node;     /* of its last allocation */
-	uint64_t stopping; /* That allocation, if it has not ended. The room may then be kept on another node. */
-	msec due;          /* The reservation ends when the task has had its turn at this time. */
+	uint64_t node;      /* of its last allocation */
+	uint64_t stopping;  /* That allocation, if it has not ended. The room may then be kept on another node. */
+	bool awaits_group;  /* Other tasks of its group have not ended. */
+	bool is_fallback;   /* A second reservation of the task. It restrains only batch work, and lasts until it is removed. */
 };
 void scheduler_reserve(struct scheduler *scheduler, const struct scheduler_reservation *asked, const struct job_settings *settings);
-void scheduler_unreserve(struct scheduler *scheduler, uint64_t job, uint32_t task);
-void scheduler_unreserve_job(struct scheduler *scheduler, uint64_t job);
+void scheduler_unreserve(struct scheduler *scheduler, uint64_t job, uint32_t task, bool fallback);
+void scheduler_unreserve_job(struct scheduler *scheduler, uint64_t job, bool only_fallbacks);
 
 /* The node to which a task returns, if job_has_homes. A required home without a node keeps the task waiting. */
 struct scheduler_home {

@@ -400,7 +400,7 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 	if (settings->type == JOB_SYSTEM)
 		system_settle(scheduler, job, facts);
 	queue_update(scheduler, job);
-	scheduler_unreserve(scheduler, facts->job, facts->task);
+	scheduler_unreserve(scheduler, facts->job, facts->task, false);
 	queue_node_preemptible(scheduler, scheduler->allocations[slot].node);
 	if (left != NO_SLOT) {
 		node_gained(scheduler, left);

@@ -192,6 +192,14 @@ static void write_memory(struct buffer *out, int64_t bytes)
 	buffer_format(out, "%lld %s", (long long)bytes, units[unit]);
 }
 
+static void write_restraint(struct buffer *out, const struct group *group)
+{
+	if (group->reason == REASON_HELD)
+		buffer_format(out, "held for the larger job %lld, which has been overtaken", (long long)group->most);
+	else
+		buffer_format(out, "its free room is kept for the next task of job %lld", (long long)group->most);
+}
+
 static void write_reason(struct buffer *out, const struct group *group, const struct job *job)
 {
 	const struct request *request = job_request(job);
@@ -264,10 +272,8 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_format(out, "max_per_node: already runs %u of this job's tasks", job->settings->max_per_node);
 		break;
 	case REASON_HELD:
-		buffer_format(out, "held for the larger job %lld, which has been overtaken", (long long)group->most);
-		break;
 	case REASON_RESERVED:
-		buffer_format(out, "its free room is kept for the next task of job %lld", (long long)group->most);
+		write_restraint(out, group);
 		break;
 	case REASON_ROOM:
 	case REASON_COUNT:

@@ -279,7 +279,8 @@ struct allocation {
 
 struct reservation {
 	struct reservation_key {
-		uint64_t job, task;
+		uint64_t job;
+		uint32_t task, is_fallback;
 	} key;
 	uint64_t owner; /* that job, or the worker job whose build it is */
 	uint32_t node;
@@ -543,6 +544,7 @@ struct request request_after(const struct scheduler *scheduler, const struct req
 /* --- scheduler_reservation.c and scheduler_restraint.c -------------------------------------------------------------- */
 
 bool reservations_expire(struct scheduler *scheduler, msec now); /* false: none has ended */
+void reservation_set_turn(struct scheduler *scheduler, uint64_t job, uint32_t task, msec due);
 void reservations_leave_node(struct scheduler *scheduler, uint32_t slot);
 bool job_outranks(const struct job *job, const struct job *other);
 bool hold_would_restrain(const struct scheduler *scheduler, const struct job *holder, const struct job *job);

@@ -5,9 +5,9 @@
 
 #include "base/memory.h"
 
-static struct reservation *find(const struct scheduler *scheduler, uint64_t job, uint32_t task)
+static struct reservation *find(const struct scheduler *scheduler, uint64_t job, uint32_t task, bool fallback)
 {
-	const struct reservation_key key = {job, task};
+	const struct reservation_key key = {job, task, fallback};
 	struct reservation *found;
 	HASH_FIND(hh, scheduler->reservations, &key, sizeof key, found);
 	return found;
@@ -36,7 +36,7 @@ static uint32_t next_node(const struct scheduler *scheduler, const struct alloca
 		uint32_t there = tally(scheduler, scheduler->jobs[old->job], slot), kept = 0;
 		const struct reservation *other;
 		LIST_FOREACH (other, &scheduler->nodes[slot]->reservations, of_node)
-			kept += other->key.job == scheduler->jobs[old->job]->id;
+			kept += !other->key.is_fallback && other->key.job == scheduler->jobs[old->job]->id;
 		if (there + kept < fewest && node_capacity(scheduler, &shape->key.request, slot) > kept) {
 			best = slot;
 			fewest = there + kept;
@@ -48,7 +48,7 @@ static uint32_t next_node(const struct scheduler *scheduler, const struct alloca
 void scheduler_reserve(struct scheduler *scheduler, const struct scheduler_reservation *asked,
                        const struct job_settings *settings)
 {
-	struct reservation *reservation = find(scheduler, asked->job, asked->task);
+	struct reservation *reservation = find(scheduler, asked->job, asked->task, asked->is_fallback);
 	const struct allocation *old = allocation_with_id(scheduler, asked->stopping);
 	uint32_t slot = table_get(&scheduler->node_slots, asked->node, NO_SLOT);
 	if (reservation == NULL && (slot == NO_SLOT || !scheduler->nodes[slot]->known))
@@ -56,34 +56,43 @@ void scheduler_reserve(struct scheduler *scheduler, const struct scheduler_reser
 	struct shape *shape = shape_hold(scheduler, settings);
 	if (reservation == NULL) {
 		reservation = mem_zero(sizeof *reservation);
-		reservation->key = (struct reservation_key){asked->job, asked->task};
+		reservation->key = (struct reservation_key){asked->job, asked->task, asked->is_fallback};
 		reservation->node = old != NULL ? next_node(scheduler, old, shape, settings) : slot;
 		LIST_INSERT_HEAD(&scheduler->nodes[reservation->node]->reservations, reservation, of_node);
 		HASH_ADD(hh, scheduler->reservations, key, sizeof reservation->key, reservation);
 	}
 	reservation->owner = asked->owner != 0 ? asked->owner : asked->job;
 	reservation->priority = settings->priority;
-	reservation->due = asked->due;
+	reservation->due = old != NULL || asked->awaits_group || asked->is_fallback ? MSEC_NEVER : 0;
 	reservation->request = old != NULL && old->node == reservation->node
 	                               ? request_after(scheduler, &shape->key.request, old)
 	                               : shape->key.request;
-	scheduler->reservations_due = msec_earlier(scheduler->reservations_due, asked->due);
+	scheduler->reservations_due = msec_earlier(scheduler->reservations_due, reservation->due);
 	shape_release(scheduler, shape);
 	node_gained(scheduler, reservation->node); /* The request may have become smaller. */
 }
 
-void scheduler_unreserve(struct scheduler *scheduler, uint64_t job, uint32_t task)
+void reservation_set_turn(struct scheduler *scheduler, uint64_t job, uint32_t task, msec due)
 {
-	struct reservation *reservation = find(scheduler, job, task);
+	struct reservation *reservation = find(scheduler, job, task, false);
+	if (reservation == NULL)
+		return;
+	reservation->due = due;
+	scheduler->reservations_due = msec_earlier(scheduler->reservations_due, due);
+}
+
+void scheduler_unreserve(struct scheduler *scheduler, uint64_t job, uint32_t task, bool fallback)
+{
+	struct reservation *reservation = find(scheduler, job, task, fallback);
 	if (reservation != NULL)
 		drop(scheduler, reservation);
 }
 
-void scheduler_unreserve_job(struct scheduler *scheduler, uint64_t job)
+void scheduler_unreserve_job(struct scheduler *scheduler, uint64_t job, bool only_fallbacks)
 {
 	struct reservation *reservation, *next;
 	HASH_ITER (hh, scheduler->reservations, reservation, next) {
-		if (reservation->key.job == job)
+		if (reservation->key.job == job && (reservation->key.is_fallback || !only_fallbacks))
 			drop(scheduler, reservation);
 	}
 }
@@ -105,7 +114,7 @@ static void requeue_preemptors(struct scheduler *scheduler, const struct reserva
 	const struct eviction *eviction;
 	if (job == NULL || !job_wants(job) ||
 	    (job_is_system(job) ? !system_lacks(scheduler, job, reservation->node)
-	                        : !task_is_ready(job, (uint32_t)reservation->key.task)))
+	                        : !task_is_ready(job, reservation->key.task)))
 		return;
 	TAILQ_FOREACH (eviction, &scheduler->evictions, link) {
 		if (eviction->placement_count == 0)
@@ -124,6 +133,9 @@ bool reservations_expire(struct scheduler *scheduler, msec now)
 		return false;
 	scheduler->reservations_due = MSEC_NEVER;
 	HASH_ITER (hh, scheduler->reservations, reservation, next) {
+		const struct job *job = scheduler_job_find(scheduler, reservation->key.job);
+		if (reservation->due <= now && job != NULL && job->delays.size > 0 && job->settings->group)
+			reservation->due = job_first_delay(job); /* A group has its turn after its last backoff. */
 		if (reservation->due <= now) {
 			requeue_preemptors(scheduler, reservation);
 			drop(scheduler, reservation);

@@ -36,7 +36,8 @@ static bool respects_reservations(const struct scheduler *scheduler, const struc
 	if (job == NULL || scheduler->batch_tasks == 0)
 		return false;
 	LIST_FOREACH (one, &node->reservations, of_node) {
-		if (job->replacement == NULL && one->owner == (job->role.owner != 0 ? job->role.owner : job->id))
+		if (job->replacement == NULL && !one->key.is_fallback &&
+		    one->owner == (job->role.owner != 0 ? job->role.owner : job->id))
 			return false;
 	}
 	return true;
@@ -87,6 +88,8 @@ uint32_t restraint_quota(const struct scheduler *scheduler, const struct job *jo
 	const struct reservation *one = respects_reservations(scheduler, job, node) ? LIST_FIRST(&node->reservations)
 	                                                                            : NULL;
 	for (; one != NULL; one = LIST_NEXT(one, of_node)) {
+		if (one->key.is_fallback && settings_last(job->settings))
+			continue;
 		if (job->priority <= one->priority || job->replacement != NULL)
 			claims_add(&claims, each, &one->request);
 	}

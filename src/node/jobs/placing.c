@@ -116,7 +116,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 }
 
 /* The machine's times are those of stamps; the scheduler's are the node's. */
-msec placing_monotonic(const struct node *node, msec time)
+static msec monotonic(const struct node *node, msec time)
 {
 	msec wait = time - node_time(node);
 	return time == 0 || wait <= 0 ? 0 : node->host->clock.now(node->context) + wait;
@@ -197,14 +197,14 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	known->rollout = job->rollout.revision;
 	updates_add(placing, known);
 	HASH_ADD(hh, placing->jobs, id, sizeof known->id, known);
-	reservations_derive(node, job, anew);
+	reservations_derive(node, job);
 	if (job->definition->job->group && job->live > 0)
 		return; /* the scheduler gets it once all of it waits */
 	job_role_tell(node, job);
 	tell_tasks(placing, job, job->next_task);
 	for (waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next)
 		scheduler_task_waits(placing->scheduler, job->id, waiting->task,
-		                     anew ? 0 : placing_monotonic(node, waiting->due_ms));
+		                     anew ? 0 : monotonic(node, waiting->due_ms));
 	avoided_nodes_tell(node, job);
 	job_review_hold(node, job);
 }
@@ -219,7 +219,7 @@ struct known_job *job_known(const struct placing *placing, uint64_t id)
 static void forget_job(struct placing *placing, struct known_job *known)
 {
 	if (known->definition->job->type == JOB_SERVICE || known->definition->job->type == JOB_SYSTEM)
-		scheduler_unreserve_job(placing->scheduler, known->id);
+		scheduler_unreserve_job(placing->scheduler, known->id, false);
 	scheduler_job_remove(placing->scheduler, known->id);
 	HASH_DELETE(hh, placing->jobs, known);
 	mem_free(known);
@@ -235,7 +235,7 @@ static void tell_allocation(struct node *node, const struct allocation *allocati
 		.task = allocation->task,
 		.node = allocation->node,
 		.ports = allocation->ports,
-		.timeout_at = timeout != 0 ? placing_monotonic(node, since + timeout) : 0,
+		.timeout_at = timeout != 0 ? monotonic(node, since + timeout) : 0,
 		.replaces = allocation->replaces != NULL ? allocation->replaces->id : 0,
 		.may_share_cpu = machine_version(node->machine) >= FEATURE_SHARED_CPU,
 	};
@@ -369,6 +369,7 @@ static void job_effect(struct node *node, uint64_t id)
 		known->count = job->count;
 		job_review_hold(node, job);
 	}
+	reservations_note_rollout(node, job);
 	if (job_placed_definition(job)->job->volume_count > 0)
 		scheduler_job_wake(placing->scheduler, id);
 	if (job_kind(job) != JOB_BATCH)
@@ -402,7 +403,7 @@ static void task_effect(struct node *node, const struct effect *effect)
 		job_review_hold(node, job);
 	HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
 	if (waiting != NULL)
-		scheduler_task_waits(node->placing->scheduler, effect->job, task, placing_monotonic(node, waiting->due_ms));
+		scheduler_task_waits(node->placing->scheduler, effect->job, task, monotonic(node, waiting->due_ms));
 	else if (job_kind(job) != JOB_SYSTEM && task >= job->next_task && task < job->count && task < known->count)
 		scheduler_task_waits(node->placing->scheduler, effect->job, task, 0); /* it counts as never placed */
 }
@@ -464,6 +465,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 			break; /* it has ended in the same transaction */
 		tell_allocation(node, allocation);
 		groups_note(placing, allocation->job);
+		reservations_keep_fallback(node, allocation->job, allocation->task, allocation->node);
 		fences_placed(node, allocation);
 		if (!contact_has(node, allocation->node))
 			losses_wake(placing);

@@ -119,6 +119,7 @@ struct known_job {
 	bool updating;      /* it may have a rollout, or tasks to replace */
 	msec update_at;     /* when to examine it next */
 	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
+	const struct definition *fallback; /* the version for which its tasks keep room (reservations.c) */
 	struct replacement_wait replacement;
 	enum replacement_step step; /* as last decided for that replacement */
 	bool lacks_room;    /* the last replacement that was tried could not start */
@@ -278,14 +279,15 @@ void fences_renew(struct node *node, struct tenant *tenant);
 void fences_attach(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message);
 
 /* reservations.c */
-void reservations_derive(struct node *node, const struct job *job, bool skips_backoff);
+void reservations_derive(struct node *node, const struct job *job);
+void reservations_note_rollout(struct node *node, const struct job *job); /* It may have changed. */
+void reservations_keep_fallback(struct node *node, const struct job *job, uint32_t task, uint64_t last_node);
 void reservations_note_stop(struct node *node, const struct allocation *one);
 void reservations_note_end(struct node *node, const struct effect *effect);
 
 /* placing.c */
 /* The version with which the job's waiting tasks start. */
 const struct definition *job_next_definition(const struct node *node, const struct job *job);
-msec placing_monotonic(const struct node *node, msec time);
 struct known_job *job_known(const struct placing *placing, uint64_t id); /* NULL: the scheduler does not have it */
 uint32_t job_missing(const struct job *job);                             /* so many of its tasks no node has */
 void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason);

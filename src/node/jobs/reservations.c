@@ -1,5 +1,6 @@
 /* Tells the scheduler which lasting tasks keep their room: those that are stopping in order to start again, and those in
- * backoff. All of that follows from the catalog, so a new leader keeps the same room. */
+ * backoff. While an update to a smaller version can still be undone, each task also keeps what it would need to go back.
+ * All of that follows from the catalog, so a new leader keeps the same room. */
 #include "node/jobs/placing_internal.h"
 
 #include "catalog/tables/jobs/job_history.h"
@@ -23,8 +24,7 @@ void reservations_note_stop(struct node *node, const struct allocation *one)
 {
 	if (keeps_room(node, one->job, one->task) && one->replaces == NULL && one->replacement == NULL)
 		reserve(node, one->job,
-		        (struct scheduler_reservation){
-				.task = one->task, .node = one->node, .stopping = one->id, .due = MSEC_NEVER});
+		        (struct scheduler_reservation){.task = one->task, .node = one->node, .stopping = one->id});
 }
 
 /* If `retention` has deleted the earlier attempts, the crashes count from the first failure that the task remembers. */
@@ -38,6 +38,71 @@ static bool has_kept_crashing(const struct node *node, const struct job *job, co
 	return found == ERR_NOT_FOUND ? waiting->window_ms <= since : found == 1;
 }
 
+/* --- room to go back --- */
+
+/* The version to which the job's tasks may have to return, or NULL. */
+static const struct definition *fallback_of(const struct job *job)
+{
+	const struct rollout *rollout = &job->rollout;
+	if (job_mixes_versions(job))
+		return rollout->previous;
+	bool reverts = rollout->state == ROLLOUT_REVERTING ||
+	               (rollout->kind == ROLLOUT_KIND_REVERT && job_is_rolling_out(job));
+	return reverts ? job->definition : NULL;
+}
+
+/* Returns false if `less` has as much of everything. The remaining resources are stored in `amounts`. */
+static bool subtract(struct job_settings *settings, const struct job_settings *less, struct resource_amount *amounts)
+{
+	const struct resource_request asked = settings->resources;
+	settings->cpu = settings->cpu > less->cpu ? settings->cpu - less->cpu : 0;
+	settings->memory = settings->memory > less->memory ? settings->memory - less->memory : 0;
+	settings->port_count = 0;
+	settings->resources = (struct resource_request){amounts, 0};
+	for (uint32_t i = 0; i < asked.count; i++) {
+		uint32_t has = resource_request_count(&less->resources, asked.items[i].name);
+		if (asked.items[i].count > has)
+			amounts[settings->resources.count++] = (struct resource_amount){asked.items[i].name,
+			                                                                asked.items[i].count - has};
+	}
+	return settings->cpu > 0 || settings->memory > 0 || settings->resources.count > 0;
+}
+
+void reservations_keep_fallback(struct node *node, const struct job *job, uint32_t task, uint64_t last_node)
+{
+	const struct allocation *one;
+	if (!keeps_room(node, job, task) || fallback_of(job) == NULL)
+		return;
+	HASH_FIND(by_task, job->allocations, &task, sizeof task, one);
+	struct resource_amount amounts[RESOURCE_NAMES_MAX];
+	struct job_settings difference = *fallback_of(job)->job;
+	const struct scheduler_reservation reservation = {job->id, job->parent, task,
+	                                                  one != NULL ? one->node : last_node, .is_fallback = true};
+	scheduler_unreserve(node->placing->scheduler, job->id, task, true);
+	if (subtract(&difference, (one != NULL ? one->definition : job_next_definition(node, job))->job, amounts))
+		scheduler_reserve(node->placing->scheduler, &reservation, &difference);
+}
+
+void reservations_note_rollout(struct node *node, const struct job *job)
+{
+	struct known_job *known = job_known(node->placing, job->id);
+	if (known->fallback == fallback_of(job))
+		return;
+	known->fallback = fallback_of(job);
+	scheduler_unreserve_job(node->placing->scheduler, job->id, true);
+	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next)
+		reservations_keep_fallback(node, job, one->task, one->node);
+}
+
+/* --- tasks that wait --- */
+
+static void reserve_waiting(struct node *node, const struct job *job, uint32_t task, uint64_t last_node)
+{
+	bool awaits_group = job->definition->job->group && job->live > 0;
+	reserve(node, job,
+	        (struct scheduler_reservation){.task = task, .node = last_node, .awaits_group = awaits_group});
+}
+
 void reservations_note_end(struct node *node, const struct effect *effect)
 {
 	const struct job *job = machine_job(node->machine, effect->job);
@@ -45,42 +110,36 @@ void reservations_note_end(struct node *node, const struct effect *effect)
 	uint32_t task = effect->task;
 	if (keeps_room(node, job, task))
 		HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
-	if (waiting == NULL || has_kept_crashing(node, job, waiting)) {
-		scheduler_unreserve(node->placing->scheduler, effect->job, task);
-		return;
-	}
-	msec due = job->definition->job->group ? MSEC_NEVER : placing_monotonic(node, waiting->due_ms);
-	reserve(node, job, (struct scheduler_reservation){.task = task, .node = effect->node, .due = due});
+	reservations_keep_fallback(node, job, task, effect->node);
+	if (waiting == NULL || has_kept_crashing(node, job, waiting))
+		scheduler_unreserve(node->placing->scheduler, effect->job, task, false);
+	else
+		reserve_waiting(node, job, task, effect->node);
 }
 
-/* A group starts when all its tasks have ended, and the last backoff is over. */
-static msec group_due(const struct node *node, const struct job *job)
+static bool group_has_kept_crashing(const struct node *node, const struct job *job)
 {
-	msec due = 0;
-	for (const struct job_task *waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next) {
-		if (has_kept_crashing(node, job, waiting))
-			return 0;
-		due = waiting->due_ms > due ? waiting->due_ms : due;
-	}
-	return job->live > 0 ? MSEC_NEVER : placing_monotonic(node, due);
+	const struct job_task *waiting = job->definition->job->group ? job->waiting : NULL;
+	while (waiting != NULL && !has_kept_crashing(node, job, waiting))
+		waiting = waiting->hh.next;
+	return waiting != NULL;
 }
 
-void reservations_derive(struct node *node, const struct job *job, bool skips_backoff)
+void reservations_derive(struct node *node, const struct job *job)
 {
-	if (!keeps_room(node, job, 0))
+	if (!keeps_room(node, job, 0) || group_has_kept_crashing(node, job))
 		return;
-	bool is_group = job->definition->job->group;
-	msec together = is_group ? group_due(node, job) : 0;
+	reservations_note_rollout(node, job);
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
 		if (one->stopping)
 			reservations_note_stop(node, one);
 	}
 	for (const struct job_task *waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next) {
-		struct scheduler_reservation reservation = {.task = waiting->task, .due = together};
-		if (!is_group && !skips_backoff)
-			reservation.due = placing_monotonic(node, waiting->due_ms);
-		if (keeps_room(node, job, waiting->task) && !has_kept_crashing(node, job, waiting) &&
-		    catalog_task_last_node(node->catalog, job->id, waiting->task, &reservation.node) == 0)
-			reserve(node, job, reservation);
+		uint64_t last_node = 0;
+		if (!keeps_room(node, job, waiting->task) || has_kept_crashing(node, job, waiting) ||
+		    catalog_task_last_node(node->catalog, job->id, waiting->task, &last_node) != 0)
+			continue;
+		reserve_waiting(node, job, waiting->task, last_node);
+		reservations_keep_fallback(node, job, waiting->task, last_node);
 	}
 }

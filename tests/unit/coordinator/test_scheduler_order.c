@@ -485,6 +485,21 @@ static void a_service_holds_at_once_against_jobs(void **state)
 	assert_int_equal(next(fixture), 2);
 }
 
+static void a_reservation_lasts_until_the_turn_of_its_task(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *service = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1);
+	service->cpu = 4000;
+	node_add(fixture, 1);
+	add(fixture, 1, service, 0, 0);
+	add(fixture, 2, batch(fixture, 1), 0, 0);
+	scheduler_reserve(fixture->scheduler, &(struct scheduler_reservation){.job = 1, .node = 1}, service);
+	scheduler_task_waits(fixture->scheduler, 1, 0, fixture->now + 1000);
+	pass(fixture, 999);
+	fixture->now++;
+	assert_int_equal(next(fixture), 1);
+}
+
 static void a_service_takes_over_a_hold(void **state)
 {
 	struct fixture *fixture = *state;
@@ -510,6 +525,7 @@ int main(void)
 		TEST(a_hold_moves_after_a_lapse),
 		TEST(other_resources_do_not_overtake),
 		TEST(a_service_holds_at_once_against_jobs),
+		TEST(a_reservation_lasts_until_the_turn_of_its_task),
 		TEST(a_service_takes_over_a_hold),
 		TEST(what_the_request_does_not_need_is_used),
 		TEST(work_that_ends_in_time_may_start),

@@ -274,6 +274,20 @@ static void a_larger_version_gets_its_room_before_the_stop_and_keeps_it(void **s
 	assert_int_equal(web(world)->rollout.state, ROLLOUT_COMPLETED);
 }
 
+static void a_smaller_version_keeps_the_room_to_go_back(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 60" QUICK("")));
+	fill(world);
+	run_job(world, WEB("new", "cpu = 10" QUICK(", stop_first: true")));
+	pass(world, 750);
+	elect_again(world);
+	assert_int_equal(running(world, 2), 1);
+	end(world, web(world), 1);
+	pass(world, 500);
+	assert_int_equal(running(world, 1), 1);
+}
+
 static void only_canaries_get_the_new_version_when_count_rises(void **state)
 {
 	struct placing_world *world = *state;
@@ -317,6 +331,7 @@ int main(void)
 		TEST(one_of_two_tasks_stops_first_at_once),
 		TEST(what_stops_first_when_idle_does_so_at_once),
 		TEST(a_larger_version_gets_its_room_before_the_stop_and_keeps_it),
+		TEST(a_smaller_version_keeps_the_room_to_go_back),
 		TEST(only_canaries_get_the_new_version_when_count_rises),
 		TEST(an_old_task_that_crashes_beside_a_starting_canary_stays_old),
 	};
