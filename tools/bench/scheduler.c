@@ -97,7 +97,7 @@ static uint32_t run(struct bench *bench, const char *title)
 		if (!any)
 			break;
 		struct scheduler_allocation allocation = {
-			++bench->last_id, placement.job, placement.task, placement.node, placement.ports, 0,
+			++bench->last_id, placement.job, placement.task, placement.node, placement.ports, .timeout_at = 0,
 		};
 		scheduler_allocated(bench->scheduler, &allocation, &bench->settings[placement.job - 1]);
 		placed++;
