@@ -2,12 +2,14 @@
 #include "base/shared_pool.h"
 
 #include "base/memory.h"
+#include "base/node_faults.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <uthash.h>
 
+#define SEVERAL "these pools are full: "
 #define FULL_FORMAT "the node's pool of %s is full (limit %" PRIu64 "%s)"
 #define FULL_ARGS(limits) \
 	(limits).name, (limits).common >> ((limits).is_bytes ? 20 : 0), (limits).is_bytes ? " MiB" : ""
@@ -134,11 +136,22 @@ void shared_pool_report(struct shared_pool *pool, struct pool_report *report)
 	bool is_full = pool->used >= pool->limits.common || pool->has_refused;
 	const struct pool_account *largest = pool->accounts;
 	pool->has_refused = false;
-	if (!is_full || pool->used == 0 || report->text[0] != '\0')
+	if (!is_full || pool->used == 0)
 		return;
 	for (const struct pool_account *account = largest; account != NULL; account = account->hh.next)
 		largest = used_by(account) > used_by(largest) ? account : largest;
 	assert(largest != NULL);
-	snprintf(report->text, sizeof report->text, FULL_FORMAT "; its largest user is %s", FULL_ARGS(pool->limits),
-	         largest->user.name);
+	const char *comma = report->text[0] != '\0' ? ", " : "";
+	size_t end = strlen(report->names);
+	snprintf(report->names + end, sizeof report->names - end, "%s%s", comma, pool->limits.name);
+	end = strlen(report->names_and_users);
+	bool fits = snprintf(report->names_and_users + end, sizeof report->names_and_users - end, "%s%s (most by %s)",
+	                     comma, pool->limits.name,
+	                     largest->user.name) <= FAULT_DETAIL_MAX - (int)(end + strlen(SEVERAL));
+	if (end == 0)
+		snprintf(report->text, sizeof report->text, FULL_FORMAT "; its largest user is %s",
+		         FULL_ARGS(pool->limits), largest->user.name);
+	else
+		snprintf(report->text, sizeof report->text, SEVERAL "%s",
+		         fits ? report->names_and_users : report->names);
 }

@@ -67,10 +67,11 @@ bool pool_claim_is_protected(const struct pool_claim *claim);
 int shared_pool_refuse(struct shared_pool *pool, struct error *error);
 
 struct pool_report {
-	char text[192]; /* empty: no pool is full */
+	char text[192];                        /* empty: no pool is full */
+	char names[160], names_and_users[160]; /* lists of the full pools */
 };
 
-/* Fills in an empty report, if the common part is used up or the pool has refused something since the last call. */
+/* Adds the pool to the report, if the common part is used up or the pool has refused something since the last call. */
 void shared_pool_report(struct shared_pool *pool, struct pool_report *report);
 
 #endif

@@ -92,13 +92,19 @@ static void light_users_are_protected_from_heavy_ones(void **state)
 static void a_report_names_the_largest_user(void **state)
 {
 	(void)state;
-	struct pool_report report = {""};
+	struct pool_report report = {0};
 	claim(POOL_USER("a"), 1);
 	shared_pool_report(&pool, &report);
 	assert_string_equal(report.text, "");
 	claim(POOL_USER("b"), 3);
 	shared_pool_report(&pool, &report);
 	assert_string_equal(report.text, "the node's pool of seats is full (limit 4); its largest user is b");
+	pool.limits.name = "beds";
+	shared_pool_report(&pool, &report);
+	assert_string_equal(report.text, "these pools are full: seats (most by b), beds (most by b)");
+	for (int i = 0; i < 5; i++)
+		shared_pool_report(&pool, &report);
+	assert_string_equal(report.text, "these pools are full: seats, beds, beds, beds, beds, beds, beds");
 }
 
 int main(void)
