@@ -22,6 +22,9 @@ of a kv put first "$(of a file put "$work/first")" >/dev/null || fail "cannot st
 start b --join "$(address_of a)"
 joins b
 have "$work/first" b || fail "a new server has not waited for the file of an old one"
+has "an old leader cannot keep a workflow" "$(of b workflow keep 1 2>&1)" "upgrade all servers"
+echo 'job once { exec = ["true"] }' >"$work/once.flow"
+has "or skip a job" "$(of b apply "$work/once.flow" --project once --skip once 2>&1)" "needs release 0.9"
 if command -v restic >/dev/null; then
 	echo password | of a secret put password >/dev/null || fail "cannot store the password"
 	of a backup configure --repository "$work/repository" --password-secret password --schedule @yearly --node a ||

@@ -25,10 +25,19 @@ static bool misreads_schedule(const struct node *node, const Clusterd__Wire__Req
 	       versions_is_older(node, member, FEATURE_CODE_SCHEDULES);
 }
 
+/* Release 0.8 would call the action invalid. */
+static bool misreads_keep(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member)
+{
+	return message->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTROL &&
+	       (message->control->action == CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_KEEP ||
+	        message->control->action == CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_UNKEEP) &&
+	       versions_is_older(node, member, FEATURE_KEPT_INSTANCES);
+}
+
 bool request_understood(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member)
 {
 	return !ignores_key(node, message, member) && !misreads_declaration(node, message, member) &&
-	       !misreads_schedule(node, message, member);
+	       !misreads_schedule(node, message, member) && !misreads_keep(node, message, member);
 }
 
 bool request_refused_for_leader(const struct request *request, uint64_t leader)
@@ -43,6 +52,9 @@ bool request_refused_for_leader(const struct request *request, uint64_t leader)
 		               "schedules from code need state machine version %d, but the leader runs an earlier "
 		               "release; upgrade all servers first",
 		               FEATURE_CODE_SCHEDULES);
+	else if (misreads_keep(request->node, request->message, leader))
+		request_refuse(request, ERR_UNSUPPORTED,
+		               "keeping a workflow needs release 0.9 on every server; upgrade all servers first");
 	else if (ignores_key(request->node, request->message, leader))
 		refuse_key_during_upgrade(request);
 	else
