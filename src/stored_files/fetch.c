@@ -433,7 +433,7 @@ void replicator_serve_keep(struct replicator *replicator, msec now, uint64_t con
 		releases_note_kept(local_files_find(replicator, file.hash));
 		progress.offset = file.size;
 	} else if (fetch != NULL && fetch->state == FAILED && (fetch->purposes & FETCH_FOR_PEER)) {
-		error_set(&error, fetch->error.code, "cannot fetch the program: %s", fetch->error.text);
+		error_set(&error, fetch->error.code, "cannot fetch the file: %s", fetch->error.text);
 		destroy(replicator, fetch);
 	} else if (fetch == NULL && HASH_COUNT(replicator->fetches) >= FETCHES_MAX) {
 		error_set(&error, ERR_BUSY, "too many concurrent program downloads on this node (limit %u)",

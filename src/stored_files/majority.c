@@ -234,8 +234,9 @@ static void note_failure(struct replicator *replicator, struct copy *copy, struc
 		error_set(&copy->error, ERR_IO, "%s", reply->text);
 	else if (reply->code != ERR_NOT_FOUND)
 		error_set(&copy->error, reply->code,
-		          "cannot copy the file with SHA-256 %s to a majority of the servers: %s", copy->file->hash,
-		          reply->text);
+		          "cannot copy the file with SHA-256 %s to a majority of the servers: %s (on %s)",
+		          copy->file->hash, reply->text,
+		          replicator->cluster.name(replicator->cluster.context, poll->question.node));
 	/* If one voter has found the file nowhere, the others need not take turns to confirm that. */
 	if (copy->fetcher != ALL_VOTERS)
 		set_fetcher(replicator, copy, reply->lacks ? ALL_VOTERS : choose_fetcher(replicator, copy));

@@ -116,6 +116,13 @@ static size_t holders(const void *context, const struct slice *names, size_t cou
 	return found;
 }
 
+static const char *node_name_of(const void *context, uint64_t id)
+{
+	(void)context;
+	(void)id;
+	return "peer";
+}
+
 static bool is_live(const void *context, uint64_t id)
 {
 	(void)context, (void)id;
@@ -180,7 +187,7 @@ static void open_store_keeping(size_t index, msec kept)
 	if (programs_create(fixture.loop, &options, &handler, (void *)(uintptr_t)index, &fixture.stores[index], &error) != 0)
 		fail_msg("%s", error.text);
 	replicator_set_cluster(programs_replicator(fixture.stores[index]),
-	                       (struct cluster_view){holders, NULL, is_live, NULL, records_files, (void *)(uintptr_t)index});
+	                       (struct cluster_view){holders, NULL, is_live, node_name_of, records_files, (void *)(uintptr_t)index});
 }
 
 static void open_store(size_t index)
