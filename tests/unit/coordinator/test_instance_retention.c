@@ -106,6 +106,7 @@ static void a_kept_instance_neither_expires_nor_counts(void **state)
 	expires_after(fixture, 0);
 	assert_tells(fixture, IDS, "1,3,4");
 	expires_after(fixture, 11000);
+	assert_int_equal(controls(fixture, 1, CONTROL_RELEASE_FILES), ERR_CONFLICT);
 	assert_int_equal(controls(fixture, 1, CONTROL_DELETE), ERR_CONFLICT);
 	assert_said(fixture, "workflow keep 1 --undo");
 	assert_tells(fixture, IDS, "1");
