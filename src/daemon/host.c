@@ -173,6 +173,9 @@ static void host_watch(struct host *host)
 	host->node_timer = loop_timer_create(host->loop, node_due, host);
 	host->apply_pause = loop_pause_create(host->loop, apply, applied, host);
 	host->idle_timer = loop_timer_create(host->loop, idle_due, host);
+	host->protect_timer = loop_timer_create(host->loop, host_protect_disk, host);
+	if (host->config->protect_disk)
+		loop_timer_set(host->protect_timer, loop_now(host->loop));
 	node_set_input_room(host->node, programs_input_room(host->programs));
 	host->sweep_timer = loop_timer_create(host->loop, sweep_due, host);
 	host->drain_timer = loop_timer_create(host->loop, drain_over, host);
@@ -190,6 +193,7 @@ enum ending { ENDED_UNOPENED, ENDED_WITHOUT_ROOM, ENDED_DISTURBED, ENDED_WAITING
 struct daemon_state {
 	struct config *config;
 	int signals;
+	struct disk_filler *fillers;
 	bool has_catalog;   /* the data directory had one at some time */
 	struct stat socket; /* as the last node left it; no socket: there was none yet */
 };
@@ -217,6 +221,7 @@ static enum ending live(struct daemon_state *state, struct error *error)
 	struct config *config = state->config;
 	struct host host = {.config = config, .signals = state->signals, .lock = -1, .node_due_at = MSEC_NEVER};
 	enum ending ending = ENDED_UNOPENED;
+	host.fillers = &state->fillers;
 	host.catalog_path = mem_format("%s/catalog.db", config->data_dir);
 	host.socket_path = mem_format("%s/clusterd.sock", config->data_dir);
 	error->code = host_open(&host, error);
@@ -238,6 +243,8 @@ static enum ending live(struct daemon_state *state, struct error *error)
 		if (lstat(host.socket_path, &state->socket) != 0)
 			state->socket.st_mode = 0;
 		ending = !host.stopping && failed_without_room(&host) ? ENDED_WITHOUT_ROOM : ENDED_FOR_GOOD;
+		if (ending == ENDED_WITHOUT_ROOM)
+			disk_users_note_filler(host.disk_users, loop_now(host.loop), host.fillers);
 		if (!host.stopping && error->code != 0 && (error->code == ERR_BUSY || catalog_foreign_write(host.catalog)))
 			ending = ENDED_DISTURBED;
 	} else if (error->code == ERR_BUSY && host.disk != NULL && host.loop == NULL) { /* from data_dir_open */
@@ -307,6 +314,8 @@ int host_run(struct config *config, struct error *error)
 		ending = ENDED_WITHOUT_ROOM;
 	while (ending != ENDED_UNOPENED && ending != ENDED_FOR_GOOD)
 		ending = live_again(&state, ending, error);
+	while (state.fillers != NULL)
+		mem_free(disk_fillers_take(&state.fillers, state.fillers->key));
 	close(state.signals);
 	return error->code;
 }

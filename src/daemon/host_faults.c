@@ -11,6 +11,9 @@
 #include <inttypes.h>
 #include <sys/socket.h>
 
+#define FASTEST_BYTES_PER_MS (4 << 20) /* that a step is expected to write */
+#define PROTECT_MIN_MS 10
+#define PROTECT_MAX_MS 5000
 #define POOL_REVIEW_MS 3000
 
 /* An advertised address that the machine has never had belongs to a router, and a name follows the machine. */
@@ -57,6 +60,20 @@ static void review_room(struct host *host, int64_t room)
 	node_set_fault_detail(host->node, KEY_DISK_USER, user);
 	node_set_input_room(host->node, programs_input_room(host->programs));
 	programs_set_full(host->programs, full == FULL_DATA);
+}
+
+/* Looks again before a step can have reached the reserve, so a disk with much room costs few wake-ups. */
+void host_protect_disk(void *context)
+{
+	struct host *host = context;
+	int64_t room = disk_free_space(host->disk);
+	msec pause = room < 0 ? PROTECT_MAX_MS : room_spare((uint64_t)room, 0, ROOM_FOR_WORK) / FASTEST_BYTES_PER_MS;
+	if (host->disk_users == NULL)
+		host_review_faults(host);
+	else if (pause <= 0)
+		review_room(host, room);
+	pause = pause < PROTECT_MIN_MS ? PROTECT_MIN_MS : msec_earlier(pause, PROTECT_MAX_MS);
+	loop_timer_set(host->protect_timer, loop_now(host->loop) + pause);
 }
 
 void host_review_faults(struct host *host)

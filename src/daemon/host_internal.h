@@ -70,6 +70,8 @@ struct host {
 	struct doctor *doctor;
 	struct other_disks *other_disks; /* NULL until the first look for faults */
 	struct disk_users *disk_users;   /* likewise */
+	struct disk_filler **fillers;    /* the list outlives the node */
+	struct loop_timer *protect_timer;
 	struct disks_report disks;
 	msec next_pool_review;
 	bool had_full_pool; /* at the last one */
@@ -173,6 +175,7 @@ enum isolation_level host_isolation_level(const struct host *host); /* tries the
 
 /* host_faults.c */
 void host_review_faults(struct host *host);
+void host_protect_disk(void *context); /* the callback of protect_timer */
 void host_faults_status(const struct host *host, struct buffer *out);
 void host_announce_damage(struct host *host); /* after the loop has stopped, if that was the reason */
 

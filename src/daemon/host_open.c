@@ -322,6 +322,7 @@ void host_close(struct host *host)
 		loop_timer_destroy(host->node_timer);
 		loop_pause_destroy(host->apply_pause);
 		loop_timer_destroy(host->idle_timer);
+		loop_timer_destroy(host->protect_timer);
 		loop_timer_destroy(host->sweep_timer);
 		loop_timer_destroy(host->drain_timer);
 		loop_watch_destroy(host->signal_watch);

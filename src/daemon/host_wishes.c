@@ -1,5 +1,6 @@
 #include "daemon/host_internal.h"
 
+#include "base/memory.h"
 #include "daemon/storage/patrol.h"
 #include "daemon/storage/servers.h"
 #include "os/clock.h"
@@ -237,8 +238,13 @@ static void host_call_start(void *context, struct call_id call, const struct def
 {
 	struct host *host = context;
 	executor_set_lineage(host->executor, node_lineage(host->node));
-	executor_start(host->executor, (struct executor_key){call.instance, call.ref, call.attempt}, process, args, words,
-	               secrets, traceparent);
+	const struct executor_key key = {call.instance, call.ref, call.attempt};
+	char *failure = disk_fillers_take(host->fillers, key);
+	if (failure != NULL)
+		executor_refuse(host->executor, key, process, args, failure);
+	else
+		executor_start(host->executor, key, process, args, words, secrets, traceparent);
+	mem_free(failure);
 }
 
 static void host_call_abandon(void *context, struct call_id call)

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import signal
 import subprocess
 import time
 import unittest
@@ -137,6 +138,35 @@ class SmallDisks(FileTest):
         self.assertIn("--protect-disk", self.run_ok("sql", "SELECT remedy FROM problem", "-o", "json"))
         self.run_ok("workflow", "cancel", 1)
         self.run_ok("kv", "put", "k", "v", "--timeout", "50s")
+
+    def test_protection_fails_a_step_that_takes_the_last_byte(self):
+        self.use(self.small("fast", "--protect-disk"))
+        runs = self.root / "runs"
+        self.begin_script("InPlain", f"echo >>{runs}; until [ -e {runs}.go ]; do sleep 0.1; done; "
+                          "cat /dev/zero >big || sleep 999")
+        until(runs.exists)
+        self.node.process.send_signal(signal.SIGSTOP)
+        try:
+            (self.root / "runs.go").touch()
+            until(lambda: shutil.disk_usage(self.node.directory).free == 0)
+        finally:
+            self.node.process.send_signal(signal.SIGCONT)
+        until(lambda: "the step filled the disk" in self.node.ctl("workflow", "wait", "1").stderr, 60)
+        self.run_ok("kv", "put", "k", "v", "--timeout", "50s")
+        self.assertEqual(runs.read_text(), "\n")
+
+    def test_the_old_copy_of_a_volume_is_to_be_deleted(self):
+        self.pair("old")
+        self.run_ok("node", "drain", "old-large")
+        self.run_job('job db { exec = ["touch", "data/rows"]  volumes = {data: "data"} }')
+        self.run_ok("job", "wait", "db")
+        self.run_ok("node", "drain", "old-large", "--cancel")
+        self.run_ok("volume", "move", "db", "data", "--node", "old-large")
+        (self.root / "old.disk/volumes/db/data.0/rows").write_bytes(bytes(90 << 20))
+        command = "volume delete db data --task 0 --node old"
+        self.await_problem(f"the old copy db/data.0; use `clusterctl {command}`")
+        self.run_ok(*command.split())
+        until(lambda: shutil.disk_usage(self.root / "old.disk").free > 64 << 20)
 
     def test_a_full_server_deletes_released_files_unless_a_client_or_a_backup_needs_them(self):
         self.use(self.add("release-large"))

@@ -8,7 +8,9 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "catalog/query.h"
+#include "catalog/tables/retention.h"
 #include "executor/tasks/volume_files.h"
+#include "executor/tasks/volume_records.h"
 #include "net/jobs.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -22,22 +24,28 @@
 
 #define PATIENCE_MS 5000 /* below the reserve, before a step is ended */
 #define REST_FACTOR 10   /* the pause after a survey is this many times as long as the survey */
+#define REST_MS 400      /* the shortest pause, once the disk has been full for PATIENCE_MS */
 #define NAME_SHOWN 32
+#define URGENT_BYTES (ROOM_RESERVE_BYTES / 2) /* this far below the reserve, a step is ended at once */
+#define ENDED_FORMAT "its directory used %" PRIu64 " MiB, so --protect-disk ended it"
 
 /* The instance that keeps most bytes of stored files, and whether releasing them frees at least half of that. */
 static const char largest_instance_sql[] =
 	"SELECT instance, i.process, i.state = 'completed' AND 2 * sum(size * intermediate) >= sum(size),"
-	" i.finished_ms IS NOT NULL FROM (SELECT instance, size, min(intermediate) AS intermediate FROM file_reference"
+	" i.finished_ms IS NOT NULL, i.keep_id"
+	" FROM (SELECT instance, size, min(intermediate) AS intermediate FROM file_reference"
 	" GROUP BY instance, sha256) LEFT JOIN pi_instance AS i ON i.id = instance GROUP BY 1 ORDER BY sum(size) DESC "
 	"LIMIT 1";
-static const char largest_workflow_sql[] = "SELECT process FROM pi_instance GROUP BY 1 ORDER BY count(*) DESC LIMIT 1";
+static const char largest_workflow_sql[] =
+	"SELECT process, EXISTS (SELECT 1 FROM pi_instance WHERE" MAY_EXPIRE " GROUP BY " EXPIRY_GROUP " = ''"
+	" HAVING count(*) > 100) FROM pi_instance GROUP BY 1 ORDER BY count(*) DESC LIMIT 1";
 
 /* The thread uses nothing else, because it is abandoned if a disk hangs. */
 struct survey {
 	struct job job; /* first */
 	struct arena arena;
 	struct disk_users *owner; /* only for the loop */
-	const char *data, *volumes, *disk;
+	const char *data, *volumes, *disk, *node;
 	struct directory_user *running;
 	size_t count, capacity;
 
@@ -55,6 +63,8 @@ struct disk_users {
 	struct jobs *thread;
 	enum full_disk full;
 	msec now, full_since, began, rest_until;
+	struct disk_filler filler; /* the last one that a survey has found */
+	msec filler_seen;
 	char text[FAULT_DETAIL_MAX + 1];
 };
 
@@ -126,14 +136,16 @@ static void count_volumes(struct survey *survey)
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		if (!count_user(survey, measure(survey, found.gl_pathv[i])))
 			continue;
+		struct volume_record record;
+		volume_record_read(found.gl_pathv[i], &record);
 		char *name = strrchr(found.gl_pathv[i], '/');
 		*name++ = '\0';
 		const char *job = strrchr(found.gl_pathv[i], '/') + 1, *task = strchr(name, '.') + 1;
-		describe(survey, format(survey, "the volume %s/%s", job, name),
-		         task[strspn(task, "0123456789")] != '\0'
-		                 ? "see `clusterctl volume list`"
-		                 : format(survey, "use `clusterctl volume move %s %.*s --task %s --node NODE`", job,
-		                          (int)(task - 1 - name), name, task));
+		const char *advice = format(survey, "use `clusterctl volume %s %s %.*s --task %s --node %s`",
+		                            record.outdated ? "delete" : "move", job, (int)(task - 1 - name), name,
+		                            task, record.outdated ? survey->node : "NODE");
+		describe(survey, format(survey, "the %s %s/%s", record.outdated ? "old copy" : "volume", job, name),
+		         task[strspn(task, "0123456789")] != '\0' ? "see `clusterctl volume list`" : advice);
 	}
 	globfree(&found);
 }
@@ -159,7 +171,9 @@ static void describe_stored_files(struct survey *survey)
 {
 	struct slice row = first_row(survey, largest_instance_sql);
 	long long id = json_number(json_at(row, 0));
-	const char *command = json_number(json_at(row, 2))   ? "file release"
+	long long keep_id = json_number(json_at(row, 4));
+	const char *command = keep_id != 0                   ? "workflow keep --undo"
+	                      : json_number(json_at(row, 2)) ? "file release"
 	                      : json_number(json_at(row, 3)) ? "workflow delete"
 	                                                     : "workflow show";
 	if (id == 0)
@@ -168,17 +182,19 @@ static void describe_stored_files(struct survey *survey)
 		describe(survey,
 		         format(survey, "stored files, most by workflow %lld (%.20s)", id,
 		                json_keep(&survey->arena, json_at(row, 1))),
-		         format(survey, "use `clusterctl %s %lld`", command, id));
+		         format(survey, "use `clusterctl %s %lld`", command, keep_id != 0 ? keep_id : id));
 }
 
 static void describe_catalog(struct survey *survey)
 {
-	const char *name = json_keep(&survey->arena, json_at(first_row(survey, largest_workflow_sql), 0));
+	struct slice row = first_row(survey, largest_workflow_sql);
+	const char *name = json_keep(&survey->arena, json_at(row, 0));
 	if (name[0] == '\0')
 		describe(survey, "the catalog", "add space");
 	else
 		describe(survey, format(survey, "the catalog (most instances: %.24s)", name),
-		         "use `clusterctl setting set retention_count 100`");
+		         json_number(json_at(row, 1)) ? "use `clusterctl setting set retention_count 100`"
+		                                      : "add space");
 }
 
 static void run(struct job *job)
@@ -217,14 +233,28 @@ static void drop(struct job *job)
 	mem_free(survey);
 }
 
+/* Returns whether the survey has found a step that --protect-disk may end. */
+static bool note_filler(struct disk_users *users, const struct survey *survey)
+{
+	const struct directory_user *step = survey->step;
+	if (!users->config->protect_disk || users->full != FULL_DATA || step == NULL ||
+	    room_spare_at(survey->data, ROOM_FOR_WORK, 0) >= 0 ||
+	    room_spare_at(survey->data, ROOM_FOR_WORK, survey->largest) < 0)
+		return false;
+	if (step->allocation == 0) { /* An allocation outlives a restart, so its attempt is not lost. */
+		users->filler = (struct disk_filler){{step->instance, step->ref, step->attempt}, survey->largest, NULL};
+		users->filler_seen = users->now;
+	}
+	return true;
+}
+
 static void protect(struct disk_users *users, const struct survey *survey, msec now)
 {
 	const struct directory_user *step = survey->step;
-	if (!users->config->protect_disk || users->full != FULL_DATA || now - users->full_since < PATIENCE_MS ||
-	    step == NULL || room_spare_at(survey->data, ROOM_FOR_WORK, 0) >= 0 ||
-	    room_spare_at(survey->data, ROOM_FOR_WORK, survey->largest) < 0)
+	if (!note_filler(users, survey) ||
+	    (now - users->full_since < PATIENCE_MS && room_spare_at(survey->data, ROOM_FOR_WORK, URGENT_BYTES) >= 0))
 		return;
-	char *why = mem_format("its directory used %" PRIu64 " MiB, so --protect-disk ended it", survey->largest >> 20);
+	char *why = mem_format(ENDED_FORMAT, survey->largest >> 20);
 	char *message = mem_format(FILLED_DISK_REASON ": %s", why);
 	if (step->allocation != 0
 	            ? allocations_kill(users->allocations, step->allocation, FILLED_DISK_REASON, why)
@@ -244,6 +274,8 @@ static void take_result(struct job *job)
 	struct survey *survey = (struct survey *)job;
 	struct disk_users *users = survey->owner;
 	users->rest_until = users->began + REST_FACTOR * survey->took;
+	if (users->now - users->full_since > PATIENCE_MS)
+		users->rest_until += REST_MS;
 	if (users->began >= users->full_since) {
 		memcpy(users->text, survey->text, sizeof users->text);
 		protect(users, survey, users->now);
@@ -261,18 +293,50 @@ static void add_running(void *context, const struct directory_user *user)
 	copy->name.data = arena_string(&survey->arena, user->name);
 }
 
-static void begin_survey(struct disk_users *users)
+static struct survey *create_survey(struct disk_users *users)
 {
 	struct survey *survey = mem_zero(sizeof *survey);
 	survey->job = (struct job){.run = run, .done = take_result};
 	survey->owner = users;
+	survey->node = arena_string(&survey->arena, slice_of(users->config->name));
 	survey->data = arena_string(&survey->arena, slice_of(users->config->data_dir));
 	survey->volumes = arena_string(&survey->arena, slice_of(users->volumes));
 	survey->disk = users->full == FULL_DATA ? survey->data : survey->volumes;
 	executor_each_directory(users->executor, add_running, survey);
 	allocations_each_directory(users->allocations, add_running, survey);
 	users->began = users->now;
-	jobs_give(users->thread, &survey->job);
+	return survey;
+}
+
+/* The step may have ended just before, with a result that could not be written any more. */
+void disk_users_note_filler(struct disk_users *users, msec now, struct disk_filler **fillers)
+{
+	if (users == NULL || !users->config->protect_disk)
+		return;
+	users->now = now;
+	users->full = FULL_DATA;
+	struct survey *survey = create_survey(users);
+	run(&survey->job);
+	note_filler(users, survey);
+	drop(&survey->job);
+	if (users->filler.bytes == 0 || now - users->filler_seen > PATIENCE_MS)
+		return;
+	users->filler.next = *fillers;
+	*fillers = mem_copy(&users->filler, sizeof users->filler);
+}
+
+char *disk_fillers_take(struct disk_filler **fillers, struct executor_key key)
+{
+	for (; *fillers != NULL; fillers = &(*fillers)->next) {
+		struct disk_filler *filler = *fillers;
+		if (filler->key.instance != key.instance || filler->key.ref != key.ref)
+			continue;
+		char *message = mem_format(FILLED_DISK_REASON ": " ENDED_FORMAT, filler->bytes >> 20);
+		*fillers = filler->next;
+		mem_free(filler);
+		return message;
+	}
+	return NULL;
 }
 
 const char *disk_users_review(struct disk_users *users, msec now, enum full_disk full)
@@ -287,7 +351,7 @@ const char *disk_users_review(struct disk_users *users, msec now, enum full_disk
 		return users->text;
 	jobs_collect(users->thread);
 	if (full != FULL_NONE && jobs_idle(users->thread) && now >= users->rest_until)
-		begin_survey(users);
+		jobs_give(users->thread, &create_survey(users)->job);
 	return users->text;
 }
 

@@ -307,6 +307,15 @@ void executor_set_lineage(struct executor *executor, const char *lineage)
 		executor->lineage = mem_string(lineage);
 }
 
+void executor_refuse(struct executor *executor, struct executor_key key, const struct definition *process,
+                     struct text *args, const char *message)
+{
+	struct call *call = mem_zero(sizeof *call);
+	call->process = process;
+	call_init(call, executor, CALL_EXEC, key, args);
+	call_fail_soon(call, message);
+}
+
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,
                     struct text *args, enum word_form words, struct slice secrets, struct slice traceparent)
 {
@@ -314,10 +323,7 @@ void executor_start(struct executor *executor, struct executor_key key, const st
 	struct error error;
 	assert(executor_serves(process));
 	if (secret_values_open(executor->options.secret, secrets, &values, &error) != 0) {
-		struct call *call = mem_zero(sizeof *call);
-		call->process = process;
-		call_init(call, executor, CALL_EXEC, key, args);
-		call_fail_soon(call, error.text);
+		executor_refuse(executor, key, process, args, error.text);
 	} else if (process->settings.pool_count > 0) {
 		pool_submit(executor, key, process, args, values);
 	} else {

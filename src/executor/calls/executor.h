@@ -86,6 +86,9 @@ void executor_set_lineage(struct executor *executor, const char *lineage);
  * `secrets` is a bundle of wire/crypto/user_secret.h, or empty. */
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,
                     struct text *args, enum word_form words, struct slice secrets, struct slice traceparent);
+/* Instead of executor_start: the attempt fails with this message, and runs nothing. */
+void executor_refuse(struct executor *executor, struct executor_key key, const struct definition *process,
+                     struct text *args, const char *message);
 /* Makes the executor enforce the time limits of a call that was started. They count only while a child has the call.
  * `heartbeat` may be 0. */
 void executor_limit(struct executor *executor, struct executor_key key, msec timeout, msec heartbeat);
