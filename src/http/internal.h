@@ -91,6 +91,7 @@ struct exchange {
 		identity[TOKEN_IDENTITY_SIZE]; /* of its token; all zero, which no token has, for a public route */
 	struct link_claims *link_claims;       /* of the link that it was made with, in place of a token; NULL: none */
 	const char *instance_key;              /* the key:KEY that handle_by_key has replaced; NULL: none */
+	bool has_scoped_key;                   /* see base/scoped_key.h */
 	const char *part;        /* the part of the body that is being read, which reply_error names; NULL: none */
 	struct pool_claim claim; /* of exchange_claim */
 	bool authenticated;

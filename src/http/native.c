@@ -5,6 +5,7 @@
  * copying of a file therefore share a second session. */
 #include "http/internal.h"
 #include "base/file_mention.h"
+#include "base/scoped_key.h"
 #include "base/traceparent.h"
 #include "wire/crypto/digest.h"
 #include "wire/message.h"
@@ -12,6 +13,7 @@
 
 #include <assert.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define LEADER_MS 10000 /* to find a leader and get its response */
@@ -76,7 +78,9 @@ static char *fingerprint(struct exchange *exchange)
 	digest_end(digest, hex);
 	digest_destroy(digest);
 	buffer_finish(&head);
-	return arena_string(&exchange->arena, (struct slice){hex, 32});
+	char text[sizeof SCOPED_KEY_MARK + 32];
+	snprintf(text, sizeof text, "%s%.32s", exchange->has_scoped_key ? SCOPED_KEY_MARK : "", hex);
+	return arena_string(&exchange->arena, slice_of(text));
 }
 
 static bool is_valid_key(const char *key)

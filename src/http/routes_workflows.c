@@ -184,6 +184,8 @@ static void start(struct exchange *exchange)
 	Clusterd__Wire__Start *body = native_bind(exchange);
 	msec split_at = msec_earlier(exchange->wait_until, loop_now(exchange->http->loop) + COMBINED_START_MS);
 	body->key = start_key(exchange);
+	exchange->has_scoped_key = auth_is_scoped(exchange) && parameter_find(exchange, "key") == NULL &&
+	                           node_has_feature(exchange->http->node, FEATURE_KEPT_INSTANCES);
 	/* The response to a start that waits has no room for a warning about these options. */
 	bool may_warn = body->key[0] != '\0' && (body->priority != 0 || parameter_find(exchange, "at") != NULL ||
 	                                         parameter_find(exchange, "delay") != NULL || body->labels[0] != '\0' ||

@@ -86,6 +86,19 @@ class Scopes(NodeTest):
         row = self.leader.get("/v1/instances/key:pay")
         self.assertEqual((row["id"], row["state"], row["phase"]), (self.payout, "running", None))
 
+    def test_bulk_work_does_not_erase_a_start_with_an_idempotency_key(self) -> None:
+        node = self.start("alone")
+        node.await_ready()
+        node.post("/v1/definitions", FLOWS, "waits for the state machine version")
+        token = node.post("/v1/tokens", {"name": "till", "role": "app", "workflows": "Carts"})["token"]
+        route = "POST /v1/workflows/Carts/start?wait=30s"
+        first = self.ok(node, route, {}, token=token, key="pay")
+        for key in "abc":
+            self.ok(node, route + "&key=", {}, token=token, key=key)
+        node.ctl("setting", "set", "retention_count", "1")
+        until(lambda: node.sql("SELECT id, key FROM pi_instance ORDER BY 1") == [[1, None], [4, None]])
+        self.assertEqual(self.ok(node, route, {}, token=token, key="pay"), first)
+
     def test_creating_and_listing(self) -> None:
         result = self.follower.ctl("token", "create", "till", "--role", "app", "--workflows", "Cart*", "--keys", "t/")
         self.assertEqual((result.returncode, result.stderr), (0, ""))

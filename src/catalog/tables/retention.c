@@ -56,7 +56,7 @@ void catalog_forget_expiry_groups(struct catalog *catalog)
 	}
 }
 
-/* A pending row is never kept, because keeping an instance writes its row. */
+/* A pending row has neither keep_id nor scoped_key, because setting them writes the row. */
 int expiry_count(struct catalog *catalog, uint64_t first, uint64_t last, int sign)
 {
 	sqlite3_stmt *statement;
@@ -72,6 +72,11 @@ int expiry_count(struct catalog *catalog, uint64_t first, uint64_t last, int sig
 	int result = STATEMENT_BIND(catalog, STATEMENT_GROUPS_OF_RANGE, &statement, sql_number(first),
 	                            sql_number(last));
 	return result != 0 ? result : resize_by_rows(catalog, statement, sign);
+}
+
+int catalog_set_scoped_key(struct catalog *catalog, uint64_t id)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_SET_SCOPED_KEY, sql_number(id));
 }
 
 int catalog_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_kept_by)

@@ -3,6 +3,7 @@
  * pi_instance.keep_id exempts an instance. It has the id that a user has asked to keep: the instance's own, or that of
  * its nearest such ancestor. The other finished instances form groups, which the index pi_instance_expiry orders by age.
  * Those without a key are the group with an empty name, and those with a key are grouped by workflow.
+ * The idempotency key of a scoped token is private and does not become the `key`; scoped_key marks such an instance.
  *
  * The table early_expiry has the last time at which `retention_count` deleted an instance of a workflow's group. */
 #ifndef CLUSTERD_CATALOG_RETENTION_H
@@ -13,7 +14,7 @@
 #include <uthash.h>
 
 /* clang-format off */
-#define EXPIRY_GROUP "CASE WHEN key IS NULL THEN '' ELSE process END"
+#define EXPIRY_GROUP "CASE WHEN key IS NULL AND scoped_key IS NULL THEN '' ELSE process END"
 #define MAY_EXPIRE " finished_ms IS NOT NULL AND keep_id IS NULL"
 #define FROM_GROUPS " FROM pi_instance INDEXED BY pi_instance_expiry WHERE" MAY_EXPIRE
 /* A search by age starts here, so that it does not pass all kept instances each time. */
@@ -34,6 +35,7 @@
 	  " CROSS JOIN instance_parent ON parent = member CROSS JOIN pi_instance ON id = instance" \
 	  " WHERE started AND keep_id IS NOT id AND state <> 'expired') SELECT member FROM family ORDER BY 1") \
 	X(STATEMENT_SET_KEPT_BY, "UPDATE pi_instance SET keep_id = ?2 WHERE id = ?1") \
+	X(STATEMENT_SET_SCOPED_KEY, "UPDATE pi_instance SET scoped_key = 1 WHERE id = ?1") \
 	X(STATEMENT_CHECKPOINT_KEEP, "UPDATE pi_checkpoint SET oldest_ms = NULL WHERE instance = ?1") \
 	X(STATEMENT_EARLY_EXPIRY_PUT, "INSERT OR REPLACE INTO early_expiry VALUES (?1, ?2)") \
 	X(STATEMENT_EARLY_EXPIRIES, "SELECT process FROM early_expiry WHERE time_ms >= ?1 ORDER BY 1")
@@ -52,6 +54,8 @@ int catalog_expiry_groups(struct catalog *catalog, const struct expiry_group **r
 void catalog_forget_expiry_groups(struct catalog *catalog);
 /* Like catalog_instances_expire, for the oldest instances of one group. */
 int catalog_group_expire(struct catalog *catalog, struct slice group, int count);
+/* The instance must not have finished. */
+int catalog_set_scoped_key(struct catalog *catalog, uint64_t id);
 
 /* These read 0 if the instance, or the parent that started it, is not kept. */
 int catalog_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_kept_by);

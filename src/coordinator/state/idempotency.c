@@ -1,8 +1,16 @@
 /* Looks up and records idempotency keys, as part of applying a command. */
 #include "coordinator/state/idempotency.h"
 
+#include "base/scoped_key.h"
 #include "catalog/tables/idempotency.h"
 #include "coordinator/state/internal.h"
+
+/* The first request may be from before the upgrade, and lack the mark that its repeat has. */
+static struct slice unmarked(const struct machine *machine, struct slice fingerprint)
+{
+	size_t mark = machine->version >= FEATURE_KEPT_INSTANCES ? scoped_key_mark_size(fingerprint) : 0;
+	return mark != 0 ? (struct slice){fingerprint.data + mark, fingerprint.size - mark} : fingerprint;
+}
 
 int idempotency_find(struct machine *machine, struct slice key, struct slice fingerprint, struct answer *ret_answer)
 {
@@ -10,7 +18,7 @@ int idempotency_find(struct machine *machine, struct slice key, struct slice fin
 	int found = key.size != 0 ? catalog_idempotency_read(machine->catalog, key, &machine->scratch, &row) : 0;
 	if (found != 1)
 		return found;
-	if (!slice_equal(row.fingerprint, fingerprint)) {
+	if (!slice_equal(unmarked(machine, row.fingerprint), unmarked(machine, fingerprint))) {
 		*ret_answer = answer_error(ERR_REUSED,
 		                           "idempotency key \"%.*s\" was already used for a different request",
 		                           SLICE_ARGS(key));

@@ -14,7 +14,9 @@
 #include "coordinator/state/jobs/internal.h"
 #include "base/json_reader.h"
 #include "base/json_writer.h"
+#include "base/scoped_key.h"
 #include "catalog/tables/control.h"
+#include "catalog/tables/retention.h"
 #include "catalog/tables/stored_files.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/cleanup.h"
@@ -327,6 +329,8 @@ static int start_new(struct machine *machine, const struct command *command, uin
 	int code = previous != 0 ? instance_key_pass_on(machine, previous) : 0;
 	if (code == 0)
 		code = instance_insert(machine, &origin, &running);
+	if (code == 0 && machine->version >= FEATURE_KEPT_INSTANCES && scoped_key_mark_size(command->fingerprint) != 0)
+		code = catalog_set_scoped_key(machine->catalog, running->id);
 	if (code == 0 && command->start.delay == 0)
 		code = clock_note_date(machine, running->id, OWN_TIMER, command->start.at);
 	if (code != 0)
