@@ -4,6 +4,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "catalog/tables/jobs/job_history.h"
+#include "node/jobs/verdicts.h"
 
 #define CRASHING_MS 600000 /* A task that has kept crashing for this long leaves its room to others. */
 
@@ -43,12 +44,9 @@ static bool has_kept_crashing(const struct node *node, const struct job *job, co
 /* The version to which the job's tasks may have to return, or NULL. */
 static const struct definition *fallback_of(const struct job *job)
 {
-	const struct rollout *rollout = &job->rollout;
 	if (job_mixes_versions(job))
-		return rollout->previous;
-	bool reverts = rollout->state == ROLLOUT_REVERTING ||
-	               (rollout->kind == ROLLOUT_KIND_REVERT && job_is_rolling_out(job));
-	return reverts ? job->definition : NULL;
+		return job->rollout.previous;
+	return job_is_reverting(job) ? job->definition : NULL;
 }
 
 /* Returns false if `less` has as much of everything. The remaining resources are stored in `amounts`. */

@@ -448,3 +448,9 @@ void *verdicts_create(void)
 {
 	return mem_zero(sizeof(struct verdicts_state));
 }
+
+bool job_is_reverting(const struct job *job)
+{
+	return job->rollout.state == ROLLOUT_REVERTING ||
+	       (job->rollout.kind == ROLLOUT_KIND_REVERT && job_is_rolling_out(job));
+}

@@ -33,5 +33,6 @@ enum task_health task_health(const struct node *node, const struct allocation *o
 /* port_holders.c: appends who holds the job's fixed ports. Returns whether services of other projects will keep one on
  * every node that could run the job. */
 bool ports_name_holders(const struct node *node, const struct job *job, struct buffer *out);
+bool job_is_reverting(const struct job *job); /* automatically, or because a user has asked */
 
 #endif
