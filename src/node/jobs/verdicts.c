@@ -289,7 +289,7 @@ static struct verdict_facts collect(const struct node *node, const struct job *j
 	else if (facts.rollout == ROLLOUT_COMPLETED && describe_revert(node, job, &texts->failure))
 		facts.rollout = ROLLOUT_REVERTED;
 	if (tasks != NULL && (!facts.is_complete || facts.rollout != ROLLOUT_COMPLETED) &&
-	    !job_awaits_absent_nodes(node, job, &texts->absent))
+	    (facts.is_crashing || !job_awaits_absent_nodes(node, job, &texts->absent)))
 		facts.is_locked_out = find_obstacle(node, tasks, &texts->obstacle);
 	facts.failure = buffer_slice(&texts->failure);
 	facts.check = buffer_slice(&texts->check);
