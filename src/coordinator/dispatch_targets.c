@@ -104,6 +104,8 @@ static uint32_t failures_of(const struct place_site *site, uint64_t name)
 void dispatch_site_note_result(struct place_site *site, struct slice process, bool failed)
 {
 	site->failures = failed ? site->failures + 1 : 0;
+	if (!failed && site->by_process[0].name == 0) /* Nothing has ever failed there. */
+		return;
 	uint64_t name = limit_hash(0, process);
 	uint32_t before = failures_of(site, name);
 	if (!failed && before == 0)

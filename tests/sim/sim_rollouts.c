@@ -32,6 +32,9 @@ void __wrap_apply_stop_allocations(struct machine *machine, const struct command
 			         "allocation %" PRIu64 " is stopped after its replacement has run for %lld ms", old->id,
 			         (long long)ran);
 	}
+	if (slice_is(command->stop_allocations.reason, STOPPED_BY_TEMPLATE) &&
+	    !ran_of(sim_running, command->stop_allocations.ids[0])->health.is_outdated)
+		sim_fail(sim_running, "a task is restarted although its template has not changed");
 	__real_apply_stop_allocations(machine, command);
 }
 

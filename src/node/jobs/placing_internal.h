@@ -177,6 +177,7 @@ void updates_add(struct placing *placing, struct known_job *known);
 void updates_await(struct placing *placing, struct known_job *known, uint64_t stamp);
 void updates_wake(struct placing *placing, uint64_t job); /* examines the job in the next turn */
 #define STOPPED_BY_DRAIN "its node is drained"
+#define STOPPED_BY_TEMPLATE "its templates have changed"
 
 /* homes.c */
 scheduler_home_finder homes_find; /* its context is the node */

@@ -98,7 +98,7 @@ static void stop(const struct review *review, const struct allocation *allocatio
 static void stop_old(const struct review *review, const struct allocation *old)
 {
 	if (!review->is_failing)
-		stop(review, old, is_draining(old) ? STOPPED_BY_DRAIN : "");
+		stop(review, old, is_draining(old) ? STOPPED_BY_DRAIN : is_stale(review, old) ? STOPPED_BY_TEMPLATE : "");
 }
 
 static bool is_needed(const struct review *review, const struct allocation *old, const struct allocation *new)
