@@ -20,7 +20,7 @@ struct decisions_state {
 	msec rest_until;   /* no placement is made before this time */
 };
 
-static struct decisions_state *state_of(const struct placing *placing)
+static inline struct decisions_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_DECISIONS];
 }

@@ -11,7 +11,7 @@ struct drains_state {
 	msec due;
 };
 
-static struct drains_state *state_of(const struct placing *placing)
+static inline struct drains_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_DRAINS];
 }

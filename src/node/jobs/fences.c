@@ -23,7 +23,7 @@ struct fences_state {
 	msec rest_until; /* No such entry is proposed before this time. */
 };
 
-static struct fences_state *state_of(const struct placing *placing)
+static inline struct fences_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_FENCES];
 }

@@ -13,7 +13,7 @@ struct groups_state {
 	msec due;        /* when one of them may be late */
 };
 
-static struct groups_state *state_of(const struct placing *placing)
+static inline struct groups_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_GROUPS];
 }

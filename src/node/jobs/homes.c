@@ -16,7 +16,7 @@ struct homes_state {
 	struct table waits; /* by allocation: why its node cannot give it its volumes */
 };
 
-static struct homes_state *state_of(const struct placing *placing)
+static inline struct homes_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_HOMES];
 }

@@ -17,7 +17,7 @@ struct job_order_state {
 	msec due;
 };
 
-static struct job_order_state *state_of(const struct placing *placing)
+static inline struct job_order_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_JOB_ORDER];
 }

@@ -11,7 +11,7 @@ struct job_roles_state {
 	bool knows_needed;
 };
 
-static struct job_roles_state *state_of(const struct placing *placing)
+static inline struct job_roles_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_JOB_ROLES];
 }

@@ -24,7 +24,7 @@ struct losses_state {
 	} mark;
 };
 
-static struct losses_state *state_of(const struct placing *placing)
+static inline struct losses_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_LOSSES];
 }

@@ -29,7 +29,7 @@ struct periodic_state {
 	uint64_t dequeue_entry; /* the stamp of the last command that starts a queued time */
 };
 
-static struct periodic_state *state_of(const struct placing *placing)
+static inline struct periodic_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_PERIODIC];
 }

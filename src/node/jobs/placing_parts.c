@@ -46,7 +46,7 @@ void parts_destroy(struct placing *placing)
 	}
 }
 
-static bool runs(const struct part *part, bool paused)
+static inline bool runs(const struct part *part, bool paused)
 {
 	return part->turn != NULL && !(part->pauses && paused);
 }

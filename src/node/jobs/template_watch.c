@@ -49,7 +49,7 @@ struct templates_state {
 	uint64_t read_index; /* the log index at which they were last read */
 };
 
-static struct templates_state *state_of(const struct placing *placing)
+static inline struct templates_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_TEMPLATES];
 }

@@ -17,7 +17,7 @@ struct traffic_state {
 	msec due; /* when the next delay ends */
 };
 
-static struct traffic_state *state_of(const struct placing *placing)
+static inline struct traffic_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_TRAFFIC];
 }

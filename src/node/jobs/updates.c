@@ -24,7 +24,7 @@ struct updates_state {
 	uint64_t last_update; /* the stamp of the last command that was proposed for any job */
 };
 
-static struct updates_state *state_of(const struct placing *placing)
+static inline struct updates_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_UPDATES];
 }

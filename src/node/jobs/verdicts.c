@@ -30,7 +30,7 @@ struct verdicts_state {
 	msec rest_until; /* No job is judged before this time. */
 };
 
-static struct verdicts_state *state_of(const struct placing *placing)
+static inline struct verdicts_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_VERDICTS];
 }

@@ -149,7 +149,7 @@ struct volume_claims_state {
 	bool listed;         /* Some node has `volumes_listed` set. */
 };
 
-static struct volume_claims_state *state_of(const struct placing *placing)
+static inline struct volume_claims_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_VOLUME_CLAIMS];
 }

@@ -97,7 +97,7 @@ struct volume_stamps_state {
 	bool assigned; /* A volume has got another copy since the last turn. */
 };
 
-static struct volume_stamps_state *state_of(const struct placing *placing)
+static inline struct volume_stamps_state *state_of(const struct placing *placing)
 {
 	return placing->states[PART_VOLUME_STAMPS];
 }
