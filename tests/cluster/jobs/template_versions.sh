@@ -47,6 +47,11 @@ expect_setting two
 
 for job in later canary; do of a job stop $job; done
 has "a start does not promote the canary" "$(of a job start canary)" canary@1
+job_file canary 'job canary { type = service count = 5 exec = ["sleep", "200"] update = {canary: 1} }'
+run_job a canary >/dev/null
+of a job stop canary
+of a job start canary >/dev/null
+is a 2 "SELECT count AS n FROM job ORDER BY id DESC LIMIT 1" || fail "a start takes the count of the unpromoted version"
 of a job stop canary
 of a kv put setting bad >/dev/null
 failures="SELECT failed AS n FROM job WHERE name = 'beside'"

@@ -78,6 +78,7 @@ int catalog_job_run_read(struct catalog *catalog, uint64_t id, struct catalog_jo
 		run->paused = column_number(statement, 5) != 0;
 		run->parent = column_number(statement, 6);
 		run->instance = column_number(statement, 7);
+		run->newest_version = (uint32_t)column_number(statement, 8);
 	}
 	statement_end(statement);
 	return result < 0 ? result : 0;

@@ -30,7 +30,8 @@ struct catalog_job_run {
 	uint64_t id;
 	struct buffer name, args;
 	uint32_t version, count;
-	bool is_part; /* of another job, or of a workflow */
+	uint32_t newest_version; /* It differs from `version` after an unfinished update. */
+	bool is_part;            /* of another job, or of a workflow */
 	bool paused;
 	uint64_t parent, instance;
 };

@@ -59,7 +59,7 @@
 	  " WHERE name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1)" \
 	  " UNION ALL SELECT id, completed, 0 FROM expired_job WHERE name = ?1 ORDER BY 1 DESC LIMIT 1") \
 	X(STATEMENT_JOB_RUN, "SELECT name, args, coalesce(start_version, version), count," \
-	  " parent IS NOT NULL OR instance IS NOT NULL, start_paused, parent, instance FROM job WHERE id = ?1") \
+	  " parent IS NOT NULL OR instance IS NOT NULL, start_paused, parent, instance, version FROM job WHERE id = ?1") \
 	X(STATEMENT_JOB_SET_START, "UPDATE job SET start_version = nullif(?2, 0), start_paused = nullif(?3, 0) WHERE id = ?1") \
 	X(STATEMENT_JOBS_REMEMBER, "INSERT INTO expired_job SELECT name, id, state = 'completed' FROM" \
 	  " (SELECT name, id, state, parent FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT \

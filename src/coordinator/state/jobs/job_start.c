@@ -81,8 +81,11 @@ static int start(struct machine *machine, const struct definition *definition, c
 	int code = same ? job_create(machine, definition, &(struct job_origin){.args = buffer_slice(&last->args)},
 	                             ret_job)
 	                : job_run(machine, definition, ret_job);
+	/* The count of an unfinished update is not one that a user has scaled to. */
+	const struct definition *newest = registry_find(machine->registry, definition->name, last->newest_version);
+	bool is_of_update = same && machine->version >= FEATURE_TASK_VERSIONS && last->count == newest->job->count;
 	/* A service that was scaled to 0 would start with nothing. */
-	if (code == 0 && same && job_kind(*ret_job) == JOB_SERVICE && last->count > 0)
+	if (code == 0 && same && job_kind(*ret_job) == JOB_SERVICE && last->count > 0 && !is_of_update)
 		code = job_resize(machine, *ret_job, last->count);
 	if (code == 0 && last->paused && job_kind(*ret_job) == JOB_PERIODIC)
 		code = schedule_control(machine,
