@@ -171,9 +171,26 @@ uint32_t job_missing(const struct job *job)
 	return job_placed_definition(job)->job->end_alone && waiting < missing ? waiting : missing;
 }
 
+static bool finds_room(const struct node *node, const struct definition *definition)
+{
+	struct scheduler_placement place;
+	return scheduler_plan(node->placing->scheduler, definition->job, 1, &place, 1, NULL) == 1;
+}
+
+/* An old task that crashes during an update normally returns with the new version. If only the old version has room, the
+ * task would be down until the deadline. One that keeps crashing has nothing to lose, and waits for the new version. */
+static bool restarts_old_version(const struct node *node, const struct job *job)
+{
+	const struct job_task *crashed = job_mixes_versions(job) && job_is_rolling_out(job) ? job->waiting : NULL;
+	while (crashed != NULL && (crashed->due_ms == 0 || crashed->failures >= VERDICT_CRASHES))
+		crashed = crashed->hh.next;
+	return crashed != NULL && job_kind(job) == JOB_SERVICE && versions_current(node) >= FEATURE_TASK_VERSIONS &&
+	       !finds_room(node, job->definition) && finds_room(node, job->rollout.previous);
+}
+
 static const struct definition *choose_definition(const struct node *node, const struct job *job)
 {
-	if (job_has_all_canaries(node->machine, job))
+	if (job_has_all_canaries(node->machine, job) || restarts_old_version(node, job))
 		return job->rollout.previous;
 	return templates_restart_new_version(node->placing, job) ? job->definition : job_placed_definition(job);
 }
@@ -470,7 +487,8 @@ void placing_effect(struct node *node, const struct effect *effect)
 		if (!contact_has(node, allocation->node))
 			losses_wake(placing);
 		order(placing, allocation);
-		if (job_mixes_versions(allocation->job) && allocation->definition == allocation->job->definition)
+		if (job_mixes_versions(allocation->job) &&
+		    (allocation->definition == allocation->job->definition || allocation->attempt > 1))
 			job_effect(node, effect->job); /* The next task may get another version. */
 		break;
 	case EFFECT_ALLOCATION_CHANGED:

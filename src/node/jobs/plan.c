@@ -269,6 +269,17 @@ static uint64_t job_to_explain(const struct node *node, uint64_t id)
 	return id;
 }
 
+static bool explain_batch_work(const struct node *node, const struct job *job, struct buffer *why)
+{
+	const struct known_job *known = job_known(node->placing, job->id);
+	if (known == NULL || (known->step != REPLACE_IS_PATIENT && known->step != REPLACE_AWAITS_BATCH))
+		return false;
+	buffer_format(why, "batch work has the room for the next task of version %u\n", known->replacement.version->version);
+	scheduler_explain_replacement(node->placing->scheduler, job->id, why);
+	why->size -= why->data[why->size - 1] == '\n';
+	return true;
+}
+
 /* A drain keeps a service's task until another node has room for it. One that is being replaced has found room. */
 static bool explain_drain(const struct node *node, const struct job *job, struct buffer *why)
 {
@@ -281,6 +292,8 @@ static bool explain_drain(const struct node *node, const struct job *job, struct
 		held = !one->stopping && one->use->drain == DRAIN_UNDER_WAY ? one : held;
 	if (held == NULL || count > job->count || scheduler_can_move(node->placing->scheduler, job->id, settings, 1))
 		return false;
+	if (explain_batch_work(node, job, why))
+		return true;
 	buffer_format(why, "task %u cannot leave %s before the drain's deadline, because no other node can take it\n",
 	              held->task, held->use->name);
 	scheduler_explain_move(node->placing->scheduler, job->id, settings, why);
@@ -293,11 +306,8 @@ static bool explain_update(const struct node *node, const struct job *job, struc
 {
 	const struct known_job *known = job_known(node->placing, job->id);
 	struct scheduler_placement place;
-	if (known != NULL && (known->step == REPLACE_IS_PATIENT || known->step == REPLACE_AWAITS_BATCH)) {
-		buffer_format(why, "batch work has the room for the next task of version %u\n", known->replacement.version->version);
-		scheduler_explain_replacement(node->placing->scheduler, job->id, why);
+	if (explain_batch_work(node, job, why))
 		return true;
-	}
 	if (known == NULL || !known->lacks_room || !job_is_rolling_out(job))
 		return false;
 	buffer_format(why, "no node has room for another task of version %u\n", job->definition->version);

@@ -79,6 +79,13 @@ static bool is_stale(const struct review *review, const struct allocation *alloc
 	return !review->rolling && templates_need_restart(review->placing, allocation);
 }
 
+/* The canary of an earlier attempt, which a new canary replaces before any task of the version that serves. */
+static bool is_earlier_canary(const struct review *review, const struct allocation *allocation)
+{
+	const struct definition *previous = review->job->rollout.previous, *own = allocation->definition;
+	return review->progress.canaries > 0 && previous != NULL && own->version > previous->version && own->job->update.canary > 0;
+}
+
 static void propose(const struct review *review, struct command *command)
 {
 	node_propose(review->node, command, true);
@@ -127,7 +134,8 @@ static void review_pair(struct review *review, const struct allocation *old, con
 		return;
 	if (!is_needed(review, old, new))
 		stop(review, new, "this replacement is no longer needed");
-	else if (proven && review->progress.canaries > 0 && !is_draining(old) && !is_stale(review, old))
+	else if (proven && review->progress.canaries > 0 && !is_draining(old) && !is_stale(review, old) &&
+	         !is_earlier_canary(review, old))
 		review->busy--;
 	else if (proven)
 		stop_old(review, old);
@@ -135,7 +143,8 @@ static void review_pair(struct review *review, const struct allocation *old, con
 
 static void note_candidate(struct review *review, const struct allocation *allocation, bool healthy)
 {
-	bool is_unstable = verdict_is_unstable(allocation->failures, review->time - allocation->started_ms);
+	bool is_unstable = verdict_is_unstable(allocation->failures, review->time - allocation->started_ms) ||
+	                   is_earlier_canary(review, allocation);
 	enum turn turn = allocation->serving ? TURN_SERVING : !healthy ? TURN_UNHEALTHY : is_unstable ? TURN_UNSTABLE : TURN_HEALTHY;
 	review->any_candidate[turn] = true;
 	if (review->candidate[turn] == NULL && allocation->id > review->known->passed)

@@ -288,6 +288,33 @@ static void a_smaller_version_keeps_the_room_to_go_back(void **state)
 	assert_int_equal(running(world, 1), 1);
 }
 
+static void a_crash_does_not_wait_for_a_larger_version(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 60" QUICK("")));
+	fill(world);
+	run_job(world, WEB("new", "cpu = 70" QUICK("")));
+	end(world, web(world), 1);
+	pass(world, 2000);
+	assert_int_equal(running(world, 1), 1);
+	end(world, array(world), 0);
+	pass(world, 3000);
+	assert_int_equal(running(world, 2), 1);
+}
+
+static void a_canary_replaces_that_of_an_earlier_version(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "count = 2 cpu = 1" QUICK("")));
+	run_job(world, WEB("new", "count = 3 cpu = 1" QUICK(", canary: 1")));
+	pass(world, 3000);
+	run_job(world, WEB("newer", "count = 3 cpu = 1" QUICK(", canary: 1")));
+	pass(world, 4000);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_PAUSED);
+	assert_int_equal(running(world, 1), 2);
+	assert_int_equal(web(world)->live, 3);
+}
+
 static void only_canaries_get_the_new_version_when_count_rises(void **state)
 {
 	struct placing_world *world = *state;
@@ -332,6 +359,8 @@ int main(void)
 		TEST(what_stops_first_when_idle_does_so_at_once),
 		TEST(a_larger_version_gets_its_room_before_the_stop_and_keeps_it),
 		TEST(a_smaller_version_keeps_the_room_to_go_back),
+		TEST(a_crash_does_not_wait_for_a_larger_version),
+		TEST(a_canary_replaces_that_of_an_earlier_version),
 		TEST(only_canaries_get_the_new_version_when_count_rises),
 		TEST(an_old_task_that_crashes_beside_a_starting_canary_stays_old),
 	};
