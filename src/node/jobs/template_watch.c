@@ -38,7 +38,8 @@ struct templated {
 	struct {
 		uint64_t allocation; /* 0: none */
 		uint32_t task, attempt, version;
-	} last; /* that was restarted */
+		uint32_t updated; /* allocations of the new version at that time */
+	} last;                   /* that was restarted */
 	UT_hash_handle hh;
 };
 
@@ -137,11 +138,20 @@ bool templates_need_restart(const struct placing *placing, const struct allocati
 	       table_get(&entry->stale, allocation->id, 0) != 0;
 }
 
+static uint32_t count_updated(const struct job *job)
+{
+	uint32_t count = 0;
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one))
+		count += one->definition == job->definition;
+	return count;
+}
+
 void templates_note_restart(struct placing *placing, const struct allocation *old)
 {
 	struct templated *entry = find(placing, old->job->id);
 	entry->last.allocation = old->id;
 	entry->last.task = old->task;
+	entry->last.updated = count_updated(old->job);
 	entry->last.attempt = old->attempt;
 	entry->last.version = old->definition->version;
 }
@@ -150,9 +160,10 @@ bool templates_restart_new_version(const struct placing *placing, const struct j
 {
 	const struct templated *entry = job_mixes_versions(job) ? find(placing, job->id) : NULL;
 	const struct job_task *waiting = NULL;
-	if (entry != NULL && entry->last.version == job->definition->version && job_missing(job) <= 1)
+	if (entry != NULL && entry->last.version == job->definition->version)
 		HASH_FIND(hh, job->waiting, &entry->last.task, sizeof entry->last.task, waiting);
-	return waiting != NULL && waiting->attempts == entry->last.attempt;
+	/* Another task that was waiting for room may have taken its place. */
+	return waiting != NULL && waiting->attempts == entry->last.attempt && count_updated(job) < entry->last.updated;
 }
 
 void templates_effect(struct node *node, const struct effect *effect)
