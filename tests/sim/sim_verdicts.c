@@ -112,15 +112,18 @@ static void check_undo(const struct machine *machine, const struct job *job, con
 		sim_fail(sim_running, "the unhealthy update of %.*s is not undone", SLICE_ARGS(job->definition->name));
 }
 
-/* A task that replaces a crashed one may have been placed since the leader's decision. */
+/* A task that replaces a crashed one may have been placed since the leader's decision. A system job leaves its tasks on
+ * nodes that take no new ones. */
 static void check_has_run(const struct job *job)
 {
+	bool could_run = false;
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		const struct sim_ran *ran = ran_of(sim_running, one->id);
 		if (!allocation_is_outdated(one) && (one->attempt > 1 || (ran != NULL && ran->starts > 0)))
 			return;
+		could_run |= job_kind(job) != JOB_SYSTEM || (one->use->eligible && one->use->drain == DRAIN_NONE);
 	}
-	if (job->allocations != NULL && job->failed == 0)
+	if (could_run && job->failed == 0)
 		sim_fail(sim_running, "the rollout of %.*s completes although its version has not run",
 		         SLICE_ARGS(job->definition->name));
 }

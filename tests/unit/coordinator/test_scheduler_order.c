@@ -83,7 +83,7 @@ static const char *explained(struct fixture *fixture, uint64_t job)
 	return text;
 }
 
-/* Of node 1. */
+/* The job that holds node 1, or 0. */
 static uint64_t holder(struct fixture *fixture)
 {
 	uint64_t job = JOBS_MAX;
