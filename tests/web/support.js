@@ -96,10 +96,8 @@ export class Cluster {
 }
 
 export function launchBrowser() {
-  // The shell has the same engine, and does not draw the browser's own toolbars.
-  const find = "command -v chromium-headless-shell || command -v chromium";
   return chromium.launch({
-    executablePath: execFileSync("sh", ["-c", find], { encoding: "utf8" }).trim(),
+    executablePath: execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim(),
     // Chromium refuses to start its sandbox as root.
     chromiumSandbox: process.getuid() !== 0,
     args: [
