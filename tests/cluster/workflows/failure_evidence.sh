@@ -37,6 +37,7 @@ until_true "the node's log says whose lines it omitted" grep -q "of workflow $no
 
 # Fill the retention with newer logs. The mark of a failure must survive the restart.
 stop_node
+find "$data" -name pool-user -delete # All logs then count for one process.
 seq -f "$data/step-logs/%g" 2000 | xargs mkdir
 seq -f "$data/step-logs/%g" 2000 | xargs touch -d '+1 minute'
 start_node
