@@ -106,10 +106,15 @@ void reservations_note_end(struct node *node, const struct effect *effect)
 	const struct job *job = machine_job(node->machine, effect->job);
 	const struct job_task *waiting = NULL;
 	uint32_t task = effect->task;
-	if (keeps_room(node, job, task))
+	const struct allocation *other = NULL; /* of a pair */
+	if (keeps_room(node, job, task)) {
 		HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
+		HASH_FIND(by_task, job->allocations, &task, sizeof task, other);
+	}
 	reservations_keep_fallback(node, job, task, effect->node);
-	if (waiting == NULL || has_kept_crashing(node, job, waiting))
+	if (other != NULL && other->stopping)
+		reservations_note_stop(node, other);
+	else if (waiting == NULL || has_kept_crashing(node, job, waiting))
 		scheduler_unreserve(node->placing->scheduler, effect->job, task, false);
 	else
 		reserve_waiting(node, job, task, effect->node);
