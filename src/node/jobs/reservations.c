@@ -101,6 +101,16 @@ static void reserve_waiting(struct node *node, const struct job *job, uint32_t t
 	        (struct scheduler_reservation){.task = task, .node = last_node, .awaits_group = awaits_group});
 }
 
+/* A newer version has made a replacement obsolete, and is about to ask for room itself. The task's next placement ends this. */
+static void keep_room_of_replacement(struct node *node, const struct allocation *old, uint64_t member)
+{
+	const struct job *job = old->job;
+	if (!job_mixes_versions(job) || !job_is_rolling_out(job) || !allocation_is_outdated(old))
+		return;
+	scheduler_unreserve(node->placing->scheduler, job->id, old->task, true);
+	reserve(node, job, (struct scheduler_reservation){.task = old->task, .node = member, .is_fallback = true});
+}
+
 void reservations_note_end(struct node *node, const struct effect *effect)
 {
 	const struct job *job = machine_job(node->machine, effect->job);
@@ -114,6 +124,8 @@ void reservations_note_end(struct node *node, const struct effect *effect)
 	reservations_keep_fallback(node, job, task, effect->node);
 	if (other != NULL && other->stopping)
 		reservations_note_stop(node, other);
+	else if (other != NULL && other->replacement == NULL)
+		keep_room_of_replacement(node, other, effect->node);
 	else if (waiting == NULL || has_kept_crashing(node, job, waiting))
 		scheduler_unreserve(node->placing->scheduler, effect->job, task, false);
 	else

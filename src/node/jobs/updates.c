@@ -74,9 +74,12 @@ static bool is_draining(const struct allocation *allocation)
 	       !job->definition->job->group && allocation->definition->job->volume_count == 0;
 }
 
+/* A task has at most two allocations, so a canary and the old allocation beside it wait for the promotion or revert. */
 static bool is_stale(const struct review *review, const struct allocation *allocation)
 {
-	return !review->rolling && templates_need_restart(review->placing, allocation);
+	const struct allocation *other = allocation->replaces != NULL ? allocation->replaces : allocation->replacement;
+	return !review->rolling && (other == NULL || other->definition == allocation->definition) &&
+	       templates_need_restart(review->placing, allocation);
 }
 
 /* The canary of an earlier attempt, which a new canary replaces before any task of the version that serves. */
@@ -113,9 +116,8 @@ static bool is_needed(const struct review *review, const struct allocation *old,
 	const struct job *job = review->job;
 	if (new->use->drain != DRAIN_NONE || is_stale(review, new))
 		return false;
-	/* A canary makes way, because a task has at most two allocations. The rollout starts it again afterwards. */
 	if (is_stale(review, old) && !is_draining(old))
-		return new->definition == old->definition;
+		return true;
 	if (is_draining(old) && new->definition == job_placed_definition(job))
 		return true;
 	return allocation_is_outdated(old) && !allocation_is_outdated(new) && job->rollout.state != ROLLOUT_FAILED;

@@ -30,7 +30,7 @@ rollouts_are() { is a "$1" "SELECT group_concat(state, ' ') AS n FROM (SELECT st
 expect_setting() {
 	until_true "overlapping tasks have $1" tasks_are beside beside.{0.2,1.1}."$1"
 	until_true "tasks that stop first have $1" tasks_are later later.{0.2,1.1}."$1"
-	until_true "a canary and the old tasks have $1" tasks_are canary canary.{0.1,0.2,1.1}."$1"
+	until_true "a task without a canary has $1" tasks_are canary canary.0.{1,2}.one canary.1.1."$1"
 	until_true "the updates are where they were" rollouts_are "failed failed paused"
 }
 

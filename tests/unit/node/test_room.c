@@ -315,6 +315,19 @@ static void a_canary_replaces_that_of_an_earlier_version(void **state)
 	assert_int_equal(web(world)->live, 3);
 }
 
+static void a_corrected_canary_gets_the_room_of_the_last(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "memory = 300M" QUICK("")));
+	run_job(world, WEB("new", "memory = 300M" QUICK(", canary: 1")));
+	pass(world, 2000);
+	fill(world);
+	run_job(world, WEB("newer", "memory = 300M" QUICK(", canary: 1")));
+	pass(world, 3000);
+	assert_int_equal(running(world, 1), 1);
+	assert_int_equal(running(world, 3), 1);
+}
+
 static void only_canaries_get_the_new_version_when_count_rises(void **state)
 {
 	struct placing_world *world = *state;
@@ -361,6 +374,7 @@ int main(void)
 		TEST(a_smaller_version_keeps_the_room_to_go_back),
 		TEST(a_crash_does_not_wait_for_a_larger_version),
 		TEST(a_canary_replaces_that_of_an_earlier_version),
+		TEST(a_corrected_canary_gets_the_room_of_the_last),
 		TEST(only_canaries_get_the_new_version_when_count_rises),
 		TEST(an_old_task_that_crashes_beside_a_starting_canary_stays_old),
 	};
