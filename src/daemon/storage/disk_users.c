@@ -33,8 +33,9 @@
 static const char largest_instance_sql[] =
 	"SELECT instance, i.process, i.state = 'completed' AND 2 * sum(size * intermediate) >= sum(size),"
 	" i.finished_ms IS NOT NULL, i.keep_id"
-	" FROM (SELECT instance, size, min(intermediate) AS intermediate FROM file_reference"
-	" GROUP BY instance, sha256) LEFT JOIN pi_instance AS i ON i.id = instance GROUP BY 1 ORDER BY sum(size) DESC "
+	" FROM (SELECT iif(min(ifnull(instance, 0)) = max(instance), instance, NULL) AS instance,"
+	" size, min(intermediate) AS intermediate FROM file_reference"
+	" GROUP BY sha256) LEFT JOIN pi_instance AS i ON i.id = instance GROUP BY 1 ORDER BY sum(size) DESC "
 	"LIMIT 1";
 static const char largest_workflow_sql[] =
 	"SELECT process, EXISTS (SELECT 1 FROM pi_instance WHERE" MAY_EXPIRE " GROUP BY " EXPIRY_GROUP " = ''"
