@@ -168,17 +168,35 @@ void retention_mark_failed(struct retention *retention, uint64_t id)
 	mem_free(path);
 }
 
+/* Gives the newest directory the file of its user's previous one. A new file would slow an array of short tasks by a tenth. */
+static bool link_user(const struct retention *retention, const char *directory)
+{
+	size_t after = retention->count - 1;
+	while (after > 0 && retention->all[after - 1].place.account != retention->all[retention->count - 1].place.account)
+		after--;
+	if (after == 0)
+		return false;
+	char *from = mem_format("%s/%llu/" USER_FILE, retention->directory, (unsigned long long)retention->all[after - 1].id);
+	char *to = mem_format("%s/" USER_FILE, directory);
+	bool linked = link(from, to) == 0;
+	mem_free(from);
+	mem_free(to);
+	return linked;
+}
+
 void retention_add(struct retention *retention, uint64_t id, const char *directory, struct pool_user user, msec now)
 {
 	char *path = path_of(retention, id);
 	/* Even an empty one goes to the thread: freeing its block can wait for the disk. */
 	workdirs_remove(retention->workdirs, mem_format("%s/work", directory));
 	workdirs_remove(retention->workdirs, mem_format("%s/" TASK_ROOT_CHANGES, directory));
-	write_user(directory, user);
-	if (rename(directory, path) == 0)
+	if (rename(directory, path) == 0) {
 		push(retention, (struct kept){.id = id, .since = now}, path, user);
-	else
+		if (!link_user(retention, path))
+			write_user(path, user);
+	} else {
 		log_write(LOG_WARNING, "jobs", "cannot move %s to %s: %s", directory, path, strerror(errno));
+	}
 	mem_free(path);
 	retention_prune(retention, now);
 }
