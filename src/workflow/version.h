@@ -184,6 +184,11 @@ enum {
 	FEATURE_FINAL_OUTCOMES = 10,    /* a revision that has succeeded stays so, as does its migration */
 	FEATURE_SKIP_ANYWHERE = 10,     /* --skip of `apply` and `compose revert` */
 	FEATURE_POOLS = 10,             /* the problem pool_full */
+	FEATURE_REPLACED_RESULTS = 10,  /* the table outdated_result; a rerun also outdates running attempts */
+	FEATURE_NORMAL_KEYS = 10,       /* the key of a call ignores the layout of its arguments */
+	FEATURE_REUSE_WARNINGS = 10,    /* the event `reused` names a host path in the command */
+	FEATURE_RETRY_CHANGES = 10,     /* a retry records which processes get another version */
+	FEATURE_LIST_FUNCTIONS = 10,    /* `unique`, `min`, `max` and `sum` */
 	FEATURE_AUDITED_TRANSACTIONS = 10,
 };
 
