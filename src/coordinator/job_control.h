@@ -47,6 +47,9 @@ enum job_action {
 	/* Since version 9. */
 	JOB_ACTION_SET_RESOURCES, /* `node`, and as `text` the ids that it declares (workflow/resources.h) */
 	JOB_ACTION_RETRY,         /* `job` or `job_name` */
+	/* Since version 10. */
+	JOB_ACTION_RETRY_LATEST, /* as JOB_ACTION_RETRY */
+	JOB_ACTION_SET_PRIORITY, /* `job`; `task` is the priority */
 	JOB_ACTION_END,
 };
 

@@ -183,6 +183,9 @@ enum {
 	FEATURE_REVERTED_VERSIONS = 10, /* a version that a user has reverted is not good */
 	FEATURE_FINAL_OUTCOMES = 10,    /* a revision that has succeeded stays so, as does its migration */
 	FEATURE_SKIP_ANYWHERE = 10,     /* --skip of `apply` and `compose revert` */
+	FEATURE_STEERING = 10,          /* the pause and the priority of a batch job, and `job retry --latest` */
+	FEATURE_ONLY_SELECTED = 10,     /* agents that get only the work that selects them */
+	FEATURE_CUDA_WARNING = 10,      /* about CUDA_VISIBLE_DEVICES in `env` beside `gpus` */
 	FEATURE_POOLS = 10,             /* the problem pool_full */
 	FEATURE_REPLACED_RESULTS = 10,  /* the table outdated_result; a rerun also outdates running attempts */
 	FEATURE_NORMAL_KEYS = 10,       /* the key of a call ignores the layout of its arguments */

@@ -75,6 +75,8 @@ struct scheduler_role {
 	uint64_t owner; /* the worker job whose build it is; 0: none */
 };
 void scheduler_job_role(struct scheduler *scheduler, uint64_t job, struct scheduler_role role);
+/* Overrides the priority in the settings of a known job, also for its allocations. */
+void scheduler_job_priority(struct scheduler *scheduler, uint64_t job, uint32_t priority);
 void scheduler_restrain_jobs(struct scheduler *scheduler, bool restrain);
 /* The node that a job or its replacement holds. */
 struct scheduler_hold {

@@ -109,7 +109,7 @@ struct rollout {
 	uint64_t revision;         /* the log index of its last change */
 };
 
-/* What can be changed of an active periodic job without a new version (job_schedules.c). */
+/* What can be changed of an active periodic job without a new version (job_schedules.c). A batch job uses only `paused`. */
 struct schedule {
 	bool paused;
 	uint64_t backfill_run; /* the newest run that a backfill has started; 0: none */
@@ -148,6 +148,7 @@ struct job {
 	struct text *error; /* why it failed */
 	uint32_t count;     /* tasks; system jobs: 0, it is one for each node */
 	uint32_t next_task;
+	uint32_t priority;  /* from `job priority`; 0: that of its definition. Read it with job_priority. */
 	uint32_t live;      /* allocations that have not ended */
 	uint32_t completed; /* tasks */
 	uint32_t failed;    /* allocations, from here on */
@@ -167,6 +168,11 @@ struct job {
 	LIST_ENTRY(job) of_periodic;
 	UT_hash_handle by_call; /* those of calls that have not been told to end */
 };
+
+static inline uint32_t job_priority(const struct job *job)
+{
+	return job->priority != 0 ? job->priority : job->definition->job->priority;
+}
 
 /* The form that was in use when the job began, or the instance whose step it runs. */
 enum word_form machine_job_word_form(const struct machine *machine, const struct job *job);
