@@ -79,6 +79,7 @@ struct config {
 	msec log_kept;
 	long long log_kept_size; /* bytes */
 	long long log_kept_count;
+	long long failed_kept_size; /* bytes */
 	char *log_syslog; /* NULL: not set */
 	char *log_command;
 	bool cgroup_limits; /* not an option: main found that cgroups can enforce memory limits */

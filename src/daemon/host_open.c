@@ -59,6 +59,7 @@ static int open_executor(struct host *host, struct error *error)
 		.log_directory = logs,
 		.logs_kept = {host->config->log_kept, (uint64_t)host->config->log_kept_size,
 		              (size_t)host->config->log_kept_count, log_forwarder_grace(host->config)},
+		.failed_kept_size = (uint64_t)host->config->failed_kept_size,
 		.secret = network_secret(host->network),
 		.store = {host_transfer, host},
 		.node_name = host->config->name,

@@ -195,6 +195,8 @@ struct node_host {
 		void (*limit)(void *context, struct call_id call, msec timeout, msec heartbeat);
 		/* After `start`: it may use one slot more than there are. May be NULL. */
 		void (*expedite)(void *context, struct call_id call);
+		/* After `start`: keep its working directory if it fails. May be NULL. */
+		void (*keep_failed)(void *context, struct call_id call);
 		/* End the pool programs that have the value of this secret, once they are idle. May be NULL. */
 		void (*drop_secret)(void *context, struct slice name);
 		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. One with

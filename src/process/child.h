@@ -30,6 +30,7 @@ struct child_options {
 	const char *const *argv;        /* NULL at the end; argv[0] is looked up in the PATH of `env` */
 	const char *const *env;         /* "NAME=value", NULL at the end; nothing else is inherited */
 	const char *directory;          /* working directory */
+	const char *stdout_path;        /* an existing file that receives stdout, so that its pipe stays empty; NULL: none */
 	const struct isolation_request *isolation; /* NULL: none */
 	struct child_limits limits;
 	bool no_core_dumps;             /* of the shim and all below it, because `env` has secrets */

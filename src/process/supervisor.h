@@ -60,6 +60,7 @@ struct supervised_options {
 	uint32_t secret_count;
 	const struct supervised_streams *streams; /* NULL: none. They must stay open until `started` or `ended`. */
 	struct slice input; /* its standard input; empty: /dev/null */
+	const char *stdout_path; /* an existing file that receives its standard output; NULL: that is logged */
 	int stop_signal;
 	bool stop_alone; /* it goes to the command, not to its process group */
 	bool expendable; /* as in struct launch */

@@ -92,6 +92,8 @@ struct process_settings {
 	struct slice limit_by; /* the parameter to each of whose values those two limits apply; empty: none */
 	uint64_t fatal_exit_codes[4]; /* bit N: an attempt that exits with code N is not retried */
 	struct slice result_path;     /* the file that holds the result; empty: the result is on stdout */
+	const struct output_rule *output; /* workflow/outputs.h; NULL: the program names the files of its result */
+	bool stdout_to_file;              /* `stdout = file` */
 	uint32_t cpu;                 /* thousandths of a CPU */
 	uint64_t *memory;             /* bytes for the first attempt, the second, …; the last entry repeats */
 	uint32_t memory_count;
@@ -214,7 +216,8 @@ static inline const struct definition *definition_to_call(const struct definitio
 static inline enum stdout_form process_output_form(const struct definition *process)
 {
 	bool unit = process->result != NULL && process->result->kind == TYPE_UNIT;
-	return unit ? STDOUT_NONE : process->settings.stdout_form;
+	bool only_files = process->settings.output != NULL && process->settings.result_path.size == 0;
+	return unit || only_files ? STDOUT_NONE : process->settings.stdout_form;
 }
 
 /* Checks arguments and appends them as the one JSON object keyed by parameter in the order of declaration, defaults

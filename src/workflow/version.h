@@ -187,6 +187,8 @@ enum {
 	FEATURE_ONLY_SELECTED = 10,     /* agents that get only the work that selects them */
 	FEATURE_CUDA_WARNING = 10,      /* about CUDA_VISIBLE_DEVICES in `env` beside `gpus` */
 	FEATURE_POOLS = 10,             /* the problem pool_full */
+	FEATURE_OUTPUTS = 10,           /* `output`, and `stdout = file` */
+	FEATURE_KEEP_FAILED = 10,       /* a start can keep the directories of failed steps */
 	FEATURE_REPLACED_RESULTS = 10,  /* the table outdated_result; a rerun also outdates running attempts */
 	FEATURE_NORMAL_KEYS = 10,       /* the key of a call ignores the layout of its arguments */
 	FEATURE_REUSE_WARNINGS = 10,    /* the event `reused` names a host path in the command */

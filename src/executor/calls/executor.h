@@ -56,6 +56,7 @@ struct executor_options {
 	const char *node_name;     /* CLUSTERD_NODE */
 	const char *log_directory; /* for step logs, on the file system of `directory`; NULL: none are kept */
 	struct retention_limits logs_kept;
+	uint64_t failed_kept_size; /* bytes of the working directories that are kept with the logs; 0: the default */
 	const char *pool_directory; /* where children of pools run; NULL: each in a working directory of its own */
 	struct file_store store;   /* for File values and large attachments */
 	struct isolation_policy isolation;
@@ -94,6 +95,8 @@ void executor_refuse(struct executor *executor, struct executor_key key, const s
 void executor_limit(struct executor *executor, struct executor_key key, msec timeout, msec heartbeat);
 /* A call with `exec` that was started goes first, and may use one slot more than there are. */
 void executor_expedite(struct executor *executor, struct executor_key key);
+/* If this call with `exec` fails, its working directory is kept with its log. */
+void executor_keep_failed(struct executor *executor, struct executor_key key);
 /* Ends the pool children that have the value of this secret, as soon as they are idle. */
 void executor_drop_secret(struct executor *executor, struct slice name);
 /* Cancelled or timed out: SIGTERM, after the grace SIGKILL (exec); a pool child gets {"call":…,"cancel":true} and, if it has

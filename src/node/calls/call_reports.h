@@ -24,6 +24,7 @@ struct call_order {
 	msec started_ms;          /* of the instance */
 	struct slice secrets;    /* a bundle of wire/crypto/user_secret.h; empty: none */
 	bool urgent;             /* see ready_options */
+	bool keep_failed;        /* keep the working directory if the attempt fails */
 	uint64_t attempts_left;  /* these three are as in an Assignment */
 	uint32_t crashes;
 	bool no_function;

@@ -58,6 +58,7 @@ struct run {
 	struct text *secrets; /* NULL: none */
 	struct text *traceparent;
 	bool urgent;
+	bool keep_failed;
 	uint64_t timeout_ms;
 	uint64_t heartbeat_ms;
 	msec until;

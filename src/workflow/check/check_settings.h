@@ -109,6 +109,10 @@ void process_memory(struct setting_context *context, const struct syntax_setting
 void process_resources(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_resources(const struct setting_context *context); /* after all settings */
 
+/* check_output.c */
+void process_output(struct setting_context *context, const struct syntax_setting *setting);
+void process_check_output(const struct setting_context *context); /* after all settings */
+
 /* check_cache.c */
 void process_cache(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_cache(const struct setting_context *context);   /* after all settings */
