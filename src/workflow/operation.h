@@ -40,6 +40,11 @@ enum operation {
 	OPERATION_COUNT,   /* the length of a list */
 	OPERATION_INDEX,
 	OPERATION_FAIL,
+	/* operation_apply evaluates these too. */
+	OPERATION_UNIQUE,
+	OPERATION_MIN, /* a list, or two values */
+	OPERATION_MAX,
+	OPERATION_SUM,
 };
 
 const char *operation_name(enum operation operation);
