@@ -5,4 +5,3 @@ set -euo pipefail
 [[ $(gzip -cdf "$2" | head -c 1) = @ ]] || { echo "the reads are not in FASTQ format" >&2 && exit 1; }
 # With -K, the result does not depend on the number of threads.
 bwa mem -t "$CLUSTERD_CPUS" -K 10000000 -R "@RG\tID:$1\tSM:$1" "$3/genome.fa" "$2" | samtools view -b -o "./$1.mapped.bam"
-echo "$1.mapped.bam"

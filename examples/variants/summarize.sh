@@ -3,4 +3,3 @@
 set -euo pipefail
 bcftools view --include 'QUAL >= 20' "$1" | bcftools stats --samples - |
 	awk '$1 == "PSC" { print $3, $5 + $6 }' >summary.txt
-echo summary.txt

@@ -348,6 +348,11 @@ static bool open_descriptors(const struct child_options *options, int ret_ours[3
 	struct shim_settings settings;
 	if (!child_open_streams(options->terminal, ret_ours, ret_theirs))
 		return false;
+	if (options->stdout_path != NULL) {
+		close(ret_theirs[SHIM_STDOUT]);
+		if ((ret_theirs[SHIM_STDOUT] = open(options->stdout_path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC)) < 0)
+			return false;
+	}
 	memset(&settings, 0, sizeof settings);
 	settings.limits = options->limits;
 	settings.no_core_dumps = options->no_core_dumps;

@@ -1,5 +1,5 @@
 /* The layout of an order: a head, the settings, room for the two lists of pointers, and then the directory, the
- * arguments and the variables, each with its NUL. The input and an isolation request may follow. The reader fills in the pointers, so
+ * arguments and the variables, each with its NUL. The input, a path for stdout and an isolation request may follow. The reader fills in the pointers, so
  * it allocates nothing. */
 #include "process/order_file.h"
 
@@ -14,6 +14,7 @@
 struct head {
 	uint64_t settings_size; /* rounded up to the alignment of a pointer */
 	uint64_t isolation;     /* the offset of the request; 0: there is none */
+	uint64_t stdout_path;   /* likewise */
 	uint64_t input_size;
 	uint32_t argc;
 	uint32_t envc;
@@ -78,6 +79,11 @@ int order_file_write(const struct order_contents *contents)
 	for (const char *const *variable = contents->env; *variable != NULL; variable++)
 		append_string(&buffer, *variable);
 	buffer_append_slice(&buffer, contents->input);
+	if (contents->stdout_path != NULL) {
+		head.stdout_path = buffer.size;
+		memcpy(buffer.data, &head, sizeof head);
+		append_string(&buffer, contents->stdout_path);
+	}
 	if (contents->isolation != NULL) {
 		append_zeros(&buffer, sizeof(char *) - buffer.size % sizeof(char *));
 		head.isolation = buffer.size;
@@ -120,7 +126,9 @@ bool order_file_open(int file, struct order_file *ret_order)
 	char *directory = (char *)(env + head->envc + 1);
 	char *variables = point_at_strings(argv, head->argc, directory + strlen(directory) + 1);
 	const struct slice input = {point_at_strings(env, head->envc, variables), (size_t)head->input_size};
-	*ret_order = (struct order_file){head, (size_t)size, head + 1, directory, argv, env, head->envc, NULL, input};
+	*ret_order = (struct order_file){head, (size_t)size, head + 1, directory, argv, env, head->envc, NULL, input, NULL};
+	if (head->stdout_path != 0)
+		ret_order->stdout_path = (char *)head + head->stdout_path;
 	if (head->isolation != 0)
 		ret_order->isolation = isolation_request_unpack((char *)head + head->isolation);
 	return true;

@@ -20,6 +20,7 @@ struct order_contents {
 	const char *const *env;
 	const struct isolation_request *isolation; /* NULL: none */
 	struct slice input;
+	const char *stdout_path; /* NULL: none */
 };
 
 /* An order as its reader sees it. Everything points into one mapping. */
@@ -33,6 +34,7 @@ struct order_file {
 	uint32_t envc;
 	const struct isolation_request *isolation;
 	struct slice input;
+	const char *stdout_path; /* NULL: none */
 };
 
 /* Returns a descriptor that is closed on exec, or -1 with errno set. */

@@ -502,6 +502,7 @@ static int write_order(const struct supervised_options *options)
 		.env = options->env,
 		.isolation = options->isolation,
 		.input = options->input,
+		.stdout_path = options->stdout_path,
 	});
 	mem_free(mark);
 	return file;

@@ -13,7 +13,8 @@ static void derive_tags(const struct process_settings *process, struct job_setti
 	if (isolation_asks_for_sandbox(&process->isolation))
 		job->on[job->on_count++] = (struct job_tag){
 			slice_of(process->isolation.image.name.size != 0 ? TAG_NO_IMAGES : TAG_NO_SANDBOX), true};
-	job->on[job->on_count++] = (struct job_tag){job_tag_before(FEATURE_STEP_RESOURCES), true};
+	unsigned needed = process->output != NULL ? FEATURE_OUTPUTS : FEATURE_STEP_RESOURCES;
+	job->on[job->on_count++] = (struct job_tag){job_tag_before(needed), true};
 }
 
 /* A `with` may meet a newer version of its process that has the GPUs in the other setting. `gpus` counts then. */

@@ -4,8 +4,10 @@
 
 #include "base/hex.h"
 #include "base/json.h"
+#include "base/json_reader.h"
 #include "workflow/command_words.h"
 #include "workflow/job.h"
+#include "workflow/outputs.h"
 #include "workflow/types/file_value.h"
 
 #include <openssl/sha.h>
@@ -20,7 +22,7 @@ static const char *const own_parts[] = {
 static const char *const in_settings[] = {
 	"stdout", "result", "on", "nodes", "datacenter", "count", "group", "workers", "max_failures", "user", "sandbox",
 	"read_only", "writable", "ports", "network", "aliases", "outbound", "init", "read_only_root", "directory", "host_name",
-	"hosts", "file_modes", "mounts", "capabilities", "allow_calls", "sysctls", "keys", NULL};
+	"hosts", "file_modes", "mounts", "capabilities", "allow_calls", "sysctls", "keys", "output", NULL};
 static const char *const left_out[] = {
 	/* resources and placement */
 	"cpu", "cpu_limit", "memory", "gpus", "resources", "processes", "disk", "root_disk", "ulimits", "placement",
@@ -237,6 +239,16 @@ static void add_secrets(struct key_writer *writer)
 	buffer_append_u64(&writer->bytes, writer->input->secrets);
 }
 
+static void add_outputs(struct key_writer *writer)
+{
+	struct slice outputs = SLICE("");
+	struct error error;
+	writer->failed |= outputs_evaluate(writer->input->process, writer->args, writer->input->form, &writer->arena,
+	                                   &outputs, &error) != 0;
+	add_text(writer, json_get(outputs, "result"));
+	buffer_append_u32(&writer->bytes, writer->settings->stdout_to_file);
+}
+
 static void add_settings(struct key_writer *writer)
 {
 	const struct process_settings *settings = writer->settings;
@@ -250,6 +262,8 @@ static void add_settings(struct key_writer *writer)
 	add_texts(writer, isolation->writable, isolation->writable_count);
 	if (writer->job != NULL)
 		add_text(writer, writer->job->key_settings);
+	if (settings->output != NULL)
+		add_outputs(writer);
 }
 
 static const struct {

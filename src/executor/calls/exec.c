@@ -5,8 +5,10 @@
 #include "executor/calls/call.h"
 #include "executor/calls/command_line.h"
 #include "executor/calls/output.h"
+#include "executor/calls/output_files.h"
 #include "executor/calls/piped.h"
 #include "workflow/command_words.h"
+#include "workflow/outputs.h"
 
 #include <inttypes.h>
 
@@ -22,6 +24,7 @@ struct exec_call {
 	bool placed;         /* its stored files are in its directory */
 	bool urgent;
 	struct buffer printed;
+	struct buffer outputs; /* its evaluated `output`, while it runs */
 	bool too_much;
 	char *name;              /* in the log */
 	struct complaints complaints;
@@ -66,6 +69,17 @@ static int read_value(const struct exec_call *call, struct buffer *scratch, stru
 	return code;
 }
 
+/* Adds the declared outputs to `value`, which is in `scratch` if there is a result file. False: it is a message instead. */
+static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct slice *value)
+{
+	if (scratch->size == 0)
+		buffer_append_slice(scratch, *value);
+	bool found = output_files_find(buffer_slice(&call->outputs), call->call.directory,
+	                               secret_values_mask(call->call.secrets), scratch);
+	*value = buffer_slice(scratch);
+	return found;
+}
+
 /* False: the call lives on while the files of its result are collected. */
 static bool tell_result(struct exec_call *call, const struct child_exit *how)
 {
@@ -82,6 +96,8 @@ static bool tell_result(struct exec_call *call, const struct child_exit *how)
 	} else if (read_value(call, &scratch, &value, &error) != 0) {
 		log_printed(call);
 		call_fail(&call->call, false, slice_of(error.text));
+	} else if (call->outputs.size != 0 && !add_outputs(call, &scratch, &value)) {
+		call_fail(&call->call, false, value);
 	} else {
 		if (call->call.secrets != NULL)
 			call_warn_if_masked(&call->call, call->call.process->name, value);
@@ -100,6 +116,8 @@ static void stop_running(struct exec_call *call)
 	piped_destroy(call->child);
 	buffer_finish(&call->printed);
 	buffer_finish(&call->complaints.line);
+	if (call->outputs.size != 0)
+		buffer_finish(&call->outputs);
 	mem_free(call->name);
 	call->child = NULL;
 	call->call.running_in = NULL;
@@ -193,6 +211,11 @@ static int execute(struct exec_call *call, struct error *error)
 	if (result == 0)
 		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena,
 		                               &options.isolation, error);
+	struct slice outputs = SLICE("");
+	if (result == 0 && settings->output != NULL)
+		result = outputs_evaluate(call->call.process, args, call->words, &arena, &outputs, error);
+	if (result == 0 && settings->stdout_to_file)
+		result = output_files_create_stdout(outputs, call->call.directory, &arena, &options.stdout_path, error);
 	const struct process_variable *env = NULL;
 	if (result == 0)
 		result = command_variables(call->call.process, settings->env, settings->env_count, args, call->words, &arena,
@@ -211,6 +234,8 @@ static int execute(struct exec_call *call, struct error *error)
 	}
 	if (result == 0) {
 		struct buffer input = BUFFER_EMPTY;
+		if (outputs.size != 0)
+			buffer_append_slice(&call->outputs, outputs);
 		piped_mask(call->child, secret_values_mask(call->call.secrets), true);
 		if (call->call.process->argument_files.size != 0)
 			file_values_as_paths(call->call.process->argument_files, args, "", &input);

@@ -3,6 +3,7 @@
 #include "executor/tasks/allocations_internal.h"
 
 #include "base/memory.h"
+#include "executor/calls/output_files.h"
 #include "executor/images/health_check.h"
 #include "executor/tasks/task_backup.h"
 
@@ -94,7 +95,10 @@ static int execute(struct task *task, struct error *error)
 	const char **env = task_environment(options, order, work, &arena);
 	if (task_checks_by_command(task))
 		keep_check_env(task, env);
-	if ((code = fill_directory(task, work, error)) == 0) {
+	const char *stdout_path = NULL;
+	if ((code = fill_directory(task, work, error)) == 0 && order->call->outputs.len != 0)
+		code = output_files_create_stdout(to_slice(order->call->outputs), work, &arena, &stdout_path, error);
+	if (code == 0) {
 		struct supervised_options how = {
 			.directory = task->directory,
 			.argv = task_command(task, &arena),
@@ -103,6 +107,7 @@ static int execute(struct task *task, struct error *error)
 			.stop_signal = (int)order->stop_signal,
 			.streams = task->streams,
 			.input = to_slice(order->call->input),
+			.stdout_path = stdout_path,
 			.stop_alone = order->stop_alone,
 			.expendable = order->call->instance != 0,
 			.stop_grace = (msec)order->stop_grace_ms,

@@ -8,6 +8,7 @@
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
+#include "workflow/outputs.h"
 #include "workflow/types/file_layout.h"
 
 static void add_inputs(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
@@ -63,6 +64,12 @@ static void describe_step(struct node *node, const struct allocation *allocation
 	packed->input = to_bytes(slice_of(arena_string(arena, buffer_slice(&input))));
 	buffer_finish(&input);
 	packed->lineage = to_bytes(slice_of(node_lineage(node)));
+	struct slice outputs = SLICE("");
+	struct error error;
+	if (outputs_evaluate(allocation->definition->job->step_of, args, machine_job_word_form(node->machine, allocation->job),
+	                     arena, &outputs, &error) != 0)
+		packed->failure = to_bytes(slice_of(arena_string(arena, slice_of(error.text))));
+	packed->outputs = to_bytes(outputs);
 	if (call != NULL)
 		packed->traceparent = to_bytes(
 			slice_of(arena_string(arena, running_traceparent(node->machine, call->owner))));

@@ -49,6 +49,12 @@ static bool take_word(const struct setting_context *context, const struct syntax
 	return setting_text(context, key, value, due, &word->literal);
 }
 
+bool setting_word(const struct setting_context *context, const struct syntax_name *key, const struct syntax_value *value,
+                  struct command_word *ret_word)
+{
+	return take_word(context, key, value, true, ret_word);
+}
+
 bool setting_command(const struct setting_context *context, const struct syntax_name *key,
                      const struct syntax_value *value, bool params, struct command_word **ret_words,
                      uint32_t *ret_count)

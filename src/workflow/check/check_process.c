@@ -103,13 +103,18 @@ static bool is_written_as_text(const struct type *type)
 
 static void apply_stdout(struct setting_context *context, const struct syntax_setting *setting)
 {
-	static const char *const forms[] = {"json", "text", "lines", "none", NULL};
-	static const enum stdout_form values[] = {STDOUT_JSON, STDOUT_TEXT, STDOUT_LINES, STDOUT_NONE};
+	/* The message about a wrong value lists these, and must be the same on servers of older releases. */
+	bool has_file = context->checker->version >= FEATURE_OUTPUTS || slice_is(setting->value->text, "file");
+	const char *const forms[] = {"json", "text", "lines", "none", has_file ? "file" : NULL, NULL};
+	static const enum stdout_form values[] = {STDOUT_JSON, STDOUT_TEXT, STDOUT_LINES, STDOUT_NONE, STDOUT_JSON};
 	const struct type *result = context->definition->result;
 	uint32_t form = 0;
 	if (!setting_choice(context, &setting->key, setting->value, forms, &form))
 		return;
 	settings_of(context)->stdout_form = values[form];
+	settings_of(context)->stdout_to_file = strcmp(forms[form], "file") == 0;
+	if (settings_of(context)->stdout_to_file)
+		check_needs_version(context->checker, FEATURE_OUTPUTS, setting->value->span, "`stdout = file`");
 	if (result == NULL || check_takes_anything(result) || values[form] == STDOUT_JSON)
 		return;
 	bool list = result->kind == TYPE_LIST &&
@@ -379,6 +384,7 @@ const struct setting_rule process_rules[] = {
 	{SCALAR_RULE(process_settings, gpus, INTEGER, 0, RESOURCE_IDS_MAX), .since = FEATURE_STEP_RESOURCES},
 	{.name = "resources", .apply = process_resources, .since = FEATURE_STEP_RESOURCES},
 	{.name = "cache", .apply = process_cache, .since = FEATURE_REUSE},
+	{.name = "output", .apply = process_output, .since = FEATURE_OUTPUTS},
 };
 const size_t process_rule_count = sizeof process_rules / sizeof process_rules[0];
 
@@ -406,5 +412,6 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 	process_check_secrets(&context);
 	process_check_resources(&context);
 	process_check_cache(&context);
+	process_check_output(&context);
 	give_warnings(&context);
 }

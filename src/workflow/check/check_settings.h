@@ -109,6 +109,10 @@ void process_memory(struct setting_context *context, const struct syntax_setting
 void process_resources(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_resources(const struct setting_context *context); /* after all settings */
 
+/* One word that may use the parameters (check_command.c). */
+bool setting_word(const struct setting_context *context, const struct syntax_name *key, const struct syntax_value *value,
+                  struct command_word *ret_word);
+
 /* check_output.c */
 void process_output(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_output(const struct setting_context *context); /* after all settings */

@@ -63,6 +63,40 @@ static void a_variant_replaces_the_fatal_exit_codes(void **state)
 	assert_true(process_exit_is_fatal(settings, 3));
 }
 
+static void an_output_must_fit_the_result(void **state)
+{
+	static const char *const rows[][3] = {
+		{"Text", "output = \"a\"", "and this is Text"},
+		{"File", "output = \"../a\"", "inside the working directory"},
+		{"File", "output = \"\"", "inside the working directory"},
+		{"[File]", "output = \"/a/*\"", "inside the working directory"},
+		{"File", "output = [\"a\"]", "takes one path"},
+		{"File", "output = other", "has no parameter `other`"},
+		{"[File]", "output = id", "takes a pattern"},
+		{"[File]", "output = [...[id]]", "`...` cannot be used"},
+		{"[File]", "output = f\"{id}/**/a\"", "cannot have `**`"},
+		{"{a: File, b: File?}", "output = {a: \"a\"}", "no path for `b`"},
+		{"{a: File}", "output = {b: \"a\"}", "no member `b`"},
+		{"{a: File}", "output = \"a\"", "does not fit"},
+		{"File + Text", "output = \"a\"", "does not fit"},
+		{"{r: {a: File, n: Number}}", "output = {r: {a: \"a\"}}", "`n` is not a file"},
+		{"File", "output = \"a\" result = \"r\"", "remove `result`"},
+		{"File", "output = \"a\" stdout = text", "remove `stdout`"},
+		{"File", "stdout = file", "exactly one File"},
+		{"[File]", "output = \"*\" stdout = file", "exactly one File"},
+		{"File * File", "output = [\"a\", \"b\"] stdout = file", "exactly one File"},
+		{"File", "output = \"a\" } process Q = P { pool = [\"a\"]", "needs `exec`"},
+	};
+	(void)state;
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		char *source = mem_format("import File process P(id: Text) -> %s { exec = [\"a\"] %s }", rows[i][0], rows[i][1]);
+		const char *found = registry_fixture_diagnose(&fixture, source);
+		if (strstr(found, rows[i][2]) == NULL)
+			fail_msg("%s: %s", source, found);
+		mem_free(source);
+	}
+}
+
 static void rates_have_several_spellings(void **state)
 {
 	static const struct {
@@ -115,6 +149,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(settings_are_stored, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_variant_replaces_the_fatal_exit_codes, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(rates_have_several_spellings, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(an_output_must_fit_the_result, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(bad_values_are_reported, set_up, tear_down),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -407,15 +407,15 @@ static void settings_are_checked(void **state)
 		{"files = [\"a//b\"]", "this path has an empty part, `.` or `..` in it\n"},
 		{"files = [\"/a\"]", "this path is not relative to the .flow file\n"},
 		{"files = [\"a.sh\"]", "the file `a.sh` was not included in the request\n"},
-		{"stdout = yaml", "`stdout` takes json, text, lines or none\n"},
+		{"stdout = yaml", "`stdout` takes json, text, lines, none or file\n"},
 		{"stdout = lines", "`lines` gives [Text], but the result of `P` is Text\n"},
 		{"env = {\"A=B\": \"c\"}", "the name of a variable cannot be empty or contain `=`\n"},
 		{"on = [3]", "`on` takes a tag, or a list of tags, in quotes\n"},
 		{"backoff = 2s backoff_max = 1s", "`backoff_max` is shorter than `backoff`\n"},
 		{"concurrency = 0", "`concurrency` takes an integer from 1 to 1000000\n"},
 		{"job = \"x\"", "`job` takes the name of a batch job\n"},
-		{"stdout = jsn", "`stdout` takes json, text, lines or none\n  hint: did you mean `json`?\n"},
-		{"stdout = \"json\"", "`stdout` takes json, text, lines or none\n  hint: without quotes\n"},
+		{"stdout = jsn", "`stdout` takes json, text, lines, none or file\n  hint: did you mean `json`?\n"},
+		{"stdout = \"json\"", "`stdout` takes json, text, lines, none or file\n  hint: without quotes\n"},
 		{"schedule = \"@daily\"", "there is no setting `schedule`\n  hint: this setting applies to jobs, not to processes\n"},
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {

@@ -1,0 +1,257 @@
+/* See output_files.h. A search follows no link to a directory, so it never lists names from outside the step's own. */
+#include "executor/calls/output_files.h"
+
+#include "base/json_reader.h"
+#include "base/json_writer.h"
+#include "base/memory.h"
+#include "base/name_map.h"
+#include "executor/calls/output.h"
+#include "executor/files/file_io.h"
+#include "workflow/outputs.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+#include <fts.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LISTED_MAX 30        /* names in the message about a missing output */
+#define LISTED_SIZE_MAX 2000 /* bytes, after which no further name is added */
+
+struct search {
+	const char *directory;
+	struct name_map attached; /* the attached files, and the directories that they are in */
+	struct arena arena;
+	struct json_writer json;
+	struct buffer failure;
+};
+
+struct paths {
+	const char **all;
+	size_t count, capacity;
+};
+
+int output_files_create_stdout(struct slice outputs, const char *directory, struct arena *arena, const char **ret_path,
+                               struct error *error)
+{
+	const char *name = json_keep(arena, json_get(outputs, "stdout"));
+	if (name[0] == '\0')
+		return 0;
+	char *path = mem_format("%s/%s", directory, name);
+	int file = file_create_below(AT_FDCWD, path, 0666);
+	if (file < 0) {
+		error_set(error, ERR_IO, "cannot create %.200s for standard output: %s", name,
+		          errno == EEXIST ? "an input or an attached file has that path" : strerror(errno));
+	} else {
+		close(file);
+		*ret_path = arena_string(arena, slice_of(path));
+	}
+	mem_free(path);
+	return file < 0 ? ERR_IO : 0;
+}
+
+static FTS *start_walk(const struct search *search)
+{
+	return fts_open((char *const[]){(char *)(uintptr_t)search->directory, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+}
+
+/* Returns the next entry that is not an input, and its path in the working directory. */
+static FTSENT *next_entry(const struct search *search, FTS *walk, const char **ret_path)
+{
+	for (FTSENT *entry; walk != NULL && (entry = fts_read(walk)) != NULL;) {
+		if (entry->fts_level == 0 || entry->fts_info == FTS_DP)
+			continue;
+		*ret_path = entry->fts_path + strlen(search->directory) + 1;
+		if (!outputs_path_is_input(slice_of(*ret_path)))
+			return entry;
+		fts_set(walk, entry, FTS_SKIP);
+	}
+	return NULL;
+}
+
+static void add_unless_attached(struct search *search, struct paths *paths, const char *path)
+{
+	if (name_map_get(&search->attached, slice_of(path)) != NULL)
+		return;
+	mem_grow(paths->all, paths->capacity, paths->count + 1);
+	paths->all[paths->count++] = arena_string(&search->arena, slice_of(path));
+}
+
+static int compare_paths(const void *left, const void *right)
+{
+	return strcmp(*(const char *const *)left, *(const char *const *)right);
+}
+
+static void sort_first(struct paths *paths, size_t count)
+{
+	if (paths->count > 0)
+		qsort(paths->all, count < paths->count ? count : paths->count, sizeof *paths->all, compare_paths);
+}
+
+/* Adds the paths at one depth until there are too many to list. Returns whether a directory is among the entries. */
+static bool list_level(struct search *search, int level, struct paths *paths)
+{
+	FTS *walk = start_walk(search);
+	const char *path;
+	bool has_directory = false;
+	for (FTSENT *entry; paths->count <= LISTED_MAX && (entry = next_entry(search, walk, &path)) != NULL;) {
+		if (entry->fts_level < level)
+			continue;
+		has_directory |= entry->fts_info == FTS_D;
+		add_unless_attached(search, paths, path);
+		fts_set(walk, entry, FTS_SKIP);
+	}
+	if (walk != NULL)
+		fts_close(walk);
+	return has_directory;
+}
+
+/* The list goes level by level, so that a large subdirectory does not hide the files beside it. */
+static void report_missing(struct search *search, const char *path)
+{
+	struct buffer *out = &search->failure;
+	struct paths written = {0};
+	size_t shown = 0;
+	for (int level = 1; list_level(search, level, &written);)
+		level++;
+	sort_first(&written, LISTED_MAX);
+	buffer_format(out, "the output \"%s\" is missing%s; the step wrote %s", path,
+	              strchr(path, '*') != NULL ? " (only a list takes a pattern)" : "", written.count == 0 ? "nothing" : "");
+	for (; shown < written.count && shown < LISTED_MAX && out->size < LISTED_SIZE_MAX; shown++)
+		buffer_format(out, "%s%s", shown > 0 ? ", " : "", written.all[shown]);
+	if (shown < written.count)
+		buffer_append_string(out, " and more");
+	mem_free(written.all);
+}
+
+static void find_path(struct search *search, struct slice rule)
+{
+	struct stat status;
+	const char *path = json_keep(&search->arena, json_get(rule, "path"));
+	char *whole = mem_format("%s/%s", search->directory, path);
+	if (lstat(whole, &status) == 0 || errno != ENOENT) /* Collecting the file reports any other error. */
+		json_write_string(&search->json, NULL, path);
+	else if (json_get_bool(rule, "optional"))
+		json_write_null(&search->json, NULL);
+	else
+		report_missing(search, path);
+	mem_free(whole);
+}
+
+static void match(struct search *search, char *pattern, bool wants_directories, struct paths *found)
+{
+	const char **parts = arena_alloc(&search->arena, (strlen(pattern) + 1) * sizeof *parts);
+	const char *path;
+	int depth = 0;
+	while (pattern != NULL)
+		parts[depth++] = strsep(&pattern, "/");
+	FTS *walk = access(search->directory, R_OK | X_OK) == 0 ? start_walk(search) : NULL;
+	if (walk == NULL)
+		buffer_format(&search->failure, "cannot search the working directory for outputs: %s", strerror(errno));
+	for (FTSENT *entry; search->failure.size == 0 && (entry = next_entry(search, walk, &path)) != NULL;) {
+		struct stat status;
+		bool matches = fnmatch(parts[entry->fts_level - 1], entry->fts_name, FNM_PERIOD) == 0;
+		if (!matches || entry->fts_level == depth)
+			fts_set(walk, entry, FTS_SKIP);
+		if (matches && entry->fts_errno != 0)
+			buffer_format(&search->failure, "cannot search %s for outputs: %s", path, strerror(entry->fts_errno));
+		else if (matches && entry->fts_level == depth &&
+		         (stat(entry->fts_path, &status) == 0 && S_ISDIR(status.st_mode)) == wants_directories)
+			add_unless_attached(search, found, path);
+	}
+	if (walk != NULL)
+		fts_close(walk);
+	sort_first(found, found->count);
+}
+
+static void find_pattern(struct search *search, struct slice rule)
+{
+	struct paths found = {0};
+	match(search, json_keep(&search->arena, json_get(rule, "pattern")), json_get_bool(rule, "directory"), &found);
+	if (found.count == 0 && json_get_bool(rule, "optional")) {
+		json_write_null(&search->json, NULL);
+	} else {
+		json_begin_array(&search->json, NULL);
+		for (size_t i = 0; i < found.count; i++)
+			json_write_string(&search->json, NULL, found.all[i]);
+		json_end_array(&search->json);
+	}
+	mem_free(found.all);
+}
+
+static void find(struct search *search, struct slice rule, struct slice given);
+
+/* json_next gives a key with its escapes, and without the quotes around it. */
+static const char *name_of(struct search *search, struct slice key)
+{
+	return json_keep(&search->arena, (struct slice){key.data - 1, key.size + 2});
+}
+
+static void find_members(struct search *search, struct slice members, struct slice given)
+{
+	struct json_iterator iterator;
+	struct slice key, value;
+	json_begin_object(&search->json, NULL);
+	for (json_iterate(&iterator, members); json_next(&iterator, &key, &value);) {
+		const char *name = name_of(search, key);
+		json_write_key(&search->json, slice_of(name));
+		find(search, value, json_get(given, name));
+	}
+	for (json_iterate(&iterator, json_kind(given) == JSON_OBJECT ? given : SLICE("{}"));
+	     json_next(&iterator, &key, &value);) {
+		const char *name = name_of(search, key);
+		if (json_kind(json_get(members, name)) == JSON_NULL)
+			json_write_raw(&search->json, name, value);
+	}
+	json_end_object(&search->json);
+}
+
+static void find(struct search *search, struct slice rule, struct slice given)
+{
+	struct slice inner;
+	size_t index = 0;
+	if (search->failure.size != 0)
+		return;
+	if (json_member(rule, SLICE("members"), &inner)) {
+		find_members(search, inner, given);
+	} else if (json_member(rule, SLICE("items"), &inner)) {
+		json_begin_array(&search->json, NULL);
+		JSON_EACH (item, inner)
+			find(search, item, json_at(given, index++));
+		json_end_array(&search->json);
+	} else if (json_member(rule, SLICE("pattern"), &inner)) {
+		find_pattern(search, rule);
+	} else {
+		find_path(search, rule);
+	}
+}
+
+bool output_files_find(struct slice outputs, const char *directory, struct mask *mask, struct buffer *value)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct buffer masked = BUFFER_EMPTY;
+	struct search search = {.directory = directory, .json = {.out = &text}};
+	JSON_EACH (item, json_get(outputs, "attached")) {
+		const char *path = json_keep(&search.arena, item);
+		for (size_t size = strlen(path); size > 0; size--) {
+			if (path[size] == '\0' || path[size] == '/')
+				name_map_add(&search.attached, (struct slice){path, size}, path);
+		}
+	}
+	find(&search, json_get(outputs, "result"), buffer_slice(value));
+	bool found = search.failure.size == 0;
+	struct slice outcome = buffer_slice(found ? &text : &search.failure);
+	if (mask != NULL) { /* The name of a file may contain a secret. */
+		mask_text(mask, outcome, &masked);
+		outcome = buffer_slice(&masked);
+	}
+	buffer_clear(value);
+	output_plain(value, outcome);
+	buffer_finish(&masked);
+	buffer_finish(&text);
+	buffer_finish(&search.failure);
+	name_map_finish(&search.attached);
+	arena_finish(&search.arena);
+	return found;
+}

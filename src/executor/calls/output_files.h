@@ -1,0 +1,18 @@
+/* Finds the files that a step has declared with `output`. `outputs` is the JSON of workflow/outputs.h. Steps with and
+ * without resources both use this, and then collect the paths like those that a program prints. */
+#ifndef CLUSTERD_EXECUTOR_CALLS_OUTPUT_FILES_H
+#define CLUSTERD_EXECUTOR_CALLS_OUTPUT_FILES_H
+
+#include "base/arena.h"
+#include "base/buffer.h"
+#include "base/error.h"
+#include "base/mask.h"
+
+/* With `stdout = file`, creates that file and sets its whole path, in the arena. `outputs` may be empty. */
+int output_files_create_stdout(struct slice outputs, const char *directory, struct arena *arena, const char **ret_path,
+                               struct error *error);
+/* `value` has the JSON of the step's `result` file, or null. It is replaced by the result with the paths of the outputs.
+ * False: an output is missing, and `value` has the message. `mask` may be NULL. */
+bool output_files_find(struct slice outputs, const char *directory, struct mask *mask, struct buffer *value);
+
+#endif

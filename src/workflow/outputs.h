@@ -1,0 +1,34 @@
+/* The setting `output`, which says where a step leaves the files of its result. The compiler turns it into rules. For a
+ * call they are evaluated to JSON, so that a node needs neither types nor arguments to find the files:
+ *
+ *	{"result": RULE, "stdout": PATH, "attached": [PATH]}
+ *
+ * A RULE is {"members": {NAME: RULE}}, {"items": [RULE]}, or {"path" or "pattern", "directory", "optional"}. "stdout" is
+ * present with `stdout = file`. executor/calls/output_files.h looks for the files. */
+#ifndef CLUSTERD_WORKFLOW_OUTPUTS_H
+#define CLUSTERD_WORKFLOW_OUTPUTS_H
+
+#include "workflow/definition.h"
+
+enum output_kind { OUTPUT_PATH, OUTPUT_PATTERN, OUTPUT_MEMBERS, OUTPUT_ITEMS };
+
+struct output_rule {
+	enum output_kind kind;
+	struct slice name; /* of the record's member that the rule is for */
+	bool is_directory, is_optional;
+	struct command_word *words; /* joined, they give the path or pattern */
+	uint32_t word_count;
+	struct output_rule *parts; /* the members or items */
+	uint32_t part_count;
+	struct slice other_member; /* a required member, at any depth, that has no files; empty: none */
+};
+
+/* Removes a leading "./" and a final "/". Returns an empty slice if the path leaves the working directory. */
+struct slice outputs_normal_path(struct slice path);
+/* Whether a normal path is one of the directories of a step's inputs, or lies in one. */
+bool outputs_path_is_input(struct slice path);
+/* The JSON is in the arena, and empty for a process without `output`. ERR_INVALID: the arguments give no valid path. */
+int outputs_evaluate(const struct definition *process, struct slice args, enum word_form form, struct arena *arena,
+                     struct slice *ret_json, struct error *error);
+
+#endif
