@@ -187,6 +187,10 @@ bool parse_starts_function(const struct parser *p)
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
 		if (parse_is_word(p, 0, names[i]))
 			return true;
+	/* `a = max(b, c) = pair` is two bindings, as it was before these functions existed. */
+	if (parse_is_word(p, 0, "unique") || parse_is_word(p, 0, "min") || parse_is_word(p, 0, "max") ||
+	    parse_is_word(p, 0, "sum"))
+		return !parse_starts_binding(p, p->at + 1);
 	return !p->plain_words && (parse_is_word(p, 0, "now") || parse_is_word(p, 0, "number"));
 }
 

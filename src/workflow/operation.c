@@ -3,7 +3,9 @@
 #include "workflow/operation.h"
 
 #include "base/json.h"
+#include "base/json_reader.h"
 #include "base/memory.h"
+#include "base/name_map.h"
 #include "lang/parser.h"
 #include "workflow/types/file_value.h"
 #include "workflow/types/number.h"
@@ -24,12 +26,12 @@ struct evaluation {
 const char *operation_name(enum operation operation)
 {
 	static const char *const names[] = {
-		"+",      "-",        "*",        "/",         "%",       "negate", "duration", "concatenate",
-		"==",     "!=",       "<",        "<=",        ">",       ">=",     "!",        "len",
-		"range",  "contains", "split",    "join",      "flatten", "text",   "match",    "paths",
-		"number", "slice",    "presence", "exit_code", "as",      "len",    "index",    "fail",
+		"+",         "-",    "*",       "/",     "%",     "negate", "duration", "concatenate", "==",
+		"!=",        "<",    "<=",      ">",     ">=",    "!",      "len",      "range",       "contains",
+		"split",     "join", "flatten", "text",  "match", "paths",  "number",   "slice",       "presence",
+		"exit_code", "as",   "len",     "index", "fail",  "unique", "min",      "max",         "sum",
 	};
-	_Static_assert(sizeof names / sizeof names[0] == OPERATION_FAIL + 1, "one name for each operation");
+	_Static_assert(sizeof names / sizeof names[0] == OPERATION_SUM + 1, "one name for each operation");
 	return names[operation];
 }
 
@@ -178,9 +180,8 @@ static bool equal(struct evaluation *evaluation)
 	return equals_first(evaluation, evaluation->operands[1]);
 }
 
-static int compare(struct evaluation *evaluation)
+static int compare(struct evaluation *evaluation, const struct slice operands[2])
 {
-	const struct slice *operands = evaluation->operands;
 	if (json_kind(operands[0]) == JSON_NUMBER)
 		return number_compare(number_parse(operands[0]), number_parse(operands[1]));
 	return slice_compare(characters(operands[0], &evaluation->first), characters(operands[1], &evaluation->second));
@@ -265,6 +266,72 @@ static void give_flattened(struct evaluation *evaluation)
 	for (json_iterate(&iterator, evaluation->operands[0]); json_next(&iterator, &key, &list);)
 		append_items(evaluation->out, list);
 	buffer_append_char(evaluation->out, ']');
+}
+
+static void give_unique(struct evaluation *evaluation)
+{
+	struct name_map seen = {0};
+	buffer_append_char(evaluation->out, '[');
+	JSON_EACH (item, evaluation->operands[0]) {
+		buffer_clear(&evaluation->first);
+		operation_canonical(item, &evaluation->first);
+		if (name_map_add(&seen, buffer_slice(&evaluation->first), evaluation))
+			buffer_format(evaluation->out, "%s%.*s", evaluation->out->size > 1 ? "," : "",
+			              SLICE_ARGS(item));
+	}
+	buffer_append_char(evaluation->out, ']');
+	name_map_finish(&seen);
+}
+
+/* `sign` is 1 for the largest value, and -1 for the smallest. The best item so far is decoded only once. */
+static void give_extreme(struct evaluation *evaluation, int sign)
+{
+	const struct slice *operands = evaluation->operands;
+	struct slice best = {0};
+	struct number best_number = {0};
+	if (evaluation->count == 2) {
+		buffer_append_slice(evaluation->out, operands[sign * compare(evaluation, operands) < 0]);
+		return;
+	}
+	JSON_EACH (item, operands[0]) {
+		bool is_number = json_kind(item) == JSON_NUMBER;
+		if (best.size != 0) {
+			int order = is_number ? number_compare(number_parse(item), best_number)
+			                      : slice_compare(characters(item, &evaluation->second),
+			                                      buffer_slice(&evaluation->first));
+			if (sign * order <= 0)
+				continue;
+		}
+		best = item;
+		if (is_number)
+			best_number = number_parse(item);
+		else
+			characters(item, &evaluation->first);
+	}
+	if (best.size == 0)
+		evaluation->failure = "empty list";
+	else
+		buffer_append_slice(evaluation->out, best);
+}
+
+static void give_min(struct evaluation *evaluation)
+{
+	give_extreme(evaluation, -1);
+}
+
+static void give_max(struct evaluation *evaluation)
+{
+	give_extreme(evaluation, 1);
+}
+
+static void give_sum(struct evaluation *evaluation)
+{
+	struct number sum = number_exact(0);
+	JSON_EACH (item, evaluation->operands[0]) {
+		if ((evaluation->failure = number_calculate('+', sum, number_parse(item), &sum)) != NULL)
+			return;
+	}
+	number_print(sum, evaluation->out);
 }
 
 static bool starts_character(char byte)
@@ -436,13 +503,13 @@ static bool test(enum operation operation, struct evaluation *evaluation)
 	case OPERATION_NOT_EQUAL:
 		return !equal(evaluation);
 	case OPERATION_LESS:
-		return compare(evaluation) < 0;
+		return compare(evaluation, evaluation->operands) < 0;
 	case OPERATION_LESS_OR_EQUAL:
-		return compare(evaluation) <= 0;
+		return compare(evaluation, evaluation->operands) <= 0;
 	case OPERATION_GREATER:
-		return compare(evaluation) > 0;
+		return compare(evaluation, evaluation->operands) > 0;
 	case OPERATION_GREATER_OR_EQUAL:
-		return compare(evaluation) >= 0;
+		return compare(evaluation, evaluation->operands) >= 0;
 	case OPERATION_NOT:
 		return json_kind(evaluation->operands[0]) == JSON_FALSE;
 	default:
@@ -454,7 +521,7 @@ static bool test(enum operation operation, struct evaluation *evaluation)
 int operation_apply(enum operation operation, const struct slice *operands, uint32_t count, size_t limit,
                     struct buffer *out, struct error *error)
 {
-	static void (*const functions[OPERATION_FAIL + 1])(struct evaluation *) = {
+	static void (*const functions[OPERATION_SUM + 1])(struct evaluation *) = {
 		[OPERATION_DURATION] = give_duration, [OPERATION_CONCATENATE] = give_concatenation,
 		[OPERATION_LENGTH] = give_length,     [OPERATION_RANGE] = give_range,
 		[OPERATION_SPLIT] = give_split,       [OPERATION_JOIN] = give_joined,
@@ -462,6 +529,8 @@ int operation_apply(enum operation operation, const struct slice *operands, uint
 		[OPERATION_MATCH] = give_match,       [OPERATION_PATHS] = give_paths,
 		[OPERATION_NUMBER] = give_number,     [OPERATION_SLICE] = give_slice,
 		[OPERATION_PRESENCE] = give_presence, [OPERATION_EXIT_CODE] = give_exit_code,
+		[OPERATION_UNIQUE] = give_unique,     [OPERATION_MIN] = give_min,
+		[OPERATION_MAX] = give_max,           [OPERATION_SUM] = give_sum,
 	};
 	struct evaluation evaluation = {.operands = operands, .count = count, .limit = limit, .out = out};
 	if (operation <= OPERATION_REMAINDER)

@@ -17,7 +17,7 @@ syntax match flowKeyword "\<\%(if\|finally\)\>\%(\s*\%([=:,.)}]\|->\)\)\@!"
 syntax match flowKeyword "\<do\ze\s*{"
 syntax match flowKeyword "\<limit\ze\s\+\d"
 syntax match flowKeyword "@\%(latest\>\|\d\+\)"
-syntax match flowFunction "\<\%(len\|range\|contains\|split\|join\|flatten\|text\|now\|number\)\ze("
+syntax match flowFunction "\<\%(len\|range\|contains\|split\|join\|flatten\|text\|now\|number\|unique\|min\|max\|sum\)\ze("
 
 syntax match flowEscape contained "\\\%(u\x\{4}\|.\)"
 syntax region flowString start=+"+ skip=+\\.+ end=+"+ oneline contains=flowEscape

@@ -4,7 +4,7 @@
 #include "workflow/types/file_value.h"
 
 /* The types of a signature are written as letters:
- *   n Number   d Duration   t Text   b Bool   N [Number]   T [Text]
+ *   n Number   d Duration   t Text   b Bool   N [Number]   D [Duration]   T [Text]
  *   a any type, the same one throughout   A a list of it   L a list of such lists */
 static const struct signature {
 	const char *name;
@@ -50,6 +50,21 @@ static const struct signature {
 	{"flatten", "L", 'A', OPERATION_FLATTEN},
 	{"text", "a", 't', OPERATION_FORMAT},
 	{"number", "t", 'n', OPERATION_NUMBER},
+	{"unique", "A", 'A', OPERATION_UNIQUE},
+	{"min", "N", 'n', OPERATION_MIN},
+	{"min", "D", 'd', OPERATION_MIN},
+	{"min", "T", 't', OPERATION_MIN},
+	{"min", "nn", 'n', OPERATION_MIN},
+	{"min", "dd", 'd', OPERATION_MIN},
+	{"min", "tt", 't', OPERATION_MIN},
+	{"max", "N", 'n', OPERATION_MAX},
+	{"max", "D", 'd', OPERATION_MAX},
+	{"max", "T", 't', OPERATION_MAX},
+	{"max", "nn", 'n', OPERATION_MAX},
+	{"max", "dd", 'd', OPERATION_MAX},
+	{"max", "tt", 't', OPERATION_MAX},
+	{"sum", "N", 'n', OPERATION_SUM},
+	{"sum", "D", 'd', OPERATION_SUM},
 };
 
 #define SIGNATURE_COUNT (sizeof signatures / sizeof signatures[0])
@@ -215,6 +230,9 @@ static struct core *check_by_signature(struct checker *checker, const struct syn
 		report_operands(checker, expr, operands);
 		return NULL;
 	}
+	if (signature->operation >= OPERATION_UNIQUE)
+		check_needs_version(checker, FEATURE_LIST_FUNCTIONS, expr->operation.name.span,
+		                    check_format(checker, "`%s`", signature->name));
 	const struct type *type = type_of(checker, signature->result, any);
 	struct core *core = check_new_operation(checker, signature->operation, type, expr->span, operands[0],
 	                                        operands[1]);

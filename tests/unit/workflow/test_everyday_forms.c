@@ -244,6 +244,7 @@ static void an_older_cluster_refuses_them_and_gets_no_new_warning(void **state)
 		{"workflow W() -> Json { do { 1  2 } }", "version 4"},
 		{"workflow W() -> Json { 1 finally 2 }", "version 4"},
 		{"workflow W() -> Json { now() }", "version 4"},
+		{"workflow W() -> Json { sum([1]) }", "version 10"},
 		{"workflow W() -> Json { number(\"1\") }", "version 4"},
 		{"workflow W(t: Text) -> Json { t[1:] }", "version 4"},
 		{"workflow W(j: Json) -> Json { j as Text }", "version 4"},
