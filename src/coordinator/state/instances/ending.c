@@ -3,6 +3,7 @@
 #include "coordinator/state/cluster/problems.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/retry_versions.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json.h"
@@ -418,6 +419,7 @@ struct retried {
 	msec started_ms, due_ms;
 	uint32_t step;
 	bool stays; /* on its build */
+	struct buffer changes; /* see retry_versions_write */
 };
 
 /* Steps that were made have kept to their limits, and so come out the same under larger ones: but not with another window. */
@@ -530,7 +532,7 @@ static void choose_build(struct machine *machine, struct running *running, bool 
 
 /* An instance with a queue goes to its tail, and a run of a schedule may wait for the others. Both keep their failed calls
  * until it is their turn. */
-static int reopen(struct machine *machine, uint64_t id, const struct retried *retried, struct error *error)
+static int reopen(struct machine *machine, uint64_t id, struct retried *retried, struct error *error)
 {
 	struct running *running = running_create(machine, id, retried->workflow, retried->args);
 	struct catalog_instance row = {.id = id, .state = SLICE("running"), .step = retried->step};
@@ -559,9 +561,12 @@ static int reopen(struct machine *machine, uint64_t id, const struct retried *re
 		choose_build(machine, running, retried->stays);
 	if (code == 0)
 		code = schedule_adopt_retry(machine, id, text_slice(retried->args), &overlaps);
-	running->retry_recorded = running->queue != NULL || overlaps;
+	if (code == 0)
+		code = retry_versions_write(machine, running, &retried->changes);
+	running->retry_recorded = running->queue != NULL || overlaps || retried->changes.size != 0;
 	if (code == 0 && running->retry_recorded)
-		code = history(machine, id, "retried", 0, SLICE("{}"));
+		code = history(machine, id, "retried", 0,
+		               retried->changes.size != 0 ? buffer_slice(&retried->changes) : SLICE("{}"));
 	if (code == 0)
 		code = overlaps ? running_hold(machine, running) : running_join_queue(machine, running);
 	if (code != 0)
@@ -612,6 +617,9 @@ int apply_retry(struct machine *machine, const struct command *command, struct a
 	else if (ret_answer->code == 0 && retried.renewed && !command->retry.renew && machine->version >= FEATURE_QUEUES)
 		ret_answer->text = text_create(SLICE("{\"warning\":\"the same versions cannot be kept: since an earlier retry,"
 		                                     " this workflow calls the newest versions of its processes\"}"));
+	else if (retried.changes.size != 0)
+		ret_answer->text = retry_versions_warning(buffer_slice(&retried.changes));
+	buffer_finish(&retried.changes);
 	text_release(retried.args);
 	text_release(retried.queue);
 	return code;

@@ -1,0 +1,87 @@
+/* See retry_versions.h. */
+#include "coordinator/state/instances/retry_versions.h"
+
+#include "base/json_reader.h"
+#include "base/json_writer.h"
+#include "base/name_map.h"
+#include "coordinator/state/internal.h"
+#include "workflow/engine/outlook.h"
+
+struct changes {
+	const struct registry *registry;
+	struct name_map used; /* for a name, the highest version that the instance has called */
+	struct name_map listed;
+	struct json_writer json;
+};
+
+static void compare(struct changes *changes, const struct definition *process, uint32_t from)
+{
+	uint32_t to = registry_newest_of(changes->registry, process)->version;
+	if (to <= from || !name_map_add(&changes->listed, process->name, process))
+		return;
+	json_begin_object(&changes->json, NULL);
+	json_write_slice(&changes->json, "process", process->name);
+	json_write_uint(&changes->json, "from", from);
+	json_write_uint(&changes->json, "to", to);
+	json_end_object(&changes->json);
+}
+
+static int visit_call(void *context, const struct catalog_call *row)
+{
+	struct changes *changes = context;
+	if (!slice_is(row->kind, "process"))
+		return 0;
+	if (name_map_get(&changes->used, row->process) == NULL)
+		name_map_add(&changes->used, row->process, arena_alloc(&changes->used.arena, sizeof(uint32_t)));
+	uint32_t *used = (uint32_t *)(uintptr_t)name_map_get(&changes->used, row->process);
+	*used = row->version > *used ? row->version : *used;
+	if (row->step == 0 && !slice_is(row->state, "done"))
+		compare(changes, registry_find(changes->registry, row->process, row->version), row->version);
+	return 0;
+}
+
+static void visit_callee(void *context, const struct definition *process, bool waits)
+{
+	struct changes *changes = context;
+	const uint32_t *used = name_map_get(&changes->used, process->name);
+	(void)waits;
+	compare(changes, process, used != NULL ? *used : process->version);
+}
+
+int retry_versions_write(struct machine *machine, const struct running *running, struct buffer *out)
+{
+	struct changes changes = {.registry = machine->registry, .json = {.out = out}};
+	size_t start = out->size;
+	if (machine->version < FEATURE_RETRY_CHANGES || !running->renewed || running->workflow->program == NULL)
+		return 0;
+	json_begin_object(&changes.json, NULL);
+	json_begin_array(&changes.json, "versions");
+	int code = catalog_calls(machine->catalog, running->id, CATALOG_CALLS_BY_REF, visit_call, &changes);
+	outlook_of_workflow(running->workflow, visit_callee, &changes);
+	json_end_array(&changes.json);
+	json_end_object(&changes.json);
+	if (changes.listed.entries == NULL)
+		out->size = start;
+	name_map_finish(&changes.listed);
+	name_map_finish(&changes.used);
+	return code;
+}
+
+struct text *retry_versions_warning(struct slice detail)
+{
+	struct buffer text = BUFFER_EMPTY, name = BUFFER_EMPTY, response = BUFFER_EMPTY;
+	struct json_writer json = {.out = &response};
+	JSON_EACH (change, json_get(detail, "versions"))
+		buffer_format(&text, "%s%s@%lld instead of @%lld", text.size == 0 ? "further calls use " : ", ",
+		              json_get_text(change, "process", &name), json_get_number(change, "to"),
+		              json_get_number(change, "from"));
+	buffer_append_string(&text, "; a workflow keeps its versions only if every retry has --same-versions");
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "warning", buffer_slice(&text));
+	json_end_object(&json);
+	struct text *kept = text_create(buffer_slice(&response));
+	buffer_finish(&response);
+	buffer_finish(&name);
+	buffer_finish(&text);
+	return kept;
+}
