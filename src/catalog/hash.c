@@ -19,6 +19,7 @@ static const char *const tables[] = {
 	"SELECT * FROM pi_call ORDER BY instance, ref",
 	"SELECT * FROM pi_usage ORDER BY instance, ref, attempt, allocation",
 	"SELECT * FROM step_result ORDER BY instance, ref",
+	"SELECT * FROM outdated_result ORDER BY key",
 	"SELECT * FROM rerun ORDER BY workflow, process",
 	"SELECT * FROM pi_history ORDER BY instance, seq",
 	"SELECT * FROM pi_checkpoint ORDER BY instance",

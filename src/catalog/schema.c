@@ -33,6 +33,7 @@
 #include "catalog/schema10/steps.h"
 #include "catalog/schema10/waiting.h"
 #include "catalog/schema11/retention.h"
+#include "catalog/schema11/reuse.h"
 
 #include <assert.h>
 
@@ -511,6 +512,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 11. The same holds for version 10. */
 	SCHEMA_11_RETENTION
+	SCHEMA_11_REUSE
 	"CREATE TABLE reverted_version (" /* coordinator/state/jobs/good_versions.h */
 	"  name TEXT NOT NULL, version INTEGER NOT NULL, PRIMARY KEY (name, version)"
 	") STRICT, WITHOUT ROWID;"

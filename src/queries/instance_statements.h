@@ -43,6 +43,9 @@
 #define SQL_WARNINGS \
 	"SELECT ref, json_extract(detail, '$.message') FROM pi_history WHERE instance = ?1 AND kind GLOB '*_warning'" \
 	" ORDER BY seq DESC LIMIT 10"
+#define SQL_REUSED_HOST_PATHS \
+	"SELECT process, min(detail ->> '$.host_path') FROM pi_history AS h CROSS JOIN pi_call USING (instance, ref)" \
+	" WHERE h.instance = CAST(?1 AS INTEGER) AND h.kind = 'reused' AND detail ->> '$.host_path' IS NOT NULL GROUP BY process"
 #define SQL_STREAMS "SELECT name, chunks, bytes FROM stream WHERE instance = ?1 ORDER BY name"
 #define SQL_HAS_REQUESTS "SELECT 1 FROM sqlite_schema WHERE name = 'request'"
 #define SQL_REQUESTS_OWED \

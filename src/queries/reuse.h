@@ -10,6 +10,7 @@
 #define DRY_RUN_CLUSTER \
 	"SELECT json_object('now', CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)," \
 	" 'value_max', (SELECT CAST(value AS INTEGER) FROM setting WHERE name = 'value_max')," \
+	" 'machine_version', (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'machine_version')," \
 	" 'last_old_unit', (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'last_old_unit'))" REUSE_PAGE
 #define DRY_RUN_UNITS \
 	"SELECT json_object('id', id, 'files', json(files), 'attachments', json(attachments)) FROM unit ORDER BY id" REUSE_PAGE
@@ -27,9 +28,13 @@
 #define DRY_RUN_NEWEST_RESULTS \
 	DRY_RUN_RESULT_OF("ON (r.instance, r.ref) = (SELECT instance, ref FROM step_result AS r INDEXED BY step_result_age" \
 	                  " WHERE r.key = wanted.value AND" STEP_RESULT_IS_KEPT STEP_RESULT_NEWEST_FIRST " LIMIT 1)")
+#define DRY_RUN_OUTDATED \
+	"SELECT json_object('key', key) FROM outdated_result WHERE key IN (SELECT value FROM json_each(?2))" REUSE_PAGE
 /* The newest call with each of the hashes of arguments in ?2, which are the first of the `parts`. */
 #define DRY_RUN_EARLIER_CALLS \
 	"SELECT json_object('instance', max(instance), 'parts', parts, 'computed_ms', computed_ms," \
+	" 'version', (SELECT version FROM pi_call AS c WHERE c.instance = r.instance AND c.ref = r.ref)," \
+	" 'replaced', key IS NULL AND NOT EXISTS (SELECT 1 FROM file_release AS f WHERE f.instance = r.instance)," \
 	" 'kept', key IS NOT NULL AND" STEP_RESULT_IS_KEPT ")" \
 	" FROM step_result AS r WHERE substr(parts, 1, 12) IN (SELECT value FROM json_each(?2))" \
 	" GROUP BY substr(parts, 1, 12)" REUSE_PAGE

@@ -15,6 +15,7 @@ static const struct table {
 	const char *description;
 	const char *synonyms[SYNONYMS_MAX];
 } tables[] = {
+	{"outdated_result", "Keys whose earlier results --no-cache has replaced", {NULL}},
 	{"pi_instance", "Workflow instances", {"workflow", "run", "execution"}},
 	{"pi_call", "Steps, sleeps and signal waits of instances", {"step"}},
 	{"pi_event", "History of instances, with the values", {NULL}},

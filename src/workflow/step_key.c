@@ -5,6 +5,8 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/json_reader.h"
+#include "base/name_map.h"
+#include "base/utf8.h"
 #include "workflow/command_words.h"
 #include "workflow/job.h"
 #include "workflow/outputs.h"
@@ -13,6 +15,9 @@
 #include <openssl/sha.h>
 #include <stdlib.h>
 #include <xxhash.h>
+
+#define SHOWN_PATH_MAX 256
+#define SHOWN_FILES_MAX 5
 
 /* --- the settings --- */
 
@@ -104,16 +109,17 @@ const char *step_why_not_resumed(const struct definition *process)
 	return has_host_paths(isolation_of(process)) ? "it has host paths, and no cache" : NULL;
 }
 
-/* A slash that begins a word, as in "/data", "--db=/data", "~/data" and "s3://data". */
-static bool has_location(struct slice text)
+static const char separators[] = " \t\r\n=:,;'\"([{<>|@~";
+
+/* The first slash from `from` on that begins a word, as in "/data", "--db=/data", "~/data" and "s3://data", or else the end. */
+static size_t find_location(struct slice text, size_t from)
 {
-	static const char separators[] = " \t\r\n=:,;'\"([{<>|@~";
-	for (size_t i = 0; i < text.size; i++) {
+	for (size_t i = from; i < text.size; i++) {
 		bool begins_word = i == 0 || memchr(separators, text.data[i - 1], sizeof separators - 1) != NULL;
 		if (text.data[i] == '/' && begins_word && (i + 1 == text.size || text.data[i + 1] != ' '))
-			return true;
+			return i;
 	}
-	return false;
+	return text.size;
 }
 
 static int leave_out(void *context, struct slice value, struct buffer *out)
@@ -135,7 +141,7 @@ bool step_arguments_have_location(const struct definition *process, struct slice
 		const char *after = json_skip_value(at, end);
 		buffer_clear(&text);
 		json_unquote(&text, (struct slice){at, (size_t)(after - at)});
-		found = has_location(buffer_slice(&text));
+		found = find_location(buffer_slice(&text), 0) < text.size;
 		at = after;
 	}
 	buffer_finish(&text);
@@ -154,6 +160,7 @@ struct key_writer {
 	struct buffer bytes;
 	struct arena arena;
 	bool failed;
+	struct buffer *host_path; /* NULL: not wanted */
 };
 
 static void add_text(struct key_writer *writer, struct slice text)
@@ -167,6 +174,23 @@ static void add_texts(struct key_writer *writer, const struct slice *texts, uint
 	buffer_append_u32(&writer->bytes, count);
 	for (uint32_t i = 0; i < count; i++)
 		add_text(writer, texts[i]);
+}
+
+/* Passes over devices, URLs, and patterns such as /^>/. */
+static void note_host_path(struct key_writer *writer, struct slice text)
+{
+	struct buffer *out = writer->host_path;
+	for (size_t at = 0, end; out != NULL && out->size == 0 && (at = find_location(text, at)) < text.size;
+	     at = end) {
+		end = at + 1;
+		while (end < text.size && strchr(" \t\r\n:,;'\"()<>|&", text.data[end]) == NULL)
+			end++;
+		if (end == at + 1 || strchr("/^[\\", text.data[at + 1]) != NULL ||
+		    (end - at > 5 && memcmp(text.data + at, "/dev/", 5) == 0))
+			continue;
+		at -= at > 0 && text.data[at - 1] == '~';
+		buffer_append_slice(out, utf8_cut((struct slice){text.data + at, end - at}, SHOWN_PATH_MAX));
+	}
 }
 
 static void add_arguments(struct key_writer *writer)
@@ -198,8 +222,11 @@ static void add_command(struct key_writer *writer)
 	add_text(writer, slice_of(writer->job != NULL ? "job" : is_pool ? "pool" : "exec"));
 	writer->failed |= command_words(writer->runner, command, count, writer->args, writer->input->form,
 	                                &writer->arena, &words, &error) != 0;
-	for (; words != NULL && *words != NULL; words++)
-		add_text(writer, slice_of(*words));
+	for (size_t i = 0; words != NULL && words[i] != NULL; i++) {
+		add_text(writer, slice_of(words[i]));
+		if (i > 0)
+			note_host_path(writer, slice_of(words[i]));
+	}
 }
 
 static void add_environment(struct key_writer *writer)
@@ -212,6 +239,7 @@ static void add_environment(struct key_writer *writer)
 	for (uint32_t i = 0; i < count; i++) {
 		add_text(writer, env[i].name);
 		add_text(writer, env[i].value);
+		note_host_path(writer, env[i].value);
 	}
 }
 
@@ -276,10 +304,11 @@ static const struct {
 	[KEY_PART_SECRETS] = {"secrets", add_secrets},       [KEY_PART_SETTINGS] = {"settings", add_settings},
 };
 
-bool step_key_compute(const struct step_key_input *input, struct step_key *ret_key)
+static bool compute(const struct step_key_input *input, struct buffer *host_path, struct step_key *ret_key)
 {
 	const struct definition *process = input->process;
-	struct key_writer writer = {input, &process->settings, job_of(process), process, input->args, .failed = false};
+	struct key_writer writer = {input,   &process->settings, job_of(process),
+	                            process, input->args,        .host_path = host_path};
 	struct buffer job_args = BUFFER_EMPTY;
 	unsigned char digest[SHA256_DIGEST_LENGTH];
 	if (writer.job != NULL) { /* It may have further parameters, with defaults. */
@@ -298,10 +327,57 @@ bool step_key_compute(const struct step_key_input *input, struct step_key *ret_k
 	if (SHA256((const unsigned char *)writer.bytes.data, writer.bytes.size, digest) == NULL)
 		abort(); /* out of memory; going on without a key would make this server's tables differ */
 	hex_encode(digest, sizeof digest, ret_key->hash);
+	ret_key->written_hash[0] = '\0';
 	buffer_finish(&job_args);
 	buffer_finish(&writer.bytes);
 	arena_finish(&writer.arena);
 	return !writer.failed;
+}
+
+bool step_key_compute(const struct step_key_input *input, struct step_key *ret_key)
+{
+	return compute(input, NULL, ret_key);
+}
+
+/* The paths of a step with an image lie in that image, unless the step also mounts some of the host. */
+void step_find_host_path(const struct step_key_input *input, struct buffer *out)
+{
+	const struct definition *process = input->process;
+	const struct definition *runner = job_of(process) != NULL ? process->settings.job : process;
+	struct step_key unused;
+	if (definition_image(runner)->name.size == 0 || has_host_paths(isolation_of(process)))
+		compute(input, out, &unused);
+}
+
+/* --- differences --- */
+
+static const struct process_file *attached_file(const struct definition *process, uint32_t index)
+{
+	const struct job_settings *job = job_of(process);
+	if (job == NULL)
+		return index < process->settings.file_count ? &process->settings.files[index] : NULL;
+	return index < job->file_count ? &job->files[index] : NULL;
+}
+
+void step_changed_files(const struct definition *process, const struct definition *earlier, struct buffer *out)
+{
+	const struct definition *versions[] = {process, earlier};
+	const struct process_file *file;
+	size_t count = 0;
+	for (size_t side = 0; side < 2; side++) {
+		struct name_map others = {0};
+		for (uint32_t i = 0; (file = attached_file(versions[1 - side], i)) != NULL; i++)
+			name_map_add(&others, file->path, file);
+		for (uint32_t i = 0; (file = attached_file(versions[side], i)) != NULL; i++) {
+			const struct process_file *other = name_map_get(&others, file->path);
+			bool differs = other == NULL || (side == 0 && !slice_equal(other->hash, file->hash));
+			if (differs && count++ < SHOWN_FILES_MAX)
+				buffer_format(out, "%s%.*s", count > 1 ? ", " : "", SLICE_ARGS(file->path));
+		}
+		name_map_finish(&others);
+	}
+	if (count > SHOWN_FILES_MAX)
+		buffer_format(out, " and %zu more", count - SHOWN_FILES_MAX);
 }
 
 void step_key_differences(struct slice parts, struct slice other_parts, struct buffer *out)

@@ -26,6 +26,8 @@ struct step_key {
 	/* A short hash of each part, which only serves to say why a step runs again. The first one includes the names of the
 	 * workflow and the process. */
 	char parts[KEY_PART_COUNT * KEY_PART_DIGITS + 1];
+	/* For a look-up: the hash under which release 0.8 stored the same bytes. Empty if that is `hash`. */
+	char written_hash[STEP_KEY_DIGITS + 1];
 };
 
 struct step_key_input {
@@ -40,6 +42,8 @@ struct step_key_input {
 bool step_key_compute(const struct step_key_input *input, struct step_key *ret_key);
 /* Appends the names of the parts in which two keys differ, such as "command, attached files". */
 void step_key_differences(struct slice parts, struct slice other_parts, struct buffer *out);
+/* Appends the paths of the attached files that only one version of a process has, or whose contents differ. */
+void step_changed_files(const struct definition *process, const struct definition *earlier, struct buffer *out);
 struct secret_uses step_secrets(const struct definition *process); /* its own, or those of its job */
 
 enum key_role {
@@ -63,5 +67,8 @@ static inline bool step_has_keys(const struct definition *process)
 
 /* Whether a text in the arguments has an absolute path or a URL, whose content is not in the key. */
 bool step_arguments_have_location(const struct definition *process, struct slice args);
+/* Appends the first word that looks like a path on the host in the evaluated arguments of the command, or in its `env`.
+ * It is only for a warning. */
+void step_find_host_path(const struct step_key_input *input, struct buffer *out);
 
 #endif

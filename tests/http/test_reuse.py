@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import subprocess
 import unittest
 
@@ -139,6 +140,62 @@ class Reuse(FileTest):
         self.write("Own(file)", 'process Own = Salt { secrets = {WORD: "word"}  env = {A: "1"} }')
         self.plan("--resume")
         self.assertEqual(self.reasons, [f"changed since workflow {self.last()}: environment, secrets"])
+
+    def test_dry_run_names_the_attached_file(self):
+        self.write("Attached(file)", 'process Attached = Salt { files = ["same.sh", "edited.sh"] }')
+        for name in ("same.sh", "edited.sh"):
+            (self.root / name).write_text("1")
+        self.ran()
+        (self.root / "edited.sh").write_text("2")
+        self.plan("--resume")
+        self.assertEqual(self.reasons, [f"changed since workflow {self.last()}: attached files; see edited.sh"])
+
+    def test_no_cache_replaces_a_result_but_a_fork_does_not(self):
+        self.write("Salt(file)")
+        self.ran()
+        self.run_ok("workflow", "wait", self.run_ok("workflow", "fork", self.last()).strip())
+        self.run_ok("workflow", "delete", self.last())
+        self.assertEqual(self.ran("--resume"), [])
+        self.ran("--no-cache")
+        self.run_ok("workflow", "delete", self.last())
+        self.plan("--resume")
+        self.assertEqual(self.reasons, ["an earlier --no-cache has outdated its result"])
+
+    def test_reused_host_path_is_named_once(self):
+        self.write('[Ref(file, "a"), Ref(file, "a"), Env(file), Join([file])]', """
+            process Ref(file: File, name: Text) -> File {
+              exec = ["/bin/sh", "-c", "touch o 2>/dev/null; echo o", "http://a/b", f"--db=/ref/{name}"]  stdout = text
+            }
+            process Env(file: File) -> File { exec = ["sh", "-c", ">o; echo o"]  env = {A: "~/db"}  stdout = text }
+            """, "[File]")
+        self.assertNotIn("comparing", self.node.ctl(*self.command, "--resume").stderr)
+        for options in ((), ("--dry-run",)):
+            said = self.node.ctl(*self.command, "--resume", *options).stderr
+            self.assertCountEqual(re.findall(r"(\w+) is reused without comparing (.*);", said),
+                                  [("Ref", "/ref/a"), ("Env", "~/db")])
+        self.assertIn("/ref/a", self.node.ctl("workflow", "wait", str(self.last())).stderr)
+
+    def test_retry_names_the_versions_that_change(self):
+        def edit(word):
+            self.write("Later(Broken(Salt(file)))", "\n".join(
+                f'process {name}(file: File) -> File {{ exec = ["false", "{word}"]  retries = 0 }}'
+                for name in ("Broken", "Later")))
+            self.run_ok("process", "register", self.command[1])
+
+        def retry(*options):
+            said = self.node.ctl("workflow", "retry", str(self.last()), *options).stderr
+            self.run_failing("workflow", "wait", self.last())
+            return said
+
+        edit("old")
+        self.run_failing(*self.command)
+        edit("new")
+        self.assertEqual(retry("--same-versions"), "")
+        self.assertRegex(retry(), "use Broken@2 instead of @1, Later@2 instead of @1; .*--same-versions")
+        self.assertNotIn("Broken", retry())
+        events = self.node.get(f"/v1/instances/{self.last()}/history?kind=retried")["items"]
+        self.assertEqual([event["detail"] for event in events[:2]],
+                         [{}, {"versions": [{"process": name, "from": 1, "to": 2} for name in ("Broken", "Later")]}])
 
     def test_dry_run_makes_up_no_time(self):
         self.write("Salt(file, text(now()))")

@@ -82,6 +82,34 @@ int catalog_rerun_read(struct catalog *catalog, struct slice workflow, struct sl
 	return code;
 }
 
+int catalog_results_outdate(struct catalog *catalog, struct slice key, struct slice workflow, uint64_t instance,
+                            uint64_t last_instance)
+{
+	int code = STATEMENT_RUN(catalog, STATEMENT_STEP_RESULTS_OUTDATE, sql_name(key), sql_number(instance));
+	if (code != 0)
+		return code;
+	return STATEMENT_RUN(catalog, STATEMENT_OUTDATED_PUT, sql_name(key), sql_name(workflow), sql_number(instance),
+	                     sql_number(last_instance));
+}
+
+int catalog_outdated_by(struct catalog *catalog, struct slice key, uint64_t *ret_instance)
+{
+	*ret_instance = 0;
+	return STATEMENT_NUMBER(catalog, STATEMENT_OUTDATED_READ, ret_instance, sql_name(key));
+}
+
+int catalog_outdated_expire(struct catalog *catalog)
+{
+	sqlite3_stmt *statement;
+	int code = statement_get(catalog, STATEMENT_OUTDATED_EXPIRE, &statement);
+	return code != 0 ? code : statement_run(catalog, statement);
+}
+
+int catalog_belongs_to_fork(struct catalog *catalog, uint64_t instance)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_BELONGS_TO_FORK, sql_number(instance));
+}
+
 int catalog_reuse_options(struct catalog *catalog, uint64_t instance, struct buffer *out)
 {
 	sqlite3_stmt *statement;

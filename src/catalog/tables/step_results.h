@@ -2,10 +2,14 @@
  * pi_call. A call that has reused a result gets a copy of its row, so the result stays available when the instance that
  * computed it is deleted. `computed_ms` and the source, which is the call that ran, identify a result among its copies.
  *
- * A row without a key is not reused: its files were released, or it marks a cleanup of a workflow function.
+ * A row without a key is not reused: its files were released, it was replaced, or it marks a cleanup of a workflow function.
  *
  * The table rerun has the time of the last `--rerun` of a process. Results from before it are outdated, also if the instance
- * that was to replace them has failed or was deleted. */
+ * that was to replace them has failed or was deleted.
+ *
+ * The table outdated_result has the newest instance that has computed a key with `--no-cache`. The results of earlier
+ * instances lose their key at that moment. The row is for those that finish later, and for those of release 0.8, which can
+ * have another key. Only the instances up to `last_instance` can have either, so the row lasts as long as they do. */
 #ifndef CLUSTERD_CATALOG_STEP_RESULTS_H
 #define CLUSTERD_CATALOG_STEP_RESULTS_H
 
@@ -51,6 +55,18 @@
 	X(STATEMENT_RANGE_STEP_RESULTS, "DELETE FROM step_result WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_RERUN_PUT, "INSERT INTO rerun VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET time_ms = max(time_ms, ?3)") \
 	X(STATEMENT_RERUN_READ, "SELECT time_ms FROM rerun WHERE workflow = ?1 AND process = ?2") \
+	X(STATEMENT_STEP_RESULTS_OUTDATE, "UPDATE step_result SET key = NULL WHERE key = ?1 AND source_instance < ?2") \
+	X(STATEMENT_OUTDATED_PUT, "INSERT OR REPLACE INTO outdated_result VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_OUTDATED_READ, "SELECT instance FROM outdated_result WHERE key = ?1") \
+	X(STATEMENT_OUTDATED_EXPIRE, "DELETE FROM outdated_result WHERE key IN (WITH RECURSIVE w(name) AS" \
+	  " (SELECT min(workflow) FROM outdated_result UNION ALL" \
+	  "  SELECT (SELECT min(workflow) FROM outdated_result WHERE workflow > name) FROM w WHERE name IS NOT NULL)" \
+	  " SELECT key FROM w CROSS JOIN outdated_result ON workflow = name" \
+	  " AND last_instance < ifnull((SELECT min(id) FROM pi_instance WHERE process = name), 1 << 62)" \
+	  " ORDER BY key LIMIT 5000)") \
+	X(STATEMENT_BELONGS_TO_FORK, "WITH RECURSIVE line(id) AS (SELECT ?1 UNION" \
+	  " SELECT parent FROM line CROSS JOIN instance_parent ON instance = id AND started)" \
+	  " SELECT 1 FROM line CROSS JOIN instance_fork ON instance = id") \
 	X(STATEMENT_REUSE_OPTIONS, "SELECT iif(EXISTS (SELECT 1 FROM instance_fork WHERE instance = ?1)," \
 	  " '{\"no_cache\":true}', detail -> '$.reuse') FROM pi_history WHERE instance = ?1 ORDER BY seq LIMIT 1")
 /* clang-format on */
@@ -81,6 +97,13 @@ int catalog_step_result_is_used(struct catalog *catalog, const struct step_resul
 int catalog_rerun_put(struct catalog *catalog, struct slice workflow, struct slice process, msec time);
 int catalog_rerun_read(struct catalog *catalog, struct slice workflow, struct slice process,
                        msec *ret_time); /* 0: none */
+
+int catalog_results_outdate(struct catalog *catalog, struct slice key, struct slice workflow, uint64_t instance,
+                            uint64_t last_instance);
+int catalog_outdated_by(struct catalog *catalog, struct slice key, uint64_t *ret_instance); /* 0: none */
+int catalog_outdated_expire(struct catalog *catalog);
+/* Whether the instance is a fork, or a descendant of one. Returns 1, 0 or an ERR_ code. */
+int catalog_belongs_to_fork(struct catalog *catalog, uint64_t instance);
 
 /* Appends the instance's options for reuse, if it has any (coordinator/state/instances/reuse.h). A fork exists to run steps
  * again, so it has `no_cache`. */

@@ -3,6 +3,7 @@
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/replay.h"
 #include "catalog/tables/retention.h"
+#include "catalog/tables/step_results.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
@@ -152,6 +153,8 @@ int apply_expire(struct machine *machine)
 		code = catalog_expire_old_history(machine->catalog, before, EXPIRE_HISTORY_AT_ONCE);
 	if (code == 0)
 		code = expire_instances(machine, before);
+	if (code >= 0)
+		code = catalog_outdated_expire(machine->catalog);
 	if (code >= 0)
 		code = jobs_flush(machine);
 	if (code == 0 && machine->version >= FEATURE_EXPIRED_JOBS)

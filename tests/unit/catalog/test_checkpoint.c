@@ -287,6 +287,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE job SET retried_by = 2",
 		"INSERT INTO incomplete_task VALUES (1, 0, 0, NULL)",
 		"INSERT INTO step_result VALUES (1, 1, NULL, NULL, 1, 1, 1)",
+		"INSERT INTO outdated_result VALUES ('k', 'W', 1, 1)",
 		"INSERT INTO rerun VALUES ('W', 'P', 1)",
 		"INSERT INTO pi_usage VALUES (1, 1, 1, 0, NULL, NULL, 1, 1)",
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
@@ -361,7 +362,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 81);
+	assert_int_equal(outside_number(fixture, tables), 82);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -15,6 +16,7 @@
 	"{\"name\":\"" name \
 	"\",\"size\":1,\"sha256\":\"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\"}"
 #define RESUME "{\"resume\":true}"
+#define NO_CACHE "{\"no_cache\":true}"
 #define KEYS "SELECT count(key) FROM step_result"
 
 static const char source[] = "import File\n"
@@ -219,6 +221,94 @@ static void older_version_stores_no_key(void **state)
 	assert_tells(fixture, KEYS, "0");
 }
 
+static void finishes(struct machine_fixture *fixture, uint64_t instance, uint64_t attempt)
+{
+	fixture->now++;
+	results(fixture, instance,
+	        &(struct command_returned){1, attempt, .value = SLICE(FILE_NAMED("out")), .metadata = SLICE("")}, 1);
+}
+
+static void rerun_outdates_attempts_that_have_begun(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	uint64_t attempt = assigns(fixture, starts_with(fixture, "One", ""), 1);
+	uint64_t unrelated = assigns(fixture, starts_with(fixture, "Three", ""), 1);
+	uint64_t waiting = starts_with(fixture, "One", "");
+	starts_with(fixture, "One", "{\"rerun\":[\"P\"]}");
+	finishes(fixture, 1, attempt);
+	finishes(fixture, 2, unrelated);
+	assert_false(reuses(fixture, starts_with(fixture, "One", RESUME), 1));
+	assert_true(reuses(fixture, starts_with(fixture, "Three", RESUME), 1));
+	completes(fixture, waiting, 1, FILE_NAMED("out"));
+	assert_true(reuses(fixture, starts_with(fixture, "One", RESUME), 1));
+}
+
+static void no_cache_replaces_earlier_results_for_good(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	for (int releases = 0; releases < 2; releases++) {
+		computes(fixture, "One");
+		uint64_t slow = starts_with(fixture, "One", ""), attempt = assigns(fixture, slow, 1);
+		uint64_t replacing = starts_with(fixture, "One", NO_CACHE);
+		assert_true(reuses(fixture, starts_with(fixture, "One", RESUME), 1));
+		completes(fixture, replacing, 1, FILE_NAMED("out"));
+		uint64_t last = starts_with(fixture, "One", RESUME);
+		assert_int_equal(looks_up(fixture, last, 1).reused_instance, replacing);
+		controls(fixture, replacing, releases ? CONTROL_RELEASE_FILES : CONTROL_DELETE);
+		expires(fixture);
+		finishes(fixture, slow, attempt);
+		assert_false(reuses(fixture, last, 1));
+		completes(fixture, last, 1, FILE_NAMED("out"));
+	}
+	sets(fixture, "retention", "1m");
+	idles(fixture, HOUR);
+	expires(fixture);
+	assert_tells(fixture, "SELECT count(*) FROM outdated_result", "0");
+}
+
+#define RECORD "{\"n\":1,\"j\":{\"a\":1,\"b\":\" \"}}"
+#define INDENTED "{ \"j\": {\"a\": 1,\r\n\"b\": \" \"}, \"n\": 1 }"
+
+static uint64_t starts_on(struct machine_fixture *fixture, const char *record, const char *options)
+{
+	char args[200];
+	snprintf(args, sizeof args, "{\"r\":[%s]}", record);
+	registers(fixture, "type R = [{n: Number, j: Json}?]\nprocess P(r: R) -> Json { exec = [\"p\"] cache = 1h }\n"
+	                   "workflow W(r: R) -> Json { P(r) }");
+	fixture->now++;
+	asks(fixture,
+	     &(struct command){.kind = COMMAND_START,
+	                       .start = {.process = SLICE("W"), .args = slice_of(args), .reuse = slice_of(options)}});
+	return fixture->answer.number;
+}
+
+static void layout_of_arguments_is_not_in_the_key(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	completes(fixture, starts_on(fixture, INDENTED, ""), 1, "1");
+	assert_true(reuses(fixture, starts_on(fixture, RECORD, ""), 1));
+	assert_false(reuses(fixture, starts_on(fixture, "{\"n\":1.0,\"j\":{\"a\":1,\"b\":\" \"}}", ""), 1));
+	assert_false(reuses(fixture, starts_on(fixture, "{\"n\":1,\"j\":{\"b\":\" \",\"a\":1}}", ""), 1));
+	assert_false(reuses(fixture, starts_on(fixture, "{\"n\":1,\"j\":{\"a\":1,\"b\":\"\"}}", ""), 1));
+}
+
+static void older_key_is_found_until_it_is_outdated(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_NORMAL_KEYS - 1;
+	completes(fixture, starts_on(fixture, RECORD, ""), 1, "1");
+	assert_false(reuses(fixture, starts_on(fixture, INDENTED, NO_CACHE), 1));
+	completes(fixture, 2, 1, "2");
+	assert_tells(fixture, "SELECT count(DISTINCT key) FROM step_result", "2");
+	fixture->version = 0;
+	uint64_t waiting = starts_on(fixture, INDENTED, "");
+	assert_int_equal(looks_up(fixture, waiting, 1).reused_instance, 2);
+	uint64_t replacing = starts_on(fixture, RECORD, NO_CACHE);
+	completes(fixture, replacing, 1, "3");
+	controls(fixture, replacing, CONTROL_DELETE);
+	assert_false(reuses(fixture, waiting, 1));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -229,6 +319,10 @@ int main(void)
 		MACHINE_TEST(key_is_that_of_the_attempt),
 		MACHINE_TEST(undos_and_their_calls_have_no_keys),
 		MACHINE_TEST(job_begins_after_its_look_up),
+		MACHINE_TEST(rerun_outdates_attempts_that_have_begun),
+		MACHINE_TEST(no_cache_replaces_earlier_results_for_good),
+		MACHINE_TEST(layout_of_arguments_is_not_in_the_key),
+		MACHINE_TEST(older_key_is_found_until_it_is_outdated),
 		MACHINE_TEST(older_version_stores_no_key),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

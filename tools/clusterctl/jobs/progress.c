@@ -1,4 +1,5 @@
 #include "ask.h"
+#include "workflows/host_paths.h"
 #include "workflows/show_values.h"
 #include "safe_streams.h"
 #include "interrupt.h"
@@ -182,6 +183,10 @@ int await_end(struct context *context, uint64_t id)
 	if (code == 0) {
 		code = print_end(context, id, &reply);
 		reply_finish(&reply);
+		const struct command_line *command = context->arguments->command;
+		bool has_started = command->run == run_run || command->run == run_start;
+		if (!has_started || flag_given(context->arguments, "--resume"))
+			host_paths_warn_of_instance(context, id);
 		return code;
 	}
 	int exit_code = code == ERR_TIMEOUT ? EXIT_TIME : report(context);

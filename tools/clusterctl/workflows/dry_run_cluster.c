@@ -69,6 +69,11 @@ static int batch_add(struct dry_run *run, struct batch *batch, struct slice text
 	return batch->count == batch->limit ? batch_send(run, batch, 0) : 0;
 }
 
+static int check_written(struct dry_run *run, int code)
+{
+	return code != 0 ? error_set(&run->context->error, code, "%s", catalog_error(run->catalog)) : 0;
+}
+
 /* --- results --- */
 
 static int copy_result(struct dry_run *run, struct slice row)
@@ -89,18 +94,32 @@ static int copy_result(struct dry_run *run, struct slice row)
 	return code;
 }
 
+/* The search only asks whether the key has a row. */
+static int copy_outdated(struct dry_run *run, struct slice row)
+{
+	struct slice key = slice_of(json_keep(&run->fetched.arena, json_get(row, "key")));
+	return check_written(run, catalog_results_outdate(run->catalog, key, run->context->dry_workflow->name, 1, 1));
+}
+
 static int fetch_results(void *context, const struct forecast_step *steps, size_t count)
 {
 	struct dry_run *run = context;
 	struct batch resumed = {.sql = DRY_RUN_RESULTS, .read = copy_result, .limit = KEYS_AT_ONCE};
+	struct batch outdated = {.sql = DRY_RUN_OUTDATED, .read = copy_outdated, .limit = KEYS_AT_ONCE};
 	struct batch cached = {.sql = DRY_RUN_NEWEST_RESULTS, .read = copy_result, .limit = KEYS_AT_ONCE};
 	int code = 0;
 	for (const struct forecast_step *step = steps; step < steps + count && code == 0; step++) {
-		if (step->reason == NULL && name_map_add(&run->fetched, slice_of(step->key.hash), run))
-			code = batch_add(run, step->process->settings.cache != 0 ? &cached : &resumed,
-			                 slice_of(step->key.hash));
+		struct batch *results = step->process->settings.cache != 0 ? &cached : &resumed;
+		struct slice hash = slice_of(step->key.hash), written = slice_of(step->key.written_hash);
+		if (step->reason != NULL)
+			continue;
+		if (name_map_add(&run->fetched, hash, run))
+			code = batch_add(run, results, hash);
+		if (code == 0 && written.size != 0 && name_map_add(&run->fetched, written, run) &&
+		    (code = batch_add(run, results, written)) == 0)
+			code = batch_add(run, &outdated, hash);
 	}
-	return batch_send(run, &cached, batch_send(run, &resumed, code));
+	return batch_send(run, &outdated, batch_send(run, &cached, batch_send(run, &resumed, code)));
 }
 
 static int note_earlier_call(struct dry_run *run, struct slice row)
@@ -124,11 +143,6 @@ int dry_run_find_earlier_calls(struct dry_run *run)
 }
 
 /* --- definitions, secrets and images --- */
-
-static int check_written(struct dry_run *run, int code)
-{
-	return code != 0 ? error_set(&run->context->error, code, "%s", catalog_error(run->catalog)) : 0;
-}
 
 static int copy_unit(struct dry_run *run, struct slice row)
 {
@@ -157,6 +171,7 @@ static int copy_rerun(struct dry_run *run, struct slice row)
 static int open_forecast(struct dry_run *run, struct slice cluster)
 {
 	run->forecast = (struct forecast){.fetch = fetch_results, .context = run};
+	run->forecast.has_written_keys = json_get_number(cluster, "machine_version") < FEATURE_NORMAL_KEYS;
 	int code = check_written(run, catalog_meta_set_number(run->catalog, "first_new_unit",
 	                                                      (uint64_t)json_get_number(cluster, "last_old_unit") + 1));
 	return code != 0 ? code

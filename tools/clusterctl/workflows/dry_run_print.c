@@ -2,6 +2,7 @@
 #include "dry_run.h"
 
 #include "ask.h"
+#include "host_paths.h"
 #include "show_values.h"
 
 #include <inttypes.h>
@@ -9,8 +10,27 @@
 static const char *const actions[] = {
 	[FORECAST_REUSE] = "reuse", [FORECAST_RUN] = "run", [FORECAST_DEPENDS] = "depends"};
 
+/* `known` keeps the answer for each pair of versions, because a process can have thousands of calls and of files. */
+static const char *changed_files(const struct dry_run *run, const struct definition *process, uint32_t version,
+                                 struct name_map *known)
+{
+	const struct definition *pair[] = {process,
+	                                   registry_find(forecast_registry(&run->forecast), process->name, version)};
+	struct slice key = {(const char *)pair, sizeof pair};
+	struct buffer files = BUFFER_EMPTY;
+	if (version == 0 || pair[1] == NULL)
+		return "";
+	if (name_map_get(known, key) == NULL) {
+		step_changed_files(process, pair[1], &files);
+		name_map_add(known, key, arena_string(&known->arena, slice_of(buffer_string(&files))));
+	}
+	buffer_finish(&files);
+	return name_map_get(known, key);
+}
+
 /* Compares the step with the newest call that had the same arguments. */
-static void explain_miss(const struct dry_run *run, const struct forecast_step *step, struct buffer *out)
+static void explain_miss(const struct dry_run *run, const struct forecast_step *step, struct name_map *changes,
+                         struct buffer *out)
 {
 	const char *found = name_map_get(&run->earlier, (struct slice){step->key.parts, KEY_PART_DIGITS});
 	struct slice earlier = slice_of(found != NULL ? found : "");
@@ -23,6 +43,12 @@ static void explain_miss(const struct dry_run *run, const struct forecast_step *
 	} else if (strcmp(json_get_text(earlier, "parts", &parts), step->key.parts) != 0) {
 		buffer_format(out, "changed since workflow %lld: ", instance);
 		step_key_differences(slice_of(step->key.parts), buffer_slice(&parts), out);
+		const char *files = changed_files(run, step->process, (uint32_t)json_get_number(earlier, "version"),
+		                                  changes);
+		if (files[0] != '\0')
+			buffer_format(out, "; see %s", files);
+	} else if (json_get_number(earlier, "replaced") != 0) {
+		buffer_append_string(out, "an earlier --no-cache has outdated its result");
 	} else if (json_get_number(earlier, "kept") == 0) {
 		buffer_format(out, "workflow %lld has released its files", instance);
 	} else if (json_get_number(earlier, "computed_ms") <= outdated) {
@@ -75,6 +101,7 @@ void dry_run_print(const struct dry_run *run)
 	struct json_writer json = {.out = &rows};
 	size_t totals[FORECAST_DEPENDS + 1] = {0};
 	bool is_open = false;
+	struct name_map changes = {0};
 	json_begin_array(&json, NULL);
 	for (enum forecast_action action = FORECAST_REUSE; action <= FORECAST_DEPENDS; action++) {
 		for (size_t i = 0; i < run->forecast.count; i++) {
@@ -86,7 +113,7 @@ void dry_run_print(const struct dry_run *run)
 				buffer_format(&reason, "from workflow %" PRIu64 ", call %u", step->source_instance,
 				              step->source_ref);
 			else if (step->reason == NULL)
-				explain_miss(run, step, &reason);
+				explain_miss(run, step, &changes, &reason);
 			(form == OUTPUT_TABLE ? write_row : write_object)(
 				&json, step, step->reason != NULL ? step->reason : buffer_string(&reason));
 			totals[action] += step->calls;
@@ -102,6 +129,8 @@ void dry_run_print(const struct dry_run *run)
 		output_array(form, buffer_slice(&rows), stdout);
 	}
 	fflush(stdout);
+	host_paths_warn_of_forecast(&run->forecast);
+	name_map_finish(&changes);
 	buffer_finish(&reason);
 	buffer_finish(&rows);
 }

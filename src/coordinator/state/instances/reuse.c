@@ -2,12 +2,14 @@
 #include "coordinator/state/instances/reuse.h"
 
 #include "base/json_reader.h"
+#include "base/json_writer.h"
 #include "catalog/tables/stored_files.h"
 #include "coordinator/limit_value.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/functions/code.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "workflow/types/key_text.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -33,16 +35,35 @@ uint64_t reuse_secrets_hash(const struct machine *machine, const struct definiti
 	return has_changed ? 0 : hash;
 }
 
-static bool compute_key(const struct call *call, uint64_t secrets, struct step_key *ret_key)
+static struct step_key_input input_of(const struct call *call, uint64_t secrets)
 {
-	const struct step_key_input input = {call->owner->workflow->name, call->process, text_slice(call->args),
-	                                     running_word_form(call->owner), secrets};
-	return step_key_compute(&input, ret_key);
+	return (struct step_key_input){call->owner->workflow->name, call->process, text_slice(call->args),
+	                               running_word_form(call->owner), secrets};
+}
+
+/* The command of an old instance shows its values as they were written, so their layout stays in its keys. */
+static bool compute_key(const struct machine *machine, const struct call *call, uint64_t secrets,
+                        struct step_key *ret_key)
+{
+	struct step_key_input input = input_of(call, secrets);
+	struct buffer normal = BUFFER_EMPTY;
+	bool has_key = step_key_compute(&input, ret_key);
+	if (!has_key || machine->version < FEATURE_NORMAL_KEYS || input.form == WORDS_AS_WRITTEN)
+		return has_key;
+	key_text_append(call->process, input.args, &normal);
+	if (!slice_equal(input.args, buffer_slice(&normal))) {
+		const struct step_key written = *ret_key;
+		input.args = buffer_slice(&normal);
+		has_key = step_key_compute(&input, ret_key);
+		memcpy(ret_key->written_hash, written.hash, sizeof written.hash);
+	}
+	buffer_finish(&normal);
+	return has_key;
 }
 
 bool reuse_key_now(const struct machine *machine, const struct call *call, struct step_key *ret_key)
 {
-	return compute_key(call, reuse_secrets_hash(machine, call->process, MSEC_NEVER), ret_key);
+	return compute_key(machine, call, reuse_secrets_hash(machine, call->process, MSEC_NEVER), ret_key);
 }
 
 void reuse_note_dispatch(struct machine *machine, const struct call *call, uint64_t attempt)
@@ -111,6 +132,34 @@ const char *reuse_why_not(struct machine *machine, const struct call *call)
 
 /* --- successes and hits --- */
 
+/* The result of an attempt that was running at the last `--rerun` counts as computed when it began, which outdates it. */
+static int date_before_rerun(struct machine *machine, const struct call *call, const struct command_returned *success,
+                             struct step_result *row)
+{
+	msec began = call->attempt == success->attempt && call->started_ms != 0 ? call->started_ms : call->called_ms;
+	msec rerun;
+	int code = catalog_rerun_read(machine->catalog, call->owner->workflow->name, call->process->name, &rerun);
+	if (began <= rerun && call->owner->started_ms < rerun)
+		row->computed_ms = began;
+	return code;
+}
+
+/* A result of `--no-cache` replaces those of earlier instances, even if they finish later. A fork replaces nothing. */
+static int apply_replacements(struct machine *machine, struct running *running, struct step_result *row)
+{
+	uint64_t replacing;
+	int code = catalog_outdated_by(machine->catalog, row->key, &replacing);
+	if (replacing > running->id)
+		row->key = SLICE("");
+	if (code != 0 || replacing >= running->id || !json_get_bool(reuse_options_of(machine, running), "no_cache"))
+		return code;
+	int is_forked = catalog_belongs_to_fork(machine->catalog, running->id);
+	if (is_forked != 0)
+		return is_forked < 0 ? is_forked : 0;
+	return catalog_results_outdate(machine->catalog, row->key, running->workflow->name, running->id,
+	                               machine->next_instance - 1);
+}
+
 /* A key that is not certainly that of the attempt is not stored. An earlier attempt may have run another version of the
  * process, and a new leader does not know which version of a secret its predecessor has sent. */
 int reuse_record(struct machine *machine, const struct call *call, const struct command_returned *success)
@@ -121,12 +170,36 @@ int reuse_record(struct machine *machine, const struct call *call, const struct 
 	uint64_t secrets = success->secrets_hash != 0 ? success->secrets_hash
 	                                              : reuse_secrets_hash(machine, call->process, call->called_ms);
 	struct step_key key;
-	if (secrets == 0 || !compute_key(call, secrets, &key))
+	if (secrets == 0 || !compute_key(machine, call, secrets, &key))
 		return 0;
-	const struct step_result row = {call->owner->id, call->ref,       slice_of(key.hash), slice_of(key.parts),
-	                                machine->now,    call->owner->id, call->ref};
+	struct step_result row = {call->owner->id, call->ref,       slice_of(key.hash), slice_of(key.parts),
+	                          machine->now,    call->owner->id, call->ref};
+	int code = 0;
+	if (machine->version >= FEATURE_REPLACED_RESULTS &&
+	    (code = date_before_rerun(machine, call, success, &row)) == 0)
+		code = apply_replacements(machine, call->owner, &row);
 	call->owner->has_no_keys = false;
-	return catalog_step_result_put(machine->catalog, &row);
+	return code != 0 ? code : catalog_step_result_put(machine->catalog, &row);
+}
+
+static int record_hit(struct machine *machine, const struct call *call, const struct step_result *source)
+{
+	const struct step_key_input input = input_of(call, 0);
+	struct json_writer json = {.out = &machine->detail};
+	struct buffer path = BUFFER_EMPTY;
+	if (machine->version >= FEATURE_REUSE_WARNINGS &&
+	    json_get_bool(reuse_options_of(machine, call->owner), "resume"))
+		step_find_host_path(&input, &path);
+	buffer_clear(&machine->detail);
+	json_begin_object(&json, NULL);
+	json_write_uint(&json, "source_instance", source->source_instance);
+	json_write_uint(&json, "source_ref", source->source_ref);
+	json_write_int(&json, "computed_ms", source->computed_ms);
+	if (path.size != 0)
+		json_write_slice(&json, "host_path", buffer_slice(&path));
+	json_end_object(&json);
+	buffer_finish(&path);
+	return history(machine, call->owner->id, "reused", call->ref, buffer_slice(&machine->detail));
 }
 
 /* The call may have changed since the leader looked it up: an attempt of the previous leader may have turned up, or a
@@ -145,9 +218,7 @@ int reuse_take_hit(struct machine *machine, struct running *running, const struc
 		return found;
 	int code = catalog_step_result_copy(machine->catalog, source.instance, source.ref, running->id, call->ref);
 	if (code == 0)
-		code = history_format(machine, running->id, "reused", call->ref,
-		                      "{\"source_instance\":%" PRIu64 ",\"source_ref\":%u,\"computed_ms\":%" PRId64 "}",
-		                      source.source_instance, source.source_ref, source.computed_ms);
+		code = record_hit(machine, call, &source);
 	running->has_no_keys = false;
 	running->pending = true;
 	return code != 0 ? code : call_return(machine, call, text_create(hit->value), SLICE(""));

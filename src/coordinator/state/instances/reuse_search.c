@@ -79,18 +79,18 @@ static void take_value(void *value, const struct catalog_call *row)
 	*(struct text **)value = slice_is(row->state, "done") ? text_create(row->result) : NULL;
 }
 
-int reuse_search(struct reuse_search *search, struct machine *machine, const struct call *call,
-                 const struct step_key *key, msec now, struct step_result *ret_row, struct text **ret_value)
+static int search_key(struct reuse_search *search, struct machine *machine, const struct call *call, const char *key,
+                      msec now, struct step_result *ret_row, struct text **ret_value)
 {
 	msec cache = call->process->settings.cache;
-	struct step_result row = before_newest(key->hash);
+	struct step_result row = before_newest(key);
 	struct text *value = NULL;
 	msec outdated;
 	int code = catalog_rerun_read(machine->catalog, call->owner->workflow->name, call->process->name, &outdated);
 	if (code != 0)
 		return code;
 	int found = cache != 0 ? catalog_step_result_older(machine->catalog, &row)
-	                       : claim_next(search, machine->catalog, call->owner->id, key->hash, &row);
+	                       : claim_next(search, machine->catalog, call->owner->id, key, &row);
 	if (found <= 0 || row.computed_ms <= outdated || (cache != 0 && now - row.computed_ms >= cache))
 		return found < 0 ? found : 0;
 	code = catalog_call_read(machine->catalog, row.instance, row.ref, take_value, &value);
@@ -102,6 +102,36 @@ int reuse_search(struct reuse_search *search, struct machine *machine, const str
 	*ret_row = row;
 	*ret_value = value;
 	return 1;
+}
+
+/* Lists the hashes under which a result may be stored, first the one that has the newest. Returns their number, or an ERR_ code. */
+static int list_hashes(struct catalog *catalog, const struct step_key *key, const char *ret_hashes[2])
+{
+	struct step_result normal = before_newest(key->hash), written = before_newest(key->written_hash);
+	uint64_t replacing;
+	ret_hashes[0] = key->hash;
+	int found = key->written_hash[0] != '\0' ? catalog_step_result_older(catalog, &written) : 0;
+	if (found <= 0)
+		return found < 0 ? found : 1;
+	int code = catalog_outdated_by(catalog, normal.key, &replacing);
+	if (code != 0 || replacing != 0)
+		return code != 0 ? code : 1;
+	found = catalog_step_result_older(catalog, &normal);
+	bool is_normal_newer = found == 1 && normal.computed_ms >= written.computed_ms;
+	ret_hashes[0] = is_normal_newer ? key->hash : key->written_hash;
+	ret_hashes[1] = is_normal_newer ? key->written_hash : key->hash;
+	return found < 0 ? found : 2;
+}
+
+int reuse_search(struct reuse_search *search, struct machine *machine, const struct call *call,
+                 const struct step_key *key, msec now, struct step_result *ret_row, struct text **ret_value)
+{
+	const char *hashes[2] = {"", ""};
+	int count = list_hashes(machine->catalog, key, hashes);
+	if (count < 0)
+		return count;
+	int found = search_key(search, machine, call, hashes[0], now, ret_row, ret_value);
+	return found == 0 && count == 2 ? search_key(search, machine, call, hashes[1], now, ret_row, ret_value) : found;
 }
 
 void reuse_search_finish(struct reuse_search *search)
