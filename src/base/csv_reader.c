@@ -35,6 +35,9 @@ static size_t read_quoted(struct csv_reader *reader, size_t start, struct slice 
 		close += text[close] == '"' ? 2 : 1;
 	if (close == reader->rest.size || !ends_cell(reader, skip_spaces(reader, close + 1)))
 		return 0;
+	*ret_text = (struct slice){text + start, close - start};
+	if (reader->count == CSV_COLUMNS_MAX) /* The cell is not kept. */
+		return skip_spaces(reader, close + 1);
 	char *plain = arena_alloc(&reader->arena, close - start + 1);
 	*ret_text = (struct slice){plain, 0};
 	for (size_t at = start; at < close; at += text[at] == '"' ? 2 : 1)
@@ -73,10 +76,17 @@ bool csv_next_row(struct csv_reader *reader)
 		arena_reset(&reader->arena);
 		reader->row++;
 		reader->count = 0;
-		for (bool more = true; more; reader->count++) {
+		reader->is_cut = false;
+		for (bool more = true; more;) {
+			struct csv_cell cell = {0};
+			more = read_cell(reader, &cell);
+			has_text |= cell.text.size != 0;
+			if (reader->count == CSV_COLUMNS_MAX) {
+				reader->is_cut |= cell.text.size != 0;
+				continue;
+			}
 			mem_grow(reader->cells, reader->capacity, reader->count + 1);
-			more = read_cell(reader, &reader->cells[reader->count]);
-			has_text |= reader->cells[reader->count].text.size != 0;
+			reader->cells[reader->count++] = cell;
 		}
 	}
 	return has_text;

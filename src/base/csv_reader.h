@@ -4,6 +4,8 @@
 
 #include "base/arena.h"
 
+#define CSV_COLUMNS_MAX (1U << 19)
+
 struct csv_cell {
 	struct slice text; /* without its quotes, and without the spaces outside them */
 	bool misquoted;    /* it begins with a quote, but does not end with the matching one */
@@ -16,6 +18,7 @@ struct csv_reader {
 	size_t row;             /* from 1, as a spreadsheet counts: a quoted line break begins no row */
 	struct csv_cell *cells; /* of that row */
 	size_t count;
+	bool is_cut; /* that row has text beyond CSV_COLUMNS_MAX cells */
 	size_t capacity;
 	struct arena arena;
 };

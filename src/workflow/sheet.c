@@ -1,7 +1,8 @@
-/* Finds the header and the separator of a sheet, assigns its columns to fields, and reads its rows. */
+/* Finds the header, the separator and the section of a sheet, assigns its columns to fields, and reads its rows. */
 #include "workflow/sheet.h"
 
 #include "base/csv_reader.h"
+#include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text_file.h"
@@ -9,6 +10,10 @@
 #include "workflow/types/file_value.h"
 
 #define NO_COLUMN SIZE_MAX
+#define WARNINGS_MAX 50 /* of each kind */
+#define ENCODING_ADVICE "save the sheet as CSV in UTF-8, or use --sheet-encoding"
+
+enum warning { WARNING_COLUMN, WARNING_TITLE, WARNING_RECORD, WARNING_KINDS };
 
 struct sheet {
 	const struct type *type;
@@ -18,7 +23,11 @@ struct sheet {
 	size_t named;             /* the number of fields that have a column */
 	size_t *columns;          /* of each field */
 	size_t width;             /* up to the last column with a name */
+	bool *is_read;            /* of each column: it has a field */
+	bool *has_decimal_comma;  /* of each column */
+	size_t heading, end;      /* the rows of the headings before and after the header; 0 and SIZE_MAX: none */
 	struct buffer *warnings;
+	size_t warning_counts[WARNING_KINDS];
 };
 
 const struct type *sheet_row_type(const struct type *type)
@@ -33,6 +42,13 @@ static bool is_required(const struct type_member *field)
 	return !field->has_default && field->type->kind != TYPE_OPTIONAL;
 }
 
+static bool may_warn(struct sheet *sheet, enum warning kind)
+{
+	if (sheet->warning_counts[kind] == WARNINGS_MAX)
+		buffer_append_string(sheet->warnings, "further warnings of that kind are left out\n");
+	return sheet->warning_counts[kind]++ < WARNINGS_MAX;
+}
+
 /* Puts the place before the error, and returns its code. */
 static int at_cell(const struct sheet *sheet, const struct csv_reader *row, size_t column, struct error *error)
 {
@@ -44,11 +60,13 @@ static int at_cell(const struct sheet *sheet, const struct csv_reader *row, size
 
 static int check_cells(const struct sheet *sheet, const struct csv_reader *row, struct error *error)
 {
+	if (row->is_cut)
+		return error_set(error, ERR_INVALID, "row %zu has more than %u columns", row->row, CSV_COLUMNS_MAX);
 	for (size_t i = 0; i < row->count || i < sheet->width; i++) {
 		if (i == row->count)
 			error_set(error, ERR_INVALID, "the row ends before this column");
-		else if (!utf8_is_text(row->cells[i].text))
-			error_set(error, ERR_INVALID, "the text is not UTF-8; save the sheet as CSV in UTF-8");
+		else if (i < sheet->width && sheet->is_read[i] && !utf8_is_text(row->cells[i].text))
+			error_set(error, ERR_INVALID, "the text is not UTF-8; " ENCODING_ADVICE);
 		else if (row->cells[i].misquoted)
 			error_set(error, ERR_INVALID,
 			          "a cell that begins with a quote must end with one, and double those inside");
@@ -105,12 +123,23 @@ static int refuse_without_header(const struct type *type, bool is_text, struct e
 {
 	struct buffer names = BUFFER_EMPTY;
 	if (!is_text)
-		return error_set(error, ERR_INVALID, "this is not UTF-8 text; save the sheet as CSV in UTF-8");
+		return error_set(error, ERR_INVALID, "this is not UTF-8 text; " ENCODING_ADVICE);
 	for (uint32_t i = 0; i < type->member_count; i++)
 		buffer_format(&names, "%s%.*s", i > 0 ? "," : "", SLICE_ARGS(type->members[i].name));
 	error_set(error, ERR_INVALID, "no row is a header; begin the sheet with the row %s", buffer_string(&names));
 	buffer_finish(&names);
 	return ERR_INVALID;
+}
+
+static void warn_of_column(struct sheet *sheet, size_t column, struct slice name)
+{
+	if (!may_warn(sheet, WARNING_COLUMN))
+		return;
+	buffer_format(sheet->warnings, "column %zu is ignored, because ", column + 1);
+	if (utf8_is_text(name))
+		buffer_format(sheet->warnings, "no field has the name \"%.*s\"\n", SLICE_ARGS(utf8_cut(name, 60)));
+	else
+		buffer_append_string(sheet->warnings, "its name is not UTF-8; to read it, " ENCODING_ADVICE "\n");
 }
 
 static int assign_columns(struct sheet *sheet, struct error *error)
@@ -122,11 +151,10 @@ static int assign_columns(struct sheet *sheet, struct error *error)
 		struct slice name = sheet->header.cells[i].text;
 		const struct type_member *field = sheet_find_member(type, name);
 		if (field == NULL) {
-			buffer_format(sheet->warnings,
-			              "column %zu is ignored, because no field has the name \"%.*s\"\n", i + 1,
-			              SLICE_ARGS(utf8_cut(name, 60)));
+			warn_of_column(sheet, i, name);
 		} else if (sheet->columns[field - type->members] == NO_COLUMN) {
 			sheet->columns[field - type->members] = i;
+			sheet->is_read[i] = true;
 		} else {
 			error_set(error, ERR_INVALID, "column %zu names the same field",
 			          sheet->columns[field - type->members] + 1);
@@ -151,9 +179,12 @@ static int read_field(const struct sheet *sheet, const struct type_member *field
 		return error_set(error, ERR_INVALID, "the cell is empty, and the field has no default");
 	if (text.size == 0 && field->has_default)
 		return 0;
-	int code = text.size != 0
-	                   ? sheet_read_cell(field->type, text, sheet->header.separator, sheet->paths, &value, error)
-	                   : 0;
+	/* Spreadsheets write semicolons and decimal commas in the countries where a point separates thousands. */
+	size_t column = sheet->columns[field - sheet->type->members];
+	bool point_may_group = sheet->header.separator == ';' ||
+	                       (column != NO_COLUMN && sheet->has_decimal_comma[column]);
+	int code = text.size != 0 ? sheet_read_cell(field->type, text, point_may_group, sheet->paths, &value, error)
+	                          : 0;
 	json_write_key(json, field->name);
 	json_write_raw(json, NULL, buffer_slice(&value));
 	buffer_finish(&value);
@@ -175,36 +206,94 @@ static int read_row(const struct sheet *sheet, const struct csv_reader *row, str
 		struct slice text = column != NO_COLUMN ? row->cells[column].text : SLICE("");
 		if (read_field(sheet, &sheet->type->members[i], text, json, error) != 0)
 			return at_cell(sheet, row, column, error);
+		if (json->out->size > SHEET_VALUE_MAX)
+			return error_set(error, ERR_LIMIT,
+			                 "the records up to row %zu are larger than the setting value_max can allow; "
+			                 "divide the sheet",
+			                 row->row);
 	}
 	json_end_object(json);
 	return 0;
 }
 
-/* Sorting a sheet can move its header below some records, which must not be lost. */
-static int skip_title(const struct sheet *sheet, const struct csv_reader *row, struct error *error)
+static bool is_record(const struct sheet *sheet, const struct csv_reader *row)
 {
 	struct buffer record = BUFFER_EMPTY;
-	bool is_record = read_row(sheet, row, &(struct json_writer){.out = &record}, &(struct error){0}) == 0;
+	bool is_valid = row->count >= sheet->width &&
+	                read_row(sheet, row, &(struct json_writer){.out = &record}, &(struct error){0}) == 0;
 	buffer_finish(&record);
-	if (is_record)
+	return is_valid;
+}
+
+/* --- sections --- */
+
+/* A name in brackets, alone in its row. A mistaken JSON list such as ["a"] or [1,] is none. */
+static bool looks_like_heading(const struct csv_reader *row)
+{
+	struct slice text = row->cells[0].text;
+	if (text.size < 3 || text.data[0] != '[' || text.data[text.size - 1] != ']' || json_check(text, NULL) == 0 ||
+	    memchr(text.data, '"', text.size) != NULL || memchr(text.data, ',', text.size) != NULL)
+		return false;
+	for (size_t i = 1; i < row->count; i++) {
+		if (row->cells[i].text.size != 0)
+			return false;
+	}
+	return true;
+}
+
+/* Finds the section that has the header, and the columns of its records that have a decimal comma. */
+static void survey_rows(struct sheet *sheet)
+{
+	struct csv_reader row = {.rest = sheet->text, .separator = sheet->header.separator};
+	sheet->end = SIZE_MAX;
+	while (sheet->end == SIZE_MAX && csv_next_row(&row)) {
+		bool is_below = row.row > sheet->header.row;
+		if (row.row != sheet->header.row && looks_like_heading(&row) && !is_record(sheet, &row))
+			*(is_below ? &sheet->end : &sheet->heading) = row.row;
+		for (size_t i = 0; is_below && i < row.count && i < sheet->width; i++)
+			sheet->has_decimal_comma[i] |= memchr(row.cells[i].text.data, ',', row.cells[i].text.size) !=
+			                               NULL;
+	}
+	csv_reader_finish(&row);
+	if (sheet->heading > 1)
+		buffer_format(sheet->warnings, "the sections above row %zu are ignored\n", sheet->heading);
+	if (sheet->end != SIZE_MAX)
+		buffer_format(sheet->warnings, "the sections from row %zu on are ignored\n", sheet->end);
+}
+
+/* Sorting a sheet can move its header below some records, which must not be lost. */
+static int skip_title(struct sheet *sheet, const struct csv_reader *row, struct error *error)
+{
+	if (is_record(sheet, row))
 		return error_set(error, ERR_INVALID,
 		                 "row %zu could be a record, but is above the header in row %zu; move or remove it",
 		                 row->row, sheet->header.row);
-	buffer_format(sheet->warnings, "row %zu is ignored, because it is above the header\n", row->row);
+	if (may_warn(sheet, WARNING_TITLE))
+		buffer_format(sheet->warnings, "row %zu is ignored, because it is above the header\n", row->row);
 	return 0;
 }
 
-static int read_rows(const struct sheet *sheet, struct buffer *out, struct error *error)
+static int take_record(struct sheet *sheet, const struct csv_reader *row, struct json_writer *json, struct error *error)
+{
+	bool has_hash = row->cells[0].text.size != 0 && row->cells[0].text.data[0] == '#';
+	if ((has_hash || looks_like_heading(row)) && may_warn(sheet, WARNING_RECORD))
+		buffer_format(sheet->warnings, "row %zu %s, but is read as a record; remove the row to leave it out\n",
+		              row->row, has_hash ? "starts with #" : "looks like a heading");
+	return read_row(sheet, row, json, error);
+}
+
+static int read_rows(struct sheet *sheet, struct buffer *out, struct error *error)
 {
 	struct csv_reader row = {.rest = sheet->text, .separator = sheet->header.separator};
 	struct json_writer json = {.out = out};
 	bool has_records = false;
 	int code = 0;
+	survey_rows(sheet);
 	json_begin_array(&json, NULL);
-	while (code == 0 && csv_next_row(&row)) {
+	while (code == 0 && csv_next_row(&row) && row.row < sheet->end) {
 		has_records = row.row > sheet->header.row;
-		if (row.row != sheet->header.row)
-			code = has_records ? read_row(sheet, &row, &json, error) : skip_title(sheet, &row, error);
+		if (row.row > sheet->heading && row.row != sheet->header.row)
+			code = has_records ? take_record(sheet, &row, &json, error) : skip_title(sheet, &row, error);
 	}
 	json_end_array(&json);
 	if (code == 0 && !has_records)
@@ -221,6 +310,8 @@ int sheet_read(const struct type *row_type, struct slice bytes, const struct she
 	struct sheet sheet = {.type = row_type, .paths = paths, .text = buffer_slice(&text), .warnings = warnings};
 	sheet.columns = mem_array(row_type->member_count + 1, sizeof *sheet.columns);
 	find_header(&sheet);
+	sheet.is_read = mem_zero(sheet.width + 1);
+	sheet.has_decimal_comma = mem_zero(sheet.width + 1);
 	int code = sheet.named == 0 ? refuse_without_header(row_type, is_text, error)
 	                            : check_cells(&sheet, &sheet.header, error);
 	if (code == 0)
@@ -228,6 +319,8 @@ int sheet_read(const struct type *row_type, struct slice bytes, const struct she
 	if (code == 0)
 		code = read_rows(&sheet, out, error);
 	csv_reader_finish(&sheet.header);
+	mem_free(sheet.has_decimal_comma);
+	mem_free(sheet.is_read);
 	mem_free(sheet.columns);
 	buffer_finish(&text);
 	return code;

@@ -1,9 +1,12 @@
 /* Reads a sheet, which is a CSV or TSV file with a header, as a list of records. The type decides what a cell means,
- * and a cell that could mean two things is refused. docs/guides/pipelines.md has the rules. */
+ * and a cell that could mean two things is refused. docs/reference/sheets.md has the rules. */
 #ifndef CLUSTERD_WORKFLOW_SHEET_H
 #define CLUSTERD_WORKFLOW_SHEET_H
 
 #include "workflow/types/type.h"
+
+/* It bounds the memory. It is twice the largest value_max, because a path can be longer than its File value. */
+#define SHEET_VALUE_MAX (16U << 20)
 
 struct sheet_paths {
 	/* Checks a path that the sheet has for a File or Directory, and appends the JSON that replaces it. */
@@ -21,8 +24,8 @@ int sheet_read(const struct type *row_type, struct slice bytes, const struct she
 /* The field or label with this name, or else the only one that differs from it in case. A field may also differ in
  * spaces, `_` and `-`. */
 const struct type_member *sheet_find_member(const struct type *type, struct slice name);
-/* Appends the JSON value of a cell that is not empty. */
-int sheet_read_cell(const struct type *type, struct slice text, char separator, const struct sheet_paths *paths,
+/* Appends the JSON value of a cell that is not empty. `point_may_group`: a point may separate thousands. */
+int sheet_read_cell(const struct type *type, struct slice text, bool point_may_group, const struct sheet_paths *paths,
                     struct buffer *out, struct error *error);
 
 #endif

@@ -7,6 +7,7 @@
 #include "workflow/arguments.h"
 #include "workflow/types/file_value.h"
 
+#define CELL_SIZE_MAX (8U << 20) /* the largest value_max */
 #define SHOWN(text) SLICE_ARGS(utf8_cut(text, 60))
 
 /* --- names --- */
@@ -57,14 +58,13 @@ static size_t count_digits(struct slice text, size_t from)
 }
 
 /* The digits are copied, so none is lost to rounding. */
-static int read_number(struct slice text, char separator, struct buffer *out, struct error *error)
+static int read_number(struct slice text, bool point_may_group, struct buffer *out, struct error *error)
 {
 	size_t at = text.data[0] == '+' || text.data[0] == '-';
 	size_t digits = count_digits(text, at);
 	size_t end = at + digits;
 	bool has_mark = end < text.size && (text.data[end] == '.' || text.data[end] == ',');
-	/* Spreadsheets write semicolons in the countries where a point separates thousands. */
-	if (has_mark && (text.data[end] == ',' || separator == ';') && digits >= 1 && digits <= 3 &&
+	if (has_mark && (text.data[end] == ',' || point_may_group) && digits >= 1 && digits <= 3 &&
 	    text.data[at] != '0' && count_digits(text, end + 1) == 3 && end + 4 == text.size)
 		return error_set(error, ERR_INVALID, "%.*s is ambiguous; write %.*s%.3s or %.*s0", SHOWN(text),
 		                 (int)end, text.data, text.data + end + 1, SHOWN(text));
@@ -101,11 +101,12 @@ static int read_duration(struct slice text, struct buffer *out, struct error *er
 }
 
 /* `out` must be empty. */
-static int convert(const struct type *type, struct slice text, char separator, struct buffer *out, struct error *error)
+static int convert(const struct type *type, struct slice text, bool point_may_group, struct buffer *out,
+                   struct error *error)
 {
 	const struct type_member *label = type->kind == TYPE_CHOICE ? sheet_find_member(type, text) : NULL;
 	if (type->kind == TYPE_NUMBER)
-		return read_number(text, separator, out, error);
+		return read_number(text, point_may_group, out, error);
 	if (type->kind == TYPE_BOOL)
 		return read_bool(text, out, error);
 	if (type->kind == TYPE_DURATION)
@@ -138,6 +139,9 @@ static int replace_path(const struct resolution *resolution, struct slice value,
 		buffer_append_string(out, "{\"name\":\"directory\",\"files\":[],\"empty\":[]}");
 	else
 		file_value_write(out, SLICE("file"), &file);
+	if (code == 0 && out->size > SHEET_VALUE_MAX)
+		code = error_set(resolution->error, ERR_LIMIT,
+		                 "the cell has more files than the setting value_max can allow");
 	buffer_finish(&path);
 	return code;
 }
@@ -166,18 +170,21 @@ static int check_type(const struct type *type, struct slice json, struct error *
 {
 	struct buffer with_files = BUFFER_EMPTY;
 	struct buffer accepted = BUFFER_EMPTY;
-	replace_paths(type, json, (struct resolution){0}, &with_files);
-	int code = type_accept(type, buffer_slice(&with_files), TYPE_ARGUMENT, &accepted, error);
+	int code = replace_paths(type, json, (struct resolution){.error = error}, &with_files);
+	if (code == 0)
+		code = type_accept(type, buffer_slice(&with_files), TYPE_ARGUMENT, &accepted, error);
 	buffer_finish(&with_files);
 	buffer_finish(&accepted);
 	return code;
 }
 
-int sheet_read_cell(const struct type *type, struct slice text, char separator, const struct sheet_paths *paths,
+int sheet_read_cell(const struct type *type, struct slice text, bool point_may_group, const struct sheet_paths *paths,
                     struct buffer *out, struct error *error)
 {
 	struct buffer json = BUFFER_EMPTY;
-	int code = convert(type_required(type), text, separator, &json, error);
+	int code = text.size <= CELL_SIZE_MAX ? convert(type_required(type), text, point_may_group, &json, error) : 0;
+	if (text.size > CELL_SIZE_MAX || json.size > CELL_SIZE_MAX)
+		code = error_set(error, ERR_LIMIT, "the cell is larger than the setting value_max can allow");
 	if (code == 0)
 		code = check_type(type, buffer_slice(&json), error);
 	if (code == 0)

@@ -1,9 +1,10 @@
 /* See file_layout.h. */
 #include "workflow/types/file_layout.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/memory.h"
 #include "base/name_map.h"
+#include "base/utf8.h"
 #include "workflow/types/file_value.h"
 
 #include <assert.h>
@@ -194,6 +195,44 @@ static char *place_of_member(const char *record, struct slice key)
 	return place;
 }
 
+static bool has_naming_field(const struct file_layout *layout, struct slice list)
+{
+	JSON_EACH (item, layout->naming_field != NULL ? list : SLICE("")) {
+		if (json_kind(json_get(item, layout->naming_field)) != JSON_NULL &&
+		    !file_value_read(item, &(struct file_id){0}, NULL))
+			return true;
+	}
+	return false;
+}
+
+static bool is_safe_name(struct slice name)
+{
+	for (size_t i = 0; i < name.size; i++) {
+		if ((unsigned char)name.data[i] < ' ' || name.data[i] == '\x7F' || name.data[i] == '\\')
+			return false;
+	}
+	return file_name_is_valid(name) && name.data[0] != '.';
+}
+
+/* `taken` has the names of the earlier items of the list. */
+static char *place_of_item(struct file_layout *layout, const char *list, size_t index, struct slice item,
+                           struct name_map *taken)
+{
+	struct slice value = json_get(item, layout->naming_field);
+	const char *name = json_kind(value) == JSON_NUMBER ? arena_string(&taken->arena, value)
+	                                                   : json_keep(&taken->arena, value);
+	const char *fault = NULL;
+	if (!is_safe_name(slice_of(name)))
+		fault = "is not a safe name for a directory";
+	else if (!name_map_add(taken, slice_of(name), layout))
+		fault = "an earlier item has too";
+	if (fault != NULL && layout->naming_error->code == 0)
+		error_set(layout->naming_error, ERR_INVALID, "the item %s/%zu of the result has the %s %.*s, which %s",
+		          list, index, layout->naming_field, SLICE_ARGS(utf8_cut(value, 60)), fault);
+	layout->has_named_list = true;
+	return mem_format("%s/%s", list, name);
+}
+
 /* `value` is or contains the file with the index `begin`. Returns the index of the first file after it. */
 static size_t walk(struct file_layout *layout, size_t begin, struct slice value, const char *place, const char *record)
 {
@@ -208,13 +247,18 @@ static size_t walk(struct file_layout *layout, size_t begin, struct slice value,
 		return begin + 1;
 	}
 	bool is_record = json_kind(value) == JSON_OBJECT;
+	bool is_named = !is_record && has_naming_field(layout, value);
+	struct name_map names = {0};
 	json_iterate(&parts, value);
 	for (size_t index = 0; end < layout->count && json_next(&parts, &key, &part); index++) {
 		if (layout->all[end].value.data >= part.data + part.size)
 			continue;
-		char *inner = is_record ? place_of_member(place, key) : mem_format("%s/%zu", place, index);
+		char *inner = is_record  ? place_of_member(place, key)
+		              : is_named ? place_of_item(layout, place, index, part, &names)
+		                         : mem_format("%s/%zu", place, index);
 		end = walk(layout, end, part, keep(layout, inner), is_record ? place : NULL);
 	}
+	name_map_finish(&names);
 	assert(end > begin);
 	find_companions(file, end - begin, is_record);
 	if (is_record)
@@ -222,9 +266,8 @@ static size_t walk(struct file_layout *layout, size_t begin, struct slice value,
 	return end;
 }
 
-void file_layout_init(struct file_layout *layout, struct slice shape, struct slice json)
+static void add_all(struct file_layout *layout, struct slice shape, struct slice json)
 {
-	*layout = (struct file_layout){0};
 	stored_values_map(shape, json, add_file, add_directory, layout, NULL);
 	if (layout->count == 0)
 		return;
@@ -233,6 +276,24 @@ void file_layout_init(struct file_layout *layout, struct slice shape, struct sli
 	find_companions(layout->all, layout->count, false);
 	for (size_t i = 0; i < layout->count; i++)
 		layout->all[i].repeats = 0;
+}
+
+void file_layout_init(struct file_layout *layout, struct slice shape, struct slice json)
+{
+	*layout = (struct file_layout){0};
+	add_all(layout, shape, json);
+}
+
+int file_layout_init_named(struct file_layout *layout, struct slice shape, struct slice json, const char *field,
+                           struct error *error)
+{
+	*layout = (struct file_layout){.naming_field = field, .naming_error = error};
+	*error = (struct error){0};
+	add_all(layout, shape, json);
+	if (layout->count != 0 && !layout->has_named_list)
+		return error_set(error, ERR_INVALID,
+		                 "no list in the result has records with both a file and the field %s", field);
+	return error->code;
 }
 
 void file_layout_finish(struct file_layout *layout)

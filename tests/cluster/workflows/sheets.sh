@@ -1,5 +1,6 @@
 #!/bin/bash
-# The option --sheet, and how failed items and files are shown. unit/sheet has the rules. sheets.sh CLUSTERD CLUSTERCTL
+# The options --sheet, --set and --name-by, and how failed items and files are shown. unit/sheet has the rules.
+# sheets.sh CLUSTERD CLUSTERCTL
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../lib/node.sh"
@@ -75,4 +76,41 @@ warning=$(ctl workflow fork 1 --from 2 2>&1 >/dev/null)
 has "one of an older version does" "$warning" "version 1 of Main, as workflow 1 did, and not the newest version 2"
 has "and says what to do" "$warning" --resume
 same "unless it starts from the beginning" "$(ctl workflow fork 1 2>&1 >/dev/null)" ""
+
+cat >named.flow <<'F'
+import File
+type Row = {id: Text, reads: File, note: Text = "a default that the node fills in"}
+workflow Rows(rows: [Row]) -> {rows: [Row]} { {rows: rows} }
+workflow Given(a: Number, b: Text, c: File, d: Number = 4) -> Text { f"{a} {b} {c.size} {d}" }
+F
+same "--set gives arguments by name, and words give the others" "$(ctl run named.flow -p Given --set c=lab/a --set a=1 x)" '"1 x 2 4"'
+same "it overrides --args" "$(ctl workflow start Given --wait --set b=0=7 --args - <<<'{"a": 1, "b": "x", "c": "lab/a"}')" '"1 0=7 2 4"'
+refused "NAME=VALUE" --set ref
+refused "declares no parameter x" --set x=1
+refused "given twice" --set ref=lab --set ref=lab
+refused "--each cannot be combined" --set ref=lab --each /dev/null
+refused "line 2 is not valid JSON: " --each - <<<$'{}\n{"ref": NaN}'
+refused "--sheet-encoding needs --sheet" --sheet-encoding latin1
+refused "the encoding must be" "${sheet[@]}" --sheet-encoding morse
+
+rows() { printf 'id,reads\n%b\n' "$1" | ctl run named.flow -p Rows --sheet rows=- "${@:2}" 2>&1; } # ROWS OPTION...
+rows 'M\xFCller,lab/a\n007,lab/a' --sheet-encoding Windows-1252 --output-tree out --name-by id >/dev/null
+same "directories have their samples' names" "$(echo out/rows/*/*)" "out/rows/007/a out/rows/Müller/a"
+has "UTF-8 in another encoding is a warning" "$(rows 'ü,lab/a' --sheet-encoding latin1)" "although it is valid UTF-8"
+tree=(--output-tree none --output-dir none --name-by)
+has "a name must be unique" "$(rows 'x,lab/a\nx,lab/a' "${tree[@]}" id)" '/rows/1 of the result has the id "x", which an earlier'
+for name in .. a/b .git '"a\nb"'; do has "and safe" "$(rows "x,lab/a\n$name,lab/a" "${tree[@]}" id)" "not a safe name"; done
+has "the field must exist" "$(rows 'x,lab/a' "${tree[@]}" name)" "no list in the result"
+same "none of those has written a file" "$(ls -A none)" ""
+has "the option needs a tree" "$(rows 'x,lab/a' --name-by id)" "needs --output-tree"
+
+echo unsent >new
+has "defaults count for the size" "$(rows "$(yes x,new | head -n 7500)")" "(setting value_max)"
+has "a scoped token has the same check" "$({ echo id,reads && yes x,new | head -n 12000; } |
+	scoped workflow start Main lab/ref --sheet samples=-)" "(setting value_max)"
+same "which comes before any upload" "$(find "$data" -name "$(sha256sum new | cut -c 1-64)")" ""
+if (ulimit -v 262144 && "$CLUSTERCTL" --version) >/dev/null 2>&1; then # A sanitizer needs more address space.
+	has "a row of separators fits in 256 MiB" "$({ echo id,reads && head -c 16M /dev/zero | tr '\0' , && echo x; } |
+		(ulimit -v 262144 && ctl workflow start Rows --sheet rows=- 2>&1))" "row 2 has more than"
+fi
 finish

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/code_pages.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "registry_fixture.h"
@@ -146,6 +147,63 @@ static void the_type_decides_what_a_cell_means(void **state)
 	expect("id\n1\n", "[{\"id\":1}]");
 }
 
+static void a_decimal_comma_makes_a_point_ambiguous(void **state)
+{
+	(void)state;
+	use_fields("a: Number, b: Number");
+	expect("a\tb\n1\t25.000\n2\t12,5\n", "row 2, column 2 (b): 25.000 is ambiguous");
+	expect("a,b\n1,\"12,5\"\n2,25.000\n", "row 3, column 2 (b): 25.000 is ambiguous");
+	expect("a|b\n1,5|25.000\n2.5|1\n[More]\n1|1,5\n", "[{\"a\":1.5,\"b\":25.000},{\"a\":2.5,\"b\":1}]");
+}
+
+static void only_the_section_with_the_header_is_read(void **state)
+{
+	(void)state;
+	use_fields("id: Text, n: Number");
+	expect("x,1\n[Run],\nReads,2\n[Data],\nid,n\na,1\n\n[More]\nid,n\nb,2\n", "[{\"id\":\"a\",\"n\":1}]");
+	assert_string_equal(buffer_string(&warnings),
+	                    "the sections above row 4 are ignored\nthe sections from row 8 on are ignored\n");
+	expect("id,n\na,1\n[More],\nb,2\n", "[{\"id\":\"a\",\"n\":1}]");
+	expect("[Data]\na,1\nid,n\n", "row 2 could be a record");
+	use_fields("id: Text, n: Number?");
+	expect("id,n\n[blank],\nb,\n", "[{\"id\":\"[blank]\"},{\"id\":\"b\"}]");
+	assert_non_null(strstr(buffer_string(&warnings), "row 2 looks like a heading"));
+	use_fields("x: [Text]");
+	expect("x\n[1]\n", "row 2, column 1 (x)");
+}
+
+static void a_record_that_looks_like_a_comment_is_a_warning(void **state)
+{
+	(void)state;
+	use_fields("id: Text");
+	expect("id\n#a\nb#\n", "[{\"id\":\"#a\"},{\"id\":\"b#\"}]");
+	assert_string_equal(buffer_string(&warnings),
+	                    "row 2 starts with #, but is read as a record; remove the row to leave it out\n");
+}
+
+static void only_columns_that_are_read_need_an_encoding(void **state)
+{
+	static const char *const cases[][3] = {
+		{"Windows-1252", "id\n\x80\xFC", "\"€ü\""},
+		{"windows-1252", "id\n\x81", "row 2, column 1 (id)"},
+		{"latin1", "\xEF\xBB\xBFid\nü", "\"ü\""},
+		{"cp1250", "id\n\xB3", "\"ł\""},
+		{"cp1251", "id\n\xE6", "\"ж\""},
+		{"macintosh", "id\n\x9F", "\"ü\""},
+	};
+	(void)state;
+	use_fields("id: Text");
+	expect("id,\xB5l\na,M\xFCller\n", "[{\"id\":\"a\"}]");
+	assert_non_null(strstr(buffer_string(&warnings), "column 2 is ignored, because its name is not UTF-8"));
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		struct buffer text = BUFFER_EMPTY;
+		buffer_append_string(&text, cases[i][1]);
+		assert_int_equal(code_page_convert(cases[i][0], &text, &error), 0);
+		expect(buffer_string(&text), cases[i][2]);
+		buffer_finish(&text);
+	}
+}
+
 static void any_short_text_gives_json_or_an_error(void **state)
 {
 	static const char alphabet[8] = {'"', ',', '\n', ' ', '1', '.', '\xC2', '\0'};
@@ -169,6 +227,10 @@ int main(void)
 		cmocka_unit_test(a_saved_sheet_equals_a_clean_one),
 		cmocka_unit_test(an_error_names_its_place),
 		cmocka_unit_test(the_type_decides_what_a_cell_means),
+		cmocka_unit_test(a_decimal_comma_makes_a_point_ambiguous),
+		cmocka_unit_test(only_the_section_with_the_header_is_read),
+		cmocka_unit_test(a_record_that_looks_like_a_comment_is_a_warning),
+		cmocka_unit_test(only_columns_that_are_read_need_an_encoding),
 		cmocka_unit_test(any_short_text_gives_json_or_an_error),
 	};
 	int failed = cmocka_run_group_tests(tests, NULL, NULL);

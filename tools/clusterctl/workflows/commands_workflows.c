@@ -10,15 +10,15 @@
 	{                                                                                                             \
 		"--args", NULL, "FILE", "read the arguments as a JSON object from FILE, or from standard input for -" \
 	}
-#define SHEET_FLAG                                                                                                  \
-	{                                                                                                           \
-		"--sheet", NULL, "PARAMETER=FILE", "read a list of records from a CSV or TSV file; may be repeated" \
-	}
 #define FORMAT_FLAG                                                                                   \
 	{                                                                                             \
 		"--format", NULL, "FORMAT", "table, json, csv, or html for a self-contained timeline" \
 	}
 /* clang-format off */
+#define NAMED_ARGUMENT_FLAGS \
+	{"--set", NULL, "NAME=VALUE", "give one argument by name, also in place of one in --args; may be repeated"}, \
+	{"--sheet", NULL, "PARAMETER=FILE", "read a list of records from a CSV or TSV file; may be repeated"}, \
+	{"--sheet-encoding", NULL, "NAME", "encoding of sheets without a byte order mark, such as windows-1252"}
 #define FILTER_FLAGS \
 	{"--process", "-p", "NAME", "only instances of this workflow"}, \
 	{"--state", NULL, "STATE", "only those that are running, paused, completed, failed, cancelled or stuck"}, \
@@ -73,10 +73,11 @@ static const struct command_line commands[] = {
 				{"--key", NULL, "KEY", "idempotency key: the workflow starts only once for this key"},
 				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
 				{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"},
+				{"--name-by", NULL, "FIELD", "with --output-tree: name a list's directories by FIELD"},
 				{"--dry-run", NULL, NULL, "only say which steps would be reused, and which would run"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
-				SHEET_FLAG,
+				NAMED_ARGUMENT_FLAGS,
 				START_FLAGS,
 				EXCLUDE_FLAG,
 			},
@@ -152,7 +153,7 @@ static const struct command_line commands[] = {
 				{"--wait", NULL, NULL, "wait for the workflow to finish and print its result"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
-				SHEET_FLAG,
+				NAMED_ARGUMENT_FLAGS,
 				START_FLAGS,
 				{"--each", NULL, "FILE",
                                  "start one for each line of FILE (- for stdin), a JSON object of arguments; with "
@@ -303,6 +304,7 @@ static const struct command_line commands[] = {
 			{
 				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
 				{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"},
+				{"--name-by", NULL, "FIELD", "with --output-tree: name a list's directories by FIELD"},
 			},
 		.run = run_wait,
 	},
@@ -433,7 +435,7 @@ static const struct command_line commands[] = {
 				{"--file", NULL, "FILE", "read the value from FILE, or from standard input for -"},
 				{"--start", NULL, "NAME", "start this workflow if no unfinished one has the key ID"},
 				ARGS_FLAG,
-				SHEET_FLAG,
+				NAMED_ARGUMENT_FLAGS,
 			},
 		.run = run_request,
 	},

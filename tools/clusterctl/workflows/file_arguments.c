@@ -32,15 +32,11 @@ static struct slice describe_locally(struct context *context, const struct defin
 	return kept;
 }
 
-int try_describe(struct context *context, Clusterd__Wire__InspectProcess *what, struct arena *arena,
-                 struct slice *ret_json)
+static int describe_remotely(struct context *context, Clusterd__Wire__InspectProcess *what, struct arena *arena,
+                             struct slice *ret_json)
 {
 	Clusterd__Wire__Inspect inspect = CLUSTERD__WIRE__INSPECT__INIT;
 	struct reply reply;
-	if (context->dry_workflow != NULL) {
-		*ret_json = describe_locally(context, context->dry_workflow);
-		return 0;
-	}
 	*ret_json = SLICE("");
 	what->files = true;
 	inspect.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
@@ -53,6 +49,16 @@ int try_describe(struct context *context, Clusterd__Wire__InspectProcess *what, 
 		*ret_json = slice_of(arena_string(arena, reply.payload));
 	reply_finish(&reply);
 	return 0;
+}
+
+int try_describe(struct context *context, Clusterd__Wire__InspectProcess *what, struct arena *arena,
+                 struct slice *ret_json)
+{
+	if (context->dry_workflow != NULL) {
+		*ret_json = describe_locally(context, context->dry_workflow);
+		return 0;
+	}
+	return describe_remotely(context, what, arena, ret_json);
 }
 
 int ask_file_shapes(struct context *context, const char *name, uint32_t version, struct arena *arena,
@@ -103,40 +109,117 @@ static bool leaves_out(void *context, const char *path)
 	return pack_leaves_out(context, path);
 }
 
-static int upload_json(struct context *context, struct slice shape, struct slice json, struct buffer *out)
-{
-	struct buffer listed = BUFFER_EMPTY;
-	int code = directories_list_except(shape, json, leaves_out, context, &listed, &context->error);
-	if (code >= 0)
-		code = file_values_map(shape, buffer_slice(&listed), upload_value, context, out);
-	buffer_finish(&listed);
-	return code;
-}
-
 bool word_is_path(struct slice word)
 {
 	enum json_kind kind = json_check(word, NULL) == 0 ? json_kind(json_trim(word)) : JSON_NULL;
 	return kind != JSON_OBJECT && kind != JSON_STRING;
 }
 
+/* A word of the command, or the object of all arguments. Its directories are listed, and its files are still paths. */
+struct listed_word {
+	struct slice shape; /* empty: the word is sent as it is */
+	struct buffer text;
+};
+
 /* What is malformed is left to the node. */
-static int upload_word(struct context *context, struct slice shape, struct arena *arena, const char *word,
-                       char **ret_word)
+static int list_word(struct context *context, struct slice shape, struct slice word, struct listed_word *listed)
+{
+	struct buffer quoted = BUFFER_EMPTY;
+	if ((json_kind(shape) == JSON_TRUE || shape_is_directory(shape)) && word_is_path(word)) {
+		json_quote(&quoted, word);
+		word = buffer_slice(&quoted);
+	} else if (json_check(word, NULL) != 0 || json_kind(shape) == JSON_NULL) {
+		buffer_append_slice(&listed->text, word);
+		return 0;
+	}
+	listed->shape = shape;
+	int code = directories_list_except(shape, word, leaves_out, context, &listed->text, &context->error);
+	buffer_finish(&quoted);
+	return code < 0 ? code : 0;
+}
+
+/* Writes a File value that is as long as the one that the upload will give. Stops at the size that `limit` points to. */
+static int measure_value(void *limit, struct slice value, struct buffer *out)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct stat status;
+	const char *path = json_text(value, &text), *slash = strrchr(path, '/');
+	if (stat(path, &status) == 0 && S_ISREG(status.st_mode)) {
+		struct file_id file = {.size = (uint64_t)status.st_size};
+		memset(file.hash, '0', FILE_HASH_DIGITS);
+		file_value_write_mode(out, slice_of(slash != NULL ? slash + 1 : path), &file, status.st_mode);
+	} else {
+		buffer_append_slice(out, value);
+	}
+	buffer_finish(&text);
+	return out->size > *(size_t *)limit ? ERR_LIMIT : 0;
+}
+
+/* What the size of a command's arguments is checked with. It is asked once, because `--each` has many starts. */
+static struct {
+	size_t value_max;              /* 0: not asked yet */
+	const struct type *parameters; /* as a record, or any JSON if the node does not tell them */
+} sizing;
+
+/* If the node does not answer, it is left to refuse the start itself. */
+static void ask_sizing(struct context *context, const char *name, uint32_t version)
+{
+	Clusterd__Wire__InspectProcess what = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
+	struct slice json;
+	what.name = unconst("");
+	describe_remotely(context, &what, &context->arena, &json);
+	sizing.value_max = json_get_number(json, "value_max") != 0 ? (size_t)json_get_number(json, "value_max")
+	                                                           : SIZE_MAX;
+	what.name = unconst(name);
+	what.version = version;
+	what.parameters = true;
+	try_describe(context, &what, &context->arena, &json);
+	sizing.parameters = type_json_read(&context->arena, json_get(json, "parameters"));
+}
+
+/* The size of an object of arguments after the node has filled in its defaults, or 0 if they have the wrong types. */
+static size_t size_with_defaults(struct slice object)
+{
+	struct buffer accepted = BUFFER_EMPTY;
+	struct json_iterator members;
+	struct slice key, value;
+	size_t size = 0;
+	if (type_accept(sizing.parameters, object, TYPE_ARGUMENT, &accepted, NULL) == 0 &&
+	    json_kind(object) == JSON_OBJECT) {
+		size = strlen("{");
+		for (json_iterate(&members, buffer_slice(&accepted)); json_next(&members, &key, &value);)
+			size += key.size + value.size + strlen("\"\":,");
+	}
+	buffer_finish(&accepted);
+	return size;
+}
+
+static int check_size(const struct listed_word *words, size_t count, bool is_object, struct error *error)
+{
+	struct buffer all = BUFFER_EMPTY;
+	for (size_t i = 0; i < count; i++) {
+		if (words[i].shape.size != 0)
+			file_values_map(words[i].shape, buffer_slice(&words[i].text), measure_value, &sizing.value_max,
+			                &all);
+		else
+			buffer_append_slice(&all, buffer_slice(&words[i].text));
+	}
+	bool fits = all.size <= sizing.value_max &&
+	            (!is_object || size_with_defaults(buffer_slice(&all)) <= sizing.value_max);
+	buffer_finish(&all);
+	if (fits)
+		return 0;
+	return error_set(error, ERR_LIMIT,
+	                 "the arguments are larger than %zu bytes (setting value_max); their files were not uploaded",
+	                 sizing.value_max);
+}
+
+static int upload_word(struct context *context, const struct listed_word *word, struct arena *arena, char **ret_word)
 {
 	struct buffer out = BUFFER_EMPTY;
-	bool is_json = json_check(slice_of(word), NULL) == 0;
-	int code = 0;
-	if ((json_kind(shape) == JSON_TRUE || shape_is_directory(shape)) && word_is_path(slice_of(word))) {
-		struct buffer quoted = BUFFER_EMPTY;
-		json_quote(&quoted, slice_of(word));
-		code = upload_json(context, shape, buffer_slice(&quoted), &out);
-		buffer_finish(&quoted);
-	} else if (is_json && json_kind(shape) != JSON_NULL) {
-		code = upload_json(context, shape, slice_of(word), &out);
-	} else {
-		buffer_append_string(&out, word);
-	}
-	*ret_word = arena_string(arena, buffer_slice(&out));
+	struct slice text = buffer_slice(&word->text);
+	int code = word->shape.size != 0 ? file_values_map(word->shape, text, upload_value, context, &out) : 0;
+	*ret_word = arena_string(arena, word->shape.size != 0 ? buffer_slice(&out) : text);
 	buffer_finish(&out);
 	return code;
 }
@@ -158,15 +241,24 @@ int upload_arguments(struct context *context, const char *name, uint32_t version
 		return 0;
 	}
 	char **replaced = arena_alloc(arena, (count + 1) * sizeof *replaced);
+	struct listed_word *listed = arena_alloc(arena, (count + 1) * sizeof *listed);
 	struct slice shape = {0};
 	for (size_t i = 0; i < count && code == 0; i++)
-		code = upload_word(context, json_step(arguments, &shape) ? shape : SLICE("null"), arena, (*words)[i],
-		                   &replaced[i]);
-	*words = replaced;
-	if (code == 0 && has_json && json_check(*json, NULL) == 0) {
-		code = upload_word(context, arguments, arena, arena_string(arena, *json), &replaced[count]);
-		*json = slice_of(replaced[count]);
+		code = list_word(context, json_step(arguments, &shape) ? shape : SLICE("null"), slice_of((*words)[i]),
+		                 &listed[i]);
+	if (code == 0 && has_json)
+		code = list_word(context, arguments, *json, &listed[count]);
+	if (code == 0 && sizing.value_max == 0)
+		ask_sizing(context, name, version);
+	if (code == 0)
+		code = check_size(listed, count + has_json, count == 0, &context->error);
+	for (size_t i = 0; i < count + has_json; i++) {
+		code = code != 0 ? code : upload_word(context, &listed[i], arena, &replaced[i]);
+		buffer_finish(&listed[i].text);
 	}
+	*words = replaced;
+	if (code == 0 && has_json)
+		*json = slice_of(replaced[count]);
 	/* The response comes when the files have been copied to other servers, which takes as long as it takes. */
 	allow_time(context, MSEC_NEVER);
 	return code;

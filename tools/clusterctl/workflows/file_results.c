@@ -164,7 +164,11 @@ static int save_result(struct context *context, struct slice shape, struct slice
 	int code = 0;
 	if (directory == NULL || json_check(result, NULL) != 0)
 		return 0;
-	file_layout_init(&saving.layout, shape, result);
+	const char *field = mirrors ? flag_value(context->arguments, "--name-by") : NULL;
+	if (field == NULL)
+		file_layout_init(&saving.layout, shape, result);
+	else if (file_layout_init_named(&saving.layout, shape, result, field, &context->error) != 0)
+		code = error_prefix(&context->error, "nothing was downloaded, because of --name-by");
 	if (mirrors)
 		file_layout_mirror(&saving.layout);
 	else
@@ -209,8 +213,8 @@ int await_end_with_files(struct context *context, uint64_t id, const struct argu
 	const char *name = cell_text(context, row, 0);
 	struct slice result = slice_of(cell_text(context, row, 2));
 	if (ask_file_shapes(context, name, (uint32_t)cell_number(row, 1), &context->arena, &unused, &shape) != 0 ||
-	    save_result(context, shape, result, flat, false) != 0 ||
-	    save_result(context, shape, result, tree, true) != 0)
+	    save_result(context, shape, result, tree, true) != 0 ||
+	    save_result(context, shape, result, flat, false) != 0)
 		return report(context);
 	if (shape.size == 0)
 		print_error("the result of %s has no File, so nothing was downloaded", name);

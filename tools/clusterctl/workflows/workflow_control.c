@@ -5,7 +5,7 @@
 #include "files.h"
 #include "input.h"
 #include "parse_time.h"
-#include "sheet_arguments.h"
+#include "named_arguments.h"
 #include "workflow_filter.h"
 
 #include "base/memory.h"
@@ -103,8 +103,9 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 	if (path != NULL && arguments->value_count > 1)
 		return error_set(error, ERR_INVALID,
 		                 "pass the arguments either on the command line or with --args, not both");
-	if (each_path(arguments) != NULL && (path != NULL || flag_given(arguments, "--sheet") ||
-	                                     arguments->value_count > 1 || flag_given(arguments, "--wait")))
+	if (each_path(arguments) != NULL &&
+	    (path != NULL || flag_given(arguments, "--sheet") || flag_given(arguments, "--set") ||
+	     arguments->value_count > 1 || flag_given(arguments, "--wait")))
 		return error_set(error, ERR_INVALID, "--each cannot be combined with other arguments or with --wait");
 	body->key = unconst(key != NULL ? key : "");
 	body->priority = (int32_t)priority;
@@ -157,7 +158,7 @@ int prepare_start(struct context *context, const char *name, const struct argume
 		code = parse_version(name, &process, &body->version, &context->error);
 	if (code == 0) {
 		body->process = arena_string(&context->arena, slice_of(process));
-		code = add_sheets(context, arguments, body, &json);
+		code = add_named_arguments(context, arguments, body, &json);
 	}
 	*ret_payload = (struct slice){arena_string(&context->arena, buffer_slice(&json)), json.size};
 	if (code == 0)
@@ -206,6 +207,8 @@ int run_start(struct context *context, const struct arguments *arguments)
 
 int run_wait(struct context *context, const struct arguments *arguments)
 {
+	if (flag_given(arguments, "--name-by") && !flag_given(arguments, "--output-tree"))
+		return FAIL_WITH(EXIT_USAGE, "--name-by needs --output-tree");
 	uint64_t id;
 	int code = find_instance(context, arguments->values[0], &id);
 	if (code == 0)

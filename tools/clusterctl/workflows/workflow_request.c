@@ -2,7 +2,7 @@
 #include "ask.h"
 #include "files.h"
 #include "input.h"
-#include "sheet_arguments.h"
+#include "named_arguments.h"
 #include "interrupt.h"
 
 #include "base/memory.h"
@@ -44,6 +44,9 @@ static int check_usage(const struct arguments *arguments, struct error *error)
 		return error_set(error, ERR_INVALID, "--args needs --start");
 	if (flag_given(arguments, "--sheet") && !flag_given(arguments, "--start"))
 		return error_set(error, ERR_INVALID, "--sheet needs --start");
+	if ((flag_given(arguments, "--set") || flag_given(arguments, "--sheet-encoding")) &&
+	    !flag_given(arguments, "--start"))
+		return error_set(error, ERR_INVALID, "--set and --sheet-encoding need --start");
 	long long id;
 	if (flag_given(arguments, "--start") && json_integer(slice_of(arguments->values[0]), 1, INT64_MAX, &id) == 0)
 		return error_set(error, ERR_INVALID, "--start needs the key of the instance, not an id; write key:%lld",
@@ -143,7 +146,7 @@ static int await_reply(struct context *context, uint64_t id, uint64_t instance)
 static int prepare_arguments(struct context *context, const struct arguments *arguments, struct question *question)
 {
 	Clusterd__Wire__Start *start = &question->start;
-	int code = add_sheets(context, arguments, start, &question->args);
+	int code = add_named_arguments(context, arguments, start, &question->args);
 	struct slice json = slice_of(arena_string(&context->arena, buffer_slice(&question->args)));
 	if (code == 0)
 		code = upload_arguments(context, start->process, start->version, &context->arena, &start->words, 0,

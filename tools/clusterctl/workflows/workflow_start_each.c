@@ -79,13 +79,20 @@ static int convert_encoding(struct starts *starts)
 	return 0;
 }
 
-static const char *what_is_missing(struct slice line)
+static int check_line(struct slice line, size_t number, struct error *error)
 {
+	struct error syntax = {0};
+	const char *expected = "a JSON object; write one object on each line, as `jq -c '.[]'` does for an array";
+	if (json_check(line, &syntax) == 0 && json_kind(line) == JSON_OBJECT)
+		return 0;
 	if (!utf8_is_text(line))
-		return "UTF-8 text; save the file as UTF-8";
-	if (memchr(line.data, '\r', line.size) != NULL)
-		return "a JSON object, and has a CR alone; save the file with LF or CRLF line endings";
-	return "a JSON object; write one object on each line, as `jq -c '.[]'` does for an array";
+		expected = "UTF-8 text; save the file as UTF-8";
+	else if (memchr(line.data, '\r', line.size) != NULL)
+		expected = "a JSON object, and has a CR alone; save the file with LF or CRLF line endings";
+	else if (syntax.code != 0 && line.data[0] != '[' && !slice_is(line, "{"))
+		return error_set(error, ERR_INVALID, "line %zu is not valid JSON: %s; nothing was started", number,
+		                 syntax.text);
+	return error_set(error, ERR_INVALID, "line %zu is not %s; nothing was started", number, expected);
 }
 
 /* Leaves the file at its start. A pipe is replaced with a copy. */
@@ -102,11 +109,8 @@ static int check_lines(struct starts *starts)
 	else if ((copy = tmpfile()) == NULL && (copy = fdopen(memfd_create("lines", MFD_CLOEXEC), "w+")) == NULL)
 		return error_set(error, ERR_IO, "cannot create a temporary file: %s", strerror(errno));
 	while ((code = take_line(starts, copy, &line)) == 0 && line.size > 0) {
-		if (json_check(line, NULL) == 0 && json_kind(line) == JSON_OBJECT)
-			continue;
-		code = error_set(error, ERR_INVALID, "line %zu is not %s; nothing was started", starts->number,
-		                 what_is_missing(line));
-		break;
+		if ((code = check_line(line, starts->number, error)) != 0)
+			break;
 	}
 	if (copy != NULL) {
 		fclose(starts->file);

@@ -1,10 +1,11 @@
-/* Asks the node for a workflow's parameters, and reads the sheets of a command by their types. */
-#include "sheet_arguments.h"
+/* Asks the node for a workflow's parameters, and reads the sheets and named arguments of a command by their types. */
+#include "named_arguments.h"
 
 #include "ask.h"
 #include "files.h"
 #include "input.h"
 
+#include "base/code_pages.h"
 #include "base/line_ends.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -25,6 +26,7 @@ struct assignment {
 	const struct type *parameters;
 	struct buffer *values;
 	struct error *error;
+	const char *encoding; /* of the sheets; NULL: UTF-8 */
 };
 
 static int resolve_path(void *sheet, const char *path, bool is_directory, struct buffer *out, struct error *error)
@@ -42,13 +44,21 @@ static int resolve_path(void *sheet, const char *path, bool is_directory, struct
 	return code;
 }
 
-static int read_sheet(const struct type *row_type, const char *path, struct buffer *out, struct error *error)
+static int read_sheet(const struct type *row_type, const char *path, const char *encoding, struct buffer *out,
+                      struct error *error)
 {
 	struct buffer bytes = BUFFER_EMPTY;
 	struct buffer warnings = BUFFER_EMPTY;
 	const struct sheet_paths paths = {resolve_path, unconst(path)};
 	const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
 	int code = read_file_or_stdin(path, SHEET_SIZE_MAX, &bytes, error);
+	if (code == 0 && encoding != NULL) {
+		size_t size = bytes.size;
+		bool is_utf8 = utf8_is_text(buffer_slice(&bytes));
+		code = code_page_convert(encoding, &bytes, error);
+		if (is_utf8 && bytes.size != size)
+			buffer_format(&warnings, "it is read as %s, although it is valid UTF-8\n", encoding);
+	}
 	if (code == 0 && sheet_read(row_type, buffer_slice(&bytes), &paths, out, &warnings, error) != 0)
 		code = error_prefix(error, "%s", name);
 	for (struct slice rest = buffer_slice(&warnings); rest.size > 0;) {
@@ -60,18 +70,23 @@ static int read_sheet(const struct type *row_type, const char *path, struct buff
 	return code;
 }
 
-/* Returns the index of a parameter that has no value yet, or an ERR_ code. `key` is as in JSON, without its quotes. */
-static int find_unassigned(const struct assignment *assignment, struct slice key)
+/* Returns the index of a parameter, or an ERR_ code. `key` is as in JSON, without its quotes. */
+static int find_parameter(const struct assignment *assignment, struct slice key)
 {
 	for (uint32_t i = 0; i < assignment->parameters->member_count; i++) {
-		if (!json_key_equal(key, assignment->parameters->members[i].name))
-			continue;
-		if (assignment->values[i].size == 0)
+		if (json_key_equal(key, assignment->parameters->members[i].name))
 			return (int)i;
-		return error_set(assignment->error, ERR_INVALID, "the parameter %.*s is given twice", SLICE_ARGS(key));
 	}
 	return error_set(assignment->error, ERR_INVALID, "%s declares no parameter %.*s", assignment->workflow,
 	                 SLICE_ARGS(key));
+}
+
+static int find_unassigned(const struct assignment *assignment, struct slice key)
+{
+	int index = find_parameter(assignment, key);
+	if (index >= 0 && assignment->values[index].size != 0)
+		return error_set(assignment->error, ERR_INVALID, "the parameter %.*s is given twice", SLICE_ARGS(key));
+	return index;
 }
 
 static int assign_sheet(struct assignment *assignment, const char *option)
@@ -89,7 +104,8 @@ static int assign_sheet(struct assignment *assignment, const char *option)
 		return error_set(assignment->error, ERR_INVALID,
 		                 "--sheet needs a list of records, but the parameter %.*s has another type",
 		                 SLICE_ARGS(name));
-	return read_sheet(row_type, option + name.size + 1, &assignment->values[index], assignment->error);
+	return read_sheet(row_type, option + name.size + 1, assignment->encoding, &assignment->values[index],
+	                  assignment->error);
 }
 
 static int assign_members(struct assignment *assignment, struct slice object)
@@ -99,22 +115,17 @@ static int assign_members(struct assignment *assignment, struct slice object)
 	if (json_kind(object) != JSON_OBJECT)
 		return error_set(assignment->error, ERR_INVALID, "--args must be a JSON object");
 	for (json_iterate(&members, object); json_next(&members, &key, &value);) {
-		int index = find_unassigned(assignment, key);
+		int index = find_parameter(assignment, key);
 		if (index < 0)
 			return index;
-		buffer_append_slice(&assignment->values[index], value);
+		if (assignment->values[index].size == 0) /* --set has precedence. */
+			buffer_append_slice(&assignment->values[index], value);
 	}
 	return 0;
 }
 
-static int assign_word(struct assignment *assignment, struct slice word)
+static int assign_at(struct assignment *assignment, uint32_t index, struct slice word)
 {
-	uint32_t index = 0;
-	while (index < assignment->parameters->member_count && assignment->values[index].size != 0)
-		index++;
-	if (index == assignment->parameters->member_count)
-		return error_set(assignment->error, ERR_INVALID, "%s has no parameter left for the argument \"%.*s\"",
-		                 assignment->workflow, SLICE_ARGS(word));
 	const struct type_member *parameter = &assignment->parameters->members[index];
 	if (type_is_stored(type_required(parameter->type)) && word_is_path(word)) {
 		json_quote(&assignment->values[index], word);
@@ -131,6 +142,26 @@ static int assign_word(struct assignment *assignment, struct slice word)
 	return code;
 }
 
+static int assign_word(struct assignment *assignment, struct slice word)
+{
+	uint32_t index = 0;
+	while (index < assignment->parameters->member_count && assignment->values[index].size != 0)
+		index++;
+	if (index == assignment->parameters->member_count)
+		return error_set(assignment->error, ERR_INVALID, "%s has no parameter left for the argument \"%.*s\"",
+		                 assignment->workflow, SLICE_ARGS(word));
+	return assign_at(assignment, index, word);
+}
+
+static int assign_setting(struct assignment *assignment, const char *option)
+{
+	struct slice name = {option, strcspn(option, "=\\")};
+	if (name.size == 0 || option[name.size] != '=' || !utf8_is_text(slice_of(option)))
+		return error_set(assignment->error, ERR_INVALID, "--set must be NAME=VALUE in UTF-8, such as seed=7");
+	int index = find_unassigned(assignment, name);
+	return index < 0 ? index : assign_at(assignment, (uint32_t)index, slice_of(option + name.size + 1));
+}
+
 /* Returns NULL after an error. */
 static const struct type *ask_parameters(struct context *context, const Clusterd__Wire__Start *start)
 {
@@ -143,21 +174,29 @@ static const struct type *ask_parameters(struct context *context, const Clusterd
 		return NULL;
 	if (json_kind(json_get(json, "parameters")) == JSON_OBJECT)
 		return type_json_read(&context->arena, json_get(json, "parameters"));
-	error_set(&context->error, ERR_UNSUPPORTED, "--sheet needs release 0.8 on the servers; use --args until then");
+	error_set(&context->error, ERR_UNSUPPORTED,
+	          "--set and --sheet need release 0.8 on the servers; use --args until then");
 	return NULL;
 }
 
-int add_sheets(struct context *context, const struct arguments *arguments, Clusterd__Wire__Start *start,
-               struct buffer *json)
+int add_named_arguments(struct context *context, const struct arguments *arguments, Clusterd__Wire__Start *start,
+                        struct buffer *json)
 {
-	if (!flag_given(arguments, "--sheet"))
+	const char *encoding = flag_value(arguments, "--sheet-encoding");
+	if (encoding != NULL && !flag_given(arguments, "--sheet"))
+		return error_set(&context->error, ERR_INVALID, "--sheet-encoding needs --sheet");
+	if (!flag_given(arguments, "--sheet") && !flag_given(arguments, "--set"))
 		return 0;
 	const struct type *parameters = ask_parameters(context, start);
 	if (parameters == NULL)
 		return context->error.code;
 	struct buffer *values = arena_alloc(&context->arena, (parameters->member_count + 1) * sizeof *values);
-	struct assignment assignment = {start->process, parameters, values, &context->error};
-	int code = json->size != 0 ? assign_members(&assignment, json_trim(buffer_slice(json))) : 0;
+	struct assignment assignment = {start->process, parameters, values, &context->error, encoding};
+	int code = 0;
+	FLAG_EACH (setting, arguments, "--set")
+		code = code != 0 ? code : assign_setting(&assignment, setting->value);
+	if (code == 0 && json->size != 0)
+		code = assign_members(&assignment, json_trim(buffer_slice(json)));
 	FLAG_EACH (sheet, arguments, "--sheet")
 		code = code != 0 ? code : assign_sheet(&assignment, sheet->value);
 	for (size_t i = 0; i < start->n_words && code == 0; i++)

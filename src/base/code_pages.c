@@ -1,0 +1,87 @@
+/* See code_pages.h. */
+#include "base/code_pages.h"
+
+#include "base/text_file.h"
+#include "base/utf8.h"
+
+#define UNASSIGNED 0xFFFD
+
+/* Windows-1252 has every printable character of ISO 8859-1 in the same place. */
+/* clang-format off */
+static const struct code_page {
+	const char *names[5];
+	const uint_least16_t *upper_half; /* NULL: nothing is converted */
+} pages[] = {
+	{{"utf-8", "utf8"}, NULL},
+	{{"windows-1250", "cp1250"},
+	 u"\x20AC\xFFFD\x201A\xFFFD\x201E\x2026\x2020\x2021\xFFFD\x2030\x0160\x2039\x015A\x0164\x017D\x0179"
+	 u"\xFFFD\x2018\x2019\x201C\x201D\x2022\x2013\x2014\xFFFD\x2122\x0161\x203A\x015B\x0165\x017E\x017A"
+	 u"\x00A0\x02C7\x02D8\x0141\x00A4\x0104\x00A6\x00A7\x00A8\x00A9\x015E\x00AB\x00AC\x00AD\x00AE\x017B"
+	 u"\x00B0\x00B1\x02DB\x0142\x00B4\x00B5\x00B6\x00B7\x00B8\x0105\x015F\x00BB\x013D\x02DD\x013E\x017C"
+	 u"\x0154\x00C1\x00C2\x0102\x00C4\x0139\x0106\x00C7\x010C\x00C9\x0118\x00CB\x011A\x00CD\x00CE\x010E"
+	 u"\x0110\x0143\x0147\x00D3\x00D4\x0150\x00D6\x00D7\x0158\x016E\x00DA\x0170\x00DC\x00DD\x0162\x00DF"
+	 u"\x0155\x00E1\x00E2\x0103\x00E4\x013A\x0107\x00E7\x010D\x00E9\x0119\x00EB\x011B\x00ED\x00EE\x010F"
+	 u"\x0111\x0144\x0148\x00F3\x00F4\x0151\x00F6\x00F7\x0159\x016F\x00FA\x0171\x00FC\x00FD\x0163\x02D9"},
+	{{"windows-1251", "cp1251"},
+	 u"\x0402\x0403\x201A\x0453\x201E\x2026\x2020\x2021\x20AC\x2030\x0409\x2039\x040A\x040C\x040B\x040F"
+	 u"\x0452\x2018\x2019\x201C\x201D\x2022\x2013\x2014\xFFFD\x2122\x0459\x203A\x045A\x045C\x045B\x045F"
+	 u"\x00A0\x040E\x045E\x0408\x00A4\x0490\x00A6\x00A7\x0401\x00A9\x0404\x00AB\x00AC\x00AD\x00AE\x0407"
+	 u"\x00B0\x00B1\x0406\x0456\x0491\x00B5\x00B6\x00B7\x0451\x2116\x0454\x00BB\x0458\x0405\x0455\x0457"
+	 u"\x0410\x0411\x0412\x0413\x0414\x0415\x0416\x0417\x0418\x0419\x041A\x041B\x041C\x041D\x041E\x041F"
+	 u"\x0420\x0421\x0422\x0423\x0424\x0425\x0426\x0427\x0428\x0429\x042A\x042B\x042C\x042D\x042E\x042F"
+	 u"\x0430\x0431\x0432\x0433\x0434\x0435\x0436\x0437\x0438\x0439\x043A\x043B\x043C\x043D\x043E\x043F"
+	 u"\x0440\x0441\x0442\x0443\x0444\x0445\x0446\x0447\x0448\x0449\x044A\x044B\x044C\x044D\x044E\x044F"},
+	{{"windows-1252", "cp1252", "iso-8859-1", "latin1"},
+	 u"\x20AC\xFFFD\x201A\x0192\x201E\x2026\x2020\x2021\x02C6\x2030\x0160\x2039\x0152\xFFFD\x017D\xFFFD"
+	 u"\xFFFD\x2018\x2019\x201C\x201D\x2022\x2013\x2014\x02DC\x2122\x0161\x203A\x0153\xFFFD\x017E\x0178"
+	 u"\x00A0\x00A1\x00A2\x00A3\x00A4\x00A5\x00A6\x00A7\x00A8\x00A9\x00AA\x00AB\x00AC\x00AD\x00AE\x00AF"
+	 u"\x00B0\x00B1\x00B2\x00B3\x00B4\x00B5\x00B6\x00B7\x00B8\x00B9\x00BA\x00BB\x00BC\x00BD\x00BE\x00BF"
+	 u"\x00C0\x00C1\x00C2\x00C3\x00C4\x00C5\x00C6\x00C7\x00C8\x00C9\x00CA\x00CB\x00CC\x00CD\x00CE\x00CF"
+	 u"\x00D0\x00D1\x00D2\x00D3\x00D4\x00D5\x00D6\x00D7\x00D8\x00D9\x00DA\x00DB\x00DC\x00DD\x00DE\x00DF"
+	 u"\x00E0\x00E1\x00E2\x00E3\x00E4\x00E5\x00E6\x00E7\x00E8\x00E9\x00EA\x00EB\x00EC\x00ED\x00EE\x00EF"
+	 u"\x00F0\x00F1\x00F2\x00F3\x00F4\x00F5\x00F6\x00F7\x00F8\x00F9\x00FA\x00FB\x00FC\x00FD\x00FE\x00FF"},
+	{{"macintosh", "macroman"},
+	 u"\x00C4\x00C5\x00C7\x00C9\x00D1\x00D6\x00DC\x00E1\x00E0\x00E2\x00E4\x00E3\x00E5\x00E7\x00E9\x00E8"
+	 u"\x00EA\x00EB\x00ED\x00EC\x00EE\x00EF\x00F1\x00F3\x00F2\x00F4\x00F6\x00F5\x00FA\x00F9\x00FB\x00FC"
+	 u"\x2020\x00B0\x00A2\x00A3\x00A7\x2022\x00B6\x00DF\x00AE\x00A9\x2122\x00B4\x00A8\x2260\x00C6\x00D8"
+	 u"\x221E\x00B1\x2264\x2265\x00A5\x00B5\x2202\x2211\x220F\x03C0\x222B\x00AA\x00BA\x03A9\x00E6\x00F8"
+	 u"\x00BF\x00A1\x00AC\x221A\x0192\x2248\x2206\x00AB\x00BB\x2026\x00A0\x00C0\x00C3\x00D5\x0152\x0153"
+	 u"\x2013\x2014\x201C\x201D\x2018\x2019\x00F7\x25CA\x00FF\x0178\x2044\x20AC\x2039\x203A\xFB01\xFB02"
+	 u"\x2021\x00B7\x201A\x201E\x2030\x00C2\x00CA\x00C1\x00CB\x00C8\x00CD\x00CE\x00CF\x00CC\x00D3\x00D4"
+	 u"\xF8FF\x00D2\x00DA\x00DB\x00D9\x0131\x02C6\x02DC\x00AF\x02D8\x02D9\x02DA\x00B8\x02DD\x02DB\x02C7"},
+};
+/* clang-format on */
+
+static const struct code_page *find_page(const char *name)
+{
+	for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++) {
+		for (const char *const *known = pages[i].names; *known != NULL; known++) {
+			if (slice_is_any_case(slice_of(name), *known))
+				return &pages[i];
+		}
+	}
+	return NULL;
+}
+
+int code_page_convert(const char *name, struct buffer *text, struct error *error)
+{
+	const struct code_page *page = find_page(name);
+	struct buffer converted = BUFFER_EMPTY;
+	if (page == NULL)
+		return error_set(error, ERR_INVALID,
+		                 "the encoding must be utf-8, windows-1250, windows-1251, windows-1252, iso-8859-1 or "
+		                 "macintosh, not \"%s\"",
+		                 name);
+	text_file_to_utf8(text);
+	if (page->upper_half == NULL || text_without_mark(buffer_slice(text)).size != text->size)
+		return 0;
+	for (size_t i = 0; i < text->size; i++) {
+		unsigned char byte = (unsigned char)text->data[i];
+		uint32_t scalar = byte < 0x80 ? byte : page->upper_half[byte - 0x80];
+		char character[4] = "\xFF";
+		buffer_append(&converted, character, scalar != UNASSIGNED ? utf8_write(scalar, character) : 1);
+	}
+	buffer_finish(text);
+	*text = converted;
+	return 0;
+}
