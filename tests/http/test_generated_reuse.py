@@ -1,6 +1,7 @@
 """Edits random pipelines, their inputs, secrets and settings, and deletes and releases instances.
 
 After each edit, a resumed run has the result of one without reuse, and does what its dry run has said.
+In between, a tool on the host is upgraded during a run, and a second author runs other code under the same names.
 SEEDS=FIRST-LAST chooses the pipelines.
 """
 
@@ -9,18 +10,24 @@ import os
 import random
 import unittest
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 
 from file_cluster import FileTest
+from harness import until
 
 EDITS = 10
-SCRIPT = """{{ echo {0} "$LEVEL" "$WORD" "$@"; shift; stat -c %a "$@"; cat "$@"; }} | md5sum | cut -c 1-{1} >out
+SCRIPT = """{{ echo {0} "$LEVEL" "$WORD$tool" "$@"; shift; stat -c %a "$@"; cat "$@"; }} | md5sum | cut -c 1-{1} >out
 echo out
+"""
+# The last stage also depends on the tool. The attempt that takes the file `hold` waits until `held` is gone.
+TOOL = """read -r tool <{0}/tool
+if mv {0}/hold {0}/held 2>/dev/null; then while [ -e {0}/held ]; do sleep 0.05; done; fi
 """
 
 
 class Pipeline:
-    def __init__(self, root, seed):
-        self.root, self.seed, self.dice = root / f"p{seed}", seed, random.Random(seed)
+    def __init__(self, root, seed, author="p"):
+        self.root, self.seed, self.dice = root / f"{author}{seed}", seed, random.Random(f"{author}{seed}")
         self.root.mkdir()
         self.stages = [{} for _ in range(4)]
         self.samples = []
@@ -32,7 +39,8 @@ class Pipeline:
 
     def edit_script(self, number):
         """With a short output, different inputs sometimes give the same result."""
-        (self.root / f"{number}.sh").write_text(SCRIPT.format(self.dice.randrange(3), self.dice.choice([1, 32])))
+        script = SCRIPT.format(self.dice.randrange(3), self.dice.choice([1, 32]))
+        (self.root / f"{number}.sh").write_text(TOOL.format(self.root.parent) + script if number == 3 else script)
 
     def edit_command(self, number):
         secret = self.dice.choice(["", 'secrets = {WORD: "word"}'])
@@ -63,7 +71,7 @@ class Pipeline:
         path.write_text(str(self.dice.randrange(2)))
         path.chmod(self.dice.choice([0o644, 0o755]))
 
-    def command(self):
+    def command(self, workflow="W"):
         lines = ["import File"]
         for number, stage in enumerate(self.stages):
             name, runner = f"{self.seed}x{number}", f"{stage['command']}  {stage['limits']}"
@@ -75,8 +83,10 @@ class Pipeline:
                   "ends = each v0 in samples limit 2 {"]
         lines += [f"v{number + 1} = {stage['call']}" for number, stage in enumerate(self.stages[:3])]
         lines += ["v3 }", f"all = S{self.seed}x3(ends)", "{ends: ends, all: all} }"]
+        lines += [f"workflow Fresh{self.seed}(samples: [File]) -> Json {{ W{self.seed}(samples) }}"]
         (self.root / "p.flow").write_text("\n".join(lines))
-        return "run", self.root / "p.flow", json.dumps([str(self.root / name) for name in self.samples])
+        samples = json.dumps([str(self.root / name) for name in self.samples])
+        return "run", self.root / "p.flow", "-p", f"{workflow}{self.seed}", samples
 
 
 class Generated(FileTest):
@@ -109,23 +119,60 @@ class Generated(FileTest):
                 rest[row["process"]] -= row["calls"] or rest[row["process"]]
         self.assertFalse(any(rest.values()), (rest, plan))
 
+    def upgrade(self, pipeline, *options):
+        """A run with the old tool finishes after the one with the new tool, which may then be deleted or released."""
+        pipeline.stages[3]["cache"] = pipeline.dice.choice(["", "cache = 1h"])
+        command, rerun = pipeline.command(), ("--resume", "--rerun", f"S{pipeline.seed}x3")
+        (self.root / "hold").touch()
+        slow = self.run_ok("workflow", "start", *command[-2:], *rerun).strip()
+        until((self.root / "held").exists)
+        (self.root / "tool").write_text(f"{pipeline.dice.random()}\n")
+        upgraded = self.run_ok(*command, *(options or rerun))
+        path = f"/v1/instances/{self.last()}"
+        self.node.ok(*pipeline.dice.choice([("GET", path), ("DELETE", path), ("POST", f"{path}/release")]))
+        (self.root / "held").unlink()
+        self.run_ok("workflow", "wait", slow)
+        self.assertEqual(self.run_ok(*command, "--resume"), upgraded)
+
+    def upgrade_with_rerun(self, pipeline, _):
+        self.upgrade(pipeline)
+
+    def upgrade_with_no_cache(self, pipeline, _):
+        self.upgrade(pipeline, "--no-cache")
+
+    def run_as_two_authors(self, pipeline, expected):
+        """The first command opens its arguments when it has registered its file."""
+        *command, samples = pipeline.command()
+        os.mkfifo(pipeline.root / "args")
+        with ThreadPoolExecutor() as threads:
+            first = threads.submit(self.run_ok, *command, "--resume", "--args", pipeline.root / "args")
+            with open(pipeline.root / "args", "w", encoding="utf-8") as args:
+                self.run_ok(*Pipeline(self.root, pipeline.seed, "q").command(), "--resume")
+                args.write(f'{{"samples": {samples}}}')
+            self.assertEqual(first.result(), expected)
+
     def run_seed(self, seed):
         pipeline, kept, actions = Pipeline(self.root, seed), [], Counter()
-        for _ in range(EDITS):
+        events = [self.upgrade_with_rerun, self.upgrade_with_no_cache, self.run_as_two_authors]
+        for event in pipeline.dice.sample(events + [None] * (EDITS - len(events)), EDITS):
             command = pipeline.command()
             plan = self.rows(*command, "--resume", "--dry-run")
             resumed = self.run_ok(*command, "--resume")
             kept.append(self.last())
             self.check_plan(plan, self.node.get(f"/v1/instances/{kept[-1]}/calls")["items"])
-            self.assertEqual(resumed, self.run_ok(*command, "--no-cache"))
+            self.assertEqual(resumed, self.run_ok(*pipeline.command("Fresh"), "--no-cache"))
             self.node.ok("DELETE", f"/v1/instances/{self.last()}")
             actions.update(row["action"] for row in plan)
+            if event:
+                with self.subTest(event.__name__):
+                    event(pipeline, resumed)
             self.edit(pipeline, kept)
         return actions
 
     def test_reuse_changes_no_result(self):
         first, last = map(int, os.environ.get("SEEDS", "1-2").split("-"))
         self.begin_cluster("n")
+        (self.root / "tool").write_text("first\n")
         self.node.ok("PUT", "/v1/secrets/word", b"first word")
         actions = Counter()
         for seed in range(first, last + 1):

@@ -1,5 +1,6 @@
 /* `clusterctl backup configure`, which writes the jobs of workflow/backup_jobs.h. */
 #include "support.h"
+#include "workflows/registration.h"
 #include "dropped_options.h"
 
 #include "ask.h"
@@ -155,6 +156,16 @@ static int submit(struct backup *backup, const struct buffer *text, enum registr
 	return code == 0 ? EXIT_DONE : report(context_of(backup));
 }
 
+static int register_setup(struct backup *backup, const struct buffer *text, uint32_t *ret_version)
+{
+	struct buffer json = BUFFER_EMPTY;
+	int code = register_text(context_of(backup), "backup.flow", buffer_slice(text), REGISTRATION_ONLY, &json);
+	if (code == 0)
+		*ret_version = registered_version(buffer_slice(&json), BACKUP_SETUP_JOB);
+	buffer_finish(&json);
+	return code == 0 ? EXIT_DONE : report(context_of(backup));
+}
+
 /* A job would wait for a missing secret or node, and the command with it. */
 static int check_names(struct backup *backup)
 {
@@ -232,6 +243,7 @@ static int install_jobs(struct backup *backup, const char *node)
 	struct buffer setup = BUFFER_EMPTY;
 	struct buffer tool = BUFFER_EMPTY;
 	struct buffer schedule = BUFFER_EMPTY;
+	uint32_t version = 0;
 	const char *before;
 	write_tool(&setup, arguments_of(backup), BACKUP_SETUP_JOB, node);
 	write_tool(&tool, arguments_of(backup), BACKUP_TOOL_JOB, node);
@@ -242,14 +254,14 @@ static int install_jobs(struct backup *backup, const char *node)
 	if (code == EXIT_DONE)
 		code = submit(backup, &schedule, REGISTRATION_CHECK);
 	if (code == EXIT_DONE)
-		code = submit(backup, &setup, REGISTRATION_ONLY);
+		code = register_setup(backup, &setup, &version);
 	if (code == EXIT_DONE) {
 		approve(backup,
 		        backup_format(backup, "%s %s %s", before, after,
 		                      backup_approval_of(backup, buffer_slice(&setup))),
 		        PART_NOW);
 		approve(backup, before, PART_OTHERWISE);
-		if ((code = backup_dispatch(backup, BACKUP_SETUP_JOB, WORDS("open"))) != EXIT_DONE)
+		if ((code = backup_dispatch(backup, BACKUP_SETUP_JOB, version, WORDS("open"))) != EXIT_DONE)
 			fprintf(stderr, "The configuration is unchanged.\n");
 		if (code == EXIT_DONE)
 			code = switch_jobs(backup, &tool, &schedule, after);

@@ -113,7 +113,7 @@ static int follow(struct backup *backup, const char *name, const char *id, bool 
 	return code;
 }
 
-int backup_dispatch(struct backup *backup, const char *job, const char *const *request)
+int backup_dispatch(struct backup *backup, const char *job, uint32_t version, const char *const *request)
 {
 	const char *words[] = {request != NULL ? backup_request_of(backup, request) : NULL};
 	bool attended = request != NULL && strcmp(request[0], "restore") == 0;
@@ -130,8 +130,8 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 		code = backup_refuse_paused_cluster(backup, job);
 	if (code == EXIT_DONE &&
 	    parts_send(context_of(backup),
-	               REQUEST(dispatch_job, DispatchJob, .name = unconst(job), .words = unconst(words),
-	                       .n_words = request != NULL, .key = unconst(key)),
+	               REQUEST(dispatch_job, DispatchJob, .name = unconst(job), .version = version,
+	                       .words = unconst(words), .n_words = request != NULL, .key = unconst(key)),
 	               &reply) != 0)
 		code = report(context_of(backup));
 	if (code != EXIT_DONE)
@@ -144,7 +144,7 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 int backup_run_tool(struct backup *backup, const char *const *request)
 {
 	if (!flag_given(arguments_of(backup), "--password-file"))
-		return backup_dispatch(backup, BACKUP_TOOL_JOB, request);
+		return backup_dispatch(backup, BACKUP_TOOL_JOB, 0, request);
 	return FAIL_WITH(EXIT_USAGE, "--password-file needs --repository");
 }
 
@@ -154,7 +154,7 @@ static int run(struct backup *backup)
 	int code = backup_is_paused(backup, &paused);
 	if (code != EXIT_DONE)
 		return code;
-	return paused ? backup_fail(BACKUP_PAUSED_TEXT) : backup_dispatch(backup, BACKUP_JOB, NULL);
+	return paused ? backup_fail(BACKUP_PAUSED_TEXT) : backup_dispatch(backup, BACKUP_JOB, 0, NULL);
 }
 BACKUP_HANDLER(backup_run, run)
 

@@ -42,8 +42,9 @@ int backup_restore_path(struct backup *backup, const struct backup_snapshot *cop
 
 /* ---- dispatch.c ---- */
 
-/* Starts one of the backup jobs, prints its messages as they come, and waits for it. `request` is NULL for BACKUP_JOB. */
-int backup_dispatch(struct backup *backup, const char *job, const char *const *request);
+/* Starts one of the backup jobs, prints its messages as they come, and waits for it. `request` is NULL for BACKUP_JOB.
+ * Version 0 is the one in use. */
+int backup_dispatch(struct backup *backup, const char *job, uint32_t version, const char *const *request);
 int backup_run_tool(struct backup *backup, const char *const *request); /* the same for BACKUP_TOOL_JOB */
 int backup_refuse_paused_cluster(struct backup *backup, const char *job);
 const char *backup_request_of(struct backup *backup, const char *const *words); /* a JSON array */

@@ -582,6 +582,15 @@ int run_job_check(struct context *context, const struct arguments *arguments)
 	return code == 0 ? EXIT_DONE : report(context);
 }
 
+uint32_t registered_version(struct slice json, const char *name)
+{
+	JSON_EACH (row, json_get(json, "processes")) {
+		if (json_is(json_get(row, "name"), name))
+			return (uint32_t)json_get_number(row, "version");
+	}
+	return 0;
+}
+
 /* The workflow that `run` means: the one that was named, the only one, or Main. NULL: said why not. */
 char *choose_workflow(struct slice json, const struct arguments *arguments)
 {
@@ -615,7 +624,13 @@ char *choose_workflow(struct slice json, const struct arguments *arguments)
 	else if (chosen == NULL)
 		fprintf(stderr, "clusterctl: the file has several workflows (%s): choose one with -p\n", buffer_string(&list));
 	buffer_finish(&list);
-	return chosen;
+	uint32_t version = chosen != NULL ? registered_version(json, chosen) : 0;
+	if (version == 0)
+		return chosen;
+	/* Someone else may register the same name before the start. */
+	char *exact = mem_format("%s@%u", chosen, version);
+	mem_free(chosen);
+	return exact;
 }
 
 static void print_reused_count(struct context *context, uint64_t id)
@@ -627,6 +642,8 @@ static void print_reused_count(struct context *context, uint64_t id)
 
 int run_run(struct context *context, const struct arguments *arguments)
 {
+	if (flag_given(arguments, "--name-by") && !flag_given(arguments, "--output-tree"))
+		return FAIL_WITH(EXIT_USAGE, "--name-by needs --output-tree");
 	struct buffer json = BUFFER_EMPTY;
 	uint64_t id = 0;
 	int code = need_client(context);

@@ -31,7 +31,9 @@ struct local_unit {
 	struct arena arena;
 };
 int local_unit_read(struct context *context, const char *path, struct local_unit *unit); /* It uploads nothing. */
-/* The workflow that `run` means, in the response to a registration. Free it. NULL after printing an error. */
+/* The version that the response to a registration has for a name, or 0. */
+uint32_t registered_version(struct slice json, const char *name);
+/* The workflow that `run` means in such a response, with its @VERSION. Free it. NULL after printing an error. */
 char *choose_workflow(struct slice json, const struct arguments *arguments);
 /* Whether all servers are new enough for a feature of workflow/version.h. Returns 1, 0, or an ERR_ code. */
 int cluster_has_feature(struct context *context, int feature);
