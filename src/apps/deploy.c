@@ -19,19 +19,6 @@ static void set_workflows(struct job_text *job, const char *patterns)
 	buffer_finish(&list);
 }
 
-static void set_variables(struct job_text *job, const char *setting, struct deploy_texts pairs)
-{
-	struct buffer entries = BUFFER_EMPTY;
-	for (size_t i = 0; i < pairs.count; i++) {
-		int size = (int)strcspn(pairs.all[i], "=");
-		buffer_format(&entries, "%s\"%.*s\": %s", i > 0 ? ", " : "", size, pairs.all[i],
-		              job_text_quote(job, pairs.all[i] + size + 1));
-	}
-	if (pairs.count != 0)
-		job_text_set(job, setting, "{%s}", buffer_string(&entries));
-	buffer_finish(&entries);
-}
-
 void deploy_write_job(const struct deployment *deployment, struct buffer *out)
 {
 	struct job_text *job = job_text_begin(deployment->name);
@@ -52,8 +39,8 @@ void deploy_write_job(const struct deployment *deployment, struct buffer *out)
 		job_text_set(job, "idle", "%lldms", (long long)*deployment->idle);
 	if (deployment->workflows != NULL)
 		set_workflows(job, deployment->workflows);
-	set_variables(job, "env", deployment->env);
-	set_variables(job, "secrets", deployment->secrets);
+	job_text_set_variables(job, "env", deployment->env.all, deployment->env.count);
+	job_text_set_variables(job, "secrets", deployment->secrets.all, deployment->secrets.count);
 	if (deployment->files.count != 0)
 		job_text_set(job, "files", "[\n    %s\n  ]",
 		             job_text_join(job, deployment->files.all, deployment->files.count, ",\n    "));

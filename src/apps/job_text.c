@@ -59,3 +59,16 @@ void job_text_set_list(struct job_text *job, const char *setting, const char *co
 {
 	job_text_set(job, setting, "[%s]", job_text_join(job, texts, count, ", "));
 }
+
+void job_text_set_variables(struct job_text *job, const char *setting, const char *const *pairs, size_t count)
+{
+	struct buffer entries = BUFFER_EMPTY;
+	for (size_t i = 0; i < count; i++) {
+		int size = (int)strcspn(pairs[i], "=");
+		buffer_format(&entries, "%s\"%.*s\": %s", i > 0 ? ", " : "", size, pairs[i],
+		              job_text_quote(job, pairs[i] + size + 1));
+	}
+	if (count != 0)
+		job_text_set(job, setting, "{%s}", buffer_string(&entries));
+	buffer_finish(&entries);
+}

@@ -20,5 +20,7 @@ const char *job_text_quote(struct job_text *job, const char *text);
 /* Quotes each text, and puts `separator` between them. */
 const char *job_text_join(struct job_text *job, const char *const *texts, size_t count, const char *separator);
 void job_text_set_list(struct job_text *job, const char *setting, const char *const *texts, size_t count);
+/* Each pair is VARIABLE=VALUE, with a checked name. Without pairs, the setting is omitted. */
+void job_text_set_variables(struct job_text *job, const char *setting, const char *const *pairs, size_t count);
 
 #endif

@@ -6,6 +6,23 @@
 #include <inttypes.h>
 #include <string.h>
 
+static void write_settings(struct job_text *job, const struct submitted_settings *settings)
+{
+	if (settings->cpu != 0)
+		job_text_set(job, "cpu", "%" PRIu64 ".%03" PRIu64, settings->cpu / 1000, settings->cpu % 1000);
+	if (settings->memory != 0)
+		job_text_set(job, "memory", "%" PRIu64, settings->memory);
+	if (settings->gpus != 0)
+		job_text_set(job, "gpus", "%" PRIu64, settings->gpus);
+	if (settings->priority != 0)
+		job_text_set(job, "priority", "%" PRIu64, settings->priority);
+	if (settings->max_failures != 0)
+		job_text_set(job, "max_failures", "%" PRIu64, settings->max_failures);
+	if (settings->timeout != 0)
+		job_text_set(job, "timeout", "%lldms", (long long)settings->timeout);
+	job_text_set_variables(job, "env", settings->env.all, settings->env.count);
+}
+
 void submit_write_job(const struct submitted_program *program, struct buffer *out)
 {
 	struct job_text *job = job_text_begin(program->name);
@@ -26,5 +43,6 @@ void submit_write_job(const struct submitted_program *program, struct buffer *ou
 		job_text_set(job, "group", "%s", program->group);
 		job_text_set(job, "ports", "[\"peer\"]");
 	}
+	write_settings(job, &program->settings);
 	job_text_end(job, out);
 }

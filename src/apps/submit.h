@@ -2,9 +2,22 @@
 #ifndef CLUSTERD_APPS_SUBMIT_H
 #define CLUSTERD_APPS_SUBMIT_H
 
+#include "apps/deploy.h"
 #include "base/buffer.h"
+#include "base/time.h"
 
 #include <stdint.h>
+
+/* A member that is 0 omits its setting. */
+struct submitted_settings {
+	uint64_t cpu;    /* thousandths */
+	uint64_t memory; /* bytes */
+	uint64_t gpus;
+	uint64_t priority;
+	uint64_t max_failures;
+	msec timeout;
+	struct deploy_texts env; /* VARIABLE=VALUE */
+};
 
 /* The caller must have checked `name`, `hash`, `placement` and `group`, which are written as they are. */
 struct submitted_program {
@@ -21,6 +34,7 @@ struct submitted_program {
 	size_t node_count;
 	uint64_t workers;  /* 0: not set */
 	const char *group; /* may be NULL */
+	struct submitted_settings settings;
 };
 
 void submit_write_job(const struct submitted_program *program, struct buffer *out);

@@ -4,6 +4,7 @@
 #include "coordinator/limit_value.h"
 
 #include "workflow/code/signature.h"
+#include "workflow/node_tags.h"
 
 #define FAILURES_MANY 3 /* after this many consecutive failures, the node itself is suspected */
 
@@ -20,13 +21,15 @@ bool dispatch_site_matches(const struct place_site *site, const struct definitio
 {
 	if (site != NULL && site->machine_version < process->since)
 		return false;
+	bool selects = false;
 	for (uint32_t i = 0; i < process->settings.on_count; i++) {
 		struct slice tag = process->settings.on[i];
 		bool without = tag.size != 0 && tag.data[0] == '!';
 		if (site_has(site, (struct slice){tag.data + without, tag.size - without}) == without)
 			return false;
+		selects = selects || !without;
 	}
-	return true;
+	return selects || !site_has(site, SLICE(TAG_ONLY_SELECTED));
 }
 
 bool dispatch_site_suits(const struct place_site *site, const struct definition *process)

@@ -8,11 +8,11 @@
 #include "daemon/config_options.h"
 #include "daemon/config_quotes.h"
 #include "executor/calls/executor.h"
-#include "executor/tasks/allocations.h"
 #include "lang/parser.h"
 #include "overlay/map.h"
 #include "node/node.h"
 #include "discovery/discovery.h"
+#include "workflow/node_tags.h"
 #include "workflow/types/quantity.h"
 
 #include <ctype.h>
@@ -83,6 +83,12 @@ static const struct option options[] = {
 	{"tag", OPTION_TAG, 0, 0, 0, "KEY=VALUE", "add a tag to this node; may be repeated"},
 	{"resource", OPTION_RESOURCE, 0, 0, 0, "NAME=ID,...",
          "offer a counted resource to tasks and steps, as in gpu=0,1; may be repeated, or list several with spaces"},
+	{"offer-cpus", OPTION_NUMBER, offsetof(struct config, offer_cpus), 1, 1000, "N",
+         "number of CPUs that tasks and steps may reserve; the defaults of --exec-slots and --pool-children follow it (default: all)"},
+	{"offer-memory", OPTION_SIZE, offsetof(struct config, offer_memory), 1 << 20, 1LL << 50, "SIZE",
+         "memory that tasks and steps may reserve (default: all)"},
+	{"only-selected", OPTION_SWITCH, offsetof(struct config, only_selected), 0, 0, "[true|false]",
+         "this agent gets only work that selects it with `nodes`, or with one of its tags in `on`"},
 	{"extension", OPTION_WORDS, offsetof(struct config, extensions), 0, 0, "NAME", "load this extension; may be repeated"},
 	{"extension-option", OPTION_WORDS, offsetof(struct config, extension_options), 0, 0, "NAME.KEY=VALUE",
          "give an option to an extension named with --extension; may be repeated"},
@@ -575,39 +581,10 @@ static int config_arguments(struct config *config, int argc, char **argv, bool o
 	return 0;
 }
 
-static void config_defaults(struct config *config)
+/* Other nodes learn of only-selected by a tag, which the catalog keeps while the agent is away. */
+static int put_own_tags(struct config *config, struct error *error)
 {
-	char host[256] = "node";
-	uint32_t cpu; /* thousandths */
-	uint64_t memory;
-	allocations_capacity(&cpu, &memory);
-	gethostname(host, sizeof host - 1);
-	*config = (struct config){
-		.data_dir = mem_string("clusterd-data"),
-		.name = mem_string(host),
-		.listen = mem_string("127.0.0.1:9189"),
-		.datacenter = mem_string("dc1"),
-		.tags = mem_string("{}"),
-		.log_level = LOG_INFO,
-		.exec_slots = (2 * cpu + 999) / 1000,
-		.pool_children = (cpu + 999) / 1000,
-		.port_low = 20000,
-		.port_high = 29999,
-		.connections = 4096,
-		.election_timeout = NODE_ELECTION_MIN_MS,
-		.drain_timeout = 10000,
-		.kill_grace = 5000,
-		.program_max = 1 << 30,
-		.program_kept = 600000,
-		.image_kept = 86400000,
-		.image_timeout = 30000,
-		.file_max = 64LL << 30,
-		.task_processes = 4096,
-		.log_tail = 100000,
-		.backup_count = 3,
-		.backup_every = 21600000,
-		.backup_max = 8LL << 30,
-	};
+	return config->only_selected ? put_tag(config, SLICE(TAG_ONLY_SELECTED "=true"), error) : 0;
 }
 
 int config_read(int argc, char **argv, struct config *ret_config, struct error *error)
@@ -625,6 +602,9 @@ int config_read(int argc, char **argv, struct config *ret_config, struct error *
 		code = config_environment(&config, error);
 	if (code == 0)
 		code = config_arguments(&config, argc, argv, false, error);
+	if (code == 0)
+		code = put_own_tags(&config, error);
+	config_derive_defaults(&config);
 	if (code == 0)
 		code = config_check(&config, error);
 	if (code != 0) {
@@ -649,6 +629,9 @@ int config_reload(struct config *config, struct error *error)
 		code = config_environment(&now, error);
 	if (code == 0)
 		code = config_arguments(&now, config->argc, config->argv, false, error);
+	now.only_selected = config->only_selected;
+	if (code == 0)
+		code = put_own_tags(&now, error);
 	if (code == 0) {
 		char *tags = config->tags;
 		config->log_level = log_level;

@@ -47,6 +47,8 @@ struct config {
 	struct buffer extension_options; /* likewise */
 	char *extension_dir;             /* NULL: the default */
 	enum log_level log_level;
+	long long offer_cpus, offer_memory; /* 0: all that the machine has */
+	bool only_selected;
 	long long exec_slots;
 	long long pool_children;
 	long long pool_depth;
@@ -99,5 +101,9 @@ int config_reload(struct config *config, struct error *error);
 void config_help(struct buffer *out);
 void config_man(struct buffer *out); /* the manual page, as troff */
 void config_markdown(struct buffer *out); /* docs/reference/clusterd.md */
+
+/* The thousandths of CPUs and the bytes of memory that the scheduler may reserve on this node. */
+void config_offer(const struct config *config, uint32_t *ret_cpu, uint64_t *ret_memory);
+void config_warn_of_offer(const struct config *config);
 
 #endif

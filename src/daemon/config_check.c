@@ -82,6 +82,9 @@ int config_check(const struct config *config, struct error *error)
 	if (config->outbound_only && !config->agent)
 		return error_set(error, ERR_INVALID,
 		                 "other nodes must be able to connect to a server; outbound-only needs --role agent");
+	if (config->only_selected && !config->agent)
+		return error_set(error, ERR_INVALID,
+		                 "a server also runs the cluster's own jobs; only-selected needs --role agent");
 	if (config->agent && config->expect != 0)
 		return error_set(error, ERR_INVALID, "an agent cannot bootstrap a cluster; expect is only for servers");
 	if (config->agent && config->join_count == 0)

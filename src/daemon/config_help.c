@@ -27,7 +27,7 @@ static const struct {
 	const char *title;
 	const char *words;
 } groups[] = {
-	{"Node", " data name role datacenter tag resource "},
+	{"Node", " data name role datacenter tag resource offer only "},
 	{"Cluster", " listen advertise outbound join expect cluster secret kubernetes election connections "},
 	{"HTTP and DNS", " http tls dns "},
 	{"Steps and tasks", " exec pool task drain kill program file "},

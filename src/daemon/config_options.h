@@ -17,4 +17,9 @@ struct option_text config_option_text(size_t index);
  * written with `separator` between its words. Returns false if none is close. */
 bool config_nearest_option(struct slice typed, char separator, char ret_name[SUGGEST_NAME_SIZE_MAX + 1]);
 
+/* In config_defaults.c. Call the first before the options are read, and the second afterwards. */
+struct config;
+void config_defaults(struct config *config);
+void config_derive_defaults(struct config *config);
+
 #endif

@@ -151,7 +151,8 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 		                             &host->volumes, error);
 	if (code == 0)
 		code = guests_create(host->loop, host->allocations, host_answer, host, &host->guests, error);
-	allocations_capacity(&node->cpu, &node->memory);
+	config_offer(host->config, &node->cpu, &node->memory);
+	config_warn_of_offer(host->config);
 	node->memory_limits = host->config->cgroup_limits ? "cgroup" : "polling";
 	node->port_low = host->config->port_low;
 	node->port_high = host->config->port_high;

@@ -36,7 +36,8 @@ static void job_found(struct exchange *exchange, const Clusterd__Wire__Response 
 		reply_problem(exchange, 404, "not_found", "there is no job %s", name);
 		return;
 	}
-	if (exchange->route->request == BODY(STOP_JOB) && row_number(row, 1) > 1) {
+	if ((exchange->route->request == BODY(STOP_JOB) || exchange->route->request == BODY(CONTROL_SCHEDULE)) &&
+	    row_number(row, 1) > 1) {
 		reply_problem(exchange, 409, "conflict",
 		              "several active jobs are named %s; specify an id from /v1/jobs?name=%s", name, name);
 		return;
@@ -101,7 +102,7 @@ static void dispatched(struct exchange *exchange, const Clusterd__Wire__Response
 static void retry_job(struct exchange *exchange)
 {
 	Clusterd__Wire__StartJob *body = native_bind(exchange);
-	body->retry = true;
+	body->retry = !body->latest;
 	body->version = UINT32_MAX; /* see wire.proto */
 	native_send(&exchange->native, SLICE(""), reply_payload);
 }
@@ -239,8 +240,8 @@ static void correct_build(struct exchange *exchange)
 
 static void send_schedule(struct exchange *exchange)
 {
-	static const char *const actions[] = {"",          "/pause",  "/resume",
-	                                      "/backfill", "/cancel", "/run"}; /* by ScheduleAction */
+	static const char *const actions[] = {"",        "/pause", "/resume",  "/backfill",
+	                                      "/cancel", "/run",   "/priority"}; /* by ScheduleAction */
 	Clusterd__Wire__ControlSchedule *body = native_bind(exchange);
 	body->job = exchange->id;
 	while (strcmp(strrchr(exchange->route->path, '/'), actions[body->action]) != 0)
@@ -421,7 +422,8 @@ const struct route job_routes[] = {
 	{"POST", "/v1/jobs/{job}/retry", "retryJob", "Start a job with the tasks that a batch job did not complete",
 	 retry_job, .request = BODY(START_JOB),
 	 .response = "{id:integer,name:string,version:integer,change:string,diagnostics:string}",
-	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "An id, or a name", .field = "job"))},
+	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "An id, or a name", .field = "job"),
+		MEMBER("latest", AS_BOOL, "Run the newest version of the job", .field = "latest"))},
 	{"POST", "/v1/jobs/{name}/prune", "pruneJob", "Release the files of up to 20 old versions of a job", handle_native,
 	 .request = BODY(PRUNE_JOB), .response = "{released:[integer],in_use:[integer],more:boolean}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the job", .field = "name"),
@@ -462,10 +464,14 @@ const struct route job_routes[] = {
 	{"GET", "/v1/jobs/{job}/skipped", "listSkippedTimes", "List the scheduled times that got no run, newest first",
 	 list_skipped, .request = BODY(QUERY), .parameters = PARAMETERS(JOB, PAGE(AS_NUMBER)),
 	 .response = LIST_OF("{seq:integer,first_ms:integer,last_ms:integer,count:integer?,reason:string}")},
-	{"POST", "/v1/jobs/{job}/pause", "pauseJob", "Pause a schedule", change_schedule,
+	{"POST", "/v1/jobs/{job}/pause", "pauseJob", "Pause a schedule or a batch job", change_schedule,
 	 .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
-	{"POST", "/v1/jobs/{job}/resume", "resumeJob", "Resume a schedule", change_schedule,
+	{"POST", "/v1/jobs/{job}/resume", "resumeJob", "Resume a schedule or a batch job", change_schedule,
 	 .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
+	{"POST", "/v1/jobs/{job}/priority", "setJobPriority", "Change the priority of an active batch job",
+	 change_schedule, .request = BODY(CONTROL_SCHEDULE),
+	 .parameters = PARAMETERS(JOB,
+		MEMBER("priority", AS_NUMBER, "From 1 to 100", .field = "priority", .required = true))},
 	{"POST", "/v1/jobs/{job}/run", "runJobNow", "Start a run of a periodic job now, unless it would overlap",
 	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .response = "{id:integer}", .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/backfill", "backfillJob", "Run the scheduled times of a past period", change_schedule,

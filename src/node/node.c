@@ -331,7 +331,7 @@ void node_refuse(struct node *node, const char *reason)
 	if (refused == (node->refusal != NULL) || node->failed)
 		return;
 	runner_capacity_changed(node);
-	cluster_set(node, KEY_FULL, refused ? "0" : "1");
+	cluster_set(node, KEY_FULL, refused && !only_selected_awaits_upgrade(node, node->id) ? "0" : "1");
 }
 
 void node_set_room(struct node *node, enum node_room room, uint64_t spare_bytes)

@@ -127,12 +127,17 @@ static int find_outboxes(const struct node *node, struct problem_list *list)
 	return code < 0 ? code : 0;
 }
 
+static bool is_awaited(const struct node *node, const struct node_use *use)
+{
+	return jobs_await_node(node, use) || calls_await_node(node, use->tags);
+}
+
 static int find_all(struct look *look)
 {
 	struct node *node = look->node;
 	msec quiet = machine_settings(node->machine)->problem_quiet;
 	msec since = node_time(node) > quiet ? node_time(node) - quiet : 0;
-	cluster_find_problems(node, &look->found);
+	cluster_find_problems(node, is_awaited, &look->found);
 	calls_find_problems(node, &look->found);
 	int code = jobs_find_problems(node, since, &look->found);
 	if (code == 0)

@@ -61,5 +61,6 @@ void resource_text_from_json(struct slice json, struct buffer *out);
 bool isolation_names_device(const struct isolation_settings *settings);
 #define GPUS_NEED_DEVICES "`gpus` in a sandbox needs the GPU's devices"
 #define GPUS_DEVICES_HINT "writable = [\"/dev/nvidiactl\", \"/dev/nvidia-uvm\", \"/dev/nvidia0\"]"
+#define GPUS_ALL_DEVICES ", and /dev/nvidiaN for every other GPU of the node, because a task may get any of them"
 
 #endif

@@ -552,6 +552,18 @@ class Api(NodeTest):
         self.assertEqual(self.node.get(f"/v1/jobs/{failed['id']}")["retried_by"], again)
         self.refused(409, "conflict", "POST", f"/v1/jobs/{failed['id']}/retry")
 
+    def test_steering_of_a_job(self) -> None:
+        self.node.post("/v1/jobs", 'job steered { on = "nowhere"  exec = ["true"] }')
+        self.node.post("/v1/jobs/steered/pause")
+        self.node.post("/v1/jobs/steered/priority", {"priority": 7})
+        job = self.node.get("/v1/jobs/steered")
+        self.assertEqual((job["health"], job["priority"]), ("paused", 7))
+        self.refused(400, "invalid", "POST", "/v1/jobs/steered/priority", {"priority": 101})
+        self.node.post("/v1/jobs/steered/stop")
+        self.node.post("/v1/definitions", 'job steered { exec = ["true"] }')
+        again = self.node.post("/v1/jobs/steered/retry", {"latest": True})["id"]
+        self.assertEqual(self.node.get(f"/v1/jobs/{again}?wait=30s")["state"], "completed")
+
     def test_usage_of_attempts(self) -> None:
         instance = self.begin("Broken")
         until(lambda: self.node.get(f"/v1/instances/{instance}")["state"] == "failed")

@@ -11,6 +11,8 @@ for release in 0.8 0.7 0.6 0.5 0.4 0.3; do
 	bash tests/compat/workers.sh $release "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
 	[ $release = 0.3 ] || bash tests/compat/applications.sh "$PWD/build/dev" "$old"
 	[ $release = 0.3 ] || bash tests/compat/scoped_commands.sh "$PWD/build/dev/tools/clusterctl/clusterctl" $release
+	[ $release != 0.8 ] || bash tests/cluster/jobs/workstation.sh "$PWD/build/dev/src/daemon/clusterd" \
+		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
 	[ $release != 0.6 ] || bash tests/compat/adoption.sh "$PWD/build/dev" "$old"
 	[ $release != 0.5 ] || for first in a b; do bash tests/compat/volumes.sh "$PWD/build/dev" "$old" $first; done
 	[ $release != 0.5 ] || bash tests/cluster/images/container_orphans.sh "$PWD/build/dev/src/daemon/clusterd" \

@@ -27,6 +27,7 @@ export function instanceUsage(view, id) {
     () => getPage(`instances/${id}/usage`, { after: view.get("after") }),
     ({ items, next }) => [
       ui.card(null, items.length > 0 ? table(items, columns) : ui.empty("workflow", "No step's program has exited")),
+      items.length > 0 && ui.muted("A peak includes mapped files, so it can exceed the memory that the step needs."),
       cursorPager(view, next),
     ],
   );

@@ -183,7 +183,9 @@ export function taskPanel(view, job, id) {
       ["CPU time", row.peak_memory ? `${duration(row.cpu_ms)}${requested(row.cpu && `${row.cpu / 1000} CPUs`)}` : null],
       [
         "Peak memory",
-        row.peak_memory ? `${bytes(row.peak_memory)}${requested(row.memory && bytes(row.memory))}` : null,
+        row.peak_memory
+          ? `${bytes(row.peak_memory)}${requested(row.memory && bytes(row.memory))}; includes mapped files`
+          : null,
       ],
       ["Image", row.usage?.image ? h("code", {}, row.usage.image) : null],
       ["Volumes", volumes(row)],

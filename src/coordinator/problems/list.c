@@ -50,7 +50,8 @@ static const struct kind {
 	[PROBLEM_JOB_UNPLACEABLE] = {"job_unplaceable", true, false,
 		"Provide what the job waits for, or let it ask for less. See: clusterctl job status $J"},
 	[PROBLEM_JOB_WAITING] = {"job_waiting", false, false,
-		"Add nodes, raise the job's priority, or stop the jobs that hang. See: clusterctl job status $J"},
+		"Add nodes, raise the job's priority with `clusterctl job priority`, or stop the jobs that hang. "
+		"See: clusterctl job status $J"},
 	[PROBLEM_JOB_STARVING] = {"job_starving", false, false,
 		"To let it hold a node against them, run: clusterctl setting set hold_jobs true"},
 	[PROBLEM_HOLD_STALLED] = {"hold_stalled", false, false,

@@ -78,7 +78,7 @@ struct node_facts {
 	bool reached;  /* the leader is in contact with it */
 	bool one_way;  /* only its own connection to the leader is silent */
 	bool refuses;  /* new work */
-	bool excused;  /* it was drained, and has not been away for long */
+	bool excused;  /* it was drained and has not been away for long, or takes only selected work and none waits */
 	bool disk_hangs;
 	bool outbound; /* no other machine connects to its address */
 	unsigned faults;

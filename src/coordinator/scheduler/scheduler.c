@@ -95,7 +95,7 @@ void job_take_settings(struct scheduler *scheduler, struct job *job, const struc
 	job->pins = NULL;
 	job->settings = settings;
 	job->shape = shape;
-	job->priority = settings->priority;
+	job->priority = job->given_priority != 0 ? job->given_priority : settings->priority;
 	job->whole = settings->count;
 	job->level = 0;
 	job->cursor = scheduler->slot_count > 0 ? (uint32_t)random_below(&scheduler->random, scheduler->slot_count) : 0;
@@ -118,6 +118,34 @@ void scheduler_job_role(struct scheduler *scheduler, uint64_t id, struct schedul
 		return;
 	job_take_settings(scheduler, job, job->settings);
 	job->whole = whole;
+	queue_update(scheduler, job);
+	queue_wake(scheduler, job);
+}
+
+/* The running tasks change too, or a job would preempt its own. */
+void scheduler_job_priority(struct scheduler *scheduler, uint64_t id, uint32_t priority)
+{
+	assert(priority >= 1 && priority <= JOB_PRIORITY_MAX);
+	struct job *job = scheduler_job_find(scheduler, id);
+	if (job == NULL || job->given_priority == priority)
+		return;
+	queue_leave(scheduler, job);
+	job->priority = job->given_priority = priority;
+	for (uint32_t slot = 0; slot < scheduler->allocation_count && job->live > 0; slot++) {
+		struct allocation *allocation = &scheduler->allocations[slot];
+		if (allocation->job != job->slot)
+			continue;
+		bool is_preemptible = allocation->id != 0 && !allocation->leaving;
+		if (is_preemptible)
+			level_leave(scheduler, slot);
+		allocation->priority = (uint8_t)priority;
+		if (is_preemptible) {
+			level_enter(scheduler, slot);
+			queue_node_preemptible(scheduler, allocation->node);
+		}
+	}
+	if (job->settings == NULL)
+		return;
 	queue_update(scheduler, job);
 	queue_wake(scheduler, job);
 }
@@ -175,8 +203,8 @@ void scheduler_job_hold(struct scheduler *scheduler, uint64_t id, bool held)
 	if (job == NULL || job->settings == NULL || job->held == held)
 		return;
 	job->held = held;
-	/* A paused step must not start when the tasks that it has preempted end. A group preempts none. */
-	if (held && job->role.instance != 0 && !job->settings->group)
+	/* A paused step or batch job must not start when the tasks that it has preempted end. A group preempts none. */
+	if (held && (job->role.instance != 0 || !settings_last(job->settings)) && !job->settings->group)
 		take_back_unsent(scheduler, job);
 	queue_update(scheduler, job);
 	queue_wake(scheduler, job);

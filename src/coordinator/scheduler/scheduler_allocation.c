@@ -342,7 +342,7 @@ static uint32_t allocation_make(struct scheduler *scheduler, struct job *job, co
 	allocation->ports = settings->port_count > 0 ? mem_copy(facts->ports, ports_size) : NULL;
 	allocation->port_count = (uint8_t)settings->port_count;
 	allocation->resources = resources_copy(&resources);
-	allocation->priority = (uint8_t)settings->priority;
+	allocation->priority = (uint8_t)(job->given_priority != 0 ? job->given_priority : settings->priority);
 	allocation->system = settings->type == JOB_SYSTEM;
 	allocation->lasts = settings_last(settings);
 	allocation->of_step = settings->step_of != NULL;

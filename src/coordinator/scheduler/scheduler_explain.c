@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "workflow/image.h"
+#include "workflow/node_tags.h"
 
 #include <stdlib.h>
 
@@ -200,6 +201,22 @@ static void write_restraint(struct buffer *out, const struct group *group)
 		buffer_format(out, "its free room is kept for the next task of job %lld", (long long)group->most);
 }
 
+static void write_excluding_tag(struct buffer *out, struct slice tag)
+{
+	if (slice_is(tag, TAG_NO_IMAGES) || slice_is(tag, TAG_NO_SANDBOX))
+		buffer_format(out, "isolation: cannot run %s; the node's log says why",
+		              slice_is(tag, TAG_NO_IMAGES) ? "images" : "sandboxes");
+	else if (slice_is(tag, TAG_NO_INBOUND))
+		buffer_append_string(out,
+		                     "outbound only: `ports`, `network` and `group` need incoming connections");
+	else if (slice_is(tag, TAG_ONLY_SELECTED))
+		buffer_append_string(out, "only selected: takes only work that selects it with `nodes` or `on`");
+	else if (slice_is(tag, TAG_NO_NETWORKS))
+		buffer_append_string(out, "network: needs a root daemon with ip, nft and conntrack");
+	else
+		buffer_format(out, "tags: has \"%.*s\", which the job excludes", SLICE_ARGS(tag));
+}
+
 static void write_reason(struct buffer *out, const struct group *group, const struct job *job)
 {
 	const struct request *request = job_request(job);
@@ -228,16 +245,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_format(out, "tags: without \"%.*s\"", SLICE_ARGS(group->tag));
 		break;
 	case REASON_HAS_TAG:
-		if (slice_is(group->tag, TAG_NO_IMAGES) || slice_is(group->tag, TAG_NO_SANDBOX))
-			buffer_format(out, "isolation: cannot run %s; the node's log says why",
-			              slice_is(group->tag, TAG_NO_IMAGES) ? "images" : "sandboxes");
-		else if (slice_is(group->tag, TAG_NO_INBOUND))
-			buffer_append_string(out,
-			                     "outbound only: `ports`, `network` and `group` need incoming connections");
-		else if (slice_is(group->tag, TAG_NO_NETWORKS))
-			buffer_append_string(out, "network: needs a root daemon with ip, nft and conntrack");
-		else
-			buffer_format(out, "tags: has \"%.*s\", which the job excludes", SLICE_ARGS(group->tag));
+		write_excluding_tag(out, group->tag);
 		break;
 	case REASON_OLD_RELEASE:
 		buffer_format(out, "release: older than %.*s", (int)(group->tag.size - strlen(TAG_BEFORE)),

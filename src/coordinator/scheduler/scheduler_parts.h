@@ -212,6 +212,7 @@ struct job {
 	uint32_t tally_slot; /* the same, except in a replacement */
 	const struct job_settings *settings; /* NULL: removed, or only its allocations are known */
 	struct shape *shape;
+	uint32_t given_priority; /* by scheduler_job_priority; 0: none */
 	uint32_t priority;
 	bool held;
 	struct range *ranges; /* tasks that wait and are due, rising, none touching the next */

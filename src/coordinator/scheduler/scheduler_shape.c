@@ -1,6 +1,7 @@
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
+#include "workflow/node_tags.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -37,11 +38,17 @@ enum mismatch class_match(const struct class *class, const struct node *node, st
 		*ret_tag = SLICE(TAG_NO_INBOUND);
 		return HAS_TAG;
 	}
+	bool selects = class->node_count > 0;
 	for (uint32_t i = 0; i < class->on_count; i++) {
+		selects = selects || !class->on[i].without;
 		if (node_has_tag(node, class->on[i].text) == class->on[i].without) {
 			*ret_tag = class->on[i].text;
 			return class->on[i].without ? HAS_TAG : LACKS_TAG;
 		}
+	}
+	if (!selects && node_has_tag(node, SLICE(TAG_ONLY_SELECTED))) {
+		*ret_tag = SLICE(TAG_ONLY_SELECTED);
+		return HAS_TAG;
 	}
 	for (size_t at = 0; at < class->avoided.size; at += sizeof node->id) {
 		if (memcmp(class->avoided.data + at, &node->id, sizeof node->id) == 0)

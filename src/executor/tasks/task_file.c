@@ -128,6 +128,10 @@ const char **task_environment(const struct allocations_options *options, const C
 		task_step_set_variables(&variables, options, order, home);
 	else
 		set_task_variables(&variables, options, order, home);
+	if (order->cpu != 0) /* Programs take a whole number of threads. */
+		variables_set_number(&variables, "CLUSTERD_CPUS", (order->cpu + 999) / 1000);
+	if (order->memory != 0)
+		variables_set_number(&variables, "CLUSTERD_MEMORY_MB", order->memory >> 20);
 	task_ids_set_variables(order, &variables);
 	for (uint32_t i = 0; i < order->n_env; i++)
 		variables_set(&variables, to_slice(order->env[i]->name), to_slice(order->env[i]->value));

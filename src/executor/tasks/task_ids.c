@@ -70,5 +70,6 @@ int task_ids_check_sandbox(const Clusterd__Wire__TaskOrder *order, const struct 
 	if (resource_ids_count(&ids, SLICE(RESOURCE_GPU)) == 0 || isolation_names_device(settings))
 		return 0;
 	return error_set(error, ERR_DENIED,
-	                 "this node runs everything in a sandbox, and " GPUS_NEED_DEVICES ", as in " GPUS_DEVICES_HINT);
+	                 "this node runs everything in a sandbox, and " GPUS_NEED_DEVICES
+	                 ", as in " GPUS_DEVICES_HINT GPUS_ALL_DEVICES);
 }

@@ -11,7 +11,6 @@
 #include <inttypes.h>
 
 #define LOGGED_MAX 65536U /* bytes from the end of stderr */
-#define MIB (UINT64_C(1) << 20)
 
 void task_step_set_variables(struct variables *variables, const struct allocations_options *options,
                              const Clusterd__Wire__TaskOrder *order, const char *home)
@@ -27,10 +26,6 @@ void task_step_set_variables(struct variables *variables, const struct allocatio
 		.lineage = call->lineage.len != 0 ? arena_string(variables->arena, to_slice(call->lineage)) : NULL,
 	};
 	command_line_set_variables(variables, &environment);
-	if (order->cpu != 0) /* Programs take a whole number of threads. */
-		variables_set_number(variables, "CLUSTERD_CPUS", (order->cpu + 999) / 1000);
-	if (order->memory != 0)
-		variables_set_number(variables, "CLUSTERD_MEMORY_MB", order->memory / MIB);
 }
 
 void task_step_isolate(const struct task *task, struct supervised_options *options, struct arena *arena)

@@ -40,8 +40,8 @@ static const char *audited_key(const Clusterd__Wire__Transact *body)
 static const char *action_of(const struct request *request)
 {
 	static const char *const rollouts[] = {"job promote", "job revert", "job restart", "job rebalance", "job env"};
-	static const char *const schedules[] = {"job pause", "job resume", "job backfill", "job backfill cancel",
-	                                        "job run now"};
+	static const char *const schedules[] = {"job pause",           "job resume",  "job backfill",
+	                                        "job backfill cancel", "job run now", "job priority"};
 	static const char *const volumes[] = {"volume measure", "volume export", "volume import", "volume delete",
 	                                      "volume adopt"};
 	static const char *const projects[] = {"compose up",    "compose down",    "compose stop",
@@ -84,7 +84,7 @@ static const char *action_of(const struct request *request)
 	case BODY(PAUSE_PROCESS):
 		return message->pause_process->paused ? action : "process resume";
 	case BODY(START_JOB):
-		return message->start_job->retry ? "job retry" : action;
+		return message->start_job->retry || message->start_job->latest ? "job retry" : action;
 	case BODY(DRAIN_NODE):
 		return message->drain_node->cancel ? "node drain cancel" : action;
 	case BODY(SET_ELIGIBLE):

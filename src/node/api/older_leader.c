@@ -34,10 +34,19 @@ static bool misreads_keep(const struct node *node, const Clusterd__Wire__Request
 	       versions_is_older(node, member, FEATURE_KEPT_INSTANCES);
 }
 
+static bool misreads_steering(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member)
+{
+	return ((message->body_case == CLUSTERD__WIRE__REQUEST__BODY_START_JOB && message->start_job->latest) ||
+	        (message->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTROL_SCHEDULE &&
+	         message->control_schedule->action == CLUSTERD__WIRE__SCHEDULE_ACTION__SCHEDULE_SET_PRIORITY)) &&
+	       versions_is_older(node, member, FEATURE_STEERING);
+}
+
 bool request_understood(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member)
 {
 	return !ignores_key(node, message, member) && !misreads_declaration(node, message, member) &&
-	       !misreads_schedule(node, message, member) && !misreads_keep(node, message, member);
+	       !misreads_schedule(node, message, member) && !misreads_keep(node, message, member) &&
+	       !misreads_steering(node, message, member);
 }
 
 bool request_refused_for_leader(const struct request *request, uint64_t leader)
@@ -55,6 +64,9 @@ bool request_refused_for_leader(const struct request *request, uint64_t leader)
 	else if (misreads_keep(request->node, request->message, leader))
 		request_refuse(request, ERR_UNSUPPORTED,
 		               "keeping a workflow needs release 0.9 on every server; upgrade all servers first");
+	else if (misreads_steering(request->node, request->message, leader))
+		request_refuse(request, ERR_UNSUPPORTED,
+		               "`job priority` and `job retry --latest` need release 0.9 on every server");
 	else if (ignores_key(request->node, request->message, leader))
 		refuse_key_during_upgrade(request);
 	else

@@ -196,10 +196,14 @@ void request_start_job(const struct request *request)
 	long long id = 0;
 	if (!request_supported(request, body->retry ? FEATURE_ARRAYS : FEATURE_JOB_START, body->retry ? "job retry" : "job start"))
 		return;
+	if (body->latest && !request_supported(request, FEATURE_STEERING, "job retry --latest"))
+		return;
 	if (json_integer(name, 1, INT64_MAX, &id) == 0)
 		name = SLICE("");
 	command.job_control = (struct job_control){
 		.action = body->retry ? JOB_ACTION_RETRY : JOB_ACTION_START, .job = (uint64_t)id, .job_name = name, .build = body->version};
+	if (body->latest)
+		command.job_control.action = JOB_ACTION_RETRY_LATEST;
 	if (id == 0 && registry_find(machine_registry(request->node->machine), name, 0) == NULL)
 		request_unknown(request, "job", name, 0);
 	else

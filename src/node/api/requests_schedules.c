@@ -1,4 +1,4 @@
-/* The request that pauses, resumes, backfills or triggers a periodic job. */
+/* The request that pauses, resumes, backfills or triggers a periodic job, or steers a batch job. */
 #include "node/api/handlers.h"
 
 #include "coordinator/state/jobs/jobs.h"
@@ -17,6 +17,16 @@ void request_control_schedule(const struct request *request)
 	uint64_t times[BACKFILL_TIMES_MAX];
 	struct error error = {0};
 	if (!request_supported(request, FEATURE_SCHEDULE_CONTROL, "controlling a schedule"))
+		return;
+	if (body->action == CLUSTERD__WIRE__SCHEDULE_ACTION__SCHEDULE_SET_PRIORITY) {
+		control->action = JOB_ACTION_SET_PRIORITY;
+		control->task = body->priority;
+		if (request_supported(request, FEATURE_STEERING, "job priority"))
+			request_propose(request, &command);
+		return;
+	}
+	if (body->action == JOB_ACTION_PAUSE && job != NULL && job_kind(job) == JOB_BATCH &&
+	    !request_supported(request, FEATURE_STEERING, "pausing a batch job"))
 		return;
 	if (body->action < JOB_ACTION_PAUSE || body->action > JOB_ACTION_RUN_NOW) {
 		request_refuse(request, ERR_INVALID, "unknown schedule action %u", body->action);

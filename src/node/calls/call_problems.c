@@ -2,6 +2,7 @@
  * queues, the active calls that have had trouble, and one call of each troubled queue. */
 #include "node/calls/internal.h"
 
+#include "base/memory.h"
 #include "catalog/tables/problems.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/cluster/problems.h"
@@ -178,4 +179,33 @@ void calls_find_problems(struct node *node, struct problem_list *list)
 	}
 	find_failing_processes(node, list);
 	buffer_finish(&search.why);
+}
+
+struct absent_node {
+	const struct node *node;
+	struct place_site site;
+	bool is_awaited;
+};
+
+static void match_absent_node(void *context, uint64_t instance, uint32_t ref, size_t count)
+{
+	struct absent_node *absent = context;
+	const struct call *call = machine_call(absent->node->machine, instance, ref);
+	(void)count;
+	if (call != NULL && call->process->settings.exec_count + call->process->settings.pool_count > 0 &&
+	    dispatch_site_matches(&absent->site, call->process))
+		absent->is_awaited = true;
+}
+
+bool calls_await_node(const struct node *node, const char *tags)
+{
+	struct absent_node absent = {.node = node, .site.machine_version = MACHINE_VERSION};
+	struct slice *list;
+	char *words;
+	absent.site.tag_count = tags_of(slice_of(tags), &words, &list);
+	absent.site.tags = list;
+	dispatch_each_unserved(node->calls->dispatch, MSEC_NEVER, match_absent_node, &absent);
+	mem_free(words);
+	mem_free(list);
+	return absent.is_awaited;
 }

@@ -238,4 +238,7 @@ bool worker_receipt_fits(const struct node *node, uint64_t worker, bool scoped, 
 /* worker_list.c: appends the workers that the leader knows, as JSON. */
 void node_calls_list_workers(const struct node *node, struct buffer *out);
 
+/* Whether a step waits that a node with these tags, a JSON object, could run. */
+bool calls_await_node(const struct node *node, const char *tags);
+
 #endif

@@ -155,7 +155,8 @@ static void refuse(struct node *node, struct call_id call)
 static void tell_report(struct node *node, struct node_report *report)
 {
 	const struct runner *runner = &node->calls->runner;
-	bool begins = !runner->catching_up && !runner->draining && node->refusal == NULL;
+	bool begins = !runner->catching_up && !runner->draining && node->refusal == NULL &&
+	              !(node->agent && only_selected_awaits_upgrade(node, node->id));
 	struct buffer tags = BUFFER_EMPTY;
 	isolation_level_print_own_tags(node, &tags);
 	report->term = runner->term;

@@ -566,6 +566,10 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_MACHINE), .value = slice_of(machine)};
 	if (config->outbound_only)
 		pairs[count++] = own_pair(KEY_OUTBOUND, OUTBOUND_BY_OPTION, &arena);
+	if (config->agent && only_selected_in(config->tags)) {
+		pairs[count++] = own_pair(KEY_FULL, "1", &arena);
+		pairs[count++] = own_pair(KEY_AWAITS_UPGRADE, "1", &arena);
+	}
 	count += capacity_pairs(config, pairs + count, &arena);
 	size_t tags_max = GOSSIP_PAIRS_MAX - count;
 	count += tags_as_pairs(slice_of(config->tags), pairs + count, tags_max + 1, &arena);

@@ -4,6 +4,7 @@
 #define CLUSTERD_NODE_CLUSTER_CLUSTER_H
 
 #include "node/cluster/contact.h"
+#include "node/cluster/only_selected.h"
 #include "node/cluster/outbound.h"
 #include "node/node_internal.h"
 
@@ -59,7 +60,9 @@ void cluster_status_disks(const struct node *node, struct buffer *out);
 void cluster_status_members(const struct node *node, struct buffer *out);
 
 /* member_problems.c, on the leader */
-void cluster_find_problems(const struct node *node, struct problem_list *list);
+struct node_use;
+typedef bool work_awaits_node(const struct node *node, const struct node_use *use);
+void cluster_find_problems(const struct node *node, work_awaits_node *is_awaited, struct problem_list *list);
 
 /* slow_disks.c */
 msec slow_disks_sync_time(const struct gossip_member *member); /* 0: its disk is not slow */

@@ -264,6 +264,9 @@ static void tell_held_up(const struct node *node, struct error *problem)
 	gossip_statistics(node->gossip, &members);
 	if (node->refusal != NULL)
 		error_set(problem, ERR_BUSY, "%s", node->refusal);
+	else if (only_selected_awaits_upgrade(node, node->id) && !versions_in_use(node, FEATURE_ONLY_SELECTED))
+		error_set(problem, ERR_BUSY,
+		          "with only-selected, this agent takes no work until every server has release 0.9");
 	else if (standstill_time(node) > 0)
 		error_set(problem, ERR_BUSY,
 		          "log entries are pending but none was applied for %lld s; check for a hung disk",

@@ -80,7 +80,8 @@ static void look_at_outbound_tasks(const struct node_use *use, struct problem_li
 	}
 }
 
-static void look_at_node(const struct node *node, const struct node_use *use, struct problem_list *list)
+static void look_at_node(const struct node *node, const struct node_use *use, work_awaits_node *is_awaited,
+                         struct problem_list *list)
 {
 	struct gossip_member member;
 	struct path_state path = contact_path(node, use->id);
@@ -93,7 +94,7 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 	if (gossip_find(node->gossip, use->id, &member)) {
 		facts.address = slice_of(member.address);
 		facts.outbound = outbound_hides_tasks(node, &member);
-		facts.refuses = !cluster_has_room(&member);
+		facts.refuses = !cluster_has_room(&member) && !only_selected_awaits_upgrade(node, use->id);
 		facts.faults = (unsigned)cluster_number(&member, KEY_FAULTS, UINT32_MAX);
 		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);
 		gossip_value(&member, KEY_DISK_USER, &facts.disk_user);
@@ -123,6 +124,9 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 			secret_keys_find_problem(node, &member, list);
 		}
 	}
+	if ((!facts.responds || !facts.reached || facts.one_way) && only_selected_in(use->tags) &&
+	    !is_awaited(node, use))
+		facts.excused = true;
 	rule_node(list, &facts);
 }
 
@@ -146,13 +150,13 @@ static void look_at_awaited_nodes(const struct node *node, struct problem_list *
 	buffer_finish(&names);
 }
 
-void cluster_find_problems(const struct node *node, struct problem_list *list)
+void cluster_find_problems(const struct node *node, work_awaits_node *is_awaited, struct problem_list *list)
 {
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		if (use->alive || (!use->left && strcmp(use->name, NODE_OF_BACKUP) != 0 &&
 		                   !cluster_has_successor(node, use) && !roster_is_removed(node, use->id) &&
 		                   machine_node_successor(node->machine, use->id, use->name) == 0))
-			look_at_node(node, use, list);
+			look_at_node(node, use, is_awaited, list);
 	}
 	look_at_awaited_nodes(node, list);
 	rule_cluster(list, machine_settings(node->machine)->paused, node_time(node) - node_wall(node));

@@ -31,7 +31,7 @@ static void put_out(struct node *node, const struct job *job, const struct sched
 	struct ids victims = {0};
 	char reason[160];
 	snprintf(reason, sizeof reason, "it makes room for job %" PRIu64 " of priority %" PRIu32, found->job,
-	         job != NULL ? job->definition->job->priority : 0);
+	         job != NULL ? job_priority(job) : 0);
 	for (size_t i = 0; i < found->victim_count; i++) {
 		placing_note_stop(node->placing, found->victims[i]);
 		table_put(&node->placing->builds.preempted, found->victims[i], 1);

@@ -1,5 +1,5 @@
-/* Decides whether the scheduler may place the tasks of a job. It may not while the job lacks a secret, or while the
- * step that it runs is paused or is a cleanup that must wait. A task that was placed just before the pause still starts. */
+/* Decides whether the scheduler may place the tasks of a job. It may not while the job is paused or lacks a secret, or
+ * while the step that it runs is paused or is a cleanup that must wait. A task that was placed just before the pause still starts. */
 #include "node/jobs/placing_internal.h"
 
 #include "coordinator/state/instances/paused_processes.h"
@@ -27,8 +27,10 @@ bool job_is_held_cleanup(const struct node *node, const struct job *job)
 void job_review_hold(struct node *node, const struct job *job)
 {
 	templates_watch(node, job);
+	if (job->priority != 0)
+		scheduler_job_priority(node->placing->scheduler, job->id, job->priority);
 	scheduler_job_hold(node->placing->scheduler, job->id,
-	                   job_lacks_secrets(node, job) || job_is_paused_step(node, job) ||
+	                   job->schedule.paused || job_lacks_secrets(node, job) || job_is_paused_step(node, job) ||
 	                           job_is_held_cleanup(node, job) || job_order_holds(node, job));
 }
 

@@ -139,7 +139,8 @@ static uint32_t count_unplaced(const struct node *node, const struct job *job)
 {
 	uint32_t waiting = scheduler_waiting(node->placing->scheduler, job->id);
 	uint32_t delayed = waiting > 0 ? scheduler_delayed(node->placing->scheduler, job->id) : 0;
-	return waiting > delayed && !machine_settings(node->machine)->paused ? waiting - delayed : 0;
+	bool paused = job->schedule.paused || machine_settings(node->machine)->paused;
+	return waiting > delayed && !paused ? waiting - delayed : 0;
 }
 
 struct planned_stops {

@@ -35,7 +35,8 @@ const char *job_explain_wait(const struct node *node, const struct job *job, str
 		return NULL;
 	if (why != NULL)
 		append_reasons(node, job, why);
-	if (job->live == 0 && machine_settings(node->machine)->paused)
+	if ((job->schedule.paused && job_kind(job) == JOB_BATCH) ||
+	    (job->live == 0 && machine_settings(node->machine)->paused))
 		return "paused";
 	if (scheduler_without_room(node->placing->scheduler, job->id) == 0)
 		return NULL;
@@ -126,7 +127,7 @@ void job_waits_find_problems(const struct node *node, struct problem_list *list)
 		return;
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
 		report_large_request(node, job, list);
-		if (job->submitted_ms >= patience_from || !is_unstarted(job) ||
+		if (job->submitted_ms >= patience_from || !is_unstarted(job) || job->schedule.paused ||
 		    scheduler_without_room(node->placing->scheduler, job->id) == 0 || job_is_paused_step(node, job) ||
 		    problem_find(list, PROBLEM_JOB_UNPLACEABLE, job->definition->name) != NULL)
 			continue;
@@ -136,4 +137,22 @@ void job_waits_find_problems(const struct node *node, struct problem_list *list)
 			report_wait(node, job, call, list);
 	}
 	table_finish(&reported);
+}
+
+bool jobs_await_node(const struct node *node, const struct node_use *use)
+{
+	struct scheduler *scheduler = node->placing->scheduler;
+	const struct allocation *allocation;
+	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
+		if (job_kind(allocation->job) != JOB_SYSTEM)
+			return true;
+	}
+	for (const struct job *job = machine_jobs(node->machine); job != NULL && scheduler != NULL;
+	     job = job->hh.next) {
+		if (job_kind(job) != JOB_SYSTEM && !job->schedule.paused &&
+		    scheduler_waiting(scheduler, job->id) > scheduler_delayed(scheduler, job->id) &&
+		    scheduler_node_matches(scheduler, use->id, job->definition->job) && !job_is_paused_step(node, job))
+			return true;
+	}
+	return false;
 }

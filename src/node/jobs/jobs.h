@@ -116,4 +116,8 @@ void tasks_destroy(struct node *node);
 /* restarts.c */
 void restarts_follower_turn(struct node *node);
 
+/* Whether a task waits that the absent node could run, or is still placed there. System jobs do not count. */
+struct node_use;
+bool jobs_await_node(const struct node *node, const struct node_use *use);
+
 #endif

@@ -85,7 +85,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 	bool full = seen && !cluster_has_room(&member);
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
 	size_t capacity = tag_count;
-	mem_grow(tags, capacity, tag_count + MACHINE_VERSION + ISOLATION_TAGS_MAX + 1);
+	mem_grow(tags, capacity, tag_count + MACHINE_VERSION + ISOLATION_TAGS_MAX + 2);
 	for (unsigned version = JOB_TAG_FIRST_VERSION; seen && version <= MACHINE_VERSION; version++) {
 		if (versions_of_member(&member) < version)
 			tags[tag_count++] = job_tag_before(version);
@@ -94,6 +94,8 @@ static void tell_node(struct node *node, const struct node_use *use)
 		tags[tag_count++] = SLICE(TAG_NO_NETWORKS);
 	if (seen && outbound_hides_tasks(node, &member))
 		tags[tag_count++] = SLICE(TAG_NO_INBOUND);
+	if (seen && only_selected_member(&member)) /* The catalog may still have the tags of its last start. */
+		tags[tag_count++] = SLICE(TAG_ONLY_SELECTED);
 	tag_count += isolation_level_tags(node, use->id, tags + tag_count);
 	struct scheduler_node known = {
 		.id = use->id,
@@ -208,6 +210,8 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	const struct job_task *waiting;
 	struct known_job *known = mem_zero(sizeof *known);
 	known->id = job->id;
+	known->paused = job->schedule.paused;
+	known->priority = job->priority;
 	known->definition = choose_definition(node, job);
 	known->count = job->count;
 	known->missing = job_missing(job);
@@ -257,6 +261,8 @@ static void tell_allocation(struct node *node, const struct allocation *allocati
 		.may_share_cpu = machine_version(node->machine) >= FEATURE_SHARED_CPU,
 	};
 	scheduler_allocated(node->placing->scheduler, &told, allocation->definition->job);
+	if (allocation->job->priority != 0)
+		scheduler_job_priority(node->placing->scheduler, told.job, allocation->job->priority);
 }
 
 static bool is_wanted(const struct job *job)
@@ -384,6 +390,10 @@ static void job_effect(struct node *node, uint64_t id)
 	} else if (job->count > known->count) {
 		tell_tasks(placing, job, known->count);
 		known->count = job->count;
+		job_review_hold(node, job);
+	} else if (known->paused != job->schedule.paused || known->priority != job->priority) {
+		known->paused = job->schedule.paused;
+		known->priority = job->priority;
 		job_review_hold(node, job);
 	}
 	reservations_note_rollout(node, job);

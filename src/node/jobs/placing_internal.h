@@ -110,6 +110,8 @@ struct pending {
 /* A job, as the scheduler has it. */
 struct known_job {
 	uint64_t id;
+	bool paused; /* These two are what the scheduler was last told. */
+	uint32_t priority;
 	const struct definition *definition;
 	uint32_t count;
 	uint32_t missing;   /* tasks that nodes did not have when it was told */

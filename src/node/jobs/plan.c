@@ -323,6 +323,10 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		reason = "paused";
 		buffer_append_string(why, "the cluster is paused; resume it with `clusterctl setting set paused false`");
 	}
+	if (reason == NULL && waiting > 0 && job->schedule.paused) {
+		reason = "paused";
+		buffer_format(why, "the job is paused; resume it with `clusterctl job resume %" PRIu64 "`", job->id);
+	}
 	if (reason == NULL && waiting > 0 && job_is_paused_step(node, job)) {
 		reason = "paused";
 		bool by_process = job_process_is_paused(node->machine, job) == 1;

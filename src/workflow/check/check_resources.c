@@ -45,17 +45,39 @@ void setting_resources(const struct setting_context *context, const struct synta
 	}
 }
 
+static void warn_of_visible_devices(const struct setting_context *context)
+{
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	const struct job_settings *job = context->definition->kind == DEFINITION_JOB ? context->definition->job : NULL;
+	const struct process_variable *env = job != NULL ? job->env : context->definition->settings.env;
+	uint32_t count = job != NULL ? job->env_count : context->definition->settings.env_count;
+	const struct syntax_setting *setting = settings_get(context, "env");
+	setting = setting != NULL ? setting : settings_get(context, "gpus"); /* `env` is inherited */
+	for (uint32_t i = 0; setting != NULL && i < count; i++) {
+		if (!slice_is(env[i].name, "CUDA_VISIBLE_DEVICES"))
+			continue;
+		struct diagnostic *warning = diagnostics_warning(diagnostics, setting->key.span,
+		                                                 "CUDA_VISIBLE_DEVICES in `env` replaces the ids that "
+		                                                 "`gpus` reserves, so tasks may use the same GPU");
+		diagnostics_hint(diagnostics, warning, "remove the variable; each task gets it with its own ids");
+	}
+}
+
 void settings_check_gpus(const struct setting_context *context, const struct resource_request *request)
 {
 	const struct isolation_settings *isolation = settings_isolation(context);
 	struct diagnostics *diagnostics = context->checker->diagnostics;
+	bool has_cuda_advice = context->checker->version >= FEATURE_CUDA_WARNING;
+	if (has_cuda_advice && resource_request_count(request, SLICE(RESOURCE_GPU)) > 0)
+		warn_of_visible_devices(context);
 	if (resource_request_count(request, SLICE(RESOURCE_GPU)) == 0 || !isolation_asks_for_sandbox(isolation) ||
 	    isolation_names_device(isolation))
 		return;
 	const struct syntax_setting *setting = settings_get(context, "gpus");
 	setting = setting != NULL ? setting : settings_get(context, "resources");
 	struct span place = setting != NULL ? setting->key.span : context->declared->syntax->name.span; /* inherited */
-	diagnostics_hint(diagnostics, diagnostics_error(diagnostics, place, GPUS_NEED_DEVICES), GPUS_DEVICES_HINT);
+	diagnostics_hint(diagnostics, diagnostics_error(diagnostics, place, GPUS_NEED_DEVICES), "%s",
+	                 has_cuda_advice ? GPUS_DEVICES_HINT GPUS_ALL_DEVICES : GPUS_DEVICES_HINT);
 }
 
 /* A node of an older release declares no resources, so it gets no such job. */

@@ -36,6 +36,7 @@ same "a step has its usage" \
 	"$(value_of a "SELECT name || ifnull(cpu, '') AS x FROM attempt_usage WHERE instance = 1 AND $measured" | xargs)" \
 	"AsJob Sized200"
 has "workflow show prints it" "$(of a workflow show 1 --usage)" "100.0 MiB"
+has "and says what a peak includes" "$(of a workflow show 1 --usage)" "includes mapped files"
 same "only on request" "$(of a workflow show 1 | grep -c peak_memory)" 0
 has "also as JSON" "$(of a workflow show 1 -o json)" '"memory":104857600,"peak_memory":'
 

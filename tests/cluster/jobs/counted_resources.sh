@@ -23,6 +23,9 @@ job_file other 'job other { resources = {license: 1}
   exec = ["sh", "-c", "test $CLUSTERD_RESOURCE_LICENSE${CUDA_VISIBLE_DEVICES+set} = x"] }'
 of a job wait "$(run_job a other)" >/dev/null || fail "a task without GPUs has the wrong variables"
 
+job_file boxed 'job boxed { gpus = 1 sandbox = true exec = ["true"] }'
+has "a sandbox needs all GPUs" "$(of a job check "$work/jobs/boxed.flow" 2>&1)" "for every other GPU of the node"
+
 stop_member a
 start a --resource gpu=0,1,5 --sandbox true
 until_true "a task whose node forces a sandbox on it is refused" state_is a "$id" failed

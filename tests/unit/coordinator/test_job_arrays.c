@@ -154,6 +154,76 @@ static void other_jobs_are_refused(void **state)
 	assert_tells(fixture, "SELECT count(*) FROM incomplete_task", "0");
 }
 
+static int controls(struct machine_fixture *fixture, enum job_action action, uint64_t job, uint32_t priority)
+{
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	command.job_control = (struct job_control){.action = action, .job = job, .task = priority};
+	asks(fixture, &command);
+	return fixture->answer.code;
+}
+
+static void latest_needs_the_same_count_and_parameters(void **state)
+{
+	static const char *const refused[][2] = {
+		{ARRAY("count = 3 parameters = {n: 3}"), "another `count`"},
+		{ARRAY("count = 2"), "other parameters"},
+		{ARRAY("count = 2 parameters = {m: 3}"), "other parameters"},
+		{ARRAY("count = 2 parameters = {n: \"3\"}"), "other parameters"},
+		{ARRAY("count = 2 type = service"), "another type"},
+	};
+	struct machine_fixture *fixture = *state;
+	uint64_t job = runs_placed(fixture, ARRAY("count = 2 parameters = {n: 3}"), 2);
+	exits(fixture, 1, 0);
+	exits(fixture, 2, 1);
+	for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+		registers(fixture, refused[i][0]);
+		assert_int_equal(controls(fixture, JOB_ACTION_RETRY_LATEST, job, 0), ERR_CONFLICT);
+		assert_non_null(strstr(buffer_string(&fixture->text), refused[i][1]));
+	}
+	registers(fixture, ARRAY("count = 2 parameters = {n: 4} timeout = 1h"));
+	assert_int_equal(controls(fixture, JOB_ACTION_RETRY, job, 0), 0);
+	assert_non_null(strstr(buffer_string(&fixture->text), "job retry 2 --latest"));
+	stops(fixture, 2);
+	assert_int_equal(controls(fixture, JOB_ACTION_RETRY_LATEST, 2, 0), 0);
+	assert_null(strstr(buffer_string(&fixture->text), "warning"));
+	assert_tells(fixture, "SELECT version, completed, args FROM job WHERE id > 1", "1|1|{\"n\":3},7|1|{\"n\":3}");
+}
+
+static void only_active_batch_jobs_are_steered(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	uint64_t job = runs_placed(fixture, ARRAY("count = 2"), 1);
+	assert_int_equal(controls(fixture, JOB_ACTION_SET_PRIORITY, job, 0), ERR_INVALID);
+	assert_int_equal(controls(fixture, JOB_ACTION_SET_PRIORITY, job, 101), ERR_INVALID);
+	assert_int_equal(controls(fixture, JOB_ACTION_SET_PRIORITY, job, 70), 0);
+	assert_int_equal(controls(fixture, JOB_ACTION_PAUSE, job, 0), 0);
+	assert_tells(fixture, "SELECT priority, paused FROM job, schedule", "70|1");
+	stops(fixture, job);
+	assert_int_equal(controls(fixture, JOB_ACTION_RESUME, job, 0), ERR_CONFLICT);
+	exits(fixture, 1, 0);
+	assert_tells(fixture, "SELECT count(*) FROM schedule", "0");
+	runs(fixture, "job web { type = service exec = [\"true\"] }");
+	registers(fixture,
+	          "job step { exec = [\"true\"] } process P() -> Number { job = step } workflow W() -> Number { P() }");
+	starts(fixture, "W", "{}");
+	for (job = 2; job <= 3; job++) {
+		assert_int_equal(controls(fixture, JOB_ACTION_SET_PRIORITY, job, 70), ERR_INVALID);
+		assert_int_equal(controls(fixture, JOB_ACTION_PAUSE, job, 0), ERR_INVALID);
+	}
+}
+
+static void an_older_cluster_neither_pauses_nor_warns(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_STEERING - 1;
+	uint64_t job = runs_placed(fixture, ARRAY(""), 1);
+	assert_int_equal(controls(fixture, JOB_ACTION_PAUSE, job, 0), ERR_INVALID);
+	exits(fixture, 1, 1);
+	registers(fixture, ARRAY("timeout = 1h"));
+	assert_int_equal(controls(fixture, JOB_ACTION_RETRY, job, 0), 0);
+	assert_null(strstr(buffer_string(&fixture->text), "warning"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -163,6 +233,9 @@ int main(void)
 		MACHINE_TEST(tasks_are_known_for_as_long_as_their_job),
 		MACHINE_TEST(run_of_a_schedule_is_retried_as_another_run),
 		MACHINE_TEST(other_jobs_are_refused),
+		MACHINE_TEST(latest_needs_the_same_count_and_parameters),
+		MACHINE_TEST(only_active_batch_jobs_are_steered),
+		MACHINE_TEST(an_older_cluster_neither_pauses_nor_warns),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -113,6 +113,27 @@ static void declarations_are_checked(void **state)
 	buffer_finish(&text);
 }
 
+static bool warns_of_devices(struct machine_fixture *fixture, const char *declaration, unsigned gpus)
+{
+	char source[200];
+	snprintf(source, sizeof source, "%s { exec = [\"true\"] gpus = %u env = {CUDA_VISIBLE_DEVICES: \"0\"} }",
+	         declaration, gpus);
+	registers(fixture, source);
+	assert_int_equal(fixture->answer.code, 0);
+	return strstr(buffer_string(&fixture->text), "replaces the ids") != NULL;
+}
+
+static void visible_devices_beside_gpus_warn(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_CUDA_WARNING - 1;
+	assert_false(warns_of_devices(fixture, "job old", 1));
+	fixture->version = FEATURE_CUDA_WARNING;
+	assert_true(warns_of_devices(fixture, "job j", 1));
+	assert_true(warns_of_devices(fixture, "process P() -> Text", 1));
+	assert_false(warns_of_devices(fixture, "job j", 0));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -121,6 +142,7 @@ int main(void)
 		MACHINE_TEST(an_older_cluster_has_none),
 		MACHINE_TEST(settings_are_checked),
 		cmocka_unit_test(declarations_are_checked),
+		MACHINE_TEST(visible_devices_beside_gpus_warn),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

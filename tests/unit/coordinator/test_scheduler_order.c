@@ -510,6 +510,53 @@ static void a_service_takes_over_a_hold(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, scheduler_setup, scheduler_teardown)
 
+static void a_paused_job_holds_no_node(void **state)
+{
+	struct fixture *fixture = *state;
+	const struct job_settings *small = step(fixture, 1);
+	overtake(fixture, small, batch(fixture, 4));
+	end(fixture, 2);
+	add(fixture, 20, small, 1, 0);
+	assert_int_equal(next(fixture), 0);
+	assert_int_equal(holder(fixture), LARGE);
+	scheduler_job_hold(fixture->scheduler, LARGE, true);
+	assert_int_equal(holder(fixture), 0);
+	assert_int_equal(next(fixture), 20);
+}
+
+static void a_new_priority_changes_the_order(void **state)
+{
+	struct fixture *fixture = *state;
+	const struct job_settings *whole = batch(fixture, 4);
+	node_add(fixture, 1);
+	for (uint64_t job = 1; job <= 3; job++)
+		add(fixture, job, whole, 0, 0);
+	scheduler_job_priority(fixture->scheduler, 1, whole->priority - 1);
+	scheduler_job_priority(fixture->scheduler, 3, whole->priority + 1);
+	assert_order(fixture, (const uint64_t[]){3, 2, 1, 0});
+}
+
+static void a_new_priority_applies_to_running_tasks(void **state)
+{
+	struct fixture *fixture = *state;
+	struct scheduler_placement found;
+	struct job_settings *array = batch(fixture, 4);
+	array->count = 2;
+	node_add(fixture, 1);
+	add(fixture, 1, array, 0, 0);
+	assert_int_equal(next(fixture), 1);
+	add(fixture, 2, batch(fixture, 4), 0, 0);
+	scheduler_job_priority(fixture->scheduler, 1, 100);
+	assert_int_equal(next(fixture), 0);
+	scheduler_job_priority(fixture->scheduler, 1, 1);
+	assert_true(scheduler_next(fixture->scheduler, fixture->now, &found));
+	assert_int_equal(found.job, 2);
+	assert_int_equal(found.victim_count, 1);
+	scheduler_job_hold(fixture->scheduler, 2, true);
+	end(fixture, 1);
+	assert_int_equal(next(fixture), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -536,6 +583,9 @@ int main(void)
 		TEST(a_higher_priority_takes_the_hold_and_a_stop_ends_it),
 		TEST(a_hold_does_not_pass_a_higher_step_behind_a_job),
 		TEST(a_paused_step_does_not_take_the_place_of_its_victim),
+		TEST(a_paused_job_holds_no_node),
+		TEST(a_new_priority_changes_the_order),
+		TEST(a_new_priority_applies_to_running_tasks),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* See options.h. */
 #include "options.h"
 
+#include "jobs/variable_options.h"
 #include "steps_token.h"
 
 #include "apps/deploy.h"
@@ -15,12 +16,6 @@
 #include <unistd.h>
 
 #define DIGITS "0123456789"
-#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_" DIGITS
-
-static bool is_name(struct slice text)
-{
-	return text.size > 0 && strspn(text.data, NAME_CHARACTERS) >= text.size && strchr(DIGITS, text.data[0]) == NULL;
-}
 
 bool options_job_name(const struct arguments *arguments, struct buffer *ret_name)
 {
@@ -32,7 +27,7 @@ bool options_job_name(const struct arguments *arguments, struct buffer *ret_name
 		buffer_append_char(ret_name, strchr("-. ", *at) != NULL ? '_' : *at);
 	buffer_append_string(ret_name, given != NULL ? given : "");
 	const char *name = buffer_string(ret_name);
-	if (is_name(slice_of(name)) && name[0] != '_')
+	if (is_identifier(slice_of(name)) && name[0] != '_')
 		return true;
 	return FAIL_WITH(false, "%s; it must be a letter, then letters, digits and _",
 	                 given != NULL ? "--name is not a valid name for a job"
@@ -87,7 +82,7 @@ static bool read_token(const struct arguments *arguments, const char *job, struc
 		return true;
 	if (patterns == NULL || patterns[0] == '\0')
 		return FAIL_WITH(false, "--token-env needs --workflows, which says what the token can start");
-	if (!is_name(slice_of(variable)))
+	if (!is_identifier(slice_of(variable)))
 		return FAIL_WITH(false, "--token-env must have only letters, digits and _");
 	if (strcmp(variable, "CLUSTERD_TOKEN") == 0)
 		return FAIL_WITH(
@@ -95,25 +90,6 @@ static bool read_token(const struct arguments *arguments, const char *job, struc
 			"--token-env cannot be CLUSTERD_TOKEN, which the worker itself needs; choose another variable");
 	steps_token_name(job, patterns, secret);
 	buffer_format(entry, "%s=%s", variable, secret);
-	return true;
-}
-
-/* `first` precedes the values of the option, unless it is empty. */
-static bool read_pairs(const struct arguments *arguments, const char *option, const char *first, struct arena *arena,
-                       struct deploy_texts *pairs)
-{
-	const char **all = arena_alloc(arena, ((size_t)arguments->given_count + 1) * sizeof *all);
-	all[0] = first;
-	*pairs = (struct deploy_texts){all, first[0] != '\0'};
-	FLAG_EACH (each, arguments, option) {
-		struct slice name = {each->value, strcspn(each->value, "=")};
-		if (!is_name(name) || each->value[name.size] != '=')
-			return FAIL_WITH(false, "%s must be %s, where VARIABLE has letters, digits and _", option,
-			                 each->flag->argument);
-		if (!check_text(each->value + name.size + 1, option))
-			return false;
-		all[pairs->count++] = each->value;
-	}
 	return true;
 }
 
@@ -143,7 +119,7 @@ static bool read_settings(const struct arguments *arguments, struct arena *arena
 	if (patterns != NULL && patterns[0] != '\0' && !name_patterns_valid(slice_of(patterns)))
 		return FAIL_WITH(
 			false, "--workflows must be names or patterns with commas between them, such as 'Mail,Cart*'");
-	return read_pairs(arguments, "--env", "", arena, &deployment->env);
+	return options_read_pairs(arguments, "--env", "", arena, &deployment->env);
 }
 
 bool options_write_job(const struct arguments *arguments, const char *name, const struct pack *files,
@@ -158,7 +134,7 @@ bool options_write_job(const struct arguments *arguments, const char *name, cons
 			paths[deployment.files.count++] = files->entries[i]->name;
 	}
 	bool valid = read_settings(arguments, &arena, &deployment) && read_token(arguments, name, &token) &&
-	             read_pairs(arguments, "--secret", buffer_string(&token), &arena, &deployment.secrets);
+	             options_read_pairs(arguments, "--secret", buffer_string(&token), &arena, &deployment.secrets);
 	if (valid)
 		deploy_write_job(&deployment, out);
 	buffer_finish(&token);

@@ -33,6 +33,7 @@ int run_job_resume(struct context *context, const struct arguments *arguments);
 int run_job_backfill(struct context *context, const struct arguments *arguments);
 int run_job_skipped(struct context *context, const struct arguments *arguments);
 int run_job_start(struct context *context, const struct arguments *arguments);
+int run_job_priority(struct context *context, const struct arguments *arguments);
 int run_job_retry(struct context *context, const struct arguments *arguments);
 int run_exec(struct context *context, const struct arguments *arguments);
 int run_job_stop(struct context *context, const struct arguments *arguments);

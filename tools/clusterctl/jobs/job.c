@@ -189,18 +189,21 @@ int run_job_start(struct context *context, const struct arguments *arguments)
 
 int run_job_retry(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request *request = REQUEST(start_job, StartJob, .job = unconst(arguments->values[0]), .retry = true,
-	                                           .version = UINT32_MAX);
+	bool latest = flag_given(arguments, "--latest");
+	Clusterd__Wire__Request *request = REQUEST(start_job, StartJob, .job = unconst(arguments->values[0]), .retry = !latest,
+	                                           .latest = latest, .version = UINT32_MAX);
 	struct slice started;
 	int code = check_text(arguments->values[0], "the job name") ? need_client(context) : EXIT_USAGE;
 	if (code != 0)
 		return code;
-	int known = cluster_has_feature(context, FEATURE_ARRAYS);
+	int known = cluster_has_feature(context, latest ? FEATURE_STEERING : FEATURE_ARRAYS);
 	code = known < 0    ? report(context)
-	       : known == 0 ? FAIL_WITH(EXIT_FAILED, "job retry needs release 0.8 on every server")
+	       : known == 0 ? FAIL_WITH(EXIT_FAILED, "job retry %s on every server",
+	                                latest ? "--latest needs release 0.9" : "needs release 0.8")
 	                    : ask_json(context, request, &started);
 	if (code != 0)
 		return code;
+	print_warnings(started);
 	if (context->form == OUTPUT_TABLE)
 		print_run(started);
 	else

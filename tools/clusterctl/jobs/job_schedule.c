@@ -1,10 +1,13 @@
-/* The commands that control the schedule of a periodic job, and its part of `job status`. */
+/* The commands that control the schedule of a periodic job or steer a batch job, and the schedule's part of `job status`. */
 #include "ask.h"
 #include "files.h"
 #include "job_query.h"
 #include "parse_time.h"
+#include "workflows/registration.h"
 
 #include "queries/jobs.h"
+#include "workflow/job.h"
+#include "workflow/version.h"
 
 #include <time.h>
 
@@ -18,6 +21,9 @@ static int control(struct context *context, const char *word, Clusterd__Wire__Co
 	int code = find_job(context, word, &job);
 	if (code != 0)
 		return code;
+	if (job.ambiguous)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "several active jobs are named %s; specify an id\nSee: clusterctl job list", word);
 	body->job = job.id;
 	if ((code = ask_json(context, REQUEST_WITH(control_schedule, body), &json)) != 0)
 		return code;
@@ -36,6 +42,24 @@ int run_job_pause(struct context *context, const struct arguments *arguments)
 int run_job_resume(struct context *context, const struct arguments *arguments)
 {
 	return control(context, arguments->values[0], &(Clusterd__Wire__ControlSchedule){.action = ACTION(RESUME)});
+}
+
+int run_job_priority(struct context *context, const struct arguments *arguments)
+{
+	uint64_t priority;
+	if (!parse_number(arguments->values[1], "the priority", &priority))
+		return EXIT_USAGE;
+	if (priority < 1 || priority > JOB_PRIORITY_MAX)
+		return FAIL_WITH(EXIT_USAGE, "the priority must be from 1 to %u", JOB_PRIORITY_MAX);
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	int known = cluster_has_feature(context, FEATURE_STEERING);
+	if (known <= 0)
+		return known < 0 ? report(context)
+		                 : FAIL_WITH(EXIT_FAILED, "job priority needs release 0.9 on every server");
+	Clusterd__Wire__ControlSchedule body = {.action = ACTION(SET_PRIORITY), .priority = (uint32_t)priority};
+	return control(context, arguments->values[0], &body);
 }
 
 static bool take_time(const char *text, const char *flag, uint64_t *ret_time)

@@ -107,7 +107,7 @@ static int check_count(const struct submission *submission)
 	uint32_t up;
 	uint32_t voters;
 	count_nodes(submission, &up, &voters);
-	if (strcmp(options->placement, "random") != 0 || options->tasks <= up)
+	if (strcmp(options->placement, "random") != 0 || options->tasks <= up || options->no_wait)
 		return 0;
 	return says("%" PRIu64 " tasks need one node each, but only %u %s up; request fewer tasks or "
 	            "add nodes", options->tasks, up, up == 1 ? "is" : "are");
@@ -250,7 +250,7 @@ static void write_job(struct submission *submission, const struct arguments *arg
 		.holders = (const char *const *)submission->at, .holder_count = submission->copies,
 		.arguments = arguments->rest, .argument_count = (size_t)arguments->rest_count,
 		.tasks = options->tasks, .placement = options->placement, .workers = options->workers, .group = options->group,
-		.nodes = (const char *const *)options->nodes, .node_count = options->node_count,
+		.nodes = (const char *const *)options->nodes, .node_count = options->node_count, .settings = options->settings,
 	};
 	submit_write_job(&program, out);
 }
@@ -268,6 +268,8 @@ static int run_text(struct submission *submission, struct slice text, uint64_t *
 	if (try_ask(context, request, &reply) != 0)
 		return report(context);
 	long long id = json_get_number(json_at(json_get(reply.payload, "jobs"), 0), "id");
+	if (submission->options.settings.env.count != 0)
+		print_warnings(reply.payload);
 	reply_finish(&reply);
 	*ret_id = (uint64_t)id;
 	return id != 0 ? 0 : says("unexpected response from the node (expected a job id)");
@@ -304,6 +306,8 @@ static int give_up(struct submission *submission, uint64_t id, uint64_t begun, m
 	     "See: clusterctl job status %" PRIu64,
 	     id, (long long)waited, begun, submission->options.tasks,
 	     submission->options.group != NULL ? ", not all had registered" : "", id);
+	if (submission->options.reserves)
+		print_error("with --no-wait, a job stays in the queue until there is room for it");
 	return EXIT_TIME;
 }
 
@@ -377,7 +381,7 @@ int run_submit(struct context *context, const struct arguments *arguments)
 		write_job(&submission, arguments, &text);
 		code = run_text(&submission, buffer_slice(&text), &id);
 	}
-	if (code == 0)
+	if (code == 0 && !submission.options.no_wait)
 		code = wait_until_it_runs(&submission, id);
 	if (code == 0)
 		printf("%" PRIu64 "\n", id);

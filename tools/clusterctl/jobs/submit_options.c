@@ -1,8 +1,12 @@
 #include "submit_options.h"
 
+#include "variable_options.h"
+
+#include "base/duration.h"
 #include "base/memory.h"
 #include "lang/parser.h"
 #include "workflow/job.h"
+#include "workflow/types/quantity.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -85,11 +89,59 @@ static bool read_nodes(const char *word, struct submit_options *options)
 	return options->node_count > 0;
 }
 
+static bool read_settings(const struct arguments *arguments, struct submit_options *options)
+{
+	struct submitted_settings *settings = &options->settings;
+	const char *cpu = flag_value(arguments, "--cpu");
+	const char *memory = flag_value(arguments, "--memory");
+	const char *limit = flag_value(arguments, "--time-limit");
+	if (cpu != NULL && !quantity_decimal(slice_of(cpu), 1000, JOB_CPU_MAX, true, &settings->cpu))
+		return FAIL_WITH(false, "--cpu must be a number up to %u, such as 4 or 0.5, not \"%s\"", JOB_CPU_MAX / 1000, cpu);
+	/* A bare number would be bytes, whereas Slurm takes it for megabytes. */
+	if (memory != NULL && (!quantity_bytes(slice_of(memory), JOB_MEMORY_MAX, &settings->memory) ||
+	                       (settings->memory != 0 && settings->memory < 1 << 20)))
+		return FAIL_WITH(false, "--memory must be a size of at least 1M, such as 512M or 8G, not \"%s\"", memory);
+	if (limit != NULL && (duration_parse(slice_of(limit), &settings->timeout) != 0 || settings->timeout <= 0))
+		return FAIL_WITH(false, "--time-limit must be a duration such as 90s or 12h, not \"%s\"", limit);
+	if (!parse_number(flag_or(arguments, "--gpus", "0"), "--gpus", &settings->gpus))
+		return false;
+	if (settings->gpus > RESOURCE_IDS_MAX)
+		return FAIL_WITH(false, "--gpus must be a number from 0 to %u", RESOURCE_IDS_MAX);
+	options->reserves = settings->cpu != 0 || settings->memory != 0 || settings->gpus != 0;
+	return read_count("--priority", flag_value(arguments, "--priority"), JOB_PRIORITY_MAX, &settings->priority) &&
+	       options_read_pairs(arguments, "--env", "", &options->arena, &settings->env);
+}
+
+static bool read_array(const struct arguments *arguments, struct submit_options *options)
+{
+	const char *size = flag_value(arguments, "--array");
+	options->is_array = size != NULL;
+	options->no_wait = options->is_array || flag_given(arguments, "--no-wait");
+	if (size == NULL)
+		return true;
+	if (flag_given(arguments, "--executors") || options->group != NULL)
+		return FAIL_WITH(false, "--array runs independent tasks, so it cannot be combined with --executors or --group");
+	if (strpbrk(size, "-,%") != NULL)
+		return FAIL_WITH(false, "--array must be the number of tasks, not \"%s\"; CLUSTERD_TASK counts them from 0", size);
+	if (!read_count("--array", size, JOB_COUNT_MAX, &options->tasks))
+		return false;
+	options->settings.max_failures = options->tasks < JOB_FAILURES_MAX ? options->tasks : JOB_FAILURES_MAX;
+	return true;
+}
+
+/* A randomly placed task preempts nothing, and takes a part of a node that a larger request could have had whole. */
+static const char *default_placement(const struct submit_options *options)
+{
+	if (options->is_array || (options->reserves && options->tasks == 1 && options->node_count <= 1))
+		return "pack";
+	return options->node_count > 0 ? "pinned" : "random";
+}
+
 static bool read_placement(const char *word, struct submit_options *options)
 {
 	static const char *const placements[] = {"random", "spread", "pinned"};
-	options->placement = word != NULL ? word : options->node_count > 0 ? "pinned" : "random";
-	if (!is_one_of("--placement", options->placement, placements, 3))
+	options->placement = word != NULL ? word : default_placement(options);
+	if (word != NULL && !is_one_of("--placement", word, placements, 3))
 		return false;
 	if (strcmp(options->placement, "pinned") != 0)
 		return true;
@@ -121,6 +173,7 @@ bool submit_options_read(const struct arguments *arguments, struct submit_option
 	options->tasks = options->node_count > 0 ? options->node_count : 1;
 	return read_count("--executors", flag_value(arguments, "--executors"), JOB_COUNT_MAX, &options->tasks) &&
 	       read_count("--workers", flag_value(arguments, "--workers"), JOB_WORKERS_MAX, &options->workers) &&
+	       read_settings(arguments, options) && read_array(arguments, options) &&
 	       read_placement(flag_value(arguments, "--placement"), options) &&
 	       (options->group == NULL || is_one_of("--group", options->group, groups, 2));
 }
@@ -130,4 +183,5 @@ void submit_options_finish(struct submit_options *options)
 	mem_free(options->name);
 	mem_free(options->nodes);
 	mem_free(options->list);
+	arena_finish(&options->arena);
 }

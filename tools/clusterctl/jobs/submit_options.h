@@ -4,6 +4,8 @@
 
 #include "command.h"
 
+#include "apps/submit.h"
+
 struct submit_options {
 	char *name;            /* of the job */
 	const char *placement; /* never NULL */
@@ -13,6 +15,11 @@ struct submit_options {
 	char *list;            /* --on, which the nodes point into */
 	char **nodes;
 	size_t node_count;
+	bool is_array;
+	bool no_wait;
+	bool reserves;         /* CPUs, memory or GPUs */
+	struct submitted_settings settings;
+	struct arena arena;
 };
 
 /* false: something is wrong, which was told. submit_options_finish in any case. */

@@ -83,7 +83,7 @@ void usage_print(struct slice rows, size_t limit)
 	if (count > limit)
 		printf("(the %zu of %zu attempts that used the most memory; --all shows the others)\n", limit, count);
 	if (count > 0)
-		putchar('\n');
+		puts("(a peak includes mapped files, so it can exceed the memory that the step needs)\n");
 	buffer_finish(&shown);
 	mem_free(attempts);
 }

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "catalog/tables/jobs/incomplete_tasks.h"
 #include "catalog/tables/jobs/job_history.h"
+#include "catalog/tables/jobs/job_schedules.h"
 #include "coordinator/state/jobs/internal.h"
 
 #include <inttypes.h>
@@ -94,6 +95,49 @@ int job_note_completed(struct machine *machine, const struct allocation *ended)
 	return catalog_incomplete_delete(machine->catalog, job->id, ended->task);
 }
 
+/* --- job pause, resume and priority --- */
+
+bool job_control_steers(struct machine *machine, const struct job_control *control)
+{
+	if (control->action != JOB_ACTION_PAUSE && control->action != JOB_ACTION_RESUME)
+		return control->action == JOB_ACTION_SET_PRIORITY;
+	const struct job *job = job_find(machine, control->job);
+	return machine->version >= FEATURE_STEERING && job != NULL && job_kind(job) == JOB_BATCH;
+}
+
+/* A batch job has a row in the table `schedule` exactly while it is paused. */
+int job_steer(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+{
+	bool sets_priority = control->action == JOB_ACTION_SET_PRIORITY;
+	struct job *job = job_asked(machine, control->job, false, ret_answer);
+	if (job == NULL)
+		return 0;
+	if (job_kind(job) != JOB_BATCH)
+		*ret_answer = answer_error(
+			ERR_INVALID, "job %" PRIu64 " is not a batch job; change `priority` in its file and run that",
+			job->id);
+	else if (job->call.of.instance != 0)
+		*ret_answer = answer_error(ERR_INVALID, "job %" PRIu64 " belongs to workflow %" PRIu64 ", %s", job->id,
+		                           job->call.of.instance,
+		                           sets_priority ? "whose priority is set when it starts"
+		                                         : "so use `clusterctl workflow pause` or `resume`");
+	else if (job->state == JOB_STOPPING)
+		*ret_answer = answer_error(ERR_CONFLICT, "job %" PRIu64 " is stopping", job->id);
+	else if (sets_priority && (control->task < 1 || control->task > JOB_PRIORITY_MAX))
+		*ret_answer = answer_error(ERR_INVALID, "the priority must be from 1 to %u", JOB_PRIORITY_MAX);
+	if (ret_answer->code != 0)
+		return 0;
+	job_changed(machine, job);
+	if (sets_priority) {
+		job->priority = control->task;
+		return 0;
+	}
+	job->schedule.paused = control->action == JOB_ACTION_PAUSE;
+	if (!job->schedule.paused)
+		return catalog_schedule_delete(machine->catalog, job->id);
+	return catalog_schedule_put(machine->catalog, &(struct catalog_schedule){.job = job->id, .paused = true});
+}
+
 /* --- job retry --- */
 
 /* The tasks to repeat: those in the list, and all from `rest` on. */
@@ -112,6 +156,57 @@ static void add_remaining(void *context, const struct catalog_incomplete_task *r
 	}
 	mem_grow(remainder->tasks, remainder->capacity, remainder->count + 1);
 	remainder->tasks[remainder->count++] = row->first_task;
+}
+
+static bool have_same_parameters(const struct definition *one, const struct definition *other)
+{
+	bool same = one->param_count == other->param_count;
+	for (uint32_t i = 0; same && i < one->param_count; i++)
+		same = slice_equal(one->params[i].name, other->params[i].name) &&
+		       type_equal(one->params[i].type, other->params[i].type);
+	return same;
+}
+
+/* Why the newest version cannot run the remaining tasks of the old one, or NULL if it can. */
+static const char *why_not_latest(const struct definition *old, const struct definition *newest)
+{
+	if (newest->kind != DEFINITION_JOB)
+		return "that version is not a job";
+	if (old->job->program.path.size != 0 || newest->job->program.path.size != 0)
+		return "submitted programs share their names, so that version may be another program";
+	if (newest->job->type != old->job->type || newest->job->group != old->job->group ||
+	    !slice_equal(newest->job->workflow, old->job->workflow))
+		return "that version is another type of job";
+	if (newest->job->count != old->job->count)
+		return "that version has another `count`";
+	return have_same_parameters(old, newest) ? NULL : "that version has other parameters";
+}
+
+/* Makes `last` a run of the newest version, which it returns, or fills in the refusal. */
+static const struct definition *take_latest(struct machine *machine, const struct definition *old,
+                                            struct catalog_job_run *last, struct error *refusal)
+{
+	const struct definition *newest = registry_find(machine->registry, old->name, 0);
+	const char *why = why_not_latest(old, newest);
+	if (why != NULL)
+		error_set(refusal, ERR_CONFLICT, "job %" PRIu64 " cannot be retried with the newest version, %u: %s",
+		          last->id, newest->version, why);
+	last->version = newest->version;
+	return newest;
+}
+
+static void answer_retry(const struct machine *machine, const struct job *job, struct answer *ret_answer)
+{
+	const struct definition *newest = registry_find(machine->registry, job->definition->name, 0);
+	struct buffer warning = BUFFER_EMPTY;
+	if (machine->version >= FEATURE_STEERING && newest != job->definition &&
+	    why_not_latest(job->definition, newest) == NULL)
+		buffer_format(&warning,
+		              "warning: the tasks run version %u again, although version %u is newer; when this retry "
+		              "has failed or been stopped, run: clusterctl job retry %" PRIu64 " --latest\n",
+		              job->definition->version, newest->version, job->id);
+	job_answer_start(job, "started", slice_of(buffer_string(&warning)), ret_answer);
+	buffer_finish(&warning);
 }
 
 static int check_retry(struct machine *machine, const struct definition *definition, const struct catalog_job_run *last,
@@ -155,7 +250,7 @@ static int begin_retry(struct machine *machine, const struct definition *definit
 		code = catalog_task_put(machine->catalog,
 		                        &(struct catalog_task){.job = job->id, .task = remainder->tasks[i]});
 	}
-	job_answer_start(job, "started", SLICE(""), ret_answer);
+	answer_retry(machine, job, ret_answer);
 	return code != 0 ? code : catalog_job_set_retried(machine->catalog, last->id, job->id);
 }
 
@@ -173,6 +268,8 @@ int job_retry(struct machine *machine, const struct job_control *control, struct
 		error_set(&refusal, ERR_CONFLICT,
 		          "job %" PRIu64 " belongs to a workflow; run: clusterctl workflow retry %" PRIu64, last.id,
 		          last.instance);
+	if (code == 0 && refusal.code == 0 && control->action == JOB_ACTION_RETRY_LATEST)
+		definition = take_latest(machine, definition, &last, &refusal);
 	if (code == 0 && refusal.code == 0)
 		code = catalog_incomplete_tasks(machine->catalog, last.id, add_remaining, &remainder);
 	if (code == 0 && refusal.code == 0)

@@ -11,8 +11,10 @@ int apply_job_control(struct machine *machine, const struct command *command, st
 	const struct job_control *control = &command->job_control;
 	if (control->action == JOB_ACTION_START)
 		return job_start(machine, control, ret_answer);
-	if (control->action == JOB_ACTION_RETRY)
+	if (control->action == JOB_ACTION_RETRY || control->action == JOB_ACTION_RETRY_LATEST)
 		return job_retry(machine, control, ret_answer);
+	if (job_control_steers(machine, control))
+		return job_steer(machine, control, ret_answer);
 	if (control->action == JOB_ACTION_PRUNE)
 		return job_prune(machine, control, ret_answer);
 	if (control->action >= JOB_ACTION_DECLARE_BUILD && control->action <= JOB_ACTION_MOVE_INSTANCE)

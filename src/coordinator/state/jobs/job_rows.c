@@ -195,7 +195,7 @@ static int write_job(struct machine *machine, const struct job *job)
 		.failed = job->failed,
 		.lost = job->lost,
 		.next_task = job->next_task,
-		.priority = job->definition->job->priority,
+		.priority = job_priority(job),
 		.next_ms = job->next_ms,
 		.started_ms = job->started_ms,
 		.finished_ms = job->finished_ms,
@@ -296,6 +296,8 @@ static int job_loaded(void *context, const struct catalog_job *row)
 	job->error = row->error.data != NULL ? text_create(row->error) : NULL;
 	job->count = row->count;
 	job->next_task = row->next_task;
+	if (job_kind(job) == JOB_BATCH && row->priority != definition->job->priority)
+		job->priority = row->priority;
 	job->completed = row->completed;
 	job->failed = row->failed;
 	job->lost = row->lost;

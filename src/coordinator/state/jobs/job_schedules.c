@@ -54,7 +54,7 @@ int schedules_load(struct machine *machine)
 {
 	for (struct job *job = machine->jobs; job != NULL; job = job->hh.next) {
 		struct catalog_schedule row;
-		if (job_kind(job) != JOB_PERIODIC)
+		if (job_kind(job) != JOB_PERIODIC && job_kind(job) != JOB_BATCH)
 			continue;
 		int code = catalog_schedule_read(machine->catalog, job->id, &row);
 		if (code == 0) {

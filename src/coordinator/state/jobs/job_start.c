@@ -31,8 +31,8 @@ int job_save_for_start(struct machine *machine, const struct job *job)
 static void warn_if_paused(const struct job *job, struct buffer *warnings)
 {
 	if (job->schedule.paused)
-		buffer_format(warnings, "warning: the schedule is still paused; run: clusterctl job resume %.*s\n",
-		              SLICE_ARGS(job->definition->name));
+		buffer_format(warnings, "warning: the %s is still paused; run: clusterctl job resume %.*s\n",
+		              job_kind(job) == JOB_BATCH ? "job" : "schedule", SLICE_ARGS(job->definition->name));
 }
 
 int job_read_last(struct machine *machine, const struct job_control *control, struct catalog_job_run *last,

@@ -456,7 +456,7 @@ int job_finish(struct machine *machine, struct job *job, enum job_state state)
 	HASH_DELETE(hh, machine->jobs, job);
 	bool has_details = job_has_endpoints(job, job->definition) || job_kind(job) == JOB_WORKER;
 	int code = has_details ? catalog_job_details_delete(machine->catalog, job->id) : 0;
-	if (code == 0 && job_kind(job) == JOB_PERIODIC)
+	if (code == 0 && (job_kind(job) == JOB_PERIODIC || job->schedule.paused))
 		code = catalog_schedule_delete(machine->catalog, job->id);
 	if (code == 0 && state == JOB_COMPLETED)
 		code = project_job_completed(machine, job);

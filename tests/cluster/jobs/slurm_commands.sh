@@ -1,0 +1,91 @@
+#!/bin/bash
+# Runs each row about Slurm in docs/coming-from.md: the options of `submit`, and steering an array.
+# slurm_commands.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2154,SC2016 # variables of the sourced files, and of tasks
+CLUSTERD=$1 CLUSTERCTL=$2
+. "$(dirname "$0")/../lib/node.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/../lib/job_words.sh"
+
+options=(--offer-cpus 2 --offer-memory 1G --resource gpu=GPU-8932f937 --tag partition=short)
+start a "${options[@]}"
+until_true "the node declares its resources" is a 1 "SELECT count(resources) AS n FROM node"
+printf '#!/bin/sh\neval "$1"\n' >"$work/run"
+submit() { of a submit "$work/run" "$@"; }
+says() { of a "${@:2}" 2>&1 | grep -q -- "$1"; }
+attempts() { value_of a "SELECT task FROM allocation WHERE job = $1 ORDER BY task" | xargs; }
+
+for wrong in '--cpu many' '--memory 4000' '--gpus 65' '--priority 0' '--array 0' '--array 1-9' '--time-limit 0s' \
+	'--env A' '--array 2 --executors 2' '--array 2 --group stop'; do
+	read -ra words <<<"$wrong"
+	said=$(submit "${words[@]}" 2>&1)
+	has "$wrong is refused" "$? $said" "2 clusterctl: ${words[0]}"
+done
+
+# sbatch, --cpus-per-task, --mem, --gres, --export, --time, sacct
+print='echo "${CLUSTERD_CPUS-none} ${CLUSTERD_MEMORY_MB-none} ${CUDA_VISIBLE_DEVICES-none} $A$B"'
+id=$(submit --cpu 1.05 --memory 64M --gpus 1 --priority 52 --env 'A="x" {y}' --env B==z -- "$print")
+of a job wait "$id"
+same "a task knows what it has" "$(of a job logs "$id")" '2 64 GPU-8932f937 "x" {y}=z'
+same "its request is recorded" "$(value_of a "SELECT cpu || ' ' || priority AS x FROM attempt_usage AS u JOIN job ON job.id = u.job")" "1050 52"
+id=$(submit -- "$print")
+of a job wait "$id"
+same "without options it has nothing" "$(of a job logs "$id")" 'none none none '
+has "a variable that hides the GPUs warns" "$(submit --gpus 1 --env CUDA_VISIBLE_DEVICES=0 -- true 2>&1)" "replaces the ids"
+has "a time limit ends a task" "$(of a job wait "$(submit --no-wait --time-limit 100ms -- 'exec sleep 100')" 2>&1)" "time"
+
+# --array, scontrol hold, release, update and requeue, squeue
+array=$(submit --array 5 --cpu 1 -- "until [ -e $work/go ]; do sleep 0.1; done; [ \$CLUSTERD_TASK != 0 ] || [ -e $work/fixed ]")
+until_true "an array fills the node" running_are a "$array" 2
+has "a full node starts no more" "$("$CLUSTERCTL" --data-dir "$work/a" --timeout $((2 * slowness))s submit "$work/run" --cpu 1 2>&1)" "with --no-wait"
+queued=$(submit --no-wait --cpu 2 -- true)
+same "--no-wait leaves a job in the queue" "$(value_of a "SELECT state FROM job WHERE id = $queued")" pending
+has "a shared name is refused" "$(of a job pause run 2>&1)" "several active jobs"
+reader=$(of a token create reader --role read 2>/dev/null)
+for action in "pause $array" "resume $array" "priority $array 60" "retry $array --latest"; do
+	read -ra words <<<"$action"
+	has "job $action needs write" "$(CLUSTERD_TOKEN=$reader "$CLUSTERCTL" --address "$(address_of a)" job "${words[@]}" 2>&1)" write
+done
+of a job pause "$array"
+of a job priority "$array" 55
+has "the job says that it is paused" "$(of a job status "$array")" "job resume $array"
+touch "$work/go"
+of a job wait "$queued" || fail "a paused array keeps out other work"
+stop_member a
+start a "${options[@]}"
+until_true "the node is back" agree a
+gate=$(submit --cpu 2 -- 'exec sleep 100')
+same "a pause outlasts a restart" "$(attempts "$array")" "0 1"
+queued=$(submit --no-wait --cpu 2 --priority 54 -- true)
+raised=$(submit --no-wait --cpu 2 -- true)
+of a job priority "$raised" 56
+of a job resume "$array"
+of a job stop "$gate" --wait # scancel
+has "an array goes on after a failure" "$(of a job wait "$array" 2>&1)" "1 of 5 tasks failed: 0"
+of a job wait "$queued"
+same "changed priorities decide the order" "$(value_of a "SELECT job FROM allocation ORDER BY id DESC LIMIT 5" | tac | xargs)" \
+	"$raised $array $array $array $queued"
+has "--latest refuses a submitted program" "$(of a job retry "$array" --latest 2>&1)" "share their names"
+touch "$work/fixed"
+of a job retry "$array" --wait >/dev/null || fail "the retry has failed"
+same "a retry runs only the failed task" "$(attempts "$((raised + 1))")" 0
+
+# Partition
+job_file wrong 'job fix { on = "partition=short" retries = 0 exec = ["false"] }'
+job_file right 'job fix { on = "partition=short" retries = 0 exec = ["true"] }'
+of a job wait "$(run_job a wrong)" 2>/dev/null
+of a process register "$work/jobs/right.flow" >/dev/null 2>&1
+has "a plain retry names --latest" "$(of a job retry fix --wait 2>&1)" " --latest"
+of a job retry fix --latest --wait >/dev/null || fail "--latest has not run the correction"
+job_file long 'job long { on = "partition=long" exec = ["true"] }'
+until_true "a job waits for its partition" says 'without "partition=long"' job status "$(run_job a long)"
+
+# --dependency
+job_file order "process Run(script: Text) -> Text { cpu = 1 exec = [\"sh\", \"-c\", script] stdout = text }
+workflow Main() -> Text { first = Run(\"sleep 0.2; echo done >$work/first\")  Run(\"cat $work/first\") after first }"
+same "a step waits for another" "$(of a run "$work/jobs/order.flow")" '"done"'
+
+# Backfill scheduling begins after 30 s, so unit/scheduler_order tests its effect.
+of a setting set hold_jobs true >/dev/null
+same "holds can restrain jobs" "$(value_of a "SELECT value FROM setting WHERE name = 'hold_jobs'")" true
+finish
