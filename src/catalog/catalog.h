@@ -124,6 +124,7 @@ struct catalog_instance {
 	struct slice queue; /* NULL: none */
 	struct slice phase; /* delayed, queued, cancelling; NULL: none */
 	msec due_ms;        /* until when its start is or was delayed; 0: NULL */
+	struct slice started_by; /* NULL: unknown */
 };
 int catalog_instance_insert(struct catalog *catalog, const struct catalog_instance *instance);
 /* state, result, error, finished_ms, step, failing, phase; limits, if they are given, when it had finished and goes on. */
@@ -332,6 +333,7 @@ struct catalog_job {
 	struct slice key; /* NULL: none */
 	struct slice name;
 	uint32_t version;
+	struct slice started_by; /* NULL: unknown */
 	struct slice type;  /* batch, service, system, periodic */
 	struct slice state; /* pending, running, stopping, completed, failed, stopped */
 	struct slice args;  /* NULL: none */

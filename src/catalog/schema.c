@@ -34,6 +34,7 @@
 #include "catalog/schema10/waiting.h"
 #include "catalog/schema11/retention.h"
 #include "catalog/schema11/reuse.h"
+#include "catalog/schema11/workload.h"
 
 #include <assert.h>
 
@@ -516,6 +517,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"CREATE TABLE reverted_version (" /* coordinator/state/jobs/good_versions.h */
 	"  name TEXT NOT NULL, version INTEGER NOT NULL, PRIMARY KEY (name, version)"
 	") STRICT, WITHOUT ROWID;"
+	SCHEMA_11_WORKLOAD
 };
 
 const char *schema_migration(int version)

@@ -15,7 +15,7 @@
 
 #define INSTANCE_COLUMNS \
 	"id, key, process, version, state, args, result, error, started_ms, finished_ms, step, failing, limits, priority, " \
-	"queue, phase, due_ms"
+	"queue, phase, due_ms, started_by"
 #define CALL_COLUMNS \
 	"instance, ref, process, state, args, result, error, attempts, node, called_ms, returned_ms, kind, version, " \
 	"attempt, step, started_ms, due_ms, lost, earlier, crashes"
@@ -34,7 +34,7 @@
 	"id, name, role, address, datacenter, state, generation, tags, cpu, memory, port_low, port_high"
 #define JOB_COLUMNS \
 	"id, key, name, version, type, state, args, error, count, running, completed, failed, lost, submitted_ms, started_ms, " \
-	"finished_ms, next_task, parent, instance, ref, attempt, output, priority, next_ms"
+	"finished_ms, next_task, parent, instance, ref, attempt, output, priority, next_ms, started_by"
 #define ALLOCATION_COLUMNS \
 	"id, job, task, version, node, state, attempt, ports, healthy, exit_code, exit_signal, error, placed_ms, started_ms, " \
 	"finished_ms, registered, stopping, failures, window_ms, backup_stop, serving, resources, cpu, memory, cpu_ms, peak_memory"
@@ -59,7 +59,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 				     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
 	/* OR FAIL spares SQLite the journal with which it could undo a part of the statement. */
 	[STATEMENT_INSTANCES_INSERT] = "INSERT OR FAIL INTO pi_instance (" INSTANCE_COLUMNS ")"
-				       " SELECT c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12, c13, c14, c15, c16, c17"
+				       " SELECT c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12, c13, c14, c15, c16, c17, c18"
 				       " FROM " PENDING_ROWS,
 	/* The usual case, which leaves the index on finished_ms alone. */
 	[STATEMENT_INSTANCE_SAVE] = "UPDATE pi_instance SET state = iif(state = 'paused', state, ?2), result = ?3, error = ?4,"
@@ -224,7 +224,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_LEASE_KEY_FIRST] = "SELECT key FROM lease_key WHERE lease = ?1 ORDER BY key LIMIT 1",
 	[STATEMENT_NODES] = "SELECT " NODE_COLUMNS ", eligible, drain, drain_until_ms, resources FROM node ORDER BY id",
 	[STATEMENT_JOB_INSERT] = "INSERT INTO job (" JOB_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"
-				 " ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, ?24)",
+				 " ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, ?24, ?25)",
 	[STATEMENT_JOB_UPDATE] = "UPDATE job SET version = ?2, state = ?3, error = ?4, count = ?5, running = ?6, completed = ?7,"
 				 " failed = ?8, lost = ?9, started_ms = ?10, finished_ms = ?11, next_task = ?12, priority = ?13,"
 				 " next_ms = ?14 WHERE id = ?1",

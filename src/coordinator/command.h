@@ -278,6 +278,7 @@ struct command {
 	struct slice idempotency_key; /* empty: none; see state/idempotency.h */
 	struct slice fingerprint;
 	struct slice scope; /* the workflows of the token that starts or retries; empty: all */
+	struct slice started_by; /* the token of a start, a fork or a dispatch; since FEATURE_STARTED_BY */
 	struct command_audit audit;
 	struct command_envelope envelope;
 	const struct part *parts; /* see base/part.h */

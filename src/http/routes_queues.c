@@ -1,5 +1,7 @@
-/* The routes for the limits of queues, and for the activity of workflows over time. */
+/* The routes for the limits of queues, for what runs and waits, and for the activity of workflows over time. */
 #include "http/instance_filter.h"
+
+#include "queries/workload.h"
 
 #define MINUTE_MS 60000
 #define STEP_MAX_MS (24 * 3600 * 1000)
@@ -56,6 +58,28 @@ static void list_activity(struct exchange *exchange)
 	query_reply_list(exchange, &query, "ORDER BY time_ms");
 }
 
+static void query_workload(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice reasons)
+{
+	static const char *const filters[] = {"name", "state", "started_by", "node", "after"};
+	struct query query = query_begin(WORKLOAD_PAGE);
+	(void)response;
+	query_add_text(exchange, &query, "", arena_string(&exchange->arena, reasons));
+	for (size_t i = 0; i < sizeof filters / sizeof *filters; i++)
+		query_add_text(exchange, &query, "", parameter_text(exchange, filters[i]));
+	query_reply_list(exchange, &query, "ORDER BY position");
+}
+
+static void list_workload(struct exchange *exchange)
+{
+	const char *state = parameter_text(exchange, "state");
+	if (state[0] != '\0' && strcmp(state, "running") != 0 && strcmp(state, "waiting") != 0) {
+		reply_invalid(exchange, "state must be running or waiting");
+		return;
+	}
+	native_prepare(exchange, &exchange->native, BODY(EXPLAIN_WORKLOAD));
+	native_send(&exchange->native, SLICE(""), query_workload);
+}
+
 #define PATTERN PATH("pattern", AS_TEXT, "The name of a queue, or a prefix followed by *", .field = "pattern")
 
 /* clang-format off */
@@ -69,6 +93,15 @@ const struct route queue_routes[] = {
 		MEMBER("concurrency", AS_NUMBER, "From 1 to 1000", .field = "concurrency", .required = true))},
 	{"DELETE", "/v1/queue-limits/{pattern*}", "deleteQueueLimit", "Remove the limit of a queue or a prefix", handle_native,
 	 .request = BODY(SET_QUEUE_LIMIT), .parameters = PARAMETERS(PATTERN)},
+	{"GET", "/v1/workload", "listWorkload", "List the tasks and steps that wait, and then those that run", list_workload,
+	 .request = BODY(EXPLAIN_WORKLOAD),
+	 .response = LIST_OF("Work{position:integer,kind:(job|step),name:string,state:(running|waiting),count:integer,job:integer?,"
+	                     "task:integer?,instance:integer?,ref:integer?,started_by:string?,priority:integer?,cpu:number?,"
+	                     "memory:integer?,resources:any,resource_ids:any,node:string?,since_ms:integer,reason:string?,why:string?}"),
+	 .parameters = PARAMETERS(QUERY("name", AS_TEXT, "Only this job or process"),
+		QUERY("state", AS_TEXT, "Only running or only waiting work", .shape = "(running|waiting)"),
+		QUERY("started_by", AS_TEXT, "Only what this token started"), QUERY("node", AS_TEXT, "Only what runs on this node"),
+		PAGE(AS_NUMBER))},
 	{"GET", "/v1/activity", "listActivity", "Count the instances that started and ended in each period", list_activity,
 	 .request = BODY(QUERY),
 	 .response = LIST_OF("Activity{time_ms:integer,started:integer,retried:integer,completed:integer,failed:integer,"

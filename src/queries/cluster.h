@@ -54,7 +54,7 @@
 /* Adds the column `resources` to a table of a release before 0.8, and changes nothing if the table has it. */
 #define WITH_RESOURCES " NATURAL LEFT JOIN (SELECT NULL AS resources WHERE 0)"
 
-/* The node with the name or id ?1, or all. ?2 is a JSON object with what gossip knows of each node's id. */
+/* The node with the name or id ?1, or all. ?2 is a JSON object with what gossip knows of each node's id, and ?3 is NODE_ROOM. */
 #define NODE_TABLE \
 	"WITH held AS MATERIALIZED (SELECT node, r.key AS resource, sum(json_array_length(r.value)) AS number" \
 	" FROM allocation INDEXED BY allocation_finished" WITH_RESOURCES ", json_each(resources) AS r" \
@@ -63,7 +63,9 @@
 	" cpu / 1000.0 AS cpu, memory, tasks, coalesce(json_extract(?2, '$.' || id || '.memory_limits'), '') AS memory_limits," \
 	" coalesce(json_extract(?2, '$.' || id || '.network'), '') AS network," \
 	" coalesce((SELECT group_concat(r.key || ' ' || coalesce(number, 0) || '/' || json_array_length(r.value), ', ')" \
-	"  FROM json_each(resources) AS r LEFT JOIN held ON held.node = n.id AND resource = r.key), '') AS resources" \
+	"  FROM json_each(resources) AS r LEFT JOIN held ON held.node = n.id AND resource = r.key), '') AS resources," \
+	" ?3 ->> ('$.' || id || '[0]') AS reserved_cpu, ?3 ->> ('$.' || id || '[1]') AS free_cpu," \
+	" ?3 ->> ('$.' || id || '[2]') AS reserved_memory, ?3 ->> ('$.' || id || '[3]') AS free_memory" \
 	" FROM (" NODE_LISTING ") AS n" WITH_RESOURCES " WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id"
 
 #define SERVER_ADDRESSES "SELECT group_concat(address) FROM node WHERE role = 'server' AND state = 'alive'"

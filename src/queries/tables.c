@@ -35,6 +35,7 @@ static const struct table {
 	{"call_indexing", "Internal: the state of the index of open steps", {NULL}},
 	{"call_lane", "Internal: the groups in the index of open steps", {NULL}},
 	{"call_queue", "Numbers of open steps by process and state", {NULL}},
+	{"call_share", "Internal: the waiting steps of each token", {NULL}},
 	{"definition_reference", "Secrets, files and names that definitions use", {NULL}},
 	{"early_expiry", "Workflows whose keys retention_count has deleted", {NULL}},
 	{"encrypted_value", "Which cluster secret encrypts each value", {NULL}},
@@ -70,6 +71,7 @@ static const struct table {
 	{"network_task", "Tasks in cluster networks", {NULL}},
 	{"network_tunnel", "WireGuard ports and keys of nodes", {NULL}},
 	{"node_restart", "Nodes whose daemon has stopped on purpose", {NULL}},
+	{"node_room", "What is reserved and free on each node", {NULL}},
 	{"paused_process", "Paused processes", {NULL}},
 	{"pi_checkpoint", "Last checkpoints of instances", {NULL}},
 	{"pi_history", "History of instances, without the values", {NULL}},
@@ -109,6 +111,7 @@ static const struct table {
 	{"stream_writer", "Attempts that have written to output streams", {NULL}},
 	{"subscription", "Subscriptions to topics", {"subscriber"}},
 	{"task_build", "Builds that run plain tasks", {NULL}},
+	{"task_request", "Internal: what the tasks of a definition ask for", {NULL}},
 	{"timer", "Sleeps, pending retries and delayed starts", {NULL}},
 	{"token", "Named tokens", {NULL}},
 	{"topic", "Topics and their schemas", {NULL}},
@@ -120,6 +123,7 @@ static const struct table {
 	{"worker_build", "Builds with their numbers of tasks and instances", {NULL}},
 	{"workflow_activity", "Instance counts by workflow and minute", {NULL}},
 	{NULL, NULL, {NULL}},
+	{"workload", "Tasks and steps that run or wait", {NULL}},
 };
 
 void table_listing_write(bool for_terminal, struct buffer *sql)

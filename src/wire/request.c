@@ -67,6 +67,7 @@ static const struct request_type types[] = {
 	[BODY(ACKNOWLEDGE_PROBLEM)] = {"acknowledge_problem", REQUEST_WRITE, ROUTE_LEADER, never,        PERMISSION_WRITE},
 	[BODY(SET_QUEUE_LIMIT)]  = {"set_queue_limit", REQUEST_WRITE,  ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(PAUSE_PROCESS)]    = {"pause_process",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(EXPLAIN_WORKLOAD)] = {"explain_workload", REQUEST_READ,  ROUTE_LEADER,     never,          PERMISSION_READ},
 	[BODY(FIND_WAITING)]     = {"find_waiting",   REQUEST_READ,    ROUTE_LEADER,     never,          PERMISSION_READ},
 	[BODY(MOVE_INSTANCE)]    = {"move_instance",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(SIGNAL)]           = {"signal",         REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},

@@ -186,6 +186,7 @@ enum {
 	FEATURE_STEERING = 10,          /* the pause and the priority of a batch job, and `job retry --latest` */
 	FEATURE_ONLY_SELECTED = 10,     /* agents that get only the work that selects them */
 	FEATURE_CUDA_WARNING = 10,      /* about CUDA_VISIBLE_DEVICES in `env` beside `gpus` */
+	FEATURE_STARTED_BY = 10,        /* jobs and instances record the token that started them */
 	FEATURE_POOLS = 10,             /* the problem pool_full */
 	FEATURE_OUTPUTS = 10,           /* `output`, and `stdout = file` */
 	FEATURE_KEEP_FAILED = 10,       /* a start can keep the directories of failed steps */

@@ -1,9 +1,10 @@
-/* `clusterctl top`, which prints the response to ReadUsage. */
+/* The commands that show what uses the nodes: `top` for what was measured, and `workload` for what is reserved or asked for. */
 #include "ask.h"
 #include "parse_time.h"
 
 #include "base/json_writer.h"
 #include "os/clock.h"
+#include "queries/workload.h"
 
 /* Columns that no row fills are not printed. */
 static void print_table(struct slice rows, bool peaks)
@@ -108,8 +109,55 @@ static int run_top(struct context *context, const struct arguments *arguments)
 	return code;
 }
 
+static const char *filter_of(const struct arguments *arguments, const char *flag)
+{
+	const char *value = flag_value(arguments, flag);
+	return value != NULL ? value : "";
+}
+
+static int run_workload(struct context *context, const struct arguments *arguments)
+{
+	struct slice reasons;
+	struct reply reply;
+	const char *state = filter_of(arguments, "--state");
+	if (state[0] != '\0' && strcmp(state, "running") != 0 && strcmp(state, "waiting") != 0)
+		return FAIL_WITH(EXIT_USAGE, "--state must be running or waiting, not \"%s\"", state);
+	int code = ask_json(context, REQUEST(explain_workload, ExplainWorkload, NO_FIELDS), &reasons);
+	const char *parameters[] = {reasons.data, arguments->value_count > 0 ? arguments->values[0] : "", state,
+	                            filter_of(arguments, "--started-by"), filter_of(arguments, "--node")};
+	if (code == 0)
+		code = ask_query(context, context->form == OUTPUT_TABLE ? WORKLOAD_TABLE : WORKLOAD_JSON, parameters, 5,
+		                 &reply);
+	if (code != 0)
+		return code;
+	output_keep_cells_whole();
+	if (reply.response->rows->truncated)
+		code = FAIL_WITH(
+			EXIT_FAILED,
+			"the list is too long; select a part of it by a name, --state, --started-by or --node");
+	else if (context->form == OUTPUT_TABLE)
+		output_report(context->form, &reply, stdout);
+	else
+		output_array(context->form, slice_of(cell_text(context, json_at(reply.payload, 0), 0)), stdout);
+	reply_finish(&reply);
+	return code;
+}
+
 /* clang-format off */
 static const struct command_line commands[] = {
+	{
+		.words = "workload",
+		.usage = "[NAME]",
+		.summary = "list the tasks and steps that run or wait, with their resources, who started them and why they wait",
+		.example = "clusterctl workload --state waiting",
+		.values_max = 1,
+		.flags = {
+			{"--state", NULL, "STATE", "only running or only waiting work"},
+			{"--started-by", NULL, "TOKEN", "only what this token started; `local` is the Unix socket"},
+			{"--node", NULL, "NAME", "only what runs on this node"},
+		},
+		.run = run_workload,
+	},
 	{
 		.words = "top",
 		.usage = "[JOB]",

@@ -13,6 +13,7 @@ static const char *const everyday[][2] = {
 	{"See how things are:"},
 	{"status", "the node and its cluster, in short"},
 	{"problems", "what is wrong, why, and what to do"},
+	{"workload", "the tasks and steps that run or wait"},
 	{"top", "the CPU, memory and disk of nodes and jobs"},
 	{"logs JOB…", "the output of jobs; -f follows it"},
 	{"node list", "the machines"},

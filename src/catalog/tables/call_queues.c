@@ -24,6 +24,33 @@ int catalog_call_queue_put(struct catalog *catalog, const struct catalog_call_qu
 	                       : STATEMENT_RUN(catalog, STATEMENT_CALL_QUEUE_DELETE, sql_number(row->id));
 }
 
+int catalog_call_shares(struct catalog *catalog, void (*each)(void *context, const struct catalog_call_share *row),
+                        void *context)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_CALL_SHARES, &statement);
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, statement)) == 1) {
+		ROW_READ(struct catalog_call_share, CALL_SHARE_COLUMNS);
+		each(context, &row);
+	}
+	statement_end(statement);
+	return result;
+}
+
+int catalog_call_share_put(struct catalog *catalog, const struct catalog_call_share *row)
+{
+	return row->calls != 0 ? STATEMENT_RUN(catalog, STATEMENT_CALL_SHARE_PUT, ROW_VALUES(CALL_SHARE_COLUMNS))
+	                       : STATEMENT_RUN(catalog, STATEMENT_CALL_SHARE_DELETE, sql_number(row->queue),
+	                                       sql_name(row->started_by));
+}
+
+int catalog_task_request_put(struct catalog *catalog, const struct catalog_task_request *row)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_TASK_REQUEST_PUT, ROW_VALUES(TASK_REQUEST_COLUMNS));
+}
+
 int catalog_call_lane_add(struct catalog *catalog, uint64_t queue, uint64_t lane)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_CALL_LANE_ADD, sql_number(queue), sql_number(lane));

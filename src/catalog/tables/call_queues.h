@@ -1,6 +1,6 @@
 /* The index of the open calls of steps. call_entry has a row for each call, call_lane one for each value of `limit_by` in
  * a queue, in the order of their arrival, and call_queue one for each queue. While instances of an older release are being
- * indexed, call_indexing has one row.
+ * indexed, call_indexing has one row. coordinator/state/workload.h describes call_share and task_request.
  *
  * Each server derives these tables by itself, and no command reads them. They are therefore not compared between servers.
  * coordinator/state/instances/call_queues.h says what a queue is. */
@@ -19,6 +19,12 @@
 	FIRST(uint64_t, instance, number) NEXT(uint32_t, ref, number) NEXT(uint64_t, queue, number) \
 	NEXT(uint64_t, lane, number) NEXT(msec, ready_ms, number) NEXT(uint64_t, ready_term, number) \
 	NEXT(bool, timed, number)
+#define CALL_SHARE_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, queue, number) NEXT(struct slice, started_by, name) NEXT(uint64_t, calls, number) \
+	NEXT(msec, since_ms, number) NEXT(uint64_t, instance, number)
+#define TASK_REQUEST_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) NEXT(uint32_t, version, number) NEXT(uint32_t, attempt, number) \
+	NEXT(uint32_t, cpu, optional) NEXT(uint64_t, memory, optional) NEXT(struct slice, resources, filled)
 
 /* The key of the index pi_instance_open. */
 #define INSTANCE_GROUP "process || ' ' || version || ' ' || ifnull(worker_job, '')"
@@ -27,6 +33,10 @@
 	X(STATEMENT_CALL_QUEUES, "SELECT " ROW_NAMES(CALL_QUEUE_COLUMNS) " FROM call_queue ORDER BY id") \
 	X(STATEMENT_CALL_QUEUE_PUT, "INSERT OR REPLACE INTO call_queue" ROW_INSERT(CALL_QUEUE_COLUMNS)) \
 	X(STATEMENT_CALL_QUEUE_DELETE, "DELETE FROM call_queue WHERE id = ?1") \
+	X(STATEMENT_CALL_SHARES, "SELECT " ROW_NAMES(CALL_SHARE_COLUMNS) " FROM call_share ORDER BY queue, started_by") \
+	X(STATEMENT_CALL_SHARE_PUT, "INSERT OR REPLACE INTO call_share" ROW_INSERT(CALL_SHARE_COLUMNS)) \
+	X(STATEMENT_CALL_SHARE_DELETE, "DELETE FROM call_share WHERE queue = ?1 AND started_by = ?2") \
+	X(STATEMENT_TASK_REQUEST_PUT, "INSERT OR IGNORE INTO task_request" ROW_INSERT(TASK_REQUEST_COLUMNS)) \
 	X(STATEMENT_CALL_LANE_ADD, "INSERT OR IGNORE INTO call_lane (queue, lane) VALUES (?1, ?2)") \
 	X(STATEMENT_CALL_LANE_PRUNE, "DELETE FROM call_lane WHERE queue = ?1 AND lane = ?2" \
 	  " AND NOT EXISTS (SELECT 1 FROM call_entry WHERE queue = ?1 AND lane = ?2)") \
@@ -55,6 +65,19 @@ struct catalog_call_queue {
 struct catalog_call_entry {
 	ROW_MEMBERS(CALL_ENTRY_COLUMNS)
 };
+
+struct catalog_call_share {
+	ROW_MEMBERS(CALL_SHARE_COLUMNS)
+};
+
+struct catalog_task_request {
+	ROW_MEMBERS(TASK_REQUEST_COLUMNS)
+};
+
+int catalog_call_shares(struct catalog *catalog, void (*each)(void *context, const struct catalog_call_share *row),
+                        void *context);
+int catalog_call_share_put(struct catalog *catalog, const struct catalog_call_share *row); /* deletes an empty one */
+int catalog_task_request_put(struct catalog *catalog, const struct catalog_task_request *row);
 
 int catalog_call_queues(struct catalog *catalog, void (*each)(void *context, const struct catalog_call_queue *row),
                         void *context);

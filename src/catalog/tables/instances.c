@@ -74,7 +74,7 @@ int catalog_instance_update(struct catalog *catalog, const struct catalog_instan
 static struct catalog_instance keep(struct catalog *catalog, struct catalog_instance row)
 {
 	struct slice *texts[] = {&row.key, &row.process, &row.state, &row.args, &row.result, &row.error, &row.limits,
-	                         &row.queue, &row.phase};
+	                         &row.queue, &row.phase, &row.started_by};
 	size_t size = 0;
 	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
 		size += texts[i]->size + 1;
@@ -109,6 +109,7 @@ static struct catalog_instance instance_of(sqlite3_stmt *statement)
 		.queue = column_text(statement, 14),
 		.phase = column_text(statement, 15),
 		.due_ms = (msec)column_number(statement, 16),
+		.started_by = column_text(statement, 17),
 	};
 }
 

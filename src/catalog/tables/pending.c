@@ -38,7 +38,7 @@ struct column {
 static const struct column instance_columns[] = {
 	OF(U64, id), OF(TEXT, key), OF(NAME, process), OF(U32, version), OF(NAME, state), OF(TEXT, args),
 	OF(TEXT, result), OF(TEXT, error), OF(U64, started_ms), OF(TIME, finished_ms), OF(U32, step), OF(U32, failing),
-	OF(TEXT, limits), OF(I32, priority), OF(TEXT, queue), OF(TEXT, phase), OF(TIME, due_ms),
+	OF(TEXT, limits), OF(I32, priority), OF(TEXT, queue), OF(TEXT, phase), OF(TIME, due_ms), OF(TEXT, started_by),
 };
 #undef OF
 #define OF(type, field) {COLUMN_##type, offsetof(struct catalog_call, field)}

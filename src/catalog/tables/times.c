@@ -53,6 +53,7 @@ static const char *const updates[] = {
 	"UPDATE rerun SET" EVENT(time_ms),
 	"UPDATE stored_file SET" DEADLINE(kept_until_ms) " WHERE kept_until_ms > ?1",
 	"UPDATE call_entry SET" EVENT(ready_ms) " WHERE ready_ms > ?1",
+	"UPDATE call_share SET" EVENT(since_ms),
 	"UPDATE pi_history SET" EVENT(time_ms) " WHERE " OF_RECENT " AND time_ms > ?1",
 	"UPDATE pi_checkpoint SET" EVENT(oldest_ms) " WHERE oldest_ms > ?1",
 	"UPDATE request SET" EVENT(created_ms) "," EVENT(finished_ms) " WHERE " OF_RECENT,

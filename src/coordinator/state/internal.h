@@ -6,6 +6,7 @@
 #ifndef CLUSTERD_COORDINATOR_STATE_INTERNAL_H
 #define CLUSTERD_COORDINATOR_STATE_INTERNAL_H
 
+#include "base/table.h"
 #include "base/buffer.h"
 #include "base/heap.h"
 #include "coordinator/state/instances/activity.h"
@@ -72,6 +73,8 @@ struct machine {
 	TAILQ_HEAD(, running) cache; /* see instances/cache.c */
 	size_t cache_bytes, trimmed_bytes;
 	struct call_queues queues;
+	struct table written_requests; /* the addresses of the definitions that task_request has; see workload.h */
+	bool has_written_loaded;       /* they include those of the jobs that were loaded */
 	struct process_pause *process_pauses;
 	struct process_facts *process_facts;
 	struct session *sessions;
@@ -142,6 +145,7 @@ struct machine {
 	struct buffer detail; /* of history_format */
 
 	/* Of the command that is being applied. */
+	struct slice requester; /* the name of its token, if it can start a job; otherwise empty */
 	uint32_t signals_taken; /* that had come before their wait */
 	uint32_t drop_steps;    /* steps that only took dropped calls */
 	msec now;

@@ -24,6 +24,7 @@
 #include "coordinator/state/jobs/service_settings.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/cluster/setting_text.h"
+#include "coordinator/state/workload.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -332,6 +333,7 @@ void machine_destroy(struct machine *machine)
 		running_destroy(machine, running);
 	}
 	call_queues_release(machine);
+	table_finish(&machine->written_requests);
 	paused_processes_release(machine);
 	process_facts_release(machine);
 	sessions_release(machine);
@@ -559,7 +561,10 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	}
 	if (!session_admit(machine, command, &session))
 		return 0;
+	if (machine->version >= FEATURE_STARTED_BY)
+		machine->requester = command->started_by.size != 0 ? command->started_by : command->audit.token;
 	int code = execute(machine, command, &answer, error);
+	machine->requester = SLICE("");
 	if (code == 0 && (code = projects_store_outcomes(machine)) != 0)
 		error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	if (code == 0 && command->session != 0)

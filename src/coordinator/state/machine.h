@@ -146,6 +146,7 @@ struct running {
 	bool has_no_keys;        /* it certainly has no row in step_result */
 	struct text *reuse;      /* see reuse_options_of */
 	struct text *queue;      /* NULL: none */
+	struct text *started_by; /* the name of a token; NULL: unknown */
 	enum phase phase;
 	msec due_ms;             /* the end of its delay; 0: it has none */
 	bool paused;             /* none of its steps may start */

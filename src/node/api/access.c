@@ -32,7 +32,8 @@ static bool needs_caller(const struct request *request, const struct credential 
 {
 	const Clusterd__Wire__Request *message = request->message;
 	bool is_from_daemon = (request->connection & (NODE_HOST_CONNECTION | OWN_CONNECTION)) != 0;
-	return credential->kind != CREDENTIAL_CLUSTER || request_handler_of(message)->audit.action != NULL ||
+	const struct request_handler *handler = request_handler_of(message);
+	return credential->kind != CREDENTIAL_CLUSTER || handler->audit.action != NULL || handler->starts_work ||
 	       message->body_case == BODY(CREATE_LOGIN_CODE) || (request_uses_pool(message) && !is_from_daemon);
 }
 

@@ -18,6 +18,8 @@ struct request_handler {
 	enum answer_form form;
 	/* It is admitted even when the disk is full, because it frees space or is needed by a request that does. */
 	bool frees_space;
+	/* It starts an instance or a job, which records the name of the caller's token. Audited requests have that name anyway. */
+	bool starts_work;
 	/* With an action, the request is written to the audit table. `object` is the field of its body that names what it
 	 * acts on, never one with a value; NULL: the node that serves it. */
 	struct {
@@ -101,6 +103,7 @@ void request_fork(const struct request *request);
 void request_set_queue_limit(const struct request *request);
 void request_pause_process(const struct request *request);
 void request_find_waiting(const struct request *request);
+void request_explain_workload(const struct request *request);
 
 /* requests_builds.c */
 void request_declare_build(const struct request *request); /* a Register request of a task */

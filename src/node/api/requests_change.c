@@ -28,14 +28,14 @@
 
 static enum answer_form form_of(const Clusterd__Wire__Request *message)
 {
-	bool starts = request_handler_of(message)->handle == request_start ||
-	              request_handler_of(message)->handle == request_start_extended;
-	if (request_handler_of(message)->handle == request_ask_instance)
+	const struct request_handler *handler = request_handler_of(message);
+	bool starts = handler->handle == request_start || handler->handle == request_start_extended;
+	if (handler->handle == request_ask_instance)
 		return message->ask->wait ? ANSWER_REPLY : ANSWER_ASKED;
-	if (request_handler_of(message)->handle == request_start_extended && message->start->ask)
+	if (handler->handle == request_start_extended && message->start->ask)
 		return message->start->wait ? ANSWER_REPLY : ANSWER_ASKED;
 	bool wait = starts && message->start->wait;
-	return wait ? ANSWER_AWAITED : request_handler_of(message)->form;
+	return wait ? ANSWER_AWAITED : handler->form;
 }
 
 static void propose(const struct request *request, struct command *command)
@@ -49,8 +49,11 @@ static void propose(const struct request *request, struct command *command)
 	}
 	if (command->kind == COMMAND_START || command->kind == COMMAND_SIGNAL)
 		command->envelope = request_envelope(request);
-	if (request_handler_of(request->message)->audit.action != NULL)
+	const struct request_handler *handler = request_handler_of(request->message);
+	if (handler->audit.action != NULL)
 		audit_describe(request, command, &object);
+	if (handler->starts_work && request->message->caller != NULL && versions_current(request->node) >= FEATURE_STARTED_BY)
+		command->started_by = slice_of(request->message->caller->name);
 	command->session = request->message->session;
 	command->sequence = request->message->sequence;
 	command->answered_below = request->message->answered_below;

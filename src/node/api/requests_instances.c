@@ -515,6 +515,17 @@ void request_find_waiting(const struct request *request)
 	buffer_finish(&answer);
 }
 
+void request_explain_workload(const struct request *request)
+{
+	struct buffer answer = BUFFER_EMPTY;
+	if (!request_supported(request, FEATURE_STARTED_BY, "listing the workload"))
+		return;
+	node_explain_workload(request->node, job_explain_wait, &answer);
+	if (!request->node->failed)
+		respond_text(request, buffer_slice(&answer));
+	buffer_finish(&answer);
+}
+
 /* Returns false if the node has failed. */
 static bool explain_finished(struct node *node, uint64_t id, struct buffer *out)
 {

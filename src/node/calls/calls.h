@@ -113,6 +113,8 @@ void node_calls_expire(struct node *node, job_explainer *explain_job); /* call_t
 /* Appends the payload of the response to ExplainInstance. `running` is NULL for a finished instance. */
 void node_calls_explain(const struct node *node, const struct running *running, job_explainer *explain_job,
                         struct buffer *out);
+/* Appends the payload of the response to ExplainWorkload. */
+void node_explain_workload(struct node *node, job_explainer *explain_job, struct buffer *out);
 
 /* find_waiting.c */
 #define WAITING_FOUND_MAX 1000000

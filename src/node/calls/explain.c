@@ -3,15 +3,18 @@
 #include "node/calls/internal.h"
 
 #include "base/json_writer.h"
+#include "base/table.h"
 #include "base/utf8.h"
 #include "coordinator/limit_value.h"
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/jobs/jobs.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
-#define EXPLAINED_MAX 10000 /* calls in one response */
-#define JOB_REASONS_MAX 400 /* bytes for each of them */
+#define EXPLAINED_MAX 10000     /* calls in one response */
+#define EXPLAINED_ROWS_MAX 1000 /* jobs in one response, and queues */
+#define JOB_REASONS_MAX 400     /* bytes for each of them */
 
 /* Returns false unless a node would take the process if it had no sandbox or image. */
 static bool explain_isolation(const struct node *node, const struct definition *process, struct buffer *message)
@@ -346,6 +349,76 @@ void node_calls_explain(const struct node *node, const struct running *running, 
 		count++;
 	}
 	json_end_array(&json);
+	json_end_object(&json);
+	buffer_finish(&message);
+}
+
+/* --- the whole workload --- */
+
+static void write_reason(struct json_writer *json, uint64_t id, struct buffer *message)
+{
+	char name[24];
+	snprintf(name, sizeof name, "%" PRIu64, id);
+	json_write_slice(json, name, utf8_cut(buffer_slice(message), JOB_REASONS_MAX));
+}
+
+/* The first waiting call of a queue speaks for all. `seen` has the queues that are done. */
+static void explain_as_sample(const struct node *node, const struct call *call, job_explainer *explain_job,
+                              struct table *seen, struct json_writer *json)
+{
+	const struct call_queue *queue = call != NULL && call->state < CALL_DONE ? call->entry.queue : NULL;
+	if (queue == NULL || queue->state == CALLS_ACTIVE || seen->count == EXPLAINED_ROWS_MAX ||
+	    table_get(seen, queue->id, 0) != 0)
+		return;
+	struct buffer message = BUFFER_EMPTY;
+	const char *reason = explain_call(node, call, &message);
+	if (reason != NULL) {
+		if (strcmp(reason, "capacity") == 0)
+			explain_job_of(node, call, explain_job, &message);
+		write_reason(json, queue->id, &message);
+		table_put(seen, queue->id, 1);
+	}
+	buffer_finish(&message);
+}
+
+static void explain_queues(struct node *node, job_explainer *explain_job, struct json_writer *json)
+{
+	struct table seen = {0};
+	for (const struct running *running = machine_loaded(node->machine); running != NULL;
+	     running = running->hh.next) {
+		for (const struct call *call = running->calls; call != NULL; call = call->next)
+			explain_as_sample(node, call, explain_job, &seen, json);
+	}
+	const struct call_queue *queue = machine_call_queues(node->machine);
+	for (; queue != NULL && !node->failed && seen.count < EXPLAINED_ROWS_MAX; queue = queue->hh.next) {
+		if (queue->state != CALLS_ACTIVE && queue->calls > queue->offered &&
+		    table_get(&seen, queue->id, 0) == 0)
+			explain_as_sample(node, deferred_sample(node, queue), explain_job, &seen, json);
+	}
+	table_finish(&seen);
+}
+
+void node_explain_workload(struct node *node, job_explainer *explain_job, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	struct buffer message = BUFFER_EMPTY;
+	size_t count = 0;
+	json_begin_object(&json, NULL);
+	json_begin_object(&json, "queues");
+	if (call_index_is_complete(node->machine) && node_calls_catch_up(node))
+		explain_queues(node, explain_job, &json);
+	json_end_object(&json);
+	json_begin_object(&json, "jobs");
+	for (const struct job *job = machine_jobs(node->machine); job != NULL && count < EXPLAINED_ROWS_MAX;
+	     job = job->hh.next) {
+		if (job->next_task >= job->count && job->waiting == NULL)
+			continue;
+		buffer_clear(&message);
+		explain_job(node, job, &message);
+		write_reason(&json, job->id, &message);
+		count++;
+	}
+	json_end_object(&json);
 	json_end_object(&json);
 	buffer_finish(&message);
 }

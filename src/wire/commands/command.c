@@ -267,6 +267,7 @@ static void encode_common(const struct command *command, struct arena *scratch, 
 	entry->redeliver = command->envelope.redeliver;
 	entry->traceparent = to_bytes(command->envelope.traceparent);
 	entry->scope = to_bytes(command->scope);
+	entry->started_by = to_bytes(command->started_by);
 	if (command->audit.action.size != 0)
 		entry->audit = command_audit_encode(&command->audit, scratch);
 }
@@ -570,6 +571,7 @@ int command_decode(struct slice body, struct arena *arena, struct command *ret_c
 		             .redeliver = entry->redeliver,
 		             .traceparent = to_slice(entry->traceparent)},
 		.scope = to_slice(entry->scope),
+		.started_by = to_slice(entry->started_by),
 	};
 	int code = decode_body(entry, arena, &command, error);
 	if (code == 0 && entry->n_parts > 0)

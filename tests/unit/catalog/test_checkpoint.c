@@ -361,7 +361,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 	}
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
-	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing')"; /* each server's own */
+	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
+	                     " 'call_share', 'task_request')"; /* each server's own */
 	assert_int_equal(outside_number(fixture, tables), 82);
 }
 

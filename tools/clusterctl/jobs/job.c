@@ -11,6 +11,7 @@
 #include "workflow/version.h"
 #include "queries/jobs.h"
 #include "queries/cluster.h"
+#include "queries/workload.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -428,11 +429,17 @@ int run_node_status(struct context *context, const struct arguments *arguments)
 {
 	struct buffer methods = BUFFER_EMPTY;
 	struct reply reply;
-	int code = memory_limits_of_nodes(context, &methods);
+	struct slice room;
+	int code = ask_row(context, SQL(HAS_NODE_ROOM), &room);
+	if (code == 0 && room.size != 0)
+		code = ask_row(context, SQL(NODE_ROOM), &room);
+	if (code == 0)
+		code = memory_limits_of_nodes(context, &methods);
 	if (code != 0)
 		return code;
-	const char *parameters[] = {arguments->value_count > 0 ? arguments->values[0] : "", buffer_string(&methods)};
-	code = ask_query(context, NODE_TABLE, parameters, 2, &reply);
+	const char *parameters[] = {arguments->value_count > 0 ? arguments->values[0] : "", buffer_string(&methods),
+	                            room.size != 0 ? cell_text(context, room, 0) : "{}"};
+	code = ask_query(context, NODE_TABLE, parameters, 3, &reply);
 	buffer_finish(&methods);
 	if (code != 0)
 		return code;

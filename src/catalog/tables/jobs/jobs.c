@@ -34,6 +34,7 @@ int catalog_job_insert(struct catalog *catalog, const struct catalog_job *job)
 	bind_text(statement, 22, job->output);
 	bind_number(statement, 23, job->priority);
 	bind_time(statement, 24, job->next_ms);
+	bind_text(statement, 25, job->started_by);
 	return statement_run(catalog, statement);
 }
 
@@ -128,6 +129,7 @@ int catalog_jobs_open(struct catalog *catalog, int (*each)(void *context, const 
 			.output = column_text(statement, 21),
 			.priority = (uint32_t)column_number(statement, 22),
 			.next_ms = (msec)column_number(statement, 23),
+			.started_by = column_text(statement, 24),
 		};
 		result = each(context, &job);
 		if (result != 0)

@@ -15,6 +15,7 @@
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/starts.h"
+#include "coordinator/state/workload.h"
 #include "workflow/unknown_id.h"
 
 #include <inttypes.h>
@@ -178,6 +179,7 @@ static int start_child(struct machine *machine, struct call *call, const struct 
 		.reuse = reuse_options_of(machine, call->owner),
 		.reuse_since = call->owner->started_ms,
 		.priority = command->priority != 0 ? command->priority : call->owner->priority,
+		.started_by = started_by_slice(call->owner->started_by),
 		.due_ms = command->ms > 0 ? machine->now + command->ms : 0,
 	};
 	if (check_start(call->owner, command, &why) == 0)

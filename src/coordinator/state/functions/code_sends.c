@@ -7,6 +7,7 @@
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
+#include "coordinator/state/workload.h"
 
 #include <inttypes.h>
 
@@ -75,6 +76,7 @@ static int send_with_start(struct machine *machine, const struct call *call, con
 	} else {
 		const struct command start = {
 			.kind = COMMAND_START,
+			.started_by = started_by_slice(call->owner->started_by),
 			.envelope = envelope_of(machine, call, command),
 			.start = {.process = workflow->name,
 		                  .version = workflow->version,

@@ -11,6 +11,7 @@
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/instances/process_facts.h"
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/workload.h"
 
 #include <assert.h>
 
@@ -64,6 +65,7 @@ static void remove_queue(struct machine *machine, struct call_queue *queue)
 {
 	HASH_DELETE(hh, machine->queues.all, queue);
 	text_release(queue->limit_by);
+	call_shares_release(queue);
 	mem_free(queue);
 }
 
@@ -93,9 +95,18 @@ void call_queues_init(struct machine *machine)
 	TAILQ_INIT(&machine->queues.moved);
 }
 
+static void add_share(void *machine, const struct catalog_call_share *row)
+{
+	struct call_queue *queue = find_queue(machine, row->queue);
+	if (queue != NULL)
+		call_share_load(queue, row);
+}
+
 int call_queues_load(struct machine *machine, struct error *error)
 {
 	int code = catalog_call_queues(machine->catalog, add_queue, machine);
+	if (code == 0)
+		code = catalog_call_shares(machine->catalog, add_share, machine);
 	if (code == 0)
 		code = catalog_call_indexing(machine->catalog, &machine->queues.next_unindexed);
 	for (const struct call_queue *queue = machine->queues.all; queue != NULL; queue = queue->hh.next) {
@@ -270,8 +281,13 @@ void call_became_ready(struct machine *machine, struct call *call)
 	set_unwritten(machine, call, true);
 }
 
-static void set_queue(struct call *call, struct call_queue *queue)
+static void set_queue(const struct machine *machine, struct call *call, struct call_queue *queue)
 {
+	struct call_queue *old = call->entry.queue;
+	if (old != queue && old != NULL && old->id != ACTIVE_QUEUE)
+		call_share_leave(old, call->owner);
+	if (old != queue && queue != NULL && queue->id != ACTIVE_QUEUE)
+		call_share_join(queue, call->owner, machine->now);
 	if (call->entry.queue != NULL) {
 		assert(call->entry.queue->calls > 0);
 		call->entry.queue->calls--;
@@ -296,7 +312,7 @@ static void sort_call(struct machine *machine, struct call *call, bool is_new)
 		return;
 	struct call_queue *queue = queue_of(machine, call, &lane);
 	bool moves = queue != entry->queue || lane != entry->lane;
-	set_queue(call, queue);
+	set_queue(machine, call, queue);
 	entry->lane = lane;
 	if (moves)
 		set_unwritten(machine, call, true);
@@ -364,7 +380,7 @@ void call_queues_detach(struct machine *machine, struct call *call)
 	set_unwritten(machine, call, false);
 	if (call->state < CALL_DONE)
 		return;
-	set_queue(call, NULL);
+	set_queue(machine, call, NULL);
 	if (entry->written_queue != 0)
 		note_old(machine,
 		         (struct old_entry){call->owner->id, call->ref, entry->written_queue, entry->written_lane});
@@ -492,6 +508,8 @@ int call_queues_commit(struct machine *machine)
 	HASH_ITER (hh, machine->queues.all, queue, next) {
 		if (code == 0 && queue->calls != queue->calls_written)
 			code = write_queue(machine, queue);
+		if (code == 0)
+			code = workload_write_queue(machine, queue);
 		if (queue->calls == 0)
 			remove_queue(machine, queue);
 	}

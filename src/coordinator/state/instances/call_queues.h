@@ -30,6 +30,7 @@ struct call_queue {
 	uint64_t calls;
 	uint64_t offered; /* see struct call */
 	uint64_t calls_written;
+	struct call_share *shares; /* see workload.h */
 	UT_hash_handle hh;
 };
 

@@ -15,6 +15,7 @@
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/jobs/job_moves.h"
 #include "coordinator/state/jobs/step_jobs.h"
+#include "coordinator/state/workload.h"
 #include "workflow/types/encoded_value.h"
 #include "workflow/unknown_id.h"
 
@@ -415,7 +416,7 @@ struct retried {
 	struct instance_limits limits;
 	bool renewed;
 	int32_t priority;
-	struct text *queue;
+	struct text *queue, *started_by;
 	msec started_ms, due_ms;
 	uint32_t step;
 	bool stays; /* on its build */
@@ -479,6 +480,7 @@ static int read_retried(struct machine *machine, const struct command *command, 
 	ret->started_ms = row.started_ms;
 	ret->priority = row.priority;
 	ret->queue = row.queue.data != NULL ? text_create(row.queue) : NULL;
+	ret->started_by = started_by_text(row.started_by);
 	ret->due_ms = row.due_ms;
 	ret->step = row.step;
 	return 0;
@@ -540,6 +542,7 @@ static int reopen(struct machine *machine, uint64_t id, struct retried *retried,
 	running->started_ms = retried->started_ms;
 	running->priority = retried->priority;
 	running->queue = text_hold(retried->queue);
+	running->started_by = text_hold(retried->started_by);
 	running->due_ms = retried->due_ms;
 	running->limits = retried->limits;
 	running->renewed = retried->renewed;
@@ -622,6 +625,7 @@ int apply_retry(struct machine *machine, const struct command *command, struct a
 	buffer_finish(&retried.changes);
 	text_release(retried.args);
 	text_release(retried.queue);
+	text_release(retried.started_by);
 	return code;
 }
 
@@ -636,5 +640,6 @@ int machine_retry_obstacle(struct machine *machine, uint64_t id, struct buffer *
 	text_release(answer.text);
 	text_release(retried.args);
 	text_release(retried.queue);
+	text_release(retried.started_by);
 	return code;
 }

@@ -297,6 +297,7 @@ static int insert(struct fork *fork, struct slice args, struct running **ret_run
 		.key = has_given_up(old) ? old->key : SLICE(""),
 		.args = args,
 		.priority = old->priority,
+		.started_by = machine->requester,
 		.queue = old->queue,
 		.labels = buffer_slice(&labels),
 		.deadline = deadline.duration,

@@ -138,6 +138,7 @@ void running_destroy(struct machine *machine, struct running *running)
 	text_release(running->args);
 	text_release(running->error);
 	text_release(running->queue);
+	text_release(running->started_by);
 	text_release(running->traceparent);
 	text_release(running->reuse);
 	mem_free(running);
@@ -396,6 +397,7 @@ static int running_read(struct machine *machine, uint64_t id, struct running **r
 	running->failing = (enum failing)row.failing;
 	running->error = text_of(row.error);
 	running->queue = text_of(row.queue);
+	running->started_by = text_of(row.started_by);
 	running->phase = row.phase.data != NULL ? phase_parse(row.phase) : PHASE_NONE;
 	running->due_ms = row.due_ms;
 	uint32_t row_step = row.step;

@@ -30,6 +30,8 @@ void redelivery_describe(const struct command *start, struct buffer *out)
 		json_write_int(&json, "release_files", 1);
 	if (start->start.reuse.size != 0)
 		json_write_raw(&json, "reuse", start->start.reuse);
+	if (start->started_by.size != 0)
+		json_write_slice(&json, "started_by", start->started_by);
 	json_write_raw(&json, "args", start->start.args);
 	json_end_object(&json);
 }
@@ -58,6 +60,7 @@ static struct command start_of(struct arena *arena, const struct catalog_request
 {
 	struct command command = {
 		.kind = COMMAND_START,
+		.started_by = text_of(arena, row->start, "started_by"),
 		.envelope = {.wants_reply = row->wants_reply,
 	                     .traceparent = row->traceparent,
 	                     .asker = row->asker,

@@ -29,6 +29,7 @@
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/instances/start_warning.h"
+#include "coordinator/state/workload.h"
 #include "workflow/owners.h"
 
 #include <inttypes.h>
@@ -185,6 +186,7 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	running->renewed = origin->limits != NULL;
 	instance_bind(machine, running, origin->build);
 	running->priority = origin->priority;
+	running->started_by = started_by_text(origin->started_by);
 	running->queue = origin->queue.size != 0 ? text_create(origin->queue) : NULL;
 	running->due_ms = origin->due_ms;
 	running->reuse = origin->reuse.size != 0 ? text_create(origin->reuse) : NULL;
@@ -201,6 +203,7 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 		.started_ms = machine->now,
 		.step = 1,
 		.priority = running->priority,
+		.started_by = or_null(origin->started_by),
 		.limits = buffer_slice(&machine->scratch),
 		.queue = or_null(origin->queue),
 		.due_ms = origin->due_ms,
@@ -300,6 +303,7 @@ static int start_new(struct machine *machine, const struct command *command, uin
 		.args = command->start.args,
 		.traceparent = command->envelope.traceparent,
 		.priority = command->start.priority,
+		.started_by = command->started_by,
 		.queue = command->start.queue,
 		.labels = command->start.labels,
 		.deadline = command->start.deadline,

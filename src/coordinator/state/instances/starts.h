@@ -11,6 +11,7 @@ struct instance_origin {
 	struct slice key;               /* empty: none. No other instance may have it; see instance_key_pass_on. */
 	struct slice args;
 	int32_t priority;
+	struct slice started_by;  /* the name of a token; empty: unknown */
 	struct slice traceparent; /* empty: none */
 	struct slice queue;       /* empty: none */
 	msec due_ms;              /* it does not begin before this time; 0: none */

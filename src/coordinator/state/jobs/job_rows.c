@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/workload.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -69,6 +70,7 @@ static void job_destroy(struct job *job)
 		mem_free(waiting);
 	}
 	text_release(job->args);
+	text_release(job->started_by);
 	text_release(job->error);
 	text_release(job->rollout.reason);
 	text_release(job->verdict.reason);
@@ -254,7 +256,7 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 
 int jobs_flush(struct machine *machine)
 {
-	int code = 0;
+	int code = workload_write_jobs(machine);
 	machine->services_dirty = false;
 	while (machine->dirty_allocations != NULL && code == 0) {
 		struct allocation *allocation = machine->dirty_allocations;
@@ -294,6 +296,7 @@ static int job_loaded(void *context, const struct catalog_job *row)
 	job->next_ms = row->next_ms;
 	job->args = row->args.data != NULL ? text_create(row->args) : NULL;
 	job->error = row->error.data != NULL ? text_create(row->error) : NULL;
+	job->started_by = started_by_text(row->started_by);
 	job->count = row->count;
 	job->next_task = row->next_task;
 	if (job_kind(job) == JOB_BATCH && row->priority != definition->job->priority)

@@ -1,6 +1,7 @@
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
 #include "catalog/tables/jobs/projects.h"
+#include "coordinator/state/workload.h"
 #include "workflow/owners.h"
 
 #include <assert.h>
@@ -88,6 +89,7 @@ static int start_workflow_run(struct machine *machine, struct job *periodic, con
 	job_run_link(periodic, *ret_run);
 	if (code == 0 && fits) {
 		const struct command start = {.kind = COMMAND_START,
+		                              .started_by = started_by_slice((*ret_run)->started_by),
 		                              .start = {.process = name, .version = version, .args = origin.args}};
 		code = apply_start(machine, &start, &answer, &error);
 		assert(code != 0 || answer.number == origin.call.instance);

@@ -21,6 +21,7 @@
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/job_rollouts.h"
 #include "catalog/tables/jobs/job_schedules.h"
+#include "coordinator/state/workload.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -75,12 +76,22 @@ enum word_form machine_job_word_form(const struct machine *machine, const struct
 	return old ? WORDS_AS_WRITTEN : WORDS_NORMAL;
 }
 
+/* The job of a call belongs to the token that started the instance, and a scheduled run to the token that started the schedule. */
+static struct text *find_starter(struct machine *machine, const struct job_origin *origin)
+{
+	if (origin->call.ref != 0)
+		return text_hold(machine_find(machine, origin->call.instance)->started_by);
+	const struct job *parent = machine->requester.size == 0 && origin->parent != 0 ? job_find(machine, origin->parent) : NULL;
+	return parent != NULL ? text_hold(parent->started_by) : started_by_text(machine->requester);
+}
+
 int job_create(struct machine *machine, const struct definition *definition, const struct job_origin *origin,
                struct job **ret_job)
 {
 	const struct job_settings *settings = definition->job;
 	struct job *job = job_add(machine, machine->next_job++, definition, origin->parent, JOB_PENDING);
 	job->args = origin->args.size != 0 ? text_create(origin->args) : NULL;
+	job->started_by = find_starter(machine, origin);
 	job->call.of = origin->call;
 	job->call.attempt = origin->attempt;
 	job->call.form = origin->form;
@@ -95,6 +106,7 @@ int job_create(struct machine *machine, const struct definition *definition, con
 	struct catalog_job row = {
 		.id = job->id,
 		.key = or_none(origin->key),
+		.started_by = started_by_slice(job->started_by),
 		.parent = origin->parent,
 		.instance = origin->call.instance,
 		.ref = (uint32_t)origin->call.ref,

@@ -146,6 +146,7 @@ struct job {
 	} call;
 	struct text *args;  /* a JSON object; NULL: none */
 	struct text *error; /* why it failed */
+	struct text *started_by; /* the name of a token; NULL: unknown */
 	uint32_t count;     /* tasks; system jobs: 0, it is one for each node */
 	uint32_t next_task;
 	uint32_t priority;  /* from `job priority`; 0: that of its definition. Read it with job_priority. */
