@@ -27,6 +27,7 @@ import { startPage } from "./pages/start.js";
 import { usagePage } from "./pages/usage.js";
 import { volumesPage } from "./pages/volumes.js";
 import { workersPage } from "./pages/workers.js";
+import { workloadPage } from "./pages/workload.js";
 
 /** @typedef {(view: View, id: string) => import("./lib/dom.js").Content} Page */
 
@@ -44,6 +45,7 @@ const PAGES = new Map([
   ["definitions/*", definitionPage],
   ["jobs", jobsPage],
   ["jobs/*", jobPage],
+  ["workload", workloadPage],
   ["usage", usagePage],
   ["logs", logsPage],
   ["projects", projectsPage],

@@ -302,6 +302,16 @@ static bool check_call_state(struct exchange *exchange)
 	return false;
 }
 
+/* Of a File only the name counts, because a few digits occur in most hashes. */
+#define CALL_HAS_TEXT                                                                                                 \
+	"AND EXISTS (SELECT 1 FROM (SELECT lower(?) AS text) WHERE instr(lower(process), text) OR "                   \
+	"instr(lower(error), text)"                                                                                   \
+	" OR instr(lower(node), text) OR EXISTS (SELECT 1 FROM json_tree(args) AS t WHERE instr(lower(t.atom), text)" \
+	" AND (t.key NOT IN ('sha256', 'size', 'mode') OR json_type(args, t.path || '.sha256') IS NULL)))"
+#define CALL_SEARCH              \
+	QUERY("search", AS_TEXT, \
+	      "Only calls with this text in their process, node, error or the values of their arguments")
+
 static void list_calls(struct exchange *exchange)
 {
 	if (!check_call_state(exchange))
@@ -315,6 +325,7 @@ static void list_calls(struct exchange *exchange)
 	              node_has_feature(exchange->http->node, FEATURE_REUSE) ? REUSED_COLUMN : "NULL");
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND process = ?", "process");
+	query_filter(exchange, &query, CALL_HAS_TEXT, "search");
 	query_filter(exchange, &query, "AND kind = ?", "kind");
 	query_filter(exchange, &query, "AND progress = ?", "progress");
 	query_filter(exchange, &query, "AND ref > ?", "after");
@@ -329,6 +340,7 @@ static void list_progress(struct exchange *exchange)
 	                                 " AS progress, count(*) AS count, max(ref) AS last_ref FROM pi_call");
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND process = ?", "process");
+	query_filter(exchange, &query, CALL_HAS_TEXT, "search");
 	query_reply_list(exchange, &query, "GROUP BY 1");
 }
 
@@ -488,10 +500,10 @@ const struct route workflow_routes[] = {
 	 .parameters = PARAMETERS(INSTANCE, CALLED, QUERY("kind", AS_TEXT, "Only calls of this kind, such as signal"),
 		QUERY("progress", AS_TEXT, "Only calls that are waiting, running, done, failed or cancelled",
 		      .shape = PROGRESS_SHAPE),
-		QUERY("offset", AS_NUMBER, "Skip this many calls"), BRIEF, PAGE(AS_NUMBER))},
+		QUERY("offset", AS_NUMBER, "Skip this many calls"), CALL_SEARCH, BRIEF, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}/progress", "countCalls", "Count the calls of an instance by their progress", get_progress,
 	 .request = BODY(QUERY), .response = LIST_OF("{progress:" PROGRESS_SHAPE ",count:integer,last_ref:integer}"),
-	 .parameters = PARAMETERS(INSTANCE, CALLED, CONSISTENCY)},
+	 .parameters = PARAMETERS(INSTANCE, CALLED, CALL_SEARCH, CONSISTENCY)},
 	{"GET", "/v1/instances/{id}/history", "listHistory", "List the events of an instance", get_history,
 	 .request = BODY(QUERY), .response = LIST_OF(EVENT_SHAPE),
 	 .parameters = PARAMETERS(INSTANCE, QUERY("ref", AS_NUMBER, "Only the events of this call"),

@@ -15,7 +15,7 @@ const KEYWORDS = new Set(
     " ",
   ),
 );
-const FILE_VALUE = /\{\s*"name":\s*("(?:[^"\\]|\\.)*"),\s*"size":\s*(\d+),\s*"sha256":\s*"([0-9a-f]{64})"\s*\}/g;
+const FILE_VALUE = /\{\s*"name":\s*("(?:[^"\\]|\\.)*"),\s*"size":\s*(\d+),\s*"sha256":\s*"([0-9a-f]{64})"\s*[,}]/g;
 
 /** @param {string} name @param {Blob} blob */
 export function saveFile(name, blob) {
@@ -23,6 +23,10 @@ export function saveFile(name, blob) {
   h("a", { href: url, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }
+
+/** @param {string} name @param {string} sha256 */
+export const saveStoredFile = (name, sha256) =>
+  perform(async () => saveFile(name, await download(sha256)), `Downloaded ${name}`);
 
 /**
  * Indents JSON text. An array or object stays on one line if it has at most `width` characters or only tiny items.
@@ -92,7 +96,6 @@ export const copyButton = (label, text) =>
 function fileButtons(text) {
   return [...text.matchAll(FILE_VALUE)].slice(0, SHOWN_FILES).map(([, quoted, size, sha256]) => {
     const name = JSON.parse(quoted);
-    const save = () => perform(async () => saveFile(name, await download(sha256)), `Downloaded ${name}`);
-    return button(`${name} (${bytes(Number(size))})`, "download", save, "small");
+    return button(`${name} (${bytes(Number(size))})`, "download", () => saveStoredFile(name, sha256), "small");
   });
 }

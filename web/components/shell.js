@@ -18,6 +18,7 @@ const SECTIONS = [
   { path: "queues", label: "Queues", icon: "queue", key: "u" },
   { path: "workers", label: "Workers", icon: "worker", key: "r" },
   { path: "jobs", label: "Jobs", icon: "job", key: "j" },
+  { path: "workload", label: "Workload", icon: "queue", key: "a" },
   { path: "projects", label: "Projects", icon: "project", key: "p" },
   { path: "usage", label: "Usage", icon: "gauge", key: "m" },
   { path: "logs", label: "Logs", icon: "search", key: "l" },

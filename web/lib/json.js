@@ -41,3 +41,19 @@ export function withFileNames(text) {
   if (keys === "empty,files,name") return `${members.name.slice(0, -1)}/"`;
   return `{${entries.map(([key, value]) => `${JSON.stringify(key)}:${withFileNames(value)}`)}}`;
 }
+
+/**
+ * Lists the File values in a parsed value. The place of each is its path, followed by the texts of the records around it,
+ * such as the name of its sample.
+ * @param {any} value @returns {{place: string, name: string, size: number, sha256: string}[]}
+ */
+export function filesOf(value, path = "", label = "") {
+  if (value === null || typeof value !== "object") return [];
+  if (Array.isArray(value)) return value.flatMap((item, i) => filesOf(item, `${path}[${i}]`, label));
+  const { name, size, sha256 } = value;
+  if (typeof name === "string" && typeof size === "number" && /^[0-9a-f]{64}$/.test(sha256))
+    return [{ place: path + label, name, size, sha256 }];
+  const texts = Object.values(value).filter((member) => typeof member === "string");
+  const own = texts.map((text) => ` ${text.slice(0, 80)}`).join("");
+  return Object.entries(value).flatMap(([key, member]) => filesOf(member, path ? `${path}.${key}` : key, label + own));
+}

@@ -11,6 +11,7 @@ import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
 import { loadDefinition } from "./definitions.js";
 import { actions, control, explain, signalDialog } from "./instance_actions.js";
+import { attention, loadAttention } from "./instance_attention.js";
 import {
   addBuilds,
   buildFacts,
@@ -21,6 +22,7 @@ import {
   moveButton,
 } from "./instance_build.js";
 import { callPanel } from "./instance_call.js";
+import { resultFiles } from "./instance_files.js";
 import { labelChips } from "./instance_filter.js";
 import { instanceGraph } from "./instance_graph.js";
 import { links } from "./instance_links.js";
@@ -49,8 +51,8 @@ export const loadInstance = (id, brief) =>
     ["args", "result"],
   );
 
-/** @param {number} id @param {boolean} inCode @param {(stamp: unknown) => Promise<Row>} values */
-async function load(id, inCode, values) {
+/** @param {number} id @param {(stamp: unknown) => Promise<Row>} values */
+async function load(id, values) {
   const instance = await loadInstance(id, true);
   const unfinished = instance.finished_ms === null;
   const [{ args, result }, calls, waits, signals, explanation, forks, moves] = await Promise.all([
@@ -59,7 +61,7 @@ async function load(id, inCode, values) {
     getPage(`instances/${id}/progress`),
     unfinished ? getPage(`instances/${id}/calls`, { kind: "signal", progress: "waiting", limit: 5 }, ["args"]) : null,
     getPage(`instances/${id}/signals`, { limit: SIGNALS_SHOWN }, ["key", "value"]),
-    instance.state === "failed" || (inCode && unfinished) ? explain(id) : null,
+    instance.state === "failed" || unfinished ? explain(id) : null,
     optional(getPage("instances", { forked_from: id, brief: true, limit: FORKS_SHOWN })),
     loadMoves(instance),
     addBuilds([instance]),
@@ -71,7 +73,8 @@ async function load(id, inCode, values) {
       ? call
       : JSON.parse(call.args).map((/** @type {string} */ process) => ({ ...call, process, args: "null" }));
   const distinct = new Map(waits?.items.flatMap(named).map((call) => [`${call.process} ${call.args}`, call]));
-  return { instance, calls: calls.items, waits: [...distinct.values()], signals, explanation, forks, moves };
+  const troubles = await loadAttention(id, calls.items);
+  return { instance, troubles, calls: calls.items, waits: [...distinct.values()], signals, explanation, forks, moves };
 }
 
 /** @param {Row[]} calls The number of calls in each state. */
@@ -105,7 +108,7 @@ function failure(view, { instance: { state, error }, calls, explanation }, inCod
     ui.notice(
       "bad",
       state === "stuck" ? "The workflow is stuck" : "The workflow failed",
-      [h("code", {}, shorten(message, 2000)), explanation?.no_retry && `\n${capitalize(explanation.no_retry)}`],
+      [h("code", {}, message), explanation?.no_retry && `\n${capitalize(explanation.no_retry)}`],
       failed && ui.linkButton("Show the failed call", null, view.link({ call: failed.last_ref }), "small"),
     ),
     traceback.length > 0 &&
@@ -216,11 +219,17 @@ function summary(view, data, inCode) {
     ),
     obstacle(view, data),
     waits.map((call) => awaitedSignal(view, instance, call)),
+    attention(view, data.troubles, explanation?.reasons),
     h(
       "div",
       { class: "columns values", "data-key": "values" },
       args !== "null" && ui.card("Arguments", codeBlock(args, "json", SUMMARY_WIDTH)),
-      state === "completed" && ui.card("Result", codeBlock(result, "json", SUMMARY_WIDTH)),
+      state === "completed" &&
+        ui.card(
+          "Result",
+          codeBlock(result, "json", SUMMARY_WIDTH),
+          result.includes('"sha256"') && ui.link(view.link({ tab: "files", page: null, search: null }), "All files"),
+        ),
     ),
     unconsumedSignals(signals),
   ];
@@ -321,6 +330,7 @@ function content(view, instance, definition) {
     ["logs", "Logs", (child) => stepLogs(child, id, null)],
     ["history", "History", (child) => history(child, id)],
     ["usage", "Usage", (child) => instanceUsage(child, id)],
+    ["files", "Files", (child) => resultFiles(child, async () => (await loadInstance(id, false)).result)],
     ["requests", "Requests", (child) => requests(child, instance)],
     ["streams", "Streams", (child) => streams(child, id)],
     ["links", "Links", (child) => links(child, id)],
@@ -340,14 +350,14 @@ function content(view, instance, definition) {
       { class: "lead" },
       live(
         view,
-        () => load(id, inCode, values),
+        () => load(id, values),
         render,
         ({ instance }) => (instance.finished_ms === null ? 1000 : 3000),
       ),
     ),
     inCode && published(view, id),
     addressed(view, () =>
-      ui.choiceLinks(view, "tabs", "tab", choices, ["page", "after", "order", "process", "state", "stream"]),
+      ui.choiceLinks(view, "tabs", "tab", choices, ["page", "after", "order", "process", "state", "stream", "search"]),
     ),
     dependent(view, ["tab"], (child) => (tabs.find(([name]) => name === child.get("tab")) ?? tabs[0])[2](child)),
     dependent(view, ["call"], (child) => child.number("call") > 0 && callPanel(child, id, child.number("call"))),

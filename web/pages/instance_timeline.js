@@ -36,11 +36,11 @@ export const purposeChip = (purpose) => purpose && h("span", { class: "chip acce
 
 /** @param {View} view @param {number} id */
 async function load(view, id) {
-  const process = view.get("process");
-  const page = { process, progress: view.get("state"), offset: pageOffset(view, PAGE_SIZE), limit: PAGE_SIZE };
+  const [process, search] = [view.get("process"), view.get("search").trim()];
+  const page = { process, search, progress: view.get("state"), offset: pageOffset(view, PAGE_SIZE), limit: PAGE_SIZE };
   const [instance, { items: groups }, { items: calls }] = await Promise.all([
     getRow("There is no such instance.", `instances/${id}`, { brief: true }),
-    getPage(`instances/${id}/progress`, { process }),
+    getPage(`instances/${id}/progress`, { process, search }),
     getPage(`instances/${id}/calls`, { ...page, brief: true }, ["args"]),
   ]);
   const [marks, explanation] = await Promise.all([
@@ -135,6 +135,11 @@ function callNote(call) {
   if (awaitsStart(call) && reason) return h("span", { class: "state waiting", title: reason }, reason);
   if (kind === "sleep")
     return ui.muted(state === "running" ? `ends ${relative(due_ms)}` : /^\d+$/.test(args) && duration(Number(args)));
+  return argumentValues(args);
+}
+
+/** @param {string} args JSON. */
+export function argumentValues(args) {
   if (args === "null") return null;
   // The names of parameters are the same in every call of a process, so only the values tell calls apart.
   const values = tokenize(withFileNames(args).slice(0, 200)).filter(
@@ -162,7 +167,14 @@ function render(view, { instance, groups, calls }) {
       filters,
       ui.card(
         null,
-        ui.empty("workflow", all > 0 ? `None of the ${count(all)} calls is in this selection` : "No calls"),
+        ui.empty(
+          "workflow",
+          all > 0
+            ? `None of the ${count(all)} calls is in this selection`
+            : view.get("search")
+              ? "No call matches this text"
+              : "No calls",
+        ),
       ),
     ];
   const { axis, bar, endOf } = timeScale(instance, calls);
@@ -183,10 +195,12 @@ function render(view, { instance, groups, calls }) {
 }
 
 /** @param {View} view @param {number} id */
-export const timeline = (view, id) =>
+export const timeline = (view, id) => [
+  h("div", { class: "toolbar" }, ui.searchBox(view, "search", "Filter steps", ["page"])),
   live(
     view,
     () => load(view, id),
     (data) => render(view, data),
     ({ instance }) => (instance.finished_ms === null ? 1000 : 30_000),
-  );
+  ),
+];

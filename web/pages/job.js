@@ -96,11 +96,35 @@ function startDialog(view, { id, name, version }) {
   });
 }
 
+/** @param {View} view @param {Row} job */
+function retryDialog(view, { id, name, version, count: wanted, completed }) {
+  confirmAction(view, {
+    title: `Retry ${name}?`,
+    body: h(
+      "p",
+      {},
+      `A new job runs the ${plural(wanted - completed, "task")} that did not complete, with version ${version}.`,
+    ),
+    label: "Retry job",
+    success: `Retrying ${name}`,
+    action: async () => {
+      const started = await post(`jobs/${id}/retry`);
+      navigate(href(["jobs", started.id]));
+      return { warning: started.diagnostics };
+    },
+  });
+}
+
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
 function actions(view, { job, rollout, schedule, buildRows }) {
   const { id, name, type, version, state, finished_ms } = job;
   const isOwn = job.parent === null && job.instance === null;
-  if (finished_ms !== null) return isOwn && ui.changeButton("Start", "play", () => startDialog(view, job), "primary");
+  const isRetriable = type === "batch" && job.instance === null && job.completed < job.count;
+  if (finished_ms !== null)
+    return [
+      isRetriable && ui.changeButton("Retry", "retry", () => retryDialog(view, job)),
+      isOwn && ui.changeButton("Start", "play", () => startDialog(view, job), "primary"),
+    ];
   if (state === "stopping") return null;
   /** @param {string} verb @param {string} text @param {string} success */
   const ask = (verb, text, success) => () =>
