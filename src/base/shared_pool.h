@@ -1,7 +1,7 @@
 /* Divides something of which a node has a limited amount, such as threads or memory, so that one user cannot keep the
  * others out. A pool has three parts:
  *
- * - The common part goes to whoever asks, so a single user can have all of it.
+ * - Any user can take from the common part, and a single user can take all of it.
  * - The spare part goes only to light users, which have next to nothing.
  * - The cluster's own work has a part that no user can take. Beyond that, it competes for the common part.
  *

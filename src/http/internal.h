@@ -199,7 +199,7 @@ bool auth_check_origin(struct exchange *exchange);
 bool auth_check_token(struct exchange *exchange); /* and that its role may use the route */
 bool auth_check_still_valid(struct exchange *exchange);
 bool auth_is_scoped(const struct exchange *exchange);
-/* Of an Authorization header; NULL if it is not valid. Sets `login_expires` only for a login token. */
+/* Returns the credential of an Authorization header, or NULL if it is not valid. Sets `login_expires` only for a login token. */
 const struct credential *auth_find_credential(struct http *http, const char *header, msec *login_expires);
 bool list_has_name(const char *list, struct slice name); /* in any case; the list has commas, and may be NULL or * */
 bool is_same_origin(const char *origin, const char *host);

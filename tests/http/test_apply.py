@@ -253,8 +253,29 @@ class Apply(NodeTest):
         self.assertIn("schema is skipped", self.ctl(*revert, "--skip", "schema"))
         self.assertEqual(self.jobs("mall_web"), [[1, "running"]])
         self.ctl("job", "dispatch", "mall_mails", "--wait")
+        self.assertEqual(self.jobs("mall_mails"), [[1, "running"], [1, "completed"]])
         up(1)
         self.assertEqual(self.jobs("mall_schema"), [[1, "completed"], [2, "completed"], [1, "failed"]])
+
+    def test_the_old_version_starts_again_after_a_failed_migration(self):
+        def text(release):
+            return self.migration("rows", release) + f'job till {{ {SERVES}  needs = "rows"  env = {{R: "{release}"}} }}'
+
+        self.write("rows-1", "")
+        self.apply("till", text(1))
+        self.apply("till", text(2), code=1)
+        self.ctl("job", "stop", "till")
+        until(lambda: self.jobs("till", "state") == [["stopped"]])
+        self.ctl("job", "start", "till")
+        until(lambda: self.jobs("till")[-1] == [1, "running"])
+
+    def test_a_restart_among_canaries_says_what_it_leaves(self):
+        for release in 1, 2:
+            text = f"""job bird {{ type = service  count = 2  exec = ["sleep", "20{release}"]
+                update = {{min_healthy: 0s, drain: 0s, canary: 1}} }}"""
+            self.ctl("job", "run", self.write("bird.flow", text))
+            self.ctl("job", "rollout", "bird", "--wait")
+        self.assertIn("only the canaries", self.ctl("job", "restart", "bird"))
 
     def test_a_revert_passes_a_release_that_was_taken_back(self):
         def text(release):

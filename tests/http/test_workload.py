@@ -59,7 +59,7 @@ class Workload(NodeTest):
         of_lab = self.rows("--started-by", "lab")
         self.assertEqual([(row["kind"], "gpu" in row["why"]) for row in of_lab], [("job", True), ("step", True)])
         self.assertIn("concurrency limit of 1", self.rows("Plain", "--state", "waiting")[0]["why"])
-        self.assertRegex(self.ctl("workload"), r"\nstep +Train +running .* local .* 32 ?MiB +gpu=1 +a +20\d\d-")
+        self.assertRegex(self.ctl("workload"), r"\nstep +Train +running .* local .* 32.0 MiB +gpu=1 +a +20\d\d-")
         self.assertEqual(self.node.ctl("workload", "--state", "pending").returncode, 2)
         page = self.node.get("/v1/workload?limit=4")
         rest = self.node.get(f"/v1/workload?after={page['next']}")

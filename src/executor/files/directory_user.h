@@ -1,4 +1,4 @@
-/* Who works in a directory, for a node that finds out what has filled its disk. */
+/* A step or task with its working directory. A node measures these to find out what has filled its disk. */
 #ifndef CLUSTERD_EXECUTOR_FILES_DIRECTORY_USER_H
 #define CLUSTERD_EXECUTOR_FILES_DIRECTORY_USER_H
 

@@ -141,7 +141,7 @@ void sites_review_drain(struct node *node, uint64_t member);
 /* site_ranks.c. The first returns the options that dispatch_site_rank reads. */
 struct ready_options calls_site_needs(const struct node *node, const struct call *call);
 struct place_site *calls_site(const struct node *node, uint64_t member); /* NULL: unknown */
-/* Fails a call for good, whose last attempt filled the disk of the only node for it. It may be repeated. */
+/* Fails a call without a retry, because its last attempt filled the disk of the only node that can run it. Idempotent. */
 void calls_fail_for_disk(struct node *node, const struct call *call, uint64_t attempt);
 /* Writes "steps", "steps_known" and "only_here" of a member's holdings. */
 void sites_write_steps(const struct node *node, uint64_t member, struct json_writer *json);

@@ -25,12 +25,12 @@ static inline struct job_order_state *state_of(const struct placing *placing)
 static const char has_failed[] = "has failed or was stopped; run it again";
 
 /* Whether a project lets its job do without its batch job `name`, which has no completed last run. Either the revision
- * skips that, or the job is a run of a schedule that the project has already started. The needs of that version were met
- * then, and neither a later release nor a manual run takes that back. */
+ * skips that, or the project has already started the job's version: that of a schedule, or an earlier one of a service.
+ * The needs of that version were met then, and neither a later release nor a manual run takes that back. */
 static bool project_waives(const struct node *node, const struct job *job, struct slice name)
 {
 	struct name_owner owner = owner_of_name(node->machine, name);
-	struct project_service schedule;
+	struct project_service service;
 	struct slice project =
 		owner.kind == OWNED_BY_COMPOSE
 			? job->definition->job->project
@@ -39,9 +39,11 @@ static bool project_waives(const struct node *node, const struct job *job, struc
 		return false;
 	if (catalog_project_batch_state(node->catalog, name) == PROJECT_BATCH_SKIPPED)
 		return true;
-	return job->definition->job->type == JOB_PERIODIC &&
-	       catalog_project_service_read(node->catalog, job->definition->name, &schedule) == 0 &&
-	       job->definition->version <= schedule.version;
+	if (catalog_project_service_read(node->catalog, job->definition->name, &service) != 0)
+		return false;
+	if (job->definition->job->type == JOB_PERIODIC)
+		return job->definition->version <= service.version;
+	return job_kind(job) != JOB_BATCH && job->definition->version <= service.version && job->definition->version < service.target;
 }
 
 /* Why the need is not met, or NULL. A job that is already in service may restart its tasks after the batch job that it

@@ -346,7 +346,10 @@ void call_over(struct machine *machine, uint64_t instance, uint32_t ref, uint64_
 
 bool call_has_filled_disk(const struct call *call)
 {
-	return call->error != NULL && call->error->size >= strlen(FILLED_DISK_REASON) &&
+	/* A worker chooses the words of its errors, and --protect-disk never ends its calls. */
+	if (call->error == NULL || (call->process->settings.exec_count == 0 && call->process->settings.pool_count == 0))
+		return false;
+	return call->error->size >= strlen(FILLED_DISK_REASON) &&
 	       memcmp(call->error->data, FILLED_DISK_REASON, strlen(FILLED_DISK_REASON)) == 0;
 }
 

@@ -389,7 +389,7 @@ static int restart_builds(struct machine *machine, struct job *job)
 }
 
 /* Restarting during an update, or after it has failed, tries the update again with the same fallback. */
-static int restart(struct machine *machine, struct job *job)
+static int restart(struct machine *machine, struct job *job, struct answer *ret_answer)
 {
 	const struct rollout *rollout = &job->rollout;
 	if (job_kind(job) == JOB_WORKER)
@@ -398,6 +398,8 @@ static int restart(struct machine *machine, struct job *job)
 	if (code != 0)
 		return code;
 	bool updating = rollout_is_unfinished_update(rollout) && rollout->previous != job->definition;
+	if (updating && job->definition->job->update.canary > 0 && machine->version >= FEATURE_TASK_VERSIONS)
+		ret_answer->text = text_create(SLICE("an update is unfinished, so only the canaries restart now; `clusterctl job promote` then replaces the other tasks"));
 	return start(machine, job, updating ? ROLLOUT_KIND_UPDATE : ROLLOUT_KIND_RESTART, rollout->previous, true);
 }
 
@@ -450,6 +452,6 @@ int apply_rollout(struct machine *machine, const struct command *command, struct
 	else if (command->rollout.action == ROLLOUT_REVERT)
 		return revert(machine, job, command->rollout.version, ret_answer);
 	else
-		return restart(machine, job);
+		return restart(machine, job, ret_answer);
 	return 0;
 }
