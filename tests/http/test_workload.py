@@ -71,6 +71,7 @@ class Workload(NodeTest):
         self.ctl("workflow", "cancel", few)
         self.ctl("workflow", "pause", str(theirs))
         self.node.kill()
+        (self.node.directory / "http-endpoint").unlink()
         self.start_node()
         self.shows([*running, ["Train", "waiting", "lab", 100, "paused"], waiting[1], *array])
         self.ctl("job", "stop", "array")

@@ -50,6 +50,7 @@
 	"  j.started_by, iif(j.type = 'step', i.priority, j.priority) AS priority, r.cpu, r.memory, r.resources," \
 	"  coalesce(c.called_ms, j.submitted_ms) AS since_ms, NULL AS queue," \
 	"  CASE WHEN i.state = 'paused' OR c.process IN (SELECT name FROM paused_process) THEN 'paused'" \
+	"   WHEN EXISTS (SELECT 1 FROM schedule WHERE job = j.id AND paused) THEN 'paused'" \
 	"   WHEN j.next_task >= j.count AND (SELECT min(coalesce(due_ms, 0)) FROM job_task WHERE job = j.id) > unixepoch() * 1000" \
 	"   THEN 'backoff' END AS reason" \
 	"  FROM job AS j INDEXED BY job_finished LEFT JOIN pi_instance AS i ON i.id = j.instance" \

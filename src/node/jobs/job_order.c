@@ -43,7 +43,8 @@ static bool project_waives(const struct node *node, const struct job *job, struc
 		return false;
 	if (job->definition->job->type == JOB_PERIODIC)
 		return job->definition->version <= service.version;
-	return job_kind(job) != JOB_BATCH && job->definition->version <= service.version && job->definition->version < service.target;
+	return job_kind(job) != JOB_BATCH && job->definition->version <= service.version &&
+	       job->definition->version < service.target;
 }
 
 /* Why the need is not met, or NULL. A job that is already in service may restart its tasks after the batch job that it

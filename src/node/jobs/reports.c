@@ -236,7 +236,8 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		what.usage = (struct program_usage){report->cpu_ms, report->peak_memory};
 		struct work_id id = {.job = allocation->job->id, .number = allocation->task};
 		if (job_is_step(allocation->job)) /* Each of its attempts has another job. */
-			id = (struct work_id){.instance = allocation->job->call.of.instance, .number = (uint32_t)allocation->job->call.of.ref};
+			id = (struct work_id){.instance = allocation->job->call.of.instance,
+			                      .number = (uint32_t)allocation->job->call.of.ref};
 		if (what.exit_code == 0)
 			failing_nodes_note_success(node, member, id);
 		else if (!report->told)

@@ -49,6 +49,8 @@ done
 of a job pause "$array"
 of a job priority "$array" 55
 has "the job says that it is paused" "$(of a job status "$array")" "job resume $array"
+has "the workload has the waiting tasks" "$(of a workload -o json)" "\"state\":\"waiting\",\"count\":3,\"job\":$array,"
+same "and their reason" "$(value_of a "SELECT reason FROM workload WHERE job = $array AND state = 'waiting'")" paused
 touch "$work/go"
 of a job wait "$queued" || fail "a paused array keeps out other work"
 stop_member a

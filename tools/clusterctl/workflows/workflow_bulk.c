@@ -87,7 +87,8 @@ static int act_on_one(struct run *run, const char *word)
 		allow_time_for_files(run->context, run->options.value);
 	if (code == 0 && await_action(run, id, send_action(run, id), &started) != 0) {
 		if (strcmp(run->context->error.text, "the action must be pause, resume, terminate or delete") == 0)
-			error_set(&run->context->error, ERR_UNSUPPORTED, "the leader's release does not have this command; upgrade all servers first");
+			error_set(&run->context->error, ERR_UNSUPPORTED,
+			          "the leader's release does not have this command; upgrade all servers first");
 		code = report(run->context);
 	}
 	if (started != 0)

@@ -399,7 +399,8 @@ static int restart(struct machine *machine, struct job *job, struct answer *ret_
 		return code;
 	bool updating = rollout_is_unfinished_update(rollout) && rollout->previous != job->definition;
 	if (updating && job->definition->job->update.canary > 0 && machine->version >= FEATURE_TASK_VERSIONS)
-		ret_answer->text = text_create(SLICE("an update is unfinished, so only the canaries restart now; `clusterctl job promote` then replaces the other tasks"));
+		ret_answer->text = text_create(SLICE("an update is unfinished, so only the canaries restart now; "
+		                                     "`clusterctl job promote` then replaces the other tasks"));
 	return start(machine, job, updating ? ROLLOUT_KIND_UPDATE : ROLLOUT_KIND_RESTART, rollout->previous, true);
 }
 
