@@ -123,6 +123,7 @@ class Generated(FileTest):
         """A run with the old tool finishes after the one with the new tool, which may then be deleted or released."""
         pipeline.stages[3]["cache"] = pipeline.dice.choice(["", "cache = 1h"])
         command, rerun = pipeline.command(), ("--resume", "--rerun", f"S{pipeline.seed}x3")
+        self.run_ok("process", "register", command[1])
         (self.root / "hold").touch()
         slow = self.run_ok("workflow", "start", *command[-2:], *rerun).strip()
         until((self.root / "held").exists)

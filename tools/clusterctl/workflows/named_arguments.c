@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #define SHEET_SIZE_MAX (32U << 20)
+#define CONVERTED_SIZE_MAX (64U << 20) /* Reading can take three copies of the text. */
 
 /* The parameters of a workflow, and their values so far. */
 struct assignment {
@@ -56,6 +57,9 @@ static int read_sheet(const struct type *row_type, const char *path, const char 
 		size_t size = bytes.size;
 		bool is_utf8 = utf8_is_text(buffer_slice(&bytes));
 		code = code_page_convert(encoding, &bytes, error);
+		if (bytes.size > CONVERTED_SIZE_MAX)
+			code = error_set(error, ERR_LIMIT, "in UTF-8, %s is larger than the limit of %u bytes", name,
+			                 CONVERTED_SIZE_MAX);
 		if (is_utf8 && bytes.size != size)
 			buffer_format(&warnings, "it is read as %s, although it is valid UTF-8\n", encoding);
 	}
