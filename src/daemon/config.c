@@ -157,6 +157,8 @@ static const struct option options[] = {
          "how long to keep the log of a finished task or step (default 24h)"},
 	{"log-kept-size", OPTION_SIZE, offsetof(struct config, log_kept_size), 1 << 20, 1LL << 50, "SIZE",
          "maximum total size of the logs of finished tasks, and of those of steps (default 1GiB each)"},
+	{"failed-kept-size", OPTION_SIZE, offsetof(struct config, failed_kept_size), 1 << 20, 1LL << 50, "SIZE",
+         "maximum total size of the directories that --keep-failed keeps (default 1GiB)"},
 	{"log-kept-count", OPTION_NUMBER, offsetof(struct config, log_kept_count), 1, 20000, "N",
          "maximum number of logs of finished tasks, and of steps (at most 20000, default 2000 each)"},
 	{"log-syslog", OPTION_TEXT, offsetof(struct config, log_syslog), 0, 0, "ADDRESS",

@@ -1,6 +1,7 @@
 /* The parts of the daemon that serve requests themselves, by enum host_service. node/api/handlers.c says which request
  * goes to which. */
 #include "daemon/host_internal.h"
+#include "executor/calls/kept_directories.h"
 
 void host_serve_files(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                       struct slice payload)
@@ -56,7 +57,8 @@ void host_serve_volumes(void *context, uint64_t connection, uint32_t stream, con
                         struct slice payload)
 {
 	struct host *host = context;
-	if (volume_service_request(host->volumes, connection, stream, request, payload) != 0)
+	const struct kept_directories *kept = step_logs_kept_directories(executor_logs(host->executor));
+	if (volume_service_request(host->volumes, kept, connection, stream, request, payload) != 0)
 		host_refuse_busy(host, connection, stream);
 }
 

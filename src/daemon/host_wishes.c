@@ -263,6 +263,11 @@ static void host_call_expedite(void *context, struct call_id call)
 	executor_expedite(((struct host *)context)->executor, (struct executor_key){call.instance, call.ref, call.attempt});
 }
 
+static void host_call_keep_failed(void *context, struct call_id call)
+{
+	executor_keep_failed(((struct host *)context)->executor, (struct executor_key){call.instance, call.ref, call.attempt});
+}
+
 static void host_call_limit(void *context, struct call_id call, msec timeout, msec heartbeat)
 {
 	struct host *host = context;
@@ -507,6 +512,7 @@ const struct node_host host_wishes = {
 	.calls.abandon = host_call_abandon,
 	.calls.limit = host_call_limit,
 	.calls.expedite = host_call_expedite,
+	.calls.keep_failed = host_call_keep_failed,
 	.calls.drop_secret = host_drop_secret,
 	.calls.replicate = host_replicate,
 	.calls.file_backlog = host_file_backlog,

@@ -163,6 +163,10 @@ static bool check_start_options(struct exchange *exchange)
 	         !node_has_feature(exchange->http->node, FEATURE_STORED_FILES))
 		reply_error(exchange, ERR_UNSUPPORTED,
 		            "release_files needs release 0.8 on all servers; upgrade them first");
+	else if (parameter_number(exchange, "keep_failed") != 0 &&
+	         !node_has_feature(exchange->http->node, FEATURE_KEEP_FAILED))
+		reply_error(exchange, ERR_UNSUPPORTED,
+		            "keep_failed needs release 0.9 on all servers; upgrade them first");
 	else if (!node_has_feature(exchange->http->node, FEATURE_REUSE) &&
 	         (parameter_number(exchange, "resume") != 0 || parameter_number(exchange, "no_cache") != 0 ||
 	          parameter_find(exchange, "rerun") != NULL))
@@ -439,6 +443,7 @@ static void fork_instance(struct exchange *exchange)
 	QUERY("labels", AS_TEXT, "The instance's labels, as a JSON object of strings", .field = "labels"), \
 	QUERY("deadline", AS_DURATION, "Cancel the instance if it takes longer than this", .field = "deadline_ms"), \
 	QUERY("release_files", AS_BOOL, "Release its intermediate files when it completes", .field = "release_files"), \
+	QUERY("keep_failed", AS_BOOL, "Keep the working directories of failed steps", .field = "keep_failed"), \
 	QUERY("resume", AS_BOOL, "Reuse the earlier results of steps that take a file and return one", .field = "resume"), \
 	QUERY("rerun", AS_TEXT, "Reuse no result of these processes, separated by commas", .field = "rerun"), \
 	QUERY("no_cache", AS_BOOL, "Reuse no result", .field = "no_cache"), \

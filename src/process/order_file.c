@@ -1,6 +1,6 @@
 /* The layout of an order: a head, the settings, room for the two lists of pointers, and then the directory, the
- * arguments and the variables, each with its NUL. The input, a path for stdout and an isolation request may follow. The reader fills in the pointers, so
- * it allocates nothing. */
+ * arguments and the variables, each with its NUL. The input, a path for stdout and an isolation request may follow.
+ * The reader fills in the pointers, so it allocates nothing. */
 #include "process/order_file.h"
 
 #include "base/buffer.h"
@@ -126,7 +126,8 @@ bool order_file_open(int file, struct order_file *ret_order)
 	char *directory = (char *)(env + head->envc + 1);
 	char *variables = point_at_strings(argv, head->argc, directory + strlen(directory) + 1);
 	const struct slice input = {point_at_strings(env, head->envc, variables), (size_t)head->input_size};
-	*ret_order = (struct order_file){head, (size_t)size, head + 1, directory, argv, env, head->envc, NULL, input, NULL};
+	*ret_order = (struct order_file){head, (size_t)size, head + 1, directory, argv,
+	                                 env,  head->envc,   NULL,     input,     NULL};
 	if (head->stdout_path != 0)
 		ret_order->stdout_path = (char *)head + head->stdout_path;
 	if (head->isolation != 0)

@@ -396,10 +396,7 @@ static void start_command(struct supervisor *supervisor)
 		}
 		launch.standard[1] = output_open(&supervisor->outputs[OUT], &supervisor->times[OUT], false, order);
 		launch.standard[2] = output_open(&supervisor->outputs[COMPLAINTS], &supervisor->times[COMPLAINTS], true, order);
-		if (supervisor->command.stdout_path != NULL && launch.standard[1] >= 0) {
-			close(launch.standard[1]);
-			launch.standard[1] = open(supervisor->command.stdout_path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
-		}
+		launch.standard[1] = output_redirect(launch.standard[1], supervisor->command.stdout_path);
 	}
 	if (launch.standard[1] < 0 || launch.standard[2] < 0) {
 		failure = errno;

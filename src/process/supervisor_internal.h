@@ -92,6 +92,8 @@ int exit_record_write(int place, int file, const struct supervised_exit *how);
 bool output_take(struct output *output);
 /* Returns the command's end of a pipe to `output`, or -1. */
 int output_open(struct output *output, struct output *times, bool standard_error, const struct supervisor_order *order);
+/* Unless `path` is NULL, closes that end, and returns a descriptor of the file instead, or -1. */
+int output_redirect(int take_end, const char *path);
 /* Masks the values of these "NAME=value" entries, and the token unless it is empty, in the outputs from now on. */
 void outputs_mask(struct output *outputs, size_t count, char *const *entries, uint32_t entry_count, const char *token);
 /* The same for the file of a SUPERVISOR_MASK message. Returns the number of its entries; 0: it cannot be read. */

@@ -109,6 +109,14 @@ int output_open(struct output *output, struct output *times, bool standard_error
 	return pair[1];
 }
 
+int output_redirect(int take_end, const char *path)
+{
+	if (path == NULL || take_end < 0)
+		return take_end;
+	close(take_end);
+	return open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+}
+
 bool output_take(struct output *output)
 {
 	if (output->pipe < 0)

@@ -165,6 +165,7 @@ static const struct request_type types[] = {
 	/* Tasks and programs on one node */
 	[BODY(READ_OUTPUT)]      = {"read_output",    REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
 	[BODY(READ_LOGS)]        = {"read_logs",      REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
+	[BODY(FETCH_STEP)]       = {"fetch_step",     REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
 	[BODY(READ_USAGE)]       = {"read_usage",     REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
 	[BODY(FIND_FILE)]        = {"find_file",      REQUEST_READ,    ROUTE_THIS_NODE,  never,          PERMISSION_READ_OR_WORK},
 	[BODY(CLAIM_FILE)]       = {"claim_file",     REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WORK},

@@ -1,10 +1,12 @@
 /* Evaluates the setting `output` for the arguments of a call. See outputs.h. */
 #include "workflow/outputs.h"
 
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "workflow/check/check.h"
 #include "workflow/command_words.h"
 #include "workflow/types/file_value.h"
+#include "workflow/types/type_json.h"
 
 struct evaluation {
 	const struct definition *process;
@@ -112,4 +114,31 @@ int outputs_evaluate(const struct definition *process, struct slice args, enum w
 		*ret_json = slice_of(arena_string(arena, buffer_slice(&out)));
 	buffer_finish(&out);
 	return code;
+}
+
+struct slice outputs_add_type(struct slice outputs, const struct type *result, struct arena *arena)
+{
+	struct buffer out = BUFFER_EMPTY;
+	struct json_writer json = {.out = &out, .comma = outputs.size != 0};
+	if (outputs.size != 0)
+		buffer_append(&out, outputs.data, outputs.size - 1);
+	else
+		json_begin_object(&json, NULL);
+	type_json_write(&json, "type", result);
+	json_end_object(&json);
+	outputs = slice_of(arena_string(arena, buffer_slice(&out)));
+	buffer_finish(&out);
+	return outputs;
+}
+
+bool outputs_type_accepts(struct slice outputs, struct slice value)
+{
+	struct arena arena = {0};
+	struct buffer accepted = BUFFER_EMPTY;
+	struct error error;
+	int code = type_accept(type_json_read(&arena, json_get(outputs, "type")), value, TYPE_OUTPUT, &accepted,
+	                       &error);
+	buffer_finish(&accepted);
+	arena_finish(&arena);
+	return code == 0;
 }

@@ -31,4 +31,9 @@ bool outputs_path_is_input(struct slice path);
 int outputs_evaluate(const struct definition *process, struct slice args, enum word_form form, struct arena *arena,
                      struct slice *ret_json, struct error *error);
 
+/* Adds the member "type" to that JSON, which may be empty. It tells a node that keeps the directory of a failed task
+ * whether the leader will refuse the task's result. */
+struct slice outputs_add_type(struct slice outputs, const struct type *result, struct arena *arena);
+bool outputs_type_accepts(struct slice outputs, struct slice value);
+
 #endif

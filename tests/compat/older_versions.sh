@@ -49,6 +49,7 @@ cat >requests <<'END'
 9 workflow start Completed 1 --release-files
 9 workflow start Completed 1 --resume
 9 workflow start Completed 1 --no-cache
+10 workflow start Completed 1 --keep-failed
 9 file release 1
 9 process pause Remote
 9 job retry failing

@@ -69,7 +69,8 @@ class Outputs(FileTest):
 
     def test_paths_stay_inside(self):
         for name in ("../x", str(self.root / "x")):
-            self.assertIn("not a path inside", self.run_failing(*self.step("File", "", "output = id stdout = file", name)))
+            self.assertIn("not a path inside",
+                          self.run_failing(*self.step("File", "", "output = id stdout = file", name)))
         link = f"ln -s {self.root} out"
         self.assertIn("leads outside", self.run_failing(*self.step("File", link, 'output = "out/in.txt"')))
         self.assertEqual(self.made("[File]", link, 'output = "out/*"'), [])
@@ -86,7 +87,8 @@ class Outputs(FileTest):
         self.assertIn('the output "x" is missing; the step wrote d, d/y, z\n',
                       self.run_failing(*self.step("File", "mkdir d; touch d/y z", "output = id")))
         self.assertIn("wrote nothing", self.run_failing(*self.step("File", "", "output = id")))
-        self.assertIn(", z and more", self.run_failing(*self.step("File", "mkdir d; touch z; cd d; touch $(seq 99)", "output = id")))
+        self.assertIn(", z and more",
+                      self.run_failing(*self.step("File", "mkdir d; touch z; cd d; touch $(seq 99)", "output = id")))
         self.node.request("PUT", "/v1/secrets/word", b"in-confidence")
         failure = self.run_failing(*self.step("File", "touch $WORD.txt", 'output = id  secrets = {WORD: "word"}'))
         self.assertIn("wrote ***.txt", failure)

@@ -6,6 +6,8 @@
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -69,4 +71,18 @@ void volume_directory_retire(const char *path)
 	record.outdated = true;
 	if (volume_exists(path) && volume_record_write(path, &record, &error) != 0)
 		log_write(LOG_WARNING, "jobs", "cannot mark an outdated copy of a volume: %s", error.text);
+}
+
+int volume_directory_check_removable(const char *directory, const char *path, struct error *error)
+{
+	char *parent = mem_format("%.*s", (int)(strrchr(path, '/') - path), path);
+	const char *cause = NULL;
+	if (volume_is_mount_point(path) || volume_is_mount_point(parent) || volume_is_on_other_disk(parent, directory))
+		cause = "it is mounted from elsewhere; unmount it first";
+	else if (faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) != 0 ||
+	         faccessat(AT_FDCWD, parent, W_OK, AT_EACCESS) != 0 ||
+	         faccessat(AT_FDCWD, path, W_OK, AT_EACCESS | AT_SYMLINK_NOFOLLOW) != 0)
+		cause = strerror(errno);
+	mem_free(parent);
+	return cause == NULL ? 0 : error_set(error, ERR_IO, "cannot delete %s: %s", path, cause);
 }

@@ -12,6 +12,7 @@
 #include "daemon/services/volume_archive.h"
 #include "daemon/services/volume_moves.h"
 #include "daemon/services/volume_pauses.h"
+#include "executor/calls/kept_directories.h"
 #include "executor/tasks/start_check.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
@@ -23,7 +24,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -379,22 +379,6 @@ static void sweep_due(void *context)
 	jobs_give(service->thread, &errand->job);
 }
 
-static int check_removable(struct errand *errand)
-{
-	const char *path = errand->path;
-	char *parent = mem_format("%.*s", (int)(strrchr(path, '/') - path), path);
-	const char *cause = NULL;
-	if (volume_is_mount_point(path) || volume_is_mount_point(parent) ||
-	    volume_is_on_other_disk(parent, errand->service->directory))
-		cause = "it is mounted from elsewhere; unmount it first";
-	else if (faccessat(AT_FDCWD, errand->service->directory, W_OK, AT_EACCESS) != 0 ||
-	         faccessat(AT_FDCWD, parent, W_OK, AT_EACCESS) != 0 ||
-	         faccessat(AT_FDCWD, path, W_OK, AT_EACCESS | AT_SYMLINK_NOFOLLOW) != 0)
-		cause = strerror(errno);
-	mem_free(parent);
-	return cause == NULL ? 0 : error_set(&errand->error, ERR_IO, "cannot delete %s: %s", path, cause);
-}
-
 /* An export that is not live, and a deletion, must have the volume to themselves. */
 static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
 {
@@ -425,7 +409,7 @@ static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles 
 	if ((only_checks || !given_up) && volume_is_held(errand->path))
 		return error_set(error, ERR_CONFLICT, "the volume is being exported; wait for that first");
 	if (only_checks)
-		return check_removable(errand);
+		return volume_directory_check_removable(errand->service->directory, errand->path, &errand->error);
 	if (rename(errand->path, errand->temporary) != 0)
 		return error_set(error, ERR_IO, "cannot delete %s: %s", errand->path, strerror(errno));
 	volume_record_remove(errand->path);
@@ -590,8 +574,22 @@ static int prepare_for_writer(struct errand *errand, const Clusterd__Wire__Volum
 	return 0;
 }
 
-int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
-                           const Clusterd__Wire__Request *request, struct slice payload)
+static int prepare_step(struct errand *errand, const struct kept_directories *kept,
+                        const Clusterd__Wire__FetchStep *body)
+{
+	const char *path = NULL;
+	int code = kept_directories_find(kept, body->instance, body->ref, body->attempt, &path);
+	if (code == ERR_BUSY)
+		buffer_append_string(&errand->data, "{\"pending\":true}");
+	errand->action = ACTION(EXPORT);
+	errand->transfer = errand->service->next_id++;
+	errand->path = mem_string(path);
+	errand->work = code == 0 ? begin_transfer : NULL;
+	return code == ERR_NOT_FOUND ? error_set(&errand->error, code, "the node has no directory of that attempt") : 0;
+}
+
+int volume_service_request(struct volume_service *service, const struct kept_directories *kept, uint64_t connection,
+                           uint32_t stream, const Clusterd__Wire__Request *request, struct slice payload)
 {
 	if (service->thread == NULL && jobs_create("volumes", &service->thread) == 0) {
 		service->watch = jobs_watch(service->loop, service->thread);
@@ -607,6 +605,8 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 	bool uploads = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_UPLOAD;
 	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_PREPARE_VOLUME) {
 		errand->code = prepare_for_writer(errand, request->prepare_volume);
+	} else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_STEP) {
+		errand->code = prepare_step(errand, kept, request->fetch_step);
 	} else if (uploads || request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_VOLUME) {
 		errand->work = continue_transfer; /* the two requests share a union */
 		errand->action = uploads ? ACTION(UPLOAD) : ACTION(IMPORT);

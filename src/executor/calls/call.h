@@ -28,6 +28,7 @@ struct call {
 	bool abandoned;          /* not in by_key any more; `finished` is not called */
 	bool stopping;           /* `stopped` is still to be called */
 	bool failed;             /* it has failed or timed out, so its log is evidence */
+	bool keep_failed;        /* if it fails, its directory goes to its log */
 	bool isolated;           /* it has a user or a sandbox */
 	bool dying;              /* in the executor's `dying` */
 	char *failure;           /* not NULL: in the executor's `failed`, to be told of by the loop */

@@ -39,6 +39,7 @@ bool executor_kill(struct executor *executor, struct executor_key key, const cha
 	if (call == NULL || call->running_in == NULL)
 		return false;
 	call->failed = true;
+	call->keep_failed = false;       /* The node needs the space. */
 	executor_abandon(executor, key); /* The call stays until its child has ended. */
 	if (call->kind == CALL_EXEC)
 		exec_grace_over(call);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "executor/calls/call.h"
+#include "executor/calls/kept_directories.h"
 #include "process/launch.h"
 
 #include <assert.h>
@@ -35,6 +36,26 @@ static void tell_stopped(struct executor *executor, struct executor_key key)
 		executor->handler.stopped(executor->context, key);
 }
 
+static struct step_log_entry attempt_of(const struct call *call)
+{
+	return (struct step_log_entry){
+		.instance = call->key.instance,
+		.ref = call->key.ref,
+		.attempt = (uint32_t)(call->key.attempt & EXECUTOR_ATTEMPT_MASK),
+	};
+}
+
+static struct step_log *log_of(struct call *call, struct slice process)
+{
+	if (call->log == NULL) {
+		struct step_log_entry entry = attempt_of(call);
+		entry.process = mem_format("%.*s", SLICE_ARGS(process));
+		call->log = step_log_open(call->executor->logs, &entry);
+		mem_free(entry.process);
+	}
+	return call->log;
+}
+
 void call_forget(struct call *call)
 {
 	struct executor *executor = call->executor;
@@ -42,6 +63,8 @@ void call_forget(struct call *call)
 		tell_stopped(executor, call->key);
 	call->stopping = false;
 	call_clock_stop(call);
+	if (call->keep_failed && call->failed && call->directory != NULL)
+		step_log_keep_directory(log_of(call, call->process->name), call->directory);
 	step_log_close(call->log, call->failed);
 	call->log = NULL;
 	workdirs_remove(executor->workdirs, call->directory);
@@ -66,17 +89,7 @@ void call_log(struct call *call, struct slice process, struct slice bytes)
 {
 	if (call->executor->logs == NULL || bytes.size == 0)
 		return;
-	if (call->log == NULL) {
-		struct step_log_entry entry = {
-			.instance = call->key.instance,
-			.ref = call->key.ref,
-			.attempt = (uint32_t)(call->key.attempt & EXECUTOR_ATTEMPT_MASK),
-			.process = mem_format("%.*s", SLICE_ARGS(process)),
-		};
-		call->log = step_log_open(call->executor->logs, &entry);
-		mem_free(entry.process);
-	}
-	step_log_write(call->log, bytes);
+	step_log_write(log_of(call, process), bytes);
 }
 
 void call_warn_if_masked(struct call *call, struct slice process, struct slice result)
@@ -99,6 +112,11 @@ static void tell(struct call *call, struct executor_result *result)
 
 void call_succeed(struct call *call, struct slice value, struct slice metadata)
 {
+	if (call->keep_failed) { /* The leader will fail the attempt if the value does not have the declared type. */
+		struct buffer accepted = BUFFER_EMPTY;
+		call->failed |= type_accept(call->process->result, value, TYPE_OUTPUT, &accepted, &(struct error){0}) != 0;
+		buffer_finish(&accepted);
+	}
 	tell(call, &(struct executor_result){.key = call->key, .value = value, .metadata = metadata});
 }
 
@@ -227,7 +245,8 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 		return result;
 	result = workdirs_create(loop, options->directory, &workdirs, error);
 	if (result == 0 && options->log_directory != NULL)
-		result = step_logs_create(loop, options->log_directory, workdirs, options->logs_kept, &logs, error);
+		result = step_logs_create(loop, options->log_directory, workdirs, options->logs_kept,
+		                          options->failed_kept_size, &logs, error);
 	if (result != 0) {
 		workdirs_destroy(workdirs);
 		children_destroy(children);
@@ -343,6 +362,13 @@ struct call *call_find(const struct executor *executor, struct executor_key key)
 	return call;
 }
 
+void executor_keep_failed(struct executor *executor, struct executor_key key)
+{
+	struct call *call = call_find(executor, key);
+	if (call != NULL && call->kind == CALL_EXEC && executor->logs != NULL)
+		call->keep_failed = true;
+}
+
 void executor_abandon(struct executor *executor, struct executor_key key)
 {
 	struct call *call = call_find(executor, key);
@@ -363,6 +389,10 @@ void executor_abandon(struct executor *executor, struct executor_key key)
 	}
 	HASH_DELETE(hh, executor->by_key, call);
 	call->abandoned = true;
+	if (call->keep_failed && call->failed) {
+		const struct step_log_entry attempt = attempt_of(call);
+		kept_directories_expect(step_logs_kept_directories(executor->logs), &attempt);
+	}
 	if (call->kind == CALL_EXEC)
 		exec_abandon(call);
 	else

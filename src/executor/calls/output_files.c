@@ -117,7 +117,8 @@ static void report_missing(struct search *search, const char *path)
 		level++;
 	sort_first(&written, LISTED_MAX);
 	buffer_format(out, "the output \"%s\" is missing%s; the step wrote %s", path,
-	              strchr(path, '*') != NULL ? " (only a list takes a pattern)" : "", written.count == 0 ? "nothing" : "");
+	              strchr(path, '*') != NULL ? " (only a list takes a pattern)" : "",
+	              written.count == 0 ? "nothing" : "");
 	for (; shown < written.count && shown < LISTED_MAX && out->size < LISTED_SIZE_MAX; shown++)
 		buffer_format(out, "%s%s", shown > 0 ? ", " : "", written.all[shown]);
 	if (shown < written.count)
@@ -155,7 +156,8 @@ static void match(struct search *search, char *pattern, bool wants_directories, 
 		if (!matches || entry->fts_level == depth)
 			fts_set(walk, entry, FTS_SKIP);
 		if (matches && entry->fts_errno != 0)
-			buffer_format(&search->failure, "cannot search %s for outputs: %s", path, strerror(entry->fts_errno));
+			buffer_format(&search->failure, "cannot search %s for outputs: %s", path,
+			              strerror(entry->fts_errno));
 		else if (matches && entry->fts_level == depth &&
 		         (stat(entry->fts_path, &status) == 0 && S_ISDIR(status.st_mode)) == wants_directories)
 			add_unless_attached(search, found, path);
@@ -232,6 +234,8 @@ bool output_files_find(struct slice outputs, const char *directory, struct mask 
 	struct buffer text = BUFFER_EMPTY;
 	struct buffer masked = BUFFER_EMPTY;
 	struct search search = {.directory = directory, .json = {.out = &text}};
+	if (json_kind(json_get(outputs, "result")) != JSON_OBJECT)
+		return true;
 	JSON_EACH (item, json_get(outputs, "attached")) {
 		const char *path = json_keep(&search.arena, item);
 		for (size_t size = strlen(path); size > 0; size--) {

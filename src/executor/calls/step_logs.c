@@ -7,6 +7,7 @@
 #include "base/json_writer.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "executor/calls/kept_directories.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/retention.h"
 #include "process/output_log.h"
@@ -16,6 +17,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -28,6 +30,7 @@ struct step_logs {
 	struct loop *loop;
 	char *directory;
 	struct retention *retention;
+	struct kept_directories *kept;
 	struct loop_timer *prune;
 	struct step_log_entry *entries;
 	size_t count;
@@ -40,8 +43,8 @@ struct step_logs {
 
 struct step_log {
 	struct step_logs *logs;
-	uint64_t id;
-	char *directory; /* NULL: it could not be created */
+	struct step_log_entry attempt; /* without `process` */
+	char *directory;               /* NULL: it could not be created */
 	char *name;
 	struct output output;
 };
@@ -107,6 +110,7 @@ static void on_removed(void *logs, uint64_t id)
 	const struct step_log_entry *entry = find_entry(logs, id);
 	if (entry != NULL)
 		note_removed(logs, entry->instance);
+	kept_directories_log_removed(step_logs_kept_directories(logs), id);
 }
 
 static void compact(struct step_logs *logs)
@@ -223,7 +227,8 @@ struct step_log *step_log_open(struct step_logs *logs, const struct step_log_ent
 	struct step_log *log = mem_zero(sizeof *log);
 	struct step_log_entry *added = open_entry(logs, *entry);
 	log->logs = logs;
-	log->id = added->id;
+	log->attempt = *added;
+	log->attempt.process = NULL;
 	log->directory = create_directory(logs, added);
 	if (log->directory == NULL)
 		return log;
@@ -239,6 +244,22 @@ void step_log_write(struct step_log *log, struct slice bytes)
 		output_keep(&log->output, bytes.data, bytes.size);
 }
 
+void step_log_keep_directory(struct step_log *log, const char *directory)
+{
+	char *path = log->directory != NULL ? mem_format("%s/" KEPT_DIRECTORY_NAME, log->directory) : NULL;
+	chmod(directory, 0700); /* A directory that its step has made read-only could not be moved. */
+	bool moved = path != NULL && rename(directory, path) == 0;
+	if (path != NULL && !moved && errno != ENOENT)
+		log_write(LOG_WARNING, "executor", "cannot keep %s: %s", directory, strerror(errno));
+	kept_directories_add(log->logs->kept, &log->attempt, moved ? path : NULL);
+	mem_free(path);
+}
+
+struct kept_directories *step_logs_kept_directories(const struct step_logs *logs)
+{
+	return logs->kept;
+}
+
 static struct pool_user user_of(const struct step_log_entry *entry)
 {
 	return pool_user_named("process", slice_of(entry->process));
@@ -250,13 +271,13 @@ void step_log_close(struct step_log *log, bool failed)
 		return;
 	struct step_logs *logs = log->logs;
 	if (log->directory != NULL) {
-		struct step_log_entry *entry = find_entry(logs, log->id);
+		struct step_log_entry *entry = find_entry(logs, log->attempt.id);
 		entry->open = false;
 		if (log->output.file >= 0)
 			close(log->output.file);
-		retention_add(logs->retention, log->id, log->directory, user_of(entry), loop_now(logs->loop));
+		retention_add(logs->retention, log->attempt.id, log->directory, user_of(entry), loop_now(logs->loop));
 		if (failed)
-			retention_mark_failed(logs->retention, log->id);
+			retention_mark_failed(logs->retention, log->attempt.id);
 	}
 	mem_free(log->directory);
 	mem_free(log->name);
@@ -342,13 +363,25 @@ static void load_index(struct step_logs *logs)
 		qsort(logs->entries, logs->count, sizeof *logs->entries, compare_ids);
 }
 
+static void find_kept_directories(struct step_logs *logs)
+{
+	for (size_t i = 0; i < logs->count; i++) {
+		char *path = mem_format("%s/%" PRIu64 "/" KEPT_DIRECTORY_NAME, logs->directory, logs->entries[i].id);
+		if (access(path, F_OK) == 0)
+			kept_directories_add(logs->kept, &logs->entries[i], path);
+		mem_free(path);
+	}
+}
+
 int step_logs_create(struct loop *loop, const char *directory, struct workdirs *workdirs,
-                     struct retention_limits limits, struct step_logs **ret_logs, struct error *error)
+                     struct retention_limits limits, uint64_t failed_kept_size, struct step_logs **ret_logs,
+                     struct error *error)
 {
 	struct step_logs *logs = mem_zero(sizeof *logs);
 	logs->loop = loop;
 	logs->directory = mem_string(directory);
 	logs->prune = loop_timer_create(loop, on_prune, logs);
+	logs->kept = kept_directories_create(loop, workdirs, failed_kept_size);
 	load_index(logs); /* first, so that compact notices the logs that have expired since the last run */
 	int code = retention_create(directory, workdirs, limits, loop_now(loop), loop_wall(loop), &logs->retention,
 	                            error);
@@ -358,6 +391,7 @@ int step_logs_create(struct loop *loop, const char *directory, struct workdirs *
 	}
 	retention_watch(logs->retention, on_removed, logs);
 	compact(logs);
+	find_kept_directories(logs);
 	loop_timer_set(logs->prune, loop_now(loop) + PRUNE_MS);
 	*ret_logs = logs;
 	return 0;
@@ -375,6 +409,7 @@ void step_logs_destroy(struct step_logs *logs)
 		mem_free(logs->entries[i].process);
 	loop_timer_destroy(logs->prune);
 	retention_destroy(logs->retention);
+	kept_directories_destroy(logs->kept);
 	mem_free(logs->entries);
 	mem_free(logs->directory);
 	mem_free(logs);

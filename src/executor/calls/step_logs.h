@@ -11,6 +11,7 @@
 
 #include <stdint.h>
 
+struct kept_directories;
 struct step_logs;
 struct step_log;
 struct workdirs;
@@ -30,12 +31,16 @@ struct step_log_entry {
 
 /* Creates `directory` if needed and finds the logs of earlier runs in it. ERR_IO. */
 int step_logs_create(struct loop *loop, const char *directory, struct workdirs *workdirs,
-                     struct retention_limits limits, struct step_logs **ret_logs, struct error *error);
+                     struct retention_limits limits, uint64_t failed_kept_size, struct step_logs **ret_logs,
+                     struct error *error);
 void step_logs_destroy(struct step_logs *logs); /* all logs are closed; NULL is fine */
 
 /* Starts the log of an attempt. `id` and `open` of the entry are ignored, and `process` is copied. */
 struct step_log *step_log_open(struct step_logs *logs, const struct step_log_entry *entry);
 void step_log_write(struct step_log *log, struct slice bytes);
+/* Moves the working directory of a failed attempt, in which nothing runs any more, to its log. */
+void step_log_keep_directory(struct step_log *log, const char *directory);
+struct kept_directories *step_logs_kept_directories(const struct step_logs *logs);
 /* The log of a failed attempt is kept longer than others. NULL is fine. */
 void step_log_close(struct step_log *log, bool failed);
 /* Notes, in memory, that the stderr of the entry's task is the log of that attempt. Repeating it has no effect. */

@@ -258,6 +258,7 @@ void task_end_unstarted(struct task *task, const char *text);
 void task_retire(struct task *task);
 /* task_call_log.c */
 void task_call_log_begin(const struct task *task);
+void task_call_log_note_outcome(struct task *task, enum task_outcome outcome, struct slice value);
 void task_call_log_end(const struct task *task);
 
 /* ---- task_launch.c ---- */
@@ -315,6 +316,7 @@ struct task {
 	bool put_by;              /* its directory is in the retention's hands already */
 	bool lost;
 	bool out_of_memory;
+	bool keeps_directory; /* it is a failed step, whose working directory goes to a step log */
 	bool declined; /* it was given back without being started */
 	bool checked;
 	bool healthy;

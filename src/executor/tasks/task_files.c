@@ -121,7 +121,8 @@ enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 	char *work = mem_format("%s/work", task->directory);
 	enum task_outcome outcome = read_result(task, work, ret_value);
 	if (outcome == TASK_OUTCOME_VALUE && task->order->call->outputs.len != 0 &&
-	    !output_files_find(to_slice(task->order->call->outputs), work, secret_values_mask(task->secrets), ret_value))
+	    !output_files_find(to_slice(task->order->call->outputs), work, secret_values_mask(task->secrets),
+	                       ret_value))
 		outcome = TASK_OUTCOME_FAULT;
 	if (task->order->call->warning.len != 0)
 		task_output_add_line(task->directory, to_slice(task->order->call->warning));

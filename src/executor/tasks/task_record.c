@@ -71,7 +71,7 @@ void task_hold_order(struct task *task, const Clusterd__Wire__TaskOrder *given)
 	held.secrets = to_bytes(SLICE(""));
 	held.templates = NULL;
 	if (held.call != NULL && (held.call->output > TASK_OUTPUT_UNIT ||
-	    (held.call->outputs.len != 0 && json_check(to_slice(held.call->outputs), NULL) != 0)))
+	                          (held.call->outputs.len != 0 && json_check(to_slice(held.call->outputs), NULL) != 0)))
 		held.call = NULL;
 	held.output = held.call != NULL ? held.call->output : held.output;
 	held.disk = held.disk != 0 ? held.disk : options->disk;

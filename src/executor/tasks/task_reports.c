@@ -46,6 +46,8 @@ static void report(struct task *task)
 		return;
 	if (ended && task->exit_code != 0 && task->order->call->is_step)
 		outcome = task_step_failure(task, &output);
+	if (task->order->call->keep_failed)
+		task_call_log_note_outcome(task, outcome, buffer_slice(&output));
 	if (ended && task->exit_code > 0 && task->text[0] == '\0')
 		task_output_complaint(task->directory, task->exit_code,
 		                      returns ? CALL_COMPLAINT_SIZE : complaint_size(task), &text);

@@ -127,6 +127,8 @@ static void append_object(const struct request *request, struct buffer *out)
 		buffer_format(out, "%.*s on %s", SLICE_ARGS(name), member[0] != '\0' ? member : request->node->name);
 	} else if (message->body_case == BODY(TRANSACT)) {
 		buffer_append_string(out, audited_key(message->transact));
+	} else if (message->body_case == BODY(FETCH_STEP)) {
+		buffer_format(out, "%" PRIu64 ", call %u", message->fetch_step->instance, message->fetch_step->ref);
 	} else if (field != NULL) {
 		append_field(request, field, out);
 	} else {

@@ -18,7 +18,8 @@ bool link_allows(const struct link_claims *link, const Clusterd__Wire__Request *
 		       strcmp(message->signal->name, link->name) == 0 && strcmp(message->signal->key, link->key) == 0;
 	case BODY(START):
 		return link->kind == LINK_START && strcmp(message->start->process, link->name) == 0 &&
-		       message->start->key[0] == '\0' && message->start->queue[0] == '\0' && !message->start->wait;
+		       message->start->key[0] == '\0' && message->start->queue[0] == '\0' && !message->start->wait &&
+		       !message->start->keep_failed;
 	default:
 		return false;
 	}

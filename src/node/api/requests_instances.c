@@ -116,9 +116,10 @@ static void propose_with_options(const struct request *request, const struct def
 	node_calls_start_warning(request->node, workflow, warning);
 	struct buffer reuse = BUFFER_EMPTY;
 	struct error error;
-	int code = reuse_options_write(machine_registry(request->node->machine), workflow,
-	                               (struct reuse_request){body->resume, body->no_cache, body->rerun}, &reuse,
-	                               warning, &error);
+	int code = reuse_options_write(
+		machine_registry(request->node->machine), workflow,
+		(struct reuse_request){body->resume, body->no_cache, body->rerun, body->keep_failed}, &reuse, warning,
+		&error);
 	command->start.reuse = buffer_slice(&reuse);
 	if (versions_current(request->node) >= FEATURE_ARGUMENT_WARNINGS)
 		command->start.warning = buffer_slice(warning);
@@ -302,6 +303,8 @@ static bool check_stored_options(const struct request *request)
 	else
 		return (body->labels[0] == '\0' || request_supported(request, FEATURE_LABELS, "a label")) &&
 		       (!body->release_files || request_supported(request, FEATURE_STORED_FILES, "releasing files")) &&
+		       (!body->keep_failed ||
+		        request_supported(request, FEATURE_KEEP_FAILED, "keeping failed steps")) &&
 		       (!start_has_reuse_options(body) ||
 		        request_supported(request, FEATURE_REUSE, "reusing results")) &&
 		       (body->deadline_ms == 0 || request_supported(request, FEATURE_DEADLINES, "a deadline"));

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "catalog/scoped_query.h"
 #include "coordinator/state/cluster/access.h"
+#include "node/api/inspect_call.h"
 #include "queries/problem_statements.h"
 #include "wire/pool_users.h"
 #include "wire/request.h"
@@ -157,6 +158,8 @@ void request_inspect(const struct request *request)
 		code = inspect_process(node, body->process, &text, &error);
 	else if (body->what_case == CLUSTERD__WIRE__INSPECT__WHAT_INSTANCE)
 		code = inspect_instance(node, body->instance, &text, &error);
+	else if (body->what_case == CLUSTERD__WIRE__INSPECT__WHAT_CALL)
+		code = inspect_call(node, body->call, &text, &error);
 	else
 		error_set(&error, ERR_INVALID, "the inspect request names neither a process nor an instance");
 	if (code == 0)

@@ -111,6 +111,8 @@ int scope_check_shared_name(const struct credential *credential, const char *wor
 
 static int check_start(const struct credential *credential, const Clusterd__Wire__Start *body, struct error *error)
 {
+	if (body->keep_failed)
+		return token_scope_deny(credential, "keeping failed steps", error);
 	int code = token_scope_check_name(credential, slice_of(body->process), error);
 	if (code == 0)
 		code = scope_check_shared_name(credential, body->process, "key", body->key, error);

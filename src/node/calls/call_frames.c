@@ -38,6 +38,7 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	if (order->traceparent.size != 0)
 		message.traceparent = (char *)(uintptr_t)order->traceparent.data;
 	message.urgent = order->urgent;
+	message.keep_failed = order->keep_failed;
 	message.attempts_left = order->attempts_left;
 	message.crashes = order->crashes;
 	message.no_function = order->no_function;
@@ -303,6 +304,7 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 		.traceparent = slice_of(message->traceparent),
 		.started_ms = (msec)message->started_ms,
 		.urgent = message->urgent,
+		.keep_failed = message->keep_failed != 0,
 		.attempts_left = message->attempts_left,
 		.crashes = message->crashes,
 		.no_function = message->no_function != 0,

@@ -289,6 +289,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.traceparent = is_trial ? SLICE("") : running_traceparent(node->machine, call->owner),
 		.started_ms = is_trial ? 0 : call->owner->started_ms,
 		.urgent = !is_trial && call_is_of_notice(call),
+		.keep_failed = process->settings.exec_count != 0 && !is_trial && running_keeps_failed(node->machine, call->owner),
 	};
 	if (!is_trial && !ref_is_activation(call->ref) && spot->place != 0) {
 		order.attempts_left = (uint64_t)call_retries_left(call) + 1;

@@ -337,6 +337,8 @@ static void begin_here(struct node *node, const struct call_order *order, const 
 		node->host->calls.limit(node->context, order->call, (msec)order->timeout_ms, (msec)order->heartbeat_ms);
 	if (order->urgent && node->host->calls.expedite != NULL)
 		node->host->calls.expedite(node->context, order->call);
+	if (order->keep_failed && node->host->calls.keep_failed != NULL)
+		node->host->calls.keep_failed(node->context, order->call);
 }
 
 static void wait_for_definition(struct node *node, const struct call_order *order)
@@ -352,6 +354,7 @@ static void wait_for_definition(struct node *node, const struct call_order *orde
 	run->args = text_hold(order->args);
 	run->words = order->words;
 	run->urgent = order->urgent;
+	run->keep_failed = order->keep_failed;
 	run->traceparent = order->traceparent.size != 0 ? text_create(order->traceparent) : NULL;
 	run->secrets = order->secrets.size != 0 ? text_create(order->secrets) : NULL;
 	run->until = node->host->clock.now(node->context) + (node->agent ? SUPPLY_WAIT_MS : DEFINITION_WAIT_MS);
@@ -514,6 +517,7 @@ static void look_at_waiting(struct node *node, msec now)
 		                           .heartbeat_ms = run->heartbeat_ms,
 		                           .words = run->words,
 		                           .urgent = run->urgent,
+		                           .keep_failed = run->keep_failed,
 		                           .args = text_hold(run->args)};
 		const struct definition *definition = definition_of(node, slice_of(run->process), run->version);
 		bool late = run->until <= now;

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "coordinator/assignment.h"
 #include "coordinator/state/instances/requests.h"
+#include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
@@ -66,9 +67,12 @@ static void describe_step(struct node *node, const struct allocation *allocation
 	packed->lineage = to_bytes(slice_of(node_lineage(node)));
 	struct slice outputs = SLICE("");
 	struct error error;
-	if (outputs_evaluate(allocation->definition->job->step_of, args, machine_job_word_form(node->machine, allocation->job),
-	                     arena, &outputs, &error) != 0)
+	if (outputs_evaluate(allocation->definition->job->step_of, args,
+	                     machine_job_word_form(node->machine, allocation->job), arena, &outputs, &error) != 0)
 		packed->failure = to_bytes(slice_of(arena_string(arena, slice_of(error.text))));
+	packed->keep_failed = call != NULL && running_keeps_failed(node->machine, call->owner);
+	if (call != NULL && packed->keep_failed)
+		outputs = outputs_add_type(outputs, call->process->result, arena);
 	packed->outputs = to_bytes(outputs);
 	if (call != NULL)
 		packed->traceparent = to_bytes(

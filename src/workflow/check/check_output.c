@@ -27,12 +27,14 @@ static bool take_word(const struct setting_context *context, struct syntax_value
 		return REFUSE(context, value->span, "`...` cannot be used in `output`; give a list a pattern");
 	if (rule->kind == OUTPUT_PATTERN && word->expression == NULL && word->literal.size != 0 &&
 	    memmem(word->literal.data, word->literal.size, "**", 2) != NULL)
-		return REFUSE(context, value->span, "a pattern cannot have `**`; write */ for each level, or return a Directory");
+		return REFUSE(context, value->span,
+		              "a pattern cannot have `**`; write */ for each level, or return a Directory");
 	return true;
 }
 
 /* Each hole becomes an f-string of its own, so that its text can be escaped. */
-static bool take_format(const struct setting_context *context, const struct syntax_value *value, struct output_rule *rule)
+static bool take_format(const struct setting_context *context, const struct syntax_value *value,
+                        struct output_rule *rule)
 {
 	bool fine = true;
 	for (uint32_t i = 0; i < value->expr->operation.count && fine; i++) {
@@ -60,7 +62,8 @@ static bool take_path(const struct setting_context *context, const struct type *
 	if (rule->kind == OUTPUT_PATTERN && is_format)
 		return take_format(context, value, rule);
 	if (rule->kind == OUTPUT_PATTERN && !is_string)
-		return REFUSE(context, value->span, "a list takes a pattern in a string or an f-string, such as \"*.txt\"");
+		return REFUSE(context, value->span,
+		              "a list takes a pattern in a string or an f-string, such as \"*.txt\"");
 	if (!is_string && value->kind != SYNTAX_VALUE_EXPR && value->kind != SYNTAX_VALUE_LOWER)
 		return REFUSE(context, value->span, "a %.*s takes one path, such as \"out\"", SLICE_ARGS(stored->name));
 	if (!take_word(context, value, rule))
@@ -81,8 +84,8 @@ static bool take_part(const struct setting_context *context, const struct type *
 	return fine;
 }
 
-static bool take_members(const struct setting_context *context, const struct type *type, const struct syntax_value *value,
-                         struct output_rule *rule)
+static bool take_members(const struct setting_context *context, const struct type *type,
+                         const struct syntax_value *value, struct output_rule *rule)
 {
 	struct syntax_value **given = arena_alloc(&context->checker->arena, type->member_count * sizeof(void *));
 	bool fine = true;
@@ -102,7 +105,8 @@ static bool take_members(const struct setting_context *context, const struct typ
 		if (given[i] != NULL)
 			fine = take_part(context, member->type, given[i], member->name, rule);
 		else if (has_files(member->type))
-			fine = REFUSE(context, value->span, "`output` has no path for `%.*s`", SLICE_ARGS(member->name));
+			fine = REFUSE(context, value->span, "`output` has no path for `%.*s`",
+			              SLICE_ARGS(member->name));
 		else if (!member->has_default && member->type->kind != TYPE_OPTIONAL)
 			rule->other_member = member->name;
 	}
@@ -116,7 +120,8 @@ static bool take_items(const struct setting_context *context, const struct type 
 	rule->kind = OUTPUT_ITEMS;
 	rule->parts = arena_alloc(&context->checker->unit->arena, (value->item_count + 1) * sizeof *rule->parts);
 	for (uint32_t i = 0; i < value->item_count && fine; i++)
-		fine = take_part(context, type->parts[type->kind == TYPE_PAIR ? i : 0], value->items[i], SLICE(""), rule);
+		fine = take_part(context, type->parts[type->kind == TYPE_PAIR ? i : 0], value->items[i], SLICE(""),
+		                 rule);
 	return fine;
 }
 
@@ -130,7 +135,8 @@ static bool take_rule(const struct setting_context *context, const struct type *
 	rule->is_optional = required != type;
 	if (type_is_stored(required))
 		return take_path(context, required, value, rule);
-	if (value->kind == SYNTAX_VALUE_LIST && (type->kind == TYPE_LIST || (type->kind == TYPE_PAIR && value->item_count == 2)))
+	if (value->kind == SYNTAX_VALUE_LIST &&
+	    (type->kind == TYPE_LIST || (type->kind == TYPE_PAIR && value->item_count == 2)))
 		return take_items(context, type, value, rule);
 	if (required->kind == TYPE_LIST && type_is_stored(required->parts[0])) {
 		rule->kind = OUTPUT_PATTERN;
@@ -140,14 +146,16 @@ static bool take_rule(const struct setting_context *context, const struct type *
 		return take_members(context, type, value, rule);
 	return REFUSE(context, value->span, "this `output` does not fit %s; %s", check_show(context->checker, type),
 	              type->kind == TYPE_RECORD ? "write {member: \"path\", …}"
-	              : type->kind == TYPE_PAIR ? "write [\"path\", \"path\"]"
-	                                        : "let the program print such a result as JSON, with paths for its files");
+	              : type->kind == TYPE_PAIR
+	                      ? "write [\"path\", \"path\"]"
+	                      : "let the program print such a result as JSON, with paths for its files");
 }
 
 void process_output(struct setting_context *context, const struct syntax_setting *setting)
 {
 	struct output_rule *rule = arena_alloc(&context->checker->unit->arena, sizeof *rule);
-	if (context->definition->result != NULL && take_rule(context, context->definition->result, setting->value, rule))
+	if (context->definition->result != NULL &&
+	    take_rule(context, context->definition->result, setting->value, rule))
 		context->definition->settings.output = rule;
 }
 
@@ -183,7 +191,8 @@ void process_check_output(const struct setting_context *context)
 	static const char *const causes[] = {"output", "stdout", "result", "pool", "job"};
 	struct diagnostics *diagnostics = context->checker->diagnostics;
 	const char *conflict = find_conflict(context->checker, &context->definition->settings);
-	for (size_t i = 0; i < sizeof causes / sizeof *causes && conflict != NULL && diagnostics->error_count == 0; i++) {
+	for (size_t i = 0; i < sizeof causes / sizeof *causes && conflict != NULL && diagnostics->error_count == 0;
+	     i++) {
 		const struct syntax_setting *cause = settings_get(context, causes[i]);
 		if (cause != NULL)
 			diagnostics_error(diagnostics, cause->key.span, "%s", conflict);

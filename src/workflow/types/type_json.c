@@ -45,6 +45,11 @@ static void write_type(struct json_writer *json, const char *key, const struct t
 	json_end_object(json);
 }
 
+void type_json_write(struct json_writer *json, const char *key, const struct type *type)
+{
+	write_type(json, key, type, 0);
+}
+
 void type_json_write_parameters(struct json_writer *json, const char *key, const struct definition *definition)
 {
 	struct arena arena = {0};

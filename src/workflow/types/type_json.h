@@ -7,6 +7,7 @@
 
 /* Writes them as one record. A part that would make the JSON too deep or too large is written as the type Json. */
 void type_json_write_parameters(struct json_writer *json, const char *key, const struct definition *definition);
+void type_json_write(struct json_writer *json, const char *key, const struct type *type); /* likewise, any type */
 /* Takes valid JSON. What it does not know becomes the type Json. */
 const struct type *type_json_read(struct arena *arena, struct slice json);
 

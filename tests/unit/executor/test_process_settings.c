@@ -89,7 +89,8 @@ static void an_output_must_fit_the_result(void **state)
 	};
 	(void)state;
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		char *source = mem_format("import File process P(id: Text) -> %s { exec = [\"a\"] %s }", rows[i][0], rows[i][1]);
+		char *source = mem_format("import File process P(id: Text) -> %s { exec = [\"a\"] %s }", rows[i][0],
+		                          rows[i][1]);
 		const char *found = registry_fixture_diagnose(&fixture, source);
 		if (strstr(found, rows[i][2]) == NULL)
 			fail_msg("%s: %s", source, found);

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "client/request.h"
 #include "queries/workflows.h"
+#include "workflows/recreate.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -167,6 +168,8 @@ static int print_end(struct context *context, uint64_t id, const struct reply *r
 	        finished->state, says_more ? ": " : "", says_more ? finished->error : "");
 	if (says_more)
 		print_failed_items(context, id, stderr);
+	if (strcmp(finished->state, "failed") == 0)
+		print_recreate_hint(context, id, stderr);
 	fprintf(stderr, "See: clusterctl workflow history %" PRIu64 "\n", id);
 	return EXIT_FAILED;
 }

@@ -47,6 +47,7 @@
 	{"--resume", NULL, NULL, "reuse earlier results of steps that take and return files"}, \
 	{"--rerun", NULL, "PROCESS", "reuse no result of this process; repeat it for several"}, \
 	{"--no-cache", NULL, NULL, "reuse no result"}, \
+	{"--keep-failed", NULL, NULL, "keep the working directories of failed steps for `workflow recreate --kept`"}, \
 	{"--at", NULL, "TIME", "do not begin before TIME, such as 2026-03-01T14:30:00Z"}, \
 	{"--delay", NULL, "DURATION", "do not begin before DURATION has passed, such as 90s"}, \
 	{"--reuse-key", NULL, NULL, "start a new workflow if the one with --key has finished or is cleaning up"}, \
@@ -230,6 +231,21 @@ static const struct command_line commands[] = {
 				{"--follow", "-f", NULL, "print new output until the workflow or the call finishes"},
 			},
 		.run = run_workflow_logs,
+	},
+	{
+		.words = "workflow recreate",
+		.usage = "ID DIR",
+		.summary = "write a step's files, and a script that runs it, to a new directory",
+		.example = "clusterctl workflow recreate 12 debug --call 3",
+		.values_min = 2,
+		.values_max = 2,
+		.flags =
+			{
+				{"--call", NULL, "REF", "the call to recreate (default: the one that failed last)"},
+				{"--kept", NULL, NULL,
+                                 "also fetch the directory that --keep-failed has kept; needs the role admin"},
+			},
+		.run = run_workflow_recreate,
 	},
 	{
 		.words = "workflow stream",

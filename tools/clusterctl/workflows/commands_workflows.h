@@ -21,6 +21,7 @@ int run_workflow_show(struct context *context, const struct arguments *arguments
 int run_history(struct context *context, const struct arguments *arguments);
 int run_workflow_stream(struct context *context, const struct arguments *arguments);
 int run_workflow_logs(struct context *context, const struct arguments *arguments);
+int run_workflow_recreate(struct context *context, const struct arguments *arguments);
 int run_file_list(struct context *context, const struct arguments *arguments);
 int run_file_release(struct context *context, const struct arguments *arguments);
 int run_file_forget(struct context *context, const struct arguments *arguments);

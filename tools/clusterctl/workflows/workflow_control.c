@@ -12,6 +12,8 @@
 #include "base/utf8.h"
 #include "lang/parser.h"
 #include "wire/start.h"
+#include "workflow/version.h"
+#include "registration.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -131,6 +133,10 @@ static int read_result_options(struct context *context, const struct arguments *
 	body->resume = flag_given(arguments, "--resume");
 	body->no_cache = flag_given(arguments, "--no-cache");
 	body->release_files = flag_given(arguments, "--release-files");
+	body->keep_failed = flag_given(arguments, "--keep-failed");
+	if (body->keep_failed && cluster_has_feature(context, FEATURE_KEEP_FAILED) == 0)
+		return error_set(&context->error, ERR_UNSUPPORTED,
+		                 "--keep-failed needs release 0.9 on all servers; upgrade them first");
 	if (!utf8_is_text(slice_of(body->rerun)))
 		return error_set(&context->error, ERR_INVALID, "--rerun is not UTF-8 text");
 	if (body->release_files)

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/terminal.h"
 #include "queries/instance_statements.h"
+#include "recreate.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -338,6 +339,8 @@ int show_instance(struct context *context, uint64_t id, bool all, bool with_usag
 			putchar('\n');
 		}
 		if (timeline.error != NULL && print_failed_items(context, id, stdout))
+			putchar('\n');
+		if (timeline.error != NULL && print_recreate_hint(context, id, stdout))
 			putchar('\n');
 		if (with_usage)
 			usage_print(buffer_slice(&usage), all ? SIZE_MAX : CALLS_SHOWN);

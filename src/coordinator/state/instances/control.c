@@ -5,6 +5,7 @@
  * stay ready: the dispatcher holds them, and no job is started for them. */
 #include "coordinator/state/instances/control.h"
 
+#include "base/json_reader.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/keeping.h"
@@ -193,7 +194,10 @@ static int compare_stored_options(struct machine *machine, const struct command 
 	if (code == 0 && answer->text == NULL && command->start.reuse.size != 0) {
 		buffer_clear(&machine->scratch);
 		code = catalog_reuse_options(machine->catalog, answer->number, &machine->scratch);
-		if (!slice_equal(buffer_slice(&machine->scratch), command->start.reuse))
+		if (json_get_bool(buffer_slice(&machine->scratch), "keep_failed") !=
+		    json_get_bool(command->start.reuse, "keep_failed"))
+			warn_of_other_option(machine, command->start.key, "choice about keeping failed steps", answer);
+		else if (!slice_equal(buffer_slice(&machine->scratch), command->start.reuse))
 			warn_of_other_option(machine, command->start.key, "choice about reusing results", answer);
 	}
 	if (code != 0 || answer->text != NULL || !command->start.release_files)

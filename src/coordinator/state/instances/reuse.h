@@ -18,11 +18,13 @@
 struct reuse_request {
 	bool resume, no_cache;
 	const char *rerun; /* names of processes, separated by commas */
+	bool keep_failed;  /* It is stored with these options, because children inherit it in the same way. */
 };
 /* Appends the options for a start, or nothing if it has none. ERR_INVALID: the workflow calls no such process. */
 int reuse_options_write(const struct registry *registry, const struct definition *workflow,
                         struct reuse_request request, struct buffer *out, struct buffer *warning, struct error *error);
 struct slice reuse_options_of(struct machine *machine, struct running *running); /* empty: none */
+bool running_keeps_failed(struct machine *machine, struct running *running);
 /* For a new instance: outdates the results of the processes that it reruns, up to this time. */
 int reuse_outdate(struct machine *machine, const struct running *running, msec time);
 /* Warns of a `cache` that is longer than the retention. */

@@ -72,7 +72,7 @@ static int write_rerun(const struct definition *workflow, const struct callees *
 int reuse_options_write(const struct registry *registry, const struct definition *workflow,
                         struct reuse_request request, struct buffer *out, struct buffer *warning, struct error *error)
 {
-	if (!request.resume && !request.no_cache && request.rerun[0] == '\0')
+	if (!request.resume && !request.no_cache && !request.keep_failed && request.rerun[0] == '\0')
 		return 0;
 	struct json_writer json = {.out = out};
 	struct callees callees = {0};
@@ -85,6 +85,8 @@ int reuse_options_write(const struct registry *registry, const struct definition
 		json_write_bool(&json, "resume", true);
 	if (request.no_cache)
 		json_write_bool(&json, "no_cache", true);
+	if (request.keep_failed)
+		json_write_bool(&json, "keep_failed", true);
 	int code = request.rerun[0] != '\0' ? write_rerun(workflow, &callees, request.rerun, &json, error) : 0;
 	json_end_object(&json);
 	if (request.resume && !callees.any_has_keys)
@@ -106,6 +108,13 @@ struct slice reuse_options_of(struct machine *machine, struct running *running)
 		buffer_finish(&options);
 	}
 	return running->reuse != NULL ? text_slice(running->reuse) : SLICE("");
+}
+
+bool running_keeps_failed(struct machine *machine, struct running *running)
+{
+	if (running->knows_reuse && running->reuse == NULL)
+		return false;
+	return json_get_bool(reuse_options_of(machine, running), "keep_failed");
 }
 
 int reuse_outdate(struct machine *machine, const struct running *running, msec time)

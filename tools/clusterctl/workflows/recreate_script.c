@@ -1,0 +1,68 @@
+/* Writes the script of `workflow recreate`, which runs a call's command with the environment that the step had. */
+#include "recreate.h"
+
+#include "base/json_reader.h"
+#include "base/shell_word.h"
+#include "executor/calls/command_line.h"
+
+#include <inttypes.h>
+
+#define NEXT_LINE " \\\n\t"
+
+static void write_environment(const struct recreation *recreation, struct arena *arena, struct buffer *out)
+{
+	struct slice call = recreation->call;
+	const struct environment environment = {
+		.node = json_keep(arena, json_get(call, "node")),
+		.process = slice_of(json_keep(arena, json_get(call, "process"))),
+		.key = &(struct executor_key){recreation->instance, recreation->ref,
+	                                      (uint64_t)json_get_number(call, "attempt")},
+		.in_image = true, /* which leaves PATH and HOME to the script */
+		.traceparent = "",
+		.lineage = json_keep(arena, json_get(call, "lineage")),
+	};
+	buffer_append_string(out, "exec env -i PATH=\"$PATH\" HOME=\"$PWD\"");
+	for (const char *const *variable = command_line_environment(&environment, arena); *variable != NULL;
+	     variable++) {
+		buffer_append_string(out, NEXT_LINE);
+		shell_word_append(out, *variable);
+	}
+	if (json_get_number(call, "cpu") != 0)
+		buffer_format(out, NEXT_LINE "CLUSTERD_CPUS=%lld", (json_get_number(call, "cpu") + 999) / 1000);
+	if (json_get_number(call, "memory") != 0)
+		buffer_format(out, NEXT_LINE "CLUSTERD_MEMORY_MB=%lld", json_get_number(call, "memory") >> 20);
+	JSON_EACH (variable, json_get(call, "env")) {
+		buffer_append_string(out, NEXT_LINE);
+		shell_word_append(out, json_keep(arena, json_get(variable, "name")));
+		buffer_append_char(out, '=');
+		shell_word_append(out, json_keep(arena, json_get(variable, "value")));
+	}
+	JSON_EACH (secret, json_get(call, "secrets")) { /* The name need not be one that a shell can expand. */
+		buffer_append_string(out, NEXT_LINE);
+		shell_word_append(out, json_keep(arena, secret));
+		buffer_append_string(out, "=\"$(printenv -- ");
+		shell_word_append(out, json_keep(arena, secret));
+		buffer_append_string(out, ")\"");
+	}
+}
+
+void recreate_write_script(const struct recreation *recreation, struct buffer *out)
+{
+	struct arena *arena = &recreation->context->arena;
+	const char *output = json_keep(arena, json_get(recreation->call, "stdout"));
+	buffer_format(out, "#!/bin/sh\n# Runs call %u of workflow %" PRIu64 ".\n", recreation->ref,
+	              recreation->instance);
+	buffer_append_string(out, "cd -- \"$(dirname -- \"$0\")/work\" >/dev/null || exit\n");
+	write_environment(recreation, arena, out);
+	buffer_append_string(out, NEXT_LINE);
+	JSON_EACH (word, json_get(recreation->call, "argv")) {
+		shell_word_append(out, json_keep(arena, word));
+		buffer_append_char(out, ' ');
+	}
+	buffer_append_string(out, "<../stdin.json");
+	if (output[0] != '\0') {
+		buffer_append_string(out, " >");
+		shell_word_append(out, output);
+	}
+	buffer_append_char(out, '\n');
+}
