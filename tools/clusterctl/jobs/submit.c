@@ -23,6 +23,7 @@
 #define STOP_MS 30000  /* until all of one that does not run has ended */
 #define STALL_MS 30000 /* another node that gets nothing more for so long has failed */
 #define LOOK_MS 50
+#define UPLOADS_MAX 3
 
 struct submission {
 	struct context *context;
@@ -230,14 +231,35 @@ static int make_copies(struct submission *submission, const char *asked)
 	return code;
 }
 
+static int ask_node_name(struct context *context, const char **ret_name)
+{
+	struct slice status;
+	int code = try_json(context, REQUEST(status, Status, NO_FIELDS), &status);
+	if (code == 0)
+		*ret_name = json_keep(&context->arena, json_get(status, "node"));
+	return code;
+}
+
+/* A node that fails takes the only copy with it. The client then talks to another node, and uploads the program again. */
 static int send_program(struct submission *submission)
 {
 	struct context *context = submission->context;
-	struct slice status;
-	if (upload_program(context, submission->file, submission->path, &submission->id) != 0 ||
-	    try_json(context, REQUEST(status, Status, NO_FIELDS), &status) != 0)
+	const char *node = "";
+	if (ask_node_name(context, &node) != 0)
 		return report(context);
-	return make_copies(submission, json_keep(&context->arena, json_get(status, "node"))) != 0 ? report(context) : 0;
+	for (int uploads = 1;; uploads++) {
+		const char *first = node;
+		if (upload_program(context, submission->file, submission->path, &submission->id) == 0 &&
+		    ask_node_name(context, &node) == 0 && make_copies(submission, node) == 0)
+			return 0;
+		const struct error failure = context->error;
+		if (uploads == UPLOADS_MAX || ask_node_name(context, &node) != 0 || strcmp(node, first) == 0) {
+			context->error = failure;
+			return report(context);
+		}
+		while (submission->copies > 0)
+			mem_free(submission->at[--submission->copies]);
+	}
 }
 
 /* --- the job ------------------------------------------------------------------------------------------------------- */
