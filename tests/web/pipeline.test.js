@@ -12,6 +12,7 @@ const run = (...words) => cluster.run("a", ...words);
 const SAMPLES = Array.from({ length: 300 }, (_, i) => `s${100 + i}`);
 const REASON = `${"the read is cut off, ".repeat(15)}<b>at its very end</b>`;
 const FLOW = `
+import File
 process Count(sample: Text) -> File {
   exec = ["sh", "-c", "test $0 != s277 -o -e $1 && echo $0 && exit; echo '${REASON}' >&2; exit 1", sample, "${cluster.directory}/fixed"]
   stdout = file  output = "counts.txt"  retries = 0

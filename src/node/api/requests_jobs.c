@@ -12,13 +12,14 @@
 
 /* Requests of jobs; to register and run what files declare is a registration (requests_change.c). */
 
-/* The version with which a schedule goes on after its project has reverted it or failed to update it, or else `newest`. A run
- * of the newest would wait for the failed migration, and the scheduled times would be skipped as overlaps. */
+/* The version with which a schedule goes on after its project has reverted it or failed to update it, or else `newest`.
+ * A run of the newest would wait for the failed migration, and the scheduled times would be skipped as overlaps. */
 static const struct definition *version_in_use(const struct node *node, const struct definition *newest)
 {
 	const struct job *schedule = machine_job_named(node->machine, newest->name);
 	struct project_service service;
-	bool stays = schedule != NULL && job_kind(schedule) == JOB_PERIODIC && (definition_owner(newest).size != 0 || schedule->definition->job->project.size != 0) &&
+	bool stays = schedule != NULL && job_kind(schedule) == JOB_PERIODIC &&
+	             (definition_owner(newest).size != 0 || schedule->definition->job->project.size != 0) &&
 	             catalog_project_service_read(node->catalog, newest->name, &service) == 0 &&
 	             (service.state != STEP_WAITING || service.workflow_version != 0);
 	return stays ? schedule->definition : newest;

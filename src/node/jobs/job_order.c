@@ -39,12 +39,10 @@ static bool project_waives(const struct node *node, const struct job *job, struc
 		return false;
 	if (catalog_project_batch_state(node->catalog, name) == PROJECT_BATCH_SKIPPED)
 		return true;
-	if (catalog_project_service_read(node->catalog, job->definition->name, &service) != 0)
-		return false;
-	if (job->definition->job->type == JOB_PERIODIC)
-		return job->definition->version <= service.version;
-	return job_kind(job) != JOB_BATCH && job->definition->version <= service.version &&
-	       job->definition->version < service.target;
+	bool is_old_service = job_kind(job) != JOB_BATCH && job->definition->newer != NULL;
+	return (job->definition->job->type == JOB_PERIODIC || is_old_service) &&
+	       catalog_project_service_read(node->catalog, job->definition->name, &service) == 0 &&
+	       job->definition->version <= service.version;
 }
 
 /* Why the need is not met, or NULL. A job that is already in service may restart its tasks after the batch job that it
