@@ -13,6 +13,7 @@
 	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"               \
 	"next_task:integer,instance:integer?,ref:integer?,attempt:integer?,output:any,rollout?:" ROLLOUT_STATE_SHAPE \
 	"?,health?:string,problem?:string?,start_version?:integer?,start_paused?:integer?,retried_by?:integer?"      \
+	",started_by?:string?"                                                                                       \
 	"," VERDICT_MEMBERS "}"
 #define ALLOCATION_SHAPE                                                                                              \
 	"Allocation{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \

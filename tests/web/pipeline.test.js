@@ -18,7 +18,7 @@ process Count(sample: Text) -> File {
   stdout = file  output = "counts.txt"  retries = 0
 }
 workflow Counts(samples: [Text]) -> [{sample: Text, counts: File}] {
-  each sample in samples limit 300 { {sample: sample, counts: Count(sample)} }
+  each sample in samples { {sample: sample, counts: Count(sample)} }
 }
 job array { type = batch  count = 3  exec = ["sh", "-c", "test $CLUSTERD_TASK != 2"]  retries = 0 }`;
 let browser, page;
@@ -57,10 +57,10 @@ after(async () => {
 
 it("shows equal waiting steps as one row, with their reason", async () => {
   await page.getByRole("link", { name: "Workload" }).click();
-  await shows("tbody tr", /Count.*300.*local.*the process Count is paused/);
+  await shows("tbody tr", /Count.*256.*local.*the process Count is paused/);
   await look("workload");
   await page.getByRole("link", { name: "Count in #1" }).click();
-  await shows(".lead .attention", /Waiting steps.*Count and 299 more.*the process Count is paused/);
+  await shows(".lead .attention", /Waiting steps.*Count and 255 more.*the process Count is paused/);
 });
 
 it("filters the steps, and leads with the whole error of the failed one", async () => {

@@ -130,7 +130,9 @@ static bool take_rule(const struct setting_context *context, const struct type *
 {
 	const struct type *required = type_required(type);
 	if (!has_files(type))
-		return REFUSE(context, value->span, "`output` gives the path of a File or a Directory, and this is %s",
+		return REFUSE(context, value->span,
+		              "`output` gives the path of a File or a Directory, and this is %s (they need `import "
+		              "File` or `import Directory`)",
 		              check_show(context->checker, type));
 	rule->is_optional = required != type;
 	if (type_is_stored(required))
