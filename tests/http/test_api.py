@@ -804,7 +804,7 @@ class Api(NodeTest):
         in_test_code |= {"correctBuild"}  # test_builds.py
         in_test_code |= {"pauseProcess", "resumeProcess"}  # test_backlogs.py
         in_test_code |= {"readLogs"}  # test_logs.py
-        in_test_code |= {"readUsage"}  # test_usage.py
+        in_test_code |= {"readUsage", "listWorkload"}  # test_usage.py, test_workload.py
         in_test_code |= {"findFinished"}  # test_waits.py
         in_test_code |= {"acknowledgeProblem"}  # problems/notices.py
         in_test_services = {"discoverRoutes", "discoverTargets", "listTasks"}

@@ -41,7 +41,7 @@ static void a_submitted_program_keeps_its_text(void **state)
 	static const char *const nodes[] = {"a", "b"};
 	struct buffer out = BUFFER_EMPTY;
 	submit_write_job(
-		&(struct submitted_program){"p", "9ab8", 15, nodes, 2, nodes, 1, 2, "pinned", nodes, 2, 3, "stop"},
+		&(struct submitted_program){"p", "9ab8", 15, nodes, 2, nodes, 1, 2, "pinned", nodes, 2, 3, "stop", {0}},
 		&out);
 	expect_text(&out, "job p {\n  type = batch\n  retries = 0\n"
 	                  "  program = {path: \"p\", sha256: \"9ab8\", size: 15, at: [\"a\", \"b\"]}\n"
