@@ -1,5 +1,6 @@
-"""`clusterctl workload`, its view and its route, and the free room in `node status`, on a node whose GPUs are all in use."""
+"""`clusterctl workload` with its view and route, the free room in `node status`, and the retry of a submitted array."""
 
+import hashlib
 import json
 import unittest
 
@@ -61,6 +62,8 @@ class Workload(NodeTest):
         self.assertIn("concurrency limit of 1", self.rows("Plain", "--state", "waiting")[0]["why"])
         self.assertRegex(self.ctl("workload"), r"\nstep +Train +running .* local .* 32.0 MiB +gpu=1 +a +20\d\d-")
         self.assertEqual(self.node.ctl("workload", "--state", "pending").returncode, 2)
+        self.assertIn("no node has", self.node.ctl("workload", "--node", "b").stderr)
+        self.assertEqual(self.rows(str(of_lab[0]["job"]))[0]["name"], "array")
         page = self.node.get("/v1/workload?limit=4")
         rest = self.node.get(f"/v1/workload?after={page['next']}")
         self.assertEqual([row["state"] for row in page["items"] + rest["items"]], ["waiting"] * 4 + ["running"] * 3)
@@ -79,6 +82,23 @@ class Workload(NodeTest):
             self.ctl("workflow", "cancel", str(instance))
         self.shows([])
         self.assertEqual(self.node.sql("SELECT * FROM call_share"), [])
+
+    def test_a_failed_array_keeps_its_program_for_a_retry(self):
+        self.node = self.start("b", "--program-kept", "2s")
+        self.node.await_ready()
+        programs = {}
+        for name, text in ("array", f"test -e {self.root}/$GATE"), ("single", "true"):
+            (self.root / name).write_text(f"#!/bin/sh\n{text}\n")
+            digest = hashlib.sha256((self.root / name).read_bytes()).hexdigest()
+            programs[name] = self.node.directory / "programs" / digest
+        self.ctl("submit", str(self.root / "array"), "--array", "2", "--env", "GATE=old", "--env", "GATE=fixed")
+        self.assertEqual(self.node.ctl("job", "wait", "array").returncode, 1)
+        self.ctl("submit", str(self.root / "single"))
+        until(lambda: not programs["single"].exists())
+        (self.root / "fixed").touch()
+        self.ctl("job", "retry", "array")
+        self.ctl("job", "wait", "array")
+        until(lambda: not programs["array"].exists())
 
 
 if __name__ == "__main__":

@@ -109,22 +109,20 @@ static int run_top(struct context *context, const struct arguments *arguments)
 	return code;
 }
 
-static const char *filter_of(const struct arguments *arguments, const char *flag)
-{
-	const char *value = flag_value(arguments, flag);
-	return value != NULL ? value : "";
-}
-
 static int run_workload(struct context *context, const struct arguments *arguments)
 {
-	struct slice reasons;
+	struct slice reasons, node = SLICE("");
+	const char *word = flag_value(arguments, "--node");
 	struct reply reply;
-	const char *state = filter_of(arguments, "--state");
+	const char *state = flag_or(arguments, "--state", "");
 	if (state[0] != '\0' && strcmp(state, "running") != 0 && strcmp(state, "waiting") != 0)
 		return FAIL_WITH(EXIT_USAGE, "--state must be running or waiting, not \"%s\"", state);
 	int code = ask_json(context, REQUEST(explain_workload, ExplainWorkload, NO_FIELDS), &reasons);
+	if (code == 0 && word != NULL && (code = ask_row(context, SQL(NODE_NAME_OF, word), &node)) == 0 &&
+	    node.size == 0)
+		return FAIL_WITH(EXIT_FAILED, "no node has the name or id %s; see `clusterctl node list`", word);
 	const char *parameters[] = {reasons.data, arguments->value_count > 0 ? arguments->values[0] : "", state,
-	                            filter_of(arguments, "--started-by"), filter_of(arguments, "--node")};
+	                            flag_or(arguments, "--started-by", ""), cell_text(context, node, 0)};
 	if (code == 0)
 		code = ask_query(context, context->form == OUTPUT_TABLE ? WORKLOAD_TABLE : WORKLOAD_JSON, parameters, 5,
 		                 &reply);
@@ -147,7 +145,7 @@ static int run_workload(struct context *context, const struct arguments *argumen
 static const struct command_line commands[] = {
 	{
 		.words = "workload",
-		.usage = "[NAME]",
+		.usage = "[JOB|PROCESS]",
 		.summary = "list the tasks and steps that run or wait, with their resources, who started them and why they wait",
 		.example = "clusterctl workload --state waiting",
 		.values_max = 1,

@@ -39,6 +39,7 @@ struct group {
 	uint16_t port;
 	uint32_t nodes;
 	int64_t most; /* cpu, memory, ports or ids that one of them has free */
+	bool is_small; /* none of them would have the cpu and memory even if it were empty */
 };
 
 struct groups {
@@ -114,6 +115,7 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 		group.most = (int64_t)restraint_cause(scheduler, job, slot, &lasts);
 		group.reason = lasts ? REASON_RESERVED : REASON_HELD;
 	}
+	group.is_small = node->cpu < request->cpu || node->memory < request->memory;
 	if (group.reason == REASON_CPU)
 		group.most = node->cpu - node->cpu_used;
 	if (group.reason == REASON_MEMORY)
@@ -132,6 +134,7 @@ static void groups_add(struct groups *groups, struct group group)
 		    ((group.reason == REASON_HELD || group.reason == REASON_RESERVED) && same->most != group.most))
 			continue;
 		same->nodes++;
+		same->is_small &= group.is_small;
 		same->most = group.most > same->most ? group.most : same->most;
 		return;
 	}
@@ -311,7 +314,9 @@ static void write_help(struct buffer *out, const struct group *group)
 		[REASON_PORT] = "another port, or a free one",
 		[REASON_FREE_PORTS] = "a larger range of ports on the nodes",
 	};
-	if (help[group->reason] != NULL)
+	if (group->is_small && (group->reason == REASON_CPU || group->reason == REASON_MEMORY))
+		buffer_append_string(out, "What would help: a larger node, or a smaller request.\n");
+	else if (help[group->reason] != NULL)
 		buffer_format(out, "What would help: %s.\n", help[group->reason]);
 }
 

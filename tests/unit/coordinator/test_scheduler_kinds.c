@@ -345,7 +345,7 @@ static void it_is_told_why_nothing_fits(void **state)
 	assert_string_equal(buffer_string(&out), "3 of 5 nodes: memory: 512 MiB requested, at most 200 MiB free\n"
 	                                         "1 of 5 nodes: down\n"
 	                                         "1 of 5 nodes: tags: without \"gpu\"\n"
-	                                         "What would help: more nodes, or asking for less memory.\n");
+	                                         "What would help: a larger node, or a smaller request.\n");
 	job_add(fixture, 2, other);
 	place(fixture, other, &placement);
 	buffer_clear(&out);

@@ -18,7 +18,8 @@ static const struct command_line commands[] = {
 				{"--placement", NULL, "HOW",
                                  "random (default; each task on a different node), spread, or pinned (default with "
                                  "--on); an array, or one task that reserves something, is packed by default"},
-				{"--executors", NULL, "N", "number of tasks (default 1)"},
+				{"--executors", NULL, "N",
+                                 "number of tasks (default: 1, or one for each node of --on)"},
 				{"--on", NULL, "NODE,…", "run only on these nodes, given by name, id or host"},
 				{"--workers", NULL, "N", "number of threads for each task, passed as CLUSTERD_WORKERS"},
 				{"--group", NULL, "POLICY",

@@ -1,5 +1,6 @@
 #include "ask.h"
 #include "files.h"
+#include "jobs/job_query.h"
 #include "interrupt.h"
 #include "pack/pack.h"
 #include "submit_options.h"
@@ -321,6 +322,10 @@ static int await(struct submission *submission, uint64_t id, bool running, msec 
 static int give_up(struct submission *submission, uint64_t id, uint64_t begun, msec waited)
 {
 	struct context *context = submission->context;
+	struct buffer told = BUFFER_EMPTY;
+	if (submission->options.reserves)
+		tell_obstacle(context, id, &told);
+	buffer_finish(&told);
 	if (try_ask(context, REQUEST(stop_job, StopJob, .job = id), NULL) != 0 ||
 	    await(submission, id, false, client_clock(context->client) + STOP_MS, NULL) != 0)
 		report(context);
@@ -387,6 +392,9 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	struct buffer text = BUFFER_EMPTY;
 	uint64_t id = 0;
 	int code = submit_options_read(arguments, &submission.options) ? 0 : EXIT_USAGE;
+	if (code == 0 && submission.options.reserves && submission.options.node_count > 1 && !submission.options.is_array &&
+	    !flag_given(arguments, "--executors"))
+		print_error("warning: --on runs one task for each of its nodes; add --executors 1 to run the program once");
 	if (code == 0)
 		code = look_at_file(&submission);
 	if (code == 0)

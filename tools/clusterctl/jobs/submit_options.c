@@ -132,7 +132,7 @@ static bool read_array(const struct arguments *arguments, struct submit_options 
 /* A randomly placed task preempts nothing, and takes a part of a node that a larger request could have had whole. */
 static const char *default_placement(const struct submit_options *options)
 {
-	if (options->is_array || (options->reserves && options->tasks == 1 && options->node_count <= 1))
+	if (options->is_array || (options->reserves && options->tasks == 1))
 		return "pack";
 	return options->node_count > 0 ? "pinned" : "random";
 }

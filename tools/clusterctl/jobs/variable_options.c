@@ -24,7 +24,11 @@ bool options_read_pairs(const struct arguments *arguments, const char *option, c
 			                 each->flag->argument);
 		if (!check_text(each->value + name.size + 1, option))
 			return false;
-		all[pairs->count++] = each->value;
+		size_t at = first[0] != '\0'; /* The last value of a variable wins. */
+		while (at < pairs->count && strncmp(all[at], each->value, name.size + 1) != 0)
+			at++;
+		all[at] = each->value;
+		pairs->count += at == pairs->count;
 	}
 	return true;
 }
