@@ -241,14 +241,18 @@ static bool looks_like_heading(const struct csv_reader *row)
 	return true;
 }
 
-/* Finds the section that has the header, and the columns of its records that have a decimal comma. */
+/* Finds the section that has the header, and the columns of its records that have a decimal comma. A spreadsheet
+ * pads headings with separators, which can make valid records of them. Only a sheet that begins with one is known to have sections. */
 static void survey_rows(struct sheet *sheet)
 {
 	struct csv_reader row = {.rest = sheet->text, .separator = sheet->header.separator};
+	bool begins_with_heading = false;
 	sheet->end = SIZE_MAX;
 	while (sheet->end == SIZE_MAX && csv_next_row(&row)) {
+		begins_with_heading |= row.row == 1 && sheet->header.row > 1 && looks_like_heading(&row);
 		bool is_below = row.row > sheet->header.row;
-		if (row.row != sheet->header.row && looks_like_heading(&row) && !is_record(sheet, &row))
+		if (row.row != sheet->header.row && looks_like_heading(&row) &&
+		    (begins_with_heading || !is_record(sheet, &row)))
 			*(is_below ? &sheet->end : &sheet->heading) = row.row;
 		for (size_t i = 0; is_below && i < row.count && i < sheet->width; i++)
 			sheet->has_decimal_comma[i] |= memchr(row.cells[i].text.data, ',', row.cells[i].text.size) !=
@@ -273,12 +277,30 @@ static int skip_title(struct sheet *sheet, const struct csv_reader *row, struct 
 	return 0;
 }
 
+/* A lone quote, such as a ditto mark, makes one cell of everything up to the next quote. */
+static bool may_contain_row(const struct sheet *sheet, struct slice cell)
+{
+	size_t separators = 0;
+	if (memchr(cell.data, '\n', cell.size) == NULL && memchr(cell.data, '\r', cell.size) == NULL)
+		return false;
+	for (size_t i = 0; i < cell.size; i++)
+		separators += cell.data[i] == sheet->header.separator;
+	return separators + 1 >= sheet->width;
+}
+
 static int take_record(struct sheet *sheet, const struct csv_reader *row, struct json_writer *json, struct error *error)
 {
 	bool has_hash = row->cells[0].text.size != 0 && row->cells[0].text.data[0] == '#';
 	if ((has_hash || looks_like_heading(row)) && may_warn(sheet, WARNING_RECORD))
 		buffer_format(sheet->warnings, "row %zu %s, but is read as a record; remove the row to leave it out\n",
 		              row->row, has_hash ? "starts with #" : "looks like a heading");
+	for (size_t i = 0; i < row->count; i++) {
+		if (may_contain_row(sheet, row->cells[i].text) && may_warn(sheet, WARNING_RECORD))
+			buffer_format(
+				sheet->warnings,
+				"row %zu, column %zu: the quotes enclose several lines, which are read as one cell\n",
+				row->row, i + 1);
+	}
 	return read_row(sheet, row, json, error);
 }
 

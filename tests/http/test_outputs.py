@@ -84,7 +84,7 @@ class Outputs(FileTest):
             self.assertIn("has that path", self.run_failing(*self.step("File", "", "stdout = file output = id", name)))
 
     def test_a_missing_output_lists_what_was_written(self):
-        self.assertIn('the output "x" is missing; the step wrote d, d/y, z\n',
+        self.assertIn('the output "x" is missing; the step wrote d, d/y, z (a file beside an input is not',
                       self.run_failing(*self.step("File", "mkdir d; touch d/y z", "output = id")))
         self.assertIn("wrote nothing", self.run_failing(*self.step("File", "", "output = id")))
         self.assertIn(", z and more",

@@ -169,7 +169,7 @@ int upload_range(struct context *context, int descriptor, const char *path, uint
 	file->hash[0] = '\0';
 	/* A file over the limit is refused before it is read. */
 	int code = file->size > PIECE_SIZE ? send_file(&upload) : 0;
-	if (code == 0)
+	if (code == 0 || (only_hash && code == ERR_DENIED)) /* A dry run needs no right to upload. */
 		code = compute_hash(&upload);
 	/* Before it confirms a large file, the node verifies the copy that it has, or syncs the new one. */
 	bool is_slow = file->size > PIECE_SIZE && !only_hash && !context->timeout_given;

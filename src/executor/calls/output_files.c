@@ -8,6 +8,7 @@
 #include "executor/calls/output.h"
 #include "executor/files/file_io.h"
 #include "workflow/outputs.h"
+#include "workflow/types/file_value.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -107,6 +108,14 @@ static bool list_level(struct search *search, int level, struct paths *paths)
 	return has_directory;
 }
 
+static bool has_inputs(const struct search *search)
+{
+	char *path = mem_format("%s/" FILE_INPUTS, search->directory);
+	bool exists = access(path, F_OK) == 0;
+	mem_free(path);
+	return exists;
+}
+
 /* The list goes level by level, so that a large subdirectory does not hide the files beside it. */
 static void report_missing(struct search *search, const char *path)
 {
@@ -123,6 +132,8 @@ static void report_missing(struct search *search, const char *path)
 		buffer_format(out, "%s%s", shown > 0 ? ", " : "", written.all[shown]);
 	if (shown < written.count)
 		buffer_append_string(out, " and more");
+	if (has_inputs(search))
+		buffer_append_string(out, " (a file beside an input is not listed; name it as in f\"{input}.gz\")");
 	mem_free(written.all);
 }
 

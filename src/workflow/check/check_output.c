@@ -17,6 +17,20 @@ static bool has_files(const struct type *type)
 	return found;
 }
 
+/* Whether the text that the author has written, without that of arguments, has the character. */
+static bool has_literal(const struct syntax_value *value, char character)
+{
+	if (value->kind == SYNTAX_VALUE_STRING)
+		return value->text.size != 0 && memchr(value->text.data, character, value->text.size) != NULL;
+	bool found = false;
+	for (uint32_t i = 0; i < value->expr->operation.count && !found; i++) {
+		const struct syntax_expr *part = value->expr->operation.operands[i];
+		found = part->kind == SYNTAX_EXPR_LITERAL && part->literal->kind == SYNTAX_VALUE_STRING &&
+		        has_literal(part->literal, character);
+	}
+	return found;
+}
+
 static bool take_word(const struct setting_context *context, struct syntax_value *value, struct output_rule *rule)
 {
 	const struct syntax_name *key = &settings_get(context, "output")->key;
@@ -56,6 +70,13 @@ static bool take_path(const struct setting_context *context, const struct type *
 	bool is_string = value->kind == SYNTAX_VALUE_STRING;
 	bool is_format = value->kind == SYNTAX_VALUE_EXPR && value->expr->kind == SYNTAX_EXPR_OPERATION &&
 	                 slice_is(value->expr->operation.name.text, "f");
+	if ((is_string || is_format) && has_literal(value, '{'))
+		diagnostics_warning(context->checker->diagnostics, value->span,
+		                    "braces are part of this name; a pattern has no alternatives, and only an f-string "
+		                    "inserts arguments");
+	if ((is_string || is_format) && rule->kind != OUTPUT_PATTERN && has_literal(value, '*'))
+		diagnostics_warning(context->checker->diagnostics, value->span,
+		                    "`*` is part of this name; only a list takes a pattern");
 	rule->is_directory = !type_is_file(stored);
 	rule->words = arena_alloc(&context->checker->unit->arena,
 	                          (1 + (is_format ? value->expr->operation.count : 0)) * sizeof *rule->words);

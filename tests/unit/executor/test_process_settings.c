@@ -71,6 +71,8 @@ static void an_output_must_fit_the_result(void **state)
 		{"File", "output = \"\"", "inside the working directory"},
 		{"[File]", "output = \"/a/*\"", "inside the working directory"},
 		{"File", "output = [\"a\"]", "takes one path"},
+		{"File?", "output = f\"{id}*.bam\"", "`*` is part of this name"},
+		{"[File]", "output = \"*.{bam,bai}\"", "braces are part of this name"},
 		{"File", "output = other", "has no parameter `other`"},
 		{"[File]", "output = id", "takes a pattern"},
 		{"[File]", "output = [...[id]]", "`...` cannot be used"},

@@ -168,6 +168,11 @@ static void only_the_section_with_the_header_is_read(void **state)
 	use_fields("id: Text, n: Number?");
 	expect("id,n\n[blank],\nb,\n", "[{\"id\":\"[blank]\"},{\"id\":\"b\"}]");
 	assert_non_null(strstr(buffer_string(&warnings), "row 2 looks like a heading"));
+	expect("[Run],\nReads,2\n[Data],\nid,n\na,\n[Cloud],\nb,\n", "[{\"id\":\"a\"}]");
+	expect("id,note,n\na,\",1\nb,\",2\n", "[{\"id\":\"a\",\"n\":2}]");
+	assert_non_null(strstr(buffer_string(&warnings), "row 2, column 2: the quotes enclose several lines"));
+	expect("id\tnote\na\t\"\nb\t\"\n", "[{\"id\":\"a\"}]");
+	assert_non_null(strstr(buffer_string(&warnings), "row 2, column 2: the quotes enclose several lines"));
 	use_fields("x: [Text]");
 	expect("x\n[1]\n", "row 2, column 1 (x)");
 }

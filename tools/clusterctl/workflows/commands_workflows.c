@@ -398,7 +398,8 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--same-versions", NULL, NULL,
-                                 "keep the process versions and the build that the workflow has used so far"},
+                                 "keep the build that the workflow has used so far, and its process versions unless an "
+                                 "earlier retry has taken the newest"},
 				BULK_FLAGS,
 			},
 		.run = run_retry,
