@@ -235,7 +235,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO process VALUES ('p', 1, 'process', 's', 't', 1, 1)",
 		("INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0, "
 	         "NULL, NULL, NULL,"
-	         " NULL, NULL, NULL, NULL, NULL, NULL, NULL)"),
+	         " NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)"),
 		"UPDATE pi_instance SET queue = 'q'",
 		"UPDATE pi_instance SET build = 1",
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
@@ -251,6 +251,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO early_expiry VALUES ('p', 1)",
 		"UPDATE pi_instance SET keep_id = 1",
 		"UPDATE pi_instance SET scoped_key = 1",
+		"UPDATE pi_instance SET started_by = 'a'",
 		"INSERT INTO image VALUES ('i', '{}', '{}', 1)",
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",
@@ -285,6 +286,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE allocation SET peak_memory = 1",
 		"UPDATE node SET resources = '{}'",
 		"UPDATE job SET retried_by = 2",
+		"UPDATE job SET started_by = 'a'",
 		"INSERT INTO incomplete_task VALUES (1, 0, 0, NULL)",
 		"INSERT INTO step_result VALUES (1, 1, NULL, NULL, 1, 1, 1)",
 		"INSERT INTO outdated_result VALUES ('k', 'W', 1, 1)",

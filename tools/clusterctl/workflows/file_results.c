@@ -214,8 +214,14 @@ int await_end_with_files(struct context *context, uint64_t id, const struct argu
 	struct slice result = slice_of(cell_text(context, row, 2));
 	if (ask_file_shapes(context, name, (uint32_t)cell_number(row, 1), &context->arena, &unused, &shape) != 0 ||
 	    save_result(context, shape, result, tree, true) != 0 ||
-	    save_result(context, shape, result, flat, false) != 0)
-		return report(context);
+	    save_result(context, shape, result, flat, false) != 0) {
+		code = report(context);
+		fprintf(stderr,
+		        "The result is kept. Download it with: clusterctl workflow wait %" PRIu64
+		        " --output-tree DIR\n",
+		        id);
+		return code;
+	}
 	if (shape.size == 0)
 		print_error("the result of %s has no File, so nothing was downloaded", name);
 	return EXIT_DONE;
