@@ -1,11 +1,11 @@
 #!/bin/bash
 # Runs the tests of each outside program against its oldest supported version and its newest. Needs root.
 #   tools/checks/versions.sh [PROGRAM[:oldest|:newest]...]    all programs and both versions by default
-# The oldest are those of the table in docs/operations/install.md. The newest come from Debian unstable, and Compose from
+# The oldest are those of the table in docs/reference/nodes.md. The newest come from Debian unstable, and Compose from
 # conda-forge. Everything is unpacked into build/versions; nothing is installed.
 . "$(dirname "$0")/../build_lib.sh"
 
-manual=docs/operations/install.md
+manual=docs/reference/nodes.md
 place=$PWD/build/versions
 all=(nftables iproute2 conntrack skopeo runc bubblewrap restic caddy docker-compose)
 # For each package: its program, the option that prints the version, and the tests, which are in tests/.
