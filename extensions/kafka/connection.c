@@ -46,7 +46,15 @@ struct connection *connection_open(struct bridge *bridge, bool for_history)
 	for (size_t i = 0; i < TOPICS; i++) {
 		memcpy(connection->outputs[i].topic, bridge->options.topics[i], TOPIC_NAME_SIZE);
 		connection->outputs[i].lookup_error = NO_NEWS;
+		connection->outputs[i].search_error = NO_NEWS;
 		connection->outputs[i].answered_ms = bridge->now_ms;
+	}
+	if (!for_history) {
+		const bool *consumes = bridge->options.consumes;
+		connection->outputs[TOPIC_ASSIGNMENT].is_sought = consumes[TOPIC_SEQUENCE_REQUEST];
+		connection->outputs[TOPIC_DEAD_LETTER].is_sought = consumes[TOPIC_COMMAND] ||
+		                                                   consumes[TOPIC_SEQUENCE_REQUEST];
+		connection->outputs[TOPIC_OUTCOME].is_sought = consumes[TOPIC_COMMAND] && bridge->options.outcomes;
 	}
 	struct client *producer = &connection->clients[PRODUCER];
 	producer->configuration = rd_kafka_conf_dup(bridge->options.producer);
@@ -137,7 +145,13 @@ static void watch_output(struct connection *connection, enum topic topic)
 	struct bridge *bridge = connection->bridge;
 	struct unanswered *output = &connection->outputs[topic];
 	bool is_quiet = bridge->now_ms - output->answered_ms >= UNANSWERED_MS;
-	int code = atomic_exchange(&output->lookup_error, NO_NEWS);
+	int code = atomic_exchange(&output->search_error, NO_NEWS);
+	if (code == 0)
+		problem_end(bridge, topic, STAGE_LOOKUP);
+	else if (code != NO_NEWS)
+		problem_begin(bridge, topic, STAGE_LOOKUP, "cannot look up the topic %s, retrying: %s", output->topic,
+		              rd_kafka_err2str(code));
+	code = atomic_exchange(&output->lookup_error, NO_NEWS);
 	output->is_held_up = is_quiet && output->count != 0;
 	if (is_quiet && output->count == 0)
 		problem_end(bridge, topic, STAGE_TRANSFER);

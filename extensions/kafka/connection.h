@@ -36,6 +36,10 @@ struct unanswered {
 	char topic[TOPIC_NAME_SIZE];
 	atomic_bool is_held_up;
 	atomic_int lookup_error, in_sync, replicas;
+	/* The thread looks for a topic that the bridge may write to from the start, until it has found it. */
+	bool is_sought;
+	unsigned misses;
+	atomic_int search_error; /* 0, an error or NO_NEWS */
 };
 
 struct connection {

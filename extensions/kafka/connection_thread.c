@@ -90,20 +90,43 @@ static void commit_and_explain(struct connection *connection)
 	}
 }
 
+/* Returns whether a topic is missing. */
+static bool seek_outputs(struct connection *connection)
+{
+	bool lacks_one = false;
+	for (struct unanswered *output = connection->outputs; output < connection->outputs + TOPICS; output++) {
+		struct topic_facts facts;
+		if (!output->is_sought || connection->closing)
+			continue;
+		rd_kafka_resp_err_t code = partitions_look_up(connection->clients[PRODUCER].handle, output->topic,
+		                                              &facts);
+		/* A broker that creates topics on demand calls the topic unknown once. */
+		if (code == 0 || (code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART && output->misses++ > 0))
+			output->search_error = code;
+		output->is_sought = code != 0;
+		lacks_one |= code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+	}
+	return lacks_one;
+}
+
 /* Returns the number of milliseconds until the next lookup. */
 static int64_t look_up_topics(struct connection *connection)
 {
 	int64_t interval_ms = connection->stall_ms / LOOKUPS_PER_STALL;
+	bool brokers_answer = false;
 	for (size_t i = 0; i < CLIENTS && connection->state == OPEN && !connection->closing; i++) {
 		struct client *client = &connection->clients[i];
 		if (client->handle == NULL || client->topic[0] == '\0')
 			continue;
 		rd_kafka_resp_err_t code = look_up(connection, client);
 		client->lookup_error = code;
+		brokers_answer |= code >= 0; /* The client's own errors are negative. */
 		if (code != 0)
 			interval_ms = RETRY_MS;
 		eventfd_write(connection->descriptor, 1);
 	}
+	if (brokers_answer && seek_outputs(connection))
+		interval_ms = RETRY_MS;
 	return interval_ms < LOOKUP_INTERVAL_MAX_MS ? interval_ms : LOOKUP_INTERVAL_MAX_MS;
 }
 

@@ -32,6 +32,7 @@
 #include "catalog/schema10/reuse.h"
 #include "catalog/schema10/steps.h"
 #include "catalog/schema10/waiting.h"
+#include "catalog/schema11/events.h"
 #include "catalog/schema11/retention.h"
 #include "catalog/schema11/reuse.h"
 #include "catalog/schema11/workload.h"
@@ -518,6 +519,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  name TEXT NOT NULL, version INTEGER NOT NULL, PRIMARY KEY (name, version)"
 	") STRICT, WITHOUT ROWID;"
 	SCHEMA_11_WORKLOAD
+	SCHEMA_11_EVENTS
 };
 
 const char *schema_migration(int version)

@@ -101,7 +101,9 @@ def test_a_missing_topic_is_a_problem_until_it_is_back(bridge, kafka):
     bridge.prepare().load()
     bridge.await_problem("Command", "Unknown topic")
     kafka.create(bridge.command)
+    bridge.await_problem("DeadLetter", "cannot look up")  # before anything is written to it
     kafka.send(bridge.command, [b"not JSON"])
+    bridge.await_problem("DeadLetter", "cannot write")
     bridge.await_problem("DeadLetter", "Unknown topic")
     kafka.create(bridge.topic("DeadLetter"))
     kafka.delete(bridge.topic("Results"))
