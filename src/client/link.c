@@ -16,6 +16,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -645,6 +646,11 @@ void link_move(struct link *link, const struct error *reason)
 bool link_is_open(const struct link *link)
 {
 	return link->state == LINK_OPEN;
+}
+
+bool link_is_hung_up(const struct link *link)
+{
+	return link_is_open(link) && poll(&(struct pollfd){link->descriptor, POLLRDHUP, 0}, 1, 0) > 0;
 }
 
 bool link_is_plaintext(const struct link *link)

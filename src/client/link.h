@@ -84,6 +84,8 @@ void link_want(struct link *link);
 /* Answers are awaited: silence is looked into. */
 void link_expect(struct link *link, bool expects);
 bool link_is_open(const struct link *link);
+/* Whether the node has closed the connection, which the loop has yet to notice. */
+bool link_is_hung_up(const struct link *link);
 bool link_is_plaintext(const struct link *link); /* its current address is reached by TCP without TLS */
 const char *link_address(const struct link *link);
 msec link_since(const struct link *link); /* when it turned to this address; 0: it has had no other */

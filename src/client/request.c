@@ -352,7 +352,9 @@ static void send_or_wait(struct clusterd_request *request)
 	if (request->stream != 0 || request->paused || request->doomed)
 		return;
 	set_needs_cluster(request, request->mobility == MOBILITY_FREE || request->mobility == MOBILITY_UNTIL_SENT);
-	if (!link_is_open(client->link) && !goes_direct(request) && routing_old_link(request) == NULL)
+	/* A request that cannot be repeated must not go to a connection that closed while the client was idle. */
+	bool is_open = link_is_open(client->link) && !(request->once && link_is_hung_up(client->link));
+	if (!is_open && !goes_direct(request) && routing_old_link(request) == NULL)
 		link_want(client->link);
 	else if (request->mobility == MOBILITY_UNTIL_SENT && !client->failover.settled)
 		expect_answers(client);

@@ -1,5 +1,6 @@
 /* Calls a service through libclusterd, and prints the code and the reply or the error.
- * Usage: caller ADDRESSES blocking|begin NODE SERVICE METHOD DATA TIMEOUT_MS */
+ * Usage: caller ADDRESSES blocking|begin|again NODE SERVICE METHOD DATA TIMEOUT_MS
+ * With `again`, it repeats the call for each byte of its standard input. */
 #include <clusterd_rpc.h>
 
 #include <stdio.h>
@@ -29,12 +30,15 @@ int main(int argc, char **argv)
 		                          &done);
 		while (!done)
 			clusterd_client_poll(client, CLUSTERD_NO_TIMEOUT);
-	} else {
+	}
+	for (bool calls = strcmp(argv[2], "begin") != 0; calls;
+	     calls = strcmp(argv[2], "again") == 0 && getchar() != EOF) {
 		char *reply = NULL;
 		size_t size = sizeof error.text;
 		int code = clusterd_client_rpc(client, node, argv[4], argv[5], argv[6], strlen(argv[6]), &reply, &size,
 		                               timeout_ms, &error);
 		printf("%d %.*s\n", code, (int)size, code != 0 ? error.text : reply);
+		fflush(stdout);
 		clusterd_free(reply);
 	}
 	clusterd_client_destroy(client);

@@ -85,7 +85,13 @@ until_true "a call is in flight" stat_is b extension_probe_held 1
 library blocking c probe never "" $((100000 * slowness)) >"$work/through_b" &
 application=$!
 until_true "so is one of libclusterd, through that node" stat_is c extension_probe_held 1
+mkfifo "$work/again" && exec {again}<>"$work/again"
+library again c probe say hi $((10000 * slowness)) < <(head -c 1 <&"$again") >"$work/idle" &
+idle=$!
+until_true "another client has called, and is idle" grep -q . "$work/idle"
 kill_member b
+echo >&"$again" && wait "$idle"
+same "it notices the closed connection before its next call" "$(xargs <"$work/idle")" "0 hi 0 hi"
 wait "$application"
 has "it fails instead of being repeated at the next address" "$(cat "$work/through_b")" "-15 "
 wait "$caller"
