@@ -47,10 +47,11 @@
 	"SELECT name || '@' || version FROM json_each(?1) AS r JOIN process ON name = r.value ->> 'name'" \
 	" AND version = r.value ->> 'version' WHERE source = ?2"
 
-/* The call that has failed last. One whose failure a scope has taken counts only if there is no other. */
+/* The call that the instance's error names, or else the last failure, preferably one that no scope has caught. */
 #define SQL_FAILED_CALL \
 	"SELECT ref FROM pi_call WHERE instance = CAST(?1 AS INTEGER) AND state = 'failed' AND kind = 'process'" \
-	" ORDER BY result IS NOT NULL, returned_ms DESC, ref LIMIT 1"
+	" ORDER BY (SELECT instr(error, ' (call ' || ref || ') ') > 0 FROM pi_instance WHERE id = instance) DESC," \
+	" result IS NOT NULL, returned_ms DESC, ref LIMIT 1"
 #define SQL_LAST_FAILED_ATTEMPT \
 	"SELECT detail ->> '$.attempt' FROM pi_history WHERE instance = CAST(?1 AS INTEGER) AND ref = CAST(?2 AS INTEGER)" \
 	" AND kind IN ('attempt_failed', 'call_failed') ORDER BY seq DESC LIMIT 1"

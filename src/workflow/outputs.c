@@ -15,6 +15,7 @@ struct evaluation {
 	struct arena *arena;
 	struct json_writer json;
 	struct slice last_path;
+	bool searches_inputs; /* a pattern looks for files that the step writes beside an input */
 	struct error *error;
 };
 
@@ -62,6 +63,8 @@ static int write_path(struct evaluation *evaluation, const struct output_rule *r
 		return error_set(evaluation->error, ERR_INVALID,
 		                 "the output \"%.200s\" is not a path inside the working directory", path);
 	json_write_slice(&evaluation->json, rule->kind == OUTPUT_PATTERN ? "pattern" : "path", evaluation->last_path);
+	evaluation->searches_inputs |= rule->kind == OUTPUT_PATTERN &&
+	                               strncmp(evaluation->last_path.data, FILE_INPUTS, strlen(FILE_INPUTS)) == 0;
 	json_write_bool(&evaluation->json, "directory", rule->is_directory);
 	json_write_bool(&evaluation->json, "optional", rule->is_optional);
 	return 0;
@@ -108,6 +111,13 @@ int outputs_evaluate(const struct definition *process, struct slice args, enum w
 	json_begin_array(&evaluation.json, "attached");
 	for (uint32_t i = 0; i < settings->file_count; i++)
 		json_write_slice(&evaluation.json, NULL, settings->files[i].path);
+	uint32_t input_count = 0;
+	const struct process_file *inputs = evaluation.searches_inputs
+	                                            ? file_values_as_attachments(process->argument_files, args, arena,
+	                                                                         &input_count)
+	                                            : NULL;
+	for (uint32_t i = 0; i < input_count; i++)
+		json_write_slice(&evaluation.json, NULL, inputs[i].path);
 	json_end_array(&evaluation.json);
 	json_end_object(&evaluation.json);
 	if (code == 0)

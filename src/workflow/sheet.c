@@ -268,7 +268,8 @@ static void survey_rows(struct sheet *sheet)
 /* Sorting a sheet can move its header below some records, which must not be lost. */
 static int skip_title(struct sheet *sheet, const struct csv_reader *row, struct error *error)
 {
-	if (is_record(sheet, row))
+	bool names_separator = row->row == 1 && slice_is(row->cells[0].text, "sep="); /* a line for Excel */
+	if (!names_separator && is_record(sheet, row))
 		return error_set(error, ERR_INVALID,
 		                 "row %zu could be a record, but is above the header in row %zu; move or remove it",
 		                 row->row, sheet->header.row);

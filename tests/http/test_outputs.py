@@ -83,6 +83,9 @@ class Outputs(FileTest):
         for name in (".inputs/in.txt", "attached.txt"):
             self.assertIn("has that path", self.run_failing(*self.step("File", "", "stdout = file output = id", name)))
 
+    def test_a_pattern_finds_what_is_written_beside_an_input(self):
+        self.assertEqual(self.made("[File]", "touch .inputs/in.txt.idx", 'output = f"{data}*"'), ["in.txt.idx"])
+
     def test_a_missing_output_lists_what_was_written(self):
         self.assertIn('the output "x" is missing; the step wrote d, d/y, z (a file beside an input is not',
                       self.run_failing(*self.step("File", "mkdir d; touch d/y z", "output = id")))

@@ -23,6 +23,7 @@
 struct search {
 	const char *directory;
 	struct name_map attached; /* the attached files, and the directories that they are in */
+	bool enters_inputs;       /* the current pattern begins in their directory, and `attached` has the inputs too */
 	struct arena arena;
 	struct json_writer json;
 	struct buffer failure;
@@ -64,7 +65,7 @@ static FTSENT *next_entry(const struct search *search, FTS *walk, const char **r
 		if (entry->fts_level == 0 || entry->fts_info == FTS_DP)
 			continue;
 		*ret_path = entry->fts_path + strlen(search->directory) + 1;
-		if (!outputs_path_is_input(slice_of(*ret_path)))
+		if (search->enters_inputs || !outputs_path_is_input(slice_of(*ret_path)))
 			return entry;
 		fts_set(walk, entry, FTS_SKIP);
 	}
@@ -156,6 +157,7 @@ static void match(struct search *search, char *pattern, bool wants_directories, 
 	const char **parts = arena_alloc(&search->arena, (strlen(pattern) + 1) * sizeof *parts);
 	const char *path;
 	int depth = 0;
+	search->enters_inputs = strncmp(pattern, FILE_INPUTS, strlen(FILE_INPUTS)) == 0;
 	while (pattern != NULL)
 		parts[depth++] = strsep(&pattern, "/");
 	FTS *walk = access(search->directory, R_OK | X_OK) == 0 ? start_walk(search) : NULL;
@@ -175,6 +177,7 @@ static void match(struct search *search, char *pattern, bool wants_directories, 
 	}
 	if (walk != NULL)
 		fts_close(walk);
+	search->enters_inputs = false;
 	sort_first(found, found->count);
 }
 

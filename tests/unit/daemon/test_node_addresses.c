@@ -31,6 +31,16 @@ static void each_address_beats_those_before_it(void **state)
 		assert_ptr_equal(own_address_choose(all, i + 1), &all[i]);
 }
 
+static void the_lasting_address_is_in_the_prefix_of_the_route(void **state)
+{
+	static const char *const texts[] = {"[fd02::5]:1", "[fd01::5]:1", "[fd01::abcd]:1"};
+	struct own_address all[] = {{.lasting = true}, {.lasting = true}, {.routed = true}};
+	(void)state;
+	for (size_t i = 0; i < 3; i++)
+		assert_true(address_parse(texts[i], &all[i].address));
+	assert_ptr_equal(own_address_choose(all, 3), &all[1]);
+}
+
 static void names_outlast_a_restart_and_bad_lines(void **state)
 {
 	struct address addresses[ADDRESS_CHOICES];
@@ -61,6 +71,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_address_beats_those_before_it),
+		cmocka_unit_test(the_lasting_address_is_in_the_prefix_of_the_route),
 		cmocka_unit_test_setup_teardown(names_outlast_a_restart_and_bad_lines, fixture_setup, fixture_teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

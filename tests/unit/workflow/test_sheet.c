@@ -169,6 +169,7 @@ static void only_the_section_with_the_header_is_read(void **state)
 	expect("id,n\n[blank],\nb,\n", "[{\"id\":\"[blank]\"},{\"id\":\"b\"}]");
 	assert_non_null(strstr(buffer_string(&warnings), "row 2 looks like a heading"));
 	expect("[Run],\nReads,2\n[Data],\nid,n\na,\n[Cloud],\nb,\n", "[{\"id\":\"a\"}]");
+	expect("sep=;\nid;n\na;\n", "[{\"id\":\"a\"}]");
 	expect("id,note,n\na,\",1\nb,\",2\n", "[{\"id\":\"a\",\"n\":2}]");
 	assert_non_null(strstr(buffer_string(&warnings), "row 2, column 2: the quotes enclose several lines"));
 	expect("id\tnote\na\t\"\nb\t\"\n", "[{\"id\":\"a\"}]");

@@ -2,6 +2,7 @@
  * --output-tree. Nothing is deleted, so it warns of what could be mistaken for a part of the result. */
 #include "ask.h"
 #include "files.h"
+#include "interrupt.h"
 
 #include "base/memory.h"
 #include "base/name_map.h"
@@ -206,6 +207,9 @@ int await_end_with_files(struct context *context, uint64_t id, const struct argu
 	if (code != EXIT_DONE || (flat == NULL && tree == NULL))
 		return code;
 	fflush(stdout);
+	interrupt_say("clusterctl: the download is incomplete; repeat it with: clusterctl workflow wait %" PRIu64
+	              " %s DIR\n",
+	              id, tree != NULL ? "--output-tree" : "--output-dir");
 	if ((code = ask_row(context, SQL(SQL_INSTANCE_RESULT, DECIMAL(id)), &row)) != EXIT_DONE)
 		return code;
 	if (row.size == 0)

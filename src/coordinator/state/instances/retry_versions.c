@@ -16,13 +16,16 @@ struct changes {
 
 static void compare(struct changes *changes, const struct definition *process, uint32_t from)
 {
-	uint32_t to = registry_newest_of(changes->registry, process)->version;
+	const struct definition *newest = registry_newest_of(changes->registry, process);
+	uint32_t to = newest->version;
 	if (to <= from || !name_map_add(&changes->listed, process->name, process))
 		return;
 	json_begin_object(&changes->json, NULL);
 	json_write_slice(&changes->json, "process", process->name);
 	json_write_uint(&changes->json, "from", from);
 	json_write_uint(&changes->json, "to", to);
+	if (newest->path.size != 0 && !slice_equal(newest->path, process->path))
+		json_write_slice(&changes->json, "file", newest->path);
 	json_end_object(&changes->json);
 }
 
@@ -71,10 +74,13 @@ struct text *retry_versions_warning(struct slice detail)
 {
 	struct buffer text = BUFFER_EMPTY, name = BUFFER_EMPTY, response = BUFFER_EMPTY;
 	struct json_writer json = {.out = &response};
-	JSON_EACH (change, json_get(detail, "versions"))
+	JSON_EACH (change, json_get(detail, "versions")) {
 		buffer_format(&text, "%s%s@%lld instead of @%lld", text.size == 0 ? "further calls use " : ", ",
 		              json_get_text(change, "process", &name), json_get_number(change, "to"),
 		              json_get_number(change, "from"));
+		if (*json_get_text(change, "file", &name) != '\0')
+			buffer_format(&text, " (from another file, %s)", buffer_string(&name));
+	}
 	buffer_append_string(&text, "; a workflow keeps its versions only if every retry has --same-versions");
 	json_begin_object(&json, NULL);
 	json_write_slice(&json, "warning", buffer_slice(&text));
