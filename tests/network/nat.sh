@@ -1,10 +1,11 @@
 #!/bin/bash
-# Two agents with the same private address, each behind a masquerading router, run a pipeline with files for three servers
-# with default timeouts. Meanwhile a router forgets its table, the other changes its address, and the leader dies.
-#   nat.sh CLUSTERD CLUSTERCTL
+# Two agents with the same private address, each behind a masquerading router, run a pipeline with files for three servers.
+# Meanwhile a router forgets its table, the other changes its address, and the leader dies.
+# Before that, an agent keeps its locks through such changes.
+#   [ELECTION_TIMEOUT=2s] nat.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
 . "$(dirname "$0")/../cluster/lib/namespaces_lib.sh"
-CLUSTERD=$1 CLUSTERCTL=$2 CLUSTERD_ELECTION_TIMEOUT=250ms
+CLUSTERD=$1 CLUSTERCTL=$2 CLUSTERD_ELECTION_TIMEOUT=${ELECTION_TIMEOUT:-250ms}
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/../cluster/lib/nodes.sh"
 . "$(dirname "$0")/../cluster/lib/firewall_lib.sh"
@@ -18,9 +19,26 @@ hosts a b c
 hosts_behind_nat x y z
 agent=(--role agent --outbound-only --join "$(address_in a):9189")
 for name in a b c; do start $name --expect 3 --join "$(address_in a):9189"; done
-for name in x y; do start $name --tag $name=1 "${agent[@]}"; done
+listen=0.0.0.0:9189 start x --tag x=1 "${agent[@]}"
+start y --tag y=1 "${agent[@]}"
 until_true "the cluster forms" agree a b c x y
 of a setting set problem_after 1s >/dev/null
+
+# The locks are renewed at different times, so that a change comes just before the renewal of one.
+holders=()
+for lock in 1 2 3 4 5 6; do
+	of x lock "held-$lock" -- sh -c "touch has-$lock; until [ -e release ]; do sleep 0.5; done" &
+	holders+=($!)
+	sleep 0.55
+done
+until_true "the agent holds the locks" test -e has-6
+machine_moves() { inside x sh -ec "ip -4 addr flush dev out; ip addr add $1/24 dev out; ip route add default via 192.168.1.1"; }
+for change in "machine_moves 192.168.1.7" "router_moves x 10.77.9.8" "machine_moves $private_address"; do
+	$change && sleep 8
+	for holder in "${holders[@]}"; do kill -0 "$holder" || fail "a lock is lost after $change"; done
+done
+touch release
+for holder in "${holders[@]}"; do wait "$holder" || fail "a holder has failed"; done
 
 # Each step waits for the file go-N, so that a fault strikes just before it delivers its output.
 cat >step.sh <<SCRIPT

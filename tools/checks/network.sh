@@ -5,5 +5,7 @@
 
 build dev clusterd clusterctl
 programs=("$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl")
-[ "${1:-nat}" != nat ] || bash "$PWD/tests/network/nat.sh" "${programs[@]}" || exit
+for timeout in 250ms 2s; do
+	[ "${1:-nat}" != nat ] || ELECTION_TIMEOUT=$timeout bash "$PWD/tests/network/nat.sh" "${programs[@]}" || exit
+done
 [ "$*" = nat ] || bash "$PWD/tests/network/network.sh" "${programs[@]}" "$@"

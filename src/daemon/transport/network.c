@@ -255,6 +255,7 @@ static void open_peers(struct network *network, struct loop *loop, const struct 
 		.secret = network->secret,
 		.secret_file = secret_source_path(network->secret_source),
 		.local = network->config->secret_file == NULL,
+		.outbound_only = network->config->outbound_only,
 		.seed = options->seed,
 		.election_timeout = network->config->election_timeout,
 	};

@@ -14,14 +14,21 @@
 #define FILE_SIZE_MAX (1u << 20)
 #define SELF_ASSIGNED 0xA9FE /* 169.254.0.0/16 */
 
+/* Temporary addresses exist only in prefixes of 64 bits. */
+static bool share_ipv6_prefix(const struct address *left, const struct address *right)
+{
+	const struct sockaddr_in6 *one = (const void *)&left->storage, *other = (const void *)&right->storage;
+	return left->any.sa_family == AF_INET6 && memcmp(&one->sin6_addr, &other->sin6_addr, 8) == 0;
+}
+
 /* The kernel prefers a temporary address as a source, so the lasting one beside it comes next. */
 static int rank(const struct own_address *one, const struct own_address *routed)
 {
 	if (one->former)
-		return 6;
+		return 7;
 	if (routed != NULL && one->lasting && one->address.any.sa_family == routed->address.any.sa_family &&
 	    strcmp(one->interface, routed->interface) == 0)
-		return 4 + one->routed;
+		return one->routed ? 6 : 4 + share_ipv6_prefix(&one->address, &routed->address);
 	if (one->routed)
 		return 3;
 	return one->lasting ? 1 + one->connected : 0;
@@ -195,6 +202,9 @@ bool own_address_find(const struct config *config, bool ipv6, bool is_member, st
 	bool routed = false;
 	for (size_t i = 0; i < config->join_count && !decided && !routed; i++)
 		routed = mark_route(config->join[i], all, count);
+	/* Nothing is sent to these addresses, which are reserved for documentation. They select the default routes. */
+	if (!decided && !is_member && config->join_count == 0)
+		routed = mark_route_to("203.0.113.1:9", all, count) || mark_route_to("[3fff::1]:9", all, count);
 	const struct own_address *best = own_address_choose(all, count);
 	if (best != NULL) {
 		*ret_address = *best;

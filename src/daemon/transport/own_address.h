@@ -17,7 +17,7 @@ struct own_address {
 	char interface[IF_NAMESIZE];
 	bool lasting;   /* not a temporary or deprecated IPv6 address, nor a self-assigned IPv4 address */
 	bool connected; /* its interface has a carrier */
-	bool routed;    /* the source of the route to --join */
+	bool routed;    /* the source of the route to --join, or of a first server's default route */
 	bool former;    /* the node has been a member with it */
 };
 

@@ -118,14 +118,18 @@ void peers_address(struct peers *peers, uint64_t member, const char *address)
 	}
 }
 
-void peers_renew(struct peers *peers, uint64_t member)
+static void connect_again(struct peers *peers, struct peer *peer)
 {
-	struct peer *peer = peer_find(peers, member);
-	if (peer == NULL || !peer->is_up || path_is_relayed(&peer->path))
-		return;
 	drop_out(peers, peer);
 	peer->out = peer_connection_create(peers, peer->address, peer, loop_now(peers->loop));
 	peer->out->tell_down = true;
+}
+
+void peers_renew(struct peers *peers, uint64_t member)
+{
+	struct peer *peer = peer_find(peers, member);
+	if (peer != NULL && peer->is_up && !path_is_relayed(&peer->path))
+		connect_again(peers, peer);
 }
 
 static struct link *need_out(struct peers *peers, struct peer *peer)
@@ -362,6 +366,9 @@ static void take_member(struct peers *peers, struct link *link)
 	if (peer->in != NULL) {
 		peers->counts.replaced++;
 		drop_in(peers, peer);
+		/* The agent's connection has ended without a packet that said so, and its tunnel came the same way. */
+		if (peer->is_up && peer->path.state.relay == PATH_DIAL_BACK)
+			connect_again(peers, peer);
 	}
 	if (generation > peer->generation)
 		peer->backoff = 0; /* failures to reach its previous process must not delay noticing the next crash */
@@ -493,6 +500,7 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 	peers->listening = mem_string(options->listening != NULL ? options->listening : options->address);
 	peers->secret_file = mem_string(options->secret_file);
 	peers->local = options->local;
+	peers->outbound_only = options->outbound_only;
 	peers->random.state = options->seed;
 	peers->connections_max = options->connections_max != 0 ? options->connections_max : PEERS_CONNECTIONS_MAX;
 	peers->connect_ms = options->connect_ms != 0 ? options->connect_ms : PEERS_CONNECT_MS;

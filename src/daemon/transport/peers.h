@@ -48,6 +48,7 @@ struct peers_options {
 	const struct secret *secret; /* must outlive it */
 	const char *secret_file;     /* for people, whose secret is not the right one; NULL: there is nothing to say */
 	bool local;                  /* no peers but on loopback: nobody else has the secret */
+	bool outbound_only;
 	uint64_t seed;               /* differs for each start */
 	uint32_t connections_max;    /* incoming, of members; 0: PEERS_CONNECTIONS_MAX */
 	msec election_timeout;

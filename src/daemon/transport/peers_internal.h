@@ -93,6 +93,7 @@ struct peers {
 	char *listening;
 	char *secret_file;
 	bool local;
+	bool outbound_only;
 	struct connection_node self;
 	struct connection_config config; /* of outgoing connections */
 	struct random random;

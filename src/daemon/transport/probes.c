@@ -6,6 +6,7 @@
 #include "daemon/transport/peers_internal.h"
 
 #define ANY_RELAY UINT64_MAX
+#define OVERDUE_TICKS 3
 
 static bool acknowledges(const struct link *link)
 {
@@ -101,12 +102,21 @@ static void try_spare(struct peers *peers, const struct peer *peer, uint64_t rel
 	link->relay = relay;
 }
 
+/* An outbound-only agent may change its address at any time. The silence can last longer than a lock has left, so the agent
+ * tries a spare connection earlier. That is safe with a busy server, which acknowledges the old connection first. */
+static bool is_overdue(const struct peers *peers, const struct path *path)
+{
+	return peers->outbound_only && path->member.server && path->connected && path->waiting &&
+	       path->ticks > OVERDUE_TICKS;
+}
+
 /* A member before 0.7 has already dropped the old connection for the spare one. */
 static void take_acknowledgement(struct link *link, uint32_t bits)
 {
 	struct peers *peers = link->peers;
 	struct peer *peer = peer_find(peers, link->member);
-	if (link->purpose.spare && acknowledges(link) && !path_prefers(&peer->path, link->relay)) {
+	if (link->purpose.spare && acknowledges(link) && !path_prefers(&peer->path, link->relay) &&
+	    !is_overdue(peers, &peer->path)) {
 		peer_connection_destroy(link);
 		return;
 	}
@@ -176,7 +186,7 @@ void probes_tick(void *context)
 		struct path_actions actions = path_tick(&peers->paths, &peer->path);
 		if (actions.probe != 0)
 			send_probe(peer->out, actions.probe);
-		if (actions.try_direct)
+		if (actions.try_direct || (is_overdue(peers, &peer->path) && !peer->path.state.silent))
 			try_spare(peers, peer, 0);
 		if (actions.try_dial_back && dial_back_is_possible(peer))
 			try_spare(peers, peer, PATH_DIAL_BACK);

@@ -141,9 +141,51 @@ static void tell_snapshot(const struct node *node, struct error *problem)
 		          (double)cluster->snapshot_received / mib, (double)cluster->snapshot_size / mib);
 }
 
+/* Finds a server that is known to run, but does not answer at its advertised address. That is the leader, or any server if
+ * this node reaches none. Gossip may call such a server failed, so a node that has never joined does not ask gossip. */
+static bool find_unreached_server(const struct node *node, struct gossip_member *ret_server)
+{
+	struct gossip_member member;
+	uint64_t leader = node_leader(node);
+	bool is_new = !node->ready && (node->agent || machine_applied_index(node->machine) == 0);
+	bool found = false;
+	if (leader != 0)
+		return contact_path(node, leader).silent && gossip_find(node->gossip, leader, ret_server);
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (member.self || !cluster_is_server(&member) || member.state == GOSSIP_LEFT)
+			continue;
+		if (contact_has(node, member.id))
+			return false;
+		if (contact_path(node, member.id).silent && (is_new || gossip_is_live(&member))) {
+			*ret_server = member;
+			found = true;
+		}
+	}
+	return found;
+}
+
+/* Adds to any other problem, because it may be the cause of that. */
+static void tell_unreached_server(const struct node *node, struct error *problem)
+{
+	const struct error before = *problem;
+	struct gossip_member server;
+	if (find_unreached_server(node, &server))
+		error_set(
+			problem, before.code != 0 ? before.code : ERR_BUSY,
+			"%s%sthis node cannot reach the server %s at %s; open that port, or correct --advertise on %s",
+			before.code != 0 ? before.text : "", before.code != 0 ? "; " : "", server.name, server.address,
+			server.name);
+}
+
 static void tell_catching_up(const struct node *node, struct error *problem)
 {
-	if (!node->agent && !node->leader && raft_leader(node->raft) != 0 && !replica_caught_up(node))
+	struct gossip_member leader;
+	if (node->agent || node->leader || raft_leader(node->raft) == 0 || replica_caught_up(node))
+		return;
+	if (!contact_is_connected(node, raft_leader(node->raft)) &&
+	    gossip_find(node->gossip, raft_leader(node->raft), &leader))
+		error_set(problem, ERR_BUSY, "connecting to the leader %s at %s", leader.name, leader.address);
+	else
 		error_set(problem, ERR_BUSY, "catching up with the leader's log: %" PRIu64 " entries are applied",
 		          machine_applied_index(node->machine));
 }
@@ -287,8 +329,8 @@ static void tell_paused(const struct node *node, struct error *problem)
 const char *node_problem(const struct node *node, struct error *ret_problem)
 {
 	static void (*const tell[])(const struct node *node, struct error *problem) = {
-		tell_mistake, tell_hung_disks, tell_unreachable, tell_snapshot,      tell_apart,
-		tell_held_up, correction_tell, tell_paused,      slow_disks_problem, tell_catching_up};
+		tell_mistake, tell_hung_disks, tell_unreachable, tell_snapshot,     tell_apart,
+		tell_held_up, correction_tell, tell_paused,      slow_disks_problem};
 	*ret_problem = node->cluster->problem;
 	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
 		tell_unreachable(node, ret_problem);
@@ -296,5 +338,8 @@ const char *node_problem(const struct node *node, struct error *ret_problem)
 		tell_outside(node, ret_problem);
 	for (size_t i = 0; i < sizeof tell / sizeof tell[0] && ret_problem->code == 0; i++)
 		tell[i](node, ret_problem);
+	tell_unreached_server(node, ret_problem);
+	if (ret_problem->code == 0)
+		tell_catching_up(node, ret_problem);
 	return ret_problem->code != 0 ? ret_problem->text : "";
 }

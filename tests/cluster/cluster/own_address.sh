@@ -86,6 +86,23 @@ until_true "a node dials itself" has_met_itself
 same "neither its problem nor its log says so" "$(of c status | cat - c.log | grep -c 'to itself')" 0
 kill_member c && rm -r c
 
+inside c ip route replace default via "$(address_in a)"
+start c
+until_true "a first server takes the address of its default route" advertises c "$(address_in c)"
+stop_member c && inside c ip route del default && start c
+until_true "it remembers that address" advertises c "$(address_in c)"
+
+stop_member c && start c --advertise 172.17.0.2:9189
+for role in agent server; do
+	kill_member a && rm -r a
+	start a --role $role --join "$(address_in c):9189"
+	names_address() { [[ $(of a status) == *"the server c at 172.17.0.2:9189"*--advertise* ]]; }
+	until_true "a new $role names the address that it cannot reach" names_address
+	for _ in 1 2 3 4 5; do sleep 0.2; names_address || fail "then it says: $(of a status)"; done
+done
+kill_member a
+kill_member c && rm -r c
+
 if inside c ip addr add fd00::1/64 dev out nodad; then
 	inside c sh -ec 'ip -4 addr flush dev out; ip addr add fd00::2/64 dev out nodad preferred_lft 0'
 	listen='[::]:9189' start c
