@@ -3,7 +3,8 @@
 #define CLUSTERD_QUERIES_WORKLOAD_H
 
 /* clang-format off */
-/* ?1 is the leader's answer to ExplainWorkload. ?2 to ?5 are a name or job id, a state, a token and a node; an empty one matches all. */
+/* ?1 is the leader's answer to ExplainWorkload. ?2 to ?5 are a job, process or workflow, a state, a token and a node.
+ * An empty one matches all. */
 #define WITH_WORKLOAD \
 	"WITH of_job AS MATERIALIZED (SELECT CAST(key AS INTEGER) AS job, value AS said FROM json_each(?1, '$.jobs'))," \
 	" of_queue AS MATERIALIZED (SELECT CAST(key AS INTEGER) AS call_queue, value AS said FROM json_each(?1, '$.queues'))," \
@@ -12,7 +13,8 @@
 	"  resource_ids, node, since_ms, reason," \
 	"  iif(state = 'waiting', coalesce(nullif(j.said, ''), q.said, replace(reason, '_', ' ')), NULL) AS why" \
 	"  FROM workload LEFT JOIN of_job AS j USING (job) LEFT JOIN of_queue AS q USING (call_queue)" \
-	"  WHERE ?2 IN ('', name, job || '') AND ?3 IN ('', state) AND ?4 IN ('', started_by) AND ?5 IN ('', node)) "
+	"  WHERE ?2 IN ('', name, job || '', (SELECT process FROM pi_instance WHERE id = instance))" \
+	"  AND ?3 IN ('', state) AND ?4 IN ('', started_by) AND ?5 IN ('', node)) "
 #define WORKLOAD_PAGE \
 	WITH_WORKLOAD "SELECT position, kind, name, state, count, job, task, instance, ref, started_by, priority, cpu, memory," \
 	" resources, resource_ids AS \"$resource_ids\", node, since_ms, reason, why FROM listed WHERE position > ?6 + 0"
@@ -26,6 +28,7 @@
 	" coalesce((SELECT group_concat(r.key || '=' || (SELECT group_concat(value) FROM json_each(r.value)), ' ')" \
 	"  FROM json_each(resource_ids) AS r), (SELECT group_concat(value || ' ' || key, ', ') FROM json_each(resources)))" \
 	"  AS resources, node, since_ms, why FROM listed ORDER BY state, position"
+#define WORK_IS_KNOWN "SELECT 1 FROM process WHERE name = ?1 UNION ALL SELECT 1 FROM job WHERE id = ?1 LIMIT 1"
 #define NODE_NAME_OF "SELECT name FROM node WHERE ?1 IN (name, id || '')"
 
 /* The parameter ?3 of NODE_TABLE. Nodes before release 0.9 have no such view. */

@@ -259,15 +259,15 @@ class Apply(NodeTest):
 
     def test_the_old_version_starts_again_after_a_failed_migration(self):
         def text(release):
-            return self.migration("rows", release) + f'job till {{ {SERVES}  needs = "rows"  env = {{R: "{release}"}} }}'
+            return self.migration("skus", release) + f'job cart {{ {SERVES}  needs = "skus"  env = {{R: "{release}"}} }}'
 
-        self.write("rows-1", "")
-        self.apply("till", text(1))
-        self.apply("till", text(2), code=1)
-        self.ctl("job", "stop", "till")
-        until(lambda: self.jobs("till", "state") == [["stopped"]])
-        self.ctl("job", "start", "till")
-        until(lambda: self.jobs("till")[-1] == [1, "running"])
+        self.write("skus-1", "")
+        self.apply("cart", text(1))
+        self.apply("cart", text(2), code=1)
+        self.ctl("job", "stop", "cart")
+        until(lambda: self.jobs("cart", "state") == [["stopped"]])
+        self.ctl("job", "start", "cart")
+        until(lambda: self.jobs("cart")[-1] == [1, "running"])
 
     def test_a_restart_among_canaries_says_what_it_leaves(self):
         for release in 1, 2:

@@ -92,8 +92,8 @@ class Pools(NodeTest):
             with suppress(ConnectionError):
                 self.hold("POST", "/v1/files", bytes(size), {"Content-Length": "16000000"})
         body = bytes(4 << 20)
-        until(lambda: self.node.request("POST", "/v1/files", body, self.heavy).status == 429)
-        self.assert_full(self.node.request("POST", "/v1/files", body, self.heavy), "HTTP requests", "64 MiB")
+        refused = until(lambda: (one := self.node.request("POST", "/v1/files", body, self.heavy)).status == 429 and one)
+        self.assert_full(refused, "HTTP requests", "64 MiB")
         self.node.post("/v1/files", body)
 
     def test_memory_of_responses(self) -> None:

@@ -64,6 +64,8 @@ class Workload(NodeTest):
         self.assertEqual(self.node.ctl("workload", "--state", "pending").returncode, 2)
         self.assertIn("no node has", self.node.ctl("workload", "--node", "b").stderr)
         self.assertEqual(self.rows(str(of_lab[0]["job"]))[0]["name"], "array")
+        self.assertEqual([row["name"] for row in self.rows("Few")], ["Plain"] * 2)
+        self.assertIn("there is no job", self.node.ctl("workload", "array.sh").stderr)
         page = self.node.get("/v1/workload?limit=4")
         rest = self.node.get(f"/v1/workload?after={page['next']}")
         self.assertEqual([row["state"] for row in page["items"] + rest["items"]], ["waiting"] * 4 + ["running"] * 3)
@@ -93,10 +95,12 @@ class Workload(NodeTest):
             programs[name] = self.node.directory / "programs" / digest
         self.ctl("submit", str(self.root / "array"), "--array", "2", "--env", "GATE=old", "--env", "GATE=fixed")
         self.assertEqual(self.node.ctl("job", "wait", "array").returncode, 1)
-        self.ctl("submit", str(self.root / "single"))
+        self.ctl("submit", str(self.root / "single"), "--name", "array", "--", "other")
         until(lambda: not programs["single"].exists())
+        self.ctl("setting", "set", "problem_after", "0s")
+        until(lambda: self.node.sql("SELECT job FROM problem_record WHERE kind = 'job_failed'") == [[1]])
         (self.root / "fixed").touch()
-        self.ctl("job", "retry", "array")
+        self.ctl("job", "retry", "1")
         self.ctl("job", "wait", "array")
         until(lambda: not programs["array"].exists())
 

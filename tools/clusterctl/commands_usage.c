@@ -111,7 +111,7 @@ static int run_top(struct context *context, const struct arguments *arguments)
 
 static int run_workload(struct context *context, const struct arguments *arguments)
 {
-	struct slice reasons, node = SLICE("");
+	struct slice reasons, known, node = SLICE("");
 	const char *word = flag_value(arguments, "--node");
 	struct reply reply;
 	const char *state = flag_or(arguments, "--state", "");
@@ -121,6 +121,10 @@ static int run_workload(struct context *context, const struct arguments *argumen
 	if (code == 0 && word != NULL && (code = ask_row(context, SQL(NODE_NAME_OF, word), &node)) == 0 &&
 	    node.size == 0)
 		return FAIL_WITH(EXIT_FAILED, "no node has the name or id %s; see `clusterctl node list`", word);
+	if (code == 0 && arguments->value_count > 0 &&
+	    (code = ask_row(context, SQL(WORK_IS_KNOWN, arguments->values[0]), &known)) == 0 && known.size == 0)
+		return FAIL_WITH(EXIT_FAILED, "there is no job, process or workflow %s; see `clusterctl workload`",
+		                 arguments->values[0]);
 	const char *parameters[] = {reasons.data, arguments->value_count > 0 ? arguments->values[0] : "", state,
 	                            flag_or(arguments, "--started-by", ""), cell_text(context, node, 0)};
 	if (code == 0)
@@ -145,7 +149,7 @@ static int run_workload(struct context *context, const struct arguments *argumen
 static const struct command_line commands[] = {
 	{
 		.words = "workload",
-		.usage = "[JOB|PROCESS]",
+		.usage = "[JOB|PROCESS|WORKFLOW]",
 		.summary = "list the tasks and steps that run or wait, with their resources, who started them and why they wait",
 		.example = "clusterctl workload --state waiting",
 		.values_max = 1,

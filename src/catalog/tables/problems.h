@@ -10,6 +10,12 @@
 #define JOB_IS_NOT_KEPT " AND id NOT IN (SELECT kept_job FROM problem_record WHERE kept_job IS NOT NULL)"
 
 /* clang-format off */
+/* A submitted program has its arguments in the line `exec` of the source that apps/submit.c writes. */
+#define ARGUMENTS_OF_JOB \
+	"coalesce((SELECT j.count || substr(rest, 1, instr(rest, char(10))) FROM (SELECT substr(source, instr(source, 'exec = '))" \
+	" AS rest FROM process WHERE name = j.name AND version = j.version AND instr(source, 'program = {path: '))), '')" \
+	" || coalesce(j.args, '')"
+
 #define EXITED_WITH_0 "(exit_code IS 0 AND exit_signal IS 0 AND coalesce(error, '') = '')"
 #define PROBLEM_STATEMENTS(X) \
 	X(STATEMENT_PROBLEM_PUT, "INSERT INTO problem_record VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, NULL, ?12)" \
@@ -29,9 +35,10 @@
 	X(STATEMENT_LAST_FAILED_INSTANCE, "SELECT process, id, substr(error, 1, 1000), 1, 0, 0" \
 	  " FROM pi_instance INDEXED BY pi_instance_failed" \
 	  " WHERE process = ?2 AND (state = 'failed' OR state = 'stuck') ORDER BY id DESC LIMIT 1") \
-	X(STATEMENT_FAILED_JOBS, "WITH failure AS (SELECT name, args, id, finished_ms FROM job INDEXED BY job_failed" \
+	X(STATEMENT_FAILED_JOBS, "WITH failure AS (SELECT name, " ARGUMENTS_OF_JOB " AS args, id, finished_ms" \
+	  "  FROM job AS j INDEXED BY job_failed" \
 	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 AND type = 'batch')," \
-	  " run AS (SELECT *, 1 AS bad FROM failure UNION ALL SELECT j.name, j.args, j.id, j.finished_ms, 0" \
+	  " run AS (SELECT *, 1 AS bad FROM failure UNION ALL SELECT j.name, " ARGUMENTS_OF_JOB ", j.id, j.finished_ms, 0" \
 	  "  FROM (SELECT name, min(id) AS oldest FROM failure GROUP BY name) AS f" \
 	  "  CROSS JOIN job AS j ON j.name = f.name AND j.parent IS NULL AND j.id > oldest AND j.state = 'completed')," \
 	  " unrepeated AS (SELECT name, max(id * bad) AS last, sum(bad) AS failed FROM run GROUP BY name, args" \

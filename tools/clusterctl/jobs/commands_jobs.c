@@ -14,7 +14,8 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
-				{"--name", NULL, "NAME", "job name (default: the program's name)"},
+				{"--name", NULL, "NAME",
+                                 "job name (default: the program's name, as run_sh for run.sh)"},
 				{"--placement", NULL, "HOW",
                                  "random (default; each task on a different node), spread, or pinned (default with "
                                  "--on); an array, or one task that reserves something, is packed by default"},
