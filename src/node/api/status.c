@@ -19,6 +19,11 @@ const char *node_leader_name(const struct node *node)
 	return cluster_member_name(node, node_leader(node));
 }
 
+const char *node_problem(const struct node *node, struct error *ret_problem)
+{
+	return cluster_problem(node, node_leader(node), ret_problem);
+}
+
 msec node_clock_offset(const struct node *node)
 {
 	return machine_clock_offset(node->machine);

@@ -115,6 +115,7 @@ bool versions_is_older(const struct node *node, uint64_t id, uint32_t version); 
 bool cluster_is_seated(const struct node *node, uint64_t id); /* in the Raft configuration, with or without a vote */
 bool cluster_has_vote(const struct node *node, uint64_t id);
 bool cluster_is_learner(const struct node *node, uint64_t id);                      /* seated without one */
+const char *cluster_problem(const struct node *node, uint64_t leader, struct error *ret_problem); /* see node_problem */
 void cluster_print_members(struct node *node, uint64_t leader, struct buffer *out); /* a JSON array */
 void cluster_print_backups(const struct node *node, struct buffer *out);            /* likewise */
 /* "": the name is not known, or `id` is 0. */

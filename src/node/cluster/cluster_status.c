@@ -143,10 +143,9 @@ static void tell_snapshot(const struct node *node, struct error *problem)
 
 /* Finds a server that is known to run, but does not answer at its advertised address. That is the leader, or any server if
  * this node reaches none. Gossip may call such a server failed, so a node that has never joined does not ask gossip. */
-static bool find_unreached_server(const struct node *node, struct gossip_member *ret_server)
+static bool find_unreached_server(const struct node *node, uint64_t leader, struct gossip_member *ret_server)
 {
 	struct gossip_member member;
-	uint64_t leader = node_leader(node);
 	bool is_new = !node->ready && (node->agent || machine_applied_index(node->machine) == 0);
 	bool found = false;
 	if (leader != 0)
@@ -165,11 +164,11 @@ static bool find_unreached_server(const struct node *node, struct gossip_member 
 }
 
 /* Adds to any other problem, because it may be the cause of that. */
-static void tell_unreached_server(const struct node *node, struct error *problem)
+static void tell_unreached_server(const struct node *node, uint64_t leader, struct error *problem)
 {
 	const struct error before = *problem;
 	struct gossip_member server;
-	if (find_unreached_server(node, &server))
+	if (find_unreached_server(node, leader, &server))
 		error_set(
 			problem, before.code != 0 ? before.code : ERR_BUSY,
 			"%s%sthis node cannot reach the server %s at %s; open that port, or correct --advertise on %s",
@@ -326,7 +325,7 @@ static void tell_paused(const struct node *node, struct error *problem)
 		          "clusterctl setting set paused false");
 }
 
-const char *node_problem(const struct node *node, struct error *ret_problem)
+const char *cluster_problem(const struct node *node, uint64_t leader, struct error *ret_problem)
 {
 	static void (*const tell[])(const struct node *node, struct error *problem) = {
 		tell_mistake, tell_hung_disks, tell_unreachable, tell_snapshot,     tell_apart,
@@ -338,7 +337,7 @@ const char *node_problem(const struct node *node, struct error *ret_problem)
 		tell_outside(node, ret_problem);
 	for (size_t i = 0; i < sizeof tell / sizeof tell[0] && ret_problem->code == 0; i++)
 		tell[i](node, ret_problem);
-	tell_unreached_server(node, ret_problem);
+	tell_unreached_server(node, leader, ret_problem);
 	if (ret_problem->code == 0)
 		tell_catching_up(node, ret_problem);
 	return ret_problem->code != 0 ? ret_problem->text : "";
