@@ -28,10 +28,14 @@ export PATH=$work/bin:$PATH
 open_gate() { touch "$work/open"; }
 
 # Prints the released columns of all rows of a catalog, read in one transaction. The schema version is left out.
+# Until 0.8, the view pi_event gave an event the latest error of its call or instance. That column is derived in the same way here.
 released_rows() { # FILE
-	awk 'BEGIN { print "BEGIN;" }
+	local event_error="(SELECT error FROM pi_call AS c WHERE c.instance = pi_event.instance AND c.ref = pi_event.ref
+		UNION ALL SELECT error FROM pi_instance WHERE id = pi_event.instance AND pi_event.ref IS NULL)"
+	event_error="CASE WHEN kind NOT IN ('start', 'call', 'idle', 'result') THEN $event_error END" \
+		awk 'BEGIN { print "BEGIN;" }
 		!($1 in columns) { order[++count] = $1 }
-		{ columns[$1] = columns[$1] ", \"" $1 "\".\"" $2 "\"" }
+		{ columns[$1] = columns[$1] ", " ($0 == "pi_event error" ? ENVIRON["event_error"] : "\"" $1 "\".\"" $2 "\"") }
 		END {
 			for (i = 1; i <= count; i++)
 				printf "SELECT \047%s\047%s FROM \"%s\"%s ORDER BY %s;\n", order[i], columns[order[i]], order[i],
