@@ -45,11 +45,11 @@ static void append_flag(struct buffer *out, const struct flag *flag)
 
 /* One line with the options of `command` that `earlier` describes, if there are any. */
 static void append_shared_flags(struct buffer *out, const struct command_line *command,
-                                const struct command_line *earlier)
+                                const struct command_line *const describers[], const struct command_line *earlier)
 {
 	size_t count = 0;
 	for (const struct flag *flag = command->flags; flag->name != NULL; flag++)
-		if (described_by(command, flag) == earlier)
+		if (describers[flag - command->flags] == earlier)
 			buffer_format(out, "%s`%s`", count++ == 0 ? "- " : ", ", flag->name);
 	if (count == 0)
 		return;
@@ -61,16 +61,17 @@ static void append_shared_flags(struct buffer *out, const struct command_line *c
 
 static void append_command(struct buffer *out, const struct command_line *command)
 {
+	const struct command_line *describers[FLAGS_MAX] = {0};
 	buffer_format(out, "\n### %s\n\n%c%s.", command->words, toupper((unsigned char)command->summary[0]),
 	              command->summary + 1);
 	if (command->usage[0] != '\0')
 		buffer_format(out, " Arguments: `%s`", command->usage);
 	buffer_append_string(out, command->flags[0].name != NULL ? "\n\n" : "\n");
-	for (const struct flag *flag = command->flags; flag->name != NULL; flag++)
-		if (described_by(command, flag) == NULL)
-			append_flag(out, flag);
+	for (size_t i = 0; command->flags[i].name != NULL; i++)
+		if ((describers[i] = described_by(command, &command->flags[i])) == NULL)
+			append_flag(out, &command->flags[i]);
 	for (size_t i = 0; command_at(i) != command; i++)
-		append_shared_flags(out, command, command_at(i));
+		append_shared_flags(out, command, describers, command_at(i));
 }
 
 void print_reference(void)
