@@ -1,3 +1,4 @@
+#include "client/contender.h"
 #include "client/client.h"
 
 #include "base/memory.h"
@@ -457,10 +458,10 @@ static void leader_finish(struct leader *leader)
 	mem_free(leader->after);
 }
 
-static int find_leader(struct clusterd_client *client, const char *name, struct leader *leader, msec deadline,
-                       struct clusterd_error *error)
+static int find_leader(struct clusterd_client *client, const char *kind, const char *name, struct leader *leader,
+                       msec deadline, struct clusterd_error *error)
 {
-	char *directory = mem_format("election/%s/", name);
+	char *directory = mem_format("%s/%s/", kind, name);
 	struct error failure;
 	int code;
 	*leader = (struct leader){.directory = directory};
@@ -480,12 +481,24 @@ static int find_leader(struct clusterd_client *client, const char *name, struct 
 	return code;
 }
 
+int contender_find_token(struct clusterd_client *client, const char *kind, const char *name, uint64_t *ret_token,
+                         int timeout_ms)
+{
+	struct leader leader;
+	client_look_at_clock(client);
+	int code = find_leader(client, kind, name, &leader, client_deadline(client, timeout_ms), NULL);
+	if (code == 0)
+		*ret_token = leader.token;
+	leader_finish(&leader);
+	return code;
+}
+
 int clusterd_election_leader(struct clusterd_client *client, const char *name, uint64_t *ret_token, char **ret_value,
                              size_t *ret_size, int timeout_ms, struct clusterd_error *error)
 {
 	struct leader leader;
 	client_look_at_clock(client);
-	int code = find_leader(client, name, &leader, client_deadline(client, timeout_ms), error);
+	int code = find_leader(client, "election", name, &leader, client_deadline(client, timeout_ms), error);
 	if (code == 0 && ret_token != NULL)
 		*ret_token = leader.token;
 	if (code == 0 && ret_size != NULL)
@@ -501,7 +514,7 @@ int clusterd_election_resign(struct clusterd_client *client, const char *name, i
 	struct leader leader;
 	client_look_at_clock(client);
 	msec deadline = client_deadline(client, timeout_ms);
-	int code = find_leader(client, name, &leader, deadline, error);
+	int code = find_leader(client, "election", name, &leader, deadline, error);
 	if (code == 0)
 		code = clusterd_key_delete(client, leader.key, CLUSTERD_ALWAYS, NULL, client_left(deadline), error);
 	leader_finish(&leader);

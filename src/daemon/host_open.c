@@ -234,6 +234,10 @@ static int open_all(struct host *host, struct error *error)
 	load_tls_policy(host, &node);
 	node.name = config->name;
 	node.address = network_address(host->network);
+	char network_id[ADDRESS_TEXT_SIZE];
+	address_network_id(network_id);
+	node.listening = config->listen;
+	node.network_id = network_id;
 	node.datacenter = config->datacenter;
 	node.tags = config->tags;
 	node.isolation_level = host_isolation_level(host);

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define HOST_SIZE 256
@@ -252,4 +253,17 @@ int address_try_bind(const struct address *address, uint16_t port, int type)
 	int failure = bind(descriptor, &local.any, local.size) == 0 ? 0 : errno;
 	close(descriptor);
 	return failure;
+}
+
+void address_network_id(char ret_id[ADDRESS_TEXT_SIZE])
+{
+	char boot[37] = "";
+	struct stat namespace;
+	int file = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+	ret_id[0] = '\0';
+	if (file < 0)
+		return;
+	if (read(file, boot, sizeof boot - 1) > 0 && stat("/proc/self/ns/net", &namespace) == 0)
+		snprintf(ret_id, ADDRESS_TEXT_SIZE, "%s/%llu", boot, (unsigned long long)namespace.st_ino);
+	close(file);
 }

@@ -53,6 +53,8 @@ uint16_t address_port(const struct address *address);
 void address_set_port(struct address *address, uint16_t port);
 /* Whether a server could bind a socket of this type to the IP address and `port` now. Returns 0 or errno's value. */
 int address_try_bind(const struct address *address, uint16_t port, int type);
+/* Names this process's network namespace among those of all machines, or gives "" if /proc does not say. */
+void address_network_id(char ret_id[ADDRESS_TEXT_SIZE]);
 
 /* A connection to a free port of this host can, when the system picks that very port for its own end, reach itself. */
 bool address_is_own_echo(int descriptor);

@@ -70,6 +70,8 @@ int node_create(const struct node_config *config, struct catalog *catalog, const
 	}
 	node->name = mem_string(config->name);
 	node->address = mem_string(config->address);
+	node->listening = mem_string(config->listening);
+	node->network_id = mem_string(config->network_id);
 	node->tags = mem_string(config->tags);
 	node->apply = apply_create(machine_applied_index(machine));
 	node->placing = placing_create(config->seed);
@@ -102,6 +104,8 @@ void node_destroy(struct node *node)
 	apply_destroy(node->apply);
 	mem_free(node->name);
 	mem_free(node->address);
+	mem_free(node->listening);
+	mem_free(node->network_id);
 	mem_free(node->tags);
 	mem_free(node->refusal);
 	buffer_finish(&node->scratch);

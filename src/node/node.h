@@ -280,6 +280,7 @@ enum isolation_level { ISOLATES_IMAGES, ISOLATES_SANDBOXES, ISOLATES_NOTHING };
 struct node_config {
 	const char *name;
 	const char *address; /* HOST:PORT, as others reach it */
+	const char *listening, *network_id; /* HOST:PORT as it listens, and its address_network_id; NULL: unknown */
 	const char *datacenter;
 	const char *tags;            /* JSON object */
 	const struct secret *secret; /* the cluster secret, which outlives the node; NULL: the node accepts no tokens */

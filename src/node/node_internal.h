@@ -59,6 +59,7 @@ struct node {
 	uint64_t uploads_proposed; /* on the leader: the index of the last entry that records uploads */
 
 	char *name, *address, *tags;
+	char *listening, *network_id; /* may be NULL */
 	uint64_t id;
 	struct node_identity identity;
 	uint64_t generation;

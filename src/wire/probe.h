@@ -9,8 +9,12 @@
 
 #define PROBE_SEEN UINT64_MAX /* Status.seen; no status has this number */
 #define PROBE_UNAVAILABLE "unavailable"
-/* For publishers: the node's address, and whether some member has another host. */
+/* For publishers: the node's advertised address, where it listens and in which network namespace, whether it accepts no
+ * connections, and whether some member has another host. A node before 0.9 sends only the first and the last. */
 #define PROBE_ADDRESS "address"
+#define PROBE_LISTENING "listening"
+#define PROBE_NETWORK_ID "network_id"
+#define PROBE_OUTBOUND "outbound"
 #define PROBE_SEVERAL_MACHINES "several_machines"
 
 struct probe {

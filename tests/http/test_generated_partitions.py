@@ -2,6 +2,9 @@
 
 Each producer numbers its lines, and logs each one before it prints it. A subscriber must have every line, unless a
 marker or its own failure has told it of that gap.
+
+It also restarts keepers while they load, and kills elected services. No reader may get a part of a state, and a standby
+must serve.
 """
 
 from __future__ import annotations
@@ -9,10 +12,12 @@ from __future__ import annotations
 import os
 import random
 import signal
+import time
 import unittest
 from pathlib import Path
+from typing import Callable
 
-from harness import until
+from harness import CLUSTERCTL, SLOWNESS, until
 from stream_clients import Client, ClientsTest
 
 # SIGUSR1 ends a producer with success. At any other end it is in the middle of a line.
@@ -31,6 +36,8 @@ for ((n = 0; n < 20000 && !last; n++)); do
     echo $n
 done
 """
+ITEMS = 500
+KEEPER = f"for part in 0 1 2 3 4; do seq -f +$$-$part-%g {ITEMS // 5}; sleep 0.1; done; echo .; exec cat"
 
 
 class GeneratedPartitions(ClientsTest):
@@ -132,15 +139,56 @@ class GeneratedPartitions(ClientsTest):
         self.ctl("job", "stop", self.name, "--wait")
         self.check_readers()
 
-    def test_each_subscriber_has_every_epoch_or_was_told(self) -> None:
-        self.node = self.start("a")
-        self.node.await_ready()
+    def restart_keepers(self, seed: int) -> None:
+        dice, name = random.Random(seed), f"kept_{seed}"
+        publish = "collection", "publish", name, "--keeper", "--epoch-line", ".", "--", "sh", "-c", KEEPER
+        keepers = [self.spawn(*publish) for _ in range(dice.randint(1, 2))]
+        readers = []
+        for _ in range(6):
+            readers.append(self.spawn("collection", "subscribe", name, "--keeper", "--wait", "--want", "state"))
+            time.sleep(dice.random() * 0.7)
+            keepers.pop(dice.randrange(len(keepers))).process.send_signal(dice.choice([9, 15]))
+            keepers.append(self.spawn(*publish))
+        for reader in readers:
+            self.assertEqual(reader.finish(), 0)
+            # An interrupted state is followed by another keeper's.
+            owners = [line.split("-")[0] for line in reader.out.read_text().splitlines()]
+            self.assertEqual(owners.count(owners[-1]), ITEMS)
+
+    def kill_leaders(self, seed: int) -> None:
+        dice, name = random.Random(seed), f"elected_{seed}"
+        announce = CLUSTERCTL, "--data-dir", str(self.node.directory), "service", "announce", name, "--", "sed", "-u"
+        candidates = {
+            word: self.spawn("election", "campaign", name, "--ttl", f"{5 * SLOWNESS}s", "--", *announce, f"s/.*/{word}/")
+            for word in ("one", "two", "three")
+        }
+        for number in [*dice.sample([9, 15], 2), 15]:
+            leader = until(lambda: self.node.ctl("service", "call", name, "1").stdout.strip(), 60)
+            candidates[leader].process.send_signal(number)
+            candidates.pop(leader).finish()
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.node = cls.start("a")
+        cls.node.await_ready()
+
+    def for_each_seed(self, *plays: Callable[[int], None]) -> None:
         first, last = map(int, os.environ.get("SEEDS", "1-1").split("-"))
         for seed in range(first, last + 1):
-            for is_group in False, True:
-                with self.subTest(seed=seed, is_group=is_group):
-                    self.play(seed, is_group)
+            for number, play in enumerate(plays):
+                with self.subTest(seed=seed, play=number):
+                    play(seed)
                 self.doCleanups()
+
+    def test_each_subscriber_has_every_epoch_or_was_told(self) -> None:
+        self.for_each_seed(lambda seed: self.play(seed, False), lambda seed: self.play(seed, True))
+
+    def test_no_reader_gets_a_part_of_a_state(self) -> None:
+        self.for_each_seed(self.restart_keepers)
+
+    def test_a_standby_serves(self) -> None:
+        self.for_each_seed(self.kill_leaders)
 
 
 if __name__ == "__main__":

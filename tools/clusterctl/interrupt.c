@@ -29,7 +29,7 @@ int interrupt_open(void)
 	return signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-void interrupt_allow(void)
+static void interrupt_allow(void)
 {
 	sigset_t signals;
 	fill(&signals);

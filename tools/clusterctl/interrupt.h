@@ -6,8 +6,6 @@
 
 /* A descriptor that can be read when one has come; until it is closed neither ends the process. */
 int interrupt_open(void);
-/* In a child: they end it as always. */
-void interrupt_allow(void);
 /* Whether one has come while the descriptor is open. */
 bool interrupt_has_come(void);
 /* The exit code for the one that has come; 0: none has. */

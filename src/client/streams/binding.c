@@ -3,6 +3,7 @@
 #include "client/streams/dialogue.h"
 #include "client/streams/door.h"
 #include "client/streams/finder.h"
+#include "client/streams/service.h"
 #include "client/streams/visit.h"
 
 #include "base/memory.h"
@@ -40,6 +41,8 @@ struct clusterd_binding {
 	char *address; /* NULL: not known */
 	bool fixed;    /* the cluster is not asked */
 	bool doubted;  /* the connection to it was lost since the cluster has told of it */
+	bool stopping; /* the connected service has sent SERVICE_STOPPING */
+	size_t sent;   /* calls that were sent and have not ended */
 	struct visitor visitor;
 	struct visit *visit;
 	struct timer timer; /* to visit again */
@@ -60,6 +63,7 @@ static void call_forget(struct clusterd_service_call *call)
 	timers_set(&binding->client->base.timers, &call->timer, MSEC_NEVER);
 	HASH_DELETE(hh, binding->calls, call);
 	binding->waiting -= call->data.size;
+	binding->sent -= call->sent;
 	buffer_finish(&call->data);
 	mem_free(call);
 }
@@ -125,6 +129,7 @@ static void call_send(struct clusterd_service_call *call)
 	binding->waiting -= call->data.size;
 	buffer_finish(&call->data);
 	call->sent = true;
+	binding->sent++;
 }
 
 static struct clusterd_service_call *call_find(const struct clusterd_binding *binding, uint64_t number)
@@ -143,6 +148,7 @@ static void lost(struct clusterd_binding *binding, const struct error *error)
 	struct error why;
 	dialogue_end(&binding->dialogue);
 	binding->doubted = !binding->fixed;
+	binding->stopping = false;
 	error_set(&why, ERR_CLOSED, "%s: lost the connection to the service; the request may have been executed: %.300s",
 	          binding->topic, error->text);
 	fail_all(binding, true, &why);
@@ -159,7 +165,8 @@ static void check_service(void *context)
 	struct error why;
 	if (binding->dialogue.channel == NULL)
 		return;
-	if (binding->finder == NULL || finder_lists(binding->finder, 0) || !channel_is_silent(binding->dialogue.channel)) {
+	bool is_listed = !binding->stopping && (binding->finder == NULL || finder_lists(binding->finder, 0));
+	if (is_listed || !channel_is_silent(binding->dialogue.channel)) {
 		timers_set(&base->timers, &binding->check, base->now + CHECK_MS);
 		return;
 	}
@@ -171,6 +178,7 @@ static void take_answer(struct clusterd_binding *binding, const struct stream_fr
 {
 	struct clusterd_service_call *call = call_find(binding, frame->time);
 	struct error why;
+	binding->stopping = binding->stopping || frame->time == SERVICE_STOPPING;
 	if (call == NULL || call->why.code != 0)
 		return; /* it was given up */
 	if (frame->type == STREAM_FAILURE)
@@ -200,7 +208,7 @@ static void binding_ready(void *context, uint32_t events)
 				refusal_read(&frame, &error);
 		}
 	}
-	if (!binding->destroyed && got < 0)
+	if (!binding->destroyed && (got < 0 || (binding->stopping && binding->sent == 0)))
 		lost(binding, &error);
 	binding_release(binding);
 }
@@ -277,7 +285,7 @@ static bool placed(void *context, uint32_t part, const char *address, uint64_t a
 		binding->visit = NULL;
 	}
 	/* The host of the old one may be gone, which nothing says for long. */
-	if (moved && binding->dialogue.channel != NULL) {
+	if (moved && binding->dialogue.channel != NULL && !binding->stopping) {
 		error_set(&why, ERR_CLOSED, "the service moved to %s", address);
 		lost(binding, &why);
 	}
@@ -390,7 +398,7 @@ struct clusterd_service_call *clusterd_service_call_begin(struct clusterd_bindin
 	timers_set(&client->base.timers, &call->timer, client_deadline(client, timeout_ms));
 	if (binding->dialogue.channel == NULL)
 		visit(binding);
-	else if (!channel_has_ended(binding->dialogue.channel))
+	else if (!binding->stopping && !channel_has_ended(binding->dialogue.channel))
 		call_send(call);
 	/* Else it is sent on the next connection, which is made when the end of this one is read. */
 	return call;

@@ -34,6 +34,7 @@ struct door {
 	struct stream_auth *auth;
 	LIST_HEAD(, channel) admitted;
 	bool loopback;
+	const char *refusal; /* see door_refuse */
 	struct channel *channel;
 	struct secret *secret;
 	struct timer pause;
@@ -138,9 +139,12 @@ static int take_input(struct stranger *stranger, struct error *error)
 	int code = !stranger->detected && stranger->input.size >= DETECT_SIZE ? detect(stranger, error) : 0;
 	if (code != 0 || !stranger->detected || stranger->input.size == 0)
 		return code;
-	if (check_access(stranger->door, stranger->channel, error) != 0) {
+	code = check_access(stranger->door, stranger->channel, error);
+	if (code == 0 && stranger->door->refusal != NULL)
+		code = error_set(error, ERR_BUSY, "%s %s", stranger->door->topic, stranger->door->refusal);
+	if (code != 0) {
 		refusal_append(&stranger->out, error);
-		return error->code;
+		return code;
 	}
 	code = greeting_take(&stranger->greeting, buffer_slice(&stranger->input), &taken, &stranger->out, error);
 	buffer_consume(&stranger->input, taken);
@@ -360,6 +364,11 @@ void door_close(struct door *door)
 	mem_free(door->topic);
 	mem_free(door->schema);
 	mem_free(door);
+}
+
+void door_refuse(struct door *door, const char *reason)
+{
+	door->refusal = reason;
 }
 
 const char *door_address(const struct door *door)

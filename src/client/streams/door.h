@@ -35,6 +35,8 @@ struct door_options {
 /* ERR_DENIED: it is to listen to others than this machine, unlisted and without a token; ERR_IO, ERR_INVALID, ERR_LIMIT. */
 int door_open(struct clusterd_client *client, const struct door_options *options, struct door **ret_door, struct error *error);
 void door_close(struct door *door);                  /* NULL is fine */
+/* Turns new connections away with ERR_BUSY and this text, which must outlive the door. NULL admits them again. */
+void door_refuse(struct door *door, const char *reason);
 const char *door_address(const struct door *door);   /* as others reach it */
 uint64_t door_life(const struct door *door);
 /* HOST:PORT of a door that listens at `port`. ERR_INVALID. */

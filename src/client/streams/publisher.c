@@ -214,8 +214,10 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	channel_pass(take_channel, feed_ready, feed);
 	TAILQ_INSERT_TAIL(&publisher->feeds, feed, entry);
 	publisher->feed_count++;
-	if (!shares_subscriber(feed))
+	if (!shares_subscriber(feed)) {
 		publisher->subscriber_count++;
+		publisher->admitted++;
+	}
 	backlog_join(&publisher->backlog, &feed->cursor, publisher->state != NULL ? STREAM_FROM_NOW : greeting->from);
 	if (state != NULL) {
 		backlog_restart(&publisher->backlog, &feed->cursor, state);

@@ -26,6 +26,7 @@ struct clusterd_publisher {
 	TAILQ_HEAD(feed_list, feed) feeds;
 	size_t feed_count;
 	size_t subscriber_count; /* after an outage, a subscriber may have several feeds */
+	uint64_t admitted;       /* subscribers so far, including those that have left */
 	size_t told_count;
 	uint64_t told_unreachable;
 	uint64_t frontier;  /* that was said; the backlog's follows when there is room */

@@ -1,52 +1,105 @@
-/* Finds the address at which other machines can reach a publisher or a service: that of the node on its machine. */
+/* See reachable.h. Other machines reach a program as they reach the node on its machine, but at another port. */
+#include "client/streams/reachable.h"
+
 #include "base/json.h"
+#include "base/json_reader.h"
 #include "base/memory.h"
-#include "client/client.h"
 #include "client/clusterd_streams.h"
 #include "net/address.h"
 #include "wire/probe.h"
 
 #include <string.h>
 
-static int find_own(const char *node_address, char **ret_listen, struct error *error)
+static const char *member_text(struct arena *arena, struct slice probe, const char *name)
+{
+	return json_keep(arena, probe_member(probe, name));
+}
+
+/* Returns ERR_IO if this network has none of the addresses of `text`. */
+static int find_own(const char *text, struct address *ret_address, struct error *error)
 {
 	struct address choices[ADDRESS_CHOICES];
-	char text[ADDRESS_TEXT_SIZE];
 	size_t count;
-	int code = address_resolve(node_address, false, choices, &count, error);
+	int code = address_resolve(text, false, choices, &count, error);
 	if (code != 0)
 		return code;
 	for (size_t i = 0; i < count; i++) {
-		if (address_try_bind(&choices[i], 0, SOCK_STREAM) != 0)
-			continue;
-		address_set_port(&choices[i], 0);
-		address_format(&choices[i], text);
-		*ret_listen = mem_string(text);
-		return 0;
+		*ret_address = choices[i];
+		if (address_try_bind(&choices[i], 0, SOCK_STREAM) == 0)
+			return 0;
 	}
 	return error_set(
 		error, ERR_IO,
 		"cannot listen at the address of the node, %s, because this program's network does not have it; "
 		"use the node on this machine, or give the addresses to listen on and to advertise",
-		node_address);
+		text);
 }
 
-int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen, int timeout_ms,
-                               struct clusterd_error *error)
+/* Every machine can listen on a wildcard, and many have the same private address, so binding proves nothing. */
+static bool shares_network(struct arena *arena, struct slice probe)
+{
+	char own[ADDRESS_TEXT_SIZE];
+	address_network_id(own);
+	return own[0] != '\0' && strcmp(own, member_text(arena, probe, PROBE_NETWORK_ID)) == 0;
+}
+
+static int choose(struct slice probe, struct arena *arena, struct reachable *ret_reachable, struct error *error)
+{
+	struct reachable found = {0};
+	struct address address;
+	char text[ADDRESS_TEXT_SIZE];
+	const char *advertised = member_text(arena, probe, PROBE_ADDRESS);
+	const char *port = strrchr(advertised, ':');
+	int code = find_own(advertised, &address, error);
+	if (code != 0 && port != NULL && shares_network(arena, probe)) {
+		found.advertise = arena_string(arena, (struct slice){advertised, (size_t)(port - advertised)});
+		code = find_own(member_text(arena, probe, PROBE_LISTENING), &address, error);
+	}
+	if (code != 0)
+		return code;
+	address_set_port(&address, 0);
+	address_format(&address, text);
+	found.listen = arena_string(arena, slice_of(text));
+	if (slice_is(probe_member(probe, PROBE_OUTBOUND), "true"))
+		found.warning = "its node is an outbound-only agent";
+	else if (address_is_loopback(&address) &&
+	         (found.advertise != NULL || slice_is(probe_member(probe, PROBE_SEVERAL_MACHINES), "true")))
+		found.warning = "its node listens on loopback";
+	*ret_reachable = found;
+	return 0;
+}
+
+int reachable_find(struct clusterd_client *client, int timeout_ms, struct arena *arena, struct reachable *ret_reachable,
+                   struct clusterd_error *error)
 {
 	struct probe probe;
 	struct clusterd_reply *reply;
-	struct buffer address = BUFFER_EMPTY;
 	struct error failure;
 	int code = request_ask_for(client, probe_request(&probe), SLICE(""), timeout_ms,
 	                           CLUSTERD__WIRE__RESPONSE__BODY_TEXT, &reply, error);
 	if (code != 0)
 		return code;
-	struct slice value = probe_member(buffer_slice(&reply->payload), PROBE_ADDRESS);
-	if (json_kind(value) == JSON_STRING)
-		json_unquote(&address, value);
-	code = find_own(buffer_string(&address), ret_listen, &failure);
-	buffer_finish(&address);
+	code = choose(buffer_slice(&reply->payload), arena, ret_reachable, &failure);
 	clusterd_reply_destroy(reply);
 	return code == 0 ? 0 : client_say(error, &failure);
+}
+
+int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen, int timeout_ms,
+                               struct clusterd_error *error)
+{
+	struct arena arena = {0};
+	struct reachable found = {0};
+	struct error failure;
+	int code = reachable_find(client, timeout_ms, &arena, &found, error);
+	if (code == 0 && found.advertise != NULL) {
+		error_set(&failure, ERR_IO,
+		          "cannot listen at the address of the node, %s, because this machine does not have it; "
+		          "behind NAT, listen on %s and advertise that address",
+		          found.advertise, found.listen);
+		code = client_say(error, &failure);
+	} else if (code == 0) {
+		*ret_listen = mem_string(found.listen);
+	}
+	arena_finish(&arena);
+	return code;
 }

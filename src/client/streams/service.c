@@ -1,5 +1,6 @@
+#include "client/streams/service.h"
+
 #include "client/client.h"
-#include "client/clusterd_streams.h"
 #include "client/streams/dialogue.h"
 #include "client/streams/door.h"
 #include "client/streams/listing.h"
@@ -276,6 +277,26 @@ const char *clusterd_service_warning(const struct clusterd_service *service)
 size_t clusterd_service_callers(const struct clusterd_service *service)
 {
 	return service->caller_count;
+}
+
+void service_begin_stop(struct clusterd_service *service)
+{
+	struct caller *caller;
+	door_refuse(service->door, "is stopping");
+	TAILQ_FOREACH (caller, &service->callers, entry)
+		dialogue_say(&caller->dialogue, STREAM_RESPONSE, SERVICE_STOPPING, SLICE(""));
+}
+
+bool service_is_busy(const struct clusterd_service *service)
+{
+	const struct caller *caller;
+	TAILQ_FOREACH (caller, &service->callers, entry) {
+		const struct dialogue *dialogue = &caller->dialogue;
+		bool has_input = dialogue->input.size > dialogue->taken;
+		if (caller->count > 0 || has_input || tls_has_output(dialogue->channel->tls, &dialogue->out))
+			return true;
+	}
+	return false;
 }
 
 int clusterd_service_withdraw(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error)

@@ -3,6 +3,7 @@
 
 #include "base/json_writer.h"
 #include "node/api/request.h"
+#include "node/cluster/cluster.h"
 #include "wire/probe.h"
 
 #define LEADERLESS_MS 500 /* an ordinary election is shorter */
@@ -74,6 +75,11 @@ void availability_answer(struct node *node, uint64_t connection, uint32_t stream
 	if (reason != NULL)
 		json_write_slice(&json, PROBE_UNAVAILABLE, slice_of(reason));
 	json_write_string(&json, PROBE_ADDRESS, node->address);
+	if (node->listening != NULL) {
+		json_write_string(&json, PROBE_LISTENING, node->listening);
+		json_write_string(&json, PROBE_NETWORK_ID, node->network_id);
+	}
+	json_write_bool(&json, PROBE_OUTBOUND, outbound_is_self(node));
 	json_write_bool(&json, PROBE_SEVERAL_MACHINES, has_several_machines(node));
 	json_end_object(&json);
 	node_respond(node, connection, stream, &response, buffer_slice(&node->scratch));

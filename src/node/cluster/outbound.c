@@ -61,6 +61,11 @@ static bool is_on_other_loopback(const struct node *node, const struct gossip_me
 	       (of_member(member) != NOT_OUTBOUND || contact_path(node, member->id).relay != 0);
 }
 
+bool outbound_is_self(const struct node *node)
+{
+	return of_self(node) != NOT_OUTBOUND;
+}
+
 bool outbound_hides_tasks(const struct node *node, const struct gossip_member *member)
 {
 	return of_member(member) == DECLARED ||

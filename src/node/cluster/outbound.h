@@ -14,6 +14,7 @@
 void outbound_describe(const struct node *node, const struct gossip_member *member, struct path_member *facts);
 /* Whether the member must not run a task that other machines connect to. */
 bool outbound_hides_tasks(const struct node *node, const struct gossip_member *member);
+bool outbound_is_self(const struct node *node); /* whether this node is such an agent */
 void outbound_peer_up(struct node *node, uint64_t member);
 void outbound_review(struct node *node); /* about every second */
 

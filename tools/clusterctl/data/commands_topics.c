@@ -3,6 +3,7 @@
 #include "markers.h"
 
 #define KEEP_RUNNING_HELP "if another program takes over the name, warn, and take it again when it is free"
+#define GRACE_HELP "after SIGTERM, how long COMMAND may go on printing before it is killed (default 5s)"
 
 static const struct command_line commands[] = {
 	{
@@ -28,7 +29,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "topic publish",
 		.usage = "NAME [-- COMMAND…]",
-		.summary = "publish the lines of COMMAND or stdin; lines that arrive together form one epoch",
+		.summary = "publish the lines of COMMAND or stdin; by default, lines that arrive together form one epoch",
 		.example = "clusterctl topic publish numbers -- seq 100",
 		.values_max = 1,
 		.flags =
@@ -46,6 +47,8 @@ static const struct command_line commands[] = {
 				{"--drop-unreachable", NULL, NULL,
                                  "drop a subscriber whose session has expired and whose machine does not answer"},
 				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
+				{"--epoch-line", NULL, "TEXT", "end an epoch only at a line that equals TEXT, which is not published"},
+				{"--grace", NULL, "DURATION", GRACE_HELP},
 			},
 		.run = run_topic_publish,
 	},
@@ -71,7 +74,7 @@ static const struct command_line commands[] = {
 		.usage = "NAME [-- COMMAND…]",
 		.summary =
 			"publish a collection; the lines +ITEM and -ITEM of COMMAND or stdin add and remove one item",
-		.example = "clusterctl collection publish basket -- echo +apple",
+		.example = "clusterctl collection publish basket --epoch-line . -- printf '+apple\\n.\\n'",
 		.values_max = 1,
 		.flags =
 			{
@@ -89,6 +92,8 @@ static const struct command_line commands[] = {
 				{"--drop-unreachable", NULL, NULL,
                                  "drop a subscriber whose session has expired and whose machine does not answer"},
 				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
+				{"--epoch-line", NULL, "TEXT", "apply changes only at a line that equals TEXT, and serve nobody before the first; without it, readers can see a part of the state"},
+				{"--grace", NULL, "DURATION", GRACE_HELP},
 			},
 		.run = run_collection_publish,
 	},
@@ -130,6 +135,7 @@ static const struct command_line commands[] = {
 				{"--reply-timeout", NULL, "DURATION",
                                  "send one request at a time, and restart COMMAND if it does not reply in this time"},
 				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
+				{"--grace", NULL, "DURATION", "after SIGTERM, how long the requests in progress may take (default 5s)"},
 			},
 		.run = run_service_announce,
 	},

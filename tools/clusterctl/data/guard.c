@@ -15,6 +15,7 @@
 struct guard {
 	pid_t command; /* 0: it has ended */
 	int exit_code;
+	int killed_code;
 };
 
 int guard_exit_code(int status)
@@ -22,7 +23,7 @@ int guard_exit_code(int status)
 	return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNAL + WTERMSIG(status);
 }
 
-void guard_exec(const char *const *argv)
+void guard_exec(const char *const *argv, int refused_code)
 {
 	static const int changed[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD, SIGPIPE, SIGTSTP, SIGTTIN, SIGTTOU};
 	sigset_t none;
@@ -33,7 +34,7 @@ void guard_exec(const char *const *argv)
 	execvp(argv[0], (char *const *)(uintptr_t)argv);
 	int failure = errno;
 	fprintf(stderr, "clusterctl: cannot run %s: %s\n", argv[0], strerror(failure));
-	_exit(failure == ENOENT ? 127 : 126);
+	_exit(failure == ENOENT ? GUARD_NOT_FOUND : refused_code);
 }
 
 static void note_end(void *context, pid_t pid, int status)
@@ -42,7 +43,7 @@ static void note_end(void *context, pid_t pid, int status)
 	if (pid != guard->command)
 		return;
 	guard->command = 0;
-	guard->exit_code = guard_exit_code(status);
+	guard->exit_code = WIFSIGNALED(status) && guard->killed_code != 0 ? guard->killed_code : guard_exit_code(status);
 }
 
 /* Dies with the guard, whatever becomes of that. */
@@ -100,9 +101,9 @@ static void watch_over(struct guard *guard)
 	}
 }
 
-static void be_guard(pid_t parent, guard_become *become, const void *context, bool in_front)
+static void be_guard(pid_t parent, guard_become *become, const void *context, bool in_front, int killed_code)
 {
-	struct guard guard = {.exit_code = EXIT_SIGNAL + SIGKILL};
+	struct guard guard = {.exit_code = EXIT_SIGNAL + SIGKILL, .killed_code = killed_code};
 	setpgid(0, 0);
 	if (in_front)
 		tcsetpgrp(STDIN_FILENO, getpid());
@@ -118,7 +119,7 @@ static void be_guard(pid_t parent, guard_become *become, const void *context, bo
 	_exit(guard.exit_code);
 }
 
-pid_t guard_start(guard_become *become, const void *context, bool in_front)
+pid_t guard_start(guard_become *become, const void *context, bool in_front, int killed_code)
 {
 	sigset_t all;
 	sigset_t before;
@@ -127,7 +128,7 @@ pid_t guard_start(guard_become *become, const void *context, bool in_front)
 	sigprocmask(SIG_SETMASK, &all, &before); /* the guard has the parent's handlers: they never run there */
 	pid_t guard = fork();
 	if (guard == 0)
-		be_guard(parent, become, context, in_front);
+		be_guard(parent, become, context, in_front, killed_code);
 	int failure = errno;
 	if (guard > 0)
 		setpgid(guard, guard); /* whoever is first */

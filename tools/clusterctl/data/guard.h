@@ -6,16 +6,20 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#define GUARD_NOT_EXECUTABLE 126
+#define GUARD_NOT_FOUND 127
+
 /* Becomes the command; does not return. */
 typedef void guard_become(const void *context);
 
 /* Starts a guard, and the command under it, both in a process group that has the guard's pid; `in_front` of the terminal, or once it asks
  * that. Signals to the group are the command's, but Ctrl-Z does not stop it. The guard ends when the command has ended, with its exit code,
- * or 128 and the signal that ended it; after a SIGTERM, SIGINT or SIGHUP to the group when all that the command has started has ended,
+ * or 128 and the signal that ended it (`killed_code` instead, unless that is 0); after a SIGTERM, SIGINT or SIGHUP to the group when all that the command has started has ended,
  * too: shells let what they start in the background ignore some of them. −1 with errno: no process can be started. */
-pid_t guard_start(guard_become *become, const void *context, bool in_front);
-/* For the end of a guard_become: restores the signals, and executes the command, or exits as a shell would. */
-_Noreturn void guard_exec(const char *const *argv);
+pid_t guard_start(guard_become *become, const void *context, bool in_front, int killed_code);
+/* For the end of a guard_become: restores the signals, and executes the command, or exits with GUARD_NOT_FOUND, or
+ * with `refused_code` if the file cannot be executed. */
+_Noreturn void guard_exec(const char *const *argv, int refused_code);
 int guard_exit_code(int status); /* from a status of waitpid */
 /* SIGKILL to all below the guard, which ends then. */
 void guard_kill(pid_t guard);

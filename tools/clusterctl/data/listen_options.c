@@ -1,25 +1,29 @@
-/* The options --listen and --reachable; see listen_options.h. */
+/* The options --listen, --advertise and --reachable; see listen_options.h. */
 #include "listen_options.h"
 
-#include "client/clusterd_streams.h"
+#include "client/streams/reachable.h"
 
-int listen_options_read(struct context *context, const struct arguments *arguments, const char **ret_address)
+int listen_options_read(struct context *context, const struct arguments *arguments, const char **ret_listen,
+                        const char **ret_advertise)
 {
 	struct clusterd_error error;
-	char *address;
+	struct reachable found = {.listen = flag_value(arguments, "--listen")};
+	const char *advertise = flag_value(arguments, "--advertise");
 	bool reachable = flag_given(arguments, "--reachable");
-	if (reachable && flag_given(arguments, "--listen"))
+	if (reachable && found.listen != NULL)
 		return FAIL_WITH(EXIT_USAGE, "--reachable cannot be used with --listen");
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	if (!reachable) {
-		*ret_address = flag_value(arguments, "--listen");
-		return 0;
-	}
-	if (clusterd_reachable_address(client_library(context->client), &address, timeout_of(context), &error) != 0)
+	if (reachable &&
+	    reachable_find(client_library(context->client), timeout_of(context), &context->arena, &found, &error) != 0)
 		return report_failure(context, &error);
-	*ret_address = arena_string(&context->arena, slice_of(address));
-	clusterd_free(address);
+	if (found.warning != NULL)
+		print_error("warning: other machines cannot connect to this program, because %s; run it on another node",
+		            found.warning);
+	else if (found.advertise != NULL && advertise == NULL)
+		print_error("this machine does not have the address %s, so its NAT must forward every port", found.advertise);
+	*ret_listen = found.listen;
+	*ret_advertise = advertise != NULL ? advertise : found.advertise;
 	return 0;
 }

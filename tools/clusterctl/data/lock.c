@@ -100,7 +100,7 @@ static void become(const void *context)
 	snprintf(token, sizeof token, "%" PRIu64, holder->token);
 	setenv(strcmp(holder->kind, "lock") == 0 ? "CLUSTERD_LOCK" : "CLUSTERD_ELECTION", holder->name, 1);
 	setenv("CLUSTERD_FENCING_TOKEN", token, 1);
-	guard_exec(holder->command);
+	guard_exec(holder->command, GUARD_NOT_EXECUTABLE);
 }
 
 static bool is_pipe(int descriptor)
@@ -115,7 +115,7 @@ static int start(struct holder *holder)
 	bool is_read = is_pipe(STDOUT_FILENO); /* by a `less`, maybe, which is in this process's group and needs the terminal */
 	fflush(stdout);
 	fflush(stderr);
-	holder->child = guard_start(become, holder, holder->has_terminal && !is_read);
+	holder->child = guard_start(become, holder, holder->has_terminal && !is_read, 0);
 	if (holder->child > 0)
 		return 0;
 	holder->child = 0;

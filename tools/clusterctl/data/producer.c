@@ -1,7 +1,9 @@
-/* Starts, collects and stops the command that feeds a publisher; see producer.h. */
+/* Starts, collects and stops the command of a publisher or a service; see producer.h. */
 #include "producer.h"
 
 #include "guard.h"
+
+#include "base/duration.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,39 +14,82 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define GRACE_MS 5000
+#define GRACE_DEFAULT 5000
+#define GRACE_MAX 86400000
 
 struct launch {
 	const char *const *command;
+	int input; /* -1: ours */
 	int output;
 };
+
+bool producer_read_grace(struct producer *producer, const struct arguments *arguments)
+{
+	const char *word = flag_value(arguments, "--grace");
+	producer->grace = GRACE_DEFAULT;
+	if (word != NULL && producer->command == NULL)
+		print_error("--grace needs a command after \"--\"");
+	else if (word != NULL && (duration_parse(slice_of(word), &producer->grace) != 0 || producer->grace > GRACE_MAX))
+		print_error("--grace must be a duration of at most 1d, such as 30s, not \"%s\"", word);
+	else
+		return true;
+	return false;
+}
 
 static void become(const void *context)
 {
 	const struct launch *launch = context;
+	if (launch->input >= 0)
+		dup2(launch->input, STDIN_FILENO);
 	dup2(launch->output, STDOUT_FILENO);
-	guard_exec(launch->command);
+	guard_exec(launch->command, launch->input >= 0 ? GUARD_NOT_FOUND : GUARD_NOT_EXECUTABLE);
+}
+
+static void close_if_open(int descriptor)
+{
+	int failure = errno;
+	if (descriptor >= 0)
+		close(descriptor);
+	errno = failure;
 }
 
 bool producer_start(struct producer *producer)
 {
-	int ends[2];
-	if (pipe2(ends, O_CLOEXEC) != 0)
-		return false;
+	int in[2] = {-1, -1}, out[2] = {-1, -1};
+	pid_t guard = -1;
 	signal(SIGCHLD, SIG_DFL); /* If our parent ignores it, the exit code would be lost. */
 	signal(SIGTTOU, SIG_IGN); /* The command gets the terminal if it reads from it. */
-	pid_t guard = guard_start(become, &(struct launch){producer->command, ends[1]}, false);
+	if (pipe2(out, O_CLOEXEC) == 0 && (!producer->takes_requests || pipe2(in, O_CLOEXEC) == 0))
+		guard = guard_start(become, &(struct launch){producer->command, in[0], out[1]}, false,
+		                    producer->takes_requests ? EXIT_FAILED : 0);
 	producer->watch = guard > 0 ? (int)syscall(SYS_pidfd_open, guard, 0) : -1;
-	int failure = errno;
-	close(ends[1]);
+	close_if_open(in[0]);
+	close_if_open(out[1]);
 	if (producer->watch < 0) {
-		close(ends[0]);
-		errno = failure;
+		close_if_open(in[1]);
+		close_if_open(out[0]);
 		return false;
 	}
+	if (producer->takes_requests)
+		fcntl(in[1], F_SETFL, O_NONBLOCK);
 	producer->guard = guard;
-	producer->output = ends[0];
+	producer->input = in[1];
+	producer->output = out[0];
 	return true;
+}
+
+void producer_signal(const struct producer *producer)
+{
+	if (producer->watch < 0)
+		return;
+	kill(-producer->guard, SIGTERM);
+	kill(-producer->guard, SIGCONT);
+}
+
+void producer_kill(const struct producer *producer)
+{
+	if (producer->watch >= 0)
+		guard_kill(producer->guard);
 }
 
 static int reap(struct producer *producer)
@@ -58,30 +103,39 @@ static int reap(struct producer *producer)
 	return guard_exit_code(status);
 }
 
-/* A background process of a failed command may keep the pipe open, so this does not wait for the end of the output. */
-void producer_collect(struct producer *producer, struct buffer *rest)
+void producer_collect(struct producer *producer)
+{
+	producer->exit_code = reap(producer);
+	if (producer->exit_code != 0)
+		kill(-producer->guard, SIGTERM);
+}
+
+void producer_read_rest(const struct producer *producer, struct buffer *rest)
 {
 	int unread = 0;
-	producer->exit_code = reap(producer);
-	if (producer->exit_code == 0)
-		return;
-	kill(-producer->guard, SIGTERM);
 	ioctl(producer->output, FIONREAD, &unread);
 	ssize_t got = unread > 0 ? read(producer->output, buffer_reserve(rest, (size_t)unread), (size_t)unread) : 0;
 	if (got > 0)
 		rest->size += (size_t)got;
 }
 
-void producer_finish(struct producer *producer)
+int producer_finish(struct producer *producer, msec limit)
 {
+	int code = producer->exit_code;
 	if (producer->guard == 0)
-		return;
-	if (producer->watch >= 0) {
-		kill(-producer->guard, SIGTERM);
-		kill(-producer->guard, SIGCONT);
-		if (poll(&(struct pollfd){producer->watch, POLLIN, 0}, 1, GRACE_MS) != 1)
-			guard_kill(producer->guard);
-		reap(producer);
+		return code;
+	if (producer->takes_requests) { /* Nobody reads its output any more, so it must not block on that. */
+		close(producer->input);
+		close(producer->output);
 	}
-	close(producer->output);
+	if (producer->watch >= 0) {
+		producer_signal(producer);
+		if (limit != MSEC_NEVER && poll(&(struct pollfd){producer->watch, POLLIN, 0}, 1, (int)limit) != 1)
+			producer_kill(producer);
+		code = reap(producer);
+	}
+	if (!producer->takes_requests)
+		close(producer->output);
+	producer->guard = 0;
+	return code;
 }

@@ -1,6 +1,9 @@
-/* The command of `publish -- COMMAND`, whose output is published. It runs under a guard, so it dies with this process. */
+/* The command of `publish` or `service announce`, whose output is sent to other programs. It runs under a guard, so it has
+ * a process group of its own, and dies with this process. */
 #ifndef CLUSTERCTL_PRODUCER_H
 #define CLUSTERCTL_PRODUCER_H
+
+#include "command.h"
 
 #include "base/buffer.h"
 
@@ -8,17 +11,29 @@
 
 struct producer {
 	const char *const *command;
-	pid_t guard; /* 0: not started */
-	int output;  /* the pipe from its standard output */
-	int watch;   /* readable once it has exited; -1 while it does not run */
+	bool takes_requests; /* It reads a pipe instead of our standard input, and exits with 1 if a signal ends it. */
+	msec grace;          /* how long a stop may take */
+	pid_t guard;         /* 0: not started */
+	int input;           /* with `takes_requests`, the pipe to its standard input, which does not block */
+	int output;          /* the pipe from its standard output */
+	int watch;           /* readable once it has exited; -1 while it does not run */
 	int exit_code;
 };
 
+/* Reads --grace. Returns false after it has printed an error. */
+bool producer_read_grace(struct producer *producer, const struct arguments *arguments);
 /* Returns false, with errno, if no process can be started. */
 bool producer_start(struct producer *producer);
-/* Call it when `watch` is readable. If the command has failed, this appends its unread output to `rest`. */
-void producer_collect(struct producer *producer, struct buffer *rest);
-/* If the command still runs, it gets SIGTERM, and SIGKILL after five seconds. That sets no exit code. */
-void producer_finish(struct producer *producer);
+/* Sends SIGTERM to the command's group, if the command runs. */
+void producer_signal(const struct producer *producer);
+/* Kills the command and all that it has started. `watch` then becomes readable. */
+void producer_kill(const struct producer *producer);
+/* Waits for the command's end, and sets `exit_code`. What a failed command leaves in its group gets SIGTERM. */
+void producer_collect(struct producer *producer);
+/* Appends what the pipe holds. A background process may keep it open, so this does not wait for the end of the output. */
+void producer_read_rest(const struct producer *producer, struct buffer *rest);
+/* Closes the pipes. A command that still runs gets SIGTERM, and SIGKILL after `limit`, which may be MSEC_NEVER.
+ * Returns the command's exit code, and leaves `exit_code` as it is. */
+int producer_finish(struct producer *producer, msec limit);
 
 #endif

@@ -18,10 +18,12 @@
 #include <unistd.h>
 
 /* Lines of a command or stdin become messages of a topic, or changes of a collection: "+item", "-item".
- * What comes together is one epoch. */
+ * What comes together is one epoch, unless --epoch-line names the line that ends each. */
 
 #define READ_SIZE (64u << 10)
 #define LINE_MAX_SIZE (16u << 20)
+#define EPOCH_MAX_SIZE (64u << 20) /* of a stream; a subscriber holds no more by default */
+#define LAST_LINES_MS 1000 /* for the subscribers, once a stopped command has ended */
 #define ACKNOWLEDGE_MS 1000 /* before the warning that the last lines are still on their way */
 
 struct feeder {
@@ -41,6 +43,12 @@ struct feeder {
 	bool failed;
 	int interrupt;
 	bool interrupted;
+	msec stop_by; /* after an interrupt: when the command is killed, or when the wait for subscribers ends */
+	const char *epoch_line; /* NULL: none */
+	bool loading;           /* a collection refuses its subscribers until the first such line */
+	size_t whole;           /* bytes of `input` up to the end of its last line */
+	size_t released;        /* bytes of `input` that may be taken */
+	size_t uncommitted;     /* changes of a collection since the last such line */
 	struct clusterd_error error;
 	size_t lines; /* of a collection, that were taken */
 	bool has_cr;  /* one of them has ended in CR */
@@ -58,8 +66,8 @@ static void told(void *context, const struct clusterd_publisher_news *news)
 		feeder->blocked = false;
 	if (news->subscribers >= feeder->awaited)
 		feeder->awaited = 0;
-	if ((news->listed || news->error != NULL) && !listed_name_update(&feeder->name, news->error, &feeder->error))
-		feeder->failed = true;
+	if (news->listed || news->error != NULL)
+		listed_name_update(&feeder->name, news->error);
 	for (; feeder->unreachable < clusterd_publisher_unreachable(feeder->publisher); feeder->unreachable++)
 		print_error("warning: dropped a subscriber whose machine stopped answering; it may miss messages");
 }
@@ -88,6 +96,7 @@ static int take_line(struct feeder *feeder, struct slice line)
 	int code = line.size == 0 || slice_is(line, "\r") ? 0 : change(feeder, line);
 	feeder->has_cr = feeder->has_cr || (line.size > 0 && line.data[line.size - 1] == '\r');
 	feeder->lines += code == 0;
+	feeder->uncommitted += code == 0 && line.size > 0;
 	size_t used = strlen(feeder->error.text);
 	if (code != 0 && code != CLUSTERD_ERR_BUSY)
 		snprintf(feeder->error.text + used, sizeof feeder->error.text - used, " (line %zu%s)", feeder->lines + 1,
@@ -107,29 +116,78 @@ static bool source_has_ended(const struct feeder *feeder)
 	return feeder->ended && feeder->producer.watch < 0;
 }
 
-/* Whole lines; at the end of the input also what has no line end. */
+static bool is_epoch_line(const struct feeder *feeder, struct slice line)
+{
+	if (feeder->epoch_line == NULL)
+		return false;
+	line = text_without_mark(line);
+	bool has_cr = line.size > 0 && line.data[line.size - 1] == '\r';
+	return slice_is(line, feeder->epoch_line) || slice_is((struct slice){line.data, line.size - has_cr}, feeder->epoch_line);
+}
+
+/* A subscriber sees the changes of a collection only when they are committed. But the end of a stream completes whatever
+ * was sent, so with --epoch-line its lines stay in `input` until their epoch has ended. */
+static void find_lines(struct feeder *feeder)
+{
+	struct buffer *input = &feeder->input;
+	bool holds_back = feeder->epoch_line != NULL && feeder->collection == NULL;
+	if (source_has_ended(feeder) && input->size > 0 && input->data[input->size - 1] != '\n')
+		buffer_append_char(input, '\n');
+	for (const char *newline; feeder->whole < input->size &&
+	                          (newline = memchr(input->data + feeder->whole, '\n', input->size - feeder->whole)) != NULL;) {
+		struct slice line = {input->data + feeder->whole, (size_t)(newline - input->data) - feeder->whole};
+		feeder->whole += line.size + 1;
+		if (!holds_back || is_epoch_line(feeder, line))
+			feeder->released = feeder->whole;
+	}
+	bool is_long = input->size - feeder->whole > LINE_MAX_SIZE + READ_SIZE;
+	if (!is_long && feeder->whole - feeder->released <= EPOCH_MAX_SIZE)
+		return;
+	feeder->error.code = CLUSTERD_ERR_LIMIT;
+	snprintf(feeder->error.text, sizeof feeder->error.text, "%s",
+	         is_long ? "input line is longer than 16 MiB"
+	                 : "an epoch is larger than 64 MiB; print the line of --epoch-line more often");
+	feeder->failed = true;
+}
+
+static int take_epoch_line(struct feeder *feeder)
+{
+	int code = end_epoch(feeder);
+	if (code != 0)
+		return code;
+	feeder->lines++;
+	feeder->uncommitted = 0;
+	feeder->loading = false;
+	door_refuse(feeder->publisher->door, NULL);
+	return 0;
+}
+
+/* A collection that is loading has no subscribers to wait for. */
+static bool may_take(const struct feeder *feeder)
+{
+	return feeder->name.was_listed && !feeder->blocked && (feeder->awaited == 0 || feeder->loading) && !feeder->failed;
+}
+
 static void take_lines(struct feeder *feeder)
 {
 	size_t taken = 0;
 	int code = 0;
-	while (taken < feeder->input.size) {
+	while (taken < feeder->released && may_take(feeder)) {
 		const char *begin = feeder->input.data + taken;
-		size_t left = feeder->input.size - taken;
-		const char *newline = memchr(begin, '\n', left);
-		if (newline == NULL && !source_has_ended(feeder))
-			break;
-		size_t size = newline != NULL ? (size_t)(newline - begin) : left;
-		code = take_line(feeder, (struct slice){begin, size});
+		struct slice line = {begin, (size_t)((const char *)memchr(begin, '\n', feeder->released - taken) - begin)};
+		code = is_epoch_line(feeder, line) ? take_epoch_line(feeder) : take_line(feeder, line);
 		if (code != 0)
 			break;
-		taken += size + (newline != NULL);
-		feeder->open = true;
+		taken += line.size + 1;
+		feeder->open = feeder->epoch_line == NULL;
 	}
 	if (feeder->open && code == 0) {
 		code = end_epoch(feeder);
 		feeder->open = code != 0;
 	}
 	buffer_consume(&feeder->input, taken);
+	feeder->whole -= taken;
+	feeder->released -= taken;
 	feeder->blocked = code == CLUSTERD_ERR_BUSY;
 	feeder->failed = feeder->failed || (code != 0 && !feeder->blocked);
 }
@@ -143,12 +201,6 @@ static void read_input(struct feeder *feeder)
 		feeder->ended = true;
 	else
 		feeder->input.size += (size_t)got;
-	if (feeder->input.size > LINE_MAX_SIZE + READ_SIZE &&
-	    memchr(feeder->input.data, '\n', feeder->input.size) == NULL) {
-		feeder->error.code = CLUSTERD_ERR_LIMIT;
-		snprintf(feeder->error.text, sizeof feeder->error.text, "input line is longer than 16 MiB");
-		feeder->failed = true;
-	}
 }
 
 static void start_command(struct feeder *feeder)
@@ -160,48 +212,98 @@ static void start_command(struct feeder *feeder)
 	feeder->failed = true;
 }
 
-/* The complete lines of a failed command are still published. */
-static void collect_command(struct feeder *feeder)
+/* The complete lines of a failed or stopped command are still published. */
+static void cut_output(struct feeder *feeder)
 {
 	struct buffer *input = &feeder->input;
-	producer_collect(&feeder->producer, input);
-	if (feeder->producer.exit_code == 0)
-		return;
+	producer_read_rest(&feeder->producer, input);
 	size_t size = input->size;
 	while (input->size > 0 && input->data[input->size - 1] != '\n')
 		input->size--;
 	feeder->ended = true;
-	print_error("%s failed with exit code %d, so the stream stays open for another publisher%s", feeder->producer.command[0],
-	            feeder->producer.exit_code, input->size < size ? "; its unfinished line was dropped" : "");
+	if (!feeder->interrupted)
+		print_error("%s failed with exit code %d, so the stream stays open for another publisher%s", feeder->producer.command[0],
+		            feeder->producer.exit_code, input->size < size ? "; its unfinished line was dropped" : "");
+	else if (input->size < size)
+		print_error("warning: %s has stopped in the middle of a line, which was dropped", feeder->producer.command[0]);
+}
+
+static void collect_command(struct feeder *feeder)
+{
+	producer_collect(&feeder->producer);
+	if (feeder->producer.exit_code != 0 || feeder->interrupted)
+		cut_output(feeder);
 }
 
 /* --- the turns ----------------------------------------------------------------------------------------------------- */
 
-static bool may_take(const struct feeder *feeder)
+static void begin_stop(struct feeder *feeder)
 {
-	return feeder->name.was_listed && !feeder->blocked && feeder->awaited == 0 && !feeder->failed;
+	feeder->interrupted = true;
+	feeder->stop_by = timers_now() + (feeder->producer.guard != 0 ? feeder->producer.grace : 0);
+	producer_signal(&feeder->producer);
+	if (feeder->producer.guard != 0 && feeder->producer.watch < 0 && !feeder->ended)
+		cut_output(feeder);
+}
+
+static void kill_command(struct feeder *feeder)
+{
+	print_error("warning: killing %s, which has not exited within --grace", feeder->producer.command[0]);
+	producer_kill(&feeder->producer);
+	collect_command(feeder);
+	feeder->stop_by = timers_now() + LAST_LINES_MS;
+}
+
+static bool has_unsent_lines(const struct feeder *feeder)
+{
+	return feeder->released > 0 || feeder->open;
+}
+
+static bool is_over(const struct feeder *feeder)
+{
+	if (feeder->failed || (feeder->producer.watch < 0 && timers_now() >= feeder->stop_by))
+		return true;
+	bool awaits = feeder->awaited > 0 && !feeder->loading && !feeder->interrupted && feeder->producer.exit_code == 0;
+	return source_has_ended(feeder) && !has_unsent_lines(feeder) && !awaits;
+}
+
+static int poll_timeout(const struct feeder *feeder)
+{
+	int timeout = clusterd_client_timeout_ms(feeder->client);
+	int left = client_left(feeder->stop_by);
+	return feeder->interrupted && (timeout < 0 || left < timeout) ? left : timeout;
 }
 
 /* Lines that were read and could not be sent are sent in the turn that tells of room: nothing else may come that wakes it. */
 static void feed(struct feeder *feeder)
 {
-	while (!feeder->failed && !feeder->interrupted && !(source_has_ended(feeder) && feeder->input.size == 0 && !feeder->open)) {
+	while (!is_over(feeder)) {
+		bool reads = may_take(feeder) && !feeder->ended && (feeder->producer.command == NULL || feeder->producer.guard != 0);
 		struct pollfd waits[4] = {{clusterd_client_descriptor(feeder->client), POLLIN, 0},
-		                          {may_take(feeder) && !feeder->ended ? feeder->producer.output : -1, POLLIN, 0},
-		                          {feeder->interrupt, POLLIN, 0},
+		                          {reads ? feeder->producer.output : -1, POLLIN, 0},
+		                          {feeder->interrupted ? -1 : feeder->interrupt, POLLIN, 0},
 		                          {feeder->producer.watch, POLLIN, 0}};
-		poll(waits, 4, clusterd_client_timeout_ms(feeder->client));
+		poll(waits, 4, poll_timeout(feeder));
 		clusterd_client_dispatch(feeder->client);
+		if (waits[2].revents != 0)
+			begin_stop(feeder);
+		if (!feeder->interrupted && !listed_name_check(&feeder->name, feeder->client, &feeder->error))
+			feeder->failed = true;
 		feeder->failed = feeder->failed || client_is_denied(feeder->context->client, &feeder->error);
 		if ((waits[1].revents & (POLLIN | POLLHUP | POLLERR)) != 0)
 			read_input(feeder);
-		if (waits[3].revents != 0 && waits[2].revents == 0)
+		if (waits[3].revents != 0)
 			collect_command(feeder);
-		if (may_take(feeder))
+		if (feeder->producer.watch >= 0 && timers_now() >= feeder->stop_by)
+			kill_command(feeder);
+		/* A reader of the state alone leaves before the publisher tells of it. */
+		if (feeder->epoch_line != NULL && feeder->collection != NULL && feeder->publisher->admitted >= feeder->awaited)
+			feeder->awaited = 0;
+		find_lines(feeder);
+		if (may_take(feeder) && !feeder->interrupted)
 			start_command(feeder);
 		if (may_take(feeder))
 			take_lines(feeder);
-		feeder->interrupted = waits[2].revents != 0;
 	}
 }
 
@@ -250,6 +352,25 @@ static int end_stream(struct feeder *feeder, int timeout)
 	return code;
 }
 
+/* Waits until the kernel has the last lines of a stopped command, and leaves the stream open. */
+static void flush_after_stop(struct feeder *feeder)
+{
+	int left = client_left(feeder->stop_by);
+	if (has_unsent_lines(feeder) || clusterd_publisher_flush(feeder->publisher, left > LAST_LINES_MS ? left : LAST_LINES_MS, NULL) != 0)
+		print_error("warning: the last lines were not sent, because a subscriber was too slow for --grace");
+}
+
+static void warn_of_unfinished_epoch(const struct feeder *feeder)
+{
+	size_t count = feeder->collection != NULL ? feeder->uncommitted : 0;
+	for (size_t i = feeder->released; i < feeder->whole; i++)
+		count += feeder->input.data[i] == '\n';
+	if (feeder->epoch_line != NULL && count > 0)
+		print_error("warning: dropped %zu line%s, because no line \"%s\" has followed", count, count == 1 ? "" : "s", feeder->epoch_line);
+	else if (feeder->loading && source_has_ended(feeder))
+		print_error("warning: the collection was never served, because the input had no line \"%s\"", feeder->epoch_line);
+}
+
 static int report_successor(const struct listed_name *name)
 {
 	if (!name->keeps_running)
@@ -264,6 +385,10 @@ static int finish(struct feeder *feeder, const char *topic)
 {
 	struct context *context = feeder->context;
 	int timeout = context->timeout_given ? timeout_of(context) : CLUSTERD_NO_TIMEOUT;
+	if (feeder->interrupted && !feeder->failed && feeder->producer.guard != 0)
+		flush_after_stop(feeder);
+	if (!feeder->failed)
+		warn_of_unfinished_epoch(feeder);
 	int code = interrupt_close(feeder->interrupt);
 	if (!feeder->failed && !feeder->interrupted && end_stream(feeder, timeout) != 0)
 		feeder->failed = true;
@@ -281,8 +406,8 @@ static int finish(struct feeder *feeder, const char *topic)
 	else
 		clusterd_publisher_destroy(feeder->publisher);
 	buffer_finish(&feeder->input);
-	producer_finish(&feeder->producer);
-	return feeder->producer.exit_code != 0 ? feeder->producer.exit_code : code;
+	producer_finish(&feeder->producer, feeder->producer.grace);
+	return feeder->producer.exit_code != 0 && !feeder->interrupted ? feeder->producer.exit_code : code;
 }
 
 /* A name that starts with a dash may follow "--" instead of a command. */
@@ -302,13 +427,15 @@ static bool read_name_and_command(const struct arguments *arguments, struct feed
 static int publish(struct context *context, const struct arguments *arguments,
                    struct clusterd_publisher_options *options, bool collection, bool keeper)
 {
-	struct feeder feeder = {.context = context, .producer = {.output = STDIN_FILENO, .watch = -1}};
-	if (!read_name_and_command(arguments, &feeder))
+	struct feeder feeder = {.context = context, .producer = {.output = STDIN_FILENO, .watch = -1}, .stop_by = MSEC_NEVER};
+	if (!read_name_and_command(arguments, &feeder) || !producer_read_grace(&feeder.producer, arguments))
 		return EXIT_USAGE;
+	feeder.epoch_line = flag_value(arguments, "--epoch-line");
+	if (feeder.epoch_line != NULL && strchr(feeder.epoch_line, '\n') != NULL)
+		return FAIL_WITH(EXIT_USAGE, "--epoch-line must be a single line");
 	feeder.name.keeps_running = flag_given(arguments, "--keep-running");
 	options->topic = feeder.name.text;
 	options->schema = flag_value(arguments, "--schema");
-	options->advertise = flag_value(arguments, "--advertise");
 	options->allocation = client_own_allocation();
 	options->drop_unreachable = flag_given(arguments, "--drop-unreachable");
 	options->told = told;
@@ -317,7 +444,7 @@ static int publish(struct context *context, const struct arguments *arguments,
 	    !read_partition(flag_value(arguments, "--partition"), options) ||
 	    !flag_number(arguments, "--subscribers", &feeder.awaited))
 		return EXIT_USAGE;
-	int code = listen_options_read(context, arguments, &options->listen);
+	int code = listen_options_read(context, arguments, &options->listen, &options->advertise);
 	if (code != 0)
 		return code;
 	feeder.client = client_library(context->client);
@@ -329,6 +456,9 @@ static int publish(struct context *context, const struct arguments *arguments,
 	}
 	if (code != 0)
 		return report_failure(context, &feeder.error);
+	feeder.loading = collection && feeder.epoch_line != NULL;
+	if (feeder.loading)
+		door_refuse(feeder.publisher->door, "is still loading its state");
 	feeder.interrupt = interrupt_open();
 	feed(&feeder);
 	return finish(&feeder, options->topic);

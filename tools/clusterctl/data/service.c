@@ -3,24 +3,23 @@
 #include "interrupt.h"
 #include "listed_name.h"
 #include "listen_options.h"
+#include "producer.h"
 #include "safe_streams.h"
 
 #include "base/duration.h"
 #include "base/memory.h"
 #include "client/clusterd_streams.h"
 #include "client/own_allocation.h"
+#include "client/streams/service.h"
 #include "client/timers.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/prctl.h>
 #include <sys/queue.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 /* A service that a command answers: each request is a line on its stdin, and each line of its stdout answers the oldest one. With
@@ -48,10 +47,9 @@ struct server {
 	size_t written; /* bytes, since it was started */
 	struct buffer to_child;
 	struct buffer from_child;
-	int child_in;
-	int child_out;
+	struct producer child;
 	int interrupt;
-	pid_t child;
+	msec stop_by; /* after a signal, when the grace ends; before, MSEC_NEVER */
 	struct listed_name name;
 	bool over;
 	const char *fault; /* what the command did that has ended the service */
@@ -113,8 +111,7 @@ static void told(void *context, const struct clusterd_error *error)
 		if (clusterd_service_warning(server->service) != NULL)
 			print_error("warning: %s; use --reachable", clusterd_service_warning(server->service));
 	}
-	if (!listed_name_update(&server->name, error, &server->error))
-		server->over = true;
+	listed_name_update(&server->name, error);
 }
 
 static void answer(struct server *server, struct slice line)
@@ -132,41 +129,19 @@ static void answer(struct server *server, struct slice line)
 
 /* --- the command --------------------------------------------------------------------------------------------------- */
 
-static bool start_child(struct server *server, const char *const *argv)
+static void start_child(struct server *server)
 {
-	int in[2];
-	int out[2];
-	pid_t parent = getpid();
-	if (pipe2(in, O_CLOEXEC) != 0 || pipe2(out, O_CLOEXEC) != 0)
-		return false;
-	server->child = fork();
-	if (server->child >= 0 && server->reply_timeout != 0)
-		setpgid(server->child, 0); /* in both processes; a restart also ends what the command has started */
-	if (server->child == 0) {
-		dup2(in[0], STDIN_FILENO);
-		dup2(out[1], STDOUT_FILENO);
-		signal(SIGPIPE, SIG_DFL);
-		interrupt_allow();
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		if (getppid() != parent)
-			_exit(1);
-		execvp(argv[0], (char *const *)(uintptr_t)argv);
-		fprintf(stderr, "clusterctl: cannot run %s: %s\n", argv[0], strerror(errno));
-		_exit(127);
-	}
-	close(in[0]);
-	close(out[1]);
 	server->starting = true;
 	server->written = 0;
-	server->child_in = in[1];
-	server->child_out = out[0];
-	fcntl(server->child_in, F_SETFL, O_NONBLOCK);
-	return server->child > 0;
+	if (producer_start(&server->child))
+		return;
+	print_error("cannot start a process: %s", strerror(errno));
+	server->over = true;
 }
 
 static void write_to_child(struct server *server)
 {
-	ssize_t written = write(server->child_in, server->to_child.data, server->to_child.size);
+	ssize_t written = write(server->child.input, server->to_child.data, server->to_child.size);
 	if (written <= 0)
 		return;
 	buffer_consume(&server->to_child, (size_t)written);
@@ -176,7 +151,7 @@ static void write_to_child(struct server *server)
 static void read_from_child(struct server *server)
 {
 	struct buffer *input = &server->from_child;
-	ssize_t got = read(server->child_out, buffer_reserve(input, READ_SIZE), READ_SIZE);
+	ssize_t got = read(server->child.output, buffer_reserve(input, READ_SIZE), READ_SIZE);
 	const char *newline;
 	if (got < 0 && errno == EINTR)
 		return;
@@ -193,86 +168,129 @@ static void read_from_child(struct server *server)
 	}
 }
 
-static int end_child(struct server *server, int signal_number)
-{
-	int status = 0;
-	if (server->child <= 0)
-		return EXIT_FAILED;
-	close(server->child_in);
-	close(server->child_out);
-	kill(server->reply_timeout != 0 ? -server->child : server->child, signal_number);
-	while (waitpid(server->child, &status, 0) < 0 && errno == EINTR)
-		;
-	server->child = 0;
-	return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILED;
-}
-
 /* A late reply would go to the next caller, so the command cannot be used again. */
-static void restart_child(struct server *server, const char *const *argv)
+static void restart_child(struct server *server)
 {
-	print_error("%s did not reply within --reply-timeout; restarting it", argv[0]);
+	print_error("%s did not reply within --reply-timeout; restarting it", server->child.command[0]);
 	refuse_first(&server->asked, "the service's program did not reply in time, and was restarted");
-	end_child(server, SIGKILL);
+	producer_kill(&server->child);
+	producer_finish(&server->child, MSEC_NEVER);
 	buffer_clear(&server->to_child);
 	buffer_clear(&server->from_child);
-	if (start_child(server, argv))
-		return;
-	print_error("cannot start a process: %s", strerror(errno));
-	server->over = true;
+	start_child(server);
 }
 
 /* The time that the command needs to start does not count, because each restart would need it again. */
-static void check_reply_time(struct server *server, const char *const *argv)
+static void check_reply_time(struct server *server)
 {
 	int unread = 0;
-	if (server->starting && ioctl(server->child_in, FIONREAD, &unread) == 0 && (size_t)unread < server->written) {
+	if (server->starting && ioctl(server->child.input, FIONREAD, &unread) == 0 && (size_t)unread < server->written) {
 		server->starting = false;
 		server->reply_by = timers_now() + server->reply_timeout;
 	}
 	if (timers_now() < server->reply_by)
 		return;
 	if (server->starting) {
-		print_error("%s has not read its first request yet; waiting for it to start", argv[0]);
+		print_error("%s has not read its first request yet; waiting for it to start", server->child.command[0]);
 		server->reply_by = MSEC_NEVER;
 	} else {
-		restart_child(server, argv);
+		restart_child(server);
 	}
 }
 
 static int poll_timeout(const struct server *server)
 {
 	int timeout = clusterd_client_timeout_ms(server->client);
-	msec left = server->starting ? STARTING_MS : server->reply_by - timers_now();
-	if (!awaits_reply(server) || (timeout >= 0 && timeout < left))
+	msec now = timers_now();
+	msec until = server->stop_by;
+	if (awaits_reply(server))
+		until = msec_earlier(until, server->starting ? now + STARTING_MS : server->reply_by);
+	if (until == MSEC_NEVER || (timeout >= 0 && timeout < until - now))
 		return timeout;
-	return left > 0 ? (int)left : 0;
+	return until > now ? (int)(until - now) : 0;
 }
 
-static void serve(struct server *server, const char *const *argv)
+static void withdraw(struct server *server)
 {
-	while (!server->over) {
+	struct clusterd_error failure;
+	if (clusterd_service_withdraw(server->service, withdrawal_timeout_of(server->context), &failure) != 0)
+		warn_not_withdrawn(server->name.text, &failure);
+}
+
+/* The command gets no signal yet, because it must answer the requests in progress. */
+static void begin_stop(struct server *server)
+{
+	service_begin_stop(server->service);
+	withdraw(server);
+	server->stop_by = timers_now() + server->child.grace;
+}
+
+static bool has_stopped(const struct server *server)
+{
+	if (server->stop_by == MSEC_NEVER)
+		return false;
+	if (server->child.guard == 0 || (STAILQ_EMPTY(&server->asked) && !service_is_busy(server->service)))
+		return true;
+	if (timers_now() < server->stop_by)
+		return false;
+	print_error("warning: %s has not answered every request within --grace", server->child.command[0]);
+	return true;
+}
+
+static void serve(struct server *server)
+{
+	while (!server->over && !has_stopped(server)) {
 		struct pollfd waits[4] = {{clusterd_client_descriptor(server->client), POLLIN, 0},
-		                          {server->child_out, POLLIN, 0},
-		                          {server->interrupt, POLLIN, 0},
-		                          {server->to_child.size != 0 ? server->child_in : -1, POLLOUT, 0}};
+		                          {server->child.guard != 0 ? server->child.output : -1, POLLIN, 0},
+		                          {server->stop_by == MSEC_NEVER ? server->interrupt : -1, POLLIN, 0},
+		                          {server->to_child.size != 0 ? server->child.input : -1, POLLOUT, 0}};
 		poll(waits, 4, poll_timeout(server));
 		clusterd_client_dispatch(server->client);
 		if (waits[1].revents != 0)
 			read_from_child(server);
+		if (waits[2].revents != 0)
+			begin_stop(server);
+		if (server->stop_by == MSEC_NEVER && !listed_name_check(&server->name, server->client, &server->error))
+			server->over = true;
+		if (!server->over && server->name.was_listed && server->child.guard == 0 && server->stop_by == MSEC_NEVER)
+			start_child(server);
 		if (!server->over && awaits_reply(server))
-			check_reply_time(server, argv);
-		pass_requests(server);
-		if (server->to_child.size != 0)
+			check_reply_time(server);
+		if (!server->over && server->child.guard != 0)
+			pass_requests(server);
+		if (!server->over && server->to_child.size != 0)
 			write_to_child(server);
-		server->over = server->over || waits[2].revents != 0 ||
-		               client_is_denied(server->context->client, &server->error);
+		server->over = server->over || client_is_denied(server->context->client, &server->error);
 	}
+}
+
+static int finish(struct server *server)
+{
+	withdraw(server);
+	while (!STAILQ_EMPTY(&server->waiting))
+		refuse_first(&server->waiting, "the service has stopped, and did not execute the request");
+	clusterd_service_destroy(server->service);
+	int code = server->child.guard != 0 ? producer_finish(&server->child, MSEC_NEVER) : EXIT_FAILED;
+	int interrupted = interrupt_close(server->interrupt);
+	while (!STAILQ_EMPTY(&server->asked)) {
+		struct asked *asked = STAILQ_FIRST(&server->asked);
+		STAILQ_REMOVE_HEAD(&server->asked, entry);
+		mem_free(asked);
+	}
+	buffer_finish(&server->to_child);
+	buffer_finish(&server->from_child);
+	if (interrupted != 0)
+		return interrupted;
+	if (server->fault != NULL)
+		print_error("the service ends, because %s %s", server->child.command[0], server->fault);
+	return server->error.code != 0 ? report_failure(server->context, &server->error) : code;
 }
 
 int run_service_announce(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
-	struct server server = {.context = context, .name.text = arguments->values[0]};
+	struct server server = {.context = context, .name.text = arguments->values[0], .stop_by = MSEC_NEVER};
+	server.child = (struct producer){.command = arguments->rest, .takes_requests = true, .watch = -1};
 	server.name.keeps_running = flag_given(arguments, "--keep-running");
 	STAILQ_INIT(&server.asked);
 	STAILQ_INIT(&server.waiting);
@@ -284,14 +302,15 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	if (timeout != NULL && (duration_parse(slice_of(timeout), &server.reply_timeout) != 0 || server.reply_timeout <= 0 ||
 	                        server.reply_timeout > REPLY_TIMEOUT_MAX))
 		return FAIL_WITH(EXIT_USAGE, "--reply-timeout must be a duration from 1ms to 1d, not \"%s\"", timeout);
-	int code = listen_options_read(context, arguments, &options.listen);
+	if (!producer_read_grace(&server.child, arguments))
+		return EXIT_USAGE;
+	int code = listen_options_read(context, arguments, &options.listen, &options.advertise);
 	if (code != 0)
 		return code;
 	signal(SIGPIPE, SIG_IGN);
 	server.client = client_library(context->client);
 	options.topic = arguments->values[0];
 	options.schema = flag_value(arguments, "--schema");
-	options.advertise = flag_value(arguments, "--advertise");
 	/* An isolated task, which has no socket, may announce only for its own allocation. */
 	options.allocation = getenv("CLUSTERD_SOCKET") == NULL ? client_own_allocation() : 0;
 	options.called = called;
@@ -300,30 +319,8 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	if (clusterd_service_announce(server.client, &options, &server.service, &server.error) != 0)
 		return report_failure(context, &server.error);
 	server.interrupt = interrupt_open();
-	if (!start_child(&server, arguments->rest)) {
-		fprintf(stderr, "clusterctl: cannot start a process: %s\n", strerror(errno));
-		return EXIT_FAILED;
-	}
-	serve(&server, arguments->rest);
-	struct clusterd_error failure;
-	if (clusterd_service_withdraw(server.service, withdrawal_timeout_of(context), &failure) != 0)
-		warn_not_withdrawn(options.topic, &failure);
-	clusterd_service_destroy(server.service);
-	code = end_child(&server, SIGTERM);
-	STAILQ_CONCAT(&server.asked, &server.waiting);
-	int interrupted = interrupt_close(server.interrupt);
-	while (!STAILQ_EMPTY(&server.asked)) {
-		struct asked *asked = STAILQ_FIRST(&server.asked);
-		STAILQ_REMOVE_HEAD(&server.asked, entry);
-		mem_free(asked);
-	}
-	buffer_finish(&server.to_child);
-	buffer_finish(&server.from_child);
-	if (interrupted != 0)
-		return interrupted;
-	if (server.fault != NULL)
-		print_error("the service ends, because %s %s", arguments->rest[0], server.fault);
-	return server.error.code != 0 ? report_failure(context, &server.error) : code;
+	serve(&server);
+	return finish(&server);
 }
 
 /* --- calling ------------------------------------------------------------------------------------------------------- */
