@@ -196,6 +196,15 @@ class Reuse(FileTest):
         events = self.node.get(f"/v1/instances/{self.last()}/history?kind=retried")["items"]
         self.assertEqual([event["detail"] for event in events[:2]],
                          [{}, {"versions": [{"process": name, "from": 1, "to": 2} for name in ("Broken", "Later")]}])
+        self.write("Broken(Salt(file))", 'process Broken(file: File, n: Number = 1) -> File { exec = ["true"] }')
+        self.run_ok("process", "register", self.command[1])
+        self.assertRegex(retry(), f"does not use the newest {self.name}, Broken, .*--resume")
+
+    def test_dry_run_names_a_rerun_of_other_code(self):
+        for word, options in ("mine", ()), ("theirs", ("--rerun", "Own")), ("mine", None):
+            self.write("Own(file)", f'process Own(file: File) -> File {{ exec = ["echo", "{word}"] stdout = file output = "o" }}')
+            self.plan("--resume") if options is None else self.run_ok(*self.command, *options)
+        self.assertEqual(self.reasons, ["an earlier --rerun has outdated its result"])
 
     def test_dry_run_makes_up_no_time(self):
         self.write("Salt(file, text(now()))")

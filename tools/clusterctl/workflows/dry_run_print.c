@@ -5,6 +5,8 @@
 #include "host_paths.h"
 #include "show_values.h"
 
+#include "catalog/tables/step_results.h"
+
 #include <inttypes.h>
 
 static const char *const actions[] = {
@@ -38,7 +40,12 @@ static void explain_miss(const struct dry_run *run, const struct forecast_step *
 	struct buffer parts = BUFFER_EMPTY;
 	msec outdated;
 	catalog_rerun_read(run->catalog, run->context->dry_workflow->name, step->process->name, &outdated);
-	if (found == NULL) {
+	struct step_result own = {.key = slice_of(step->key.hash), .computed_ms = INT64_MAX};
+	struct step_result written = {.key = slice_of(step->key.written_hash), .computed_ms = INT64_MAX};
+	if ((catalog_step_result_older(run->catalog, &own) == 1 && own.computed_ms <= outdated) ||
+	    (catalog_step_result_older(run->catalog, &written) == 1 && written.computed_ms <= outdated)) {
+		buffer_append_string(out, "an earlier --rerun has outdated its result");
+	} else if (found == NULL) {
 		buffer_append_string(out, "no result for these arguments");
 	} else if (strcmp(json_get_text(earlier, "parts", &parts), step->key.parts) != 0) {
 		buffer_format(out, "changed since workflow %lld: ", instance);
@@ -51,8 +58,6 @@ static void explain_miss(const struct dry_run *run, const struct forecast_step *
 		buffer_append_string(out, "an earlier --no-cache has outdated its result");
 	} else if (json_get_number(earlier, "kept") == 0) {
 		buffer_format(out, "workflow %lld has released its files", instance);
-	} else if (json_get_number(earlier, "computed_ms") <= outdated) {
-		buffer_append_string(out, "an earlier --rerun has outdated its result");
 	} else {
 		buffer_append_string(out, step->process->settings.cache != 0 ? "the last result is older than its cache"
 		                                                             : "equal calls take all earlier results");

@@ -11,13 +11,16 @@ struct changes {
 	const struct registry *registry;
 	struct name_map used; /* for a name, the highest version that the instance has called */
 	struct name_map listed;
-	struct json_writer json;
+	struct name_map unused; /* the definitions whose newest version the retry cannot use */
+	struct json_writer json, unused_json;
 };
 
 static void compare(struct changes *changes, const struct definition *process, uint32_t from)
 {
 	const struct definition *newest = registry_newest_of(changes->registry, process);
 	uint32_t to = newest->version;
+	if (newest->newer != NULL && name_map_add(&changes->unused, process->name, process))
+		json_write_slice(&changes->unused_json, NULL, process->name);
 	if (to <= from || !name_map_add(&changes->listed, process->name, process))
 		return;
 	json_begin_object(&changes->json, NULL);
@@ -53,18 +56,29 @@ static void visit_callee(void *context, const struct definition *process, bool w
 
 int retry_versions_write(struct machine *machine, const struct running *running, struct buffer *out)
 {
-	struct changes changes = {.registry = machine->registry, .json = {.out = out}};
+	struct buffer unused = BUFFER_EMPTY;
+	struct changes changes = {.registry = machine->registry, .json = {.out = out}, .unused_json = {.out = &unused}};
 	size_t start = out->size;
 	if (machine->version < FEATURE_RETRY_CHANGES || !running->renewed || running->workflow->program == NULL)
 		return 0;
 	json_begin_object(&changes.json, NULL);
 	json_begin_array(&changes.json, "versions");
+	json_begin_array(&changes.unused_json, NULL);
+	const struct definition *workflow = running->workflow;
+	if (!slice_equal(registry_find(machine->registry, workflow->name, 0)->source, workflow->source) &&
+	    name_map_add(&changes.unused, workflow->name, workflow))
+		json_write_slice(&changes.unused_json, NULL, workflow->name);
 	int code = catalog_calls(machine->catalog, running->id, CATALOG_CALLS_BY_REF, visit_call, &changes);
 	outlook_of_workflow(running->workflow, visit_callee, &changes);
 	json_end_array(&changes.json);
+	json_end_array(&changes.unused_json);
+	if (changes.unused.entries != NULL)
+		json_write_raw(&changes.json, "unused", buffer_slice(&unused));
 	json_end_object(&changes.json);
-	if (changes.listed.entries == NULL)
+	if (changes.listed.entries == NULL && changes.unused.entries == NULL)
 		out->size = start;
+	buffer_finish(&unused);
+	name_map_finish(&changes.unused);
 	name_map_finish(&changes.listed);
 	name_map_finish(&changes.used);
 	return code;
@@ -81,7 +95,17 @@ struct text *retry_versions_warning(struct slice detail)
 		if (*json_get_text(change, "file", &name) != '\0')
 			buffer_format(&text, " (from another file, %s)", buffer_string(&name));
 	}
-	buffer_append_string(&text, "; a workflow keeps its versions only if every retry has --same-versions");
+	if (text.size != 0)
+		buffer_append_string(&text, "; a workflow keeps its versions only if every retry has --same-versions");
+	const char *lead = text.size != 0 ? ". It does not use the newest " : "the retry does not use the newest ";
+	JSON_EACH (unused, json_get(detail, "unused")) {
+		buffer_format(&text, "%s%.*s", lead, (int)unused.size - 2, unused.data + 1);
+		lead = ", ";
+	}
+	if (lead[0] == ',')
+		buffer_append_string(&text,
+		                     ", because it keeps the workflow's code and the signatures of its processes;"
+		                     " for such a change, start the workflow again with --resume");
 	json_begin_object(&json, NULL);
 	json_write_slice(&json, "warning", buffer_slice(&text));
 	json_end_object(&json);
