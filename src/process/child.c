@@ -357,6 +357,7 @@ static bool open_descriptors(const struct child_options *options, int ret_ours[3
 	settings.limits = options->limits;
 	settings.no_core_dumps = options->no_core_dumps;
 	settings.expendable = options->expendable;
+	settings.awaits_group = options->awaits_group;
 	settings.terminal = options->terminal;
 	settings.without_group = options->without_group;
 	ret_theirs[SHIM_ORDER] = order_file_write(&(struct order_contents){

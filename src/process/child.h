@@ -35,6 +35,7 @@ struct child_options {
 	struct child_limits limits;
 	bool no_core_dumps;             /* of the shim and all below it, because `env` has secrets */
 	bool expendable;                /* as in struct launch */
+	bool awaits_group;              /* after a success, see DESCENDANTS_AWAITED */
 	bool terminal;                  /* the first descriptor is the socket of process/terminal.h */
 	bool without_group;             /* no control group, even where one is allowed: the tree of processes must do */
 };

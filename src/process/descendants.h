@@ -10,6 +10,10 @@
 
 #define DESCENDANTS_PATIENCE_MS 10000 /* for what cannot die: stuck in the kernel, or of another user */
 
+/* A step with `output` has ended only when its whole process group has, because a process such as the one of `>(gzip)`
+ * may still be writing an output. This is logged when such a wait begins. */
+#define DESCENDANTS_AWAITED "clusterd: the command has exited; waiting for its background processes\n"
+
 typedef void descendants_reaped(void *context, pid_t pid, int status);
 
 /* Collects what has ended; true: no child is left. */

@@ -33,6 +33,7 @@ struct shim {
 	int cgroup_entrance;           /* −1: none */
 	int signals;                   /* signalfd */
 	pid_t pid;                     /* of the command; 0: not started, or collected */
+	pid_t awaited;                 /* its process group, while that must end too; 0: none */
 	bool enters_sandbox;
 	struct shim_report report;
 };
@@ -55,10 +56,24 @@ static void note_end(void *context, pid_t pid, int status)
 	shim->report.exit.signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
 }
 
+static bool awaits_group(const struct shim *shim)
+{
+	return shim->pid == 0 && shim->awaited > 0 && shim->report.exit.code == 0 && kill(-shim->awaited, 0) == 0;
+}
+
+/* The outputs may be incomplete, so the command's success does not count. */
+static void stop_awaiting(struct shim *shim)
+{
+	if (awaits_group(shim))
+		shim->report.exit = (struct child_exit){.code = -1, .signal = SIGKILL};
+	shim->awaited = 0;
+}
+
 static void end_all(struct shim *shim)
 {
 	struct child_exit *exit = &shim->report.exit;
 	shim->report.reusable = false;
+	stop_awaiting(shim);
 	if (shim->enters_sandbox && shim->pid > 0)
 		kill(shim->pid, SIGKILL);
 	bool gone = shim->enters_sandbox && descendants_await(DESCENDANTS_PATIENCE_MS, note_end, shim);
@@ -72,6 +87,7 @@ static void end_all(struct shim *shim)
 static void terminate(struct shim *shim)
 {
 	shim->report.reusable = false;
+	stop_awaiting(shim);
 	if (shim->pid > 0)
 		kill(-shim->pid, SIGTERM);
 }
@@ -103,11 +119,13 @@ static bool take_signals(const struct shim *shim)
 }
 
 /* Until the command has ended or the daemon has gone, and nothing is left below the shim. */
-static void watch_over(struct shim *shim)
+static void watch_over(struct shim *shim, int log)
 {
 	struct pollfd ready[2] = {{.fd = SHIM_CONTROL, .events = POLLIN}, {.fd = shim->signals, .events = POLLIN}};
 	bool alone = false;
-	while (shim->pid > 0) {
+	while (shim->pid > 0 || awaits_group(shim)) {
+		if (shim->pid == 0 && log >= 0 && dprintf(log, DESCENDANTS_AWAITED) != 0)
+			log = -1;
 		if (poll(ready, 2, -1) < 0)
 			continue;
 		if (ready[1].revents != 0) {
@@ -153,6 +171,7 @@ static void start(struct shim *shim, const struct order_file *order, const int d
 	}
 	shim->enters_sandbox = isolation_enters_sandbox(order->isolation);
 	shim->pid = launch_start(&launch, &failure);
+	shim->awaited = failure == 0 && settings->awaits_group && !shim->enters_sandbox ? shim->pid : 0;
 	if (failure == 0)
 		return;
 	if (shim->pid >= 0 && launch.directory != NULL && chdir(launch.directory) != 0) {
@@ -179,10 +198,16 @@ static void run(struct shim *shim, const int descriptors[SHIM_DESCRIPTORS])
 		start(shim, &order, descriptors);
 	order_file_close(&order);
 	/* The pipes are the command's alone: they end when it and what it started have ended. */
-	for (int i = SHIM_STDIN; i <= SHIM_STDERR; i++)
-		close(descriptors[i]);
+	int log = shim->awaited > 0 ? descriptors[SHIM_STDERR] : -1;
+	for (int i = SHIM_STDIN; i <= SHIM_STDERR; i++) {
+		if (descriptors[i] != log)
+			close(descriptors[i]);
+	}
 	if (shim->pid > 0)
-		watch_over(shim);
+		watch_over(shim, log);
+	if (log >= 0)
+		close(log);
+	shim->awaited = 0;
 	shim->report.exit.usage = descendants_take_usage();
 }
 

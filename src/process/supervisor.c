@@ -58,6 +58,7 @@ struct supervisor {
 	bool stopping;
 	bool signalled; /* by a signal to this process, not by the daemon */
 	bool killed;
+	bool awaits_group; /* see DESCENDANTS_AWAITED */
 	bool has_secrets; /* so this process is not reused */
 	bool haunted; /* something below it could not be killed */
 	int refused;  /* errno's value, when the machine could not give what the command takes to start */
@@ -160,8 +161,26 @@ static void note_end(void *context, pid_t pid, int status)
 	supervisor->exit.signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
 }
 
+static bool awaits_group(const struct supervisor *supervisor)
+{
+	return supervisor->awaits_group && supervisor->pid == 0 && supervisor->first_pid > 0 && supervisor->exit.code == 0 &&
+	       kill(-supervisor->first_pid, 0) == 0;
+}
+
+/* The outputs may be incomplete, so the command's success does not count. */
+static void stop_awaiting(struct supervisor *supervisor)
+{
+	if (awaits_group(supervisor)) {
+		supervisor->exit.code = -1;
+		supervisor->exit.signal = SIGKILL;
+		kill(-supervisor->first_pid, SIGKILL);
+	}
+	supervisor->awaits_group = false;
+}
+
 static void end_all(struct supervisor *supervisor)
 {
+	stop_awaiting(supervisor);
 	supervisor->killed = true;
 	supervisor->kill_at = MSEC_NEVER;
 	cgroup_kill(supervisor->cgroup);
@@ -175,6 +194,7 @@ static void stop(struct supervisor *supervisor)
 {
 	if (supervisor->stopping)
 		return;
+	stop_awaiting(supervisor);
 	supervisor->stopping = true;
 	supervisor->kill_at = monotonic_ms() + supervisor->stop_grace;
 	if (supervisor->pid > 0)
@@ -256,7 +276,10 @@ static void take_signals(struct supervisor *supervisor)
 		supervisor->signalled |= !supervisor->stopping;
 		stop(supervisor);
 	}
+	bool ran = supervisor->pid > 0;
 	descendants_reap(note_end, supervisor);
+	if (ran && awaits_group(supervisor))
+		output_keep(&supervisor->outputs[COMPLAINTS], DESCENDANTS_AWAITED, strlen(DESCENDANTS_AWAITED));
 }
 
 /* ---- While it runs ---- */
@@ -274,8 +297,8 @@ static int time_left(const struct supervisor *supervisor)
 /* Each process that got the stop signal has the grace period, even if a wrapper such as npm exits at once. */
 static bool is_running(const struct supervisor *supervisor)
 {
-	return supervisor->pid > 0 || (supervisor->stopping && !supervisor->stop_alone && !supervisor->killed &&
-	                               kill(-supervisor->first_pid, 0) == 0);
+	return supervisor->pid > 0 || awaits_group(supervisor) ||
+	       (supervisor->stopping && !supervisor->stop_alone && !supervisor->killed && kill(-supervisor->first_pid, 0) == 0);
 }
 
 static void watch_over(struct supervisor *supervisor)
@@ -563,6 +586,7 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 	supervisor->attached = order->attached;
 	supervisor->stop_signal = order->stop_signal;
 	supervisor->stop_alone = order->stop_alone;
+	supervisor->awaits_group = order->awaits_group && !isolation_enters_sandbox(supervisor->command.isolation);
 	supervisor->has_image = supervisor->command.isolation != NULL && supervisor->command.isolation->image.size != 0;
 	supervisor->stop_grace = order->stop_grace;
 	supervisor->exit.code = -1;

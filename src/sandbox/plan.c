@@ -162,6 +162,7 @@ bool plan_make(const struct plan_input *input, struct launch_plan *ret_plan, str
 	                           .argv = input->argv,
 	                           .env = plan_environment(input),
 	                           .directory = input->directory,
+	                           .awaits_group = input->request->awaits_group,
 	                           .signal_alone = input->request->signal_alone};
 	if (input->image != NULL) {
 		plan_image(input, &plan, &failure);

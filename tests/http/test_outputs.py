@@ -6,6 +6,7 @@ import os
 import unittest
 
 from file_cluster import FileTest
+from harness import can_sandbox
 
 
 def names(value):
@@ -82,6 +83,15 @@ class Outputs(FileTest):
         self.assertEqual(self.log(), "note\n")
         for name in (".inputs/in.txt", "attached.txt"):
             self.assertIn("has that path", self.run_failing(*self.step("File", "", "stdout = file output = id", name)))
+
+    def test_background_processes_finish_their_outputs(self):
+        for sandbox in ("", "sandbox = true") if can_sandbox() else ("",):
+            step = self.step("File", "(sleep 0.5; echo late) & setsid sleep 300 &", f"stdout = file output = id {sandbox}")
+            self.assertEqual(json.loads(self.run_ok(*step))["size"], 5)
+            self.assertIn("waiting for its background processes", self.log())
+            settings = f"stdout = file output = id timeout = 1s {sandbox}"
+            self.assertIn("time", self.run_failing(*self.step("File", "sleep 300 &", settings)))
+            self.assertIn("exit code 3", self.run_failing(*self.step("File", "sleep 300 & exit 3", "output = id")))
 
     def test_a_pattern_finds_what_is_written_beside_an_input(self):
         self.assertEqual(self.made("[File]", "touch .inputs/in.txt.idx", 'output = f"{data}*"'), ["in.txt.idx"])

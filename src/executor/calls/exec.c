@@ -201,6 +201,7 @@ static int execute(struct exec_call *call, struct error *error)
 	struct slice args = text_slice(call->call.args);
 	struct arena arena = {0};
 	struct child_options options = {0};
+	struct isolation_request *isolation = NULL;
 	int result = attachments_place(executor->attachments, settings->files, settings->file_count, call->call.directory,
 	                               error);
 	if (result == 0)
@@ -209,8 +210,12 @@ static int execute(struct exec_call *call, struct error *error)
 	bool has_files = settings->file_count != 0 || settings->result_path.size != 0 ||
 	                 call->call.process->argument_files.size != 0 || call->call.process->result_files.size != 0;
 	if (result == 0)
-		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena,
-		                               &options.isolation, error);
+		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena, &isolation,
+		                               error);
+	options.isolation = isolation;
+	options.awaits_group = settings->output != NULL;
+	if (isolation != NULL)
+		isolation->awaits_group = options.awaits_group;
 	struct slice outputs = SLICE("");
 	if (result == 0 && settings->output != NULL)
 		result = outputs_evaluate(call->call.process, args, call->words, &arena, &outputs, error);

@@ -129,7 +129,7 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 }
 
 int isolation_choose_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                          bool has_files, struct arena *arena, const struct isolation_request **ret_request,
+                          bool has_files, struct arena *arena, struct isolation_request **ret_request,
                           struct error *error)
 {
 	if (!isolation_applies(policy, settings))

@@ -33,7 +33,7 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 /* The same for a step; `ret_request` is untouched unless isolation applies. A step that has files starts in its own
  * directory, even if its image names another. ERR_DENIED. */
 int isolation_choose_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                          bool has_files, struct arena *arena, const struct isolation_request **ret_request,
+                          bool has_files, struct arena *arena, struct isolation_request **ret_request,
                           struct error *error);
 
 #endif

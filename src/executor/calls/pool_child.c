@@ -443,7 +443,7 @@ static int execute(struct pool_child *child, struct error *error)
 		                           error);
 	if (result == 0 && pool->staging != NULL)
 		result = attachments_link(settings->files, settings->file_count, pool->staging, child->directory, error);
-	const struct isolation_request *isolation = NULL;
+	struct isolation_request *isolation = NULL;
 	bool has_files = settings->file_count != 0 || pool->argument_files.size != 0 || pool->result_files.size != 0;
 	if (result == 0)
 		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena, &isolation, error);

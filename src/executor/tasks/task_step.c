@@ -31,8 +31,12 @@ void task_step_set_variables(struct variables *variables, const struct allocatio
 void task_step_isolate(const struct task *task, struct supervised_options *options, struct arena *arena)
 {
 	const struct isolation_settings settings = task_isolation_settings(task->order, arena);
+	struct isolation_request *request = NULL;
 	isolation_choose_step(&task->allocations->options.isolation, &settings, !task->record.image_directory, arena,
-	                      &options->isolation, NULL);
+	                      &request, NULL);
+	if (request != NULL)
+		request->awaits_group = options->awaits_group;
+	options->isolation = request;
 }
 
 void task_step_log_stderr(const struct task *task)

@@ -43,6 +43,7 @@ struct init {
 	bool needed_others; /* the command has tried to use another user */
 	pid_t command;      /* 0: it has ended */
 	pid_t stopping;     /* the process group that has got the stop signal; 0: none */
+	pid_t awaited;      /* the process group of a command that has succeeded, while that must end too; 0: none */
 	int status;
 };
 
@@ -157,10 +158,17 @@ static void note_end(void *context, pid_t pid, int status)
 		return;
 	init->command = 0;
 	init->status = status;
+	if (init->order->awaits_group && status == 0 && kill(-pid, 0) == 0) {
+		init->awaited = pid;
+		fputs(DESCENDANTS_AWAITED, stderr);
+	}
 }
 
 static void pass_signal(struct init *init, int number)
 {
+	if (init->awaited > 0) /* The outputs may be incomplete, so the command's success does not count. */
+		init->status = SIGKILL;
+	init->awaited = 0;
 	if (init->command <= 0)
 		return;
 	if ((number & INIT_SIGNAL_STOPS) != 0 && !init->order->signal_alone)
@@ -168,10 +176,11 @@ static void pass_signal(struct init *init, int number)
 	kill(init->order->signal_alone ? init->command : -init->command, number & ~INIT_SIGNAL_STOPS);
 }
 
-/* The command is running, or a process that got the stop signal with it. */
+/* The command is running, or a process that got the stop signal with it, or one that is awaited. */
 static bool is_running(const struct init *init)
 {
-	return init->command > 0 || (init->stopping > 0 && kill(-init->stopping, 0) == 0);
+	pid_t group = init->stopping > 0 ? init->stopping : init->awaited;
+	return init->command > 0 || (group > 0 && kill(-group, 0) == 0);
 }
 
 /* Returns early if the monitor has gone. */
@@ -318,7 +327,8 @@ int main(int argc, char **argv)
 	if (init.order->one_user && init.account.uid == 0)
 		init.user_watch = filter_watch_users();
 	int failure = start(&init);
-	close_range(0, init.order->attended || init.user_watch >= 0 ? STDOUT_FILENO : STDERR_FILENO, 0);
+	bool may_explain = init.order->attended || init.order->awaits_group || init.user_watch >= 0;
+	close_range(0, may_explain ? STDOUT_FILENO : STDERR_FILENO, 0);
 	report_start(&init, failure);
 	if (failure == 0)
 		watch(&init, signals);

@@ -29,7 +29,8 @@ static const struct command_line commands[] = {
 	{
 		.words = "topic publish",
 		.usage = "NAME [-- COMMAND…]",
-		.summary = "publish the lines of COMMAND or stdin; by default, lines that arrive together form one epoch",
+		.summary =
+			"publish the lines of COMMAND or stdin; by default, lines that arrive together form one epoch",
 		.example = "clusterctl topic publish numbers -- seq 100",
 		.values_max = 1,
 		.flags =
@@ -47,7 +48,8 @@ static const struct command_line commands[] = {
 				{"--drop-unreachable", NULL, NULL,
                                  "drop a subscriber whose session has expired and whose machine does not answer"},
 				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
-				{"--epoch-line", NULL, "TEXT", "end an epoch only at a line that equals TEXT, which is not published"},
+				{"--epoch-line", NULL, "TEXT",
+                                 "end an epoch only at a line that equals TEXT, which is not published"},
 				{"--grace", NULL, "DURATION", GRACE_HELP},
 			},
 		.run = run_topic_publish,
@@ -92,7 +94,9 @@ static const struct command_line commands[] = {
 				{"--drop-unreachable", NULL, NULL,
                                  "drop a subscriber whose session has expired and whose machine does not answer"},
 				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
-				{"--epoch-line", NULL, "TEXT", "apply changes only at a line that equals TEXT, and serve nobody before the first; without it, readers can see a part of the state"},
+				{"--epoch-line", NULL, "TEXT",
+                                 "apply changes only at a line that equals TEXT, and serve nobody before the first; "
+                                 "without it, readers can see a part of the state"},
 				{"--grace", NULL, "DURATION", GRACE_HELP},
 			},
 		.run = run_collection_publish,
@@ -135,7 +139,8 @@ static const struct command_line commands[] = {
 				{"--reply-timeout", NULL, "DURATION",
                                  "send one request at a time, and restart COMMAND if it does not reply in this time"},
 				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
-				{"--grace", NULL, "DURATION", "after SIGTERM, how long the requests in progress may take (default 5s)"},
+				{"--grace", NULL, "DURATION",
+                                 "after SIGTERM, how long the requests in progress may take (default 5s)"},
 			},
 		.run = run_service_announce,
 	},

@@ -71,7 +71,8 @@ bool listed_name_check(struct listed_name *name, struct clusterd_client *client,
 		return true;
 	name->reported = news.code;
 	if (held != NULL)
-		print_error("another program has the name \"%s\"; waiting for it while the %s is held", name->text, held);
+		print_error("another program has the name \"%s\"; waiting for it while the %s is held", name->text,
+		            held);
 	else if (is_taken(news.code))
 		print_error("warning: another program has taken over the name: %s; retrying", news.text);
 	else
