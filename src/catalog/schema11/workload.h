@@ -45,7 +45,7 @@
 	" FROM node AS n LEFT JOIN used AS u ON u.node = n.id WHERE n.cpu IS NOT NULL;" \
 	"CREATE VIEW workload AS WITH room AS MATERIALIZED" \
 	" (SELECT r.* FROM node_room AS r JOIN node AS n ON n.id = r.node WHERE n.state = 'alive' AND n.eligible" \
-	"  AND NOT EXISTS (SELECT 1 FROM json_each(n.tags) WHERE key = 'clusterd.only-selected'))," \
+	"  AND coalesce(n.drain, '') = '' AND NOT EXISTS (SELECT 1 FROM json_each(n.tags) WHERE key = 'clusterd.only-selected'))," \
 	" waiting AS (SELECT " KIND_OF_JOB " AS kind, j.name, j.version," \
 	"  max(j.count - j.next_task, 0) + (SELECT count(*) FROM job_task WHERE job = j.id) AS count, j.id AS job, j.instance," \
 	"  j.started_by, iif(j.type = 'step', i.priority, j.priority) AS priority, r.cpu, r.memory, r.resources," \

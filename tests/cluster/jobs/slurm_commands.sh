@@ -49,6 +49,7 @@ done
 of a job pause "$array"
 of a job priority "$array" 55
 has "the job says that it is paused" "$(of a job status "$array")" "job resume $array"
+has "and counts the tasks that wait" "$(of a job status "$array" | grep -A1 -w waiting | tr -s ' ' | xargs)" " 0 0 0 3"
 has "the workload has the waiting tasks" "$(of a workload -o json)" "\"state\":\"waiting\",\"count\":3,\"job\":$array,"
 same "and their reason" "$(value_of a "SELECT reason FROM workload WHERE job = $array AND state = 'waiting'")" paused
 touch "$work/go"
@@ -71,6 +72,13 @@ has "--latest refuses a submitted program" "$(of a job retry "$array" --latest 2
 touch "$work/fixed"
 of a job retry "$array" --wait >/dev/null || fail "the retry has failed"
 same "a retry runs only the failed task" "$(attempts "$((raised + 1))")" 0
+
+has "an array that reserves nothing warns" "$(submit --array 2 -- true 2>&1)" "all 2 tasks start at once"
+of a node drain a >/dev/null 2>&1
+drained=$(submit --no-wait --cpu 1 -- true)
+same "a drained node has no room" "$(value_of a "SELECT reason FROM workload WHERE job = $drained")" no_room
+has "enabling it says why it gets no work" "$(of a node eligibility a --enable 2>&1)" "node drain a --cancel"
+of a node drain a --cancel
 
 # Partition
 job_file wrong 'job fix { on = "partition=short" retries = 0 exec = ["false"] }'

@@ -422,7 +422,12 @@ int run_node_eligibility(struct context *context, const struct arguments *argume
 	}
 	Clusterd__Wire__Request *request = REQUEST(set_eligible, SetEligible, .member = unconst(arguments->values[0]),
 	                                           .eligible = enable);
-	return ask_simple(context, request, SLICE(""));
+	struct slice drained;
+	int code = ask_simple(context, request, SLICE(""));
+	if (code == 0 && enable && try_row(context, SQL(NODE_IS_DRAINED, arguments->values[0]), &drained) == 0 && drained.size != 0)
+		print_error("warning: the node gets no work until you end its drain: clusterctl node drain %s --cancel",
+		            arguments->values[0]);
+	return code;
 }
 
 int run_node_status(struct context *context, const struct arguments *arguments)

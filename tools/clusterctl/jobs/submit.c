@@ -395,6 +395,9 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	if (code == 0 && submission.options.reserves && submission.options.node_count > 1 && !submission.options.is_array &&
 	    !flag_given(arguments, "--executors"))
 		print_error("warning: --on runs one task for each of its nodes; add --executors 1 to run the program once");
+	if (code == 0 && submission.options.is_array && !submission.options.reserves && submission.options.tasks > 1)
+		print_error("warning: all %" PRIu64 " tasks start at once, whatever else runs, because they reserve nothing; "
+		            "give --cpu or --memory", submission.options.tasks);
 	if (code == 0)
 		code = look_at_file(&submission);
 	if (code == 0)

@@ -259,8 +259,11 @@ int schedule_control(struct machine *machine, const struct job_control *control,
 		return 0;
 	if (job_kind(job) != JOB_PERIODIC)
 		*ret_answer = answer_error(ERR_INVALID,
-		                           "job %" PRIu64 " is a %s job; only a periodic job has a schedule", job->id,
-		                           job_type_name(job_kind(job)));
+		                           "job %" PRIu64 " is a %s job; only a periodic job has a schedule%s", job->id,
+		                           job_type_name(job_kind(job)),
+		                           machine->version >= FEATURE_STEERING && job_kind(job) != JOB_BATCH
+		                                   ? ", and only such a job or a batch job can be paused"
+		                                   : "");
 	else if (job->state == JOB_STOPPING)
 		*ret_answer = answer_error(ERR_CONFLICT, "job %" PRIu64 " is stopping", job->id);
 	else if (control->action == JOB_ACTION_CANCEL_BACKFILL && job->schedule.next_backfill == 0)
