@@ -195,11 +195,21 @@ static char *place_of_member(const char *record, struct slice key)
 	return place;
 }
 
+/* An item of `each … { try … }` is a sum, which has the record as its only member. */
+static struct slice naming_value(const struct file_layout *layout, struct slice item)
+{
+	struct slice side;
+	bool is_sum = json_kind(item) == JSON_OBJECT && json_count(item) == 1 &&
+	              (json_member(item, SLICE("left"), &side) || json_member(item, SLICE("right"), &side));
+	if (is_sum)
+		return naming_value(layout, side);
+	return file_value_read(item, &(struct file_id){0}, NULL) ? SLICE("null") : json_get(item, layout->naming_field);
+}
+
 static bool has_naming_field(const struct file_layout *layout, struct slice list)
 {
 	JSON_EACH (item, layout->naming_field != NULL ? list : SLICE("")) {
-		if (json_kind(json_get(item, layout->naming_field)) != JSON_NULL &&
-		    !file_value_read(item, &(struct file_id){0}, NULL))
+		if (json_kind(naming_value(layout, item)) != JSON_NULL)
 			return true;
 	}
 	return false;
@@ -218,7 +228,7 @@ static bool is_safe_name(struct slice name)
 static char *place_of_item(struct file_layout *layout, const char *list, size_t index, struct slice item,
                            struct name_map *taken)
 {
-	struct slice value = json_get(item, layout->naming_field);
+	struct slice value = naming_value(layout, item);
 	const char *name = json_kind(value) == JSON_NUMBER ? arena_string(&taken->arena, value)
 	                                                   : json_keep(&taken->arena, value);
 	const char *fault = NULL;

@@ -102,6 +102,14 @@ has "a name must be unique" "$(rows 'x,lab/a\nx,lab/a' "${tree[@]}" id)" '/rows/
 for name in .. a/b .git '"a\nb"'; do has "and safe" "$(rows "x,lab/a\n$name,lab/a" "${tree[@]}" id)" "not a safe name"; done
 has "the field must exist" "$(rows 'x,lab/a' "${tree[@]}" name)" "no list in the result"
 same "none of those has written a file" "$(ls -A none)" ""
+cat >tried.flow <<'F'
+import File
+process Make(id: Text) -> File { exec = ["test", id, "!=", "b"]  stdout = file  output = "o"  retries = 0 }
+workflow Tried(ids: [Text]) -> [{id: Text, out: File} + Failure] { each id in ids { try {id: id, out: Make(id)} } }
+F
+ctl run tried.flow '["a", "b", "c"]' --output-tree tried --name-by id >/dev/null
+same "the items of try have names too" "$(echo tried/*)" "tried/a tried/c"
+has "an unusable directory leaves a way to the result" "$(ctl run tried.flow '[]' --output-tree tried.flow 2>&1)" "workflow wait"
 has "the option needs a tree" "$(rows 'x,lab/a' --name-by id)" "needs --output-tree"
 
 echo unsent >new

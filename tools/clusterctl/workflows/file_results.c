@@ -196,13 +196,21 @@ static int save_result(struct context *context, struct slice shape, struct slice
 	return code;
 }
 
+static int report_download(struct context *context, uint64_t id)
+{
+	int code = report(context);
+	fprintf(stderr,
+	        "The result is kept. Download it with: clusterctl workflow wait %" PRIu64 " --output-tree DIR\n", id);
+	return code;
+}
+
 int await_end_with_files(struct context *context, uint64_t id, const struct arguments *arguments)
 {
 	const char *flat = flag_value(arguments, "--output-dir"), *tree = flag_value(arguments, "--output-tree");
 	struct slice row, unused, shape;
 	if ((flat != NULL && make_directories(flat, &context->error) != 0) ||
 	    (tree != NULL && make_directories(tree, &context->error) != 0))
-		return report(context);
+		return report_download(context, id);
 	int code = await_end(context, id);
 	if (code != EXIT_DONE || (flat == NULL && tree == NULL))
 		return code;
@@ -218,14 +226,8 @@ int await_end_with_files(struct context *context, uint64_t id, const struct argu
 	struct slice result = slice_of(cell_text(context, row, 2));
 	if (ask_file_shapes(context, name, (uint32_t)cell_number(row, 1), &context->arena, &unused, &shape) != 0 ||
 	    save_result(context, shape, result, tree, true) != 0 ||
-	    save_result(context, shape, result, flat, false) != 0) {
-		code = report(context);
-		fprintf(stderr,
-		        "The result is kept. Download it with: clusterctl workflow wait %" PRIu64
-		        " --output-tree DIR\n",
-		        id);
-		return code;
-	}
+	    save_result(context, shape, result, flat, false) != 0)
+		return report_download(context, id);
 	if (shape.size == 0)
 		print_error("the result of %s has no File, so nothing was downloaded", name);
 	return EXIT_DONE;
