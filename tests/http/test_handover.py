@@ -103,6 +103,17 @@ class Handover(ClientsTest):
         self.assertEqual((caller.finish(), caller.out.read_text(), holder.finish()), (0, "old\n", 143))
         self.assertFalse(Path("/proc", (self.root / "helper").read_text().strip()).exists())
 
+    def test_no_call_fails_during_a_stop(self):
+        announce = *self.under("lock", "busy"), "service", "announce", "busy", "--", "cat"
+        serving = self.spawn(*announce)
+        for _ in range(10):
+            self.ctl("service", "call", "busy", "1", "--wait")
+            standby = self.spawn(*announce)
+            callers = [self.spawn("service", "call", "busy", "1", "--wait") for _ in range(8)]
+            serving.process.terminate()
+            self.assertEqual([(caller.finish(), caller.err.read_text()) for caller in callers], [(0, "")] * 8)
+            serving = standby
+
     def test_the_exit_code_of_a_service_is_its_command_s(self):
         for command, code in (self.script("exit 137"), 137), (self.script("kill -9 $$"), 1), (("--", "/"), 127):
             self.assertEqual(self.spawn("service", "announce", "ends", *command).finish(), code)

@@ -24,6 +24,7 @@ struct stranger {
 	struct buffer input;
 	struct buffer out;
 	struct timer timer;
+	bool answered; /* It may take the connection for open, so it is no longer turned away. */
 	bool detected; /* whether it uses TLS is known */
 };
 
@@ -140,7 +141,7 @@ static int take_input(struct stranger *stranger, struct error *error)
 	if (code != 0 || !stranger->detected || stranger->input.size == 0)
 		return code;
 	code = check_access(stranger->door, stranger->channel, error);
-	if (code == 0 && stranger->door->refusal != NULL)
+	if (code == 0 && stranger->door->refusal != NULL && !stranger->answered)
 		code = error_set(error, ERR_BUSY, "%s %s", stranger->door->topic, stranger->door->refusal);
 	if (code != 0) {
 		refusal_append(&stranger->out, error);
@@ -148,6 +149,7 @@ static int take_input(struct stranger *stranger, struct error *error)
 	}
 	code = greeting_take(&stranger->greeting, buffer_slice(&stranger->input), &taken, &stranger->out, error);
 	buffer_consume(&stranger->input, taken);
+	stranger->answered = stranger->answered || taken > 0;
 	return code;
 }
 
@@ -369,6 +371,16 @@ void door_close(struct door *door)
 void door_refuse(struct door *door, const char *reason)
 {
 	door->refusal = reason;
+}
+
+bool door_is_admitting(const struct door *door)
+{
+	const struct stranger *stranger;
+	TAILQ_FOREACH (stranger, &door->strangers, entry) {
+		if (stranger->answered)
+			return true;
+	}
+	return false;
 }
 
 const char *door_address(const struct door *door)

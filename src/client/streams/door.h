@@ -37,6 +37,7 @@ int door_open(struct clusterd_client *client, const struct door_options *options
 void door_close(struct door *door);                  /* NULL is fine */
 /* Turns new connections away with ERR_BUSY and this text, which must outlive the door. NULL admits them again. */
 void door_refuse(struct door *door, const char *reason);
+bool door_is_admitting(const struct door *door); /* whether a handshake is under way that door_refuse does not end */
 const char *door_address(const struct door *door);   /* as others reach it */
 uint64_t door_life(const struct door *door);
 /* HOST:PORT of a door that listens at `port`. ERR_INVALID. */

@@ -61,7 +61,7 @@ static int choose(struct slice probe, struct arena *arena, struct reachable *ret
 	address_format(&address, text);
 	found.listen = arena_string(arena, slice_of(text));
 	if (slice_is(probe_member(probe, PROBE_OUTBOUND), "true"))
-		found.warning = "its node is an outbound-only agent";
+		found.warning = "its node is outbound-only, or cannot be reached at its advertised address";
 	else if (address_is_loopback(&address) &&
 	         (found.advertise != NULL || slice_is(probe_member(probe, PROBE_SEVERAL_MACHINES), "true")))
 		found.warning = "its node listens on loopback";

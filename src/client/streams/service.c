@@ -23,6 +23,7 @@ struct caller {
 	TAILQ_HEAD(service_request_list, clusterd_service_request) requests;
 	size_t count;
 	size_t size;
+	bool has_called; /* A caller connects with its first request, so until then one is on its way. */
 };
 
 struct clusterd_service_request {
@@ -46,6 +47,7 @@ struct clusterd_service {
 	clusterd_service_told *told;
 	void *context;
 	uint32_t uses;
+	bool stopping;
 	bool destroyed;
 };
 
@@ -156,6 +158,7 @@ static void take_request(struct caller *caller, const struct stream_frame *frame
 	buffer_string(&request->data);
 	TAILQ_INSERT_TAIL(&caller->requests, request, entry);
 	caller->count++;
+	caller->has_called = true;
 	caller->size += frame->body.size;
 	service->called(service->context, request);
 }
@@ -199,6 +202,8 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	TAILQ_INSERT_TAIL(&service->callers, caller, entry);
 	service->caller_count++;
 	dialogue_begin(&caller->dialogue, take_channel, take_rest, caller_ready, caller);
+	if (service->stopping)
+		dialogue_say(&caller->dialogue, STREAM_RESPONSE, SERVICE_STOPPING, SLICE(""));
 	return 0;
 }
 
@@ -282,6 +287,7 @@ size_t clusterd_service_callers(const struct clusterd_service *service)
 void service_begin_stop(struct clusterd_service *service)
 {
 	struct caller *caller;
+	service->stopping = true;
 	door_refuse(service->door, "is stopping");
 	TAILQ_FOREACH (caller, &service->callers, entry)
 		dialogue_say(&caller->dialogue, STREAM_RESPONSE, SERVICE_STOPPING, SLICE(""));
@@ -292,11 +298,11 @@ bool service_is_busy(const struct clusterd_service *service)
 	const struct caller *caller;
 	TAILQ_FOREACH (caller, &service->callers, entry) {
 		const struct dialogue *dialogue = &caller->dialogue;
-		bool has_input = dialogue->input.size > dialogue->taken;
+		bool has_input = !caller->has_called || dialogue->input.size > dialogue->taken;
 		if (caller->count > 0 || has_input || tls_has_output(dialogue->channel->tls, &dialogue->out))
 			return true;
 	}
-	return false;
+	return door_is_admitting(service->door);
 }
 
 int clusterd_service_withdraw(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error)

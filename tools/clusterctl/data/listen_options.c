@@ -19,9 +19,9 @@ int listen_options_read(struct context *context, const struct arguments *argumen
 	    reachable_find(client_library(context->client), timeout_of(context), &context->arena, &found, &error) != 0)
 		return report_failure(context, &error);
 	if (found.warning != NULL)
-		print_error(
-			"warning: other machines cannot connect to this program, because %s; run it on another node",
-			found.warning);
+		print_error("warning: other machines cannot connect to this program, because %s; see `clusterctl "
+		            "problems`, or run it on another node",
+		            found.warning);
 	else if (found.advertise != NULL && advertise == NULL)
 		print_error("this machine does not have the address %s, so its NAT must forward every port",
 		            found.advertise);
