@@ -250,13 +250,11 @@ class Workflows:
         try:
             journal = (await self._journal(assignment, 0))[0]
             execution, outcomes = replay(definition, call.instance, journal, activation["after"])
-            execution.is_trial = execution.is_strict = True
+            execution.is_trial = execution.is_strict = execution.refuses_losses = True
             execution.comparison = Comparison(journal, activation.get("forced", False))
             execution.origin = origin_of(assignment)
             if due := [each for each in outcomes if each["seq"] <= activation["until"]]:
                 await self._deliver(job, execution, due, execution.conclude)
-            if (end := execution.ending) and end["op"] == "fail" and execution.seq <= execution.after:
-                raise Blocked("error", f"the function fails in its replay: {end['type']}: {end['error']}")
             return encode({"token": next(self._tokens), "commands": []})
         except (Blocked, Error) as error:
             return _blocked(call, error, logging.INFO)

@@ -24,18 +24,19 @@ from . import failures
 from .attempt_context import keep_decimals_or_warn, separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
+from .comparison import renamed_field
 from .definitions import Definition
 from .errors import (
     MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, RetryableError, UnreadableValueError,
     describe, leaves, storable,
 )
-from .logs import Log, Outbox, Public, current_log, log, step_logger
+from .logs import Log, Outbox, Public, current_log, log, step_logger, warn
 from .middleware import around_step
 from .pauses import Pauses
-from .records import ATOMS
+from .records import ATOMS, is_plain
 from .reporting import Reporter
 from .retirement import Limits
-from .roundtrip import to_checked_json, to_checked_result, warn_of_lost_number
+from .roundtrip import load_fields, to_checked_json, to_checked_result, warn_of_lost_number
 from .settings import is_initial
 from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
@@ -223,6 +224,7 @@ def encode_step_result(definition: Definition | None, output: Any) -> bytes:
 
 def encode_process_result(output: Any) -> bytes:
     """The cluster checks it against the type in the .flow file."""
+    load_fields(output, "the result", warn)
     text = encode(output)
     warn_of_lost_number(output, lambda: b"null" in text, "the result")
     return text
@@ -230,7 +232,11 @@ def encode_process_result(output: Any) -> bytes:
 
 def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any], Callable[[Any], bytes]]:
     """Returns the function with its arguments and middleware, and the function that encodes its result."""
-    function = functools.partial(definition.function, **definition.decode(call._assignment["input"]))
+    arguments = definition.decode(data := call._assignment["input"])
+    if not ATOMS.issuperset(map(type, data.values())) and not is_plain(arguments):
+        if renamed := renamed_field(data, arguments, ()):
+            call.log.warn(renamed)
+    function = functools.partial(definition.function, **arguments)
     convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
     if definition.kind == "process":
         convert = encode_process_result

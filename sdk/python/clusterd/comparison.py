@@ -3,7 +3,8 @@
 Two calls of one step in another order match the journal by name, but each would get the result of the other.
 
 Decoding ignores a member that the class lacks, and gives a missing field its default. For a signal, the first gets a
-warning. In a trial, both in one record usually mean that a renamed field would lose its recorded value.
+warning. Both in one record usually mean that a renamed field would lose its recorded value. A move and `check` refuse
+that, and a worker warns of it.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import Any, Collection, Iterator, Mapping, Sequence
 
 from . import records
 from .converters import converter_for
+from .records import UNREADABLE
 from .values import DICTIONARIES, TAG
 
 Entry = Mapping[str, Any]
@@ -59,7 +61,8 @@ def renamed_field(data: Any, value: Any, defaulted: Collection[str]) -> str:
     """
     for _, record, lost, absent in _unknown_members(data, value, ""):
         filled = records.given_fields(record) if records.is_model(type(record)) else ()
-        if new := [field for field in absent if field not in filled and field not in defaulted]:
+        readable = records.parts_of(record) if records.is_record(record) else absent
+        if new := [field for field in absent if field in readable and field not in filled and field not in defaulted]:
             return f"{type(record).__name__} would lose the recorded field {lost[0]}, and use a default for {new[0]}"
     return ""
 
@@ -88,7 +91,7 @@ def _unknown_members(data: Any, value: Any, path: str) -> Iterator[tuple[str, An
         return
     known = {name: field for field, names in fields.items() for name in names}
     computed = getattr(type(value), "model_computed_fields", ())
-    if lost := [name for name in given if name not in known and name not in computed]:
+    if lost := [name for name in given if name not in known and name not in computed and name != UNREADABLE]:
         yield path, value, lost, [field for field, names in fields.items() if given.keys().isdisjoint(names)]
     for name in filter(given.__contains__, known):
         yield from _unknown_members(given[name], getattr(value, known[name], None), f"{path}.{name}")

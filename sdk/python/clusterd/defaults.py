@@ -12,7 +12,7 @@ from . import records
 from .records import ATOMS, Path
 from .roundtrip import is_same, to_checked_tags
 from .transport import encode_value
-from .unset import without_marks
+from .marks import all_set
 from .values import from_tagged
 
 RUN_NAME = "clusterd:defaults"
@@ -26,7 +26,7 @@ def filled_in(
     if type(value) in ATOMS or not any(records.is_record(part) for _, part in records.walk(value)):
         return []
     found = []
-    for path, name, part, varies in _search(value, decode(without_marks(data)), data, ()):
+    for path, name, part, varies in _search(value, decode(all_set(data)), data, ()):
         try:
             entry = [list(path), name, to_checked_tags(part, scope, name, lambda _: None)]
             found.append((entry, len(encode_value(entry)), varies))

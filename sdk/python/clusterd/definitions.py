@@ -6,13 +6,16 @@ is how a client or a workflow function finds the name and the types.
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import datetime
 import enum
 import functools
 import inspect
 import re
+import types
 import typing
+import weakref
 from typing import TYPE_CHECKING, Any, Callable, Mapping, NamedTuple, Protocol, Sequence, TypeVar
 
 from . import values
@@ -29,6 +32,8 @@ Arguments = Mapping[str, Any]
 ATTRIBUTE = "__clusterd__"
 SCALARS: dict[Any, str] = {str: "text", int: "number", float: "number", bool: "bool", datetime.timedelta: "number"}
 Parameter = inspect.Parameter
+
+_of_methods: weakref.WeakValueDictionary[Any, Definition] = weakref.WeakValueDictionary()  # They take no attributes.
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -205,11 +210,20 @@ def guarded(function: Any) -> Any:
     return functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)
 
 
+def attach(definition: Definition) -> None:
+    """Lets `definition_of` find a definition by its function."""
+    if inspect.ismethod(definition.function):
+        _of_methods[definition.function] = definition
+    with contextlib.suppress(AttributeError):
+        setattr(definition.function, ATTRIBUTE, definition)
+
+
 def definition_of(function: Any, kind: str) -> Definition:
     """A function that no worker has decorated gets the name that a decorator would give it."""
     if not callable(function):
         raise TypeError(f"expected a {kind} function or its name, but got {function!r}")
-    found: Definition = getattr(function, ATTRIBUTE, None) or Definition(kind, derive_name(function), function)
+    known = type(function) is types.MethodType and _of_methods.get(function) or getattr(function, ATTRIBUTE, None)
+    found: Definition = known or Definition(kind, derive_name(function), function)
     if (found.kind == "workflow") != (kind == "workflow") and found.kind != "task":
         use = "ctx.start" if found.kind == "workflow" else "ctx.call in a workflow, or declare it with @worker.task"
         raise TypeError(f"{found.name} is a {found.kind}, not a {kind}; use {use}")

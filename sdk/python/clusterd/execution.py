@@ -31,9 +31,9 @@ from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, n
 from .messages import checked_message
 from .middleware import around_workflow
 from .operations import Operation, Wait, encode_command
-from .records import ATOMS
+from .records import ATOMS, is_plain
 from .requests import Request
-from .roundtrip import is_plain, to_checked_json
+from .roundtrip import to_checked_json
 from .settings import InitialDecimals
 from .streams import Written
 from .transport import encode, encode_value, milliseconds
@@ -107,6 +107,7 @@ class Execution:
         self.on_recorded_end: list[Callable[[Entry], None]] = []
         self.is_trial = False  # Nothing that it does will be recorded.
         self.is_strict = False  # A value that does not fit its type blocks it, instead of being refused.
+        self.refuses_losses = False  # It is blocked by a renamed field, and by a failure in what it has replayed.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
         self.takes_details = True  # The cluster has protocol 2.
         self.cancelled = False
@@ -236,6 +237,8 @@ class Execution:
                 f"the function waits at {self._waiting_line()} for something that is not durable, and nothing can wake "
                 "it; await the operations of ctx, and do other work inside ctx.run"
             ))
+        if self.refuses_losses and (end := self.ending) and end["op"] == "fail" and self.seq <= self.after:
+            raise Blocked("error", f"the function fails in its replay: {end['type']}: {end['error']}")
 
     def _end_replay(self) -> None:
         for recorded in self._recorded.values():
@@ -308,12 +311,18 @@ class Execution:
 
     # The function's life
 
-    def _convert(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None) -> Any:
-        """`hints` is None for data without an annotation. A trial refuses a renamed field."""
-        filled = self._defaults.get(self._source, {}).get("filled", ()) if self.is_strict else ()
+    def _convert(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None, step: str | None) -> Any:
+        """`hints` is None for data without an annotation, and `step` for the arguments."""
+        record = self._defaults.get(self._source)
         value = decode(data) if hints is None else self._decode(data, decode, hints)
-        if self.is_strict and (renamed := renamed_field(data, value, [each[1] for each in filled])):
-            raise TypeError(renamed)
+        if (hints is None and not self._has_journal) or is_plain(value):  # This code has made it, or it has no fields.
+            return value
+        if renamed := renamed_field(data, value, [each[1] for each in record["filled"]] if record else ()):
+            if self.refuses_losses:
+                what = "the recorded arguments" if step is None else f"the result of {step}"
+                raise Blocked("error", f"cannot convert {what}: {renamed}")
+            if self.is_new_warning(renamed):  # Also in a replay, because new code may be the cause.
+                self.log.write(f"warning: {renamed}")
         return value
 
     def _decode(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any]) -> Any:
@@ -366,13 +375,13 @@ class Execution:
         self._seed = start["seed"]
         try:
             hints = [hint for name, hint in self.definition.hints.items() if name in start["args"]]
-            arguments = self._convert(start["args"], self.definition.decode, hints)
+            arguments = self._convert(start["args"], self.definition.decode, hints, None)
             if self.is_strict:
                 self.definition.signature.bind(**arguments)
         except Blocked:
             raise
         except Exception as error:
-            if self._recorded or self.is_strict:
+            if self._recorded or self.refuses_losses:
                 raise Blocked("error", f"cannot convert the recorded arguments: {error}") from error
             self._fail(error)
             return
@@ -467,7 +476,8 @@ class Execution:
                 value = data = outcome.get("value")
                 if operation.hint is not Any or type(data) not in ATOMS:
                     hints = [operation.hint] if operation.op == "signal" else []
-                    value = self._convert(data, operation.convert, None if operation.hint is Any else hints)
+                    given = None if operation.hint is Any else hints
+                    value = self._convert(data, operation.convert, given, operation.name)
                 if isinstance(operation, Wait):
                     if operation.hint is not Any and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")

@@ -1,6 +1,7 @@
 """Reads and writes the attributes of dataclasses and of pydantic 1 and 2 models, without importing pydantic.
 
-No other module uses a private name of pydantic.
+The declared fields of a class say what a record has, and they are read by ordinary access, because an ORM may load one
+only then. No other module uses a private name of pydantic.
 """
 
 from __future__ import annotations
@@ -8,17 +9,35 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import functools
+import json
 import sys
 import typing
-from typing import Any, Iterator, Mapping, Tuple
+from typing import Any, Collection, Iterator, Mapping, Tuple
+
+from .errors import Error
 
 Path = Tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
 
 ATOMS = frozenset([type(None), str, int, bool, float])
+TAG = "$python"
+UNREADABLE = "$unreadable"  # A member beside a record's fields, which lists those that its sender could not read.
 HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydantic_core_schema__")
 LISTS = ("__validators__", "__pre_root_validators__", "__post_root_validators__")  # In pydantic 1.
 DECORATORS = ("validators", "field_validators", "root_validators", "model_validators")  # In pydantic 2.
 CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
+
+
+def is_plain(value: Any) -> bool:
+    """Whether it is made of JSON's own types alone."""
+    kind = type(value)
+    if kind is dict:
+        for key, item in value.items():
+            if type(key) is not str or key == TAG or (type(item) not in ATOMS and not is_plain(item)):
+                return False
+        return True
+    if kind is list:
+        return ATOMS.issuperset(map(type, value)) or all(map(is_plain, value))
+    return kind in ATOMS
 
 
 @functools.lru_cache(maxsize=1024)
@@ -127,13 +146,84 @@ def excluded_fields(kind: Any) -> list[str]:
     return [name for name, field in found.items() if getattr(field, "field_info", field).exclude is True]
 
 
+def _has_descriptor(kind: type, name: str) -> bool:
+    return any(hasattr(vars(base)[name], "__get__") for base in kind.__mro__ if name in vars(base))
+
+
+def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
+    """Returns the value of each field that can be read, and the error of each other one."""
+    kind, found, errors = type(record), {}, {}
+    if is_model(kind):
+        known: Collection[str] = model_fields(kind)
+        found = {  # Pydantic 1 keeps extra members there. A relationship of SQLModel is not one.
+            name: value for name, value in vars(record).items()
+            if name in known or (name in given_fields(record) and not _has_descriptor(kind, name))
+        }
+        found.update(getattr(record, "model_extra", None) or {})
+    else:
+        known = [field.name for field in dataclasses.fields(kind)]
+    for name in known:
+        try:
+            if name not in found:
+                found[name] = getattr(record, name)
+        except Exception as error:
+            errors[name] = error
+    return found, errors
+
+
 def field_values(record: Any) -> dict[str, Any]:
-    kind = type(record)
-    if not is_model(kind):
-        return {field.name: getattr(record, field.name) for field in dataclasses.fields(kind)}
-    known = model_fields(kind)
-    found = {name: value for name, value in vars(record).items() if name in known or name in given_fields(record)}
-    return {**found, **(getattr(record, "model_extra", None) or {})}
+    return read_fields(record)[0]
+
+
+def unreadable_fields(record: Any) -> list[str]:
+    return [name for name in read_fields(record)[1] if name not in excluded_fields(type(record))]
+
+
+class _Incomplete(dict[str, Any]):
+    """The `__dict__` of a record with unreadable fields. An ORM would give None for an attribute that is not in it."""
+
+    lacking: Collection[str] = ()
+
+    def __contains__(self, name: object) -> bool:
+        if name in self.lacking and name not in self.keys():
+            raise Error(f"the field {name} cannot be read, because its sender could not read it either")
+        return name in self.keys()
+
+
+def make_unreadable(record: Any, names: Collection[str]) -> None:
+    """Removes fields, so that reading one raises an error instead of giving a default."""
+    for name in names:
+        if name in getattr(record, "__dict__", {}).keys():
+            del vars(record)[name]
+        else:
+            with contextlib.suppress(Exception):  # It may be in a slot.
+                object.__delattr__(record, name)
+    if hasattr(record, "__dict__") and any(_has_descriptor(type(record), name) for name in names):
+        attributes = _Incomplete(vars(record))
+        attributes.lacking = names
+        object.__setattr__(record, "__dict__", attributes)
+
+
+@functools.lru_cache(maxsize=1024)
+def may_skip_validation(kind: Any) -> bool:
+    """Whether a model may keep the JSON of a field as it is, as the tables of SQLModel do."""
+    metadata = [each for field in model_fields(kind).values() for each in getattr(field, "metadata", ())]
+    return not kind.__init__.__module__.startswith("pydantic") or any(
+        type(each).__name__ == "SkipValidation" for each in metadata
+    )
+
+
+@functools.lru_cache(maxsize=1024)
+def _adapter(kind: Any, name: str) -> Any:
+    return sys.modules["pydantic"].TypeAdapter(model_fields(kind)[name].annotation)
+
+
+def as_declared(kind: Any, name: str, data: Any) -> Any:
+    """Converts the JSON of a model's field to its annotated type, without the model's own validators."""
+    if hasattr(kind, "model_construct"):
+        return _adapter(kind, name).validate_json(json.dumps(data))
+    tools = sys.modules[type(model_fields(kind)[name]).__module__.rpartition(".")[0]]  # It may be pydantic.v1.
+    return tools.parse_obj_as(model_fields(kind)[name].outer_type_, data)
 
 
 def other_attributes(record: Any, fields: Mapping[str, Any]) -> dict[str, Any]:
@@ -162,7 +252,7 @@ def blank_model(kind: Any, fields: Mapping[str, Any]) -> Any:
     model = (getattr(kind, "model_construct", None) or kind.construct)()
     extra = getattr(model, "model_extra", None)
     known = model_fields(kind)
-    defaults = {name: vars(model).pop(name) for name in known if name in vars(model)}
+    defaults = {name: vars(model).pop(name) for name in known if name in vars(model).keys()}
     vars(model).update({name: fields.get(name, defaults.get(name)) for name in known if name in {**defaults, **fields}})
     (vars(model) if extra is None else extra).update({name: fields[name] for name in fields if name not in known})
     given_fields(model).update(fields)

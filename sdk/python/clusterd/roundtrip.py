@@ -16,11 +16,11 @@ import operator
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple
 
-from . import records, scalars, unset, values
+from . import marks, records, scalars, values
 from .converters import converter_for
 from .logs import warn
-from .records import ATOMS, Path, generic_parts, is_record, is_secret
-from .values import EXACT, TAG, TAGGED, from_json, from_tagged, to_json
+from .records import ATOMS, Path, generic_parts, is_plain, is_record, is_secret
+from .values import EXACT, TAGGED, from_json, from_tagged, to_json
 
 MASK = "*" * 10  # What pydantic writes for a secret.
 SAME: Any = object()  # In place of an annotation: the value is recorded with its classes.
@@ -42,21 +42,31 @@ class Difference(NamedTuple):
         return where + "".join(f".{key}" if isinstance(key, str) else f"[{key[0]}]" for key in self.path) + self.text
 
 
-def is_plain(value: Any) -> bool:
-    """Whether it is made of JSON's own types alone."""
-    kind = type(value)
-    if kind is dict:
-        for key, item in value.items():
-            if type(key) is not str or key == TAG or (type(item) not in ATOMS and not is_plain(item)):
-                return False
-        return True
-    if kind is list:
-        return ATOMS.issuperset(map(type, value)) or all(map(is_plain, value))
-    return kind in ATOMS
-
-
 def always() -> bool:
     return True
+
+
+def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> None:
+    """Reads the declared fields of all records in a value, and warns of those that cannot be read."""
+    for found in list(_unreadable(value, ()))[:WARNINGS_PER_MESSAGE]:
+        warning(found.describe(where))
+
+
+def _unreadable(value: Any, path: Path) -> Iterator[Difference]:
+    if converter_for(type(value)):
+        return
+    if not is_record(value):
+        for position, part in records.parts_of(value).items():
+            if type(part) not in ATOMS:
+                yield from _unreadable(part, (*path, [position]))
+        return
+    found, errors = records.read_fields(value)
+    if errors and (names := records.unreadable_fields(value)):
+        text = f" has fields that cannot be read, so using them will raise an error: {', '.join(names)}"
+        yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); load them before you send it", False)
+    for name, part in found.items():
+        if type(part) not in ATOMS and name not in records.excluded_fields(type(value)):
+            yield from _unreadable(part, (*path, name))
 
 
 def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], bool] = always) -> Any:
@@ -66,9 +76,12 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
     """
     if (type(value) is hint or hint is Any) and type(value) in EXACT_ATOMS:
         return value
+    has_classes = not is_plain(value)
+    if has_classes:
+        load_fields(value, where, warn)
     data = to_json(value)
-    if not is_plain(value):
-        data = unset.mark(value, data)
+    if has_classes:
+        data = marks.mark(value, data)
         try:
             found = _worst(_compare(value, from_json(data, hint, where), hint, (), hint is not Any))
         except Exception as error:
@@ -128,7 +141,7 @@ def _record_changes(value: Any, path: Path) -> Iterator[Difference]:
     """A record that cannot be read back is not a loss, because a receiver with another type may accept it."""
     if is_record(value):
         try:
-            got = from_json(unset.mark(value, to_json(value)), type(value))
+            got = from_json(marks.mark(value, to_json(value)), type(value))
         except Exception as error:
             text = f" cannot be read back as {type(value).__name__}, so a receiver with that type will not get it"
             yield Difference(path, f"{text}: {error}", False)
@@ -177,6 +190,7 @@ def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: C
     """Returns JSON for from_tagged, or raises TypeError. It prefers the form that release 0.3 can read too."""
     if is_plain(value) and not values.has_unstorable(value):
         return value
+    load_fields(value, where, warning)
     data, found = try_tags(value, scope, TAGGED)
     if found:
         exact, remaining = try_tags(value, scope, EXACT)
@@ -338,7 +352,10 @@ def _has_json_form(value: Any) -> bool:
 
 
 def _compare_records(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Difference]:
-    fields, arrived = records.field_values(sent), records.field_values(got)
+    (fields, errors), arrived = records.read_fields(sent), records.field_values(got)
+    for name in records.unreadable_fields(sent) if errors else ():
+        if name in arrived:
+            yield Difference((*path, name), " cannot be read, and would arrive with a default", True)
     for name, value in fields.items():
         if name not in arrived:
             yield Difference((*path, name), " would be lost", True)
@@ -385,7 +402,7 @@ def _compare_items(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Diffe
     elif isinstance(sent, (set, frozenset)) or isinstance(got, (set, frozenset)):
         if type(sent) is type(got) and sent != got:
             yield Difference(path, " would arrive with other items", to_json(sent) != to_json(got))
-        elif any(unset.has_marks(unset.mark(item, to_json(item))) for item in sent if is_record(item)):
+        elif any(marks.has_marks(marks.mark(item, to_json(item))) for item in sent if is_record(item)):
             yield Difference(path, " is a set, so the fields of its models would all arrive as set", False)
     else:
         for index, (value, other) in enumerate(zip(sent, got)):

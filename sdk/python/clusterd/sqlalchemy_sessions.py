@@ -7,6 +7,8 @@ that records a step's result.
 from __future__ import annotations
 
 import contextlib
+import functools
+import inspect
 import itertools
 import re
 import sys
@@ -14,6 +16,7 @@ import weakref
 from typing import Any, Callable, Iterator, Sequence
 
 from .errors import NonRetryableError
+from .logs import warn
 
 ORM, ASYNCIO = "sqlalchemy.orm", "sqlalchemy.ext.asyncio"
 DRIVERS = ("psycopg", "psycopg2", "asyncpg")
@@ -201,6 +204,30 @@ class SessionConnection:
             raise NonRetryableError("the function of a transaction must not commit its session; flush it instead")
 
     @contextlib.contextmanager
+    def _applying_options(self, connection: Any) -> Iterator[None]:
+        """The session gets its connection before the function runs, so SQLAlchemy would ignore its options."""
+        session, original = self.session, self.session.connection
+
+        @functools.wraps(original)
+        def connect(*positional: Any, **named: Any) -> Any:
+            given = inspect.signature(original).bind(*positional, **named)
+            options = dict(given.arguments.pop("execution_options", None) or {})
+            found = original(*given.args, **given.kwargs)
+            for name in options.keys() & connection.dialect.connection_characteristics:
+                del options[name]
+                warn(f"the option {name} of session.connection() has no effect, because the transaction has begun; "
+                     "set it on the engine")
+            if options:  # SQLAlchemy 1.4 changes a copy.
+                found._execution_options = found.execution_options(**options).get_execution_options()
+            return found
+
+        session.connection = connect
+        try:
+            yield
+        finally:
+            del session.connection
+
+    @contextlib.contextmanager
     def transaction(self) -> Iterator[None]:
         session, events = self.session, sys.modules["sqlalchemy.event"]
         begun = self._begun = session.get_transaction() or session.begin()
@@ -212,7 +239,8 @@ class SessionConnection:
             raise NonRetryableError("the session's isolation level is AUTOCOMMIT, so it has no transactions")
         events.listen(session, "before_commit", self._refuse_commit)
         try:
-            yield
+            with self._applying_options(connection):
+                yield
             self._check_transaction()
         except BaseException:
             session.rollback()

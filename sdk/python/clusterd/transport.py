@@ -23,7 +23,7 @@ import weakref
 from pathlib import Path
 from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union
 
-from . import unset
+from . import marks
 from .connection import Connection, Response
 from .contexts import Trust
 from .errors import APIError, UnavailableError, UnavailableInTime
@@ -64,7 +64,7 @@ _deadline = contextvars.ContextVar("clusterd_deadline", default=math.inf)
 def encode(value: Any) -> bytes:
     if type(value) is int:  # The encoder takes several times as long to set itself up.
         return b"%d" % value
-    return (unset.write(value, _encoder.encode) if unset.Unset.exists else _encoder.encode(value)).encode()
+    return (marks.write(value, _encoder.encode) if marks.Marked.exists else _encoder.encode(value)).encode()
 
 
 def encode_value(value: Any) -> bytes:
@@ -94,8 +94,8 @@ def _integer(digits: str) -> int | decimal.Decimal:
 def parse_json(text: bytes | str) -> Any:
     """The holder of a link chooses some of the text, so an integer with too many digits becomes a Decimal."""
     text = text if isinstance(text, str) else text.decode()
-    if unset.MARK in text:
-        return unset.read(text, parse_int=_integer)
+    if marks.MARK in text:
+        return marks.read(text, parse_int=_integer)
     try:
         return json.loads(text)
     except ValueError:

@@ -27,11 +27,10 @@ import uuid
 import zoneinfo
 from typing import Any, Callable, Iterator, Mapping
 
-from . import records, scalars, unset
+from . import marks, records, scalars
 from .converters import converter_for, converter_named
-from .records import ATOMS, is_model
+from .records import ATOMS, TAG, UNREADABLE, is_model
 
-TAG = "$python"
 TAGGED, EXACT = 1, 2
 UNSTORABLE = re.compile("([\0\ud800-\udfff])")  # The characters that a cluster refuses.
 NONE = type(None)
@@ -172,10 +171,12 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
     if is_model(kind):
         value = scalars.without_missing(value)
         dump = getattr(value, "model_dump_json", None) or value.json
-        return _class_name(kind, tagged), json.loads(dump(by_alias=True))
-    if dataclasses.is_dataclass(kind) or (tagged and _is_named_tuple(kind)):
-        names = getattr(kind, "_fields", None) or [field.name for field in dataclasses.fields(kind)]
-        return _class_name(kind, tagged), {name: to_json(getattr(value, name), tagged) for name in names}
+        data = json.loads(dump(by_alias=True))
+        return _class_name(kind, tagged), marks.mark(value, data, marks_unset=False) if tagged else data
+    if dataclasses.is_dataclass(kind):
+        return _class_name(kind, tagged), _members(value, tagged)
+    if tagged and _is_named_tuple(kind):
+        return _class_name(kind, tagged), {name: to_json(getattr(value, name), tagged) for name in kind._fields}
     if tagged and isinstance(value, datetime.datetime) and isinstance(value.tzinfo, zoneinfo.ZoneInfo):
         if value.tzinfo.key:  # An offset alone would be wrong after adding days across a change of daylight saving.
             return "zoned", [value.isoformat(), value.tzinfo.key, value.fold]
@@ -206,6 +207,17 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
     )
 
 
+def _members(record: Any, tagged: int) -> dict[str, Any]:
+    """The plain JSON of a dataclass must be complete, because the cluster would fill in the declared defaults."""
+    found, errors = records.read_fields(record)
+    excluded = records.excluded_fields(type(record))
+    members = {name: to_json(value, tagged) for name, value in found.items() if name not in excluded}
+    unreadable = [name for name in errors if name not in excluded]
+    if unreadable and not tagged:
+        raise TypeError(f"the field {unreadable[0]} of {type(record).__name__} cannot be read: {errors[unreadable[0]]}")
+    return {**members, UNREADABLE: unreadable} if unreadable else members
+
+
 def _class_path(kind: Any) -> list[Any]:
     """A class's name, followed by the paths of its type arguments if they are all classes."""
     origin, arguments = records.generic_parts(kind)
@@ -214,27 +226,27 @@ def _class_path(kind: Any) -> list[Any]:
 
 
 def _attributes(record: Any) -> list[Any]:
-    found, excluded = records.field_values(record), records.excluded_fields(type(record))
     others = {}
-    for name, value in records.other_attributes(record, found).items():
+    for name, value in records.other_attributes(record, records.field_values(record)).items():
         with contextlib.suppress(TypeError, ValueError, RecursionError):  # Such as a lock, which it creates itself.
             others[name] = to_json(value, EXACT)
-    members = {name: to_json(value, EXACT) for name, value in found.items() if name not in excluded}
-    return [_class_path(type(record)), members, others]
+    return [_class_path(type(record)), _members(record, EXACT), others]
 
 
 def _from_attributes(content: list[Any], scope: Mapping[str, Any]) -> Any:
-    path, members, others = content
+    path, members, others = content[0], dict(content[1]), content[2]
+    unreadable = members.pop(UNREADABLE, ())
     kind = _find_generic(path, _find_class(path[0], scope), scope)
     if is_model(kind):
         record, members = records.blank_model(kind, from_tagged(members, scope)), {}
     else:
         try:
-            record = _build(kind, from_tagged(members, scope))  # For new fields, and for what was not recorded.
+            record = _build(kind, from_tagged(content[1], scope))  # For new fields, and for what was not recorded.
         except Exception:
             record = object.__new__(kind)
     for name, data in {**members, **others}.items():
         records.assign(record, name, from_tagged(data, scope))
+    records.make_unreadable(record, unreadable)
     return record
 
 
@@ -261,23 +273,30 @@ def _key(key: Any) -> str:
     return plain if isinstance(plain, str) else json.dumps(plain)
 
 
-def _build(kind: Any, members: dict[str, Any]) -> Any:
+def _build(kind: Any, members: dict[str, Any], is_tagged: bool = True) -> Any:
     """Members that the class does not have are ignored, so that code can be rolled back after adding a field."""
     if _is_named_tuple(kind):
         return kind(**{name: members[name] for name in kind._fields if name in members})
     if not dataclasses.is_dataclass(kind):
         return members
     known = [field for field in dataclasses.fields(kind) if field.name in members]
-    value = kind(**{field.name: members[field.name] for field in known if field.init})
+    unreadable = members.get(UNREADABLE, ()) if is_tagged else ()
+    stand_ins = {
+        each.name: None for each in (dataclasses.fields(kind) if unreadable else ())
+        if each.name in unreadable and each.init and each.default is each.default_factory
+    }
+    value = kind(**stand_ins, **{field.name: members[field.name] for field in known if field.init})
     for field in known:
         if not field.init:
             object.__setattr__(value, field.name, members[field.name])
+    if unreadable:
+        records.make_unreadable(value, unreadable)
     return value
 
 
 def _load_model(kind: Any, data: Any) -> Any:
-    model = (getattr(kind, "model_validate_json", None) or kind.parse_raw)(json.dumps(data))
-    unset.restore(model, data)
+    model = (getattr(kind, "model_validate_json", None) or kind.parse_raw)(json.dumps(marks.only_fields(data)))
+    marks.restore(model, data)
     return model
 
 
@@ -359,7 +378,7 @@ def from_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
     if type(data) is hint and hint in ATOMS:
         return data
     if hint is Any or hint is object or isinstance(hint, typing.TypeVar):
-        return unset.without_marks(data)
+        return marks.without_marks(data)
     if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):  # A NewType, or a `type` statement.
         return from_json(data, getattr(hint, "__supertype__", None) or hint.__value__, where)
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
@@ -367,7 +386,7 @@ def from_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
         return from_json(data, parts[0], where)
     if converter := converter_for(kind):
         try:
-            return converter.decode(unset.without_marks(data))
+            return converter.decode(marks.without_marks(data))
         except Exception as error:
             raise TypeError(f"{_wrong(data, kind, where)}: its converter raised {error!r}") from error
     if kind in UNIONS:
@@ -441,13 +460,13 @@ def _from_record(data: Any, kind: Any, variables: Mapping[Any, Any], where: str)
         data = dict(zip(known, data))
     if not isinstance(data, dict):
         raise _wrong(data, kind, where)
-    members = dict(unset.without_marks(data))
+    members = dict(marks.without_marks(data))
     for name, (hint, required) in known.items():
         if name in data:
             members[name] = from_json(data[name], substitute(hint, variables), f"{where}.{name}")
         elif required:
             raise TypeError(f"{where} lacks the field {name} of {kind.__name__}")
-    return _build(kind, members)
+    return _build(kind, members, is_tagged=False)
 
 
 def _from_union(data: Any, hint: Any, where: str) -> Any:

@@ -11,14 +11,13 @@ import os
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, overload
 
 from . import logs, retirement, signals
-from .activations import read_journal
 from .attempt_context import share_decimals
+from .checking import check_instance
 from .client import Client
 from .context import optional_ms
-from .definitions import ATTRIBUTE, Definition, Schedule, derive_name, guarded
+from .definitions import Definition, Schedule, attach, derive_name, guarded
 from .digests import digest
-from .errors import APIError, Error, UnavailableError, UnreadableValueError, is_absent
-from .execution import Blocked, replay
+from .errors import APIError, Error, UnavailableError
 from .failures import NO_RETRY_TIMES
 from .middleware import Middleware, checked
 from .poller import Poller
@@ -130,8 +129,7 @@ class Worker:
             if name in self.definitions:
                 raise ValueError(f"{name} already has a function")
             self.definitions[name] = Definition(kind, name, function, settings, self._middleware)
-            with contextlib.suppress(AttributeError):  # A bound method takes no attributes.
-                setattr(function, ATTRIBUTE, self.definitions[name])
+            attach(self.definitions[name])
             return function if kind == "workflow" else guarded(function)
 
         return register(target) if callable(target) else register
@@ -304,17 +302,18 @@ class Worker:
     def check(self) -> list[Mismatch]:
         """Replays every unfinished instance of this worker's workflows, without effects. This needs the role `read`.
 
-        For an unfinished task, it decodes the arguments.
+        For an unfinished task, or an instance that has not begun, it decodes the arguments.
 
         Returns:
-            The instances that this code could not continue. Deploy it only if there are none.
+            The instances that this code could not continue, or would continue with a default in place of a recorded
+            value. Deploy it only if there are none.
         """
         client = self._connect()
         found = []
         for definition in [each for each in self.definitions.values() if each.kind in ("workflow", "task")]:
             for state in "running", "paused":
                 for row in client.instances(workflow=definition.name, state=state):
-                    if message := (_check_task if definition.kind == "task" else _check)(client, definition, row):
+                    if message := check_instance(client, definition, row):
                         found.append(Mismatch(row["id"], definition.name, message))
         return sorted(found)
 
@@ -515,37 +514,3 @@ def _is_importing_in_child() -> bool:
 
 def _in_pool() -> bool:
     return os.environ.get("CLUSTERD_POOL") == "1"
-
-
-def _check_task(client: Client, definition: Definition, row: dict[str, Any]) -> str | None:
-    try:
-        definition.signature.bind(**definition.decode(client._coder.open({"args": row["args"]})["args"]))
-    except Exception as error:  # A validator may raise anything.
-        return f"the task does not accept the instance's arguments: {error}"
-    return None
-
-
-def _check(client: Client, definition: Definition, row: dict[str, Any]) -> str | None:
-    instance = row["id"]
-    try:
-        journal, answered = read_journal(client, f"/v1/instances/{instance}/journal", 0)
-    except UnreadableValueError as error:
-        return str(error)
-    except APIError as error:
-        if is_absent(error):  # It has been deleted meanwhile.
-            return None
-        raise
-    execution, outcomes = replay(definition, instance, journal, answered)
-    execution.is_trial = True
-    try:
-        definition.signature.bind(**(outcomes[0] if outcomes else row)["args"])
-        if outcomes:  # An instance that is queued or delayed has none.
-            execution.deliver(*outcomes)
-            execution.conclude()
-    except TypeError as error:
-        return f"the function does not accept the instance's arguments: {error}"
-    except Blocked as error:
-        return str(error)
-    finally:
-        execution.drop()
-    return None

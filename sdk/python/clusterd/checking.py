@@ -1,0 +1,55 @@
+"""`Worker.check`: whether this code could continue an unfinished instance without losing a recorded value.
+
+The execution detects that, as it does for a move and for an ordinary replay. This module only reads the instance.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Mapping
+
+from .activations import read_journal
+from .client import Client
+from .comparison import renamed_field
+from .definitions import Definition
+from .errors import APIError, UnreadableValueError, is_absent
+from .execution import Blocked, replay
+
+
+def check_instance(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
+    """Returns the reason why it could not, or None."""
+    if definition.kind == "task":
+        return _check_arguments(client, definition, row)
+    try:
+        journal, answered = read_journal(client, f"/v1/instances/{row['id']}/journal", 0)
+    except UnreadableValueError as error:
+        return str(error)
+    except APIError as error:
+        if is_absent(error):  # It has been deleted meanwhile.
+            return None
+        raise
+    execution, outcomes = replay(definition, row["id"], journal, answered)
+    if not outcomes:  # It is queued or delayed.
+        return _check_arguments(client, definition, row)
+    execution.is_trial = execution.refuses_losses = True
+    try:
+        definition.signature.bind(**outcomes[0]["args"])
+        execution.deliver(*outcomes)
+        execution.conclude()
+    except TypeError as error:
+        return f"the function does not accept the instance's arguments: {error}"
+    except Blocked as error:
+        return str(error)
+    finally:
+        execution.drop()
+    return None
+
+
+def _check_arguments(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
+    try:
+        data = client._coder.open({"args": row["args"]})["args"]
+        arguments = definition.decode(data)
+        definition.signature.bind(**arguments)
+    except Exception as error:  # A validator may raise anything.
+        what = "task" if definition.kind == "task" else "function"
+        return f"the {what} does not accept the instance's arguments: {error}"
+    return renamed_field(data, arguments, ()) or None

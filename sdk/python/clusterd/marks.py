@@ -1,0 +1,160 @@
+"""Tells the receiver of a pydantic model what the model's JSON does not, without changing that JSON.
+
+The marks are white space which no encoder writes and no alignment of columns produces: a space, a tab and a space. The
+cluster passes a value on as it was written, and other readers ignore white space. In memory, the name of a marked
+member is a subclass of str.
+
+- Before the colon, the mark says that the field was not set. The JSON has it all the same.
+- After the colon, it says that the sender had the field in its declared type, which a model that skips validation would
+  not restore. It also marks the member UNREADABLE, so that this is never confused with the program's data.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+from typing import Any, Callable
+
+from . import records
+from .converters import converter_for
+from .records import ATOMS, UNREADABLE, is_plain
+
+MARK = " \t "
+_STRING = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*)(?:"( \t )?(:)( \t )?|"?)')
+
+
+class Marked(str):
+    exists = False  # Until the first one is made, no data needs to be searched.
+
+    def __init__(self, _: str) -> None:
+        Marked.exists = True
+
+
+class Unset(Marked):
+    """The name of a field that was not set."""
+
+
+class Typed(Marked):
+    """The name of a field that was sent in its declared type."""
+
+
+class UnsetTyped(Unset, Typed):
+    """Both."""
+
+
+KINDS: list[type[str]] = [str, Unset, Typed, UnsetTyped]  # A mark before the colon counts 1, and one after it 2.
+_MARKED = frozenset(KINDS[1:])
+
+
+def has_marks(data: Any) -> bool:
+    if not Marked.exists or type(data) not in (list, dict):
+        return False
+    items = data if type(data) is list else data.values()
+    if not _MARKED.isdisjoint(map(type, data)):
+        return True
+    return not ATOMS.issuperset(map(type, items)) and any(map(has_marks, items))
+
+
+def _rename(data: Any, rename: Callable[[str], str | None]) -> Any:
+    """A member whose new name is None is left out."""
+    if not has_marks(data):
+        return data
+    if type(data) is list:
+        return [_rename(item, rename) for item in data]
+    return {name: _rename(item, rename) for key, item in data.items() if (name := rename(key)) is not None}
+
+
+def without_marks(data: Any) -> Any:
+    """The program must get ordinary strings."""
+    return _rename(data, str) if Marked.exists else data
+
+
+def all_set(data: Any) -> Any:
+    return _rename(data, lambda key: Typed(key) if isinstance(key, Typed) else str(key))
+
+
+def only_fields(data: Any) -> Any:
+    return _rename(data, lambda key: None if isinstance(key, Typed) and key == UNREADABLE else key)
+
+
+def write(data: Any, encode: Callable[[Any], str]) -> str:
+    if not has_marks(data):
+        return encode(data)
+    if type(data) is list:
+        return "[" + ",".join(write(item, encode) for item in data) + "]"
+    return "{" + ",".join(
+        f"{encode(key)}{MARK * isinstance(key, Unset)}:{MARK * isinstance(key, Typed)}{write(item, encode)}"
+        for key, item in data.items()
+    ) + "}"
+
+
+def read(text: str, **options: Any) -> Any:
+    """On the way, a marked name ends in NUL, which no text in a cluster has, and the number of its kind."""
+    def note(found: re.Match[str]) -> str:
+        kind = bool(found[2]) + 2 * bool(found[4])
+        return f'{found[1]}\\u0000{kind}":' if kind else found[0]
+
+    return json.loads(_STRING.sub(note, text), **options, object_pairs_hook=lambda pairs: {
+        KINDS[int(key[-1])](key[:-2]) if key[-2:-1] == "\0" else key: item for key, item in pairs
+    })
+
+
+def _parts(value: Any, data: Any) -> tuple[Any, dict[Any, tuple[Any, str]]]:
+    """Returns what `data` stands for, and for each of its names or positions that part and the name of its field."""
+    if not records.is_record(value):
+        parts, keys = records.parts_of(value).values(), data if type(data) is dict else range(len(data))
+        return value, {key: (part, "") for key, part in zip(keys, parts)} if len(parts) == len(data) else {}
+    known = records.names_in_json(value.__class__)
+    if [] in known.values():  # A root model.
+        return _parts(getattr(value, *known), data)
+    names = {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}
+    fields = vars(value) if records.is_model(type(value)) else records.field_values(value)
+    return value, {key: (fields.get(names[key]), names[key]) for key in data if type(data) is dict and key in names}
+
+
+def _has_declared_type(model: Any, name: str, part: Any, data: Any) -> bool:
+    with contextlib.suppress(Exception):
+        declared = None if is_plain(part) else records.as_declared(type(model), name, data)
+        return declared is not None and type(declared) is type(part) and bool(declared == part)
+    return False
+
+
+def mark(value: Any, data: Any, marks_unset: bool = True) -> Any:
+    """Returns `data`, which is the JSON of `value`, with marks for the models in it."""
+    if type(data) not in (list, dict) or converter_for(type(value)):
+        return data
+    value, parts = _parts(value, data)
+    if type(data) is list:
+        return [mark(part, data[index], marks_unset) for index, (part, _) in parts.items()] or data
+    is_model = records.is_model(type(value))
+    given = records.given_fields(value) if is_model and marks_unset else None
+    skips = is_model and records.may_skip_validation(type(value))
+    marked = {}
+    for key, item in data.items():
+        if key in parts:
+            part, name = parts[key]
+            is_unset = given is not None and name not in given
+            is_typed = skips and _has_declared_type(value, name, part, item)
+            key, item = KINDS[is_unset + 2 * is_typed](key), mark(part, item, marks_unset)
+        marked[key] = item
+    if is_model and not records.model_fields(type(value)).keys() <= vars(value).keys():
+        if names := records.unreadable_fields(value):
+            marked[Typed(UNREADABLE)] = names
+    return marked
+
+
+def restore(value: Any, data: Any) -> None:
+    """Changes the models in `value`, which was decoded from `only_fields(data)`, as the marks say."""
+    if not has_marks(data):
+        return
+    value, parts = _parts(value, data)
+    is_model = records.is_model(type(value))
+    for key, (part, name) in parts.items():
+        if is_model and isinstance(key, Unset):
+            records.given_fields(value).discard(name)
+        if is_model and isinstance(key, Typed) and is_plain(part):
+            part = vars(value)[name] = records.as_declared(type(value), name, only_fields(data[key]))
+        restore(part, data[key])
+    if is_model and type(data) is dict and UNREADABLE in data:
+        records.make_unreadable(value, data[UNREADABLE])
