@@ -17,7 +17,7 @@ from ..logs import log
 from ..middleware import Middleware, around_client
 from ..targets import Instance, Key
 from ..transport import Transport, encode, quote, with_query
-from ..unset import without_marks
+from ..marks import without_marks
 from ..waits import OPTIONAL
 
 Method = TypeVar("Method", bound=Callable[..., Any])
