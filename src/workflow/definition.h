@@ -166,6 +166,9 @@ struct definition {
 	struct slice signature;     /* "(x: X) -> A * B"; jobs: "(x: X)" */
 	struct slice argument_files; /* where the arguments and the result have Files: shapes of file_value.h */
 	struct slice result_files;
+	/* A declaration with Files, as SDKs before release 0.9 write it: with the record {name, size, sha256} for each
+	 * File. It is never registered, and serves only to compare versions. NULL for all other definitions. */
+	const struct definition *plain;
 	struct slice source;        /* the text of the declaration */
 	uint64_t fingerprint;       /* of its tokens, the types and attachments it uses and the versions it is bound to */
 	const struct definition **bound; /* the versions that it calls, runs as a job, or is a variant of; one may repeat */

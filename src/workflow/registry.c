@@ -516,6 +516,10 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 		        : json_count(definitions[i].schedule->job->args) > 0 ? FEATURE_ENCODED_VALUES : FEATURE_CODE_SCHEDULES;
 	for (uint32_t i = 0; i < registration->count; i++)
 		since = definitions[i].settings.jitter ? FEATURE_RETRY_TIMES : since;
+	for (uint32_t i = 0; i < registration->count; i++) {
+		if (definitions[i].argument_files.size + definitions[i].result_files.size != 0)
+			since = FEATURE_DECLARED_FILES;
+	}
 	if (since > version)
 		return error_set(error, ERR_VERSION,
 		                 "plain tasks and codecs need state machine version %d; upgrade all servers first", FEATURE_PLAIN_TASKS);
@@ -527,6 +531,10 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 		const struct definition *newest = registry_find(registry, definition->name, 0);
 		if (as_newest && same != newest)
 			same = NULL;
+		/* The same code with an older SDK must not take the type File away from its callers. */
+		if (same == NULL && !as_newest && newest != NULL && newest->plain != NULL &&
+		    newest->plain->fingerprint == definition->fingerprint)
+			same = newest;
 		if (same == NULL && newest != NULL && (!newest->declared || newest->kind == DEFINITION_JOB)) {
 			mem_free(registration->entries);
 			return refuse_name(newest, error);

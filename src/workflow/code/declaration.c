@@ -91,15 +91,15 @@ static bool lacks_default(const struct type *type)
 	return lacks;
 }
 
-static int read_signature(struct arena *arena, struct slice parameters, struct slice result,
+static int read_signature(struct arena *arena, enum file_types files, struct slice parameters, struct slice result,
                           struct definition *definition, struct error *error)
 {
 	const struct type *record = NULL;
 	definition->open = !member_given(parameters);
-	int code = definition->open ? 0 : signature_read_parameters(arena, parameters, &record, error);
+	int code = definition->open ? 0 : signature_read_parameters(arena, files, parameters, &record, error);
 	if (code != 0)
 		return error_prefix(error, "parameters");
-	if (signature_read_type(arena, result, &definition->result, error) != 0)
+	if (signature_read_type(arena, files, result, &definition->result, error) != 0)
 		return error_prefix(error, "result");
 	if (lacks_default(record) || lacks_default(definition->result))
 		return error_set(error, ERR_INVALID,
@@ -209,7 +209,7 @@ static void update_step(const struct definition *task)
 	step->step = step->schedule = NULL;
 }
 
-static int read_one(struct arena *arena, uint64_t version, struct slice json, bool may_schedule,
+static int read_one(struct arena *arena, uint64_t version, enum file_types files, struct slice json, bool may_schedule,
                     struct definition *definition, struct error *error)
 {
 	enum { NAME, PARAMETERS, RESULT, SETTINGS, SCHEDULE, COUNT };
@@ -228,7 +228,7 @@ static int read_one(struct arena *arena, uint64_t version, struct slice json, bo
 			SLICE_ARGS(utf8_cut(definition->name, 60)), NAME_SIZE_MAX);
 	definition->declared = true;
 	check_settings_default(&definition->settings);
-	code = read_signature(arena, values[PARAMETERS], values[RESULT], definition, error);
+	code = read_signature(arena, files, values[PARAMETERS], values[RESULT], definition, error);
 	bool has_settings = member_given(values[SETTINGS]) && !slice_is(values[SETTINGS], "{}");
 	if (code == 0 && has_settings && definition->kind == DEFINITION_WORKFLOW && definition->step == NULL)
 		code = error_set(error, ERR_INVALID, "a workflow has no settings");
@@ -240,6 +240,14 @@ static int read_one(struct arena *arena, uint64_t version, struct slice json, bo
 	if (code != 0)
 		return error_prefix(error, "%.*s", SLICE_ARGS(definition->name));
 	describe(arena, definition);
+	if (files == FILE_TYPES_KNOWN && definition->argument_files.size + definition->result_files.size != 0) {
+		struct error ignored; /* A default that has a mode has no plain form. */
+		struct definition *plain = arena_alloc(arena, sizeof *plain);
+		plain->kind = definition->kind;
+		plain->step = definition->step != NULL ? arena_alloc(arena, sizeof *plain->step) : NULL;
+		if (read_one(arena, version, FILE_TYPES_PLAIN, json, may_schedule, plain, &ignored) == 0)
+			definition->plain = plain;
+	}
 	if (definition->step != NULL)
 		update_step(definition);
 	return 0;
@@ -251,12 +259,13 @@ static int read_list(struct arena *arena, uint64_t version, struct slice json, e
 	struct json_iterator items;
 	struct slice key;
 	struct slice item;
+	enum file_types files = version >= FEATURE_DECLARED_FILES ? FILE_TYPES_KNOWN : FILE_TYPES_UNKNOWN;
 	json_iterate(&items, json);
 	while (json_next(&items, &key, &item)) {
 		struct definition *definition = &definitions[*count];
 		definition->kind = list == STEPS ? DEFINITION_PROCESS : DEFINITION_WORKFLOW;
 		definition->step = list == TASKS ? arena_alloc(arena, sizeof *definition->step) : NULL;
-		int code = read_one(arena, version, item, may_schedule, definition, error);
+		int code = read_one(arena, version, files, item, may_schedule, definition, error);
 		if (code != 0)
 			return code;
 		for (uint32_t i = 0; i < *count; i++) {

@@ -7,6 +7,7 @@
 
 #include "base/utf8.h"
 #include "workflow/code/members.h"
+#include "workflow/types/file_value.h"
 
 #define MEMBERS_MAX 1000 /* of one record, enum or list of parameters */
 #define MEMBER_NAME_MAX 256
@@ -43,8 +44,8 @@ static int read_default(struct arena *arena, struct slice json, struct type_memb
 	return code != 0 ? error_prefix(error, "its default") : 0;
 }
 
-static int read_member(struct arena *arena, struct slice json, const struct type *record, struct type_member *member,
-                       struct error *error)
+static int read_member(struct arena *arena, enum file_types files, struct slice json, const struct type *record,
+                       struct type_member *member, struct error *error)
 {
 	enum { NAME, TYPE, DEFAULT, OPTIONAL, COUNT };
 	static const char *const names[] = {"name", "type", "default", "optional", NULL};
@@ -52,7 +53,7 @@ static int read_member(struct arena *arena, struct slice json, const struct type
 	int code = members_read(json, names, values, error);
 	if (code != 0 || (code = read_name(arena, values[NAME], record, &member->name, error)) != 0)
 		return code;
-	code = signature_read_type(arena, values[TYPE], &member->type, error);
+	code = signature_read_type(arena, files, values[TYPE], &member->type, error);
 	if (code == 0)
 		code = member_flag("optional", values[OPTIONAL], &member->has_default, error);
 	if (code == 0 && values[DEFAULT].data != NULL) {
@@ -62,8 +63,8 @@ static int read_member(struct arena *arena, struct slice json, const struct type
 	return code != 0 ? error_prefix(error, "`%.*s`", SLICE_ARGS(member->name)) : 0;
 }
 
-static int read_members(struct arena *arena, struct slice json, enum type_kind kind, const struct type **ret_type,
-                        struct error *error)
+static int read_members(struct arena *arena, enum file_types files, struct slice json, enum type_kind kind,
+                        const struct type **ret_type, struct error *error)
 {
 	struct json_iterator items;
 	struct slice key;
@@ -76,7 +77,7 @@ static int read_members(struct arena *arena, struct slice json, enum type_kind k
 	json_iterate(&items, json);
 	while (json_next(&items, &key, &item)) {
 		struct type_member *member = &type->members[type->member_count];
-		int code = kind == TYPE_RECORD ? read_member(arena, item, type, member, error)
+		int code = kind == TYPE_RECORD ? read_member(arena, files, item, type, member, error)
 		                               : read_name(arena, item, type, &member->name, error);
 		if (code != 0)
 			return code;
@@ -86,17 +87,17 @@ static int read_members(struct arena *arena, struct slice json, enum type_kind k
 	return 0;
 }
 
-int signature_read_parameters(struct arena *arena, struct slice json, const struct type **ret_record,
-                              struct error *error)
+int signature_read_parameters(struct arena *arena, enum file_types files, struct slice json,
+                              const struct type **ret_record, struct error *error)
 {
-	return read_members(arena, json, TYPE_RECORD, ret_record, error);
+	return read_members(arena, files, json, TYPE_RECORD, ret_record, error);
 }
 
-static int read_wrapper(struct arena *arena, struct slice json, enum type_kind kind, const struct type **ret_type,
-                        struct error *error)
+static int read_wrapper(struct arena *arena, enum file_types files, struct slice json, enum type_kind kind,
+                        const struct type **ret_type, struct error *error)
 {
 	struct type *type = new_type(arena, kind);
-	int code = signature_read_type(arena, json, &type->parts[0], error);
+	int code = signature_read_type(arena, files, json, &type->parts[0], error);
 	if (code != 0)
 		return code;
 	bool has_null = type->parts[0]->kind == TYPE_OPTIONAL || type->parts[0]->kind == TYPE_JSON;
@@ -104,7 +105,16 @@ static int read_wrapper(struct arena *arena, struct slice json, enum type_kind k
 	return 0;
 }
 
-int signature_read_type(struct arena *arena, struct slice json, const struct type **ret_type, struct error *error)
+static const struct type *plain_file_type(struct arena *arena)
+{
+	struct type *record = new_type(arena, TYPE_RECORD);
+	record->members = file_type.members;
+	record->member_count = file_type.member_count;
+	return record;
+}
+
+int signature_read_type(struct arena *arena, enum file_types files, struct slice json, const struct type **ret_type,
+                        struct error *error)
 {
 	static const struct {
 		const char *json;
@@ -122,19 +132,27 @@ int signature_read_type(struct arena *arena, struct slice json, const struct typ
 			return 0;
 		}
 	}
+	if (files != FILE_TYPES_UNKNOWN && slice_is(json, "\"file\"")) {
+		*ret_type = files == FILE_TYPES_PLAIN ? plain_file_type(arena) : &file_type;
+		return 0;
+	}
+	if (files != FILE_TYPES_UNKNOWN && slice_is(json, "\"directory\"")) {
+		*ret_type = &directory_type;
+		return 0;
+	}
 	if (json_kind(json) == JSON_OBJECT && json_count(json) == 1) {
 		if (json_member(json, SLICE("list"), &inner))
-			return read_wrapper(arena, inner, TYPE_LIST, ret_type, error);
+			return read_wrapper(arena, files, inner, TYPE_LIST, ret_type, error);
 		if (json_member(json, SLICE("optional"), &inner))
-			return read_wrapper(arena, inner, TYPE_OPTIONAL, ret_type, error);
+			return read_wrapper(arena, files, inner, TYPE_OPTIONAL, ret_type, error);
 		if (json_member(json, SLICE("record"), &inner))
-			return read_members(arena, inner, TYPE_RECORD, ret_type, error);
+			return read_members(arena, files, inner, TYPE_RECORD, ret_type, error);
 		if (json_member(json, SLICE("enum"), &inner))
-			return read_members(arena, inner, TYPE_CHOICE, ret_type, error);
+			return read_members(arena, files, inner, TYPE_CHOICE, ret_type, error);
 	}
 	return error_set(error, ERR_INVALID,
-	                 "%.*s is not a type; expected json, text, number, bool, list, record, optional or enum",
-	                 SLICE_ARGS(utf8_cut(json, 60)));
+	                 "%.*s is not a type; expected json, text, number, bool, %slist, record, optional or enum",
+	                 SLICE_ARGS(utf8_cut(json, 60)), files != FILE_TYPES_UNKNOWN ? "file, directory, " : "");
 }
 
 /* --- comparing --- */
@@ -194,7 +212,8 @@ static int read_offer(struct arena *arena, struct slice signature, struct accept
 	if (code == 0)
 		code = member_flag("open", values[OPEN], &ret->open, error);
 	if (code == 0 && member_given(values[PARAMETERS]))
-		code = signature_read_parameters(arena, values[PARAMETERS], &ret->parameters, error);
+		code = signature_read_parameters(arena, FILE_TYPES_UNKNOWN, values[PARAMETERS], &ret->parameters,
+		                                 error);
 	return code;
 }
 
@@ -220,6 +239,21 @@ static const struct type *record_of_parameters(struct arena *arena, const struct
 	return record;
 }
 
+static const struct definition *plain_form(const struct definition *definition)
+{
+	return definition->plain != NULL ? definition->plain : definition;
+}
+
+bool declarations_share_signature(const struct definition *one, const struct definition *other)
+{
+	return slice_equal(plain_form(one)->signature, plain_form(other)->signature);
+}
+
+bool declarations_share_result(const struct definition *one, const struct definition *other)
+{
+	return type_equal(plain_form(one)->result, plain_form(other)->result);
+}
+
 bool offer_fits(struct slice signature, const struct definition *definition)
 {
 	struct arena arena = {0};
@@ -228,7 +262,8 @@ bool offer_fits(struct slice signature, const struct definition *definition)
 	if (offer_is_of_workflow(signature) != (definition->duty != DUTY_CALL || definition_is_function(definition)))
 		return false;
 	if (!offer_is_json(signature))
-		return signature.size == 0 || slice_equal(signature, definition->signature);
+		return signature.size == 0 || slice_equal(signature, definition->signature) ||
+		       slice_equal(signature, plain_form(definition)->signature);
 	bool fits = read_offer(&arena, signature, &accepted, &ignored) == 0 &&
 	            (accepted.parameters == NULL || definition->open ||
 	             decodes_members(accepted.parameters, record_of_parameters(&arena, definition), accepted.open));

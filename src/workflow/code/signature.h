@@ -9,11 +9,19 @@
  * `open` and `parameters`. That of a workflow begins with exactly these bytes. */
 #define OFFER_OF_WORKFLOW "{\"workflow\":true"
 
+/* What the types "file" and "directory" mean. */
+enum file_types {
+	FILE_TYPES_UNKNOWN, /* in an offer, and before FEATURE_DECLARED_FILES */
+	FILE_TYPES_KNOWN,
+	FILE_TYPES_PLAIN, /* "file" is the record {name, size, sha256}; see `plain` in struct definition */
+};
+
 /* An absent type is Json. */
-int signature_read_type(struct arena *arena, struct slice json, const struct type **ret_type, struct error *error);
+int signature_read_type(struct arena *arena, enum file_types files, struct slice json, const struct type **ret_type,
+                        struct error *error);
 /* Reads a list of parameters as a record type. */
-int signature_read_parameters(struct arena *arena, struct slice json, const struct type **ret_record,
-                              struct error *error);
+int signature_read_parameters(struct arena *arena, enum file_types files, struct slice json,
+                              const struct type **ret_record, struct error *error);
 
 static inline bool offer_is_json(struct slice signature)
 {
@@ -32,5 +40,8 @@ int offer_check(struct slice signature, struct error *error);
 bool offer_fits(struct slice signature, const struct definition *definition);
 /* Whether the worker that has declared `own` can take the calls of another version. */
 bool declaration_takes_calls(const struct definition *own, const struct definition *other);
+/* These compare two versions without regard to whether a worker has declared File or its plain record. */
+bool declarations_share_signature(const struct definition *one, const struct definition *other);
+bool declarations_share_result(const struct definition *one, const struct definition *other);
 
 #endif

@@ -10,6 +10,7 @@
 #include "workflow/code/declaration.h"
 #include "workflow/code/signature.h"
 #include "workflow/registry.h"
+#include "workflow/version.h"
 
 #include <stdio.h>
 
@@ -105,6 +106,35 @@ static void a_version_depends_on_what_is_declared(void **state)
 	assert_int_equal(declare("{\"steps\":[{\"name\":\"S\",\"settings\":{\"limit_by\":\"user\"}}]}")->version, 3);
 }
 
+#define PLAIN_FILE \
+	RECORD("{\"name\":\"name\",\"type\":\"text\"},{\"name\":\"size\",\"type\":\"number\"}," \
+	       "{\"name\":\"sha256\",\"type\":\"text\"}")
+#define COPY(type) "{\"tasks\":[{\"name\":\"S\",\"parameters\":" ONE("{\"list\":" type "}") ",\"result\":" type "}]}"
+
+static void files_can_be_declared_beside_their_plain_records(void **state)
+{
+	const struct definition *refused;
+	(void)state;
+	assert_int_equal(declare_at(FEATURE_DECLARED_FILES - 1, COPY("\"file\""), &refused), ERR_INVALID);
+	assert_int_equal(declare_at(FEATURE_DECLARED_FILES - 1, COPY("\"directory\""), &refused), ERR_INVALID);
+	const struct definition *old = declare(COPY(PLAIN_FILE)), *new = declare(COPY("\"file\""));
+	assert_true(slice_is(new->signature, "(x: [File]) -> File"));
+	assert_int_equal(new->since, FEATURE_DECLARED_FILES);
+	assert_true(offer_fits(SLICE("{\"parameters\":" ONE("{\"list\":" PLAIN_FILE "}") "}"), new->step));
+	assert_true(offer_fits(old->signature, new->step));
+	assert_true(declarations_share_signature(old->step, new->step) && declarations_share_result(new, old));
+	const struct definition *other = declare(COPY("\"directory\""));
+	assert_true(slice_is(other->signature, "(x: [Directory]) -> Directory"));
+	assert_false(declarations_share_signature(other, new) || declarations_share_result(other, new));
+}
+
+static void an_older_sdk_does_not_replace_a_version_with_files(void **state)
+{
+	(void)state;
+	const struct definition *new = declare(COPY("\"file\""));
+	assert_ptr_equal(declare(COPY(PLAIN_FILE)), new);
+}
+
 static void an_earlier_declaration_can_be_made_the_newest(void **state)
 {
 	static const char again[] = "{\"steps\":[{\"name\":\"S\"}],\"newest\":true}";
@@ -145,6 +175,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_worker_fits_what_it_can_decode, begin, end),
 		cmocka_unit_test_setup_teardown(only_a_worker_of_workflows_gets_activations, begin, end),
 		cmocka_unit_test_setup_teardown(a_version_depends_on_what_is_declared, begin, end),
+		cmocka_unit_test_setup_teardown(files_can_be_declared_beside_their_plain_records, begin, end),
+		cmocka_unit_test_setup_teardown(an_older_sdk_does_not_replace_a_version_with_files, begin, end),
 		cmocka_unit_test_setup_teardown(an_earlier_declaration_can_be_made_the_newest, begin, end),
 		cmocka_unit_test_setup_teardown(an_older_cluster_refuses_declarations, begin, end),
 		cmocka_unit_test(a_long_traceback_keeps_its_end_and_whole_characters),

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "catalog/tables/jobs/builds.h"
+#include "workflow/code/signature.h"
 #include "workflow/program.h"
 
 struct search {
@@ -19,7 +20,7 @@ struct search {
 static bool declares(const struct build *build, const struct definition *step)
 {
 	const struct build_name *name = build_name(build, step->name);
-	return name != NULL && slice_equal(name->declared->signature, step->signature);
+	return name != NULL && declarations_share_signature(name->declared, step);
 }
 
 static bool is_last_to_declare(const struct search *search, const struct definition *step)

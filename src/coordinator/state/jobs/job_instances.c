@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
+#include "workflow/code/signature.h"
 
 struct binding {
 	uint64_t instance;
@@ -109,7 +110,7 @@ const struct build *definition_build(const struct machine *machine, const struct
 {
 	const struct build_name *owner = definition->declared ? machine_name_owner(machine, definition->name) : NULL;
 	for (const struct build_name *name = owner; name != NULL; name = name->older) {
-		if (slice_equal(name->declared->signature, definition->signature) &&
+		if (declarations_share_signature(name->declared, definition) &&
 		    build_worker_job(machine, name->build) != NULL)
 			return name->build;
 	}

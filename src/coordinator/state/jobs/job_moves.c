@@ -5,6 +5,7 @@
 #include "catalog/tables/code.h"
 #include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/functions/code_internal.h"
+#include "workflow/code/signature.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -15,7 +16,7 @@
 static bool have_same_result(const struct build_name *one, const struct build_name *other)
 {
 	bool has_digests = one->result_digest.size != 0 && other->result_digest.size != 0;
-	return type_equal(one->declared->result, other->declared->result) &&
+	return declarations_share_result(one->declared, other->declared) &&
 	       (!has_digests || slice_equal(one->result_digest, other->result_digest));
 }
 
@@ -60,8 +61,8 @@ static bool is_awaited_with_other_result(const struct machine *machine, const st
 {
 	struct awaiting awaiting = {machine, to, running->workflow->name, false};
 	bool changes = own != NULL ? changes_result(own, to, awaiting.workflow)
-	                           : !type_equal(running->workflow->result,
-	                                         build_name(to, awaiting.workflow)->declared->result);
+	                           : !declarations_share_result(running->workflow,
+	                                                        build_name(to, awaiting.workflow)->declared);
 	return changes && (catalog_links_of_child(machine->catalog, running->id, look_at_parent, &awaiting) != 0 ||
 	                   awaiting.expects_other);
 }
@@ -95,7 +96,7 @@ static bool has_other_signature(const struct call *call, const struct build *own
 	const struct build_name *there = build_name(to, call->process->name);
 	if (there == NULL)
 		return own != NULL && build_name(own, call->process->name) != NULL;
-	return !slice_equal(there->declared->signature, call->process->signature) ||
+	return !declarations_share_signature(there->declared, call->process) ||
 	       (call->state == CALL_RUNNING && changes_result(own, to, call->process->name));
 }
 

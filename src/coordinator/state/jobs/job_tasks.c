@@ -42,7 +42,7 @@ enum move_obstacle plain_task_move_obstacle(const struct running *running, const
 	const struct definition *called = called_version(running);
 	if (there == NULL || definition_to_call(there->declared)->kind != DEFINITION_PROCESS)
 		return MOVE_MISSING;
-	if (!declaration_takes_calls(there->declared, called) || !type_equal(there->declared->result, called->result))
+	if (!declaration_takes_calls(there->declared, called) || !declarations_share_result(there->declared, called))
 		return MOVE_TASK_SIGNATURE;
 	return running->calls != NULL && running->calls->state == CALL_RUNNING ? MOVE_BUSY : MOVE_POSSIBLE;
 }
