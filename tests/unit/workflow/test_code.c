@@ -106,7 +106,7 @@ static void a_version_depends_on_what_is_declared(void **state)
 	assert_int_equal(declare("{\"steps\":[{\"name\":\"S\",\"settings\":{\"limit_by\":\"user\"}}]}")->version, 3);
 }
 
-#define PLAIN_FILE \
+#define PLAIN_FILE                                                                              \
 	RECORD("{\"name\":\"name\",\"type\":\"text\"},{\"name\":\"size\",\"type\":\"number\"}," \
 	       "{\"name\":\"sha256\",\"type\":\"text\"}")
 #define COPY(type) "{\"tasks\":[{\"name\":\"S\",\"parameters\":" ONE("{\"list\":" type "}") ",\"result\":" type "}]}"
