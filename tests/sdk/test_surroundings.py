@@ -116,7 +116,7 @@ def test_signals_requests_and_cancellation(clusterd_simulation):
 
 
 @pytest.mark.parametrize("use", [
-    lambda: client.put("a", "b"), lambda: client.sql("SELECT 1"), lambda: client.upload(__file__),
+    lambda: client.put("a", "b"), lambda: client.sql("SELECT 1"),
     lambda: list(client.stream(1, "a")), lambda: list(client.history(1)),
 ])
 def test_what_a_simulation_lacks_is_refused(clusterd_simulation, use):

@@ -8,6 +8,7 @@ from .coding import Codec
 from .context import Context
 from .converters import register_converter
 from .definitions import Schedule
+from .directories import Directory
 from .errors import (
     APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, RequestError, RetryableError,
     StepError, UnavailableError, UnreadableValueError, WorkflowError,
@@ -35,6 +36,7 @@ __all__ = [
     "Codec",
     "Context",
     "DefinitionWarning",
+    "Directory",
     "Entry",
     "Error",
     "Failure",

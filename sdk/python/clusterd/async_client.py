@@ -137,6 +137,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     task_logs = _awaited(Client.task_logs)
     upload = _awaited(Client.upload)
     download = _awaited(Client.download)
+    upload_directory = _awaited(Client.upload_directory)
+    download_directory = _awaited(Client.download_directory)
     sql = _awaited(Client.sql)
     get = _awaited(Client.get)
     put = _awaited(Client.put)

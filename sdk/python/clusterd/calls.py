@@ -20,12 +20,13 @@ import types
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Union
 
-from . import failures
+from . import directories, failures
 from .attempt_context import keep_decimals_or_warn, separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
 from .comparison import renamed_field
 from .definitions import Definition
+from .directories import Directory
 from .errors import (
     MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, RetryableError, UnreadableValueError,
     describe, leaves, storable,
@@ -146,15 +147,42 @@ class Call:
             return Path(argument)
         if self._client is None:
             raise NonRetryableError("the argument is not of type File")
-        return self._client.download(argument, Path(tempfile.mkdtemp(dir=self.directory), Path(argument["name"]).name))
+        return self._client.download(argument, self._new_path(Path(argument["name"]).name))
 
-    def output_file(self, path: StrPath) -> File | str:
-        """Returns the value that stands for a local file in a result, after uploading it if necessary."""
+    def output_file(self, path: StrPath, *, keep_mode: bool = False) -> File | str:
+        """Returns the value that stands for a local file in a result, after uploading it if necessary.
+
+        `keep_mode` is as for Client.upload. A pool program's files always keep their modes.
+        """
         if self._client is not None:
-            return self._client.upload(path)
+            return self._client.upload(path, keep_mode=keep_mode)
         if Path(path).resolve().is_relative_to(self.directory.resolve()):
             return str(Path(path).resolve())
         return str(shutil.copy(path, tempfile.mkdtemp(dir=self.directory)))
+
+    def input_directory(self, argument: Directory | str) -> Path:
+        """Returns the local path of a Directory argument, after downloading it if necessary."""
+        if isinstance(argument, str):
+            return Path(argument)
+        if self._client is None:
+            raise NonRetryableError("the argument is not of type Directory")
+        return self._client.download_directory(argument, self._new_path(directories.check_name(argument["name"])))
+
+    def output_directory(self, path: StrPath) -> Directory | str:
+        """Returns the value that stands for a local directory in a result, after uploading it if necessary."""
+        if self._client is not None:
+            return self._client.upload_directory(path)
+        # The node reads it only after the call, and follows no link out of the call's directory.
+        found, empty = directories.list_tree(Path(path))
+        copy = self._new_path(directories.name_of(Path(path)))
+        for each in [copy, *(copy / each for each in empty), *((copy / each).parent for each in found)]:
+            each.mkdir(parents=True, exist_ok=True)
+        for name in found:
+            shutil.copy(Path(path, name), copy / name)
+        return str(copy)
+
+    def _new_path(self, name: str) -> Path:
+        return Path(tempfile.mkdtemp(dir=self.directory), name)
 
     def _describe(self) -> str:
         return Public(f"the step {self.process} of workflow {self.instance}")

@@ -20,6 +20,8 @@ from typing import TYPE_CHECKING, Any, Callable, Mapping, NamedTuple, Protocol, 
 
 from . import values
 from .converters import converter_for
+from .directories import Directory
+from .files import File, is_file_mode
 from .logs import warn
 from .loop import in_workflow
 from .middleware import Middleware
@@ -31,6 +33,9 @@ Arguments = Mapping[str, Any]
 
 ATTRIBUTE = "__clusterd__"
 SCALARS: dict[Any, str] = {str: "text", int: "number", float: "number", bool: "bool", datetime.timedelta: "number"}
+PLAIN_FILE = {"record": [
+    {"name": "name", "type": "text"}, {"name": "size", "type": "number"}, {"name": "sha256", "type": "text"},
+]}
 Parameter = inspect.Parameter
 
 _of_methods: weakref.WeakValueDictionary[Any, Definition] = weakref.WeakValueDictionary()  # They take no attributes.
@@ -173,7 +178,7 @@ class Definition:
                 {"name": each.name, "optional": each.default is not Parameter.empty} for each in self.parameters
             ]
         elif not self.is_open:
-            offered["parameters"] = self._members()
+            offered["parameters"] = _plain_members(self._members())
         if self.is_open and "parameters" in offered:
             offered["open"] = True
         if self.kind == "workflow":
@@ -262,6 +267,8 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
         return _type(parts[0], enclosing)
     if converter_for(kind):
         return "json"
+    if kind is File or kind is Directory:
+        return "file" if kind is File else "directory"
     if kind in SCALARS or kind in values.TEXTS:
         return SCALARS.get(kind, "text")
     if kind is typing.Literal or (isinstance(kind, type) and issubclass(kind, enum.Enum)):
@@ -280,6 +287,23 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     raise TypeError(f"{name} has no JSON form; use a dataclass, plain data or register_converter")
 
 
+def plain_declaration(declared: dict[str, Any]) -> dict[str, Any]:
+    """Returns a declaration without the types "file" and "directory", which nodes before release 0.9 refuse."""
+    parameters = {"parameters": _plain_members(declared["parameters"])} if "parameters" in declared else {}
+    return {**declared, **parameters, "result": _plain_type(declared["result"])}
+
+
+def _plain_members(members: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    return [{**each, "type": _plain_type(each["type"])} for each in members]
+
+
+def _plain_type(declared: Any) -> Any:
+    if isinstance(declared, str):
+        return {"file": PLAIN_FILE, "directory": "json"}.get(declared, declared)
+    [(kind, inner)] = declared.items()
+    return {kind: inner if kind == "enum" else _plain_members(inner) if kind == "record" else _plain_type(inner)}
+
+
 def _record(kind: Any, enclosing: tuple[Any, ...]) -> Any:
     defaults = {}
     for field in dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ():
@@ -290,6 +314,8 @@ def _record(kind: Any, enclosing: tuple[Any, ...]) -> Any:
             defaults[field.name] = factory()
     members, expressible = [], not issubclass(kind, tuple)
     for name, (hint, required) in (values.fields(kind) or {}).items():
+        if is_file_mode(kind, name):
+            continue
         members.append({"name": name, "type": _type(hint, enclosing)})
         if name in defaults:
             members[-1]["default"] = to_json(defaults[name])

@@ -11,6 +11,7 @@ import typing
 from typing import Any
 
 from . import values
+from .files import is_file_mode
 from .verdicts import field_hints
 
 
@@ -30,6 +31,7 @@ def _outline(hint: Any, seen: list[Any]) -> Any:
         return sorted(repr(member.value) for member in typing.cast(Any, kind))
     alias = getattr(kind, "__supertype__", None) or getattr(kind, "__value__", None)
     fields = {"": [alias]} if alias else field_hints(kind)
+    fields = {name: hints for name, hints in fields.items() if not is_file_mode(kind, name)}
     if not fields:
         return getattr(kind, "__name__", type(kind).__name__), parts
     if kind in seen:

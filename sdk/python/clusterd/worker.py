@@ -15,7 +15,7 @@ from .attempt_context import share_decimals
 from .checking import check_instance
 from .client import Client
 from .context import optional_ms
-from .definitions import Definition, Schedule, attach, derive_name, guarded
+from .definitions import Definition, Schedule, attach, derive_name, guarded, plain_declaration
 from .digests import digest
 from .errors import APIError, Error, UnavailableError
 from .failures import NO_RETRY_TIMES
@@ -35,6 +35,10 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
 
 UPGRADE_CHECK_SECONDS = 2.0
+NO_FILE_TYPES = logs.Public(
+    "File and Directory were declared as plain data, so clusterctl neither uploads nor downloads them; "
+    "upgrade all servers to release 0.9, and then restart this worker or deploy it again"
+)
 
 
 class Mismatch(NamedTuple):
@@ -478,6 +482,22 @@ async def _serve_all(pollers: Sequence[Poller]) -> None:
 
 
 def _send_declarations(client: Client, body: dict[str, Any]) -> Any:
+    """An older cluster refuses the types of files. That was the reason if it accepts their plain forms."""
+    lists = body.keys() & {"steps", "workflows", "tasks"}
+    plain = {**body, **{name: [plain_declaration(each) for each in body[name]] for name in lists}}
+    if has_files := plain != body:
+        try:
+            return client.transport.request("POST", "/v1/declarations", encode(body))
+        except APIError as error:
+            if error.status != 400:
+                raise
+    response = _send_plain_declarations(client, plain)
+    if has_files:
+        logs.warn_once(NO_FILE_TYPES)
+    return response
+
+
+def _send_plain_declarations(client: Client, body: dict[str, Any]) -> Any:
     """An older cluster refuses `jitter`. That was the reason if it accepts the same declarations without it."""
     try:
         return client.transport.request("POST", "/v1/declarations", encode(body))

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import functools
-import hashlib
 import re
-import uuid
 from pathlib import Path
 from typing import Any, Iterator, NamedTuple
 
+from .. import directories, files
 from ..connection import Response
+from ..directories import Directory
 from ..errors import APIError, Error, is_absent
-from ..files import CHUNK_BYTES, File, store
+from ..files import File
 from ..lock import Lock
-from ..transport import Node, encode, quote, with_query
+from ..transport import encode, quote, with_query
 from ..watches import value_of
 from .base import Base, StrPath
 
@@ -48,12 +48,14 @@ def _listed_entry(item: dict[str, Any]) -> Entry:
 class Storage(Base):
     # Files
 
-    def upload(self, path: StrPath, name: str | None = None) -> File:
+    def upload(self, path: StrPath, name: str | None = None, *, keep_mode: bool = False) -> File:
         """Stores a local file in the cluster.
 
         Args:
             path: The local file.
             name: Its name in the cluster. Default: the last part of `path`.
+            keep_mode: Records its permissions in the value. A function that a worker before release 0.9 has declared
+                may refuse such a value.
 
         Returns:
             Its File value. Use it in a workflow within ten minutes.
@@ -61,15 +63,16 @@ class Storage(Base):
         Raises:
             OSError: The file cannot be opened.
         """
-        with open(path, "rb") as source:
-            return store(self.transport, source, name or Path(path).name)
+        return files.upload(self.transport, Path(path), name or Path(path).name, keep_mode)
 
-    def download(self, file: File, path: StrPath) -> Path:
+    def download(self, file: File, path: StrPath, *, keep_mode: bool = False) -> Path:
         """Saves the content of a File value.
 
         Args:
             file: The value.
             path: The local file, which appears only when its checksum has been verified.
+            keep_mode: Also withholds the permissions that the value's mode lacks. The permission to execute is always
+                kept, and the umask always applies.
 
         Returns:
             `path`.
@@ -78,29 +81,41 @@ class Storage(Base):
             OSError: The file cannot be created.
             Error: It cannot be written.
         """
-        partial = Path(path).with_name(f".{uuid.uuid4().hex}.partial")
-        with open(partial, "xb") as target:
+        return files.download(self.transport, file, Path(path), keep_mode)
 
-            def attempt(node: Node) -> None:
-                digest = hashlib.sha256()
-                target.seek(0)
-                target.truncate()
-                with self.transport.open(node, "GET", f"/v1/files/{quote(file['sha256'])}") as response:
-                    while chunk := response.read1(CHUNK_BYTES):
-                        digest.update(chunk)
-                        try:
-                            target.write(chunk)
-                            target.flush()
-                        except OSError as error:  # Another node would not help.
-                            raise Error(f"cannot write {path}: {error.strerror}") from error
-                if digest.hexdigest() != file["sha256"]:
-                    raise ConnectionError(f"the download of {file['name']} is incomplete")
+    def upload_directory(self, path: StrPath, name: str | None = None) -> Directory:
+        """Stores all files of a local directory in the cluster, with their modes. It follows symbolic links.
 
-            try:
-                self.transport.retry(attempt)
-                return partial.replace(Path(path))
-            finally:
-                partial.unlink(missing_ok=True)
+        Args:
+            path: The local directory.
+            name: Its name in the cluster. Default: the last part of `path`.
+
+        Returns:
+            Its Directory value. Use it in a workflow within ten minutes.
+
+        Raises:
+            OSError: An entry cannot be read.
+            NonRetryableError: It has more than 5,000 entries, a path of more than 700 bytes, or a special file.
+        """
+        name = directories.check_name(name) if name else directories.name_of(Path(path))
+        return directories.upload(self.transport, Path(path), name)
+
+    def download_directory(self, directory: Directory, path: StrPath) -> Path:
+        """Saves the content of a Directory value, with the modes of its files.
+
+        Args:
+            directory: The value.
+            path: The local directory, which is created if necessary. Files with the same paths are replaced, and other
+                files remain.
+
+        Returns:
+            `path`.
+
+        Raises:
+            OSError: An entry cannot be created.
+            NonRetryableError: A path in the value leads out of `path`, or through a symbolic link.
+        """
+        return directories.download(self.transport, directory, Path(path))
 
     # SQL
 

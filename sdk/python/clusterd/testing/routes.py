@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
+import io
 import math
 import re
 import urllib.parse
+import uuid
 import weakref
-from typing import TYPE_CHECKING, Any, AsyncContextManager, Callable, Mapping, NoReturn
+from typing import TYPE_CHECKING, Any, AsyncContextManager, Callable, Iterator, Mapping, NoReturn
 
+from .. import surroundings
 from ..definitions import Definition
+from ..directories import check_name
 from ..errors import APIError, Error
 from ..execution import Entry
-from ..transport import Transport, parse_json
+from ..transport import Node, Transport, encode, parse_json
 from .instances import Message, State, TestInstance
 
 if TYPE_CHECKING:
@@ -21,13 +26,18 @@ ROUTE = re.compile(r"/v1/(workflows|instances)/([^/]+)(?:/([a-z]+))?(?:/([^/]+))
 DURATIONS = {"delay", "deadline", "debounce", "debounce_max"}
 DEBOUNCES_BY_DEFAULT = 10
 UNSUPPORTED = (
-    "a client in a simulation can start, signal, ask, cancel, read and await instances, and nothing else; "
-    "test this with clusterd.testing.Node"
+    "a client in a simulation can start, signal, ask, cancel, read and await instances, transfer files, and nothing "
+    "else; test this with clusterd.testing.Node"
 )
 
 
 def _refuse(status: int, code: str, detail: str) -> NoReturn:
     raise APIError(status, {"code": code, "detail": detail})
+
+
+class _Body(io.BytesIO):
+    def getheader(self, name: str, default: str = "") -> str:
+        return default
 
 
 class Routes(Transport):
@@ -38,6 +48,10 @@ class Routes(Transport):
         self._simulation = weakref.proxy(simulation)  # A cycle would delay the end of its functions.
         self._responses: dict[str, Any] = {}
         self.async_call: Callable[[], AsyncContextManager[None]] = simulation._turns.async_call
+        # The contents by their SHA-256. The simulations of a crash test need the files that the test has uploaded.
+        outer = surroundings.current()
+        self._files: dict[str, bytes] = outer._files if isinstance(outer, Routes) else {}
+        self._uploads: dict[str, bytearray] = {}
 
     def introduce(self, definition: Definition) -> None:
         self._simulation._started[definition.name] = definition
@@ -47,6 +61,30 @@ class Routes(Transport):
 
     def _attempt(self, *_: Any, **__: Any) -> NoReturn:
         raise Error(UNSUPPORTED)
+
+    def identify(self, *_: Any, **__: Any) -> str:
+        return ""
+
+    @contextlib.contextmanager
+    def open(self, node: Node, method: str, path: str, body: bytes | None = None, *_: Any, **__: Any) -> Iterator[Any]:
+        route, text = path.partition("?")[::2]
+        if (method, route) == ("POST", "/v1/files"):
+            yield _Body(encode(self._store(dict(urllib.parse.parse_qsl(text)), body or b"")))
+        elif method != "GET" or not route.startswith("/v1/files/"):
+            raise Error(UNSUPPORTED)
+        elif (sha256 := route.removeprefix("/v1/files/")) in self._files:
+            yield _Body(self._files[sha256])
+        else:
+            _refuse(404, "not_found", f"the simulation has no file {sha256}; upload it with simulation.client")
+
+    def _store(self, query: dict[str, str], part: bytes) -> Entry:
+        upload, name = query.get("upload") or uuid.uuid4().hex, check_name(query["name"])
+        content = self._uploads.setdefault(upload, bytearray())
+        content += part
+        if len(content) < int(query["size"]):
+            return {"upload": upload, "offset": len(content)}
+        self._files[query["sha256"]] = bytes(self._uploads.pop(upload))
+        return {"name": name, "size": len(content), "sha256": query["sha256"]}
 
     def request(
         self, method: str, path: str, body: bytes | None = None, headers: Mapping[str, str] | None = None, *,

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Awaitable, Callable, TypeVar, cast
 from ..activations import function_of, prepare_run
 from ..calls import Call, Result, convert_output, encode_step_result, failure_of
 from ..cancellation import is_delayed
+from ..client import Client
 from ..context import EPOCH
 from ..defaults import RUN_NAME
 from ..definitions import ATTRIBUTE, Definition, Target, definition_of
@@ -66,6 +67,7 @@ class Simulation:
             thread, with its retries. One that a step starts runs after that step.
 
     Attributes:
+        client: A client of the simulation, for example to upload files. Their contents are kept in memory.
         steps: The name of each step that was attempted, in order.
         published: The latest values that the last instance given to `run` has published.
     """
@@ -97,6 +99,8 @@ class Simulation:
         self._is_proceeding = False
         self._turns = Turns()
         self._routes = Routes(self)
+        self.client = Client("simulation.invalid", "none")
+        self.client.transport = self._routes
         self._entered: list[contextlib.ExitStack] = []
         weakref.finalize(self, _drop, self._instances)
 
@@ -515,7 +519,7 @@ class Simulation:
         settings: Entry = command
         middleware = instance.execution.definition.middleware
         place = {"process": name, "instance": instance.id, "ref": ref, "attempt": number, "lineage": self._lineage}
-        call = Call(place, None, instance.log)
+        call = Call(place, self.client, instance.log)
         call._chunks = Chunks(instance, ref, number)
         call._make_link = lambda _: f"https://links.invalid/{instance.id}/{ref}"  # type: ignore[assignment]
         convert: Callable[[Any], bytes] = functools.partial(encode_step_result, None)
