@@ -18,6 +18,8 @@ export default [
       "max-lines": ["error", 700],
     },
   },
+  // The SDK passes `arguments` to checkCall, because a rest parameter would be a part of the public signature.
+  { files: ["sdk/typescript/src/**"], rules: { "prefer-rest-params": "off" } },
   { ignores: ["web/**", "tools/site/**"], languageOptions: { globals: globals.node } },
   {
     files: ["web/**", "tools/site/**"],

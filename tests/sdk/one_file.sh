@@ -9,7 +9,7 @@ if [[ $file = *.py ]]; then
 else
 	# shellcheck source=typescript_lib.sh
 	. "$(dirname "$0")/typescript_lib.sh"
-	CLUSTERD_PROGRAM=$CLUSTERD node --test "$file" || fail "node --test"
+	CLUSTERD_PROGRAM=$CLUSTERD CLUSTERCTL_PROGRAM=$CLUSTERCTL node --test "$file" || fail "node --test"
 fi
 ok "$file"
 finish

@@ -18,7 +18,7 @@ extract_guide
 guide=$root/docs/reference/sdk-coordination.md extract_guide
 cp greeter.ts greeter_commonjs.cts
 sed -i 's/^await /void /' greeter_commonjs.cts
-compile greeter.ts greeter_commonjs.cts main.ts coordinate.ts
+compile greeter.ts greeter_commonjs.cts main.ts coordinate.ts listing.ts
 same "the reference's program prints what its comments say" "$(node coordinate.js)" "$(sed -n 's|.*; // ||p' coordinate.ts)"
 quietly of a process register greet.flow
 for program in greeter.js greeter_commonjs.cjs; do

@@ -5,6 +5,7 @@ import type { Context } from "./code/context.js";
 import type { RunOptions } from "./code/handles.js";
 import { checkOptions, type Schema } from "./definitions.js";
 import { CancelledError, NonRetryableError, RetryableError, StepError } from "./errors.js";
+import { checkCall } from "./signatures.js";
 import { Tools, UNRECORDED } from "./tools.js";
 
 /** A call of a tool that needs an approval. */
@@ -54,6 +55,7 @@ export function durable<Generate extends (settings: never) => Promise<unknown>>(
   generateText: Generate,
   options: DurableOptions = {},
 ): Generate {
+  checkCall("", "durable", arguments);
   checkOptions("durable()", options, ["stream", "approve", "steps"]);
   const { stream, steps = {}, approve = (approval) => awaitSignal(ctx, approval) } = options;
   const generate = async (settings: Foreign) => {

@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Attempt, Call } from "./calls.js";
 import type { Player } from "./code/turns.js";
 import { ClusterdError, NonRetryableError } from "./errors.js";
+import { checkCall } from "./signatures.js";
 
 export interface Scope {
   /** A schema runs only to show its fields, so operations have no effect. */
@@ -35,6 +36,7 @@ export function checkOutsideRun(what: string): void {
  * @throws ClusterdError outside a step, a process or `ctx.run`.
  */
 export function currentCall(): Call {
+  checkCall("", "currentCall", arguments);
   const call = scopes.getStore()?.call;
   if (!call) throw new ClusterdError("currentCall() works only inside a step, a process or ctx.run()");
   return call;

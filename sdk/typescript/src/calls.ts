@@ -1,7 +1,7 @@
 // Runs the attempts of a worker's steps, whether they arrive over HTTP or as the lines of a pool program.
 import { AsyncResource } from "node:async_hooks";
 import { createHash } from "node:crypto";
-import { copyFile, mkdtemp, rm } from "node:fs/promises";
+import { copyFile, cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join, resolve, sep } from "node:path";
 import { format } from "node:util";
@@ -11,13 +11,16 @@ import type { Origin } from "./code/operations.js";
 import type { Source } from "./code/replayer.js";
 import type { Run } from "./code/run.js";
 import type { Coder } from "./coding.js";
+import { downloadDirectory, uploadDirectory, type DirectoryValue } from "./directories.js";
 import { ClusterdError, describe, NonRetryableError, RetryableError, type Description } from "./errors.js";
-import type { FileValue } from "./files.js";
+import { download, storeOf, upload, type FileOptions, type FileStore, type FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
 import { warnOnce } from "./options.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
 import { printDetail } from "./output.js";
 import { exitsWhenStuck, limitReached, type Limits } from "./retirement.js";
+import { checkMethods } from "./signatures.js";
+import { surroundingsOfCalls } from "./surroundings.js";
 import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
 import { checkSize, decode, encodePlain, INLINE_BYTES_MAX, pack, packExact, sendableText, unpack } from "./values.js";
 
@@ -62,7 +65,11 @@ export interface Call {
   /** Returns the local path of a File argument, after downloading it if necessary. */
   inputFile(argument: FileValue | string): Promise<string>;
   /** Returns the value that stands for a local file in a result, after uploading it if necessary. */
-  outputFile(path: string): Promise<FileValue | string>;
+  outputFile(path: string, options?: FileOptions): Promise<FileValue | string>;
+  /** The same as `inputFile` for a Directory. */
+  inputDirectory(argument: DirectoryValue | string): Promise<string>;
+  /** The same as `outputFile` for a directory of at most 5,000 entries. */
+  outputDirectory(path: string): Promise<DirectoryValue | string>;
 }
 
 /** Gets the process's parameters as one object. An exception fails the attempt. */
@@ -147,6 +154,8 @@ function callNow(work: Work, call: Call, middleware: readonly Middleware[]): unk
   return typeof (output as Partial<PromiseLike<unknown>>)?.then === "function" ? Promise.resolve(output) : output;
 }
 
+const copyDirectory = (from: string, to: string) => cp(from, to, { recursive: true, dereference: true });
+
 export class Attempt implements Call {
   readonly process: string;
   readonly instance: number;
@@ -190,6 +199,7 @@ export class Attempt implements Call {
     this.#directory = place.directory;
     this.#client = client;
     this.outbox = new Outbox((this.coder = client?.transport.coder));
+    checkMethods("call", this);
   }
 
   get idempotencyKey(): string {
@@ -285,21 +295,42 @@ export class Attempt implements Call {
     return join(await mkdtemp(join(await this.directory(), "file-")), basename(name));
   }
 
-  inputFile = async (argument: FileValue | string) => {
-    if (typeof argument === "string") return argument;
-    if (!this.#client) throw new NonRetryableError("the argument is not of type File");
-    const path = await this.#newPath(argument.name);
-    await this.#client.download(argument, path);
-    return path;
-  };
+  /** A pool program has none, because its node transfers the files and gives it paths. */
+  get #store(): FileStore | undefined {
+    return this.#client ? storeOf(this.#client.transport) : surroundingsOfCalls.get(this)?.files;
+  }
 
-  outputFile = async (path: string) => {
-    if (this.#client) return this.#client.upload(path);
+  async #input<T extends { name: string }>(
+    type: string,
+    argument: T | string,
+    fetch: (store: FileStore, value: T, path: string) => Promise<void>,
+  ): Promise<string> {
+    if (typeof argument === "string") return argument;
+    const store = this.#store;
+    if (!store) throw new NonRetryableError(`the argument is not of type ${type}`);
+    const path = await this.#newPath(argument.name);
+    await fetch(store, argument, path);
+    return path;
+  }
+
+  async #output<T>(
+    path: string,
+    send: (store: FileStore, path: string) => Promise<T>,
+    copy: (from: string, to: string) => Promise<void>,
+  ): Promise<T | string> {
+    const store = this.#store;
+    if (store) return send(store, path);
     if (resolve(path).startsWith(resolve(await this.directory()) + sep)) return resolve(path);
-    const copy = await this.#newPath(path);
-    await copyFile(path, copy);
-    return copy;
-  };
+    const inside = await this.#newPath(resolve(path));
+    await copy(path, inside);
+    return inside;
+  }
+
+  inputFile = (argument: FileValue | string) => this.#input("File", argument, download);
+  outputFile = (path: string, options?: FileOptions) =>
+    this.#output(path, (store) => upload(store, path, undefined, options), copyFile);
+  inputDirectory = (argument: DirectoryValue | string) => this.#input("Directory", argument, downloadDirectory);
+  outputDirectory = (path: string) => this.#output(path, uploadDirectory, copyDirectory);
 
   /**
    * Never throws or rejects. A function that is not async gets its result at once, because promises and timers are most of

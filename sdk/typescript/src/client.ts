@@ -1,15 +1,13 @@
 // The client: workflows, events, files, SQL, keys and locks.
 import type { AgentOptions } from "node:https";
-import { basename, resolve } from "node:path";
+import { resolve } from "node:path";
 import { bulk, startMany, type BulkAction, type BulkOptions, type BulkResult } from "./bulk.js";
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { Coder, type Codec } from "./coding.js";
-import { Coordination } from "./coordination.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
 import { findCluster, findTestNode } from "./discovery.js";
 import { ApiError, ClusterdError, isAbsent, TimeoutError, WorkflowError } from "./errors.js";
 import { callService, Store, type RpcOptions } from "./extensions.js";
-import { download, upload, type FileValue } from "./files.js";
 import { follow } from "./follow.js";
 import { Jobs, type JobChange } from "./jobs.js";
 import { listedEntry, precondition, readEntry, type StoredKey } from "./keys.js";
@@ -28,8 +26,6 @@ import {
   signalKey,
   startQuery,
   warnOnce,
-  warnOfIgnored,
-  warnOfUnknown,
 } from "./options.js";
 import type {
   InstanceId,
@@ -55,7 +51,9 @@ import type {
   WorkerRecord,
 } from "./records.js";
 import { sendRequest } from "./requests.js";
+import { checkCall, checkMethods } from "./signatures.js";
 import { steadyNow } from "./timers.js";
+import { Transfers } from "./transfers.js";
 import { route, Transport, withQuery, type Request } from "./transport.js";
 import { encode, pack, unpack, type Json } from "./values.js";
 import { limitsOf, Waits, type Limits } from "./waits.js";
@@ -107,7 +105,7 @@ function withArguments(args: unknown, value: string): string {
  * await client.signal({ key: order.id }, "approve", true);
  * console.log(await client.wait(id));
  */
-export class Client extends Coordination {
+export class Client extends Transfers {
   /** For the worker. Not part of the stable interface. */
   readonly transport: Transport;
   /** Runs and inspects jobs. */
@@ -120,7 +118,7 @@ export class Client extends Coordination {
   /** Needs no cluster. If neither the options, the environment nor a data directory name one, requests throw. */
   constructor(options: ClientOptions = {}) {
     super();
-    warnOfIgnored("a Client", options, ["urls", "token", "dataDir", "retryForMs", "tls", "middleware", "codec"]);
+    checkCall("new", "Client", arguments);
     this.#middleware = checkMiddleware(options.middleware ?? []);
     const fixed = { ...options, dataDir: options.dataDir && resolve(options.dataDir) };
     const find = (dataDir?: string) => (dataDir ? findTestNode(dataDir, fixed.token) : findCluster(fixed, warnOnce));
@@ -169,7 +167,6 @@ export class Client extends Coordination {
 
   /** With limits, the request may also wait for the end of the instance. */
   #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, limits?: Limits): Promise<Progress> {
-    warnOfUnknown(options, limits ? ["reuseKey", "timeoutMs", "signal"] : ["reuseKey"]);
     const query = startQuery(options);
     if (options.reuseKey) query.reuse_key = "true";
     const path = route`/v1/workflows/${nameOf(workflow)}/start`;
@@ -243,7 +240,6 @@ export class Client extends Coordination {
     options: SignalWithStartOptions,
   ): Promise<{ id: number; started: boolean }>;
   async signalWithStart(workflow: string | Workflow<never>, args: unknown, options: SignalWithStartOptions) {
-    warnOfUnknown(options, ["signal", "value", "signalKey", "redeliver", "idempotencyKey"]);
     const query = {
       ...startQuery(options),
       signal_key: signalKey(options.signalKey),
@@ -608,16 +604,6 @@ export class Client extends Coordination {
     yield* this.#coder.showAll(follow<HistoryEvent>(this.transport, "/v1/events", query, { after, isNew }));
   }
 
-  /** Stores a local file in the cluster. Use the returned value in a workflow within ten minutes. */
-  upload(path: string, name = basename(path)): Promise<FileValue> {
-    return upload(this.transport, path, name);
-  }
-
-  /** Saves the content of a File value as `path`, which appears only when its checksum has been verified. */
-  download(file: FileValue, path: string): Promise<void> {
-    return download(this.transport, file, path);
-  }
-
   /**
    * Runs a read-only query on the catalog.
    * @param parameters The values of ?1, ?2, ... Each keeps its type; a boolean is 1 or 0.
@@ -690,3 +676,5 @@ export class Client extends Coordination {
     return withLock(this.transport, name, work, options);
   }
 }
+
+checkMethods("client", Client.prototype);

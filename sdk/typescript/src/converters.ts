@@ -1,5 +1,6 @@
 // Converters let instances of a program's own classes be sent and recorded. Such a value is written as
 // {"$class": NAME, "value": …}, and the receiver rebuilds it with its converter of that name.
+import { checkCall } from "./signatures.js";
 
 /** A class, also one whose constructor is not public. */
 type Class<T> = { readonly prototype: T; readonly name: string };
@@ -34,6 +35,7 @@ const byName = new Map<string, Converter<unknown>>();
  * @example registerConverter(Decimal, { name: "Decimal", encode: String, decode: (text) => new Decimal(text) });
  */
 export function registerConverter<T, Encoded>(type: Class<T>, converter: Converter<T, Encoded>): void {
+  checkCall("", "registerConverter", arguments);
   const { name, encode, decode } = converter ?? {};
   if (typeof type !== "function" || !name || typeof name !== "string" || [encode, decode].some(isNoFunction))
     throw new TypeError("registerConverter() needs a class and {name, encode, decode}");

@@ -1,6 +1,7 @@
 // A codec that encrypts values. The Python SDK reads what it writes.
 import { createCipheriv, createHmac, timingSafeEqual } from "node:crypto";
 import type { Codec } from "./coding.js";
+import { checkMethods } from "./signatures.js";
 
 const KEY_BYTES = 32;
 const ID_BYTES = 4;
@@ -52,3 +53,5 @@ export class Encryption implements Codec {
     return plain;
   }
 }
+
+checkMethods("encryption", Encryption.prototype);

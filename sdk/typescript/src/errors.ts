@@ -1,6 +1,7 @@
 // The errors of this package, and how anything that was thrown is described to the cluster.
 import { inspect, types } from "node:util";
 import { maskJson } from "./secrets.js";
+import { checkCall } from "./signatures.js";
 import { encode, pack, sendableText, unpack } from "./values.js";
 
 const MESSAGE_CHARACTERS = 4000;
@@ -22,6 +23,8 @@ export class ClusterdError extends Error {
 
   constructor(message?: string, options?: { cause?: unknown }) {
     super(message, options);
+    // A program's own subclass may have more options.
+    if (NAMES.has(new.target)) checkCall("new", "ClusterdError", arguments);
     if (errorClock.now) createdAt.set(this, errorClock.now);
   }
 }
@@ -35,6 +38,7 @@ export class ApiError extends ClusterdError {
     readonly problem: Record<string, unknown>,
   ) {
     super(String(problem.detail ?? `HTTP status ${status}`));
+    checkCall("new", "ApiError", arguments);
     this.code = String(problem.code ?? "unknown");
   }
 }
@@ -73,6 +77,7 @@ export class WorkflowError extends ClusterdError {
     failure?: Partial<SentCause> | null,
   ) {
     super(`workflow ${instance} ${state}${message ? `: ${message}` : ""}`);
+    checkCall("new", "WorkflowError", arguments);
     this.type = failure?.type ?? "";
     Object.assign(this, extrasOf(failure ?? {}, unpackIfPossible));
   }
@@ -86,6 +91,7 @@ export class NonRetryableError extends Error {
 
   constructor(message?: string, options?: { cause?: unknown; details?: unknown }) {
     super(message, options);
+    if (new.target === NonRetryableError) checkCall("new", "NonRetryableError", arguments);
     if (options?.details !== undefined) this.details = options.details;
     if (errorClock.now) createdAt.set(this, errorClock.now);
   }
@@ -101,6 +107,7 @@ export class RetryableError extends Error {
 
   constructor(message?: string, options?: { after?: number; cause?: unknown; details?: unknown }) {
     super(message, options);
+    if (new.target === RetryableError) checkCall("new", "RetryableError", arguments);
     const { after, details } = options ?? {};
     if (after !== undefined && (typeof after !== "number" || Number.isNaN(after)))
       throw new TypeError(`after must be a number of milliseconds, but is ${inspect(after)}`);
@@ -169,6 +176,7 @@ export class StepError extends ClusterdError {
     more?: Pick<Cause, "details" | "causedBy">,
   ) {
     super(message);
+    checkCall("new", "StepError", arguments);
     Object.assign(this, more);
     Object.defineProperty(this, "traceback", { value: traceback });
     this.stack = `StepError: ${this.summary}${traceback && `\nCaused by ${traceback}`}`;
@@ -192,6 +200,7 @@ export class RequestError extends ClusterdError {
 
   constructor(state: string, error: { message: string; type?: string; details?: unknown }, instance?: number) {
     super(error.message);
+    checkCall("new", "RequestError", arguments);
     this.reason = state === "refused" ? "refused" : "ended";
     this.type = error.type ?? "";
     this.details = unpack(error.details);

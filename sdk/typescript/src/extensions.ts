@@ -1,6 +1,7 @@
 // Calls the RPC services of extensions, and the store, which is one of them.
 import { checkOptions } from "./definitions.js";
 import { ApiError, TimeoutError, UnavailableError } from "./errors.js";
+import { checkMethods } from "./signatures.js";
 import { steadyNow } from "./timers.js";
 import {
   CONNECT_MS,
@@ -148,3 +149,5 @@ export class Store {
     return callService(this.#transport, "store", method, joinNetstrings([level, keyspace, ...items]), rest);
   }
 }
+
+checkMethods("store", Store.prototype);

@@ -11,7 +11,9 @@ export * from "./code/handles.js";
 export type { Codec } from "./coding.js";
 export { registerConverter } from "./converters.js";
 export type { Converted, Converter } from "./converters.js";
+export type { Parameter, ValueType } from "./declarations.js";
 export type { RetryOptions, Schema, Step, StepSettings, Task, Workflow } from "./definitions.js";
+export type { DirectoryValue } from "./directories.js";
 export { Encryption } from "./encryption.js";
 export {
   ApiError,
@@ -28,7 +30,7 @@ export {
   WorkflowError,
 } from "./errors.js";
 export type { Cause } from "./errors.js";
-export type { FileValue } from "./files.js";
+export type { FileOptions, FileValue } from "./files.js";
 export type { RpcOptions, Store, StoreOptions } from "./extensions.js";
 export type { JobChange, JobId, Jobs } from "./jobs.js";
 export type { Lease, LeaseOptions } from "./lease.js";

@@ -2,6 +2,7 @@
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { TimeoutError } from "./errors.js";
 import type { Allocation, Job } from "./records.js";
+import { checkMethods } from "./signatures.js";
 import { steadyNow } from "./timers.js";
 import { route, withQuery, type Transport } from "./transport.js";
 import { encodePlain } from "./values.js";
@@ -107,3 +108,5 @@ export class Jobs {
     }
   }
 }
+
+checkMethods("jobs", Jobs.prototype);

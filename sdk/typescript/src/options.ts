@@ -1,40 +1,14 @@
 // The options of the client's methods, and how they are written in a request.
 import { checkOptions, nameOf, wholeNumber, type Workflow } from "./definitions.js";
+import { FILTERS, START_SETTINGS, warnOnce } from "./signatures.js";
 import { duration, type Query } from "./transport.js";
 import { encode } from "./values.js";
 
+export { START_SETTINGS, warnOnce };
+
 const LABEL_NAME = /^[\w./:-]{1,64}$/;
 const LABEL_BYTES = 256;
-export const START_SETTINGS = [
-  "version",
-  "priority",
-  "queue",
-  "delayMs",
-  "at",
-  "labels",
-  "deadlineMs",
-  "releaseFiles",
-  "resume",
-  "rerun",
-  "noCache",
-];
 const START_OPTIONS = ["workflow", "args", ...START_SETTINGS];
-const FILTERS = [
-  "state",
-  "workflow",
-  "key",
-  "keyPrefix",
-  "queue",
-  "phase",
-  "parent",
-  "forkedFrom",
-  "build",
-  "since",
-  "until",
-  "labels",
-  "error",
-  "waiting",
-];
 
 /** An instance: its id, or the key that it was started with. */
 export type InstanceId = number | { key: string };
@@ -191,24 +165,6 @@ function labelsParameter(labels: Record<string, string> | undefined): string | u
 
 export function optionalDuration(name: string, ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : duration(wholeNumber(name, ms)!);
-}
-
-const warned = new Set<string>();
-
-export function warnOnce(warning: string): void {
-  if (!warned.has(warning)) console.error(`warning: ${warning}`);
-  warned.add(warning);
-}
-
-/** Replaces checkOptions where an earlier release has accepted unknown options. The warning does not list `more`. */
-export function warnOfIgnored(what: string, options: object, known: string[], more: string[] = []): void {
-  for (const name in options)
-    if (!known.includes(name) && !more.includes(name))
-      warnOnce(`${what} ignores the option ${name}; its options include ${known.join(", ")}`);
-}
-
-export function warnOfUnknown(options: object, more: string[]): void {
-  warnOfIgnored("a start", options, ["key", ...START_SETTINGS, "debounceMs", "debounceMaxMs"], more);
 }
 
 export function startQuery(options: StartOptions): Query {

@@ -2,6 +2,7 @@
 import type { CallId } from "./calls.js";
 import { Coder } from "./coding.js";
 import { NonRetryableError } from "./errors.js";
+import { checkMethods } from "./signatures.js";
 import { encode, pack, type Warn } from "./values.js";
 
 const NAME_BYTES = 128;
@@ -59,7 +60,7 @@ export function openStream<T>(
   if (typeof name !== "string" || name === "" || Buffer.byteLength(name) > NAME_BYTES)
     throw new NonRetryableError(`the name of a stream must be a string of 1 to ${NAME_BYTES} bytes`);
   encode(name, "the name of the stream");
-  return {
+  return checkMethods<Stream<T>>("stream", {
     close,
     write(value) {
       const text = pack(value, "the chunk", warn);
@@ -68,7 +69,7 @@ export function openStream<T>(
         throw new NonRetryableError(`a chunk has at most ${CHUNK_BYTES} bytes, but this one has ${bytes}`);
       write(text);
     },
-  };
+  });
 }
 
 export class Outbox {

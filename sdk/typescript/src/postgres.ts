@@ -8,10 +8,11 @@ import { Client } from "./client.js";
 import { Coder, type Codec } from "./coding.js";
 import type { Arguments, NoInference, Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, isAbsent, NonRetryableError } from "./errors.js";
-import { idempotency, warnOfIgnored } from "./options.js";
+import { idempotency } from "./options.js";
 import type { InstanceId, SignalWithStartOptions, StartOptions } from "./options.js";
 import { beginIn, kindOf, queryableOf } from "./orms.js";
 import type { Orm, OrmTransaction, Queryable, TransactionOf } from "./orms.js";
+import { checkCall, checkMethods } from "./signatures.js";
 import { clearTimeout, setTimeout, sleep } from "./timers.js";
 import { interruption, type Request, type Transport } from "./transport.js";
 import { decode, packExact, unpackExact } from "./values.js";
@@ -115,6 +116,11 @@ export interface Pool<C> {
 /** PostgreSQL has committed a transaction, but no standby has confirmed it, so a failover may lose it. */
 export class UnknownOutcomeError extends ClusterdError {
   override name = "UnknownOutcomeError";
+
+  constructor(message?: string, options?: { cause?: unknown }) {
+    super(message, options);
+    checkCall("new", "ClusterdError", arguments);
+  }
 }
 
 type TransactOptions = { key?: string; isolation?: (typeof ISOLATIONS)[number] };
@@ -138,7 +144,9 @@ export class Database<C extends Connection = Connection> {
   /** Closes the connection of a transaction that is in progress. Only a relay's own Database has it. */
   #interrupted?: AbortSignal;
 
-  constructor(private readonly pool: Pool<C>) {}
+  constructor(private readonly pool: Pool<C>) {
+    checkCall("new", "Database", arguments);
+  }
 
   /** It recognizes the warning about replication by its source, because the text may be translated. */
   async #transaction<T>(work: (connection: C) => Promise<T>): Promise<T> {
@@ -216,7 +224,6 @@ export class Database<C extends Connection = Connection> {
     work: (connection: never) => T | Promise<T>,
     options: TransactOptions & { orm?: Orm } = {},
   ): Promise<T> {
-    warnOfIgnored("transact()", options, ["key", "isolation", "orm"]);
     const { isolation, orm } = options;
     let { key } = options;
     const call = currentCall() as Attempt;
@@ -476,7 +483,7 @@ export class Outbox {
    * @param options `codec` encrypts the values in the row, so that the relay needs no key.
    */
   constructor(transaction: Queryable | OrmTransaction, options: { codec?: Codec } = {}) {
-    warnOfIgnored("an Outbox", options, ["codec"]);
+    checkCall("new", "Outbox", arguments);
     const coder = new Coder(options.codec); // The relay stores large values.
     const connection = queryableOf(transaction);
     if (!connection)
@@ -512,3 +519,6 @@ export class Outbox {
     await this.#recorder.signalWithStart(workflow as string, args as object, options);
   }
 }
+
+checkMethods("database", Database.prototype);
+checkMethods("outbox", Outbox.prototype);

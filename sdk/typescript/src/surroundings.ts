@@ -1,13 +1,15 @@
 // The TestCluster or test node that a client without an explicit address uses in place of a real cluster. A step uses
 // the TestCluster that runs it, and other code the one that was attached last.
 import { scopes } from "./ambient.js";
+import type { FileStore } from "./files.js";
 import type { Request } from "./transport.js";
 
 export interface Surroundings {
   /** Set for a test node. */
   readonly dataDir?: string;
-  /** Set for a TestCluster. */
+  /** These two are set for a TestCluster. */
   readonly serve?: (request: Request) => Promise<unknown>;
+  readonly files?: FileStore;
 }
 
 const attached: Surroundings[] = [];

@@ -10,6 +10,7 @@ import type { Attempt } from "./calls.js";
 import type { Origin } from "./code/operations.js";
 import { describe } from "./errors.js";
 import { ENDED, ORIGIN, RECEIVED, type Middleware, type Proceed } from "./middleware.js";
+import { checkCall } from "./signatures.js";
 
 function digest(text: string, length: number): string {
   return createHash("sha256").update(text).digest("hex").slice(0, length);
@@ -69,6 +70,7 @@ async function within(parent: Context, span: Span, proceed: Proceed): Promise<un
  * @example const worker = new Worker({ middleware: [tracing()] });
  */
 export function tracing(provider: TracerProvider = trace.getTracerProvider()): Middleware {
+  checkCall("", "tracing", arguments);
   const tracer = provider.getTracer("clusterd");
   // `tracer` is only a proxy if the global provider was registered after this call.
   const sdkTracer = (): SdkTracer => provider.getTracer("clusterd");

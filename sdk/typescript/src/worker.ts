@@ -6,6 +6,7 @@ import { check, type Mismatch } from "./code/check.js";
 import { checks } from "./code/checks.js";
 import { findFilled, outline } from "./code/defaults.js";
 import { Host } from "./code/host.js";
+import { mayLackFileTypes, NO_FILE_TYPES, withoutFileTypes, type Declared } from "./declarations.js";
 import { checkOptions, describeIssues, ofType, wholeNumber } from "./definitions.js";
 import type {
   Schema,
@@ -19,13 +20,14 @@ import type {
 } from "./definitions.js";
 import { ApiError, ClusterdError, NonRetryableError, UnavailableError } from "./errors.js";
 import { checkMiddleware, type Middleware } from "./middleware.js";
-import { scheduleMembers, warnOfIgnored, warnOnce, type Schedule } from "./options.js";
+import { scheduleMembers, warnOnce, type Schedule } from "./options.js";
 import { keepOutputPrivate } from "./output.js";
 import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
 import type { Definition } from "./records.js";
 import { Reporter } from "./reporting.js";
 import { checkLimits, exitSoon, type Limits } from "./retirement.js";
+import { checkCall, checkMethods } from "./signatures.js";
 import { catchStrayErrors } from "./strays.js";
 import { setTimeout, sleep, steadyNow } from "./timers.js";
 import { backoff, readJson } from "./transport.js";
@@ -44,6 +46,7 @@ const STEP_SETTINGS = {
   heartbeatMs: "heartbeat_ms",
   concurrency: "concurrency",
 } as const;
+const STEP_OPTIONS = [...Object.keys(STEP_SETTINGS), "jitter", "rate", "limitBy", "schema", "parameters", "result"];
 
 export interface WorkerOptions extends Limits {
   /** The default is `new Client()`. */
@@ -64,12 +67,7 @@ export interface ProcessOptions {
   parameters?: string[];
 }
 
-interface WorkflowOptions {
-  /**
-   * Declares all parameters, so that the cluster refuses other arguments. A periodic job passes its time to
-   * `{ name: "scheduled", type: "text" }`. Without this option, the cluster accepts any object.
-   */
-  parameters?: { name: string; type?: "json" | "text" | "number" | "bool"; default?: unknown }[];
+interface WorkflowOptions extends Declared {
   /** Starts the workflow without arguments at these times: a cron expression such as "0 3 * * *", or one with settings. */
   schedule?: string | Schedule;
   /** In a worker job, not even a retry or `workflow move` takes an instance off its build. */
@@ -81,13 +79,14 @@ interface WorkflowOptions {
   move?: "automatic" | "never";
 }
 
-type TaskOptions = StepSettings & Pick<WorkflowOptions, "parameters" | "schedule">;
+type StepOptions = StepSettings & Declared;
+type TaskOptions = StepOptions & Pick<WorkflowOptions, "schedule">;
 
 /** The functions of a worker. */
 export interface Functions {
   readonly handlers: Map<string, Handler>;
   readonly workflows: Map<string, WorkflowCode>;
-  readonly settings: Map<string, StepSettings>;
+  readonly settings: Map<string, StepOptions>;
   /** The steps that are tasks, with the rest of their declarations. */
   readonly tasks: Map<string, object>;
   readonly middleware: readonly Middleware[];
@@ -142,7 +141,7 @@ export class Worker {
   /** For the testing module. Not part of the stable interface. */
   readonly functions: Functions;
   readonly #offered = new Map<string, Offered>();
-  readonly #declarations: { name: string; parameters?: object; schedule?: object }[] = []; // Those of the workflows.
+  readonly #declarations: (Declared & { name: string; schedule?: object })[] = []; // Those of the workflows.
   readonly #pinned: string[] = [];
   readonly #moves = new Map<string, string>();
   readonly #concurrency: number;
@@ -161,7 +160,7 @@ export class Worker {
     if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be at least 1");
     if (!Number.isInteger(cache) || cache < 0) throw new RangeError("cache must be a whole number, or 0 for none");
     this.#limits = checkLimits(limits);
-    warnOfIgnored("a Worker", limits, ["client", "concurrency", "cache", "middleware", ...Object.keys(this.#limits)]);
+    checkCall("new", "Worker", arguments);
     middleware = checkMiddleware(middleware);
     if (middleware.some((one) => one.failed)) middleware = [(this.#reporter = new Reporter(middleware)), ...middleware];
     this.functions = { handlers: new Map(), workflows: new Map(), settings: new Map(), tasks: new Map(), middleware };
@@ -206,15 +205,15 @@ export class Worker {
   step<Input, Args, Result>(
     name: string,
     body: StepFunction<Args, Result>,
-    settings: StepSettings & { schema: Schema<Input, Args> },
+    settings: StepOptions & { schema: Schema<Input, Args> },
   ): Step<Input, Awaited<Result>>;
   step<Args, Result>(
     name: string,
     body: StepFunction<Args, Result>,
-    settings?: StepSettings & { schema?: undefined },
+    settings?: StepOptions & { schema?: undefined },
   ): Step<Args, Awaited<Result>>;
-  step(name: string, body: StepFunction<unknown, unknown>, settings: StepSettings & { schema?: Schema } = {}): Step {
-    checkOptions("worker.step()", settings, [...Object.keys(STEP_SETTINGS), "jitter", "rate", "limitBy", "schema"]);
+  step(name: string, body: StepFunction<unknown, unknown>, settings: StepOptions & { schema?: Schema } = {}): Step {
+    checkOptions("worker.step()", settings, STEP_OPTIONS);
     declaredSettings(settings);
     this.#offer({ name }, body);
     const { schema } = settings;
@@ -226,7 +225,7 @@ export class Worker {
 
   /**
    * Declares a step that can also be started like a workflow: `client.start(sendMail, { user })`.
-   * @param options The settings of `step`, and `parameters` and `schedule` as for `workflow`.
+   * @param options The settings of `step`, and `schedule` as for `workflow`.
    */
   task<Input, Args, Result>(
     name: string,
@@ -239,8 +238,8 @@ export class Worker {
     options?: TaskOptions & { schema?: undefined },
   ): Task<Args, Awaited<Result>>;
   task(name: string, body: StepFunction<unknown, unknown>, options: TaskOptions & { schema?: Schema } = {}): Task {
-    const { parameters, schedule, ...settings } = options;
-    const declared = { parameters, schedule: schedule === undefined ? undefined : scheduleMembers(schedule) };
+    const { schedule, ...settings } = options;
+    const declared = { schedule: schedule === undefined ? undefined : scheduleMembers(schedule) };
     this.step(name, body, settings as StepSettings);
     this.functions.tasks.set(name, declared);
     return { kind: "task", name };
@@ -269,14 +268,14 @@ export class Worker {
     body: WorkflowFunction<unknown, unknown>,
     options: WorkflowOptions & { schema?: Schema } = {},
   ): Workflow {
-    checkOptions("worker.workflow()", options, ["schema", "parameters", "schedule", "pinned", "move"]);
+    checkOptions("worker.workflow()", options, ["schema", "parameters", "result", "schedule", "pinned", "move"]);
     const { move } = options;
     if (![undefined, "automatic", "never"].includes(move) || (options.pinned && move === "automatic"))
       throw new TypeError(`move must be "never", or "automatic" for a workflow that is not pinned, not ${move}`);
     const schedule = options.schedule === undefined ? undefined : scheduleMembers(options.schedule);
     this.#offer({ name, workflow: true }, body);
     this.functions.workflows.set(name, { body, schema: options.schema, middleware: this.functions.middleware });
-    this.#declarations.push({ name, parameters: options.parameters, schedule });
+    this.#declarations.push({ name, parameters: options.parameters, result: options.result, schedule });
     if (options.pinned) this.#pinned.push(name);
     if (move) this.#moves.set(name, move);
     return { kind: "workflow", name };
@@ -306,27 +305,46 @@ export class Worker {
     return this.#declare();
   }
 
-  /** An older cluster refuses `jitter`. That was the reason if it accepts the same declarations without it. */
   async #declare(signal?: AbortSignal): Promise<Definition[]> {
     try {
-      return await this.#sendDeclarations(true, signal);
+      return await this.#declareWith((declared) => declared, signal);
+    } catch (error) {
+      const all = [...this.#declarations, ...this.functions.settings.values()];
+      const types = ({ parameters, result }: Declared) => encode({ parameters, result });
+      if (!mayLackFileTypes(error) || all.every((one) => types(one) === types(withoutFileTypes(one)))) throw error;
+    }
+    const definitions = await this.#declareWith(withoutFileTypes, signal);
+    warnOnce(NO_FILE_TYPES);
+    return definitions;
+  }
+
+  /** An older cluster refuses `jitter`. That was the reason if it accepts the same declarations without it. */
+  async #declareWith(adapt: typeof withoutFileTypes, signal?: AbortSignal): Promise<Definition[]> {
+    try {
+      return await this.#sendDeclarations(adapt, true, signal);
     } catch (error) {
       const hasJitter = [...this.functions.settings.values()].some(({ jitter }) => jitter);
       if (!(error instanceof ApiError && error.status === 400 && hasJitter)) throw error;
     }
-    const definitions = await this.#sendDeclarations(false, signal);
+    const definitions = await this.#sendDeclarations(adapt, false, signal);
     warnOnce(NO_RETRY_TIMES);
     return definitions;
   }
 
-  async #sendDeclarations(takesJitter: boolean, signal?: AbortSignal): Promise<Definition[]> {
+  async #sendDeclarations(
+    adapt: typeof withoutFileTypes,
+    takesJitter: boolean,
+    signal?: AbortSignal,
+  ): Promise<Definition[]> {
     const steps: object[] = [];
     let tasks: object[] | undefined; // 0.4 refuses this member.
     for (const [name, settings] of this.functions.settings) {
       const task = this.functions.tasks.get(name);
-      (task ? (tasks ??= []) : steps).push({ name, settings: declaredSettings(settings, takesJitter), ...task });
+      const { parameters, result } = adapt(settings);
+      const step = { name, settings: declaredSettings(settings, takesJitter), parameters, result };
+      (task ? (tasks ??= []) : steps).push({ ...step, ...task });
     }
-    const workflows = this.#declarations.map((each) => ({ ...each }));
+    const workflows = this.#declarations.map((each) => ({ ...adapt(each) }));
     if (steps.length + workflows.length === 0 && !tasks && !isBuild()) return [];
     const pinned = isBuild() ? this.#pinned : undefined;
     const move = isBuild() && this.#moves.size > 0 ? Object.fromEntries(this.#moves) : undefined; // 0.4 refuses it.
@@ -474,3 +492,5 @@ export class Worker {
     this.#poller?.stop();
   }
 }
+
+checkMethods("worker", Worker.prototype);

@@ -7,6 +7,7 @@ import { CancelledError, describe } from "../errors.js";
 import { ORIGIN } from "../middleware.js";
 import { checkLabel, linkMembers, type InstanceId, type LinkOptions } from "../options.js";
 import { openStream, type Stream } from "../outbox.js";
+import { checked, checkMethods } from "../signatures.js";
 import { decode, unpack, unpackExact, type Json } from "../values.js";
 import type { Execution } from "./execution.js";
 import type {
@@ -45,6 +46,8 @@ type ResultOf<R> = R extends () => infer Returned ? Awaited<Returned> : Awaited<
 const REF = Symbol("ref");
 
 type Issued<T> = Operation<T> & { [REF]: number };
+
+const cancelling = (cancel: () => void) => checked("operation", "cancel", cancel);
 
 /** The promise of an operation. Every `await` and `then` reads its `constructor`, and so tells that it has a handler. */
 class Pending<T> extends Promise<T> {
@@ -178,7 +181,7 @@ export class Context<Args = object> {
     const ref = execution.issue({ op, name, resolve, reject, instance }, members, run, needs);
     operation[REF] = ref;
     operation.execution = execution;
-    (operation as unknown as Issued<T>).cancel = () => this.#durable.cancel(ref, `${name} was cancelled`);
+    (operation as unknown as Issued<T>).cancel = cancelling(() => this.#durable.cancel(ref, `${name} was cancelled`));
     return operation as unknown as Issued<T>;
   }
 
@@ -258,7 +261,7 @@ export class Context<Args = object> {
     const operation = this.#issue("start", name, members, { needs });
     const child = member("child", operation[REF]);
     const stop = () => this.#issue<void>("stop", "stop", child);
-    return Object.assign(operation, {
+    const methods = {
       stop,
       cancel: () => void stop().catch(() => {}), // The child's own outcome tells if it could not be started.
       id: () => this.#issue<number>("identify", "identify", child),
@@ -268,7 +271,8 @@ export class Context<Args = object> {
         checkOptions("ask()", options, ["key", "timeoutMs"]);
         return this.#message<Reply>("ask", child, request, value, options, { needs: "ask()" });
       },
-    });
+    };
+    return Object.assign(operation, checkMethods("child", methods));
   }
 
   #message<T>(op: string, to: string, name: string, value: unknown, options: AskOptions, how?: IssueOptions) {
@@ -379,7 +383,7 @@ export class Context<Args = object> {
         wait = issue(limitMs && Math.max(1, startedMs + limitMs - this.#execution.timeMs));
       }
     };
-    return Object.assign(firstValid(), { cancel: () => wait.cancel(), [REF]: -1 });
+    return Object.assign(firstValid(), { cancel: cancelling(() => wait.cancel()), [REF]: -1 });
   }
 
   /**
@@ -408,7 +412,7 @@ export class Context<Args = object> {
     );
     reportLosers(execution, racers, entrants);
     const result = Promise.race(entrants).finally(() => (cancel(), execution.afterShields(branch)));
-    return Object.assign(result, { cancel, [REF]: -1 }) as Issued<ResultOf<Racers[number]>>;
+    return Object.assign(result, { cancel: cancelling(cancel), [REF]: -1 }) as Issued<ResultOf<Racers[number]>>;
   }
 
   /**
@@ -494,3 +498,5 @@ export class Context<Args = object> {
     return never;
   }
 }
+
+checkMethods("ctx", Context.prototype);

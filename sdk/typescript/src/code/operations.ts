@@ -56,7 +56,7 @@ export function label({ op, name }: { op: string; name: string }): string {
 /** The innermost place on the stack that is not in this package. */
 export function sourceLine(): string {
   const frames = new Error().stack?.split("\n").slice(1) ?? [];
-  const own = /([^( ]*)operations\.js/.exec(frames[0] ?? "")?.[1];
+  const own = /([^( ]*)code.operations\.js/.exec(frames[0] ?? "")?.[1];
   const outside = frames.find((frame) => own && /:\d+\)?$/.test(frame) && !frame.includes(own));
   // In a bundle, this package cannot be told from the program.
   return outside?.trim() ?? `in this stack:\n${frames.join("\n")}`;

@@ -2,6 +2,7 @@
 import { checkOutsideRun } from "../ambient.js";
 import { ClusterdError, describe } from "../errors.js";
 import { maskJson } from "../secrets.js";
+import { checkMethods } from "../signatures.js";
 import { encode, sendableText, unpack } from "../values.js";
 import type { Execution } from "./execution.js";
 import type { Request } from "./handles.js";
@@ -27,6 +28,7 @@ export class Received<T> implements Request<T> {
     this.strict = outcome.strict === true;
     this.#id = outcome.request;
     this.#execution = execution;
+    checkMethods("request", this);
   }
 
   #send(members: string): void {

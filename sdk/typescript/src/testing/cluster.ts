@@ -3,11 +3,11 @@ import type { Call } from "../calls.js";
 import { nameOf, type Arguments, type Step, type Workflow } from "../definitions.js";
 import { ClusterdError, RequestError, WorkflowError } from "../errors.js";
 import type { Chunk } from "../records.js";
+import { checkCall, checkMethods } from "../signatures.js";
 import { attach, detach } from "../surroundings.js";
 import { decode, pack, unpack, type Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import type { Model, Reply } from "./model.js";
-import { warnOfUnknown } from "../options.js";
 import { FAULTS, World, type Faults, type TestStartOptions } from "./world.js";
 
 export interface TestClusterOptions {
@@ -77,6 +77,7 @@ export class TestCluster {
   readonly #startedAt: number;
 
   constructor(worker: Worker, options: TestClusterOptions = {}) {
+    checkCall("new", "TestCluster", arguments);
     this.#world = new World(worker.functions, options);
     this.#startedAt = this.#world.now;
     this.attempts = this.#world.attempts;
@@ -143,14 +144,13 @@ export class TestCluster {
   ): TestInstance<Json<Result>>;
   start<T = unknown>(workflow: string, args?: object, options?: TestStartOptions): TestInstance<T>;
   start(workflow: string | Workflow<never>, args: unknown = {}, options: TestStartOptions = {}): TestInstance<unknown> {
-    warnOfUnknown(options, ["reuseKey", "timeoutMs"]);
     const model = this.#world.start(nameOf(workflow), decode(pack(args, "the arguments")), options)?.model;
     if (!model) throw new ClusterdError(`the worker has no workflow ${nameOf(workflow)}`);
     return this.#handle(model);
   }
 
   #handle(model: Model): TestInstance<unknown> {
-    return {
+    return checkMethods<TestInstance<unknown>>("instance", {
       id: model.id,
       name: model.workflow,
       get args() {
@@ -177,7 +177,7 @@ export class TestCluster {
         (model.streams.get(name) ?? []).map((chunk) => ({ ...chunk, value: unpack(chunk.value) as T })),
       cancel: ({ delayMs = 0 } = {}) => this.#world.later(delayMs, () => model.cancel()),
       result: () => this.#result(model),
-    };
+    });
   }
 
   async #request<T>(model: Model, name: string, key: unknown, value: unknown): Promise<T> {
@@ -218,3 +218,5 @@ export class TestCluster {
     return this.start(nameOf(workflow), args as object, options).result();
   }
 }
+
+checkMethods("cluster", TestCluster.prototype);

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { inspect, isDeepStrictEqual } from "node:util";
 import type { NoInference, Workflow } from "../definitions.js";
 import { ClusterdError, RequestError } from "../errors.js";
+import { checkCall } from "../signatures.js";
 import type { Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import { TestCluster, type TestClusterOptions, type TestInstance } from "./cluster.js";
@@ -40,6 +41,11 @@ export class CrashTestError extends Error {
   override name = "CrashTestError";
   declare readonly step: string;
   declare readonly fault: string;
+
+  constructor(message?: string, options?: { cause?: unknown }) {
+    super(message, options);
+    checkCall("new", "CrashTestError", arguments);
+  }
 }
 
 interface Fault {
@@ -65,7 +71,8 @@ export async function crashTest<Args, Result>(
   args: NoInference<Args>,
   options: CrashTestOptions<Json<Result>>,
 ): Promise<string[]> {
-  const { ends = "completed", only, now = Date.now() } = options;
+  checkCall("", "crashTest", arguments);
+  const { ends = "completed", only, steps, stepMs, eager, now = Date.now() } = options;
   if (options.cancel && !options.check)
     throw new TypeError("cancel needs `check`, a condition that must hold after a cancellation");
   const lineage = randomUUID();
@@ -82,7 +89,7 @@ export async function crashTest<Args, Result>(
     };
     await options.reset();
     const faults: Faults = { lineage, strikes };
-    const cluster = new TestCluster(worker, { ...options, now, replay: false, [FAULTS]: faults });
+    const cluster = new TestCluster(worker, { steps, stepMs, eager, now, replay: false, [FAULTS]: faults });
     const instance = cluster.start<Json<Result>>(workflow.name, args as object);
     try {
       await options.scenario?.(instance, cluster);

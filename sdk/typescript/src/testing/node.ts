@@ -8,6 +8,7 @@ import { Client } from "../client.js";
 import { checks } from "../code/checks.js";
 import type { Codec } from "../coding.js";
 import { ClusterdError } from "../errors.js";
+import { checkCall, checkMethods } from "../signatures.js";
 import { attach, detach } from "../surroundings.js";
 import { sleep, steadyNow } from "../timers.js";
 import type { Worker } from "../worker.js";
@@ -43,6 +44,7 @@ function installedProgram(): string | undefined {
  * @throws ClusterdError if the node does not start, with the end of its log.
  */
 export async function startNode(options: { program?: string; args?: string[]; codec?: Codec } = {}): Promise<TestNode> {
+  checkCall("", "startNode", arguments);
   checks.enabled = true;
   const program = options.program ?? (process.env.CLUSTERD_PROGRAM || installedProgram() || "clusterd");
   const directory = await mkdtemp(join(tmpdir(), "clusterd-test-"));
@@ -103,7 +105,7 @@ export async function startNode(options: { program?: string; args?: string[]; co
         () => undefined,
       )
     )
-      return (attach(surroundings), { client, dataDir, serve, stop });
+      return (attach(surroundings), checkMethods("node", { client, dataDir, serve, stop }));
   }
   await stop();
   throw new ClusterdError(`the node did not start: ${log}`);

@@ -12,6 +12,7 @@ import type { Functions } from "../worker.js";
 import type { TestClusterOptions } from "./cluster.js";
 import { Model } from "./model.js";
 import { Routes } from "./routes.js";
+import { MemoryStore } from "./store.js";
 
 const DEBOUNCES_BY_DEFAULT = 10;
 
@@ -37,7 +38,7 @@ export class World {
   readonly absences: [from: number, until: number][] = [];
   /** The tasks that must have ended before the test goes on. */
   readonly eager: Model[] = [];
-  readonly surroundings: Surroundings = { serve: (request) => this.#routes.serve(request) };
+  readonly surroundings: Surroundings = { serve: (request) => this.#routes.serve(request), files: new MemoryStore() };
   readonly #routes = new Routes(this);
   readonly #events: { at: number; action: () => unknown }[] = []; // The next one comes last.
   readonly #keys = new Map<string, Model>();
