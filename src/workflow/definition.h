@@ -167,7 +167,7 @@ struct definition {
 	struct slice argument_files; /* where the arguments and the result have Files: shapes of file_value.h */
 	struct slice result_files;
 	/* A declaration with Files, as SDKs before release 0.9 write it: with the record {name, size, sha256} for each
-	 * File. It is never registered, and serves only to compare versions. NULL for all other definitions. */
+	 * File. It is never registered, and only its types are used. NULL for all other definitions. */
 	const struct definition *plain;
 	struct slice source;        /* the text of the declaration */
 	uint64_t fingerprint;       /* of its tokens, the types and attachments it uses and the versions it is bound to */
@@ -207,6 +207,11 @@ static inline uint32_t definition_version(const struct definition *definition)
 static inline bool definition_is_function(const struct definition *definition)
 {
 	return definition->duties != NULL && definition->step == NULL;
+}
+
+static inline const struct definition *plain_form(const struct definition *definition)
+{
+	return definition->plain != NULL ? definition->plain : definition;
 }
 
 /* What a call of this name runs: the step of a plain task, and otherwise the definition itself, which may be NULL. */

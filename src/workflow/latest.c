@@ -4,6 +4,8 @@
 
 bool latest_has_signature(const struct definition *definition, const struct definition *other)
 {
+	definition = plain_form(definition);
+	other = plain_form(other);
 	bool same = definition->kind == other->kind && definition->param_count == other->param_count &&
 	            type_equal(definition->result, other->result);
 	for (uint32_t i = 0; i < other->param_count && same; i++)

@@ -409,9 +409,10 @@ static void keep_unit(struct registry *registry, struct unit *take_unit, bool dr
 		add_overrides(registry, overrides);
 }
 
+/* `plain_files` goes in as that member of the checker, and comes back as its `has_plain_forms`. */
 static int check_unit(struct registry *registry, uint64_t version, struct unit *unit, const struct attachment *attachments,
-                      size_t attachment_count, struct registration *registration, struct buffer *diagnostics,
-                      struct error *error)
+                      size_t attachment_count, bool *plain_files, struct registration *registration,
+                      struct buffer *diagnostics, struct error *error)
 {
 	struct syntax syntax;
 	struct diagnostics found = {.lf_only = version < FEATURE_CR_LINES};
@@ -426,7 +427,9 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 	checker.version = version;
 	checker.attachments = attachments;
 	checker.attachment_count = attachment_count;
+	checker.plain_files = *plain_files;
 	checker_run(&checker, &syntax);
+	*plain_files = checker.has_plain_forms;
 	if (found.error_count == 0) {
 		resolve_versions(&checker);
 		bind_jobs(&checker);
@@ -652,13 +655,30 @@ int registry_register_as(struct registry *registry, uint64_t version, bool is_ap
 	if (version >= FEATURE_RELEASED_FILES && file_count == 1 && is_released_source(&files[0]))
 		return error_set(error, ERR_INVALID, "the name " RELEASED_PATH " is reserved; give the file another one");
 	struct unit *unit = unit_create(files, file_count);
+	bool plain_files = false;
 	/* No .flow file starts with a brace, so this does not change what older versions accepted. */
 	if (!is_applied && file_count == 1 && slice_is(files[0].path, DECLARATION_PATH) && is_object(files[0].text))
 		result = declare_unit(registry, version, unit, &registration, error);
 	else if (!is_applied && file_count == 1 && slice_is(files[0].path, SCHEDULE_PATH) && is_object(files[0].text))
 		result = schedule_unit(registry, version, unit, &registration, error);
 	else
-		result = check_unit(registry, version, unit, attachments, attachment_count, &registration, diagnostics, error);
+		result = check_unit(registry, version, unit, attachments, attachment_count, &plain_files, &registration,
+		                    diagnostics, error);
+	/* A file may have been written for a worker that declared its Files as plain records. */
+	if (result == ERR_INVALID && plain_files) {
+		struct error ignored;
+		struct buffer warnings = BUFFER_EMPTY;
+		unit_destroy(unit);
+		unit = unit_create(files, file_count);
+		if (check_unit(registry, version, unit, attachments, attachment_count, &plain_files, &registration, &warnings,
+		               &ignored) == 0)
+			result = 0;
+		if (result == 0 && diagnostics != NULL) {
+			buffer_clear(diagnostics);
+			buffer_append_slice(diagnostics, buffer_slice(&warnings));
+		}
+		buffer_finish(&warnings);
+	}
 	if (result == 0 && !is_applied && (result = registration_check_owners(registry, &registration, error)) != 0) {
 		mem_free(registration.entries);
 		if (diagnostics != NULL)

@@ -145,6 +145,14 @@ struct target check_ref(struct checker *checker, const struct syntax_ref *ref)
 	return target;
 }
 
+const struct definition *check_types_of(struct checker *checker, const struct definition *used)
+{
+	if (used == NULL || used->plain == NULL)
+		return used;
+	checker->has_plain_forms = true;
+	return checker->plain_files ? used->plain : used;
+}
+
 void check_link(struct checker *checker, struct declared *from, struct target target, struct span span)
 {
 	struct link *link = arena_alloc(&checker->arena, sizeof *link);
@@ -278,9 +286,9 @@ static bool take_base(struct checker *checker, struct declared *declared)
 	if (base.declared != NULL && base.declared->broken)
 		return false;
 	check_link(checker, declared, base, ref->span);
-	definition->params = base.definition->params;
+	definition->params = check_types_of(checker, base.definition)->params;
 	definition->param_count = base.definition->param_count;
-	definition->result = base.definition->result;
+	definition->result = check_types_of(checker, base.definition)->result;
 	definition->settings = base.definition->settings;
 	return true;
 }

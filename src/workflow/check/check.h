@@ -86,6 +86,8 @@ struct checker {
 	const struct attachment *attachments;
 	size_t attachment_count;
 	size_t directory_files; /* that directories have added to `files` */
+	bool plain_files;       /* the steps of workers have the types of their plain forms; see struct definition */
+	bool has_plain_forms;   /* a step that the unit uses has one */
 	const struct syntax *syntax;
 	struct diagnostics *diagnostics;
 	struct arena arena; /* what compiling needs and nobody after it */
@@ -129,6 +131,8 @@ void checker_finish(struct checker *checker);
 
 /* What a name stands for: NULL definition when there is nothing of that name, which is reported at the ref. */
 struct target check_ref(struct checker *checker, const struct syntax_ref *ref);
+/* The definition whose parameters and result count for a use of `used`, which may be NULL. */
+const struct definition *check_types_of(struct checker *checker, const struct definition *used);
 void check_link(struct checker *checker, struct declared *from, struct target target, struct span span);
 /* One definition's signature; a variant asks for that of its base. */
 void check_signature(struct checker *checker, struct declared *declared);

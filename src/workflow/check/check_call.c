@@ -126,7 +126,7 @@ static void take_latest(struct checker *checker, const struct syntax_ref *ref, s
 struct core *check_call(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
 {
 	struct target target = check_ref(checker, &expr->call.ref);
-	struct call_args args = {.callee = target.definition, .declared = target.declared, .fine = true};
+	struct call_args args = {.callee = check_types_of(checker, target.definition), .declared = target.declared, .fine = true};
 	if (target.definition != NULL && target.definition->kind == DEFINITION_JOB) {
 		struct diagnostic *diagnostic =
 			diagnostics_error(checker->diagnostics, expr->call.ref.span, "`%.*s` is a job, and workflows call processes",

@@ -239,11 +239,6 @@ static const struct type *record_of_parameters(struct arena *arena, const struct
 	return record;
 }
 
-static const struct definition *plain_form(const struct definition *definition)
-{
-	return definition->plain != NULL ? definition->plain : definition;
-}
-
 bool declarations_share_signature(const struct definition *one, const struct definition *other)
 {
 	return slice_equal(plain_form(one)->signature, plain_form(other)->signature);

@@ -135,6 +135,35 @@ static void an_older_sdk_does_not_replace_a_version_with_files(void **state)
 	assert_ptr_equal(declare(COPY(PLAIN_FILE)), new);
 }
 
+static const struct definition *register_flow(const char *text)
+{
+	const struct source_file file = {SLICE("w.flow"), slice_of(text)};
+	struct registration registration;
+	struct error error;
+	if (registry_register(registry, &file, 1, NULL, 0, false, &registration, NULL, &error) != 0)
+		return NULL;
+	const struct definition *definition = registration.entries[0].definition;
+	registration_finish(&registration);
+	return definition;
+}
+
+#define STEP(type) "{\"steps\":[{\"name\":\"S\",\"parameters\":" ONE(type) ",\"result\":" type "}]}"
+#define PLAIN_FLOW "type F = {name: Text, size: Number, sha256: Text}\nworkflow W(f: F) -> F { S(S(f)) }"
+
+static void a_flow_file_with_the_plain_record_still_calls_the_step(void **state)
+{
+	(void)state;
+	const struct definition *old = declare(STEP(PLAIN_FILE));
+	assert_non_null(register_flow(PLAIN_FLOW));
+	const struct definition *new = declare(STEP("\"file\""));
+	assert_ptr_equal(registry_newest_of(registry, old), new);
+	const struct definition *workflow = register_flow(PLAIN_FLOW);
+	assert_non_null(workflow);
+	assert_ptr_equal(workflow->bound[0], new);
+	assert_non_null(register_flow("import File\nworkflow V(f: File) -> File { S(S(f)) }"));
+	assert_null(register_flow("import File\nworkflow U(f: Text) -> File { S(f) }"));
+}
+
 static void an_earlier_declaration_can_be_made_the_newest(void **state)
 {
 	static const char again[] = "{\"steps\":[{\"name\":\"S\"}],\"newest\":true}";
@@ -177,6 +206,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_version_depends_on_what_is_declared, begin, end),
 		cmocka_unit_test_setup_teardown(files_can_be_declared_beside_their_plain_records, begin, end),
 		cmocka_unit_test_setup_teardown(an_older_sdk_does_not_replace_a_version_with_files, begin, end),
+		cmocka_unit_test_setup_teardown(a_flow_file_with_the_plain_record_still_calls_the_step, begin, end),
 		cmocka_unit_test_setup_teardown(an_earlier_declaration_can_be_made_the_newest, begin, end),
 		cmocka_unit_test_setup_teardown(an_older_cluster_refuses_declarations, begin, end),
 		cmocka_unit_test(a_long_traceback_keeps_its_end_and_whole_characters),
