@@ -15,7 +15,6 @@ static const struct table {
 	const char *description;
 	const char *synonyms[SYNONYMS_MAX];
 } tables[] = {
-	{"outdated_result", "Keys whose earlier results --no-cache has replaced", {NULL}},
 	{"pi_instance", "Workflow instances", {"workflow", "run", "execution"}},
 	{"pi_call", "Steps, sleeps and signal waits of instances", {"step"}},
 	{"pi_event", "History of instances, with the values", {NULL}},
@@ -72,6 +71,7 @@ static const struct table {
 	{"network_tunnel", "WireGuard ports and keys of nodes", {NULL}},
 	{"node_restart", "Nodes whose daemon has stopped on purpose", {NULL}},
 	{"node_room", "What is reserved and free on each node", {NULL}},
+	{"outdated_result", "Keys whose earlier results --no-cache has replaced", {NULL}},
 	{"paused_process", "Paused processes", {NULL}},
 	{"pi_checkpoint", "Last checkpoints of instances", {NULL}},
 	{"pi_history", "History of instances, without the values", {NULL}},
@@ -122,8 +122,8 @@ static const struct table {
 	{"waiting_part", "Writes that wait for a rollout", {NULL}},
 	{"worker_build", "Builds with their numbers of tasks and instances", {NULL}},
 	{"workflow_activity", "Instance counts by workflow and minute", {NULL}},
-	{NULL, NULL, {NULL}},
 	{"workload", "Tasks and steps that run or wait", {NULL}},
+	{NULL, NULL, {NULL}},
 };
 
 void table_listing_write(bool for_terminal, struct buffer *sql)
