@@ -74,3 +74,4 @@ server.listen(Number(process.env.PORT ?? 8000), "127.0.0.1", () =>
 );
 await worker.run();
 server.close();
+server.closeAllConnections(); // A browser keeps spare ones open.

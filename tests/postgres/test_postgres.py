@@ -367,6 +367,19 @@ def test_the_guide(server, more):
     subprocess.run(command, env={**environment, **more}, check=True)
 
 
+@pytest.mark.parametrize("cluster", ["typescript"], indirect=True)
+def test_the_program_of_the_guide_ends_on_sigterm(system):
+    """Here the pool never closes an idle connection by itself, so one that is left open would keep the program alive."""
+    source = Path("bank.js").read_text()
+    Path("patient.js").write_text(source.replace("new pg.Pool()", "new pg.Pool({ idleTimeoutMillis: 0 })"))
+    assert "new pg.Pool()" in source
+    process = subprocess.Popen(["node", "patient.js"], env=system.environment)
+    system.stack.callback(kill, process)
+    until(lambda: process.pid in [each.get("pid") for each in system.client.workers()])
+    process.terminate()
+    assert process.wait(60) == 0
+
+
 def test_a_deployed_worker_relays_with_the_token_of_its_job(system, tmp_path):
     """It takes over from a relay with a token, on a table of release 0.5, and both kinds of receipt stay valid."""
     outbox, client, control = Outbox(system.connection), system.client, os.environ["CLUSTERCTL"]

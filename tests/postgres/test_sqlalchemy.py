@@ -96,6 +96,20 @@ def test_savepoints_isolation_and_the_events_of_the_session_work(bank):
     assert committed == [(["ann", "late"], ['"serializable"'])]
 
 
+def test_the_options_of_the_connection_take_effect_or_warn(bank, caplog):
+    bank.admin.execute("""DROP SCHEMA IF EXISTS tenant CASCADE; CREATE SCHEMA tenant;
+        CREATE TABLE tenant.payment (id serial, name text)""")
+
+    def work(session):
+        session.connection(execution_options={"schema_translate_map": {None: "tenant"}})
+        session.connection(execution_options={"isolation_level": "SERIALIZABLE"})
+        adding("ann")(session)
+
+    bank.transact(work)
+    assert "isolation_level of session.connection() has no effect" in caplog.text
+    assert (bank.column("SELECT name FROM tenant.payment"), bank.contents()[0]) == (["ann"], [])
+
+
 def test_what_could_not_commit_together_is_refused(bank):
     def changed():
         adding("early")(session := bank.sessions())
