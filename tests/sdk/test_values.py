@@ -491,3 +491,17 @@ def test_generated_values_are_equal_or_refused_or_warned_about():
                 assert got == value, (seed, options)
                 kept += 1
     assert kept > 300
+
+
+def test_a_bound_method_is_found_by_its_handle():
+    class Shop:
+        async def order(self, ctx, count: int) -> int:
+            return await ctx.call(price, count)
+
+        def price(self, count: int) -> int:
+            return 2 * count
+
+    worker, shop = clusterd.Worker(), Shop()
+    order, price = worker.workflow("Buy")(shop.order), worker.task("Quote")(shop.price)
+    test = Simulation(worker)
+    assert (test.run(order, 2), test.run(price, 3), test.steps) == (4, 6, ["Quote"] * 2)

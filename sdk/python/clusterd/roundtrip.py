@@ -318,7 +318,8 @@ def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Differe
             yield Difference(path, text, False)
     else:
         yield from _masked(sent, got, path)
-        if hint is SAME or got is None or not is_plain(sent):  # Otherwise the annotation asks for this conversion.
+        is_field = any(isinstance(key, str) for key in path)
+        if hint is SAME or got is None or is_field or not is_plain(sent):  # Otherwise the annotation asks for this.
             yield Difference(path, text, got is None or hint is SAME)
 
 

@@ -4,6 +4,7 @@ import { NO_RETRY_TIMES, Slots, type Call, type Handler } from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
 import { checks } from "./code/checks.js";
+import { renamedArgument } from "./code/comparison.js";
 import { findFilled, outline } from "./code/defaults.js";
 import { Host } from "./code/host.js";
 import { mayLackFileTypes, NO_FILE_TYPES, withoutFileTypes, type Declared } from "./declarations.js";
@@ -111,6 +112,8 @@ async function validateForStep(schema: Schema, args: unknown, call: Call): Promi
   const given = checks.enabled ? outline(args) : undefined;
   const result = await schema["~standard"].validate(args);
   if (result.issues) throw new NonRetryableError(describeIssues("arguments", result.issues));
+  const renamed = renamedArgument(schema, given ?? args, result.value);
+  if (renamed) call.log(`warning: ${renamed}`);
   const filled = checks.enabled ? findFilled(given, result.value) : [];
   if (filled.length === 0) return result.value;
   const second = await schema["~standard"].validate(outline(given));

@@ -7,12 +7,14 @@ import { route, type Transport } from "../transport.js";
 import { unpack } from "../values.js";
 import type { Functions } from "../worker.js";
 import { replay } from "./answer.js";
+import { renamedArgument } from "./comparison.js";
+import { outline } from "./defaults.js";
 import { Execution } from "./execution.js";
 import { readJournal } from "./journal.js";
 
 const PARALLEL = 8;
 
-/** An instance that would wait for other code. */
+/** An instance that would wait for other code, or would get a default in place of a recorded value. */
 export interface Mismatch {
   instance: number;
   workflow: string;
@@ -20,10 +22,12 @@ export interface Mismatch {
   message: string;
 }
 
-async function mismatchOf(transport: Transport, execution: Execution): Promise<string | undefined> {
+async function mismatchOf(transport: Transport, execution: Execution, args: unknown): Promise<string | undefined> {
   try {
     const path = route`/v1/instances/${execution.instance}/journal`;
     const journal = await readJournal((request) => transport.request(request), transport.coder, path, {});
+    if (journal.outcomes.length === 0) return await mismatchOfArguments(transport, execution.code.schema, args);
+    execution.isChecked = true;
     return (await replay(execution, journal)).blocked?.message;
   } catch (error) {
     if (isAbsent(error)) return undefined; // It has ended and been deleted.
@@ -32,40 +36,45 @@ async function mismatchOf(transport: Transport, execution: Execution): Promise<s
   }
 }
 
-/** A plain task has no journal, so only its schema can refuse it. */
-async function mismatchOfTask(transport: Transport, schema: Schema, given: unknown): Promise<string | undefined> {
+/** A plain task has no journal, and neither has an instance that is queued or delayed. */
+async function mismatchOfArguments(
+  transport: Transport,
+  schema: Schema | undefined,
+  stored: unknown,
+): Promise<string | undefined> {
+  if (!schema) return undefined;
   try {
-    const { args } = await transport.coder.open({ args: given });
-    const { issues } = await schema["~standard"].validate(unpack(args));
-    return issues && describeIssues("arguments", issues);
+    const given = unpack((await transport.coder.open({ args: stored })).args);
+    const result = await schema["~standard"].validate(outline(given));
+    return result.issues ? describeIssues("arguments", result.issues) : renamedArgument(schema, given, result.value);
   } catch (error) {
     return String(error);
   }
 }
 
 export async function check(client: Client, { workflows, tasks, settings }: Functions): Promise<Mismatch[]> {
-  async function* unfinished() {
-    for (const [workflow, code] of workflows) {
-      for (const state of ["running", "paused"])
-        for await (const { id } of client.list({ workflow, state })) yield new Execution(workflow, id, code).fresh();
-    }
+  async function* unfinished(process: string) {
+    for (const state of ["running", "paused"]) yield* client.transport.list<Instance>("/v1/instances", { process, state });
   }
-  const executions = unfinished();
+  async function* allExecutions() {
+    for (const [workflow, code] of workflows)
+      for await (const { id, args } of unfinished(workflow))
+        yield [new Execution(workflow, id, code).fresh(), args] as const;
+  }
+  const executions = allExecutions();
   const found = new Map<number, Mismatch>();
   const checkSome = async () => {
-    for await (const execution of executions) {
+    for await (const [execution, args] of executions) {
       const { instance, workflow } = execution;
-      const message = await mismatchOf(client.transport, execution);
+      const message = await mismatchOf(client.transport, execution, args);
       if (message) found.set(instance, { instance, workflow, message });
     }
   };
   for (const workflow of tasks.keys()) {
     const { schema } = settings.get(workflow) as { schema?: Schema };
-    for (const state of schema ? ["running", "paused"] : []) {
-      for await (const { id, args } of client.transport.list<Instance>("/v1/instances", { process: workflow, state })) {
-        const message = await mismatchOfTask(client.transport, schema!, args);
-        if (message) found.set(id, { instance: id, workflow, message });
-      }
+    for await (const { id, args } of schema ? unfinished(workflow) : []) {
+      const message = await mismatchOfArguments(client.transport, schema, args);
+      if (message) found.set(id, { instance: id, workflow, message });
     }
   }
   await Promise.all(Array.from({ length: PARALLEL }, checkSome));

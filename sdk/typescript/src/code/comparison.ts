@@ -1,9 +1,11 @@
 // What a trial compares besides the kinds and names of operations: what each was given, and the random values before it.
 // Two calls of one step in another order match the journal by name, but each would get the result of the other.
-// It also finds the fields that a new build has renamed.
+// It also finds the fields that new code has renamed.
+import type { Schema } from "../definitions.js";
 import { decode } from "../values.js";
 import { isObject } from "./defaults.js";
 import type { Journal, Recorded } from "./journal.js";
+import { pathsRead } from "./verdicts.js";
 
 export class Comparison {
   readonly #finished: Set<number>;
@@ -58,17 +60,34 @@ export function lostMember(given: unknown, kept: unknown, fresh: unknown): strin
 }
 
 /**
- * For a value that no build has validated yet. Dropping a member is safe, and so is filling in a default. Both in one
- * object usually mean that the default would replace the member's value.
+ * Dropping a member is safe, and so is filling in a default. Both in one object usually mean that the default would
+ * replace the member's value.
+ * @param kept What an earlier schema has made of `given`. What that has dropped or filled in does not count.
+ * @param read Gives the paths that the schema reads. A transform may have moved such a member, so it does not count.
  */
-export function renamedMember(given: unknown, fresh: unknown): string | undefined {
-  if (!isObject(given) || !isObject(fresh)) return undefined;
-  const lost = Object.keys(given).find((key) => !(key in fresh));
-  const added = Object.keys(fresh).find((key) => !Object.hasOwn(given, key));
-  if (lost !== undefined && added !== undefined) return `would lose the field ${lost}, and use a default for ${added}`;
+export function renamedMember(
+  given: unknown,
+  fresh: unknown,
+  kept = given,
+  read?: () => Set<string>,
+  path = "",
+): string | undefined {
+  if (!isObject(given) || !isObject(fresh) || !isObject(kept)) return undefined;
+  const added = Object.keys(fresh).find((key) => !Object.hasOwn(given, key) && !Object.hasOwn(kept, key));
+  const isLost = (key: string) => !(key in fresh) && Object.hasOwn(kept, key) && !read?.().has(`${path}.${key}`);
+  const lost = added === undefined ? undefined : Object.keys(given).find(isLost);
+  if (lost !== undefined) return `would lose the field ${lost}, and use a default for ${added}`;
   for (const [key, member] of Object.entries(given)) {
-    const inner = renamedMember(member, fresh[key]);
+    const inside = Array.isArray(given) ? `${path}[]` : `${path}.${key}`;
+    const inner = isObject(member) && renamedMember(member, fresh[key], kept[key], read, inside);
     if (inner) return inner;
   }
   return undefined;
+}
+
+/** The same for arguments that no code has validated yet. */
+export function renamedArgument(schema: Schema, given: unknown, fresh: unknown): string | undefined {
+  let paths: Set<string> | undefined;
+  const renamed = renamedMember(given, fresh, given, () => (paths ??= pathsRead(schema, given)));
+  return renamed && `the schema of arguments ${renamed}`;
 }

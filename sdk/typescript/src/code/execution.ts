@@ -26,7 +26,7 @@ import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sour
 import type { Command, Issue, Open, Origin } from "./operations.js";
 import type { Run } from "./run.js";
 import { currentPlayer, isHandled, takeTurns } from "./turns.js";
-import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, toPart, type Verdict } from "./verdicts.js";
+import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, pathsRead, toPart, type Verdict } from "./verdicts.js";
 
 const WARNINGS_MAX = 100;
 const REJECTIONS_MAX = 1000;
@@ -51,6 +51,8 @@ export class Execution {
   isSilent = false; // Set if it is replayed only to see what it does, and none of its commands is sent.
   /** Set if the replay decides whether the instance may move to this code, so that any doubt blocks it. */
   trial?: Comparison;
+  /** Set in `check`: a renamed field blocks it, and so does a failure on its arguments or on old outcomes. */
+  isChecked = false;
   origin: Origin = {};
   outgoingTrace?: string; // The trace context that the function passes on, instead of that of its origin.
   outbox?: Outbox; // The chunks that the function has written.
@@ -350,9 +352,12 @@ export class Execution {
     }
     const isAlive = this.#isAlive();
     const recorded = isAlive ? this.#verdicts?.get(of) : undefined;
-    const mustFit = this.trial ? (Object(recorded?.value) as Verdict).error === undefined : strict && !recorded;
+    const isStrict = strict || (this.isChecked && of === "start");
+    const mustFit = this.trial ? (Object(recorded?.value) as Verdict).error === undefined : isStrict && !recorded;
     if (failure && isAlive && mustFit) this.#block("error", describe(failure.error).message);
-    const fields = () => scopes.run({ player: this, isProbe: true }, () => fieldsOf(schema, given));
+    let paths: Set<string> | undefined;
+    const read = () => (paths ??= scopes.run({ player: this, isProbe: true }, () => pathsRead(schema, given)));
+    const fields = () => fieldsOf(read());
     const accepted = (kept: unknown) =>
       this.#record(() => ({
         of,
@@ -363,8 +368,7 @@ export class Execution {
       // A journal without a record gets one only for a value that the schema changes. Invalid arguments need none: they
       // fail the instance, and a retry asks the schema again.
       const isNew = isAlive && !this.#replaying;
-      const renamed = this.trial && isAlive ? renamedMember(given, output) : undefined;
-      if (renamed) this.#block("error", `the schema of ${what} ${renamed}`);
+      if (isAlive) this.#noteRenamed(what, renamedMember(given, output, given, this.trial ? undefined : read));
       if (!failure && (isNew || (isAlive && !isUnchanged(given, output)))) accepted(output);
       if (!failure) return output as T;
       const { error } = failure;
@@ -379,6 +383,7 @@ export class Execution {
       if (isUnchanged(kept, output) || verdict.fields === fields()) return kept as T;
       const lost = this.trial ? lostMember(given, kept, output) : undefined;
       if (lost) this.#block("error", `the schema of ${what} no longer has the recorded field ${lost.slice(1)}`);
+      else this.#noteRenamed(what, renamedMember(given, output, kept, read));
       if (failure) {
         this.warn(`new fields may be missing, because the schema now finds ${describe(failure.error).message}`, false);
       } else if (addNewMembers(kept, output)) {
@@ -390,6 +395,11 @@ export class Execution {
       if (error instanceof ConversionError) this.#block("error", error.message);
       throw error;
     }
+  }
+
+  #noteRenamed(what: string, renamed: string | undefined): void {
+    if (renamed && (this.trial || this.isChecked)) this.#block("error", `the schema of ${what} ${renamed}`);
+    else if (renamed) this.warn(`the schema of ${what} ${renamed}`, false);
   }
 
   #record(verdict: () => Verdict): void {
@@ -450,7 +460,7 @@ export class Execution {
   #fail(thrown: unknown, hasStack = true): void {
     const { type, message, traceback, extras } = describe(thrown);
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
-    if (this.trial && this.#replaying) return this.#block("error", `the function throws ${type}: ${error}`);
+    if ((this.trial || this.isChecked) && this.#replaying) return this.#block("error", `the function throws ${type}: ${error}`);
     const compensated = wasCreatedBefore(thrown, this.#issued);
     const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
     this.#end(

@@ -78,11 +78,8 @@ export function addNewMembers(kept: unknown, fresh: unknown): boolean {
   return added.length > 0;
 }
 
-/**
- * A digest of the fields that a schema looks for in a value. It tells a field that newer code has added from one that the
- * same schema has left out before. A Standard Schema does not list its fields, so this watches it read the value.
- */
-export function fieldsOf(schema: Schema, value: unknown): string {
+/** The paths of the fields that a schema looks for in a value. A Standard Schema does not list them, so this watches it. */
+export function pathsRead(schema: Schema, value: unknown): Set<string> {
   const paths = new Set<string>();
   const watched = (target: unknown, path: string): unknown => {
     if (Array.isArray(target)) return target.map((member) => watched(member, `${path}[]`));
@@ -95,6 +92,11 @@ export function fieldsOf(schema: Schema, value: unknown): string {
     });
   };
   (async () => schema["~standard"].validate(watched(value, "")))().catch(() => {});
+  return paths;
+}
+
+/** A digest of those paths. It tells a field that newer code has added from one that the same schema has left out before. */
+export function fieldsOf(paths: Set<string>): string {
   return createHash("sha256")
     .update([...paths].sort().join())
     .digest("hex")

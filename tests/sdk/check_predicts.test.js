@@ -1,0 +1,130 @@
+// Zod values arrive as they were sent, and `check` predicts what a worker does after a schema has been edited.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Worker } from "clusterd";
+import { TestCluster, startNode } from "clusterd/testing";
+import { z } from "zod";
+import { logOf, serving, until } from "./helpers.js";
+
+const [first, last] = (process.env.SEEDS ?? "1-100").split("-").map(Number);
+const LEAVES = [
+  [z.number(), 1.5],
+  [z.string(), "ü"],
+  [z.null(), null],
+  [z.coerce.date(), new Date(1e12)],
+  [z.coerce.bigint(), 2n ** 70n],
+  [z.set(z.number()), new Set([1])],
+  [z.number().default(7), 0],
+];
+
+function generate(choose, depth) {
+  const [schema, value] = depth > 0 ? generate(choose, depth - 1) : choose(LEAVES);
+  const [otherSchema, other] = choose(LEAVES);
+  return choose([
+    [z.array(schema), [value]],
+    [z.object({ one: schema, other: otherSchema }), { one: value, other }],
+    [z.record(schema), { key: value }],
+  ]);
+}
+
+test("generated values arrive equal, or are refused or warned about", async () => {
+  let equal = 0;
+  for (let seed = first; seed <= last; seed++) {
+    let state = seed;
+    const choose = (choices) => choices[(state = (state * 48271) % 0x7fffffff) % choices.length];
+    const [inner, value] = generate(choose, seed % 3);
+    const [worker, schema, way] = [new Worker(), z.object({ value: inner }), seed % 4];
+    const step = worker.step("Make", () => ({ value }));
+    let got;
+    const receive = [
+      (_, args) => args,
+      async (ctx) => schema.parse(await ctx.call(step)),
+      (ctx) => ctx.run("make", () => ({ value })),
+      (ctx) => ctx.signal("value", { schema, timeoutMs: 1 }),
+    ][way];
+    const options = way === 0 ? { schema } : {};
+    const workflow = worker.workflow("Main", async (ctx, args) => void (got = await receive(ctx, args)), options);
+    let instance;
+    try {
+      instance = new TestCluster(worker).start(workflow, way === 0 ? { value } : {});
+      if (way === 3) instance.signal("value", { value });
+      await instance.result();
+    } catch {
+      continue;
+    }
+    if (instance.log !== "") continue;
+    assert.deepEqual(got, { value }, `seed ${seed}`);
+    equal++;
+  }
+  assert.ok(equal > (last - first) / 3);
+});
+
+const [cents, zero] = [z.number(), z.number().default(0)];
+const OLD = z.object({ cents, discount: zero });
+const EDITS = {
+  Same: OLD,
+  Added: OLD.extend({ tax: zero }),
+  Dropped: z.object({ cents }),
+  Renamed: z.object({ cents, rebate: zero }),
+  Moved: OLD.transform(({ cents, discount }) => ({ cents, off: discount })),
+  Required: OLD.extend({ tax: cents }),
+};
+const CASES = Object.keys(EDITS).flatMap((edit) => ["Argument", "Delayed", "Signal"].map((place) => [edit, place]));
+
+function workerWith(client, schemaOf) {
+  const worker = new Worker({ client });
+  for (const [edit, place] of CASES) {
+    const schema = schemaOf(edit);
+    const body = async (ctx, args) => {
+      const order = place === "Signal" ? await ctx.signal("order", { schema }) : args;
+      ctx.publish("waits", true);
+      await ctx.signal("go");
+      return "rebate" in order;
+    };
+    worker.workflow(edit + place, body, place === "Signal" ? {} : { schema });
+  }
+  return worker;
+}
+
+test("check predicts the worker", async (t) => {
+  const { client, stop } = await startNode();
+  t.after(stop);
+  const [order, ids] = [{ cents: 900, discount: 500 }, {}];
+  const old = workerWith(client, () => OLD);
+  await old.declare();
+  await serving(old, async () => {
+    for (const [edit, place] of CASES) {
+      const id = (ids[edit + place] = await client.start(edit + place, order, place === "Delayed" ? { delayMs: 1e7 } : {}));
+      if (place === "Signal") await client.signal(id, "order", order);
+      if (place !== "Delayed") await until(async () => (await client.published(id)).waits);
+    }
+  });
+  const edited = workerWith(client, (edit) => EDITS[edit]);
+  const predicted = (await edited.check()).map(({ workflow }) => workflow);
+  const harmed = [];
+  await serving(edited, async () => {
+    for (const [edit, place] of CASES) {
+      const name = edit + place;
+      const id = place === "Delayed" ? await client.start(name, order) : ids[name]; // The same without the wait
+      await client.signal(id, "go").catch(() => {});
+      const result = await client.wait(id).catch(() => "failed");
+      if (result === true) await until(async () => /would lose the field discount/.test(await logOf(client, id)));
+      else assert.doesNotMatch(await logOf(client, id), /would lose/);
+      if (result) harmed.push(name);
+    }
+  });
+  assert.deepEqual(harmed, ["RenamedArgument", "RenamedDelayed", "RenamedSignal", "RequiredDelayed"]);
+  assert.deepEqual(predicted, harmed);
+});
+
+test("a task says when it gets a default in place of a renamed argument", async (t) => {
+  const { client, stop } = await startNode();
+  t.after(stop);
+  const worker = new Worker({ client });
+  worker.task("Charge", ({ rebate }) => rebate, { schema: EDITS.Renamed });
+  await worker.declare();
+  const id = await client.start("Charge", { cents: 900, discount: 500 });
+  assert.deepEqual((await worker.check()).map(({ instance }) => instance), [id]);
+  await serving(worker, async () => assert.equal(await client.wait(id), 0));
+  await until(async () => /would lose the field discount/.test(await logOf(client, id)));
+});

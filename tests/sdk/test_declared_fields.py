@@ -1,0 +1,271 @@
+"""A model's declared fields arrive equal and in their types, or the sender refuses or warns. SEEDS=FIRST-LAST.
+
+It uses the libraries that are installed. `tools/check values` adds the newest pydantic, SQLModel, attrs and msgspec.
+"""
+
+import dataclasses
+import datetime
+import decimal
+import enum
+import importlib.util
+import logging
+import os
+import random
+import uuid
+from typing import List, Optional
+
+import clusterd
+import numpy
+import pydantic
+import pytest
+import sqlalchemy
+from clusterd.testing import Simulation
+from clusterd.transport import parse_json
+from clusterd.values import from_json, from_tagged
+from sqlalchemy import orm
+
+pytestmark = pytest.mark.filterwarnings("ignore:Pydantic serializer")
+NOON = datetime.datetime(2030, 1, 1, 12)
+
+
+class State(str, enum.Enum):
+    OPEN = "open"
+    PAID = "paid"
+
+
+@dataclasses.dataclass
+class Plain:
+    id: int = 0
+    cents: int = 0
+    due: Optional[datetime.datetime] = None
+    state: State = State.OPEN
+
+
+class Model(pydantic.BaseModel):
+    id: int = 0
+    cents: int = 0
+    due: Optional[datetime.datetime] = None
+    state: State = State.OPEN
+
+
+class Unchecked(Model):
+    def __init__(self, **fields):
+        super().__init__()
+        for name, value in fields.items():
+            setattr(self, name, value)
+
+
+@dataclasses.dataclass
+class Mapped(Plain):
+    pass
+
+
+registry = orm.registry()
+registry.map_imperatively(Mapped, sqlalchemy.Table(
+    "mapped", registry.metadata, sqlalchemy.Column("id", sqlalchemy.Integer, primary_key=True),
+    sqlalchemy.Column("cents", sqlalchemy.Integer), sqlalchemy.Column("due", sqlalchemy.DateTime),
+    sqlalchemy.Column("state", sqlalchemy.Enum(State)),
+))
+KINDS, TABLES, METADATA = [Plain, Model, Unchecked, Mapped], [Mapped], [registry.metadata]
+
+if importlib.util.find_spec("sqlmodel"):
+    import sqlmodel
+
+    class Row(sqlmodel.SQLModel, table=True):
+        id: int = sqlmodel.Field(0, primary_key=True)
+        cents: int = 0
+        due: Optional[datetime.datetime] = sqlmodel.Field(None, sa_type=sqlalchemy.DateTime)
+        state: State = State.OPEN
+        lines: List["Line"] = sqlmodel.Relationship(back_populates="row")
+
+    class Line(sqlmodel.SQLModel, table=True):
+        id: uuid.UUID = sqlmodel.Field(default_factory=uuid.uuid4, primary_key=True)
+        price: decimal.Decimal = decimal.Decimal(0)
+        row_id: Optional[int] = sqlmodel.Field(None, foreign_key="row.id")
+        row: Optional[Row] = sqlmodel.Relationship(back_populates="lines")
+
+    KINDS, TABLES, METADATA = [*KINDS, Row], [*TABLES, Row], [*METADATA, sqlmodel.SQLModel.metadata]
+
+    def test_a_relationship_is_not_followed():
+        line = Line(price=decimal.Decimal("1.10"), row=Row(id=1))
+        for way in WAYS:
+            got, said = way(line, Line)
+            assert (got.id, got.price, got.row, said) == (line.id, line.price, None, "")
+
+if importlib.util.find_spec("attrs"):
+    import attrs
+    Attrs = attrs.make_class("Attrs", ["id", "cents", "due", "state"])
+    KINDS.append(Attrs)
+
+if importlib.util.find_spec("msgspec"):
+    import msgspec
+    Struct = msgspec.defstruct("Struct", ["id", "cents", "due", "state"], module=__name__)
+    KINDS.append(Struct)
+
+
+class Said(logging.Handler):
+    def emit(self, record):
+        self.text += record.getMessage()
+
+
+def simulate(workflow, got, *arguments, signal=()):
+    """Returns what arrived or the error, and all warnings."""
+    said, test = Said(), Simulation()
+    said.text, instance = "", None
+    logging.getLogger("clusterd").addHandler(said)
+    clusterd.logs.warn_once.cache_clear()
+    try:
+        for value in signal:
+            test.signal("value", value)
+        instance = test.start(workflow, *arguments)
+        instance.result()
+    except (TypeError, clusterd.WorkflowError) as error:
+        got.append(error)
+    finally:
+        logging.getLogger("clusterd").removeHandler(said)
+    return got[-1], said.text + (instance.log if instance else "")
+
+
+def as_argument(value, hint):
+    async def workflow(ctx, given):
+        got.append(given)
+
+    got, workflow.__annotations__ = [], {"given": hint}
+    return simulate(workflow, got, value)
+
+
+def as_result(value, hint):
+    def make():
+        return value
+
+    async def workflow(ctx):
+        got.append(await ctx.call(make))
+
+    got, make.__annotations__ = [], {"return": hint}
+    return simulate(workflow, got)
+
+
+def as_run(value, hint):
+    async def workflow(ctx):
+        got.append(await ctx.run("make", lambda: value))
+
+    got = []
+    return simulate(workflow, got)
+
+
+def as_signal(value, hint):
+    async def workflow(ctx):
+        got.append(await ctx.signal("value", hint, timeout=1))
+
+    got = []
+    return simulate(workflow, got, signal=[value])
+
+
+WAYS = [as_argument, as_result, as_run, as_signal]
+
+
+@pytest.fixture
+def session():
+    shared = {"poolclass": sqlalchemy.pool.StaticPool, "connect_args": {"check_same_thread": False}}
+    engine = sqlalchemy.create_engine("sqlite://", **shared)
+    for metadata in METADATA:
+        metadata.create_all(engine)
+    with orm.Session(engine) as opened:
+        yield opened
+
+
+def committed(session, row):
+    session.add(row)
+    session.commit()
+    return row
+
+
+def typed(record, names):
+    return {name: (type(getattr(record, name)), getattr(record, name)) for name in names}
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("kind", TABLES)
+def test_a_committed_row_is_loaded(session, kind, way):
+    fields = {"id": 7, "cents": 1200, "due": NOON, "state": State.PAID}
+    got, said = way(committed(session, kind(**fields)), kind)
+    assert (typed(got, fields), said) == (typed(Plain(**fields), fields), "")
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("kind", [*TABLES, Model])
+def test_an_unreadable_field_never_gets_its_default(session, kind, way):
+    row = kind(id=7, cents=1200)
+    if kind is Model:
+        del row.cents
+    else:
+        committed(session, row).id
+        session.expire(row, ["cents"])
+        session.expunge(row)
+    got, said = way(row, kind)
+    if kind is Mapped and way is not as_run:
+        assert "the field cents of Mapped cannot be read" in str(got)
+        return
+    assert got.id == 7 and "cannot be read" in said and "cents" in said
+    with pytest.raises(Exception, match="cents"):
+        got.cents
+    got.cents = 5
+    assert got.cents == 5
+
+
+def test_a_field_that_is_added_later_gets_its_default():
+    got = from_json(parse_json('{"id":7,"$unreadable": \t ["cents"]}'), Model)
+    assert (got.id, hasattr(got, "cents"), got.state) == (7, False, State.OPEN)
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_a_model_without_validation_keeps_what_it_was_given(way):
+    for due in NOON, NOON.isoformat():
+        assert way(Unchecked(due=due), Unchecked)[0].due == due
+
+
+def test_what_an_earlier_release_recorded_decodes_as_before():
+    data = {"due": NOON.isoformat()}
+    for got in from_json(data, Unchecked), from_tagged({"$python": f"{__name__}:Unchecked", "value": data}, {}):
+        assert (got.id, got.due) == (0, NOON.isoformat())
+
+
+def generate(chance, session, number):
+    """Returns a record, and what its fields hold."""
+    kind = chance.choice(KINDS)
+    state = chance.choice(["new", "committed", "detached"]) if kind in TABLES else "new"
+    cents = chance.choice([1200, *[numpy.int64(1200), numpy.float64(2.5)] * (state == "new")])
+    due = chance.choice([None, NOON, *[NOON.isoformat()] * (state == "new")])
+    record = kind(id=number, cents=1200, due=None, state=chance.choice(list(State)))
+    record.cents, record.due = cents, due
+    fields = typed(record, ["id", "cents", "due", "state"])
+    if isinstance(cents, numpy.generic):
+        fields["cents"] = type(cents.item()), cents
+    if state != "new":
+        committed(session, record)
+    if state == "detached":
+        session.expunge(record)
+    return record, fields
+
+
+def test_generated_models_arrive_equal_or_are_refused_or_warned_about(session):
+    first, last = map(int, os.environ.get("SEEDS", "1-200").split("-"))
+    equal = 0
+    for seed in range(first, last + 1):
+        chance = random.Random(seed)
+        record, fields = generate(chance, session, seed)
+        in_list = chance.random() < 0.3
+        got, said = chance.choice(WAYS)(*(([record], List[type(record)]) if in_list else (record, type(record))))
+        if isinstance(got, Exception):
+            continue
+        got = got[0] if in_list else got
+        if "cannot be read," in said:
+            with pytest.raises(Exception, match="cents"):
+                got.cents
+        elif not said:
+            arrived = typed(got, fields)
+            if type(arrived["cents"][1]) in (numpy.int64, numpy.float64):
+                arrived["cents"] = type(got.cents.item()), got.cents
+            assert (type(got), arrived) == (type(record), fields), seed
+            equal += 1
+    assert equal > (last - first) / 5
