@@ -94,7 +94,11 @@ test("check predicts the worker", async (t) => {
   await old.declare();
   await serving(old, async () => {
     for (const [edit, place] of CASES) {
-      const id = (ids[edit + place] = await client.start(edit + place, order, place === "Delayed" ? { delayMs: 1e7 } : {}));
+      const id = (ids[edit + place] = await client.start(
+        edit + place,
+        order,
+        place === "Delayed" ? { delayMs: 1e7 } : {},
+      ));
       if (place === "Signal") await client.signal(id, "order", order);
       if (place !== "Delayed") await until(async () => (await client.published(id)).waits);
     }
@@ -124,7 +128,10 @@ test("a task says when it gets a default in place of a renamed argument", async 
   worker.task("Charge", ({ rebate }) => rebate, { schema: EDITS.Renamed });
   await worker.declare();
   const id = await client.start("Charge", { cents: 900, discount: 500 });
-  assert.deepEqual((await worker.check()).map(({ instance }) => instance), [id]);
+  assert.deepEqual(
+    (await worker.check()).map(({ instance }) => instance),
+    [id],
+  );
   await serving(worker, async () => assert.equal(await client.wait(id), 0));
   await until(async () => /would lose the field discount/.test(await logOf(client, id)));
 });

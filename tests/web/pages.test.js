@@ -39,7 +39,8 @@ const link = (name) => page.getByRole("link", { name, exact: true });
 const input = (name) => page.getByLabel(name, { exact: true });
 const shows = (selector, text) => page.locator(selector, { hasText: text }).first().waitFor();
 const stateIs = (state) => shows(".page-header .badge", state);
-const rowsAre = (count) => until(`${count} rows`, async () => (await page.locator("main tbody tr:not(.attention *)").count()) === count);
+const rowsAre = (count) =>
+  until(`${count} rows`, async () => (await page.locator("main tbody tr:not(.attention *)").count()) === count);
 
 async function confirm(name) {
   await button(name).click();

@@ -14,8 +14,8 @@ from typing import Any, Collection, Iterator, Mapping, Sequence
 
 from . import records
 from .converters import converter_for
-from .records import UNREADABLE
-from .values import DICTIONARIES, TAG
+from .records import TAG, UNREADABLE
+from .values import DICTIONARIES
 
 Entry = Mapping[str, Any]
 

@@ -127,9 +127,10 @@ def mark(value: Any, data: Any, marks_unset: bool = True) -> Any:
     value, parts = _parts(value, data)
     if type(data) is list:
         return [mark(part, data[index], marks_unset) for index, (part, _) in parts.items()] or data
-    is_model = records.is_model(type(value))
+    kind: type = type(value)
+    is_model = records.is_model(kind)
     given = records.given_fields(value) if is_model and marks_unset else None
-    skips = is_model and records.may_skip_validation(type(value))
+    skips = is_model and records.may_skip_validation(kind)
     marked = {}
     for key, item in data.items():
         if key in parts:

@@ -405,7 +405,8 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 		if (first == NULL)
 			first = &groups.items[i];
 	}
-	if (room > 0 && groups.count > 0 && job->settings->placement != JOB_RANDOM && !job->settings->group)
+	bool takes_any_room = job->settings->placement != JOB_RANDOM && job->settings->placement != JOB_PINNED;
+	if (room > 0 && groups.count > 0 && takes_any_room && !job->settings->group)
 		buffer_format(out, "%u of %u nodes: enough capacity; it will be placed next\n", room, groups.nodes);
 	else if (first != NULL)
 		write_help(out, first);

@@ -16,7 +16,7 @@ says() { of a "${@:2}" 2>&1 | grep -q -- "$1"; }
 attempts() { value_of a "SELECT task FROM allocation WHERE job = $1 ORDER BY task" | xargs; }
 
 for wrong in '--cpu many' '--memory 4000' '--gpus 65' '--priority 0' '--array 0' '--array 1-9' '--time-limit 0s' \
-	'--env A' '--array 2 --executors 2' '--array 2 --group stop'; do
+	'--env A' '--env CLUSTERD_TASK=7' '--array 2 --executors 2' '--array 2 --group stop'; do
 	read -ra words <<<"$wrong"
 	said=$(submit "${words[@]}" 2>&1)
 	has "$wrong is refused" "$? $said" "2 clusterctl: ${words[0]}"
@@ -31,6 +31,12 @@ same "its request is recorded" "$(value_of a "SELECT cpu || ' ' || priority AS x
 id=$(submit -- "$print")
 of a job wait "$id"
 same "without options it has nothing" "$(of a job logs "$id")" 'none none none '
+for file in _run.sh Übung.sh; do
+	cp "$work/run" "$work/$file"
+	id=$(of a submit "$work/$file" --cpu .5 -- true)
+	of a job wait "$id"
+	same "$file gives a name, and .5 is a number" "$(value_of a "SELECT cpu FROM attempt_usage WHERE job = $id")" 500
+done
 has "a variable that hides the GPUs warns" "$(submit --gpus 1 --env CUDA_VISIBLE_DEVICES=0 -- true 2>&1)" "replaces the ids"
 has "a time limit ends a task" "$(of a job wait "$(submit --no-wait --time-limit 100ms -- 'exec sleep 100')" 2>&1)" "time"
 

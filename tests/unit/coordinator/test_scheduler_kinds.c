@@ -377,6 +377,7 @@ static void it_is_told_what_whole_jobs_wait_for(void **state)
 	assert_ptr_equal(
 		strstr(buffer_string(&out), "Task 1 is pinned to \"n9\", which is not a node of this cluster.\n"),
 		out.data);
+	assert_null(strstr(buffer_string(&out), "placed next"));
 	group->group = true;
 	scheduler_job_add(fixture->scheduler, 3, group, 1, 3);
 	buffer_clear(&out);

@@ -34,7 +34,7 @@ static char *name_of(const char *path)
 	char *name = mem_format("%.60s", slash != NULL ? slash + 1 : path);
 	for (char *at = name; *at != '\0'; at++)
 		*at = is_letter_or_digit(*at) ? *at : '_';
-	if (!is_job_name(name)) {
+	if (name[0] == '_' || !is_job_name(name)) {
 		char *longer = mem_format("job_%s", name);
 		mem_free(name);
 		name = longer;
@@ -89,13 +89,32 @@ static bool read_nodes(const char *word, struct submit_options *options)
 	return options->node_count > 0;
 }
 
+/* Unlike the language, it accepts ".5". */
+static bool read_cpu(const char *word, uint64_t *ret_thousandths)
+{
+	char *number = mem_format("%s%s", word[0] == '.' ? "0" : "", word);
+	bool valid = quantity_decimal(slice_of(number), 1000, JOB_CPU_MAX, true, ret_thousandths);
+	mem_free(number);
+	return valid;
+}
+
+static bool keeps_task_index(const struct deploy_texts *env)
+{
+	static const char variable[] = "CLUSTERD_TASK=";
+	for (size_t i = 0; i < env->count; i++) {
+		if (strncmp(env->all[i], variable, sizeof variable - 1) == 0)
+			return FAIL_WITH(false, "--env cannot set CLUSTERD_TASK, which is the index of each task");
+	}
+	return true;
+}
+
 static bool read_settings(const struct arguments *arguments, struct submit_options *options)
 {
 	struct submitted_settings *settings = &options->settings;
 	const char *cpu = flag_value(arguments, "--cpu");
 	const char *memory = flag_value(arguments, "--memory");
 	const char *limit = flag_value(arguments, "--time-limit");
-	if (cpu != NULL && !quantity_decimal(slice_of(cpu), 1000, JOB_CPU_MAX, true, &settings->cpu))
+	if (cpu != NULL && !read_cpu(cpu, &settings->cpu))
 		return FAIL_WITH(false, "--cpu must be a number up to %u, such as 4 or 0.5, not \"%s\"", JOB_CPU_MAX / 1000, cpu);
 	/* A bare number would be bytes, whereas Slurm takes it for megabytes. */
 	if (memory != NULL && (!quantity_bytes(slice_of(memory), JOB_MEMORY_MAX, &settings->memory) ||
@@ -109,7 +128,8 @@ static bool read_settings(const struct arguments *arguments, struct submit_optio
 		return FAIL_WITH(false, "--gpus must be a number from 0 to %u", RESOURCE_IDS_MAX);
 	options->reserves = settings->cpu != 0 || settings->memory != 0 || settings->gpus != 0;
 	return read_count("--priority", flag_value(arguments, "--priority"), JOB_PRIORITY_MAX, &settings->priority) &&
-	       options_read_pairs(arguments, "--env", "", &options->arena, &settings->env);
+	       options_read_pairs(arguments, "--env", "", &options->arena, &settings->env) &&
+	       keeps_task_index(&settings->env);
 }
 
 static bool read_array(const struct arguments *arguments, struct submit_options *options)

@@ -54,7 +54,8 @@ async function mismatchOfArguments(
 
 export async function check(client: Client, { workflows, tasks, settings }: Functions): Promise<Mismatch[]> {
   async function* unfinished(process: string) {
-    for (const state of ["running", "paused"]) yield* client.transport.list<Instance>("/v1/instances", { process, state });
+    for (const state of ["running", "paused"])
+      yield* client.transport.list<Instance>("/v1/instances", { process, state });
   }
   async function* allExecutions() {
     for (const [workflow, code] of workflows)

@@ -26,7 +26,16 @@ import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sour
 import type { Command, Issue, Open, Origin } from "./operations.js";
 import type { Run } from "./run.js";
 import { currentPlayer, isHandled, takeTurns } from "./turns.js";
-import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, pathsRead, toPart, type Verdict } from "./verdicts.js";
+import {
+  addNewMembers,
+  DEFAULTS,
+  fieldsOf,
+  fromPart,
+  isUnchanged,
+  pathsRead,
+  toPart,
+  type Verdict,
+} from "./verdicts.js";
 
 const WARNINGS_MAX = 100;
 const REJECTIONS_MAX = 1000;
@@ -460,7 +469,8 @@ export class Execution {
   #fail(thrown: unknown, hasStack = true): void {
     const { type, message, traceback, extras } = describe(thrown);
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
-    if ((this.trial || this.isChecked) && this.#replaying) return this.#block("error", `the function throws ${type}: ${error}`);
+    if ((this.trial || this.isChecked) && this.#replaying)
+      return this.#block("error", `the function throws ${type}: ${error}`);
     const compensated = wasCreatedBefore(thrown, this.#issued);
     const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
     this.#end(
