@@ -1,4 +1,4 @@
-/* Who holds a lock or leads an election. Private to libclusterd and clusterctl. */
+/* The holder of a lock, or the leader of an election. Private to libclusterd and clusterctl. */
 #ifndef CLUSTERD_CLIENT_CONTENDER_H
 #define CLUSTERD_CLIENT_CONTENDER_H
 

@@ -259,7 +259,8 @@ class Apply(NodeTest):
 
     def test_the_old_version_starts_again_after_a_failed_migration(self):
         def text(release):
-            return self.migration("skus", release) + f'job cart {{ {SERVES}  needs = "skus"  env = {{R: "{release}"}} }}'
+            cart = f'job cart {{ {SERVES}  needs = "skus"  env = {{R: "{release}"}} }}'
+            return self.migration("skus", release) + cart
 
         self.write("skus-1", "")
         self.apply("cart", text(1))

@@ -159,7 +159,8 @@ class GeneratedPartitions(ClientsTest):
         dice, name = random.Random(seed), f"elected_{seed}"
         announce = CLUSTERCTL, "--data-dir", str(self.node.directory), "service", "announce", name, "--", "sed", "-u"
         candidates = {
-            word: self.spawn("election", "campaign", name, "--ttl", f"{5 * SLOWNESS}s", "--", *announce, f"s/.*/{word}/")
+            word: self.spawn("election", "campaign", name, "--ttl", f"{5 * SLOWNESS}s",
+                             "--", *announce, f"s/.*/{word}/")
             for word in ("one", "two", "three")
         }
         for number in [*dice.sample([9, 15], 2), 15]:

@@ -78,7 +78,8 @@ class Handover(ClientsTest):
     def test_the_grace_ends(self):
         stays = self.script("trap '' TERM; touch stays; await never")
         publisher = self.spawn("topic", "publish", "stays", "--grace", "100ms", *stays)
-        service = self.spawn("service", "announce", "mute", "--grace", "100ms", *self.script("read a; touch asked; cat"))
+        script = self.script("read a; touch asked; cat")
+        service = self.spawn("service", "announce", "mute", "--grace", "100ms", *script)
         caller = self.spawn("service", "call", "mute", "1", "--wait")
         until(lambda: self.has("stays") and self.has("asked"))
         for stopped in publisher, service:

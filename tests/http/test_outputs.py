@@ -86,7 +86,8 @@ class Outputs(FileTest):
 
     def test_background_processes_finish_their_outputs(self):
         for sandbox in ("", "sandbox = true") if can_sandbox() else ("",):
-            step = self.step("File", "(sleep 0.5; echo late) & setsid sleep 300 &", f"stdout = file output = id {sandbox}")
+            script = "(sleep 0.5; echo late) & setsid sleep 300 &"
+            step = self.step("File", script, f"stdout = file output = id {sandbox}")
             self.assertEqual(json.loads(self.run_ok(*step))["size"], 5)
             self.assertIn("waiting for its background processes", self.log())
             settings = f"stdout = file output = id timeout = 1s {sandbox}"

@@ -202,7 +202,8 @@ class Reuse(FileTest):
 
     def test_dry_run_names_a_rerun_of_other_code(self):
         for word, options in ("mine", ()), ("theirs", ("--rerun", "Own")), ("mine", None):
-            self.write("Own(file)", f'process Own(file: File) -> File {{ exec = ["echo", "{word}"] stdout = file output = "o" }}')
+            settings = f'exec = ["echo", "{word}"] stdout = file output = "o"'
+            self.write("Own(file)", f"process Own(file: File) -> File {{ {settings} }}")
             self.plan("--resume") if options is None else self.run_ok(*self.command, *options)
         self.assertEqual(self.reasons, ["an earlier --rerun has outdated its result"])
 

@@ -369,7 +369,7 @@ def test_the_guide(server, more):
 
 @pytest.mark.parametrize("cluster", ["typescript"], indirect=True)
 def test_the_program_of_the_guide_ends_on_sigterm(system):
-    """Here the pool never closes an idle connection by itself, so one that is left open would keep the program alive."""
+    """This pool never closes an idle connection, so one that is left open would keep the program alive."""
     source = Path("bank.js").read_text()
     Path("patient.js").write_text(source.replace("new pg.Pool()", "new pg.Pool({ idleTimeoutMillis: 0 })"))
     assert "new pg.Pool()" in source

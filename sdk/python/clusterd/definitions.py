@@ -227,7 +227,7 @@ def definition_of(function: Any, kind: str) -> Definition:
     """A function that no worker has decorated gets the name that a decorator would give it."""
     if not callable(function):
         raise TypeError(f"expected a {kind} function or its name, but got {function!r}")
-    known = function.__class__ is types.MethodType and _of_methods.get(function) or getattr(function, ATTRIBUTE, None)
+    known = isinstance(function, types.MethodType) and _of_methods.get(function) or getattr(function, ATTRIBUTE, None)
     found: Definition = known or Definition(kind, derive_name(function), function)
     if (found.kind == "workflow") != (kind == "workflow") and found.kind != "task":
         use = "ctx.start" if found.kind == "workflow" else "ctx.call in a workflow, or declare it with @worker.task"
