@@ -68,6 +68,30 @@ registry.map_imperatively(Mapped, sqlalchemy.Table(
 ))
 KINDS, TABLES, METADATA = [Plain, Model, Unchecked, Mapped], [Mapped], [registry.metadata]
 
+if hasattr(orm, "MappedAsDataclass"):
+    class Base(orm.MappedAsDataclass, orm.DeclarativeBase):
+        pass
+
+    class Declared(Base):
+        __tablename__ = "declared"
+        id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+        cents: orm.Mapped[int] = orm.mapped_column(default=0)
+        due: orm.Mapped[Optional[datetime.datetime]] = orm.mapped_column(default=None)
+        state: orm.Mapped[State] = State.OPEN
+
+    KINDS, TABLES, METADATA = [*KINDS, Declared], [*TABLES, Declared], [*METADATA, Base.metadata]
+
+    def test_a_mapped_dataclass_has_its_defaults_on_a_node():
+        worker = clusterd.Worker()
+
+        @worker.task
+        def show(row: Declared) -> str:
+            return repr((row.id, row.cents, row.due, row.state.value))
+
+        with clusterd.testing.Node() as node:
+            node.serve(worker)
+            assert node.client.run("Show", {"row": {"id": 1}}) == "(1, 0, None, 'open')"
+
 if importlib.util.find_spec("sqlmodel"):
     import sqlmodel
 
@@ -203,14 +227,24 @@ def test_an_unreadable_field_never_gets_its_default(session, kind, way):
         session.expire(row, ["cents"])
         session.expunge(row)
     got, said = way(row, kind)
-    if kind is Mapped and way is not as_run:
-        assert "the field cents of Mapped cannot be read" in str(got)
+    if dataclasses.is_dataclass(kind) and way is not as_run:
+        assert f"the field cents of {kind.__name__} cannot be read" in str(got)
         return
     assert got.id == 7 and "cannot be read" in said and "cents" in said
     with pytest.raises(Exception, match="cents"):
         got.cents
     got.cents = 5
     assert got.cents == 5
+
+
+class Scores(pydantic.BaseModel):
+    by_name: dict
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_the_scalars_of_numpy_pass_inside_a_model(way):
+    got, _ = way(Scores(by_name={"a": numpy.int32(1), "b": [numpy.float32(0.5), numpy.bool_(True)]}), Scores)
+    assert repr(got.by_name) == "{'a': 1, 'b': [0.5, True]}"
 
 
 def test_a_field_that_is_added_later_gets_its_default():

@@ -308,6 +308,8 @@ def _record(kind: Any, enclosing: tuple[Any, ...]) -> Any:
     defaults = {}
     for field in dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ():
         factory: Any = field.default_factory
+        if type(field.default).__module__.startswith("sqlalchemy."):  # It stands for a default of the mapping.
+            continue
         if field.default is not dataclasses.MISSING:
             defaults[field.name] = field.default
         elif factory in (list, dict, set, tuple):  # Another factory may give another value each time.

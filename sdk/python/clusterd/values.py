@@ -77,12 +77,19 @@ def hints_of(owner: Any) -> dict[str, Any]:
         ) from None
 
 
+def _unmapped(hint: Any) -> Any:
+    """A column of SQLAlchemy is annotated as Mapped[T], and holds a T."""
+    origin = typing.get_origin(hint)
+    is_mapped = origin is not None and origin is getattr(sys.modules.get("sqlalchemy.orm"), "Mapped", None)
+    return typing.get_args(hint)[0] if is_mapped else hint
+
+
 @functools.lru_cache(maxsize=1024)
 def _fields(kind: Any) -> dict[str, tuple[Any, bool]] | None:
     if dataclasses.is_dataclass(kind):
         hints = hints_of(kind)
         return {
-            field.name: (hints[field.name], field.init and field.default is field.default_factory)
+            field.name: (_unmapped(hints[field.name]), field.init and field.default is field.default_factory)
             for field in dataclasses.fields(kind)
         }
     if _is_named_tuple(kind):
@@ -151,6 +158,10 @@ def _class_name(kind: type, tagged: int) -> str:
     return f"{kind.__module__}:{kind.__qualname__}"
 
 
+def _dump(model: Any) -> Any:
+    return json.loads((getattr(model, "model_dump_json", None) or model.json)(by_alias=True))
+
+
 def _convert(value: Any, tagged: int) -> tuple[str, Any]:
     kind = type(value)
     if converter := converter_for(kind):
@@ -170,8 +181,10 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
         return _class_name(kind, tagged), to_json(value.value, tagged)
     if is_model(kind):
         value = scalars.without_missing(value)
-        dump = getattr(value, "model_dump_json", None) or value.json
-        data = json.loads(dump(by_alias=True))
+        try:
+            data = _dump(value)
+        except (TypeError, ValueError):
+            data = _dump(value := scalars.with_builtins(value))
         return _class_name(kind, tagged), marks.mark(value, data, marks_unset=False) if tagged else data
     if dataclasses.is_dataclass(kind):
         return _class_name(kind, tagged), _members(value, tagged)
