@@ -55,7 +55,7 @@ async function passesThroughSteps(client) {
   const [source, target] = [write(), newPath()];
   const args = {
     tree: await client.uploadDirectory(source),
-    script: await client.upload(join(source, "a.sh"), undefined, { keepMode: true }),
+    script: await client.upload(join(source, "a.sh"), { keepMode: true }),
   };
   const result = await client.run("Twice", args);
   assert.deepEqual(result, args);

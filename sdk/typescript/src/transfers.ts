@@ -5,8 +5,12 @@ import { download, storeOf, upload, type FileOptions, type FileValue } from "./f
 
 /** A part of Client. */
 export abstract class Transfers extends Coordination {
-  /** Stores a local file in the cluster. Use the returned value in a workflow within ten minutes. */
-  upload(path: string, name?: string, options?: FileOptions): Promise<FileValue> {
+  /**
+   * Stores a local file in the cluster. Use the returned value in a workflow within ten minutes.
+   * @param name Its name in the cluster, or else the options.
+   */
+  upload(path: string, name?: string | FileOptions, options?: FileOptions): Promise<FileValue> {
+    if (name && typeof name === "object") return this.upload(path, undefined, { ...name, ...options });
     return upload(storeOf(this.transport), path, name, options);
   }
 
