@@ -145,7 +145,8 @@ const struct route code_routes[] = {
 	 .parameters = PARAMETERS(INSTANCE, MEMBER("force", AS_BOOL, "Even if signals are queued for it", .field = "force"))},
 	{"GET", "/v1/instances/{id}/journal", "readJournal", "Read the journal of a workflow that is a function",
 	 handle_native, .request = BODY(READ_JOURNAL), .permission = PERMISSION_READ, .response = JOURNAL_SHAPE,
-	 .parameters = PARAMETERS(INSTANCE, AFTER)},
+	 .parameters = PARAMETERS(INSTANCE, AFTER,
+		QUERY("parameters", AS_TEXT, "As in a poll; 409 if they do not fit the instance", .field = "parameters"))},
 	{.method = NULL},
 };
 

@@ -9,6 +9,7 @@ import threading
 
 import clusterd
 import pydantic
+import pytest
 from clusterd.testing import Node
 from support import until
 
@@ -73,6 +74,21 @@ def test_check_predicts_the_worker():
         }
         with Node() as node:
             compare(node, cases)
+
+
+@pytest.mark.parametrize("place", ["argument", "task"])
+def test_check_fails_if_the_cluster_would_give_the_worker_no_calls(place):
+    with Node() as node:
+        old = clusterd.Worker(node.client)
+        define(old, "Case", place, model("Order", OLD, True))
+        old.register()
+        instance = node.client.start("Case", {"order": {"cents": 900}})
+        for edit, fits in ("added", True), ("dropped", False):
+            new = clusterd.Worker(node.client)
+            define(new, "Case", place, model("Order", EDITS[edit], True))
+            assert [each.instance for each in new.check()] == ([] if fits else [instance])
+        with serving(new):
+            until(lambda: "not the newest" in str(node.client.waiting(instance)))
 
 
 def compare(node, cases):

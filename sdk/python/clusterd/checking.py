@@ -5,6 +5,7 @@ The execution detects that, as it does for a move and for an ordinary replay. Th
 
 from __future__ import annotations
 
+import json
 from typing import Any, Mapping
 
 from .activations import read_journal
@@ -13,10 +14,29 @@ from .comparison import renamed_field
 from .definitions import Definition
 from .errors import APIError, UnreadableValueError, is_absent
 from .execution import Blocked, replay
+from .transport import with_query
+
+END = 1 << 52  # No entry of a journal comes after it.
 
 
 def check_instance(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
     """Returns the reason why it could not, or None."""
+    return _check_values(client, definition, row) or _check_parameters(client, definition, row)
+
+
+def _check_parameters(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
+    """The cluster gives a worker only the versions that its parameters fit. An instance of a build can move instead."""
+    if row.get("build") or (parameters := definition.offer().get("parameters")) is None:
+        return None
+    path = with_query(f"/v1/instances/{row['id']}/journal", after=END, parameters=json.dumps(parameters))
+    try:
+        client.transport.request("GET", path)
+    except APIError as error:  # A task has no journal, and an older node does not know the question.
+        return str(error) if error.status == 409 else None
+    return None
+
+
+def _check_values(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
     if definition.kind == "task":
         return _check_arguments(client, definition, row)
     try:

@@ -4,6 +4,7 @@
 #include "coordinator/state/functions/code.h"
 #include "coordinator/state/jobs/job_builds.h"
 #include "wire/crypto/credential.h"
+#include "workflow/code/signature.h"
 
 void request_list_workers(const struct request *request)
 {
@@ -23,6 +24,19 @@ static bool may_read_journal(const struct request *request)
 	                           body->receipt);
 }
 
+static bool parameters_fit(const struct machine *machine, const Clusterd__Wire__ReadJournal *body)
+{
+	const struct running *running = body->parameters[0] != '\0' ? machine_find(machine, body->instance) : NULL;
+	if (running == NULL)
+		return true;
+	struct buffer offer = BUFFER_EMPTY;
+	buffer_format(&offer, "{\"workflow\":%s,\"parameters\":%s}",
+	              definition_is_function(running->workflow) ? "true" : "false", body->parameters);
+	bool fits = offer_fits(buffer_slice(&offer), definition_to_call(running->workflow));
+	buffer_finish(&offer);
+	return fits;
+}
+
 void request_read_journal(const struct request *request)
 {
 	const Clusterd__Wire__ReadJournal *body = request->message->read_journal;
@@ -35,6 +49,12 @@ void request_read_journal(const struct request *request)
 		return;
 	}
 	struct machine *machine = request->node->machine;
+	if (!parameters_fit(machine, body)) {
+		request_refuse(request, ERR_CONFLICT,
+		               "a worker with these parameters cannot serve the version of this instance; keep the old "
+		               "parameters and fields with their types, and give new ones a default");
+		return;
+	}
 	int code = ref_is_trial(body->ref)
 	                   ? machine_read_trial_journal(machine, body->instance, body->after, &json, &error)
 	                   : machine_read_journal(machine, body->instance, body->after, &json, &error);

@@ -59,6 +59,10 @@ export function lostMember(given: unknown, kept: unknown, fresh: unknown): strin
   return undefined;
 }
 
+/** A validator also asks each object whether it is a promise. */
+const isMember = (inner: string, path: string) =>
+  inner.startsWith(`${path}.`) && /^(?!(then|catch)$)[^.[]+$/.test(inner.slice(path.length + 1));
+
 /**
  * Dropping a member is safe, and so is filling in a default. Both in one object usually mean that the default would
  * replace the member's value.
@@ -73,7 +77,12 @@ export function renamedMember(
   path = "",
 ): string | undefined {
   if (!isObject(given) || !isObject(fresh) || !isObject(kept)) return undefined;
-  const added = Object.keys(fresh).find((key) => !Object.hasOwn(given, key) && !Object.hasOwn(kept, key));
+  const isNew = (key: string) => !Object.hasOwn(given, key) && !Object.hasOwn(kept, key);
+  // An optional field has the default undefined, so only its path shows it.
+  const optional = () =>
+    [...(read?.() ?? [])].find((each) => isMember(each, path) && isNew(each.slice(path.length + 1)));
+  const hasLost = kept !== given && Object.keys(kept).some((key) => Object.hasOwn(given, key) && !(key in fresh));
+  const added = Object.keys(fresh).find(isNew) ?? (hasLost ? optional()?.slice(path.length + 1) : undefined);
   const isLost = (key: string) => !(key in fresh) && Object.hasOwn(kept, key) && !read?.().has(`${path}.${key}`);
   const lost = added === undefined ? undefined : Object.keys(given).find(isLost);
   if (lost !== undefined) return `would lose the field ${lost}, and use a default for ${added}`;
