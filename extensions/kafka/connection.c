@@ -120,6 +120,15 @@ static enum outcome take_refusal(struct connection *connection, enum topic topic
 	return OUTCOME_REFUSED;
 }
 
+/* When a batch succeeds, librdkafka reports the failed ones before it as delivered, without offsets. But a broker that
+ * does not know the producer accepts a batch after any gap, so only an offset proves that a message is stored. */
+static enum outcome outcome_of(struct connection *connection, enum topic topic, const rd_kafka_message_t *message)
+{
+	if (message->err != 0)
+		return take_refusal(connection, topic, message->err);
+	return message->offset >= 0 ? OUTCOME_STORED : OUTCOME_REFUSED;
+}
+
 static void report_deliveries(struct connection *connection, rd_kafka_event_t *event)
 {
 	struct bridge *bridge = connection->bridge;
@@ -134,9 +143,7 @@ static void report_deliveries(struct connection *connection, rd_kafka_event_t *e
 		output->answered_ms = bridge->now_ms;
 		if (message->err == 0)
 			problem_end(bridge, delivery->topic, STAGE_TRANSFER);
-		delivery->done(delivery->context, message->err == 0
-		                                          ? OUTCOME_STORED
-		                                          : take_refusal(connection, delivery->topic, message->err));
+		delivery->done(delivery->context, outcome_of(connection, delivery->topic, message));
 	}
 }
 

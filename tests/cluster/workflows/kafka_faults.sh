@@ -14,7 +14,7 @@ export KCAT_CONFIG=/dev/null
 
 # Kafka's numbers for requests and errors. Error -195 closes the connection.
 PRODUCE=0 FETCH=1 LIST_OFFSETS=2 OFFSET_COMMIT=8 OFFSET_FETCH=9 FIND_COORDINATOR=10 INIT_PRODUCER_ID=22 API_VERSIONS=18
-NOT_LEADER=6 NOT_COORDINATOR=16 NOT_AUTHORIZED=29
+NOT_LEADER=6 NOT_COORDINATOR=16 NOT_ENOUGH_REPLICAS=19 NOT_AUTHORIZED=29
 declare -A retriable=(
 	[$PRODUCE]="3 5 6 7 19 20 56 -195"
 	[$FETCH]="3 5 6 7 9 56 74 75 78 -195"
@@ -135,6 +135,15 @@ for passing in 0 1; do
 	answered $PRODUCE || fail "no batch was refused"
 	same "and the rule for duplicates loses no event" "$(kept)" "$(sql 'SELECT seq FROM pi_event ORDER BY seq' | xargs)"
 done
+
+# A broker that does not know the producer yet accepts its second batch after refusing the first.
+
+ctl extension unload kafka
+for _ in 1 2; do ctl workflow start Keep --args "$work/large.json" --wait >/dev/null; done
+mock late $PRODUCE $NOT_ENOUGH_REPLICAS
+load
+until_true "the history is published after a batch was overtaken" published
+same "and that batch is not lost" "$(kept)" "$(sql 'SELECT seq FROM pi_event ORDER BY seq' | xargs)"
 
 # An event waits for the previous one of its instance, so the last one is alone in a request that can be refused.
 
