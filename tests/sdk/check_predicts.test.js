@@ -67,6 +67,7 @@ const EDITS = {
   Dropped: z.object({ cents }),
   Renamed: z.object({ cents, rebate: zero }),
   Optional: z.object({ cents, rebate: cents.optional() }),
+  Needed: z.object({ cents, rebate: cents }),
   Moved: OLD.transform(({ cents, discount }) => ({ cents, off: discount })),
   Required: OLD.extend({ tax: cents }),
 };
@@ -80,7 +81,7 @@ function workerWith(client, schemaOf) {
       const order = place === "Signal" ? await ctx.signal("order", { schema }) : args;
       ctx.publish("waits", true);
       await ctx.signal("go");
-      return edit === "Optional" ? place !== "Delayed" : "rebate" in order; // A caller may send unknown members.
+      return ["Optional", "Needed"].includes(edit) ? place !== "Delayed" : "rebate" in order; // A caller may send unknown members.
     };
     worker.workflow(edit + place, body, place === "Signal" ? {} : { schema });
   }
@@ -124,6 +125,9 @@ test("check predicts the worker", async (t) => {
     "RenamedSignal",
     "OptionalArgument",
     "OptionalSignal",
+    "NeededArgument",
+    "NeededDelayed",
+    "NeededSignal",
     "RequiredDelayed",
   ]);
   assert.deepEqual(predicted, harmed);

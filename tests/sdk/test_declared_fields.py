@@ -247,6 +247,22 @@ def test_the_scalars_of_numpy_pass_inside_a_model(way):
     assert repr(got.by_name) == "{'a': 1, 'b': [0.5, True]}"
 
 
+if hasattr(pydantic, "computed_field"):
+    class Open(pydantic.BaseModel, extra="allow"):
+        cents: int
+
+        @pydantic.computed_field
+        def twice(self) -> int:
+            return 2 * self.cents
+
+    @pytest.mark.parametrize("way", WAYS)
+    def test_a_computed_field_does_not_become_an_extra_one_silently(way):
+        got, said = way(Open(cents=3), Open)
+        assert (got == Open(cents=3)) if way is as_run else "twice would arrive as an extra field" in said
+        for kind in TABLES:
+            assert as_run([Open(cents=3), kind(id=1, due=NOON)], list)[0][0] == Open(cents=3)
+
+
 def test_a_field_that_is_added_later_gets_its_default():
     got = from_json(parse_json('{"id":7,"$unreadable": \t ["cents"]}'), Model)
     assert (got.id, hasattr(got, "cents"), got.state) == (7, False, State.OPEN)

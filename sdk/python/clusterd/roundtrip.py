@@ -29,6 +29,8 @@ EXACT_ATOMS = ATOMS - {float}  # Each of their values has a JSON form.
 WARNINGS_PER_MESSAGE = 5
 CONTAINERS = (list, tuple, set, frozenset, collections.abc.Mapping)
 
+_severity = operator.attrgetter("loses_data", "loses_precision")
+
 
 class Difference(NamedTuple):
     path: Path
@@ -36,7 +38,7 @@ class Difference(NamedTuple):
     loses_data: bool
     # True if a field's own serialization explains it, and False if a validator or a secret rules that out.
     is_declared: bool | None = None
-    loses_precision: bool = False  # This is only a warning, because released versions accept such values.
+    loses_precision: bool = False  # It arrives unequal. That only warns, because released versions accept it.
 
     def describe(self, where: str) -> str:
         return where + "".join(f".{key}" if isinstance(key, str) else f"[{key[0]}]" for key in self.path) + self.text
@@ -194,7 +196,7 @@ def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: C
     data, found = try_tags(value, scope, TAGGED)
     if found:
         exact, remaining = try_tags(value, scope, EXACT)
-        if not remaining or (not remaining.loses_data and found.loses_data) or (data is None and exact is not None):
+        if not remaining or _severity(remaining) < _severity(found) or (data is None and exact is not None):
             data, found = exact, remaining
     if found:
         _report(found, where, always, warning)
@@ -221,7 +223,7 @@ def _report(found: Difference, where: str, refuses: Callable[[], bool], warning:
 
 
 def _worst(differences: Iterator[Difference]) -> Difference | None:
-    return max(differences, key=operator.attrgetter("loses_data", "loses_precision"), default=None)
+    return max(differences, key=_severity, default=None)
 
 
 def is_same(one: Any, other: Any) -> bool:
@@ -363,6 +365,9 @@ def _compare_records(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Dif
         elif type(value) not in ATOMS or type(arrived[name]) not in ATOMS or value != arrived[name]:
             found = _compare(value, arrived[name], _field_hint(type(got), name, hint), (*path, name), True)
             yield from (_explained(each, type(sent), name) for each in found)
+    for name in arrived if len(arrived) > len(fields) and type(got) is type(sent) else ():
+        if name not in fields and name not in errors:  # Such as a computed one.
+            yield Difference((*path, name), " would arrive as an extra field", False, loses_precision=True)
     if hint is not SAME and records.is_model(type(sent)) and records.is_model(type(got)):
         for name in sorted((records.given_fields(got) ^ records.given_fields(sent)) & fields.keys()):
             yield Difference((*path, name), " would change between set and unset", False)

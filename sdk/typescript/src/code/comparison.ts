@@ -59,6 +59,9 @@ export function lostMember(given: unknown, kept: unknown, fresh: unknown): strin
   return undefined;
 }
 
+/** Stands for the output of a schema that has failed, so that only the paths that it reads count. */
+export const NO_OUTPUT = {};
+
 /** A validator also asks each object whether it is a promise. */
 const isMember = (inner: string, path: string) =>
   inner.startsWith(`${path}.`) && /^(?!(then|catch)$)[^.[]+$/.test(inner.slice(path.length + 1));
@@ -88,7 +91,8 @@ export function renamedMember(
   if (lost !== undefined) return `would lose the field ${lost}, and use a default for ${added}`;
   for (const [key, member] of Object.entries(given)) {
     const inside = Array.isArray(given) ? `${path}[]` : `${path}.${key}`;
-    const inner = isObject(member) && renamedMember(member, fresh[key], kept[key], read, inside);
+    const inner =
+      isObject(member) && renamedMember(member, fresh === NO_OUTPUT ? fresh : fresh[key], kept[key], read, inside);
     if (inner) return inner;
   }
   return undefined;

@@ -17,7 +17,7 @@ import {
 import { RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
-import { lostMember, renamedMember, type Comparison } from "./comparison.js";
+import { lostMember, NO_OUTPUT, renamedMember, type Comparison } from "./comparison.js";
 import { Context } from "./context.js";
 import { outline } from "./defaults.js";
 import { Draws } from "./draws.js";
@@ -392,7 +392,7 @@ export class Execution {
       if (isUnchanged(kept, output) || verdict.fields === fields()) return kept as T;
       const lost = this.trial ? lostMember(given, kept, output) : undefined;
       if (lost) this.#block("error", `the schema of ${what} no longer has the recorded field ${lost.slice(1)}`);
-      else this.#noteRenamed(what, renamedMember(given, output, kept, read));
+      else this.#noteRenamed(what, renamedMember(given, failure ? NO_OUTPUT : output, kept, read));
       if (failure) {
         this.warn(`new fields may be missing, because the schema now finds ${describe(failure.error).message}`, false);
       } else if (addNewMembers(kept, output)) {
