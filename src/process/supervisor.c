@@ -673,7 +673,7 @@ static _Noreturn void supervise(int order_file, int connection, char *room)
 	_exit(0);
 }
 
-static void start_one(int order, int connection, char *room)
+void supervisor_fork(int order, int connection, char *room)
 {
 	pid_t pid = fork();
 	if (pid == 0) {
@@ -682,36 +682,4 @@ static void start_one(int order, int connection, char *room)
 	}
 	if (pid < 0)
 		refuse(&(struct supervisor){.connection = connection}, errno);
-}
-
-static bool is_passing(int failure)
-{
-	return failure == EINTR || launch_error(failure) == ERR_BUSY;
-}
-
-void supervisor_main(int argc, char **argv)
-{
-	int order[2]; /* and the connection */
-	char byte;
-	ssize_t size;
-	if (argc != SUPERVISOR_ROOM + 1 || strcmp(argv[0], SUPERVISOR_NAME) != 0 ||
-	    strcmp(argv[1], SUPERVISOR_MARK) != 0 || strlen(argv[SUPERVISOR_ROOM]) != SUPERVISOR_ROOM_SIZE)
-		return;
-	close_range(STARTER_SOCKET + 1, ~0u, 0);
-	fcntl(STARTER_SOCKET, F_SETFD, FD_CLOEXEC);
-	setsid();
-	prctl(PR_SET_NAME, "clusterd-start");
-	cgroup_remember_base();
-	launch_reset_signals();
-	launch_resume_on_input(STARTER_SOCKET);
-	signal(SIGCHLD, SIG_IGN); /* supervisors are on their own: nobody waits for them */
-	while ((size = rights_receive(STARTER_SOCKET, &byte, 1, order, 2)) > 0 || (size < 0 && is_passing(errno))) {
-		if (order[0] >= 0 && order[1] >= 0)
-			start_one(order[0], order[1], argv[SUPERVISOR_ROOM]);
-		for (int i = 0; i < 2; i++) {
-			if (order[i] >= 0)
-				close(order[i]);
-		}
-	}
-	_exit(0);
 }

@@ -101,6 +101,9 @@ void outputs_mask(struct output *outputs, size_t count, char *const *entries, ui
 uint32_t outputs_mask_file(struct output *outputs, size_t count, int file, const char *token);
 void output_end(struct output *output); /* writes what the mask has held back */
 
+/* Starts a supervisor for the order, or says on the connection why it cannot. */
+void supervisor_fork(int order, int connection, char *room);
+
 /* The name of the control group of what runs in this directory. */
 #define SUPERVISOR_GROUP_SIZE 64
 int supervisor_group(const char *directory, char ret_name[SUPERVISOR_GROUP_SIZE]);

@@ -241,7 +241,8 @@
 	"SELECT sum(state = 'placed') AS placed, sum(state = 'running') AS running," \
 	" sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unhealthy, sum(state = 'completed') AS completed," \
 	" sum(state = 'failed') AS failed, sum(state = 'stopped') AS stopped, sum(state = 'lost') AS lost," \
-	" coalesce((SELECT count(*) FROM job_task AS t WHERE t.job IN " JOB_AND_BUILDS "), 0) + coalesce((SELECT max(count - next_task, 0)" \
+	" coalesce((SELECT count(*) FROM job_task AS t WHERE t.job IN " JOB_AND_BUILDS "), 0)" \
+	" + coalesce((SELECT max(count - next_task, 0)" \
 	"  FROM job WHERE id = CAST(?1 AS INTEGER) AND type = 'batch' AND finished_ms IS NULL AND state <> 'stopping'), 0) AS waiting," \
 	" (SELECT min(due_ms) FROM job_task AS t WHERE t.job IN " JOB_AND_BUILDS " AND due_ms > 0) AS next_attempt_ms" \
 	" FROM (SELECT state, healthy, max(id) FROM allocation AS a WHERE " OF_JOB_OR_RUN \

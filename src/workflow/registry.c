@@ -15,6 +15,7 @@
 #include "base/suggest.h"
 #include "workflow/overrides.h"
 #include "workflow/owners.h"
+#include "workflow/registry_declare.h"
 #include "workflow/released.h"
 #include "workflow/step_job.h"
 #include "workflow/unit.h"
@@ -453,103 +454,6 @@ static bool is_object(struct slice text)
 	return first != NULL && first < text.data + text.size && *first == '{';
 }
 
-/* Any earlier version counts, so that a restarted old worker does not become the newest. */
-static const struct definition *find_declared(const struct registry *registry, const struct definition *definition)
-{
-	const struct named *named = find_named(registry, definition->name);
-	for (size_t i = named != NULL ? named->count : 0; i-- > 0;) {
-		if (named->versions[i]->declared && named->versions[i]->fingerprint == definition->fingerprint)
-			return named->versions[i];
-	}
-	return NULL;
-}
-
-static int refuse_name(const struct definition *owner, struct error *error)
-{
-	struct error owned;
-	if (definition_check_unowned(owner, &owned) != 0)
-		return error_set(error, ERR_INVALID, "%s", owned.text);
-	const char *origin = !owner->declared ? " of a .flow file" : owner->kind != DEFINITION_JOB ? " of a worker" : "";
-	return error_set(error, ERR_INVALID, "%.*s is a %s%s; choose another name", SLICE_ARGS(owner->name),
-	                 definition_kind_name(owner->kind), origin);
-}
-
-static int schedule_unit(struct registry *registry, uint64_t version, struct unit *unit, struct registration *registration,
-                         struct error *error)
-{
-	if (version < FEATURE_CODE_SCHEDULES)
-		return error_set(error, ERR_VERSION, "schedules from code need state machine version %d; upgrade all servers first",
-		                 FEATURE_CODE_SCHEDULES);
-	struct definition *job = arena_alloc(&unit->arena, sizeof *job);
-	int result = schedule_read(&unit->arena, unit->source_text, job, error);
-	if (result == 0)
-		result = schedule_check_workflow(version, job, registry_find(registry, job->job->workflow, 0), error);
-	if (result != 0)
-		return result;
-	const struct definition *newest = registry_find(registry, job->name, 0);
-	if (newest != NULL && (!newest->declared || newest->kind != DEFINITION_JOB))
-		return refuse_name(newest, error);
-	bool is_same = newest != NULL && newest->fingerprint == job->fingerprint;
-	unit->since = registry_since(registry) > FEATURE_CODE_SCHEDULES ? registry_since(registry) : FEATURE_CODE_SCHEDULES;
-	declaration_complete(&unit->arena, job, newest != NULL ? newest->version + 1 : 1, unit->since);
-	registration->entries = mem_array(1, sizeof *registration->entries);
-	registration->entries[0] = (struct registered){is_same ? newest : job, !is_same};
-	registration->count = 1;
-	registration->new_count = !is_same;
-	return 0;
-}
-
-static int declare_unit(struct registry *registry, uint64_t version, struct unit *unit, struct registration *registration,
-                        struct error *error)
-{
-	struct definition *definitions;
-	if (version < FEATURE_CODE_WORKFLOWS)
-		return error_set(error, ERR_VERSION,
-		                 "declaring steps and workflows needs state machine version %d; upgrade all servers first",
-		                 FEATURE_CODE_WORKFLOWS);
-	bool as_newest = false;
-	int result = declarations_read(&unit->arena, version, unit->source_text, &definitions, &registration->count,
-	                               version >= FEATURE_DECLARE_NEWEST ? &as_newest : NULL, error);
-	if (result != 0)
-		return result;
-	uint32_t since = as_newest ? FEATURE_DECLARE_NEWEST : FEATURE_CODE_WORKFLOWS;
-	for (uint32_t i = 0; i < registration->count && since < FEATURE_PLAIN_TASKS; i++)
-		since = definitions[i].step != NULL ? FEATURE_PLAIN_TASKS
-		        : definitions[i].schedule == NULL ? since
-		        : json_count(definitions[i].schedule->job->args) > 0 ? FEATURE_ENCODED_VALUES : FEATURE_CODE_SCHEDULES;
-	for (uint32_t i = 0; i < registration->count; i++)
-		since = definitions[i].settings.jitter ? FEATURE_RETRY_TIMES : since;
-	for (uint32_t i = 0; i < registration->count; i++) {
-		if (definitions[i].argument_files.size + definitions[i].result_files.size != 0)
-			since = FEATURE_DECLARED_FILES;
-	}
-	if (since > version)
-		return error_set(error, ERR_VERSION,
-		                 "plain tasks and codecs need state machine version %d; upgrade all servers first", FEATURE_PLAIN_TASKS);
-	unit->since = registry_since(registry) > since ? registry_since(registry) : since;
-	registration->entries = mem_array((size_t)registration->count + 1, sizeof *registration->entries);
-	for (uint32_t i = 0; i < registration->count; i++) {
-		struct definition *definition = &definitions[i];
-		const struct definition *same = find_declared(registry, definition);
-		const struct definition *newest = registry_find(registry, definition->name, 0);
-		if (as_newest && same != newest)
-			same = NULL;
-		/* The same code with an older SDK must not take the type File away from its callers. */
-		if (same == NULL && !as_newest && newest != NULL && newest->plain != NULL &&
-		    newest->plain->fingerprint == definition->fingerprint)
-			same = newest;
-		if (same == NULL && newest != NULL && (!newest->declared || newest->kind == DEFINITION_JOB)) {
-			mem_free(registration->entries);
-			return refuse_name(newest, error);
-		}
-		if (same == NULL)
-			declaration_complete(&unit->arena, definition, newest != NULL ? newest->version + 1 : 1, unit->since);
-		registration->entries[i] = (struct registered){same != NULL ? same : definition, same == NULL};
-		registration->new_count += same == NULL;
-	}
-	return 0;
-}
-
 /* Released builds. */
 
 static bool unit_has_job(const struct unit *unit, const struct definition *job)
@@ -658,9 +562,9 @@ int registry_register_as(struct registry *registry, uint64_t version, bool is_ap
 	bool plain_files = false;
 	/* No .flow file starts with a brace, so this does not change what older versions accepted. */
 	if (!is_applied && file_count == 1 && slice_is(files[0].path, DECLARATION_PATH) && is_object(files[0].text))
-		result = declare_unit(registry, version, unit, &registration, error);
+		result = registry_declare_unit(registry, version, unit, &registration, error);
 	else if (!is_applied && file_count == 1 && slice_is(files[0].path, SCHEDULE_PATH) && is_object(files[0].text))
-		result = schedule_unit(registry, version, unit, &registration, error);
+		result = registry_schedule_unit(registry, version, unit, &registration, error);
 	else
 		result = check_unit(registry, version, unit, attachments, attachment_count, &plain_files, &registration,
 		                    diagnostics, error);

@@ -14,8 +14,9 @@ typedef void guard_become(const void *context);
 
 /* Starts a guard, and the command under it, both in a process group that has the guard's pid; `in_front` of the terminal, or once it asks
  * that. Signals to the group are the command's, but Ctrl-Z does not stop it. The guard ends when the command has ended, with its exit code,
- * or 128 and the signal that ended it (`killed_code` instead, unless that is 0); after a SIGTERM, SIGINT or SIGHUP to the group when all that the command has started has ended,
- * too: shells let what they start in the background ignore some of them. −1 with errno: no process can be started. */
+ * or 128 and the signal that ended it (`killed_code` instead, unless that is 0); after a SIGTERM, SIGINT or SIGHUP to the group
+ * when all that the command has started has ended, too: shells let what they start in the background ignore some of them.
+ * −1 with errno: no process can be started. */
 pid_t guard_start(guard_become *become, const void *context, bool in_front, int killed_code);
 /* For the end of a guard_become: restores the signals, and executes the command, or exits with GUARD_NOT_FOUND, or
  * with `refused_code` if the file cannot be executed. */

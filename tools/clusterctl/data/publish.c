@@ -366,7 +366,8 @@ static void warn_of_unfinished_epoch(const struct feeder *feeder)
 	for (size_t i = feeder->released; i < feeder->whole; i++)
 		count += feeder->input.data[i] == '\n';
 	if (feeder->epoch_line != NULL && count > 0)
-		print_error("warning: dropped %zu line%s, because no line \"%s\" has followed", count, count == 1 ? "" : "s", feeder->epoch_line);
+		print_error("warning: dropped %zu line%s, because no line \"%s\" has followed", count,
+		            count == 1 ? "" : "s", feeder->epoch_line);
 	else if (feeder->loading && source_has_ended(feeder))
 		print_error("warning: the collection was never served, because the input had no line \"%s\"", feeder->epoch_line);
 }

@@ -166,7 +166,8 @@ static bool read_placement(const char *word, struct submit_options *options)
 	if (strcmp(options->placement, "pinned") != 0)
 		return true;
 	if (options->is_array && options->tasks != options->node_count)
-		return FAIL_WITH(false, "--placement pinned runs one task on each node of --on; leave it out to spread the array over them");
+		return FAIL_WITH(false, "--placement pinned runs one task on each node of --on; "
+		                        "leave it out to spread the array over them");
 	if (options->node_count == 0)
 		fprintf(stderr, "clusterctl: --placement pinned needs --on NODE,…\n");
 	else if (options->tasks != options->node_count)
