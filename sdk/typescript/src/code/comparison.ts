@@ -80,6 +80,8 @@ export function renamedMember(
   path = "",
 ): string | undefined {
   if (!isObject(given) || !isObject(fresh) || !isObject(kept)) return undefined;
+  // Only a transform turns an array into an object, and the paths do not show which items it has read.
+  if (read && fresh !== NO_OUTPUT && Array.isArray(given) !== Array.isArray(fresh)) return undefined;
   const isNew = (key: string) => !Object.hasOwn(given, key) && !Object.hasOwn(kept, key);
   // An optional field has the default undefined, so only its path shows it.
   const optional = () =>
