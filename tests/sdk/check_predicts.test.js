@@ -81,7 +81,7 @@ function workerWith(client, schemaOf) {
       const order = place === "Signal" ? await ctx.signal("order", { schema }) : args;
       ctx.publish("waits", true);
       await ctx.signal("go");
-      return ["Optional", "Needed"].includes(edit) ? place !== "Delayed" : "rebate" in order; // A caller may send unknown members.
+      return ["Optional", "Needed"].includes(edit) || "rebate" in order;
     };
     worker.workflow(edit + place, body, place === "Signal" ? {} : { schema });
   }
@@ -106,7 +106,13 @@ test("check predicts the worker", async (t) => {
     }
   });
   const edited = workerWith(client, (edit) => EDITS[edit]);
-  const predicted = (await edited.check()).map(({ workflow }) => workflow);
+  const predicted = (await edited.check({ strict: true })).map(({ workflow }) => workflow);
+  const warnings = t.mock.method(console, "error", () => {}).mock;
+  const certain = (await edited.check()).map(({ workflow }) => workflow);
+  const doubtful = warnings.calls.map((call) => call.arguments[0].split(" ")[1]);
+  warnings.restore();
+  assert.deepEqual(doubtful.sort(), ["OptionalDelayed", "RenamedDelayed"]);
+  assert.deepEqual([...certain, ...doubtful].sort(), [...predicted].sort());
   const harmed = [];
   await serving(edited, async () => {
     for (const [edit, place] of CASES) {
@@ -124,6 +130,7 @@ test("check predicts the worker", async (t) => {
     "RenamedDelayed",
     "RenamedSignal",
     "OptionalArgument",
+    "OptionalDelayed",
     "OptionalSignal",
     "NeededArgument",
     "NeededDelayed",
@@ -141,9 +148,27 @@ test("a task says when it gets a default in place of a renamed argument", async 
   await worker.declare();
   const id = await client.start("Charge", { cents: 900, discount: 500 });
   assert.deepEqual(
-    (await worker.check()).map(({ instance }) => instance),
+    (await worker.check({ strict: true })).map(({ instance }) => instance),
     [id],
   );
   await serving(worker, async () => assert.equal(await client.wait(id), 0));
   await until(async () => /would lose the field discount/.test(await logOf(client, id)));
+});
+
+test("unchanged code passes, although a caller has sent an unknown member and left out another", async (t) => {
+  const { client, stop } = await startNode();
+  t.after(stop);
+  const worker = new Worker({ client });
+  worker.workflow("Bill", async () => {}, { schema: OLD });
+  worker.task("Charge", () => {}, { schema: OLD });
+  await worker.declare();
+  const order = { cents: 900, note: "thanks" };
+  await Promise.all([
+    client.start("Bill", order),
+    client.start("Bill", order, { delayMs: 1e7 }),
+    client.start("Charge", order),
+  ]);
+  const warnings = t.mock.method(console, "error", () => {}).mock;
+  assert.deepEqual(await worker.check(), []);
+  assert.equal(warnings.callCount(), 3);
 });

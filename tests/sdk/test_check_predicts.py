@@ -91,6 +91,19 @@ def test_check_fails_if_the_cluster_would_give_the_worker_no_calls(place):
             until(lambda: "not the newest" in str(node.client.waiting(instance)))
 
 
+@pytest.mark.parametrize("place", ["argument", "delayed", "task"])
+def test_unchanged_code_passes_with_an_unknown_member_beside_a_default(place, caplog):
+    with Node() as node:
+        worker = clusterd.Worker(node.client)
+        define(worker, "Case", place, model("Order", OLD, False))
+        worker.register()
+        delay = {"delay": 3600} if place == "delayed" else {}
+        instance = node.client.start("Case", {"order": {"cents": 900, "note": "thanks"}}, **delay)
+        assert worker.check() == []
+        assert f"Case {instance}: Order would lose the recorded field note" in caplog.text
+        assert [each.instance for each in worker.check(strict=True)] == [instance]
+
+
 def compare(node, cases):
     client, order, ids = node.client, {"cents": 900, "discount": 500}, {}
     old, new = clusterd.Worker(client), clusterd.Worker(client)
@@ -107,8 +120,9 @@ def compare(node, cases):
             until(lambda: client.published(ids[name]))
     for name, (edit, place, is_dataclass) in cases.items():
         define(new, name, place, model(f"{name}Order", EDITS[edit], is_dataclass))
-    predicted = {mismatch.workflow for mismatch in new.check()}
+    predicted = {mismatch.workflow for mismatch in new.check(strict=True)}
     assert predicted == {name for name, (edit, _, _) in cases.items() if edit in ("renamed", "required")}
+    assert predicted - {mismatch.workflow for mismatch in new.check()} == {"CaseRenamedDelayed", "CaseRenamedTask"}
     with serving(new):
         for name, (_, place, _) in cases.items():
             if place in ("delayed", "task"):  # The same arguments, without the wait

@@ -50,6 +50,8 @@ def main() -> int:
     for name, purpose in COMMANDS.items():
         command = commands.add_parser(name, help=purpose, description=purpose)
         command.add_argument("program", help="a file such as app.py, or a module such as shop.worker")
+        if name == "check":
+            command.add_argument("--strict", action="store_true", help="also fail if a field may have been renamed")
     options = parser.parse_args()
     sys.argv = [options.program]
     try:
@@ -58,7 +60,7 @@ def main() -> int:
             for found in [found for worker in workers for found in worker.register()]:
                 print("{kind} {name}@{version}".format(**found) + ("" if found["is_new"] else " (unchanged)"))
             return 0
-        mismatches = [mismatch for worker in workers for mismatch in worker.check()]
+        mismatches = [mismatch for worker in workers for mismatch in worker.check(strict=options.strict)]
     except Error as error:
         print(f"clusterd: {error}", file=sys.stderr)
         return 2

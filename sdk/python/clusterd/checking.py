@@ -1,6 +1,9 @@
 """`Worker.check`: whether this code could continue an unfinished instance without losing a recorded value.
 
 The execution detects that, as it does for a move and for an ordinary replay. This module only reads the instance.
+
+A renamed field shows as a record that loses one member and gets a default for another. In a value that no worker has
+decoded yet, the sender may instead have added an unknown member and left out an optional one. That is only a doubt.
 """
 
 from __future__ import annotations
@@ -19,9 +22,9 @@ from .transport import with_query
 END = 1 << 52  # No entry of a journal comes after it.
 
 
-def check_instance(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
-    """Returns the reason why it could not, or None."""
-    return _check_values(client, definition, row) or _check_parameters(client, definition, row)
+def check_instance(client: Client, definition: Definition, row: Mapping[str, Any], doubts: list[str]) -> str | None:
+    """Returns the reason why it could not, or None. Adds the fields that may have been renamed to `doubts`."""
+    return _check_values(client, definition, row, doubts) or _check_parameters(client, definition, row)
 
 
 def _check_parameters(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
@@ -36,9 +39,9 @@ def _check_parameters(client: Client, definition: Definition, row: Mapping[str, 
     return None
 
 
-def _check_values(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
+def _check_values(client: Client, definition: Definition, row: Mapping[str, Any], doubts: list[str]) -> str | None:
     if definition.kind == "task":
-        return _check_arguments(client, definition, row)
+        return _check_arguments(client, definition, row, doubts)
     try:
         journal, answered = read_journal(client, f"/v1/instances/{row['id']}/journal", 0)
     except UnreadableValueError as error:
@@ -49,8 +52,9 @@ def _check_values(client: Client, definition: Definition, row: Mapping[str, Any]
         raise
     execution, outcomes = replay(definition, row["id"], journal, answered)
     if not outcomes:  # It is queued or delayed.
-        return _check_arguments(client, definition, row)
+        return _check_arguments(client, definition, row, doubts)
     execution.is_trial = execution.refuses_losses = True
+    execution.doubts = doubts
     try:
         definition.signature.bind(**outcomes[0]["args"])
         execution.deliver(*outcomes)
@@ -64,7 +68,7 @@ def _check_values(client: Client, definition: Definition, row: Mapping[str, Any]
     return None
 
 
-def _check_arguments(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
+def _check_arguments(client: Client, definition: Definition, row: Mapping[str, Any], doubts: list[str]) -> str | None:
     try:
         data = client._coder.open({"args": row["args"]})["args"]
         arguments = definition.decode(data)
@@ -72,4 +76,6 @@ def _check_arguments(client: Client, definition: Definition, row: Mapping[str, A
     except Exception as error:  # A validator may raise anything.
         what = "task" if definition.kind == "task" else "function"
         return f"the {what} does not accept the instance's arguments: {error}"
-    return renamed_field(data, arguments, ()) or None
+    if renamed := renamed_field(data, arguments, ()):
+        doubts.append(renamed)
+    return None

@@ -108,6 +108,7 @@ class Execution:
         self.is_trial = False  # Nothing that it does will be recorded.
         self.is_strict = False  # A value that does not fit its type blocks it, instead of being refused.
         self.refuses_losses = False  # It is blocked by a renamed field, and by a failure in what it has replayed.
+        self.doubts: list[str] | None = None  # In `check`, it gets the losses in values that no worker has decoded.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
         self.takes_details = True  # The cluster has protocol 2.
         self.cancelled = False
@@ -318,10 +319,12 @@ class Execution:
         if (hints is None and not self._has_journal) or is_plain(value):  # This code has made it, or it has no fields.
             return value
         if renamed := renamed_field(data, value, [each[1] for each in record["filled"]] if record else ()):
-            if self.refuses_losses:
+            if self.doubts is not None and hints is not None and self.seq > self.after:
+                self.doubts.append(renamed)
+            elif self.refuses_losses:
                 what = "the recorded arguments" if step is None else f"the result of {step}"
                 raise Blocked("error", f"cannot convert {what}: {renamed}")
-            if self.is_new_warning(renamed):  # Also in a replay, because new code may be the cause.
+            elif self.is_new_warning(renamed):  # Also in a replay, because new code may be the cause.
                 self.log.write(f"warning: {renamed}")
         return value
 

@@ -35,6 +35,7 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
 
 UPGRADE_CHECK_SECONDS = 2.0
+MAYBE_RENAMED = "warning: %s %d: %s; if you have renamed that field, do not deploy yet; a strict check fails for this"
 NO_FILE_TYPES = logs.Public(
     "File and Directory were declared as plain data, so clusterctl neither uploads nor downloads them; "
     "upgrade all servers to release 0.9, and then restart this worker or deploy it again"
@@ -303,10 +304,15 @@ class Worker:
 
     declare = register
 
-    def check(self) -> list[Mismatch]:
+    def check(self, *, strict: bool = False) -> list[Mismatch]:
         """Replays every unfinished instance of this worker's workflows, without effects. This needs the role `read`.
 
-        For an unfinished task, or an instance that has not begun, it decodes the arguments.
+        For an unfinished task, or an instance that has not begun, it decodes the arguments. If a record in a value that
+        no worker has decoded yet would lose a member and get a default, it logs a warning. The cause may be a renamed
+        field, or a sender that has passed an unknown member.
+
+        Args:
+            strict: Return those instances too, instead of warning.
 
         Returns:
             The instances that this code could not continue, or would continue with a default in place of a recorded
@@ -317,8 +323,12 @@ class Worker:
         for definition in [each for each in self.definitions.values() if each.kind in ("workflow", "task")]:
             for state in "running", "paused":
                 for row in client.instances(workflow=definition.name, state=state):
-                    if message := check_instance(client, definition, row):
-                        found.append(Mismatch(row["id"], definition.name, message))
+                    doubts: list[str] = []
+                    message = check_instance(client, definition, row, doubts)
+                    if message or (strict and doubts):
+                        found.append(Mismatch(row["id"], definition.name, message or doubts[0]))
+                    elif doubts:
+                        logs.log.warning(MAYBE_RENAMED, definition.name, row["id"], doubts[0])
         return sorted(found)
 
     def run(self) -> None:

@@ -61,7 +61,10 @@ export const SIGNATURES = {
   },
   store: { put: 3, get: 3, delete: 3 },
   encryption: { encode: 1, decode: 1 },
-  worker: { process: 3, step: 3, task: 3, workflow: 3, declare: 0, register: 0, check: 0, run: 0, serve: 0, stop: 0 },
+  worker: {
+    process: 3, step: 3, task: 3, workflow: 3, declare: 0, register: 0, check: [1, "strict"],
+    run: 0, serve: 0, stop: 0,
+  },
   ctx: {
     run: 3, call: 2, start: 3, link: 2, send: 4, ask: 4, wait: 1, sleep: 1, sleepUntil: 1, signal: 2, request: 2,
     race: 1, shield: 1, now: 0, random: 0, uuid: 0, publish: 2, label: 2, stream: 1, log: Infinity, changed: 1,

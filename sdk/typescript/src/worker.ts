@@ -373,12 +373,16 @@ export class Worker {
   /**
    * Replays every unfinished instance of this worker's workflows against their functions. It runs no step and changes
    * nothing. Call it before a deployment, with a token that may read.
-   * @returns The instances that this code could not continue.
+   *
+   * If an object in a value that no worker has validated yet would lose a member and get a default, it prints a warning.
+   * The cause may be a renamed field, or a sender that has passed an unknown member.
+   * @param options With `strict`, it returns those instances too, instead of warning.
+   * @returns The instances that this code could not continue, or would continue with a default in place of a recorded value.
    */
-  async check(): Promise<Mismatch[]> {
+  async check(options?: { strict?: boolean }): Promise<Mismatch[]> {
     catchStrayErrors();
     await watch();
-    return check(this.#connect(), this.functions);
+    return check(this.#connect(), this.functions, Boolean(options?.strict));
   }
 
   /**

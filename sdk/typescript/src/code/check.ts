@@ -1,4 +1,6 @@
 // Replays the unfinished instances of a cluster against this program's workflow functions, without any effect.
+// A renamed field shows as an object that loses one member and gets a default for another. In a value that no worker has
+// validated yet, the sender may instead have added an unknown member and left out an optional one. That is only a doubt.
 import type { Client } from "../client.js";
 import { describeIssues, type Schema } from "../definitions.js";
 import { isAbsent, UnreadableValueError } from "../errors.js";
@@ -13,6 +15,7 @@ import { Execution } from "./execution.js";
 import { readJournal } from "./journal.js";
 
 const PARALLEL = 8;
+const ADVICE = "if you have renamed that field, do not deploy yet; a strict check fails for this";
 
 /** An instance that would wait for other code, or would get a default in place of a recorded value. */
 export interface Mismatch {
@@ -22,12 +25,17 @@ export interface Mismatch {
   message: string;
 }
 
-async function mismatchOf(transport: Transport, execution: Execution, args: unknown): Promise<string | undefined> {
+async function mismatchOf(
+  transport: Transport,
+  execution: Execution,
+  args: unknown,
+  doubts: string[],
+): Promise<string | undefined> {
   try {
     const path = route`/v1/instances/${execution.instance}/journal`;
     const journal = await readJournal((request) => transport.request(request), transport.coder, path, {});
-    if (journal.outcomes.length === 0) return await mismatchOfArguments(transport, execution.code.schema, args);
-    execution.isChecked = true;
+    if (journal.outcomes.length === 0) return await mismatchOfArguments(transport, execution.code.schema, args, doubts);
+    execution.doubts = doubts;
     return (await replay(execution, journal)).blocked?.message;
   } catch (error) {
     if (isAbsent(error)) return undefined; // It has ended and been deleted.
@@ -41,18 +49,23 @@ async function mismatchOfArguments(
   transport: Transport,
   schema: Schema | undefined,
   stored: unknown,
+  doubts: string[],
 ): Promise<string | undefined> {
   if (!schema) return undefined;
   try {
     const given = unpack((await transport.coder.open({ args: stored })).args);
     const result = await schema["~standard"].validate(outline(given));
-    return result.issues ? describeIssues("arguments", result.issues) : renamedArgument(schema, given, result.value);
+    if (result.issues) return describeIssues("arguments", result.issues);
+    const renamed = renamedArgument(schema, given, result.value);
+    if (renamed) doubts.push(renamed);
+    return undefined;
   } catch (error) {
     return String(error);
   }
 }
 
-export async function check(client: Client, { workflows, tasks, settings }: Functions): Promise<Mismatch[]> {
+export async function check(client: Client, functions: Functions, strict: boolean): Promise<Mismatch[]> {
+  const { workflows, tasks, settings } = functions;
   async function* unfinished(process: string) {
     for (const state of ["running", "paused"])
       yield* client.transport.list<Instance>("/v1/instances", { process, state });
@@ -64,19 +77,22 @@ export async function check(client: Client, { workflows, tasks, settings }: Func
   }
   const executions = allExecutions();
   const found = new Map<number, Mismatch>();
+  const judge = async (instance: number, workflow: string, find: (doubts: string[]) => Promise<string | undefined>) => {
+    const doubts: string[] = [];
+    const message = (await find(doubts)) ?? (strict ? doubts[0] : undefined);
+    if (message) found.set(instance, { instance, workflow, message });
+    else if (doubts[0]) console.error(`warning: ${workflow} ${instance}: ${doubts[0]}; ${ADVICE}`);
+  };
   const checkSome = async () => {
-    for await (const [execution, args] of executions) {
-      const { instance, workflow } = execution;
-      const message = await mismatchOf(client.transport, execution, args);
-      if (message) found.set(instance, { instance, workflow, message });
-    }
+    for await (const [execution, args] of executions)
+      await judge(execution.instance, execution.workflow, (doubts) =>
+        mismatchOf(client.transport, execution, args, doubts),
+      );
   };
   for (const workflow of tasks.keys()) {
     const { schema } = settings.get(workflow) as { schema?: Schema };
-    for await (const { id, args } of schema ? unfinished(workflow) : []) {
-      const message = await mismatchOfArguments(client.transport, schema, args);
-      if (message) found.set(id, { instance: id, workflow, message });
-    }
+    for await (const { id, args } of schema ? unfinished(workflow) : [])
+      await judge(id, workflow, (doubts) => mismatchOfArguments(client.transport, schema, args, doubts));
   }
   await Promise.all(Array.from({ length: PARALLEL }, checkSome));
   return [...found.values()].sort((left, right) => left.instance - right.instance);

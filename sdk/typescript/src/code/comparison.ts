@@ -86,10 +86,9 @@ export function renamedMember(
   // An optional field has the default undefined, so only its path shows it.
   const optional = () =>
     [...(read?.() ?? [])].find((each) => isMember(each, path) && isNew(each.slice(path.length + 1)));
-  const hasLost = kept !== given && Object.keys(kept).some((key) => Object.hasOwn(given, key) && !(key in fresh));
-  const added = Object.keys(fresh).find(isNew) ?? (hasLost ? optional()?.slice(path.length + 1) : undefined);
-  const isLost = (key: string) => !(key in fresh) && Object.hasOwn(kept, key) && !read?.().has(`${path}.${key}`);
-  const lost = added === undefined ? undefined : Object.keys(given).find(isLost);
+  const dropped = Object.keys(given).filter((key) => !(key in fresh) && Object.hasOwn(kept, key));
+  const added = dropped.length > 0 ? (Object.keys(fresh).find(isNew) ?? optional()?.slice(path.length + 1)) : undefined;
+  const lost = added === undefined ? undefined : dropped.find((key) => !read?.().has(`${path}.${key}`));
   if (lost !== undefined) return `would lose the field ${lost}, and use a default for ${added}`;
   for (const [key, member] of Object.entries(given)) {
     const inside = Array.isArray(given) ? `${path}[]` : `${path}.${key}`;

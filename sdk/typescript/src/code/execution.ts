@@ -60,8 +60,11 @@ export class Execution {
   isSilent = false; // Set if it is replayed only to see what it does, and none of its commands is sent.
   /** Set if the replay decides whether the instance may move to this code, so that any doubt blocks it. */
   trial?: Comparison;
-  /** Set in `check`: a renamed field blocks it, and so does a failure on its arguments or on old outcomes. */
-  isChecked = false;
+  /**
+   * Set in `check`: a renamed field blocks it, and so does a failure on its arguments or on old outcomes. This list gets
+   * the fields that may have been renamed in a value without a verdict.
+   */
+  doubts?: string[];
   origin: Origin = {};
   outgoingTrace?: string; // The trace context that the function passes on, instead of that of its origin.
   outbox?: Outbox; // The chunks that the function has written.
@@ -361,7 +364,7 @@ export class Execution {
     }
     const isAlive = this.#isAlive();
     const recorded = isAlive ? this.#verdicts?.get(of) : undefined;
-    const isStrict = strict || (this.isChecked && of === "start");
+    const isStrict = strict || (this.doubts && of === "start");
     const mustFit = this.trial ? (Object(recorded?.value) as Verdict).error === undefined : isStrict && !recorded;
     if (failure && isAlive && mustFit) this.#block("error", describe(failure.error).message);
     let paths: Set<string> | undefined;
@@ -377,7 +380,9 @@ export class Execution {
       // A journal without a record gets one only for a value that the schema changes. Invalid arguments need none: they
       // fail the instance, and a retry asks the schema again.
       const isNew = isAlive && !this.#replaying;
-      if (isAlive) this.#noteRenamed(what, renamedMember(given, output, given, this.trial ? undefined : read));
+      const renamed = isAlive ? renamedMember(given, output, given, this.trial ? undefined : read) : undefined;
+      if (renamed && this.doubts) this.doubts.push(`the schema of ${what} ${renamed}`);
+      else this.#noteRenamed(what, renamed);
       if (!failure && (isNew || (isAlive && !isUnchanged(given, output)))) accepted(output);
       if (!failure) return output as T;
       const { error } = failure;
@@ -407,7 +412,7 @@ export class Execution {
   }
 
   #noteRenamed(what: string, renamed: string | undefined): void {
-    if (renamed && (this.trial || this.isChecked)) this.#block("error", `the schema of ${what} ${renamed}`);
+    if (renamed && (this.trial || this.doubts)) this.#block("error", `the schema of ${what} ${renamed}`);
     else if (renamed) this.warn(`the schema of ${what} ${renamed}`, false);
   }
 
@@ -469,7 +474,7 @@ export class Execution {
   #fail(thrown: unknown, hasStack = true): void {
     const { type, message, traceback, extras } = describe(thrown);
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
-    if ((this.trial || this.isChecked) && this.#replaying)
+    if ((this.trial || this.doubts) && this.#replaying)
       return this.#block("error", `the function throws ${type}: ${error}`);
     const compensated = wasCreatedBefore(thrown, this.#issued);
     const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
