@@ -2,6 +2,7 @@
 #include "base/file_mention.h"
 
 #include "base/json.h"
+#include "base/scan.h"
 
 #define WORD "sha256"
 #define PUNCTUATION "\"'\\:=> \t\r\n"
@@ -58,21 +59,14 @@ static bool read_mention(const char *at, const char *end, struct file_mention *m
 	return at == end || !file_is_hash_digit(*at);
 }
 
-/* Every write passes through here, and memchr is much faster than anything else. */
-static bool may_have_mention(struct slice text)
-{
-	return text.size > FILE_HASH_DIGITS &&
-	       ((memchr(text.data, '6', text.size) != NULL && memmem(text.data, text.size, "256", 3) != NULL) ||
-	        (memchr(text.data, '\\', text.size) != NULL && memmem(text.data, text.size, "\\u003", 5) != NULL));
-}
-
 bool file_mention_next(struct slice text, struct file_mention *mention)
 {
-	if (mention->end == NULL && !may_have_mention(text))
+	if (text.size <= FILE_HASH_DIGITS)
 		return false;
-	const char *end = text.data + text.size;
-	for (const char *at = mention->end != NULL ? mention->end : text.data; end - at > FILE_HASH_DIGITS; at++) {
-		if ((*at == 's' || *at == 'S' || *at == '\\') && read_mention(at, end, mention))
+	const char *end = text.data + text.size, *last = end - FILE_HASH_DIGITS;
+	const char *at = mention->end != NULL ? mention->end : text.data;
+	for (; (at = scan_for_word(at, last, WORD[0], WORD[1])) < last; at++) {
+		if (read_mention(at, end, mention))
 			return true;
 	}
 	return false;

@@ -1,6 +1,7 @@
 #include "base/json.h"
 
 #include "base/json_keys.h"
+#include "base/scan.h"
 #include "base/utf8.h"
 
 #include <stdint.h>
@@ -38,10 +39,10 @@ static int fail_due(const struct checker *checker, const char *due)
 
 static bool is_space(char character)
 {
-	return character == ' ' || character == '\n' || character == '\r' || character == '\t';
+	return character <= ' ' && (character == ' ' || character == '\n' || character == '\r' || character == '\t');
 }
 
-static void skip_space(struct checker *checker)
+static inline void skip_space(struct checker *checker)
 {
 	while (checker->at < checker->end && is_space(*checker->at))
 		checker->at++;
@@ -52,24 +53,14 @@ static bool is_at(const struct checker *checker, char character)
 	return checker->at < checker->end && *checker->at == character;
 }
 
-#define EACH_BYTE 0x0101010101010101u
-
-/* Moves over characters that need no look: printable ASCII other than quote and backslash, eight at a time. Each of the
- * four terms has the top bit set in the lowest byte that is of the kind sought; borrows reach only bytes above it. */
-static const char *skip_plain(const char *at, const char *end)
+/* Moves over characters that need no look: printable ASCII other than quote and backslash. */
+static inline const char *skip_plain(const char *at, const char *end)
 {
-	while (end - at >= 8) {
-		uint64_t word;
-		memcpy(&word, at, sizeof word);
-		uint64_t quote = word ^ EACH_BYTE * '"';
-		uint64_t backslash = word ^ EACH_BYTE * '\\';
-		uint64_t control = word - EACH_BYTE * 0x20;
-		uint64_t found = (word | control | (quote - EACH_BYTE) | (backslash - EACH_BYTE)) & EACH_BYTE * 0x80;
-		if (found != 0 && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__)
-			return at + __builtin_ctzll(found) / 8;
+	for (; end - at >= SCAN_WIDTH; at += SCAN_WIDTH) {
+		scan_bytes bytes = scan_load(at); /* They are signed, so all that is not ASCII is below a space. */
+		uint64_t found = scan_mask((bytes < ' ') | (bytes == '"') | (bytes == '\\'));
 		if (found != 0)
-			break;
-		at += 8;
+			return at + __builtin_ctzll(found);
 	}
 	while (at < end && (unsigned char)*at >= 0x20 && (unsigned char)*at < 0x80 && *at != '"' && *at != '\\')
 		at++;
@@ -159,6 +150,16 @@ static int check_string(struct checker *checker)
 	}
 }
 
+/* At a quote. Moves past a string that needs no closer look. */
+static inline bool skip_plain_string(struct checker *checker)
+{
+	const char *stop = skip_plain(checker->at + 1, checker->end);
+	if (stop == checker->end || *stop != '"')
+		return false;
+	checker->at = stop + 1;
+	return true;
+}
+
 static bool skip_digits(struct checker *checker)
 {
 	const char *start = checker->at;
@@ -204,7 +205,7 @@ static int check_leaf(struct checker *checker)
 		return fail_due(checker, "a value");
 	switch (*checker->at) {
 	case '"':
-		return check_string(checker);
+		return skip_plain_string(checker) ? 0 : check_string(checker);
 	case 't':
 		return check_word(checker, SLICE("true"));
 	case 'f':
@@ -219,17 +220,21 @@ static int check_leaf(struct checker *checker)
 }
 
 /* A key and its colon. */
-static int check_key(struct checker *checker)
+static inline int check_key(struct checker *checker)
 {
 	skip_space(checker);
 	if (!is_at(checker, '"'))
 		return fail_due(checker, "a key in double quotes");
 	const char *start = checker->at;
-	int result = check_string(checker);
+	bool is_plain = skip_plain_string(checker);
+	int result = is_plain ? 0 : check_string(checker);
 	if (result < 0)
 		return result;
 	struct slice raw = {start + 1, (size_t)(checker->at - start) - 2};
-	json_keys_add(&checker->keys, raw, (uint32_t)offset_of(checker, start));
+	if (is_plain)
+		json_keys_add_plain(&checker->keys, raw, (uint32_t)offset_of(checker, start));
+	else
+		json_keys_add(&checker->keys, raw, (uint32_t)offset_of(checker, start));
 	skip_space(checker);
 	if (!is_at(checker, ':'))
 		return fail_due(checker, "a colon");

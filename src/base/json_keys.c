@@ -58,19 +58,30 @@ void json_keys_add(struct json_keys *keys, struct slice raw, uint32_t offset)
 		plain.data = arena_string(&keys->unescaped, buffer_slice(&keys->scratch));
 		plain.size = keys->scratch.size;
 	}
-	if (keys->count == keys->capacity && keys->keys == keys->first) {
+	json_keys_add_plain(keys, plain, offset);
+}
+
+static __attribute__((noinline)) void make_room(struct json_keys *keys)
+{
+	if (keys->keys == keys->first) {
 		keys->capacity *= 2;
 		keys->keys = mem_array(keys->capacity, sizeof *keys->keys);
 		memcpy(keys->keys, keys->first, sizeof keys->first);
 	}
 	mem_grow(keys->keys, keys->capacity, keys->count + 1);
-	keys->keys[keys->count++] = (struct json_key){plain.data, (uint32_t)plain.size, offset, hash_of(plain)};
+}
+
+void json_keys_add_plain(struct json_keys *keys, struct slice plain, uint32_t offset)
+{
+	if (keys->count == keys->capacity)
+		make_room(keys);
+	keys->keys[keys->count++] = (struct json_key){plain.data, (uint32_t)plain.size, offset, 0};
 }
 
 static bool is_equal(const struct json_key *left, const struct json_key *right)
 {
-	return left->hash == right->hash && left->size == right->size &&
-	       memcmp(left->data, right->data, left->size) == 0;
+	return left->size == right->size && left->hash == right->hash &&
+	       (left->size == 0 || (left->data[0] == right->data[0] && memcmp(left->data, right->data, left->size) == 0));
 }
 
 static bool is_repeated_pairwise(const struct json_key *keys, size_t count, uint32_t *ret_offset)
@@ -147,6 +158,10 @@ bool json_keys_close(struct json_keys *keys, size_t first, uint32_t *ret_offset)
 	keys->count = first;
 	if (count <= PAIRWISE_MAX)
 		return is_repeated_pairwise(own, count, ret_offset);
+	for (size_t i = 0; i < count; i++) {
+		if (own[i].hash == 0)
+			own[i].hash = hash_of((struct slice){own[i].data, own[i].size});
+	}
 	enum table_answer answer = is_repeated_in_table(keys, own, count, ret_offset);
 	if (answer == TABLE_COLLIDES)
 		return is_repeated_sorted(own, count, ret_offset);

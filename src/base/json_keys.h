@@ -13,7 +13,7 @@ struct json_key {
 	const char *data; /* escapes undone */
 	uint32_t size;
 	uint32_t offset; /* in the text that is checked: whoever adds the key says it, and gets it back */
-	uint64_t hash;
+	uint64_t hash;   /* 0 until its object turns out to have many keys */
 };
 
 #define JSON_KEYS_INLINE 32
@@ -33,6 +33,8 @@ void json_keys_init(struct json_keys *keys);
 void json_keys_finish(struct json_keys *keys);
 /* `raw` is the key as it stands between its quotes, and outlives `keys`. */
 void json_keys_add(struct json_keys *keys, struct slice raw, uint32_t offset);
+/* The same for a key that has no escapes. */
+void json_keys_add_plain(struct json_keys *keys, struct slice plain, uint32_t offset);
 /* Ends the object whose keys are those from index `first` on, and takes them away. True when one of them is there
  * twice: ret_offset is then the second one's. */
 bool json_keys_close(struct json_keys *keys, size_t first, uint32_t *ret_offset);

@@ -1,9 +1,12 @@
 /* Walking, unquoting and quoting: all but json_quote take text that json_check accepted. */
 #include "base/json.h"
 
+#include "base/scan.h"
 #include "base/utf8.h"
 
 #include <assert.h>
+
+#define BLOCK (2 * SCAN_WIDTH)
 
 const char *json_skip_space(const char *at, const char *end)
 {
@@ -28,28 +31,49 @@ static const char *skip_string(const char *at, const char *end)
 	}
 }
 
+/* The bytes of a block that follow a backslash, given its backslashes. `carry` is 1 if the first byte of a block does. */
+static uint64_t escaped_bytes(uint64_t backslashes, uint64_t *carry)
+{
+	uint64_t escaped = *carry;
+	for (backslashes &= ~escaped; backslashes != 0; backslashes &= ~escaped) {
+		uint64_t lowest = backslashes & -backslashes;
+		escaped |= lowest << 1;
+		backslashes ^= lowest;
+	}
+	*carry = escaped >> BLOCK;
+	return escaped;
+}
+
+/* Reads a block at a time, with one bit for each byte. A byte is in a string if an odd number of quotes lead up to it. */
 static const char *skip_container(const char *at, const char *end)
 {
+	char padded[BLOCK];
 	size_t depth = 0;
-	for (;;) {
+	for (uint64_t carry = 0, in_string = 0;; at += BLOCK) {
+		const char *block = at;
 		assert(at < end);
-		switch (*at) {
-		case '"':
-			at = skip_string(at, end);
-			continue;
-		case '{':
-		case '[':
-			depth++;
-			break;
-		case '}':
-		case ']':
-			if (--depth == 0)
-				return at + 1;
-			break;
-		default:
-			break;
+		if (end - at < BLOCK)
+			block = memcpy(memset(padded, ' ', BLOCK), at, (size_t)(end - at));
+		scan_bytes low = scan_load(block), high = scan_load(block + SCAN_WIDTH);
+		uint64_t backslashes = scan_mask(low == '\\') | scan_mask(high == '\\') << SCAN_WIDTH;
+		uint64_t quotes = scan_mask(low == '"') | scan_mask(high == '"') << SCAN_WIDTH;
+		if ((backslashes | carry) != 0)
+			quotes &= ~escaped_bytes(backslashes, &carry);
+		quotes ^= quotes << 1;
+		quotes ^= quotes << 2;
+		quotes ^= quotes << 4;
+		quotes ^= quotes << 8;
+		quotes ^= quotes << 16;
+		in_string = quotes ^ -(in_string >> (BLOCK - 1) & 1);
+		low |= '{' - '[';
+		high |= '{' - '[';
+		uint64_t found = scan_mask((low == '{') | (low == '}')) | scan_mask((high == '{') | (high == '}')) << SCAN_WIDTH;
+		for (found &= ~in_string; found != 0; found &= found - 1) {
+			int index = __builtin_ctzll(found);
+			depth += (block[index] | ('{' - '[')) == '{' ? 1 : (size_t)-1;
+			if (depth == 0)
+				return at + index + 1;
 		}
-		at++;
 	}
 }
 
@@ -63,7 +87,7 @@ const char *json_skip_value(const char *at, const char *end)
 	case '[':
 		return skip_container(at, end);
 	default:
-		while (at < end && strchr(" \n\r\t,]}:", *at) == NULL)
+		while (at < end && *at > ' ' && *at != ',' && *at != ']' && *at != '}' && *at != ':')
 			at++;
 		return at;
 	}

@@ -1,5 +1,5 @@
 /* What the leader does with the results of a workflow that is a function in a worker before it proposes them. The state
- * machine checks an answer's contents, because only it knows which operations the instance has by then. */
+ * machine checks an answer's JSON and its contents, because only it knows which operations the instance has by then. */
 #include "node/calls/internal.h"
 
 #include "base/json.h"
@@ -34,8 +34,6 @@ void activation_add_answer(struct node *node, const struct call *call, struct ca
 	if (answer->size > ANSWER_SIZE_MAX)
 		error_set(&error, ERR_LIMIT, "a worker's answer has %u bytes; at most %u are allowed", answer->size,
 		          ANSWER_SIZE_MAX);
-	else if (json_check(text_slice(answer), &error) != 0)
-		error_prefix(&error, "a worker's answer is not valid JSON");
 	else if (!builds_describe_answer(node, metadata, &returned.metadata))
 		error_set(&error, ERR_CLOSED, "the task that answered has ended");
 	if (error.code != 0) {

@@ -2,6 +2,7 @@
 #include "wire/crypto/link.h"
 
 #include "base/hex.h"
+#include "base/scan.h"
 
 #include <assert.h>
 
@@ -168,9 +169,12 @@ static bool read_link(struct slice text, size_t at, struct found *found)
  * a single character. */
 static bool next_link(struct slice text, size_t *at, struct found *found)
 {
-	while (*at + 2 * (LINK_HEAD_SIZE + PROOF_SIZE) < text.size) { /* a link has at least these digits */
-		size_t start = (*at)++;
-		if ((text.data[start] == LINK_PREFIX[0] || text.data[start] == '\\') && read_link(text, start, found))
+	const size_t digits = 2 * (LINK_HEAD_SIZE + PROOF_SIZE); /* a link has at least these */
+	while (*at + digits < text.size) {
+		const char *last = text.data + text.size - digits;
+		const char *start = scan_for_word(text.data + *at, last, LINK_PREFIX[0], LINK_PREFIX[1]);
+		*at = (size_t)(start - text.data) + 1;
+		if (start < last && read_link(text, *at - 1, found))
 			return true;
 	}
 	return false;

@@ -113,6 +113,22 @@ static void only_real_links_are_changed(void **state)
 	buffer_finish(&before);
 }
 
+static void a_link_is_found_at_every_place_and_in_every_spelling(void **state)
+{
+	(void)state;
+	static const char *const beginnings[] = {"cd", "\\u0063d", "c\\u0064"};
+	static const char before[] = "c cd \\ \\u c\\ CD cdl_ and some more text, in which nothing begins";
+	struct link_claims found;
+	for (int size = 0; size < (int)sizeof before; size++) {
+		for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++) {
+			buffer_clear(&text);
+			buffer_format(&text, "%.*s%s%s", size, before, beginnings[i], buffer_string(&usable) + 2);
+			assert_true(link_find(buffer_slice(&text), &found));
+			assert_false(link_find((struct slice){text.data, text.size - 1}, &found));
+		}
+	}
+}
+
 static void a_log_has_no_signature_however_it_is_split(void **state)
 {
 	(void)state;
@@ -173,6 +189,7 @@ int main(void)
 		TEST(a_sealed_link_is_restored_only_for_its_instance),
 		TEST(a_sealed_link_from_outside_stays_sealed),
 		TEST(only_real_links_are_changed),
+		TEST(a_link_is_found_at_every_place_and_in_every_spelling),
 		TEST(a_log_has_no_signature_however_it_is_split),
 		TEST(a_link_without_an_issuer_has_the_form_of_release_0_4),
 		TEST(the_longest_link_fits_and_a_longer_issuer_is_invalid),

@@ -6,6 +6,7 @@
 #include "coordinator/state/cluster/file_owners.h"
 
 #include "base/json.h"
+#include "base/scan.h"
 #include "base/name_patterns.h"
 #include "catalog/tables/file_owners.h"
 #include "catalog/tables/jobs/uploads.h"
@@ -26,8 +27,15 @@ typedef int hash_visitor(void *context, struct slice hash);
 
 bool files_may_occur(struct slice text)
 {
-	return text.size > HASH_DIGITS && (memmem(text.data, text.size, "\"sha256\"", 8) != NULL ||
-	                                   memmem(text.data, text.size, "\\u00", 4) != NULL);
+	if (text.size <= HASH_DIGITS)
+		return false;
+	const char *end = text.data + text.size;
+	for (const char *at = text.data; (at = scan_for_word(at, end, 's', 'h')) < end; at++) {
+		if ((at > text.data && end - at >= 7 && memcmp(at - 1, "\"sha256\"", 8) == 0) ||
+		    (end - at >= 4 && memcmp(at, "\\u00", 4) == 0))
+			return true;
+	}
+	return false;
 }
 
 /* Returns the end of the string at `at`. If it is a key, notes its member. */
