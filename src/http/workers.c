@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "wire/content.h"
 #include "wire/message.h"
+#include "workflow/version.h"
 
 #define WORKERS_MAX 1024
 #define SILENCE_MS 10000   /* without a poll, after which the worker is gone */
@@ -180,6 +181,8 @@ static void respond(struct worker *worker)
 		json_write_uint(json, "protocol", node_worker_protocol(worker->http->node));
 	if (node_has_retry_times(worker->http->node))
 		json_write_bool(json, "retry_times", true);
+	if (node_has_feature(worker->http->node, FEATURE_KEPT_OUTPUTS))
+		json_write_bool(json, "keeping", true);
 	json_write_bool(json, "successors", true);
 	json_write_bool(json, "sequences", true);
 	offers_write_advice(&worker->offers, json);

@@ -196,6 +196,7 @@ enum {
 	FEATURE_RETRY_CHANGES = 10,     /* a retry records which processes get another version */
 	FEATURE_LIST_FUNCTIONS = 10,    /* `unique`, `min`, `max` and `sum` */
 	FEATURE_AUDITED_TRANSACTIONS = 10,
+	FEATURE_KEPT_OUTPUTS = 10,   /* `kept` in the command of a run */
 	FEATURE_DECLARED_FILES = 10, /* the types "file" and "directory" in a declaration */
 };
 

@@ -33,9 +33,10 @@ from .roundtrip import to_checked_result, to_checked_tags
 from .streams import Output, Written
 from .threads import SerialThread, in_thread
 from .timeouts import Timeouts
-from .transport import encode, encode_value, with_query
+from .transport import encode, encode_plain, encode_value, with_query
 
 INLINE_SECONDS = 0.02
+QUEUED_SECONDS = 0.5  # How much longer an answer waits for runs that a busy worker has not begun at once.
 UNCLAIMED_SECONDS = 30.0
 ANSWER_COMMANDS = 2000
 ANSWER_BYTES = 3 << 20
@@ -53,6 +54,7 @@ class _Turns(Job):
     last: Callable[[], None] | None  # Is called after them.
     started: tuple[Attempt, ...] = ()  # The runs that it has started.
     awaited = 0  # The number of them for which its answer waits.
+    waits_since = 0.0
 
     def work(self) -> None:
         self.execution.deliver(*self.outcomes)
@@ -67,10 +69,6 @@ class _Turns(Job):
             if not self.awaited:
                 self.resume()
 
-    def stop_waiting(self) -> None:
-        self.awaited = 0
-        self.resume()
-
 
 def function_of(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[], Any]:
     """The function for one attempt of a run, with a copy of the arguments that no earlier attempt has changed."""
@@ -83,13 +81,17 @@ def function_of(execution: Execution, operation: Operation[Any], call: Call) -> 
 def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[Any], bytes]:
     """Gives the call the context of its `ctx.run`, until it is closed. Returns the function that encodes its result."""
     execution.users.append(call)
-    call._run, call._draws = operation, itertools.count(1)
-    return functools.partial(_encode_result, execution, operation)
+    call._run, call._draws, call._kept = operation, itertools.count(1), []
+    return functools.partial(_encode_result, execution, operation, call._kept)
 
 
-def _encode_result(execution: Execution, operation: Operation[Any], value: Any) -> bytes:
+def _encode_result(execution: Execution, operation: Operation[Any], kept: list[Any], value: Any) -> bytes:
+    """Adds a copy of a plain value to `kept`, which spares the cluster and this worker the decoding of its outcome."""
     if operation.hint is Any and type(value) in NUMBERS:
         return encode(value)
+    if operation.hint is Any and (plain := encode_plain(value)):
+        kept.append(plain[1])
+        return plain[0]
 
     def warn_once(text: str) -> None:
         if execution.is_new_warning(f"{operation.name} {text}"):
@@ -100,10 +102,21 @@ def _encode_result(execution: Execution, operation: Operation[Any], value: Any) 
     return encode_value(to_checked_result(value, operation.hint))
 
 
+def _add_kept(execution: Execution, outcomes: list[Any] | None) -> bool:
+    """Puts the results that the worker has kept into their outcomes. Returns whether the outcomes are then complete."""
+    for outcome in outcomes or ():
+        if "kept" in outcome and outcome["seq"] > execution.seq:
+            if outcome["ref"] not in execution.kept:
+                return False
+            outcome.update(value=execution.kept[outcome["ref"]], is_plain=True)
+    return outcomes is not None
+
+
 class Workflows:
     def __init__(self, runner: Runner, client: Client, read_journal: JournalReader, cache: int) -> None:
         self.unclaimed: dict[tuple[int, int], Attempt] = {}  # The runs that began before the cluster knew of them.
         self.takes_details = False  # The cluster takes the details and causes of errors.
+        self.may_keep = False  # It takes `kept` in the command of a run.
         self._runner = runner
         self._thread = SerialThread()
         self._stuck: dict[int, str] = {}  # The instances whose functions still block a thread, and where.
@@ -116,7 +129,7 @@ class Workflows:
         self._loop = asyncio.get_running_loop()
         self._turns: set[_Turns] = set()  # Those that have work in the functions' thread.
         self._stall_check: asyncio.TimerHandle | None = None
-        self._waits = Timeouts(_Turns.stop_waiting)  # Those of the answers for their runs.
+        self._waits = Timeouts(self._stop_waiting)  # Those of the answers for their runs.
         self._expiries = Timeouts(self._give_up)  # Those of the unclaimed runs.
         self._tokens = map(f"{uuid.uuid4().hex[:16]}-{{}}".format, itertools.count())
 
@@ -202,9 +215,12 @@ class Workflows:
         self._busy[instance] = None
         execution = self._cache.pop(instance, None)
         try:
-            if has_encoded(activation):
+            if "is_plain" in assignment:
+                for outcome in outcomes or ():
+                    outcome["is_plain"] = True
+            elif has_encoded(activation):
                 await self._runner.decode(activation)
-            if execution is not None and token and execution.token == token and outcomes is None:
+            if execution is not None and token and execution.token == token and not _add_kept(execution, outcomes):
                 outcomes = [each for each in (await self._journal(assignment, after))[0] if each["type"] != "operation"]
             delayed = is_delayed(outcomes or [], execution.seq if execution and execution.token == token else 0)
             if execution is not None and (not token or execution.token != token or delayed):
@@ -288,12 +304,22 @@ class Workflows:
                     if may_start:
                         self._start(job, execution, operation)
         if job.started:
-            job.awaited = len(job.started)
-            self._waits.add(job, time.monotonic() + INLINE_SECONDS)
+            job.awaited, job.waits_since = len(job.started), time.monotonic()
+            self._waits.add(job, job.waits_since + INLINE_SECONDS)
             try:
                 await resumption()
             finally:
                 self._waits.remove(job, None)
+
+    def _stop_waiting(self, job: _Turns) -> None:
+        """A run that misses the answer costs a call of its own, which would make a busy worker busier still."""
+        now = time.monotonic()
+        began_at = min((run.call._began_at for run in job.started if run.on_end), default=0.0)
+        until = min(min(began_at, now), job.waits_since + QUEUED_SECONDS) + INLINE_SECONDS
+        if until > now:
+            return self._waits.add(job, until)
+        job.awaited = 0
+        job.resume()
 
     def _answer(self, execution: Execution, commands: list[Command], call_id: str) -> bytes:
         texts: list[bytes] = []
@@ -306,6 +332,8 @@ class Workflows:
             size += len(text)
             if texts and size > ANSWER_BYTES:
                 break
+            if attempt and attempt.call._kept and isinstance(result, bytes) and self.may_keep:
+                execution.kept[command.ref], text = attempt.call._kept[0], b'{"kept":true,' + text[1:]
             texts.append(text)
             if result:
                 self._claim(key).call.log.send_to({"call": call_id, "ref": command.ref})

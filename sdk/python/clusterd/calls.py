@@ -84,6 +84,8 @@ class Call:
     # Only a run has these:
     _run: Operation[Any] | None = None
     _draws: Iterator[int]  # Numbers its random values.
+    _kept: list[Any]  # A copy of its result, if that is plain.
+    _began_at = math.inf  # On the monotonic clock.
 
     def __init__(self, assignment: Mapping[str, Any], client: Client | None, output: Log | None = None) -> None:
         self.log = output or Log(None)
@@ -261,7 +263,7 @@ def encode_process_result(output: Any) -> bytes:
 def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any], Callable[[Any], bytes]]:
     """Returns the function with its arguments and middleware, and the function that encodes its result."""
     arguments = definition.decode(data := call._assignment["input"])
-    if not ATOMS.issuperset(map(type, data.values())) and not is_plain(arguments):
+    if not (definition.takes_json or ATOMS.issuperset(map(type, data.values())) or is_plain(arguments)):
         if renamed := renamed_field(data, arguments, ()):
             call.log.warn(renamed)
     function = functools.partial(definition.function, **arguments)
@@ -358,7 +360,7 @@ class Code:
     def work(self) -> Any:
         """Returns the result, or what the function has returned if that must be awaited."""
         self.call.enter()
-        self.call._is_executing = True
+        self.call._is_executing, self.call._began_at = True, time.monotonic()
         try:
             self._decimals = separate()
             output = self.function()
@@ -372,6 +374,7 @@ class Code:
 
     async def work_async(self) -> Result:
         self.call.enter()
+        self.call._began_at = min(self.call._began_at, time.monotonic())
         try:
             self._decimals = separate()
             output = await (self.function() if self.awaitable is None else self.awaitable)
@@ -526,7 +529,8 @@ class Runner:
         if definition is None:
             return failure(f"this program has no function for {call.process}", retry=False)
         try:
-            if definition.kind != "process" and has_encoded(message := {"args": call._assignment["input"]}):
+            is_plain_input = definition.kind == "process" or "is_plain" in call._assignment
+            if not is_plain_input and has_encoded(message := {"args": call._assignment["input"]}):
                 await self.decode(message)
             attempt = self._prepare(definition, call)
         except Exception as error:

@@ -113,7 +113,7 @@ class Coder:
 
     def changes(self, text: bytes) -> bool:
         """Whether `seal` may change the message that has this JSON."""
-        return self.codec is not None or len(text) > USUAL_BYTES or b'"$encoded"' in text
+        return self.codec is not None or len(text) > USUAL_BYTES or (b"$" in text and b'"$encoded"' in text)
 
     def wrap(self, value: Any) -> Any:
         if self.codec is None:

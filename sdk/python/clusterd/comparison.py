@@ -14,7 +14,7 @@ from typing import Any, Collection, Iterator, Mapping, Sequence
 
 from . import records
 from .converters import converter_for
-from .records import TAG, UNREADABLE
+from .records import ATOMS, TAG, UNREADABLE
 from .values import DICTIONARIES
 
 Entry = Mapping[str, Any]
@@ -80,7 +80,7 @@ def dropped_member(data: Any, value: Any) -> str:
 
 def _unknown_members(data: Any, value: Any, path: str) -> Iterator[tuple[str, Any, list[str], list[str]]]:
     """Yields each record whose data has other members than its fields: its path, itself, those, and absent fields."""
-    if type(data) not in (list, dict) or converter_for(type(value)):
+    if type(data) not in (list, dict) or converter_for(type(value)) or records.is_plain(value):
         return
     given = _untagged(data)
     fields = _names_in_json(value) if isinstance(given, dict) else None
@@ -90,11 +90,12 @@ def _unknown_members(data: Any, value: Any, path: str) -> Iterator[tuple[str, An
             yield from _unknown_members(item, parts.get(key), f"{path}[{key}]") if key in parts else ()
         return
     known = {name: field for field, names in fields.items() for name in names}
-    computed = getattr(type(value), "model_computed_fields", ())
-    if lost := [name for name in given if name not in known and name not in computed and name != UNREADABLE]:
+    unknown = [name for name in given if name not in known and name != UNREADABLE]
+    if lost := [name for name in unknown if name not in getattr(type(value), "model_computed_fields", ())]:
         yield path, value, lost, [field for field, names in fields.items() if given.keys().isdisjoint(names)]
     for name in filter(given.__contains__, known):
-        yield from _unknown_members(given[name], getattr(value, known[name], None), f"{path}.{name}")
+        if type(given[name]) not in ATOMS:
+            yield from _unknown_members(given[name], getattr(value, known[name], None), f"{path}.{name}")
 
 
 def _names_in_json(value: Any) -> Mapping[str, list[str]] | None:

@@ -46,7 +46,7 @@ def _search(value: Any, again: Any, data: Any, path: Path) -> Iterator[tuple[Pat
     if not records.is_record(value):
         given = records.parts_of(data)
         for key, part in parts.items():
-            if type(part) not in ATOMS:
+            if not records.is_plain(part):
                 yield from _search(part, others.get(key), given.get(key), (*path, key))
         return
     data = data if isinstance(data, dict) else parts
@@ -54,7 +54,8 @@ def _search(value: Any, again: Any, data: Any, path: Path) -> Iterator[tuple[Pat
     present = records.given_fields(sent) if records.is_model(type(value)) else data
     absent = [name for name in parts if name not in present]
     for name, part in parts.items():
-        inner = [] if name in absent else list(_search(part, others.get(name), data.get(name), (*path, name)))
+        is_leaf = name in absent or records.is_plain(part)
+        inner = [] if is_leaf else list(_search(part, others.get(name), data.get(name), (*path, name)))
         yield from inner
         varies = not inner and not is_same(part, others.get(name))
         if varies or name in absent:

@@ -130,6 +130,11 @@ class Definition:
         """The type into which a caller decodes the result."""
         return self.hints.get("return", Any)
 
+    @functools.cached_property
+    def takes_json(self) -> bool:
+        """Whether its arguments consist of JSON's own types alone."""
+        return all(values.is_json_type(hint) for name, hint in self.hints.items() if name != "return")
+
     def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:
         """Returns the JSON arguments of a call. `refuses` is as for to_checked_json."""
         try:

@@ -37,6 +37,7 @@ from .roundtrip import to_checked_json
 from .settings import InitialDecimals
 from .streams import Written
 from .transport import encode, encode_value, milliseconds
+from .values import is_json_type
 from .watchdog import Interrupted, Watch
 
 Entry = Mapping[str, Any]
@@ -89,6 +90,7 @@ class Execution:
         self.commands: list[Command] = []
         self.open: dict[int, Operation[Any]] = {}
         self.taken: dict[int, Wait[Any]] = {}  # The waits with a signal that the function has not received.
+        self.kept: dict[int, Any] = {}  # The results of runs, from their answer until their outcome.
         self.abandoned: list[Wait[Any]] = []  # Those of them that it has just cancelled.
         self.failed: list[Operation[Any]] = []  # The latest failures that it may not have noticed.
         self.invoked: dict[str, Definition] = {}  # The functions that it has called or started.
@@ -190,6 +192,8 @@ class Execution:
             return
         self.seq, self.time_ms, self._draws = outcome["seq"], max(outcome["time_ms"], self.time_ms), 0
         self._source = str(outcome.get("ref", outcome["type"]))
+        if self.kept:
+            self.kept.pop(outcome.get("ref", 0), None)
         self._started_ms = self._started_ms or self.time_ms
         self.loop.seconds = (self.time_ms - self._started_ms) / 1000
         if outcome["type"] == "cancel" and self.cancelled:
@@ -312,11 +316,13 @@ class Execution:
 
     # The function's life
 
-    def _convert(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None, step: str | None) -> Any:
-        """`hints` is None for data without an annotation, and `step` for the arguments."""
+    def _convert(
+        self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None, step: str | None, is_json: bool
+    ) -> Any:
+        """`hints` is None for data without an annotation, and `step` for the arguments. See is_json_type."""
         record = self._defaults.get(self._source)
-        value = decode(data) if hints is None else self._decode(data, decode, hints)
-        if (hints is None and not self._has_journal) or is_plain(value):  # This code has made it, or it has no fields.
+        value = decode(data) if hints is None or (is_json and not record) else self._decode(data, decode, hints)
+        if is_json or (hints is None and not self._has_journal) or is_plain(value):  # It has no fields, or is new.
             return value
         if renamed := renamed_field(data, value, [each[1] for each in record["filled"]] if record else ()):
             if self.doubts is not None and hints is not None and self.seq > self.after:
@@ -378,7 +384,7 @@ class Execution:
         self._seed = start["seed"]
         try:
             hints = [hint for name, hint in self.definition.hints.items() if name in start["args"]]
-            arguments = self._convert(start["args"], self.definition.decode, hints, None)
+            arguments = self._convert(start["args"], self.definition.decode, hints, None, self.definition.takes_json)
             if self.is_strict:
                 self.definition.signature.bind(**arguments)
         except Blocked:
@@ -477,12 +483,13 @@ class Execution:
                     listener(name, outcome["traceparent"])
             try:
                 value = data = outcome.get("value")
-                if operation.hint is not Any or type(data) not in ATOMS:
+                if operation.hint is not Any:
                     hints = [operation.hint] if operation.op == "signal" else []
-                    given = None if operation.hint is Any else hints
-                    value = self._convert(data, operation.convert, given, operation.name)
+                    value = self._convert(data, operation.convert, hints, operation.name, is_json_type(operation.hint))
+                elif type(data) not in ATOMS and not (operation.op == "run" and "is_plain" in outcome):
+                    value = self._convert(data, operation.convert, None, operation.name, operation.op != "run")
                 if isinstance(operation, Wait):
-                    if operation.hint is not Any and (lost := dropped_member(data, value)):
+                    if not is_json_type(operation.hint) and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
                     self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
                     operation.request = outcome.get("request")

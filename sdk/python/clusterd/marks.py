@@ -120,9 +120,17 @@ def _has_declared_type(model: Any, name: str, part: Any, data: Any) -> bool:
     return False
 
 
+def _needs_none(value: Any) -> bool:
+    """Whether it is a model whose fields are all set, readable and plain."""
+    if not records.is_model(type(value)):
+        return False
+    names = records.model_fields(type(value)).keys()
+    return names == vars(value).keys() and names <= records.given_fields(value) and is_plain(vars(value))
+
+
 def mark(value: Any, data: Any, marks_unset: bool = True) -> Any:
     """Returns `data`, which is the JSON of `value`, with marks for the models in it."""
-    if type(data) not in (list, dict) or converter_for(type(value)):
+    if type(data) not in (list, dict) or converter_for(type(value)) or is_plain(value) or _needs_none(value):
         return data
     value, parts = _parts(value, data)
     if type(data) is list:

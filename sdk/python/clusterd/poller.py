@@ -59,6 +59,15 @@ HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, whi
 _encode_members = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode  # They have no values.
 
 
+def _parse_response(text: bytes) -> Any:
+    """If the text has no mark, tag or encoded value, the results in it need not be searched for one."""
+    response = parse_json(text)
+    if b"\t" not in text and (b"$" not in text or not (b'"$python"' in text or b'"$encoded"' in text)):
+        for assignment in response.get("calls", ()) if type(response) is dict else ():
+            assignment["is_plain"] = True
+    return response
+
+
 class _Held:
     answer: tuple[Call, bytes] | None = None  # That of an activation, before any codec, for the middleware.
     alone = False  # A batch with this result was refused, so it is now sent by itself.
@@ -394,7 +403,7 @@ class Poller:
         poll = _Poll(self._pinned.node, batch, may_be_last, large, detailed, self._pauses.count(), logging)
         self._polls.add(poll)
         timeout = TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND
-        post = functools.partial(self._pinned.post, POLL_PATH, body, timeout)
+        post = functools.partial(self._pinned.post, POLL_PATH, body, timeout, _parse_response)
         expects_activation = bool(batch) and self._held[batch[0]].kind == "activation"
         self._mailbox.call(post, functools.partial(self._receive, poll), serial=expects_activation)
         self._offer_changed = self._offer_changed and large
@@ -463,6 +472,7 @@ class Poller:
             self._takes_retiring = self._runner.may_give_back = response.get("successors", False)
             self._takes_sequence = response.get("sequences", False)
             self._workflows.takes_details = self._protocol == 2
+            self._workflows.may_keep = response.get("keeping", False)
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))
         # A lost response may have had `reset`. The delay keeps frequent errors from doubling the results that are sent.

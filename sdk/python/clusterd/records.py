@@ -12,7 +12,7 @@ import functools
 import json
 import sys
 import typing
-from typing import Any, Collection, Iterator, Mapping, Tuple
+from typing import Any, Collection, Iterable, Iterator, Mapping, Tuple
 
 from .errors import Error
 
@@ -27,17 +27,58 @@ DECORATORS = ("validators", "field_validators", "root_validators", "model_valida
 CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
 
 
-def is_plain(value: Any) -> bool:
-    """Whether it is made of JSON's own types alone."""
-    kind = type(value)
-    if kind is dict:
-        for key, item in value.items():
-            if type(key) is not str or key == TAG or (type(item) not in ATOMS and not is_plain(item)):
+def is_plain(value: Any, finite: bool = False) -> bool:
+    """Whether it is made of JSON's own types alone. With `finite`, inf and nan do not count as such."""
+    return _are_plain((value,), finite)
+
+
+def _are_plain(items: Iterable[Any], finite: bool) -> bool:
+    """It visits every part of a large value, so it makes a call only for a container."""
+    for item in items:
+        kind = type(item)
+        if kind is str or kind is int:
+            continue
+        if kind is dict:
+            for key in item:
+                if type(key) is not str:
+                    return False
+            if TAG in item or not _are_plain(item.values(), finite):
                 return False
-        return True
-    if kind is list:
-        return ATOMS.issuperset(map(type, value)) or all(map(is_plain, value))
-    return kind in ATOMS
+        elif kind is list:
+            if not _are_plain(item, finite):
+                return False
+        elif kind is float:
+            if finite and item - item:  # The difference is nan for inf and nan.
+                return False
+        elif kind is not bool and item is not None:
+            return False
+    return True
+
+
+def plain_copy(value: Any, levels: int) -> Any:
+    """Gives what decoding the JSON of a plain value would give, in less time.
+
+    Raises TypeError for any other value, and if it has more levels of lists and dictionaries.
+    """
+    return _copy_parts(holder := [value], enumerate(holder), levels)[0]
+
+
+def _copy_parts(container: Any, parts: Iterable[tuple[Any, Any]], levels: int) -> Any:
+    """Takes a shallow copy and its positions and parts, and replaces the lists and dictionaries in it with copies."""
+    for position, part in parts:
+        kind = type(part)
+        if kind is str or kind is int:
+            continue
+        if kind is dict and levels and TAG not in part:
+            for key in part:
+                if type(key) is not str:
+                    raise TypeError
+            container[position] = _copy_parts(part.copy(), part.items(), levels - 1)
+        elif kind is list and levels:
+            container[position] = _copy_parts(part.copy(), enumerate(part), levels - 1)
+        elif kind not in ATOMS:
+            raise TypeError
+    return container
 
 
 @functools.lru_cache(maxsize=1024)
@@ -49,16 +90,30 @@ def is_model(kind: Any) -> bool:
     return isinstance(kind, type) and _is_model(kind)
 
 
+@functools.lru_cache(maxsize=1024)
+def _is_record(kind: Any) -> bool:
+    return _is_model(kind) or hasattr(kind, "__dataclass_fields__")
+
+
 def is_record(value: Any) -> bool:
-    return hasattr(type(value), "__dataclass_fields__") or is_model(type(value))
+    kind: Any = type(value)
+    return _is_record(kind)
+
+
+@functools.lru_cache(maxsize=1024)
+def _is_secret(kind: Any) -> bool:
+    return hasattr(kind, "get_secret_value")  # This is slow for the class of a model.
 
 
 def is_secret(value: Any) -> bool:
-    return hasattr(type(value), "get_secret_value")
+    kind: Any = type(value)
+    return _is_secret(kind)
 
 
 def model_fields(kind: Any) -> Mapping[str, Any]:
-    found: Mapping[str, Any] = kind.model_fields if hasattr(kind, "model_construct") else kind.__fields__
+    found: Mapping[str, Any] | None = vars(kind).get("__pydantic_fields__")  # The public name is slow from 2.10 on.
+    if found is None:
+        found = kind.model_fields if hasattr(kind, "model_construct") else kind.__fields__
     return found
 
 
@@ -140,10 +195,16 @@ def given_fields(model: Any) -> set[str]:
     return found
 
 
+@functools.lru_cache(maxsize=1024)
 def excluded_fields(kind: Any) -> list[str]:
     """The fields that a model must never write."""
     found = model_fields(kind) if is_model(kind) else {}
     return [name for name, field in found.items() if getattr(field, "field_info", field).exclude is True]
+
+
+@functools.lru_cache(maxsize=1024)
+def _dataclass_fields(kind: Any) -> tuple[str, ...]:
+    return tuple(field.name for field in dataclasses.fields(kind))
 
 
 def _has_descriptor(kind: type, name: str) -> bool:
@@ -152,16 +213,19 @@ def _has_descriptor(kind: type, name: str) -> bool:
 
 def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
     """Returns the value of each field that can be read, and the error of each other one."""
-    kind, found, errors = type(record), {}, {}
-    if is_model(kind):
-        known: Collection[str] = model_fields(kind)
+    kind: Any = type(record)
+    found, errors = {}, {}
+    if _is_model(kind):
+        known: Collection[str] = (declared := model_fields(kind))
+        if vars(record).keys() == declared.keys() and not getattr(record, "__pydantic_extra__", None):
+            return dict(vars(record)), {}
         found = {  # Pydantic 1 keeps extra members there. A relationship of SQLModel is not one.
             name: value for name, value in vars(record).items()
             if name in known or (name in given_fields(record) and not _has_descriptor(kind, name))
         }
         found.update(getattr(record, "model_extra", None) or {})
     else:
-        known = [field.name for field in dataclasses.fields(kind)]
+        known = _dataclass_fields(kind)
     for name in known:
         try:
             if name not in found:
@@ -281,6 +345,17 @@ def walk(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
     for key, part in parts_of(value).items():
         if type(part) not in ATOMS:
             yield from walk(part, (*path, key))
+
+
+def models_in(value: Any, path: Path, found: list[tuple[Path, Any]]) -> list[tuple[Path, Any]]:
+    """Adds the models among what `walk` yields to `found`, and returns that."""
+    kind: Any = type(value)
+    if _is_model(kind):
+        found.append((path, value))
+    for key, part in parts_of(value).items():
+        if type(part) not in ATOMS and not is_plain(part):
+            models_in(part, (*path, key), found)
+    return found
 
 
 def find(value: Any, path: Path) -> Any:

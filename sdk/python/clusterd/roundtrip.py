@@ -59,7 +59,7 @@ def _unreadable(value: Any, path: Path) -> Iterator[Difference]:
         return
     if not is_record(value):
         for position, part in records.parts_of(value).items():
-            if type(part) not in ATOMS:
+            if type(part) not in ATOMS and not is_plain(part):
                 yield from _unreadable(part, (*path, [position]))
         return
     found, errors = records.read_fields(value)
@@ -67,34 +67,37 @@ def _unreadable(value: Any, path: Path) -> Iterator[Difference]:
         text = f" has fields that cannot be read, so using them will raise an error: {', '.join(names)}"
         yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); load them before you send it", False)
     for name, part in found.items():
-        if type(part) not in ATOMS and name not in records.excluded_fields(type(value)):
+        if type(part) not in ATOMS and not is_plain(part) and name not in records.excluded_fields(type(value)):
             yield from _unreadable(part, (*path, name))
 
 
 def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], bool] = always) -> Any:
     """Returns plain JSON for a receiver that has the annotation `hint`: object for none, and Any if unknown.
 
+    That may be the value itself, so encode it before the program can change it.
     Raises TypeError if the receiver would get other data, unless `refuses` then returns False.
     """
     if (type(value) is hint or hint is Any) and type(value) in EXACT_ATOMS:
         return value
-    has_classes = not is_plain(value)
-    if has_classes:
-        load_fields(value, where, warn)
-    data = to_json(value)
-    if has_classes:
-        data = marks.mark(value, data)
-        try:
-            found = _worst(_compare(value, from_json(data, hint, where), hint, (), hint is not Any))
-        except Exception as error:
-            found = Difference((), f" cannot be read back: {error}", True)
-        if found and (found.loses_data or hint is not Any):
-            _report(found, where, refuses, warn)
-        if not (found and found.loses_data):
-            warn_of_lost_number(value, lambda: "null" in json.dumps(data), where)
-    elif found := next(_plain_changes(data, hint, ()), None):
-        warn(found.describe(where))
+    if is_plain(value, finite=True):
+        return _as_it_is(value, hint, where)
+    load_fields(value, where, warn)
+    data = marks.mark(value, to_json(value))
+    try:
+        found = _worst(_compare(value, from_json(data, hint, where), hint, (), hint is not Any))
+    except Exception as error:
+        found = Difference((), f" cannot be read back: {error}", True)
+    if found and (found.loses_data or hint is not Any):
+        _report(found, where, refuses, warn)
+    if not (found and found.loses_data):
+        warn_of_lost_number(value, lambda: "null" in json.dumps(data), where)
     return data
+
+
+def _as_it_is(plain: Any, hint: Any, where: str) -> Any:
+    if found := next(_plain_changes(plain, hint, ()), None):
+        warn(found.describe(where))
+    return plain
 
 
 def warn_of_lost_number(value: Any, has_null: Callable[[], bool], where: str) -> None:
@@ -131,6 +134,8 @@ def to_checked_message(
     `refuses_declared` replaces `refuses_model` if the serialization that the fields declare explains all changes.
     """
     data = to_checked_json(value, Any, where, refuses)
+    if data is value:  # It has no records.
+        return data
     changes = sorted(_record_changes(value, ()), key=lambda each: bool(each.is_declared))
     if found := next((each for each in changes if each.loses_data), None):
         _report(found, where, refuses_declared if found.is_declared else refuses_model, warn)
@@ -160,8 +165,12 @@ def _record_changes(value: Any, path: Path) -> Iterator[Difference]:
 
 def to_checked_result(value: Any, hint: Any) -> Any:
     """The result of a step or a run must fit its annotation, because the function could not continue otherwise."""
-    if type(value) is not hint and is_plain(value):
-        from_json(value, hint, "the result")
+    if type(value) is not hint:
+        is_json = is_plain(value, finite=True)
+        if is_json or is_plain(value):
+            from_json(value, hint, "the result")
+        if is_json:
+            return _as_it_is(value, hint, "the result")
     return to_checked_json(value, hint, "the result")
 
 
@@ -227,7 +236,7 @@ def _worst(differences: Iterator[Difference]) -> Difference | None:
 
 
 def is_same(one: Any, other: Any) -> bool:
-    return next(_compare(one, other, SAME, (), True), None) is None
+    return _is_equal_json(one, other) or next(_compare(one, other, SAME, (), True), None) is None
 
 
 def _compare(sent: Any, got: Any, hint: Any, path: Path, strict: bool) -> Iterator[Difference]:
@@ -354,6 +363,12 @@ def _has_json_form(value: Any) -> bool:
     return False
 
 
+def _is_equal_json(sent: Any, got: Any) -> bool:
+    if type(sent) in ATOMS:
+        return type(got) in ATOMS and sent == got
+    return is_plain(sent, finite=True) and is_plain(got) and sent == got
+
+
 def _compare_records(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Difference]:
     (fields, errors), arrived = records.read_fields(sent), records.field_values(got)
     for name in records.unreadable_fields(sent) if errors else ():
@@ -362,7 +377,7 @@ def _compare_records(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Dif
     for name, value in fields.items():
         if name not in arrived:
             yield Difference((*path, name), " would be lost", True)
-        elif type(value) not in ATOMS or type(arrived[name]) not in ATOMS or value != arrived[name]:
+        elif not _is_equal_json(value, arrived[name]):
             found = _compare(value, arrived[name], _field_hint(type(got), name, hint), (*path, name), True)
             yield from (_explained(each, type(sent), name) for each in found)
     for name in arrived if len(arrived) > len(fields) and type(got) is type(sent) else ():

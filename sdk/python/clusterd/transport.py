@@ -31,6 +31,7 @@ from .local import current_url
 from .logs import Public, log, warn
 from .loop import in_workflow
 from .monitor import INTERVAL_SECONDS, Monitor
+from .records import plain_copy
 from .values import to_json
 
 T = TypeVar("T")
@@ -56,6 +57,9 @@ GATEWAY_SECONDS = 2.0  # The same for a proxy's errors, which may be slow. A wor
 FAILURES = (OSError, http.client.HTTPException, APIError)
 
 _encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), default=to_json)
+_plain_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), check_circular=False)
+_AS_BRACKETS = bytes.maketrans(b"{}", b"[]")
+_NOT_STRUCTURE = bytes(set(range(256)).difference(b'[]{}"'))
 _jitter = random.SystemRandom()  # Leaves the program's own random sequence alone.
 _transports: weakref.WeakSet[Transport] = weakref.WeakSet()
 _deadline = contextvars.ContextVar("clusterd_deadline", default=math.inf)
@@ -69,19 +73,41 @@ def encode(value: Any) -> bytes:
 
 def encode_value(value: Any) -> bytes:
     """Also refuses what would make a node refuse the whole request that carries the value."""
-    text = encode(value)
+    text = _sendable(encode(value))
+    if len(text) > 2 * VALUE_DEPTH and _is_too_deep(text):
+        raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
+    return text
+
+
+def encode_plain(value: Any) -> tuple[bytes, Any] | None:
+    """Returns the same JSON and a copy of the value, or None unless it needs no conversion and a node accepts it."""
+    try:
+        copy = plain_copy(value, VALUE_DEPTH)
+        return _sendable(_plain_encoder.encode(copy).encode()), copy
+    except (TypeError, ValueError):
+        return None
+
+
+def _sendable(text: bytes) -> bytes:
     if len(text) > VALUE_BYTES:
         raise ValueError(f"it has {len(text)} bytes, but the limit is 64 MiB; use a file")
-    if b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
+    if b"\\" in text and b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
         raise ValueError("text cannot contain the character NUL; use bytes")
-    if len(text) > VALUE_DEPTH and text.count(b"[") + text.count(b"{") > VALUE_DEPTH:
-        level = [] if isinstance(value, str) else [value]
-        for _ in range(VALUE_DEPTH):
-            groups = (each.values() if isinstance(each, dict) else each for each in level)
-            level = [inner for group in groups for inner in group if isinstance(inner, (list, dict))]
-        if level:
-            raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
     return text
+
+
+def _is_too_deep(text: bytes) -> bool:
+    """Reduces the JSON to its brackets outside of strings. Each round then removes the innermost pairs."""
+    shape = text.translate(_AS_BRACKETS, _NOT_STRUCTURE)
+    if shape.count(b"[") <= VALUE_DEPTH:
+        return False
+    if b"\\" in text:
+        shape = text.replace(b"\\\\", b"").replace(b'\\"', b"").translate(_AS_BRACKETS, _NOT_STRUCTURE)
+    shape = b"".join(shape.replace(b'""', b"").split(b'"')[::2])
+    for _ in range(VALUE_DEPTH):
+        if not (shape := shape.replace(b"[]", b"")):
+            return False
+    return True
 
 
 def _integer(digits: str) -> int | decimal.Decimal:
@@ -94,7 +120,7 @@ def _integer(digits: str) -> int | decimal.Decimal:
 def parse_json(text: bytes | str) -> Any:
     """The holder of a link chooses some of the text, so an integer with too many digits becomes a Decimal."""
     text = text if isinstance(text, str) else text.decode()
-    if marks.MARK in text:
+    if "\t" in text and marks.MARK in text:  # The search for one character is much faster.
         return marks.read(text, parse_int=_integer)
     try:
         return json.loads(text)
@@ -185,11 +211,11 @@ def backoff(failures: int) -> float:
     return min(0.02 * (1 << min(failures, 6)), 1.0) * _jitter.uniform(0.5, 1.0)
 
 
-def read_json(response: Response) -> Any:
+def read_json(response: Response, parse: Callable[[bytes], Any] = parse_json) -> Any:
     """A proxy may cut a body short or send a page of its own. Such a response counts as lost."""
     body = response.read()
     try:
-        return parse_json(body)
+        return parse(body)
     except ValueError:
         kind = response.getheader("Content-Type", "none")
         raise ConnectionError(f"the response is cut short or is not JSON (Content-Type: {kind:.100})") from None
@@ -203,8 +229,8 @@ def refusal(response: Response, body: bytes) -> APIError:
         if isinstance(problem := json.loads(body), dict):
             return APIError(status, problem)
     # A proxy explains a refusal in the title of a page, or in a line of text.
-    is_plain = response.getheader("Content-Type").startswith("text/plain")
-    found = re.search(rb"(.{1,200})" if is_plain else rb"(?i)<title>([^<]{1,200})", body)
+    is_text = response.getheader("Content-Type").startswith("text/plain")
+    found = re.search(rb"(.{1,200})" if is_text else rb"(?i)<title>([^<]{1,200})", body)
     cause = re.sub(rb"[^!-~]+", b" ", found[1]).strip().decode() if found else ""
     return APIError(status, {"detail": f"HTTP status {status}: {cause}"} if cause else {})
 
@@ -646,7 +672,7 @@ class Pinned:
             self._unanswered_at = math.inf
         return is_due
 
-    def post(self, path: str, body: bytes, timeout: float) -> Any:
+    def post(self, path: str, body: bytes, timeout: float, parse: Callable[[bytes], Any] = parse_json) -> Any:
         if self._identity is None:
             identity = self._transport.identify(self.node, min(timeout, RESPONSE_SECONDS))
             with self._lock:  # Of several threads, the first one decides.
@@ -658,7 +684,7 @@ class Pinned:
                 with self._transport.open(self.node, "POST", path, body, headers, timeout) as response:
                     if warning := _WARNING.search(response.getheader("Warning")):
                         log.warning("%s", Public(warning[1]))
-                    return read_json(response)
+                    return read_json(response, parse)
             except APIError as error:
                 misses, now = misses + 1, time.monotonic()
                 if self._identity and is_gateway_error(error) and now < give_up_at:

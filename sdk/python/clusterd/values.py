@@ -147,7 +147,7 @@ def _unset_fields(model: Any) -> list[Any]:
     """A model's JSON does not say which fields had their defaults, but `exclude_unset` depends on it."""
     found = [
         [list(path), sorted(records.model_fields(type(part)).keys() - records.given_fields(part))]
-        for path, part in records.walk(model) if is_model(type(part))
+        for path, part in records.models_in(model, (), [])
     ]
     return [each for each in found if each[1]]
 
@@ -316,11 +316,11 @@ def _load_model(kind: Any, data: Any) -> Any:
 def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
     """Undoes to_json(value, tagged=True). `scope` is searched for a class that has left its module."""
     if isinstance(data, list):
-        return [from_tagged(item, scope) for item in data]
+        return [item if type(item) in ATOMS else from_tagged(item, scope) for item in data]
     if not isinstance(data, dict):
         return data
     if TAG not in data:
-        return {key: from_tagged(item, scope) for key, item in data.items()}
+        return {key: item if type(item) in ATOMS else from_tagged(item, scope) for key, item in data.items()}
     name, content = data[TAG], data["value"]
     if name == "text":
         return "".join(part if isinstance(part, str) else chr(part) for part in content)
@@ -369,6 +369,13 @@ def _find_class(name: str, scope: Mapping[str, Any]) -> Any:
         f"the class {path} is not in {module}; if it has moved, import it under that name in the workflow's module; "
         "if it is created at run time, send plain data instead, such as the `_asdict()` of a named tuple"
     )
+
+
+def is_json_type(hint: Any) -> bool:
+    """Whether from_json gives only JSON's own types for an annotation, so that its result has no records to check."""
+    if hint is Any or hint is object or hint is dict or hint is list or (type(hint) is type and hint in ATOMS):
+        return True
+    return typing.get_origin(hint) in (list, dict, *UNIONS) and all(map(is_json_type, typing.get_args(hint)))
 
 
 def hint_name(hint: Any) -> str:
@@ -420,10 +427,14 @@ def from_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
         return _from_record(data, kind, dict(zip(getattr(kind, "__parameters__", ()), parts)), where)
     elif kind in MAPPINGS:
         key, item = parts or (Any, Any)
+        if type(data) is dict and item is Any and (key is Any or key is str):
+            return dict(marks.without_marks(data))
         if isinstance(data, dict):
             return {_from_key(str(k), key, where): from_json(v, item, f"{where}[{k!r}]") for k, v in data.items()}
     elif kind in SEQUENCES or kind in COLLECTIONS.values():
         fixed = kind is tuple and bool(parts) and parts[-1] is not Ellipsis
+        if kind is list and type(data) is list and (not parts or parts[0] is Any):
+            return list(marks.without_marks(data))
         if kind is list and type(data) is list and parts and parts[0] in (str, int, float, bool):
             if set(map(type, data)) <= {parts[0]}:
                 return list(data)

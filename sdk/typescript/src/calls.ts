@@ -42,6 +42,8 @@ export interface Assignment extends Origin {
   timeout_ms?: number;
   retries_left?: number;
   crashes?: number;
+  /** Set by the poller if the input has no tags. */
+  isPlain?: boolean;
 }
 
 /** One attempt of a call. */
@@ -171,6 +173,8 @@ export class Attempt implements Call {
   run?: Run;
   source?: Source;
   onCall?: () => void;
+  /** A copy of the result of a `ctx.run`, if that is plain data. */
+  kept?: unknown;
   /** Called if its function still runs some time after its timeout. */
   onStuck?: () => void;
   #timeoutMs = Infinity;
@@ -376,7 +380,9 @@ export class Attempt implements Call {
     try {
       if (plain) return checkSize(encodePlain(output, "the result"), "the result", INLINE_BYTES_MAX);
       const warn = (warning: string) => this.log(`warning: ${warning}`);
-      return (exact ? packExact : pack)(output, "the result", warn);
+      return exact
+        ? packExact(output, "the result", warn, (copy) => (this.kept = copy))
+        : pack(output, "the result", warn);
     } catch (error) {
       return { ...describe(error), traceback: "", retry: false, thrown: error };
     }

@@ -79,10 +79,18 @@ interface PollResponse {
   reset: boolean;
   protocol?: number;
   retry_times?: boolean;
+  keeping?: boolean;
   successors?: boolean;
   sequences?: boolean;
   warnings?: { process: string; message: string }[];
   signatures?: { process: string; signature: string }[];
+}
+
+/** If no name in the text begins with "$", the results in it need not be searched for a tag. */
+function parseResponse(text: string): unknown {
+  const response = decode(text) as Partial<PollResponse> | null;
+  if (!(text.includes("$") && text.includes('"$'))) for (const call of response?.calls ?? []) call.isPlain = true;
+  return response;
 }
 
 function sizeOf({ result }: Held): number {
@@ -116,6 +124,8 @@ export class Poller {
   readonly #stoppingCalls = new Set<CallId>(); // Cancelled, but their code still runs.
   readonly #lateCalls = new Set<CallId>(); // Likewise, even after their timeouts. That holds back their retries.
   protocol = 1; // What the node has said, or 0 before release 0.3. A node refuses the members of later protocols.
+  /** Whether the cluster takes `kept` in the command of a run. */
+  mayKeep = false;
   #takesRetryTimes = false;
   #takesRetiring?: Pinned; // The node that has said that it accepts `retiring`.
   #takesSequence?: Pinned; // Likewise for `sequence`.
@@ -369,7 +379,7 @@ export class Poller {
   }
 
   #post(pinned: Pinned, body: string, timeoutMs: number): Promise<PollResponse> {
-    return pinned.post("/v1/workers/poll", body, timeoutMs, this.#polls.signal);
+    return pinned.post("/v1/workers/poll", body, timeoutMs, this.#polls.signal, parseResponse);
   }
 
   #takeLarge(): Map<CallId, Held> | undefined {
@@ -522,6 +532,7 @@ export class Poller {
     if (this.#allocation && this.protocol === 1 && (response.protocol ?? 1) >= 2) this.offerAgain();
     if (!this.#plain) this.protocol = response.protocol ?? 1;
     this.#takesRetryTimes = response.retry_times ?? false;
+    this.mayKeep = response.keeping ?? false;
     if (response.successors && this.#wantsSuccessor && this.#takesRetiring !== this.#pinned) this.offerAgain();
     this.#takesSequence = response.sequences ? this.#pinned : undefined;
     this.#takesRetiring = response.successors ? this.#pinned : undefined;

@@ -154,10 +154,10 @@ export function readBytes(response: Response): Promise<Buffer> {
 }
 
 /** A proxy may cut a body short or send a page of its own. Such a response counts as lost. */
-export async function readJson<T>(response: Response): Promise<T> {
+export async function readJson<T>(response: Response, parse = decode): Promise<T> {
   const text = (await readBytes(response)).toString();
   try {
-    return decode(text) as T;
+    return parse(text) as T;
   } catch (error) {
     const type = response.headers["content-type"]?.slice(0, 100) ?? "none";
     throw new NetworkError(`the response is cut short or is not JSON (Content-Type: ${type})`, { cause: error });
@@ -580,7 +580,13 @@ export class Pinned {
     return isDue;
   }
 
-  async post<T>(path: string, body: Request["body"], timeoutMs: number, signal?: AbortSignal): Promise<T> {
+  async post<T>(
+    path: string,
+    body: Request["body"],
+    timeoutMs: number,
+    signal?: AbortSignal,
+    parse = decode,
+  ): Promise<T> {
     if (this.#identity === undefined) {
       const identity = await this.transport.identify(this.node, Math.min(timeoutMs, RESPONSE_MS), signal);
       this.#identity ||= identity; // If there are several requests, the first one decides.
@@ -592,7 +598,7 @@ export class Pinned {
         const response = await this.transport.open(this.node, request, signal);
         const warning = /199 - "([^"]*)"/.exec(response.headers.warning ?? "");
         if (warning) console.error(`warning: ${warning[1]}`);
-        return await readJson<T>(response);
+        return await readJson<T>(response, parse);
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         const now = steadyNow();

@@ -9,6 +9,7 @@
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual, types } from "node:util";
 import { converterOf, rebuild, type Converted, type Converter } from "./converters.js";
+import { stringifyPlain, type Keep } from "./plain.js";
 import { mask } from "./secrets.js";
 
 const DEPTH_MAX = 120; // A node accepts 128 levels, including those of the request.
@@ -63,8 +64,12 @@ function tagged(tag: string, text: string): string {
   return `{"$${tag}":${text}}`;
 }
 
+function isUnsendable(text: string): boolean {
+  return MAYBE_UNSENDABLE.test(text) && UNSENDABLE.test(text);
+}
+
 function writeString(value: string, exact: boolean): string {
-  if (!MAYBE_UNSENDABLE.test(value) || !UNSENDABLE.test(value)) return JSON.stringify(value);
+  if (!isUnsendable(value)) return JSON.stringify(value);
   if (exact) return tagged("string", JSON.stringify(JSON.stringify(value)));
   throw new Refusal("contains a NUL character or an unpaired surrogate; send it as base64");
 }
@@ -116,7 +121,7 @@ function writeMembers(value: object, exact: boolean, depth: number): string {
   for (const key of keys) {
     const member = (value as Record<string, unknown>)[key];
     if (member === undefined) continue;
-    if (exact && ((!text && key[0] === "$") || UNSENDABLE.test(key)))
+    if (exact && ((!text && key[0] === "$") || isUnsendable(key)))
       return tagged("object", writeArray(Object.entries(value), exact, depth + 1));
     text += `${text ? "," : ""}${writeString(key, false)}:${writeMember(member, key, exact, depth)}`;
   }
@@ -289,7 +294,16 @@ function write(value: unknown, exact: boolean, depth: number): string {
   }
 }
 
-function writeTop(value: unknown, exact: boolean, withConverters: boolean, what: string, warn?: Warn): string {
+function writeTop(
+  value: unknown,
+  exact: boolean,
+  withConverters: boolean,
+  what: string,
+  warn?: Warn,
+  keep?: Keep,
+): string {
+  const plain = typeof value === "object" && value !== null && stringifyPlain(value, DEPTH_MAX, keep);
+  if (plain) return plain;
   const outer = { changes, converts }; // A toJSON method or a converter may encode something itself.
   changes = undefined;
   converts = withConverters;
@@ -428,8 +442,9 @@ export function pack(value: unknown, what: string, warn?: Warn): string {
   return checkSize(encode(value, what, warn), what);
 }
 
-export function packExact(value: unknown, what: string, warn?: Warn): string {
-  return checkSize(encodeExact(value, what, warn), what);
+/** @param keep Gets a copy of a value that is plain data. */
+export function packExact(value: unknown, what: string, warn?: Warn, keep?: Keep): string {
+  return checkSize(writeTop(value, true, true, what, warn, keep), what);
 }
 
 export { restore as unpack, restoreExact as unpackExact };

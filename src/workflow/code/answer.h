@@ -89,6 +89,7 @@ struct code_command {
 	struct slice limit_by; /* JSON; empty: none */
 	bool interruptible, jitter;
 	bool started, failed, retry, timed_out;
+	bool kept;               /* the worker has kept the output, so its next activation need not repeat it */
 	struct code_error error; /* also of `fail` */
 	uint64_t settled;
 	bool compensated;

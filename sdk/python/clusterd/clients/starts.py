@@ -237,12 +237,12 @@ class Starts(Base, Starting[int]):
         """
         if wrong := sorted(options.keys() & {"key", "named"}):
             raise TypeError(f"start_many takes no {wrong[0]}")
-        items: list[dict[str, Any]] = [{"args": target_of(workflow, "workflow", (), each)[1]} for each in arguments]
+        items = [encode(target_of(workflow, "workflow", (), each).arguments) for each in arguments]
         keys = [""] * len(items) if keys is None else keys
         given = [str(as_text("key", "" if key is None else key)) for key in keys]
         if len(given) != len(items):
             raise ValueError(f"there are {len(given)} keys for {len(items)} starts")
-        texts = [encode({**item, "key": key}) for item, key in zip(items, given)]
+        texts = [b'{"args":%b,"key":%b}' % (item, encode(key)) for item, key in zip(items, given)]
         name = workflow if isinstance(workflow, str) else definition_of(workflow, "workflow").name
         _introduce(workflow)
         query = {**prepare_start(name, (), **options)[1], "key": None, "reuse_key": "true" if reuse_key else None}

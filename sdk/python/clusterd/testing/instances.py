@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import json
 import math
@@ -34,7 +35,7 @@ class Message:
 
 
 def message_of(name: str, key: Any, value: Any) -> Message:
-    return Message(name, to_json(key), to_checked_message(value, f"the signal {name}"))
+    return Message(name, to_json(key), copy.deepcopy(to_checked_message(value, f"the signal {name}")))
 
 
 class Chunks(Output):

@@ -172,7 +172,7 @@ class Simulation:
 
     def _start(self, workflow: Any, args: Any, named: Any) -> TestInstance[Any]:
         definition = definition_of(workflow, "workflow")
-        instance = self._create(definition, definition.bind(args, named), {})
+        instance = self._create(definition, copy.deepcopy(definition.bind(args, named)), {})
         self.published = instance.published
         for after, action in self._script:
             self._later(after, functools.partial(action, instance))

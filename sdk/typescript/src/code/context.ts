@@ -176,6 +176,7 @@ export class Context<Args = object> {
     const reject = (error: unknown) => scopes.run({ player: execution }, fail, error); // For strays.ts.
     const resolve = (outcome: Success) => {
       if (op === "signal") operation.taken = name;
+      if (op === "run" && outcome.isPlain) return settle(outcome.value);
       settle(WITHOUT_RESULT.includes(op) ? undefined : convert(outcome.value, outcome));
     };
     const ref = execution.issue({ op, name, resolve, reject, instance }, members, run, needs);

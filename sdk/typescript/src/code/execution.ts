@@ -56,6 +56,7 @@ export class Execution {
   onStall?: (message: string) => void; // Called as soon as the watchdog has stopped the function.
   ctx?: Context;
   checkedRuns = 0;
+  kept?: Map<number, unknown>; // The results of runs, from their answer until their outcome.
   readonly interrupted: string[] = []; // The steps that were cancelled or have timed out.
   isSilent = false; // Set if it is replayed only to see what it does, and none of its commands is sent.
   /** Set if the replay decides whether the instance may move to this code, so that any doubt blocks it. */
@@ -275,6 +276,7 @@ export class Execution {
     } else {
       const open = this.#open.get(outcome.ref);
       this.#open.delete(outcome.ref);
+      this.kept?.delete(outcome.ref);
       if (open && isStep(open) && outcome.type === "failure" && outcome.error.cause === "timeout")
         this.interrupted.push(open.name);
       if (open && outcome.type === "result" && outcome.traceparent && !this.isRepeating)

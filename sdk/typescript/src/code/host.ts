@@ -110,6 +110,16 @@ function quickly(begun: Early[]): Promise<void> {
   });
 }
 
+/** Puts the results that the worker has kept into their outcomes. Returns whether the outcomes are then complete. */
+function addKept({ kept, position }: Execution, outcomes: Outcome[], until: number): boolean {
+  for (const outcome of outcomes) {
+    if (outcome.type !== "result" || !outcome.kept || outcome.seq <= position || outcome.seq > until) continue;
+    if (!kept?.has(outcome.ref)) return false;
+    [outcome.value, outcome.isPlain] = [kept.get(outcome.ref), true];
+  }
+  return true;
+}
+
 function reportEnd({ code, workflow, instance, origin, ending }: Execution): void {
   for (const middleware of code.middleware) middleware[ENDED]?.({ workflow, instance, ...origin, ...ending! });
 }
@@ -250,6 +260,7 @@ export class Host {
     const known = token && cached?.token === token ? cached : undefined;
     const execution = known?.execution ?? this.#newExecution(assignment);
     execution.origin.retried = retried;
+    if (assignment.isPlain) for (const entry of entries ?? []) if (entry.type === "result") entry.isPlain = true;
     const activate = () => this.#activate(serving, execution);
     execution.onRun = (run, isNew) => {
       const mayStart =
@@ -259,8 +270,8 @@ export class Host {
     if (known) known.token = undefined; // If this answer is not recorded, the function is ahead of the journal.
     // After an answer with more commands to follow, the function has had some or all of these outcomes.
     if (known && (execution.over || known.until >= until)) return queueMicrotask(activate);
-    if (entries && !delayedCancel(entries) && (known || (!token && entries[0]?.type === "start")))
-      return execution.deliverThen(entries, until, activate);
+    const fits = entries && (known ? addKept(execution, entries, until) : !token && entries[0]?.type === "start");
+    if (fits && !delayedCancel(entries)) return execution.deliverThen(entries, until, activate);
     const caughtUp: Promise<unknown> = known
       ? this.#readNew(assignment, execution, known.until).then(({ outcomes }) => execution.deliver(outcomes, until))
       : this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until));
@@ -305,7 +316,7 @@ export class Host {
   #answer(serving: Serving, execution: Execution): void {
     for (const command of execution.commands) {
       const early = command.run && serving.begun.get(command.run.ref);
-      if (early && isComplete(early)) this.#report(serving, command, early);
+      if (early && isComplete(early)) this.#report(serving, execution, command, early);
       else if (early && execution.isOpen(early.attempt.ref)) extend(command, '"started":true');
     }
     const token = `${this.#tokenPrefix}-${++this.#answers}`;
@@ -329,10 +340,13 @@ export class Host {
   }
 
   /** Puts the result of a run into its command. */
-  #report({ assignment }: Serving, command: Command, { attempt, ended }: Early): void {
+  #report({ assignment }: Serving, execution: Execution, command: Command, { attempt, ended }: Early): void {
     this.#takeEarly(attempt.instance, attempt.ref);
     attempt.logTo((text) => this.session.log(assignment.call, text, attempt.ref));
-    extend(command, resultMembers(ended!, this.session.protocol));
+    const keeps = attempt.kept !== undefined && typeof ended === "string" && this.session.mayKeep;
+    if (keeps) (execution.kept ??= new Map()).set(attempt.ref, attempt.kept);
+    attempt.kept = undefined;
+    extend(command, (keeps ? '"kept":true,' : "") + resultMembers(ended!, this.session.protocol));
   }
 
   // --- runs

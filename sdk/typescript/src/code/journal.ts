@@ -22,6 +22,10 @@ export type Outcome = { seq: number; time_ms: number } & (
       request?: number;
       traceparent?: string;
       strict?: boolean;
+      /** Set in place of `value` if the worker has kept that. */
+      kept?: boolean;
+      /** Set if the value has no tags and is delivered only once, so that the function can have it as it is. */
+      isPlain?: boolean;
     }
   | { type: "failure"; ref: number; error: Failure }
   | { type: "cancel"; interrupted?: string[]; since?: number; /** Set by `placeCancel`. */ overtaken?: number[] }

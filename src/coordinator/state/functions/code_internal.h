@@ -183,6 +183,8 @@ bool operation_was_denied(const struct machine *machine, const struct catalog_ca
 
 /* code_journal.c */
 void journal_start(struct code_state *state, struct slice args);
+/* Closes a run with the output in its command. */
+int journal_output(struct machine *machine, struct call *run, const struct code_command *command);
 /* Closes a wait with the signal at `seq`. */
 int journal_signal(struct machine *machine, struct call *wait, struct slice name, uint64_t seq,
                    struct text *take_value);

@@ -51,14 +51,18 @@ static void copy_member(struct json_writer *json, struct slice object, const cha
 		json_write_raw(json, name, value);
 }
 
-/* Without a reference it is the cancellation. `detail` is that of the event, and may be empty for all but a signal. */
+/* Without a reference it is the cancellation. `detail` is that of the event, and may be empty for all but a signal.
+ * `value` is empty for an output that the worker has kept. */
 static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uint32_t ref, bool failed,
                           struct slice value, struct slice detail)
 {
 	entry_begin(json, seq, time, ref == 0 ? "cancel" : failed ? "failure" : "result");
 	if (ref != 0) {
 		json_write_uint(json, "ref", ref);
-		json_write_raw(json, failed ? "error" : "value", value);
+		if (value.size != 0)
+			json_write_raw(json, failed ? "error" : "value", value);
+		else
+			json_write_bool(json, "kept", true);
 	} else {
 		copy_member(json, detail, "interrupted");
 		copy_member(json, detail, "since");
@@ -84,13 +88,13 @@ void journal_start(struct code_state *state, struct slice args)
 }
 
 /* `detail` is an open object in the machine's scratch buffer. */
-static int record(struct machine *machine, struct code_state *state, const char *event, const struct call *call,
-                  struct json_writer *detail)
+static int record_value(struct machine *machine, struct code_state *state, const char *event, const struct call *call,
+                        struct json_writer *detail, bool is_kept)
 {
 	uint32_t ref = call != NULL ? call->ref : 0;
 	json_write_int(detail, "now", machine->now);
 	json_end_object(detail);
-	struct slice value = call != NULL ? text_slice(call->result) : buffer_slice(detail->out);
+	struct slice value = is_kept ? SLICE("") : call != NULL ? text_slice(call->result) : buffer_slice(detail->out);
 	int code = history(machine, state->owner->id, event, ref, buffer_slice(detail->out));
 	state->is.latest = machine->history_seq;
 	code_dirty(machine, state);
@@ -102,6 +106,12 @@ static int record(struct machine *machine, struct code_state *state, const char 
 			machine->history_seq, machine->now, ref, call != NULL && call->state == CALL_FAILED, value,
 			call == NULL || call->kind == INSTANCE_CALL_SIGNAL ? buffer_slice(detail->out) : SLICE(""));
 	return code;
+}
+
+static int record(struct machine *machine, struct code_state *state, const char *event, const struct call *call,
+                  struct json_writer *detail)
+{
+	return record_value(machine, state, event, call, detail, false);
 }
 
 static struct json_writer begin_detail(struct machine *machine)
@@ -121,7 +131,8 @@ static void close_call(struct machine *machine, struct call *call, enum call_sta
 	call_dirty(machine, call);
 }
 
-int code_call_returned(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata)
+static int record_result(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata,
+                         bool is_kept)
 {
 	close_call(machine, call, CALL_DONE, take_result);
 	int code = files_give(machine, call->owner->id, call->owner->workflow->name, text_slice(call->result));
@@ -131,7 +142,18 @@ int code_call_returned(struct machine *machine, struct call *call, struct text *
 	json_write_uint(&detail, "step", call->step);
 	if (metadata.size != 0)
 		json_write_raw(&detail, "metadata", metadata);
-	return record(machine, call->owner->code, "return", call, &detail);
+	return record_value(machine, call->owner->code, "return", call, &detail, is_kept);
+}
+
+int code_call_returned(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata)
+{
+	return record_result(machine, call, take_result, metadata, false);
+}
+
+/* Only the worker with the token of this answer uses the inbox. Any other worker reads the journal, which has the output. */
+int journal_output(struct machine *machine, struct call *run, const struct code_command *command)
+{
+	return record_result(machine, run, text_create(command->value), SLICE(""), command->kept);
 }
 
 int journal_signal(struct machine *machine, struct call *wait, struct slice name, uint64_t seq, struct text *take_value)

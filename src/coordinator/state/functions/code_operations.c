@@ -155,7 +155,7 @@ static int begin_run(struct machine *machine, struct call *call, const struct co
 		return operation_refuse(machine, call, &why);
 	}
 	ended_attempts_add(machine, call, 0, ATTEMPT_SUCCEEDED);
-	return code_call_returned(machine, call, text_create(command->value), SLICE(""));
+	return journal_output(machine, call, command);
 }
 
 /* --- calls of processes --- */
