@@ -1,10 +1,11 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
 # Three-step functions that are started over HTTP and served by a TypeScript or Python worker, against Restate and DBOS.
 
+export BODY='{"n":1}'
 client_host=() # a command that runs the load generator and the Python worker on another host
 
 post() { "${client_host[@]}" curl -sSf -m 5 -H "Authorization: Bearer $TOKEN" -H 'Content-Type: application/json' -d "$2" "$1" 2>&1; }
-gives_result() { [[ $(post "$1" '{"n":1}') == *'{"n":'?(' ')'4}'* ]]; }
+gives_result() { [[ $(post "$1" "$BODY") == *'{"n":'?(' ')'4}'* ]]; }
 restate_accepts() { post http://127.0.0.1:9070/deployments '{"uri":"http://127.0.0.1:9080"}' >/dev/null; }
 
 http_load() { # URL CONNECTIONS SECONDS: prints the rate, the p50 and the number of requests
@@ -73,6 +74,8 @@ start_http() { # clusterd|sdk-0.5|restate|dbos mjs|py [SETTINGS]: sets url. The 
 # The rate and the CPU times are those with 64 in flight, and the latency is that with one.
 measure_http() { # the arguments of start_http
 	local url all worker loaded single
+	# In TypeScript, only arguments have a schema. In Python, the result of each step is a model.
+	[ "$2-${VALUES:-}" != mjs-models ] || BODY=$(cd "$programs" && node -e 'import("./payloads.mjs").then(({ pack }) => console.log(JSON.stringify(pack(1))))')
 	start_http "$@"
 	local worker_pid=$!
 	wait_for "the workflow returns the right result" gives_result "$url"
@@ -99,16 +102,16 @@ prepare_node() { # COMPARISON PROGRAM...
 	(($(node -p 'parseInt(process.versions.node)') >= 22)) || { echo "Skipping $1: it needs Node.js 22" && return 1; }
 	[ ! -d "$programs/node_modules" ] || return 0
 	mkdir -p "$programs/node_modules/clusterd"
-	ln -s "$modules/@restatedev" "$modules/@dbos-inc" "$programs/node_modules/"
+	ln -s "$modules/@restatedev" "$modules/@dbos-inc" "$root/node_modules/zod" "$programs/node_modules/"
 	cp "$root/sdk/typescript/package.json" "$programs/node_modules/clusterd/"
 	"$root/node_modules/.bin/tsc" --project "$root/sdk/typescript" --outDir "$programs/node_modules/clusterd/dist" ||
 		fail "cannot build the TypeScript SDK"
 }
 
 http_ratios() { # TITLE SERIES OTHER_SERIES
-	ratio "$1 functions/s, 64 in flight" rate "$2" "$3"
-	ratio "$1 p50 ms, 1 in flight" latency "$2" "$3"
-	ratio "$1 worker's CPU, microseconds" worker "$2" "$3"
+	ratios_with_values "$1 functions/s, 64 in flight" rate "$2" "$3"
+	ratios_with_values "$1 p50 ms, 1 in flight" latency "$2" "$3"
+	ratios_with_values "$1 worker's CPU, microseconds" worker "$2" "$3"
 }
 
 restate_ratios() { # LANGUAGE mjs|py

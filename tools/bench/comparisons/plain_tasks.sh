@@ -2,12 +2,14 @@
 # Plain tasks, against Celery and BullMQ on Redis. Both sides of a ratio start their tasks in the same way. A durable
 # Redis syncs each write, as clusterd always does. Celery stores only the last result of a batch, and the others store all.
 
+celery_python=${CLUSTERD_PYTHON:-/usr/bin/python3}
+
 # The third argument is the number of clients that start tasks singly. The latencies are those of a start.
 measure_plain_tasks() { # py|mjs clusterd|sdk-0.5|celery|bullmq CLIENTS|bulk [durable|volatile default|tuned|wide]
 	local system=${2/sdk-0.5/clusterd} sync=() all worker loaded
 	local program=(node "${programs:-}/queues.mjs" "$system")
-	[ "$1" = mjs ] || program=(/usr/bin/python3 -B "$root/tools/bench/plain_tasks/queues.py" "$system")
-	PYTHONPATH=$(python_sdk "$2")
+	[ "$1" = mjs ] || program=("$celery_python" -B "$root/tools/bench/plain_tasks/queues.py" "$system")
+	PYTHONPATH=$(python_sdk "$2"):$root/tools/bench/restate
 	export PYTHONPATH C_FORCE_ROOT=1 STARTS=$3 STORAGE=${4:-} SETTINGS=${5:-}
 	if [ "$system" = clusterd ]; then
 		use_build build
@@ -56,14 +58,14 @@ peer_series() { # py|mjs CLIENTS|bulk durable|volatile
 single_start_ratios() { # PEER py|mjs CLIENTS durable|volatile
 	local title ours="plain_tasks $2 clusterd $3" theirs
 	title="$1, $4, $3 client$([ "$3" = 1 ] || echo s):" theirs=$(peer_series "${@:2}")
-	ratio "$title tasks/s" rate "$ours" "$theirs"
-	ratio "$title p50 ms of a start" latency "$ours" "$theirs"
-	ratio "$title p99 ms of a start" p99 "$ours" "$theirs"
+	ratios_with_values "$title tasks/s" rate "$ours" "$theirs"
+	ratios_with_values "$title p50 ms of a start" latency "$ours" "$theirs"
+	ratios_with_values "$title p99 ms of a start" p99 "$ours" "$theirs"
 }
 
 has_celery() {
 	needs Celery "install redis-server" redis-server || return
-	/usr/bin/python3 -c 'import celery, redis' 2>/dev/null ||
+	"$celery_python" -c 'import celery, redis' 2>/dev/null ||
 		{ echo "Skipping Celery: install python3-celery and python3-redis" && return 1; }
 }
 

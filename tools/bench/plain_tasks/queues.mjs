@@ -2,12 +2,13 @@
 // clients share one process, and each has its own connection.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { pack, schema } from "./payloads.mjs";
 
 const [system, mode] = process.argv.slice(2);
 const isBulk = process.env.STARTS === "bulk";
 const CLIENTS = isBulk ? 1 : Number(process.env.STARTS);
 const BATCH = Math.floor(500 / CLIENTS);
-const all = Array.from({ length: BATCH }, (_, n) => ({ n }));
+const all = Array.from({ length: BATCH }, (_, n) => ({ ...Object(pack(n)), n }));
 const latencies = [];
 
 async function timed(start, data) {
@@ -30,7 +31,7 @@ const systems = {
   async clusterd() {
     const { Client, Worker } = await import("clusterd");
     const [worker, client] = [new Worker({ concurrency: 256 }), new Client()];
-    const add = worker.task("Add", ({ n }) => n + 1);
+    const add = worker.task("Add", ({ n }) => n + 1, { schema });
     await (mode === "worker" ? worker.run() : worker.declare());
     return async () => {
       const ids = await startAll(
@@ -44,8 +45,8 @@ const systems = {
     const { Queue, Worker } = await import("bullmq");
     const connection = { host: "127.0.0.1" };
     const settings = process.env.SETTINGS === "tuned" ? { concurrency: 256 } : {};
-    if (mode === "worker")
-      await new Worker("add", async ({ data }) => data.n + 1, { connection, ...settings, autorun: false }).run();
+    const add = async ({ data }) => (schema?.parse(data) ?? data).n + 1;
+    if (mode === "worker") await new Worker("add", add, { connection, ...settings, autorun: false }).run();
     const queue = new Queue("add", { connection });
     return async () => {
       const jobs = await startAll(

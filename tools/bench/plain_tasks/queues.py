@@ -4,6 +4,7 @@ STARTS is `bulk`, or the number of clients that start tasks singly. Each is a pr
 the previous one was answered. Each client keeps two batches in flight, and checks the last result of each. The load
 prints the tasks per second, the median and the 99th percentile of a start in milliseconds, and the number of tasks.
 PROCESSES is the number of the worker's child processes, and each task first computes ROUNDS squares.
+The argument is a value of payloads.py. Celery sends a model as a dictionary, which the task validates.
 """
 
 from __future__ import annotations
@@ -15,11 +16,14 @@ import sys
 import time
 from typing import Any, Callable
 
+from payloads import VALUES, Value, pack, unpack
+
 IS_BULK = os.environ["STARTS"] == "bulk"
 CLIENTS = 1 if IS_BULK else int(os.environ["STARTS"])
 PROCESSES, ROUNDS = int(os.environ.get("PROCESSES", 0)), int(os.environ.get("ROUNDS", 0))
 BATCH = (50 if ROUNDS else 500) // CLIENTS
 Start = Callable[[], Callable[[], Any]]  # Starts a batch, and returns a function that waits for its last result.
+ARGUMENTS = [pack(n) for n in range(BATCH)]
 latencies: list[float] = []
 all_ready = multiprocessing.get_context("fork").Barrier(CLIENTS)
 
@@ -31,10 +35,14 @@ def timed(start: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
     return started
 
 
-def add(n: int) -> int:
+def add(value: Value) -> int:
     for each in range(ROUNDS):
         each *= each
-    return n + 1
+    return unpack(value) + 1
+
+
+def add_to_model(data: dict[str, Any]) -> int:
+    return add(Value(**data))
 
 
 def with_clusterd(is_worker: bool) -> Start:
@@ -50,9 +58,9 @@ def with_clusterd(is_worker: bool) -> Start:
 
     def start() -> Callable[[], Any]:
         if IS_BULK:
-            ids = timed(client.start_many, task, [{"n": n} for n in range(BATCH)])
+            ids = timed(client.start_many, task, [{"value": value} for value in ARGUMENTS])
         else:
-            ids = [timed(client.start, task, n) for n in range(BATCH)]
+            ids = [timed(client.start, task, value) for value in ARGUMENTS]
         return lambda: client.wait(ids[-1])
 
     return start
@@ -70,7 +78,7 @@ def with_celery(is_worker: bool) -> Start:
         app.conf.update(worker_concurrency=8)  # The default is one process for each core.
     if PROCESSES:
         app.conf.update(worker_concurrency=PROCESSES)
-    task = app.task(name="add")(add)
+    task = app.task(name="add")(add_to_model if VALUES == "models" else add)
     if is_worker:
         app.worker_main(["worker", "--loglevel=ERROR"])
         sys.exit()
@@ -78,8 +86,9 @@ def with_celery(is_worker: bool) -> Start:
     def start() -> Callable[[], Any]:
         # A client subscribes to each result that it does not ignore, which would cost more than the task.
         with app.producer_or_acquire() as producer:
-            for n in range(BATCH):
-                last = timed(task.apply_async, [n], producer=producer, ignore_result=n < BATCH - 1)
+            for n, value in enumerate(ARGUMENTS):
+                data = value.model_dump() if VALUES == "models" else value
+                last = timed(task.apply_async, [data], producer=producer, ignore_result=n < BATCH - 1)
         return lambda: last.get(interval=0.001)
 
     return start

@@ -3,19 +3,20 @@
 import time
 
 import clusterd
+from payloads import Value, pack, unpack
 
 STEP_SECONDS = 0.05
 worker = clusterd.Worker(concurrency=256)
 
 
-async def add_one(n: int) -> int:
-    return n + 1
+async def add_one(n: int) -> Value:
+    return pack(n + 1)
 
 
 @worker.workflow
 async def three(ctx: clusterd.Context, n: int) -> dict[str, int]:
     for step in "first", "second", "third":
-        n = await ctx.run(step, add_one, n)
+        n = unpack(await ctx.run(step, add_one, n))
     return {"n": n}
 
 

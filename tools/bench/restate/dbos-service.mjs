@@ -2,10 +2,12 @@
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { DBOS } from "@dbos-inc/dbos-sdk";
+import { pack, schema, unpack } from "./payloads.mjs";
 
 const three = DBOS.registerWorkflow(
-  async ({ n }) => {
-    for (const name of ["first", "second", "third"]) n = await DBOS.runStep(async () => n + 1, { name });
+  async (request) => {
+    let { n } = schema?.parse(request) ?? request;
+    for (const name of ["first", "second", "third"]) n = unpack(await DBOS.runStep(async () => pack(n + 1), { name }));
     return { n };
   },
   { name: "Three" },

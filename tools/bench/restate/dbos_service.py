@@ -7,31 +7,32 @@ import json
 from typing import Any
 
 from dbos import DBOS  # type: ignore[import]
+from payloads import Value, pack, unpack
 
 DBOS(config={"name": "three", "system_database_url": "postgresql://bench@127.0.0.1:5432/three", "log_level": "WARNING"})
 
 
 @DBOS.step()
-def add_one(n: int) -> int:
-    return n + 1
+def add_one(n: int) -> Value:
+    return pack(n + 1)
 
 
 @DBOS.workflow()
 def three(n: int) -> dict[str, int]:
     for _ in range(3):
-        n = add_one(n)
+        n = unpack(add_one(n))
     return {"n": n}
 
 
 @DBOS.step()
-async def add_one_async(n: int) -> int:
-    return n + 1
+async def add_one_async(n: int) -> Value:
+    return pack(n + 1)
 
 
 @DBOS.workflow()
 async def three_async(n: int) -> dict[str, int]:
     for _ in range(3):
-        n = await add_one_async(n)
+        n = unpack(await add_one_async(n))
     return {"n": n}
 
 

@@ -1,6 +1,6 @@
 -- The wrk script for both systems. A response without the expected result counts as an error.
 wrk.method = "POST"
-wrk.body = '{"n":1}'
+wrk.body = os.getenv("BODY")
 wrk.headers["Content-Type"] = "application/json"
 wrk.headers["Authorization"] = "Bearer " .. os.getenv("TOKEN")
 

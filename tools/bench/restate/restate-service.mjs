@@ -1,8 +1,10 @@
 // The counterpart of clusterd-function.mjs: a handler with three durable steps.
 import * as restate from "@restatedev/restate-sdk";
+import { pack, schema, unpack } from "./payloads.mjs";
 
-async function run(context, { n }) {
-  for (const step of ["first", "second", "third"]) n = await context.run(step, () => n + 1);
+async function run(context, request) {
+  let { n } = schema?.parse(request) ?? request;
+  for (const step of ["first", "second", "third"]) n = unpack(await context.run(step, () => pack(n + 1)));
   return { n };
 }
 
