@@ -90,9 +90,11 @@ of a node drain a --cancel
 job_file wrong 'job fix { on = "partition=short" retries = 0 exec = ["false"] }'
 job_file right 'job fix { on = "partition=short" retries = 0 exec = ["true"] }'
 of a job wait "$(run_job a wrong)" 2>/dev/null
-of a process register "$work/jobs/right.flow" >/dev/null 2>&1
+other=$(of a token create other --role write 2>/dev/null)
+CLUSTERD_TOKEN=$other "$CLUSTERCTL" --address "$(address_of a)" process register "$work/jobs/right.flow" >/dev/null 2>&1
 has "a plain retry names --latest" "$(of a job retry fix --wait 2>&1)" " --latest"
-of a job retry fix --latest --wait >/dev/null || fail "--latest has not run the correction"
+said=$(of a job retry fix --latest --wait 2>&1 >/dev/null) || fail "--latest has not run the correction"
+has "--latest names the version and its author" "$said" "warning: the tasks use fix@2 instead of @1 (registered by another token, other)"
 job_file long 'job long { on = "partition=long" exec = ["true"] }'
 until_true "a job waits for its partition" says 'without "partition=long"' job status "$(run_job a long)"
 

@@ -188,6 +188,24 @@ int run_job_start(struct context *context, const struct arguments *arguments)
 	return EXIT_DONE;
 }
 
+/* All users share the names of jobs, so the newest version may be somebody else's program. */
+static void tell_latest_version(struct context *context, struct slice started)
+{
+	const char *name = json_keep(&context->arena, json_get(started, "name"));
+	long long id = json_get_number(started, "id"), version = json_get_number(started, "version");
+	struct slice row;
+	if (try_row(context, SQL(ORIGIN_OF_RETRY, DECIMAL(id)), &row) != 0 || cell_number(row, 0) == 0)
+		print_error("the tasks use %s@%lld", name, version);
+	else if (cell_number(row, 0) == version)
+		print_error("the tasks use %s@%lld again, because there is no newer version", name, version);
+	else if (cell_text(context, row, 1)[0] == '\0')
+		print_error("the tasks use %s@%lld instead of @%lld", name, version, cell_number(row, 0));
+	else
+		print_error("warning: the tasks use %s@%lld instead of @%lld (registered by another token, %s); "
+		            "if you did not mean that version, run: clusterctl job stop %lld",
+		            name, version, cell_number(row, 0), cell_text(context, row, 1), id);
+}
+
 int run_job_retry(struct context *context, const struct arguments *arguments)
 {
 	bool latest = flag_given(arguments, "--latest");
@@ -210,6 +228,8 @@ int run_job_retry(struct context *context, const struct arguments *arguments)
 	else
 		output_json(started, stdout);
 	fflush(stdout);
+	if (latest)
+		tell_latest_version(context, started);
 	return flag_given(arguments, "--wait") ? await_job(context, (uint64_t)json_get_number(started, "id"), false) : EXIT_DONE;
 }
 
