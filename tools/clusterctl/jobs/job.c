@@ -155,8 +155,10 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 	mem_free(body.name);
 	if (code != 0)
 		return report(context);
-	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
+	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
 		id = started_id(reply.response->started);
+		tell_of_known_key(reply.response->started, body.key, "job");
+	}
 	reply_finish(&reply);
 	printf("%" PRIu64 "\n", id);
 	fflush(stdout);

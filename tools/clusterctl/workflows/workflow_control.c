@@ -123,6 +123,13 @@ uint64_t started_id(const Clusterd__Wire__Started *started)
 	return started->instance;
 }
 
+void tell_of_known_key(const Clusterd__Wire__Started *started, const char *key, const char *what)
+{
+	if (started->existed && started->warning[0] == '\0' && key[0] != '\0')
+		print_error("the key \"%s\" already started %s %" PRIu64 ", so no new %s was started", key, what,
+		            started->instance, what);
+}
+
 static int read_result_options(struct context *context, const struct arguments *arguments, Clusterd__Wire__Start *body)
 {
 	struct buffer names = BUFFER_EMPTY;
@@ -190,8 +197,12 @@ int start_workflow(struct context *context, const char *name, const struct argum
 		                    : client_ask(context->client, &request, payload, &reply, &context->error);
 	if (code != 0 || each != NULL)
 		return code;
-	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
+	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
 		*ret_id = started_id(reply.response->started);
+		/* A signal and a debounce are meant for an existing workflow, and have their effect on it. */
+		if (body.signal[0] == '\0' && body.debounce_ms == 0)
+			tell_of_known_key(reply.response->started, body.key, "workflow");
+	}
 	reply_finish(&reply);
 	return 0;
 }
