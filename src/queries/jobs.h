@@ -331,6 +331,11 @@
 	" OR NOT EXISTS (SELECT 1 FROM job WHERE name = j.name AND parent IS NULL AND id > j.id))" \
 	" ORDER BY finished_ms IS NOT NULL, id DESC"
 
+/* With the same parameters, the number and the ids of the paused jobs, except those whose health is ?5. */
+#define PAUSED_JOBS \
+	"SELECT count(*), group_concat(id, ', ')" JOB_FILTERS " AND finished_ms IS NULL" \
+	" AND id IN (SELECT job FROM schedule WHERE paused) AND health <> ?5"
+
 /* With the same parameters, those whose id is above ?5. */
 #define JOBS_TO_STOP \
 	"SELECT id, name, version, type, state" JOB_FILTERS " AND state <> 'stopping' AND id > CAST(?5 AS INTEGER) ORDER BY id"

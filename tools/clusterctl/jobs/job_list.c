@@ -36,6 +36,25 @@ int with_listed_jobs(struct context *context, const char *sql, struct buffer *ou
 	return problems < 0 ? report(context) : code;
 }
 
+/* A table without the health does not show a pause, and neither does the health of a job that also has a problem. Scripts
+ * read the table, so this goes to stderr. An old server lacks the table `schedule`, so an error is not reported. */
+static void tell_of_hidden_pauses(struct context *context, const char *const *filters, bool shows_health)
+{
+	struct buffer sql = BUFFER_EMPTY;
+	struct slice row = {0};
+	if (with_listed_jobs(context, PAUSED_JOBS, &sql) == EXIT_DONE)
+		try_row(context,
+		        SQL(buffer_string(&sql), filters[0], filters[1], filters[2], filters[3],
+		            shows_health ? "paused" : ""),
+		        &row);
+	buffer_finish(&sql);
+	bool one = cell_number(row, 0) == 1;
+	fflush(stdout);
+	if (cell_number(row, 0) > 0)
+		print_error("%s %s %s paused; see `clusterctl job resume`", one ? "job" : "jobs",
+		            cell_text(context, row, 1), one ? "is" : "are");
+}
+
 int run_job_list(struct context *context, const struct arguments *arguments)
 {
 	const char *parameters[] = {flag_or(arguments, "--name", ""), flag_or(arguments, "--type", ""),
@@ -55,5 +74,7 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	                            &sql);
 	code = code != EXIT_DONE ? code : print_query(context, buffer_string(&sql), parameters, 4);
 	buffer_finish(&sql);
+	if (code == EXIT_DONE && is_table)
+		tell_of_hidden_pauses(context, parameters, adds_health);
 	return code;
 }
