@@ -76,6 +76,15 @@ static int await_action(struct run *run, uint64_t id, struct sent_request *take_
 	return 0;
 }
 
+/* The leader responds to a move before the replay, which may still refuse it. */
+static void tell_where_outcome_is(const struct run *run, const char *id)
+{
+	if (run->action->request == CLUSTERD__WIRE__REQUEST__BODY_MOVE_INSTANCE)
+		print_error("the move is requested, but a replay on the current build may still refuse it\n"
+		            "See: clusterctl workflow show %s (`build`, and `not_moved` after a refusal)",
+		            id);
+}
+
 static int act_on_one(struct run *run, const char *word)
 {
 	uint64_t id;
@@ -91,6 +100,8 @@ static int act_on_one(struct run *run, const char *word)
 			          "the leader's release does not have this command; upgrade all servers first");
 		code = report(run->context);
 	}
+	if (code == 0)
+		tell_where_outcome_is(run, DECIMAL(id));
 	if (started != 0)
 		printf("%" PRIu64 "\n", started);
 	return code;
@@ -338,6 +349,8 @@ static int act_on_pages(struct run *run)
 	if (code == 0 && run->done + run->refused < run->total)
 		fprintf(stderr, "; %" PRIu64 " no longer needed it", run->total - run->done - run->refused);
 	fputc('\n', stderr);
+	if (run->done > 0)
+		tell_where_outcome_is(run, "ID");
 	return code == 0 && run->refused > 0 ? EXIT_FAILED : code;
 }
 
