@@ -40,6 +40,7 @@ struct group {
 	uint32_t nodes;
 	int64_t most; /* cpu, memory, ports or ids that one of them has free */
 	bool is_small; /* none of them would have the cpu and memory even if it were empty */
+	bool is_outranked; /* their holder has a higher priority than the job */
 };
 
 struct groups {
@@ -114,6 +115,7 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 		bool lasts;
 		group.most = (int64_t)restraint_cause(scheduler, job, slot, &lasts);
 		group.reason = lasts ? REASON_RESERVED : REASON_HELD;
+		group.is_outranked = !lasts && job_outranks(node->holder, job);
 	}
 	group.is_small = node->cpu < request->cpu || node->memory < request->memory;
 	if (group.reason == REASON_CPU)
@@ -198,7 +200,9 @@ static void write_memory(struct buffer *out, int64_t bytes)
 
 static void write_restraint(struct buffer *out, const struct group *group)
 {
-	if (group->reason == REASON_HELD)
+	if (group->is_outranked)
+		buffer_format(out, "held for job %lld, which has a higher priority", (long long)group->most);
+	else if (group->reason == REASON_HELD)
 		buffer_format(out, "held for the larger job %lld, which has been overtaken", (long long)group->most);
 	else
 		buffer_format(out, "its free room is kept for the next task of job %lld", (long long)group->most);

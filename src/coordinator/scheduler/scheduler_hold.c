@@ -352,12 +352,19 @@ void hold_explain(const struct scheduler *scheduler, const struct job *job, stru
 	while (other != NULL &&
 	       table_get(&job->hold.nodes, scheduler->nodes[other->hold.node]->id, NOT_OVERTAKEN) != OVERTAKEN)
 		other = LIST_NEXT(other, hold.link);
+	bool is_behind = other != NULL && hold_due(scheduler, job) <= scheduler->now &&
+	                 !scheduler_is_stuck(scheduler, job->id);
 	if (job->hold.has_node)
-		buffer_format(out, "It holds node %.*s, and starts when enough batch tasks have ended there.%s\n",
+		buffer_format(out,
+		              "It holds node %.*s, and starts when enough batch tasks have ended there.%s"
+		              " Work of a higher priority can take the node first.\n",
 		              SLICE_ARGS(scheduler->nodes[job->hold.node]->name),
 		              job->hold.lapsed ? " None has for ten minutes, so other work may start there again."
 		                               : "");
-	else if (other != NULL && hold_due(scheduler, job) <= scheduler->now && !scheduler_is_stuck(scheduler, job->id))
+	else if (is_behind && job_outranks(other, job))
+		buffer_format(out, "It can hold node %.*s only after job %" PRIu64 ", which has a higher priority.\n",
+		              SLICE_ARGS(scheduler->nodes[other->hold.node]->name), job_public_id(other));
+	else if (is_behind)
 		buffer_format(out, "Smaller work overtakes it, and it can hold a node only after job %" PRIu64 ".\n",
 		              job_public_id(other));
 	if (scheduler_is_starving(scheduler, job->id))

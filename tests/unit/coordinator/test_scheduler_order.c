@@ -216,6 +216,7 @@ static void some_work_is_never_restrained(void **state)
 	end(fixture, 3);
 	add(fixture, 8, higher, 1, 0);
 	assert_int_equal(next(fixture), 8);
+	assert_non_null(strstr(explained(fixture, LARGE), "Work of a higher priority can take the node first"));
 	end(fixture, 4);
 	assert_int_equal(next(fixture), 0);
 	scheduler_job_role(fixture->scheduler, 6, (struct scheduler_role){.yields = false}); /* another job needs it */
@@ -297,6 +298,8 @@ static void a_higher_priority_takes_the_hold_and_a_stop_ends_it(void **state)
 	end(fixture, 2);
 	assert_int_equal(next(fixture), 0);
 	assert_int_equal(holder(fixture), LARGE + 1);
+	assert_non_null(strstr(explained(fixture, LARGE), "node n1 only after job 1001, which has a higher priority"));
+	assert_non_null(strstr(explained(fixture, 7), "held for job 1001, which has a higher priority"));
 	scheduler_job_remove(fixture->scheduler, LARGE + 1);
 	scheduler_job_remove(fixture->scheduler, LARGE);
 	assert_int_equal(scheduler_deadline(fixture->scheduler), 0);
