@@ -231,14 +231,14 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 	case REASON_CPU:
 		buffer_append_string(out, "cpu: ");
 		write_cpu(out, request->cpu);
-		buffer_append_string(out, " requested, at most ");
+		buffer_append_string(out, group->most > 0 ? " requested, at most " : " requested, ");
 		write_cpu(out, group->most);
 		buffer_append_string(out, " free");
 		break;
 	case REASON_MEMORY:
 		buffer_append_string(out, "memory: ");
 		write_memory(out, request->memory);
-		buffer_append_string(out, " requested, at most ");
+		buffer_append_string(out, group->most > 0 ? " requested, at most " : " requested, ");
 		write_memory(out, group->most);
 		buffer_append_string(out, " free");
 		break;

@@ -154,6 +154,7 @@ static void a_large_request_holds_a_node(void **state)
 	const struct job_settings *small = step(fixture, 1);
 	overtake(fixture, small, batch(fixture, 3));
 	assert_int_equal(holder(fixture), LARGE);
+	assert_non_null(strstr(explained(fixture, LARGE), "cpu: 3 requested, none free\n"));
 	add(fixture, 6, small, 1, 0);
 	add(fixture, 7, small, 1, 0);
 	for (uint64_t job = 2; job <= 3; job++) {
