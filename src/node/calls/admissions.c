@@ -19,6 +19,8 @@ void admissions_finish(struct node *node)
 void admissions_add(struct node *node, struct call_id call)
 {
 	struct admissions *admissions = &node->calls->admissions;
+	const struct call *chosen = machine_call(node->machine, call.instance, call.ref);
+	admissions->is_urgent = admissions->is_urgent || chosen == NULL || admissions_job_ahead(node, chosen) == NULL;
 	mem_grow(admissions->chosen, admissions->capacity, admissions->count + 1);
 	admissions->chosen[admissions->count++] = (struct command_assignment){call.instance, call.ref, call.attempt,
 	                                                                      false};
@@ -33,9 +35,13 @@ void admissions_propose(struct node *node)
 			.kind = COMMAND_ASSIGNED,
 			.assigned = {SLICE(""), admissions->chosen + i, left < PLACEMENTS_MAX ? left : PLACEMENTS_MAX},
 		};
-		node_propose(node, &command, true);
+		if (admissions->is_urgent)
+			node_propose(node, &command, true);
+		else
+			calls_propose_soon(node, &command);
 	}
 	admissions->count = 0;
+	admissions->is_urgent = false;
 }
 
 static const void *group_of(const struct definition *process, uint32_t memory_index)

@@ -12,6 +12,7 @@ struct admissions {
 	struct spot spot;                  /* it has no site */
 	struct command_assignment *chosen; /* in this turn */
 	size_t count, capacity;
+	bool is_urgent; /* one of them has no job ahead of it that waits for room */
 };
 
 void admissions_init(struct node *node);

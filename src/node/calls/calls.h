@@ -92,6 +92,8 @@ void calls_start_proposed(struct node *node);
 void calls_request_received(struct node *node);
 /* Proposes waiting assignments and results, and writes the batch if it is due. */
 void calls_propose(struct node *node);
+/* Proposes a command that nothing waits for. It shares the sync of another one, or gets its own after a few milliseconds. */
+void calls_propose_soon(struct node *node, struct command *command);
 bool calls_all_proposed(const struct node *node);
 bool calls_scanning(const struct node *node); /* a new leader is still loading the active instances */
 msec calls_deadline(const struct node *node, msec now);

@@ -188,6 +188,13 @@ void calls_request_received(struct node *node)
 	node->calls->request_expected_until = 0;
 }
 
+void calls_propose_soon(struct node *node, struct command *command)
+{
+	node_propose(node, command, false);
+	if (node->calls->sync_by == 0)
+		node->calls->sync_by = node->host->clock.now(node->context) + ASSIGNED_DELAY_MS;
+}
+
 /* Any other result has a next step to begin. A call that is not dispatched may need the slot that a result frees. */
 static bool results_await_request(const struct node *node, msec now)
 {
@@ -204,7 +211,8 @@ void calls_propose(struct node *node)
 		calls->request_expected_until = now + NEXT_REQUEST_MS;
 	if (replica_disk_busy(node))
 		return;
-	bool overdue = calls->assigned_count > 0 && now >= calls->assigned_since + ASSIGNED_DELAY_MS;
+	bool overdue = (calls->assigned_count > 0 && now >= calls->assigned_since + ASSIGNED_DELAY_MS) ||
+	               (calls->sync_by != 0 && now >= calls->sync_by);
 	if (!replica_urgent(node) && !overdue && results_await_request(node, now))
 		return;
 	/* Assignments before results: what has returned must have been assigned before, in the log's order too. */
@@ -212,8 +220,10 @@ void calls_propose(struct node *node)
 		node_calls_propose_assigned(node);
 	node_calls_propose_results(node);
 	calls->task_results = 0;
-	if (replica_urgent(node) || overdue)
+	if (replica_urgent(node) || overdue) {
 		replica_flush(node);
+		calls->sync_by = calls->sync_by != 0 && replica_has_unwritten(node) ? calls->sync_by : 0;
+	}
 }
 
 bool calls_all_proposed(const struct node *node)
@@ -235,6 +245,8 @@ msec calls_deadline(const struct node *node, msec now)
 	deadline = msec_earlier(deadline, backlog_deadline(node));
 	if (calls->assigned_count > 0 && !replica_disk_busy(node))
 		deadline = msec_earlier(deadline, calls->assigned_since + ASSIGNED_DELAY_MS);
+	if (calls->sync_by != 0 && node->leader && !replica_disk_busy(node))
+		deadline = msec_earlier(deadline, calls->sync_by);
 	if (calls->task_results > 0 && !replica_disk_busy(node))
 		deadline = msec_earlier(deadline, calls->request_expected_until);
 	if (may_fire_timers(node) && calls->next_timer != MSEC_NEVER) {

@@ -45,6 +45,7 @@ struct calls {
 	struct unrecorded *unrecorded;
 	size_t assigned_count; /* assignments not yet proposed; each site has its own list */
 	msec assigned_since;
+	msec sync_by;        /* for calls_propose_soon; 0: nothing waits */
 	uint64_t scan_after; /* active instances up to this id have been looked at */
 	bool scanning;
 	msec next_timer; /* node_time */

@@ -5,8 +5,6 @@
 
 #include <assert.h>
 
-#define CHANGES_BYTES (4u << 20) /* of output: of one command, no more changes once they have so many */
-
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
 struct placing *placing_create(uint64_t seed)
@@ -552,16 +550,6 @@ void placing_effect(struct node *node, const struct effect *effect)
 
 /* --- turns --------------------------------------------------------------------------------------------------------- */
 
-/* How many of these changes one command takes. */
-static size_t command_share(const struct command_allocation *changes, size_t count)
-{
-	size_t bytes = 0;
-	size_t share = 0;
-	for (; share < count && share < PLACEMENTS_MAX && bytes < CHANGES_BYTES; share++)
-		bytes += changes[share].value.size;
-	return share;
-}
-
 void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason)
 {
 	for (size_t i = 0; i < ids->count; i += PLACEMENTS_MAX) {
@@ -576,18 +564,9 @@ void placing_propose_stop(struct node *node, const struct ids *ids, struct slice
 
 static void propose_changes(struct node *node)
 {
-	struct placing *placing = node->placing;
-	for (size_t i = 0; i < placing->change_count;) {
-		struct command command = {.kind = COMMAND_ALLOCATIONS};
-		command.allocations.changes = placing->changes + i;
-		command.allocations.count = command_share(placing->changes + i, placing->change_count - i);
-		node_propose(node, &command, true);
-		i += command.allocations.count;
-	}
-	placing->change_count = 0;
-	arena_reset(&placing->texts);
-	placing_propose_stop(node, &placing->stopping, SLICE(""));
-	placing->stopping.count = 0;
+	changes_propose(node);
+	placing_propose_stop(node, &node->placing->stopping, SLICE(""));
+	node->placing->stopping.count = 0;
 }
 
 void placing_turn(struct node *node)
@@ -595,6 +574,7 @@ void placing_turn(struct node *node)
 	struct placing *placing = node->placing;
 	if (!placing->leading || !node->ready)
 		return;
+	changes_release_early(node);
 	parts_turn(node);
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next)
 		tenant_serve(node, tenant);

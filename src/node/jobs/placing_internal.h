@@ -167,6 +167,11 @@ void periodic_effect(struct node *node, const struct effect *effect);
 msec schedule_advance(const struct job *job, const struct timetable *timetable, const struct timetable_zone *zone,
                       msec now, struct job_skip *ret_skipped);
 
+/* changes.c */
+void changes_propose(struct node *node);
+/* Before the scheduler decides: gives it the room of tasks whose end has been reported, and proposes those ends. */
+void changes_release_early(struct node *node);
+
 /* decisions.c */
 void decisions_applied(struct placing *placing); /* A placement was applied or refused. */
 

@@ -1,5 +1,5 @@
 /* The leader turns the task reports of nodes into changes of allocations, and remembers which changes it has proposed,
- * so that none is proposed twice. placing.c proposes them at the end of each turn. */
+ * so that none is proposed twice. changes.c proposes them at the end of each turn. */
 #include "node/jobs/placing_internal.h"
 
 #include "base/json.h"

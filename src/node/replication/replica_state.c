@@ -77,6 +77,11 @@ bool replica_urgent(const struct node *node)
 	return node->replica->urgent;
 }
 
+bool replica_has_unwritten(const struct node *node)
+{
+	return node->replica->given < raft_last_index(node->raft);
+}
+
 bool replica_saving_vote(const struct node *node)
 {
 	return node->replica->saving_vote;

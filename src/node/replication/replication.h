@@ -67,6 +67,7 @@ const struct tail *replica_tail(const struct node *node);   /* the entries in me
 void replica_entry_applied(struct node *node, size_t size); /* one of them, with a body of this size */
 bool replica_disk_busy(const struct node *node);            /* a batch is being written */
 bool replica_urgent(const struct node *node);               /* an entry of the next batch should not wait for others */
+bool replica_has_unwritten(const struct node *node);        /* an entry has not been given to the disk */
 msec replica_sync_ms(const struct node *node);              /* the shortest of the last three writes to the log */
 msec replica_election_timeout(const struct node *node);
 bool replica_saving_vote(const struct node *node);

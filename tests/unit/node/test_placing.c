@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "executor/tasks/allocations.h"
+#include "node/node_internal.h"
 
 /* What a leader proposes for the tasks of jobs, on a node that is alone and runs them. */
 
@@ -416,6 +417,34 @@ static void node_with_a_full_disk_is_given_nothing(void **state)
 	assert_non_null(given(world, 0));
 }
 
+static void end_of_a_batch_task_shares_a_sync_with_the_next_placement(void **state)
+{
+	struct world *world = *state;
+	struct node_fixture *fixture = &world->fixture;
+	report(world, 1, ALLOCATION_ENDED);
+	run_job(world, "job array { exec = [\"a\"] count = 4 cpu = 3 }");
+	struct allocation_report first = {.id = given(world, 0)->id, .job = world->job, .state = ALLOCATION_RUNNING};
+	uint64_t before = fixture->node->counts.batches;
+	node_task_report(fixture->node, &first);
+	node_fixture_settle(fixture);
+	assert_null(given(world, 1));
+	first.state = ALLOCATION_ENDED;
+	node_task_report(fixture->node, &first);
+	node_fixture_settle(fixture);
+	assert_non_null(given(world, 1));
+	assert_null(given(world, 2));
+	assert_int_equal(fixture->node->counts.batches - before, 1);
+
+	/* The start of a task that runs for longer gets a sync of its own. */
+	struct allocation_report second = {.id = given(world, 1)->id, .job = world->job, .task = 1, .state = ALLOCATION_RUNNING};
+	node_task_report(fixture->node, &second);
+	node_fixture_settle(fixture);
+	assert_true(node_deadline(fixture->node) <= fixture->now + 5);
+	node_fixture_pass(fixture, 5);
+	assert_int_equal(fixture->synced_count, fixture->entry_count);
+	assert_true(node_deadline(fixture->node) > fixture->now);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -439,6 +468,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(room_is_made_for_some_tasks_in_each_turn, setup, teardown),
 		cmocka_unit_test_setup_teardown(periodic_job_runs_each_minute_after_the_clock_was_an_hour_ahead, setup, teardown),
 		cmocka_unit_test_setup_teardown(node_with_a_full_disk_is_given_nothing, setup, teardown),
+		cmocka_unit_test_setup_teardown(end_of_a_batch_task_shares_a_sync_with_the_next_placement, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
