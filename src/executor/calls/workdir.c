@@ -8,11 +8,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -201,6 +203,19 @@ static int renew(struct workdirs *workdirs, const char *name, struct error *erro
 	return 0;
 }
 
+/* Tells ext4 that the directories in this one are unrelated, so that it spreads them over the disk. Without a journal, it
+ * otherwise examines every inode that was deleted nearby in the last seconds, for each file that it creates. */
+static void spread_directories(int parent, const char *name)
+{
+	int flags;
+	int directory = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (directory < 0)
+		return;
+	if (ioctl(directory, FS_IOC_GETFLAGS, &flags) == 0)
+		ioctl(directory, FS_IOC_SETFLAGS, &(int){flags | FS_TOPDIR_FL});
+	close(directory);
+}
+
 static int open_directories(struct workdirs *workdirs, struct error *error)
 {
 	const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
@@ -213,6 +228,8 @@ static int open_directories(struct workdirs *workdirs, struct error *error)
 	if (workdirs->trash < 0)
 		return error_set(error, ERR_IO, "cannot open %s/trash: %s", workdirs->root, strerror(errno));
 	int result = renew(workdirs, "work", error);
+	spread_directories(workdirs->root_handle, "."); /* for the directories of tasks */
+	spread_directories(workdirs->root_handle, "work");
 	return result != 0 ? result : renew(workdirs, "cache", error);
 }
 

@@ -27,14 +27,12 @@ struct task;
 void task_hold_order(struct task *task, const Clusterd__Wire__TaskOrder *given);
 /* Keeps only the part of an order that a task needs once it has started, and releases the one that was held. */
 void task_keep_order(struct task *task, const Clusterd__Wire__TaskOrder *order);
-int task_record_write(const struct task *task, struct error *error); /* as task_make_directories */
+int task_record_write(const struct task *task, struct error *error); /* as task_files_make_work */
 bool task_record_load(struct task *task); /* false: the file is missing or damaged, so the order is empty */
 
 /* ---- task_file.c: the task's directory, and what its command is executed with ---- */
 
-/* ERR_IO, ERR_NO_SPACE, ERR_BUSY (launch_error) */
-int task_make_directories(const char *directory, const char *work, struct error *error);
-/* Replaces a file of the directory atomically. As task_make_directories. */
+/* Replaces a file of the directory atomically. As task_files_make_work. */
 int task_write_file(const char *directory, const char *name, struct slice text, struct error *error);
 /* "NAME=value", NULL at the end, in the arena. */
 const char **task_environment(const struct allocations_options *options, const Clusterd__Wire__TaskOrder *order,
@@ -109,7 +107,7 @@ int task_ids_check_sandbox(const Clusterd__Wire__TaskOrder *order, const struct 
 
 /* ---- task_isolation.c: they do nothing for a task that is not isolated ---- */
 
-/* Fills in the record. ERR_DENIED: the node's policy forbids the task. Other errors as task_make_directories. */
+/* Fills in the record. ERR_DENIED: the node's policy forbids the task. Other errors as task_files_make_work. */
 int task_isolation_plan(struct task *task, struct error *error);
 /* Add the isolation request and the token to the task's command, and to its health check. */
 void task_isolate(const struct task *task, struct supervised_options *options,
@@ -175,7 +173,7 @@ void task_volumes_describe(const struct task *task,
 
 /* ---- task_secrets.c ---- */
 
-int task_secrets_save(const struct task *task, struct error *error); /* as task_make_directories */
+int task_secrets_save(const struct task *task, struct error *error); /* as task_files_make_work */
 void task_secrets_load(struct task *task);                           /* after task_record_load */
 /* Adds the new values of a running task's templates, given as "VARIABLE=value" and a NUL each. Returns false if only a new task can
  * have one of them, because it is also in the environment or the task has had too many. */
@@ -227,6 +225,10 @@ void task_output_complaint(const char *directory, int exit_code, size_t size, st
 /* Starts placing the stored files of the order, if it has any. task_files_moved follows each transfer. */
 int task_files_stage(struct task *task, struct error *error);
 bool task_files_busy(const struct task *task);
+/* Creates the task's directory, and in it the working directory with the stored files.
+ * ERR_IO, ERR_NO_SPACE, ERR_BUSY (launch_error) */
+int task_files_make_work(struct task *task, const char *work, struct error *error);
+bool task_files_were_used(const struct task *task); /* by a start that was refused, so they must be staged again */
 int task_files_install(struct task *task, const char *work,
                        struct error *error);
 /* As task_output_value, into an empty buffer. TASK_OUTCOME_NONE: its files are still being collected. */

@@ -9,18 +9,10 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define DEFAULT_PATH "/usr/local/bin:/usr/bin:/bin"
 #define OWN_VARIABLES 64 /* more than task_environment sets by name */
-
-int task_make_directories(const char *directory, const char *work, struct error *error)
-{
-	if (mkdir(directory, 0700) == 0 && mkdir(work, 0700) == 0)
-		return 0;
-	return error_set(error, launch_error(errno), "cannot create %s: %s", work, strerror(errno));
-}
 
 /* Not synced: after a power cut nothing runs any more, and what is not whole is as if it had never come. */
 int task_write_file(const char *directory, const char *name, struct slice text, struct error *error)

@@ -1,5 +1,5 @@
-/* The stored files of a task. Its inputs and large attachments are placed in a staging directory before it starts, and
- * linked from there into its working directory. If it runs a workflow call, its result may be in a file and may name
+/* The stored files of a task. Its inputs and large attachments are placed in a staging directory before it starts, which
+ * then becomes its working directory. If it runs a workflow call, its result may be in a file and may name
  * files, which are collected before its end is reported. */
 #include "base/json.h"
 #include "base/mask.h"
@@ -9,12 +9,15 @@
 #include "executor/calls/output_files.h"
 #include "executor/calls/workdir.h"
 #include "executor/tasks/allocations_internal.h"
+#include "process/launch.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 struct task_files {
 	struct transfer *transfer;
-	char *staging;
+	char *staging;             /* NULL once it is the working directory */
 	enum task_outcome outcome; /* of collecting; TASK_OUTCOME_NONE until then */
 	struct text *value;
 };
@@ -72,14 +75,28 @@ bool task_files_busy(const struct task *task)
 	return task->files != NULL && task->files->transfer != NULL;
 }
 
+bool task_files_were_used(const struct task *task)
+{
+	return task->files != NULL && task->files->staging == NULL;
+}
+
+int task_files_make_work(struct task *task, const char *work, struct error *error)
+{
+	struct task_files *files = task->files;
+	if (mkdir(task->directory, 0700) != 0 ||
+	    (files != NULL ? rename(files->staging, work) : mkdir(work, 0700)) != 0)
+		return error_set(error, launch_error(errno), "cannot create %s: %s", work, strerror(errno));
+	if (files != NULL) {
+		mem_free(files->staging);
+		files->staging = NULL;
+	}
+	return 0;
+}
+
 int task_files_install(struct task *task, const char *work, struct error *error)
 {
-	const struct process_file *list = list_files(task);
-	uint32_t count = (uint32_t)task->order->n_files;
-	int code = attachments_place(task->allocations->attachments, list, count, work, error);
-	if (code == 0 && task->files != NULL)
-		code = attachments_link(list, count, task->files->staging, work, error);
-	return code;
+	return attachments_place(task->allocations->attachments, list_files(task), (uint32_t)task->order->n_files, work,
+	                         error);
 }
 
 static void on_collected(void *owner, const char *failure, struct slice value)

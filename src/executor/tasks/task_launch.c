@@ -61,7 +61,7 @@ static int place_program(const struct task *task, const char *work, struct error
 
 static int fill_directory(struct task *task, const char *work, struct error *error)
 {
-	int code = task_make_directories(task->directory, work, error);
+	int code = task_files_make_work(task, work, error);
 	if (code == 0)
 		code = task_record_write(task, error);
 	if (code == 0)
@@ -159,6 +159,13 @@ void task_begin(void *context, struct task_start *start)
 	struct error error = {0};
 	if (allocations->leaving > 0) { /* it is queued again when they have ended */
 		task_starts_done(allocations->starts, start);
+		return;
+	}
+	if (task_files_were_used(task)) {
+		task_starts_done(allocations->starts, start);
+		if (task_files_stage(task, &error) != 0)
+			task_end_unstarted(task, error.text);
+		task_queue_start(task);
 		return;
 	}
 	if (task_ids_wait(task) || task_volumes_wait(task) ||

@@ -268,6 +268,52 @@ static void command_that_somebody_still_writes_is_waited_for(void **state)
 	assert_output(1, "written\n");
 }
 
+static struct transfer *staged;
+
+static void stage(void *context, struct transfer *transfer)
+{
+	char path[200];
+	(void)context;
+	snprintf(path, sizeof path, "%s/%s", transfer->directory, transfer->items[0].path);
+	int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	assert_int_equal(write(file, "stored\n", 7), 7);
+	close(file);
+	staged = transfer;
+	loop_stop(fixture.loop);
+}
+
+static bool is_staged(uint64_t id)
+{
+	return staged != NULL || has_ended(id);
+}
+
+static void finish_staging(void)
+{
+	wait_until(is_staged, 1);
+	assert_non_null(staged);
+	struct transfer *transfer = staged;
+	staged = NULL;
+	transfer_finish(transfer, NULL);
+}
+
+static void start_that_was_refused_gets_its_stored_files_again(void **state)
+{
+	const struct slice argv[] = {SLICE("cat"), SLICE("input")};
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 2);
+	(void)state;
+	fixture.store.start = stage;
+	restart();
+	set_file(&order, "input", HASH ":7");
+	allocations_start(fixture.allocations, &order, 0);
+	finish_staging();
+	limit_descriptors(0);
+	run_for(20);
+	unlimit_descriptors();
+	finish_staging();
+	wait_until(has_ended, 1);
+	assert_output(1, "stored\n");
+}
+
 /* A batch job that ends so has not completed, though its exit code is 0. */
 static void that_it_was_told_to_end_is_known_after_a_restart(void **state)
 {
@@ -652,6 +698,7 @@ int main(int argc, char **argv)
 		FACT(command_that_is_not_there_is_told),
 		FACT(task_begins_when_the_machine_has_what_it_takes),
 		FACT(command_that_somebody_still_writes_is_waited_for),
+		FACT(start_that_was_refused_gets_its_stored_files_again),
 		FACT(that_it_was_told_to_end_is_known_after_a_restart),
 		FACT(one_that_runs_goes_on_after_a_restart),
 		FACT(record_has_no_command_or_environment_and_is_read_only_whole),

@@ -56,6 +56,7 @@ static struct {
 	bool acknowledge;
 	msec kept;
 	uint64_t kept_bytes;
+	struct file_store store;
 	int wants;
 	char wanted[80];
 	msec wall_ahead; /* how far somebody has set the clock */
@@ -121,6 +122,7 @@ static inline void open_allocations(void)
 		.log_files = 3,
 		.kept = fixture.kept,
 		.kept_bytes = fixture.kept_bytes,
+		.store = fixture.store,
 	};
 	assert_int_equal(loop_create(&fixture.loop), 0);
 	if (allocations_create(fixture.loop, &options, &handler, NULL, &fixture.allocations, &error) != 0)
