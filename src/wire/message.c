@@ -86,7 +86,7 @@ static int bad_field(const struct scan *scan, const ProtobufCMessageDescriptor *
 }
 
 /* Steps over a varint. false: it does not end within `end`, or is longer than ten bytes. */
-static bool varint(const struct scan *scan, size_t *at, size_t end, uint64_t *ret_value)
+static inline __attribute__((always_inline)) bool varint(const struct scan *scan, size_t *at, size_t end, uint64_t *ret_value)
 {
 	uint64_t value = 0;
 	if (*at < end && (scan->bytes.data[*at] & 0x80) == 0) {
@@ -112,10 +112,12 @@ static bool is_string(struct slice text)
 	const unsigned char *end = at + text.size;
 	while (at < end) {
 		unsigned char first = *at++;
+		if (first != 0 && first < 0x80)
+			continue;
 		unsigned char low = 0x80;
 		unsigned char high = 0xBF;
-		int more = first < 0x80 ? 0 : first < 0xE0 ? 1 : first < 0xF0 ? 2 : 3;
-		if (first == 0 || (first >= 0x80 && first < 0xC2) || first > 0xF4 || end - at < more)
+		int more = first < 0xE0 ? 1 : first < 0xF0 ? 2 : 3;
+		if (first < 0xC2 || first > 0xF4 || end - at < more)
 			return false;
 		if (first == 0xE0)
 			low = 0xA0;
@@ -382,8 +384,20 @@ static size_t contents_bound(ProtobufCType type, const void *values, size_t coun
 	return size;
 }
 
+/* Whether protobuf-c leaves the field out, because it has its default. This knows only the common types. */
+static inline __attribute__((always_inline)) bool is_omitted(const ProtobufCFieldDescriptor *field, const void *value)
+{
+	if (field->label != PROTOBUF_C_LABEL_NONE || (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)
+		return false;
+	if (field->type == PROTOBUF_C_TYPE_UINT64 || field->type == PROTOBUF_C_TYPE_INT64)
+		return *(const uint64_t *)value == 0;
+	if (field->type == PROTOBUF_C_TYPE_STRING)
+		return *(const char *const *)value == NULL || **(const char *const *)value == '\0';
+	return (field->type == PROTOBUF_C_TYPE_UINT32 || field->type == PROTOBUF_C_TYPE_BOOL) && *(const uint32_t *)value == 0;
+}
+
 /* The packed message is no larger than this. The exact size costs as much as packing does. Unless `used` is NULL, it gets
- * the fields other than empty lists, absent messages and the alternatives of a `oneof` that were not chosen. */
+ * the fields other than defaults, empty lists, absent messages and the alternatives of a `oneof` that were not chosen. */
 static size_t size_bound(const ProtobufCMessage *message, uint64_t *used)
 {
 	const ProtobufCMessageDescriptor *type = message->descriptor;
@@ -405,6 +419,8 @@ static size_t size_bound(const ProtobufCMessage *message, uint64_t *used)
 			if (*(const void *const *)value == NULL)
 				continue;
 			size += size_bound(*(const ProtobufCMessage *const *)value, NULL);
+		} else if (used != NULL && is_omitted(field, value)) {
+			continue;
 		} else if (field->type == PROTOBUF_C_TYPE_BYTES) {
 			size += ((const ProtobufCBinaryData *)value)->len;
 		} else if (field->type == PROTOBUF_C_TYPE_STRING) {

@@ -14,7 +14,8 @@
 
 #define BATCH_BYTES (256U << 10) /* of finished instances; smaller batches cost more CPU time */
 #define TOTAL_BYTES (3U << 20)   /* above this, running instances are written too */
-#define GROUP_BYTES 2048         /* counted for each instance in addition to its rows, for its arena */
+#define COLUMNS_MAX 32
+#define GROUP_BYTES 2048 /* counted for each instance in addition to its rows, for its arena */
 
 /* --- the columns, in the order of the INSERT statements ----------------------------------------------------------- */
 
@@ -184,17 +185,23 @@ static char *move_text(struct slice *text, char *to)
 static struct row *row_copy(struct group *group, const struct layout *layout, const char *from)
 {
 	size_t size = sizeof(struct row) + layout->size;
-	for (size_t i = 0; i < layout->column_count; i++) {
-		if (layout->columns[i].type >= COLUMN_TEXT)
-			size += ((const struct slice *)(const void *)(from + layout->columns[i].offset))->size;
+	uint32_t texts[COLUMNS_MAX]; /* the offsets of those that have data */
+	size_t count = 0;
+	assert(layout->column_count <= COLUMNS_MAX);
+	for (const struct column *column = layout->columns, *end = column + layout->column_count; column < end;
+	     column++) {
+		if (column->type < COLUMN_TEXT)
+			continue;
+		const struct slice *text = (const void *)(from + column->offset);
+		size += text->size;
+		if (text->data != NULL)
+			texts[count++] = column->offset;
 	}
 	struct row *row = group_alloc(group, size);
 	char *fields = memcpy(row->fields, from, layout->size);
 	char *text = fields + layout->size;
-	for (size_t i = 0; i < layout->column_count; i++) {
-		if (layout->columns[i].type >= COLUMN_TEXT)
-			text = move_text((struct slice *)(void *)(fields + layout->columns[i].offset), text);
-	}
+	for (size_t i = 0; i < count; i++)
+		text = move_text((struct slice *)(void *)(fields + texts[i]), text);
 	return row;
 }
 

@@ -126,6 +126,27 @@ static void an_older_cluster_refuses_details_as_it_did(void **state)
 	             "a worker's answer is invalid: command 1: unknown member \"details\"");
 }
 
+static void a_kept_output_is_only_in_the_journal(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, "{'op':'run','ref':1,'name':'a','output':[7],'kept':true},{'op':'run','ref':2,'name':'"
+	                         "b','output':[8]}");
+	const char *input = activation_of(*state, 1)->args->data;
+	assert_non_null(strstr(input, "\"ref\":1,\"kept\":true}"));
+	assert_non_null(strstr(input, "\"ref\":2,\"value\":[8]}"));
+	assert_non_null(strstr(function_journal(*state), "'ref':1,'value':[7]"));
+}
+
+static void an_older_cluster_refuses_a_kept_output(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_KEPT_OUTPUTS - 1;
+	function_starts(fixture);
+	function_answers(fixture, "{'op':'run','ref':1,'name':'a','output':[7],'kept':true}");
+	assert_tells(fixture, "SELECT detail ->> 'message' FROM pi_history WHERE kind = 'blocked'",
+	             "a worker's answer is invalid: command 1: unknown member \"kept\"");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -139,6 +160,8 @@ int main(void)
 		MACHINE_TEST(a_queue_that_goes_on_beside_a_killed_step_warns),
 		MACHINE_TEST(a_detached_child_is_no_reason_for_that_warning),
 		MACHINE_TEST(an_older_cluster_refuses_details_as_it_did),
+		MACHINE_TEST(a_kept_output_is_only_in_the_journal),
+		MACHINE_TEST(an_older_cluster_refuses_a_kept_output),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
