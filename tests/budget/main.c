@@ -1,4 +1,4 @@
-/* Gives five kinds of work to the node of server.h, as its client and its worker, and prints what one unit of each costs.
+/* Gives several kinds of work to the node of server.h, as its client and its worker, and prints what one unit of each costs.
  * check.py compares that with the budget.
  *
  *   clusterd-counts CATALOG [--cache|--create]
@@ -35,7 +35,8 @@ struct client {
 	uint64_t session;
 	uint64_t sequence;
 	uint64_t answered;
-	uint64_t job; /* that was dispatched last */
+	uint64_t job;        /* that was dispatched last */
+	struct buffer value; /* what each run of a function returns */
 };
 
 /* --- the worker ---------------------------------------------------------------------------------------------------- */
@@ -64,7 +65,7 @@ static struct slice member(struct slice object, const char *name)
 }
 
 /* The function has three runs, one after another, each of which ends within the answer. */
-static void run_function(struct slice input, struct buffer *answer)
+static void run_function(struct slice input, struct slice output, struct buffer *answer)
 {
 	struct slice entries = member(member(input, "activation"), "entries");
 	struct slice key;
@@ -76,8 +77,8 @@ static void run_function(struct slice input, struct buffer *answer)
 		json_integer(member(entry, "ref"), 1, 3, &done);
 	buffer_format(answer, "{\"token\":\"t%lld\",\"commands\":[", done);
 	if (done < 3)
-		buffer_format(answer, "{\"op\":\"run\",\"ref\":%lld,\"name\":\"step\",\"output\":{\"done\":true}}]}",
-		              done + 1);
+		buffer_format(answer, "{\"op\":\"run\",\"ref\":%lld,\"name\":\"step\",\"output\":%.*s}]}", done + 1,
+		              SLICE_ARGS(output));
 	else
 		buffer_append_string(answer, "{\"op\":\"return\",\"value\":{\"done\":true}}]}");
 }
@@ -90,7 +91,7 @@ static void serve(struct client *client, const Clusterd__Wire__Assignment *call,
 	result.ref = call->ref;
 	result.attempt = call->attempt;
 	if (strcmp(call->process, "Function") == 0)
-		run_function(input, &answer);
+		run_function(input, buffer_slice(&client->value), &answer);
 	else
 		buffer_append_string(&answer, "{\"done\":true}");
 	message_frame(&client->input, FRAME_RESULT, 0, &result.base, buffer_slice(&answer));
@@ -193,6 +194,14 @@ static void ask_function(struct client *client)
 	start(client, "Function", SLICE("{\"x\":{\"n\":1}}"));
 }
 
+static void ask_with_argument(struct client *client)
+{
+	struct buffer args = BUFFER_EMPTY;
+	buffer_format(&args, "{\"x\":%s}", buffer_string(&client->value));
+	start(client, "Three", buffer_slice(&args));
+	buffer_finish(&args);
+}
+
 /* 128 bytes to one of 1,500 keys, in a scattered order, so that both new and existing keys are written. */
 static void ask_put(struct client *client)
 {
@@ -225,10 +234,32 @@ static const struct work {
 	void (*ask)(struct client *client);
 	unsigned requests;
 	unsigned programs; /* that they start, which are then the units instead of the requests */
+	unsigned records;  /* of 100 bytes, in the value */
+	unsigned lines;    /* of 75 bytes, if the value is a text */
 } works[] = {
-	{"workflow", ask_workflow, 256, 0}, {"function", ask_function, 256, 0}, {"put", ask_put, 1024, 0},
-	{"exec", ask_steps, 1, PROGRAMS},   {"task", ask_tasks, 1, PROGRAMS},
+	{"workflow", ask_workflow, 256, 0, 0, 0},
+	{"function", ask_function, 256, 0, 0, 0},
+	{"put", ask_put, 1024, 0, 0, 0},
+	{"exec", ask_steps, 1, PROGRAMS, 0, 0},
+	{"task", ask_tasks, 1, PROGRAMS, 0, 0},
+	{"function-2kB", ask_function, 16, 0, 20, 0},
+	{"function-20kB", ask_function, 4, 0, 200, 0},
+	{"function-text", ask_function, 4, 0, 0, 270},
+	{"argument-20kB", ask_with_argument, 4, 0, 200, 0},
 };
+
+static void make_value(struct buffer *value, const struct work *work)
+{
+	buffer_clear(value);
+	buffer_append_string(value, work->records != 0 ? "[" : work->lines != 0 ? "\"" : "{\"done\":true}");
+	for (unsigned i = 1; i <= work->records; i++)
+		buffer_format(value,
+		              "{\"id\":%u,\"name\":\"%040x\",\"price\":%u.25,\"paid\":true,\"tags\":[\"a\",\"b\"]}%s",
+		              i, i * 2654435761u, i, i < work->records ? "," : "]");
+	for (unsigned i = 1; i <= work->lines; i++)
+		buffer_format(value, "The model's answer has \\\"quotes\\\", line breaks and letters such as é.\\n%s",
+		              i < work->lines ? "" : "\"");
+}
 
 /* Callgrind writes a profile before each call of server_counts. */
 static struct counts perform(struct client *client, const struct work *work)
@@ -242,6 +273,7 @@ static struct counts perform(struct client *client, const struct work *work)
 
 static void measure(struct client *client, const struct work *work)
 {
+	make_value(&client->value, work);
 	struct counts before = perform(client, work); /* prepares the statements, and fills the caches */
 	struct counts after = perform(client, work);
 	unsigned units = work->programs != 0 ? work->programs : work->requests;
@@ -282,6 +314,7 @@ int main(int argc, char **argv)
 		measure(&client, &works[i]);
 	server_destroy(client.server);
 	buffer_finish(&client.input);
+	buffer_finish(&client.value);
 	mem_cache_stop();
 	return 0;
 }

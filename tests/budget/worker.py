@@ -7,6 +7,7 @@ import sys
 import threading
 
 import clusterd
+from payloads import Value, pack, unpack
 
 # On a busy machine these waits would end, and the worker would take the path of a slow step.
 clusterd.activations.INLINE_SECONDS = clusterd.poller.LINGER_SECONDS = 1
@@ -26,22 +27,22 @@ def sample():
     gc.collect()
 
 
-async def add_one(n: int) -> int:
-    return n + 1
+async def add_one(n: int) -> Value:
+    return pack(n + 1)
 
 
 @worker.workflow
 async def three(ctx: clusterd.Context, n: int) -> int:
     sample()
     for step in "first", "second", "third":
-        n = await ctx.run(step, add_one, n)
+        n = unpack(await ctx.run(step, add_one, n))
     return n
 
 
 @worker.task
-def add_three(n: int) -> int:
+def add_three(n: Value) -> int:
     sample()
-    return n + 3
+    return unpack(n) + 3
 
 
 gc.freeze()  # Otherwise each collection would visit all modules.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import importlib.metadata
 import json
 import os
 import select
@@ -18,16 +19,18 @@ import sys
 import threading
 import urllib.parse
 from pathlib import Path
-from typing import Iterator
+from typing import Any, Iterator
 
 from check import Counts, compare, format_table, read_budget
 from clusterd.testing import Node
 
-UNITS = 100
+UNITS = 40
 HERE = Path(__file__).parent
 BUDGET = HERE / "workers.txt"
 WORKERS = {"python": [sys.executable, "-B", str(HERE / "worker.py")], "typescript": ["node", "worker.mjs"]}
-WORKS = {"function": "Three", "task": "AddThree"}
+PAYLOADS = HERE.parents[1] / "tools/bench/restate"
+# A schema changes none of the counts of TypeScript.
+VALUES = {"python": ["number", "2kB", "20kB", "text", "models"], "typescript": ["number", "20kB"]}
 HEADER = """\
 # What one unit of work costs a worker. The test budget/workers fails if a count is more than 3% above this budget.
 # To accept a change: cmake --build build/dev --target budget
@@ -73,26 +76,37 @@ def lowest_rise(samples: list[dict[str, int]]) -> dict[str, float]:
     return {name: min(after[name] - before[name] for before, after in pairs) for name in samples[0]}
 
 
-def measure(program: str, command: list[str], workflow: str) -> dict[str, float]:
+def argument(values: str) -> Any:
+    code = "import json, payloads; print(json.dumps(payloads.pack(1), default=vars))"
+    return json.loads(subprocess.check_output([sys.executable, "-Bc", code], cwd=PAYLOADS, env={"VALUES": values}))
+
+
+def measure(program: str, language: str, values: str) -> Counts:
+    """One worker does the units of each work in turn."""
     samples = []
     with Node(program=program) as node, proxy_of(node) as proxy:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("CLUSTERD_")}
         environment["CLUSTERD_URL"] = f"http://127.0.0.1:{proxy.server_address[1]}"
         environment["CLUSTERD_TOKEN"] = node.client.transport.token
-        with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE) as worker:
+        environment.update(VALUES=values, PYTHONPATH=f"{PAYLOADS}:{environment.get('PYTHONPATH', '')}")
+        with subprocess.Popen(WORKERS[language], env=environment, stdout=subprocess.PIPE) as worker:
             try:
                 while not node.client.workers():
                     with contextlib.suppress(subprocess.TimeoutExpired):
                         sys.exit(f"the worker has exited with {worker.wait(0.05)}")
-                for _ in range(UNITS):
-                    assert node.client.run(workflow, {"n": 1}, timeout=120) == 4
+                for workflow, n in [("Three", 1)] * UNITS + [("AddThree", argument(values))] * UNITS:
+                    assert node.client.run(workflow, {"n": n}, timeout=120) == 4
                     samples.append(dict(proxy.counts))
             finally:
                 worker.terminate()
-            printed = worker.communicate()[0]
-    counts = lowest_rise(samples)
-    counts["bytes"] -= counts["requests"] * len(socket.gethostname())  # Each poll has it.
-    return {**counts, **(lowest_rise(json.loads(printed)) if printed else {})}
+            printed = json.loads(worker.communicate()[0] or "[]")
+    rows = {}
+    for work, units in ("function", slice(UNITS)), ("task", slice(UNITS, None)):
+        counts = lowest_rise(samples[units])
+        counts["bytes"] -= counts["requests"] * len(socket.gethostname())  # Each poll has it.
+        name = f"{language}-{work}" + ("" if values == "number" else f"-{values}")
+        rows[name] = {**counts, **(lowest_rise(printed[units]) if printed else {})}
+    return rows
 
 
 def main() -> int:
@@ -101,10 +115,11 @@ def main() -> int:
     parser.add_argument("--rewrite", action="store_true")
     options = parser.parse_args()
     toolchain = f"toolchain: {sys.implementation.name} {sys.version_info.major}.{sys.version_info.minor}"
-    counts: Counts = {
-        f"{language}-{work}": measure(options.clusterd, command, workflow)
-        for language, command in WORKERS.items() for work, workflow in WORKS.items()
-    }
+    toolchain += f", pydantic {importlib.metadata.version('pydantic')}"
+    counts: Counts = {}
+    for language, kinds in VALUES.items():
+        for values in kinds:
+            counts.update(measure(options.clusterd, language, values))
     if options.rewrite:
         BUDGET.write_text(f"{HEADER}{toolchain}\n\n{format_table(counts)}")
     named, budget = read_budget(BUDGET)
