@@ -54,6 +54,10 @@ if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   # Servers of different architectures must compute the same results.
   target_compile_options(clusterd_flags INTERFACE -fsigned-char -ffp-contract=off)
 endif()
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CLUSTERD_SANITIZE)
+  # This compiles a tenth faster. Other builds show the macros in which a warning arises.
+  target_compile_options(clusterd_flags INTERFACE -ftrack-macro-expansion=0)
+endif()
 if(CLUSTERD_SANITIZE)
   target_compile_options(clusterd_flags INTERFACE -fsanitize=${CLUSTERD_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(clusterd_flags INTERFACE -fsanitize=${CLUSTERD_SANITIZE})

@@ -16,6 +16,12 @@ quietly() { # LOG COMMAND...
 # Whether a step runs each of its checks once, as in `tools/check release`, without repeats for more seeds or versions.
 once() { [ -n "${CLUSTERD_CHECK_ONCE:-}" ]; }
 
+# The compiler allocates much, and is an eighth faster with huge pages and a larger cache of freed blocks.
+cmake_build() { # LOG OPTION...
+	GLIBC_TUNABLES=${GLIBC_TUNABLES:-glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216:glibc.malloc.tcache_count=1000} \
+		quietly "$1" cmake --build "${@:2}"
+}
+
 skip_step() { echo "skipped: $1" >&2 && exit 77; }
 
 configure() { # PRESET [CMAKE OPTION...]
@@ -28,7 +34,7 @@ build() { # PRESET [TARGET...]
 	echo "Building ($1)"
 	{ # Steps may run side by side.
 		flock 9
-		configure "$1" && quietly "build/$1.log" cmake --build --preset "$1" -j "$jobs" "${targets[@]}" -- -k 0
+		configure "$1" && cmake_build "build/$1.log" --preset "$1" -j "$jobs" "${targets[@]}" -- -k 0
 	} 9>"build/$1.lock"
 }
 
