@@ -91,7 +91,7 @@ static int check_escape(struct checker *checker)
 {
 	const char *at = checker->at + 1;
 	size_t offset = offset_of(checker, checker->at);
-	if (at < checker->end && *at != '\0' && strchr("\"\\/bfnrt", *at) != NULL) {
+	if (at < checker->end && (*at == 'n' || *at == '"' || (*at != '\0' && strchr("\\/bfrt", *at) != NULL))) {
 		checker->at = at + 1;
 		return 0;
 	}

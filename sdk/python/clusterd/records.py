@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import functools
+import itertools
 import json
 import sys
 import typing
@@ -56,29 +57,27 @@ def _are_plain(items: Iterable[Any], finite: bool) -> bool:
 
 
 def plain_copy(value: Any, levels: int) -> Any:
-    """Gives what decoding the JSON of a plain value would give, in less time.
+    """Gives what decoding the JSON of a plain value would give, and checks in the same visit that it is plain.
 
     Raises TypeError for any other value, and if it has more levels of lists and dictionaries.
     """
-    return _copy_parts(holder := [value], enumerate(holder), levels)[0]
-
-
-def _copy_parts(container: Any, parts: Iterable[tuple[Any, Any]], levels: int) -> Any:
-    """Takes a shallow copy and its positions and parts, and replaces the lists and dictionaries in it with copies."""
-    for position, part in parts:
-        kind = type(part)
-        if kind is str or kind is int:
-            continue
-        if kind is dict and levels and TAG not in part:
-            for key in part:
-                if type(key) is not str:
-                    raise TypeError
-            container[position] = _copy_parts(part.copy(), part.items(), levels - 1)
-        elif kind is list and levels:
-            container[position] = _copy_parts(part.copy(), enumerate(part), levels - 1)
-        elif kind not in ATOMS:
-            raise TypeError
-    return container
+    kind = type(value)
+    if kind is dict and levels and TAG not in value:
+        copy = value.copy()
+        for key, item in value.items():
+            if type(key) is not str:
+                raise TypeError
+            if type(item) not in ATOMS:
+                copy[key] = plain_copy(item, levels - 1)
+        return copy
+    if kind is list and levels:
+        for item in value:
+            if type(item) not in ATOMS:
+                return list(map(plain_copy, value, itertools.repeat(levels - 1)))
+        return value.copy()
+    if kind not in ATOMS:
+        raise TypeError
+    return value
 
 
 @functools.lru_cache(maxsize=1024)
