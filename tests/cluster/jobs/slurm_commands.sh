@@ -56,7 +56,7 @@ of a job pause "$array"
 of a job priority "$array" 55
 has "the job says that it is paused" "$(of a job status "$array")" "job resume $array"
 has "so does the list on a terminal" "$(script -qc "'$CLUSTERCTL' --data-dir '$work/a' job list" /dev/null </dev/null)" paused
-has "and beside a table that goes to a pipe" "$(of a job list 2>&1 >/dev/null)" "job $array is paused"
+has "and beside a table that goes to a pipe" "$(script -qc "'$CLUSTERCTL' --data-dir '$work/a' job list >/dev/null" /dev/null </dev/null)" "job $array is paused"
 has "and counts the tasks that wait" "$(of a job status "$array" | grep -A1 -w waiting | tr -s ' ' | xargs)" " 0 0 0 3"
 has "the workload has the waiting tasks" "$(of a workload -o json)" "\"state\":\"waiting\",\"count\":3,\"job\":$array,"
 same "and their reason" "$(value_of a "SELECT reason FROM workload WHERE job = $array AND state = 'waiting'")" paused

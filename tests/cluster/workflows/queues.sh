@@ -152,29 +152,28 @@ done
 refused "a word for a Number key" "must be a Number" workflow start ByNumber --key n --signal paid --signal-key '"x"'
 refused "a needless key" "omit the key" workflow signal k go --key 1
 
-without_notice() { "$@" 2>&1 | grep -v '^clusterctl: the key .*, so no new [a-z]* was started$'; }
 first=$(start Now --key options --priority 3 --delay 1h --queue a)
-same "a repeat with the same options does not warn" "$(without_notice start Now --key options --priority 3 --delay 1h --queue a)" "$first"
+same "a repeat with the same options is silent" "$(start Now --key options --priority 3 --delay 1h --queue a 2>&1)" "$first"
 has "another priority warns" "$(start Now --key options --priority 4 2>&1)" "a different priority"
 has "another delay warns" "$(start Now --key options --delay 2h 2>&1)" "a different delay"
 has "another time warns" "$(start Now --key options --at 2020-01-01 2>&1)" "a different start time"
 has "another queue warns" "$(start Now --key options --queue b 2>&1)" "not in the queue"
 ctl workflow cancel "$first"
 start Now --key past --at 2020-01-01 --wait >/dev/null
-same "a repeat with the same time does not warn" "$(without_notice start Now --key past --at 2020-01-01 --wait)" 1
+same "a repeat with the same time is silent" "$(start Now --key past --at 2020-01-01 --wait 2>&1)" 1
 has "a start that waits warns too" "$(start Now --key past --priority 1 --wait 2>&1)" "a different priority"
 
 greeted=$(start Greet ann --key event)
 for parameter in 'lang: Text = "en"' 'lang: Text'; do
 	echo "workflow Greet(user: Text, $parameter) -> Text { user + lang }" >greet.flow
 	ctl process register greet.flow >/dev/null
-	same "a repeat is recognized after adding $parameter" "$(without_notice start Greet ann --key event)" "$greeted"
+	same "a repeat is recognized after adding $parameter" "$(start Greet ann --key event 2>&1)" "$greeted"
 done
 has "other arguments still warn" "$(start Greet bob de --key event 2>&1)" "different arguments"
 for parameters in 'user: Text' 'user: Text, lang: Text = "en"'; do
 	echo "job greet { type = batch  parameters = {$parameters}  exec = [\"true\"] }" >greet.flow
 	ctl process register greet.flow >/dev/null
-	same "a job with ($parameters) is dispatched once" "$(without_notice ctl job dispatch greet ann --key event)" 1
+	same "a job with ($parameters) is dispatched once" "$(ctl job dispatch greet ann --key event 2>&1)" 1
 done
 
 same "metrics takes several instances" "$(ctl workflow metrics "$one" "$two" --format csv | cut -d, -f1 | xargs)" \

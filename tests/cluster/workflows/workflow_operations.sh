@@ -144,13 +144,14 @@ refused "a malformed duration" 'such as 90s' workflow start Length soon
 
 key='=1+1,"<script>'
 ctl workflow start Echo '{"a":1,"b":2}' --key "$key" >/dev/null
-same "a key with equal arguments" "$(ctl workflow start Echo '{"b": 2, "a": 1}' --key "$key" --wait 2>err)" '{"a":1,"b":2}'
-has "says that nothing was started" "$(cat err)" 'no new workflow was started'
+same "a key with equal arguments" "$(ctl workflow start Echo '{"b": 2, "a": 1}' --key "$key" --wait 2>&1)" '{"a":1,"b":2}'
 same "a key with other arguments" "$(ctl workflow start Echo 3 --key "$key" --wait 2>err)" '{"a":1,"b":2}'
 has "warns" "$(cat err)" 'with different arguments'
-job=$(ctl job dispatch greet Ann --key greeting 2>&1)
-same "a job's key with equal arguments" "$(ctl job dispatch greet Ann --key greeting 2>err)" "$job"
-same "says so too" "$(cat err)" "clusterctl: the key \"greeting\" already started job $job, so no new job was started"
+job=$(ctl job dispatch greet Ann --key greeting)
+same "a job's key with equal arguments" "$(ctl job dispatch greet Ann --key greeting 2>&1)" "$job"
+on_terminal() { script -qc "$(printf '%q ' "$CLUSTERCTL" --data-dir "$data" "$@")" /dev/null </dev/null; }
+has "says so on a terminal" "$(on_terminal job dispatch greet Ann --key greeting)" "already started job $job, so no new job was started"
+has "as does a workflow's" "$(on_terminal workflow start Echo '{"b":2,"a":1}' --key "$key")" 'no new workflow was started'
 has "a job's key with other arguments" "$(ctl job dispatch greet Bob --key greeting 2>&1)" 'with different arguments'
 echo 'process Limited() -> Number { job = stamp  concurrency = 1 }' >limited.flow
 has "a limit that cannot apply" "$(ctl process register limited.flow 2>&1)" 'does nothing here'

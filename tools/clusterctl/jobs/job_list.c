@@ -37,7 +37,7 @@ int with_listed_jobs(struct context *context, const char *sql, struct buffer *ou
 }
 
 /* A table without the health does not show a pause, and neither does the health of a job that also has a problem. Scripts
- * read the table, so this goes to stderr. An old server lacks the table `schedule`, so an error is not reported. */
+ * read the table, so this goes to a terminal only. An old server lacks the table `schedule`, so an error is not reported. */
 static void tell_of_hidden_pauses(struct context *context, const char *const *filters, bool shows_health)
 {
 	struct buffer sql = BUFFER_EMPTY;
@@ -74,7 +74,7 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	                            &sql);
 	code = code != EXIT_DONE ? code : print_query(context, buffer_string(&sql), parameters, 4);
 	buffer_finish(&sql);
-	if (code == EXIT_DONE && is_table)
+	if (code == EXIT_DONE && is_table && isatty(STDERR_FILENO))
 		tell_of_hidden_pauses(context, parameters, adds_health);
 	return code;
 }

@@ -65,7 +65,8 @@ int show_instance(struct context *context, uint64_t id, bool all, bool with_usag
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id);
 /* The id of a started workflow or job. Prints the warning of the response, if it has one. */
 uint64_t started_id(const Clusterd__Wire__Started *started);
-/* Says on stderr that the key has returned an existing "workflow" or "job", unless the response's warning says so. */
+/* Says on a terminal that the key has returned an existing "workflow" or "job", unless the response's warning says so.
+ * A script repeats a start on purpose, and may rely on silence. */
 void tell_of_known_key(const Clusterd__Wire__Started *started, const char *key, const char *what);
 /* Sends `body` for each line of the file, and prints the ids. Returns 0 or an ERR_. */
 int start_each(struct context *context, Clusterd__Wire__Start *body, const char *path);

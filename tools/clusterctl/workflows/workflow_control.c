@@ -17,6 +17,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 /* An empty text is most likely an unset variable, so it is not taken for an absent option. */
 static int read_text_option(const struct arguments *arguments, const char *option, char **ret_text, struct error *error)
@@ -125,7 +126,7 @@ uint64_t started_id(const Clusterd__Wire__Started *started)
 
 void tell_of_known_key(const Clusterd__Wire__Started *started, const char *key, const char *what)
 {
-	if (started->existed && started->warning[0] == '\0' && key[0] != '\0')
+	if (started->existed && started->warning[0] == '\0' && key[0] != '\0' && isatty(STDERR_FILENO))
 		print_error("the key \"%s\" already started %s %" PRIu64 ", so no new %s was started", key, what,
 		            started->instance, what);
 }
