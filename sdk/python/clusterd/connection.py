@@ -127,6 +127,8 @@ class Connection:
 class Response:
     """Creating it reads the status and the headers. If `receive` raises during `read1`, that can be repeated."""
 
+    body = b""  # Its text, once that has been read as JSON.
+
     def __init__(self, receive: Callable[[int], bytes], method: str) -> None:
         self._receive = receive
         self._buffer = b""

@@ -59,13 +59,11 @@ HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, whi
 _encode_members = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode  # They have no values.
 
 
-def _parse_response(text: bytes) -> Any:
+def _mark_plain_calls(response: Any, text: bytes) -> None:
     """If the text has no mark, tag or encoded value, the results in it need not be searched for one."""
-    response = parse_json(text)
     if b"\t" not in text and (b"$" not in text or not (b'"$python"' in text or b'"$encoded"' in text)):
         for assignment in response.get("calls", ()) if type(response) is dict else ():
             assignment["is_plain"] = True
-    return response
 
 
 class _Held:
@@ -403,7 +401,7 @@ class Poller:
         poll = _Poll(self._pinned.node, batch, may_be_last, large, detailed, self._pauses.count(), logging)
         self._polls.add(poll)
         timeout = TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND
-        post = functools.partial(self._pinned.post, POLL_PATH, body, timeout, _parse_response)
+        post = functools.partial(self._pinned.post, POLL_PATH, body, timeout, _mark_plain_calls)
         expects_activation = bool(batch) and self._held[batch[0]].kind == "activation"
         self._mailbox.call(post, functools.partial(self._receive, poll), serial=expects_activation)
         self._offer_changed = self._offer_changed and large

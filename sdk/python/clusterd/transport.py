@@ -211,11 +211,11 @@ def backoff(failures: int) -> float:
     return min(0.02 * (1 << min(failures, 6)), 1.0) * _jitter.uniform(0.5, 1.0)
 
 
-def read_json(response: Response, parse: Callable[[bytes], Any] = parse_json) -> Any:
+def read_json(response: Response) -> Any:
     """A proxy may cut a body short or send a page of its own. Such a response counts as lost."""
-    body = response.read()
+    response.body = response.read()
     try:
-        return parse(body)
+        return parse_json(response.body)
     except ValueError:
         kind = response.getheader("Content-Type", "none")
         raise ConnectionError(f"the response is cut short or is not JSON (Content-Type: {kind:.100})") from None
@@ -672,7 +672,8 @@ class Pinned:
             self._unanswered_at = math.inf
         return is_due
 
-    def post(self, path: str, body: bytes, timeout: float, parse: Callable[[bytes], Any] = parse_json) -> Any:
+    def post(self, path: str, body: bytes, timeout: float, note: Callable[[Any, bytes], None] | None = None) -> Any:
+        """`note` gets the decoded response and its text."""
         if self._identity is None:
             identity = self._transport.identify(self.node, min(timeout, RESPONSE_SECONDS))
             with self._lock:  # Of several threads, the first one decides.
@@ -684,7 +685,10 @@ class Pinned:
                 with self._transport.open(self.node, "POST", path, body, headers, timeout) as response:
                     if warning := _WARNING.search(response.getheader("Warning")):
                         log.warning("%s", Public(warning[1]))
-                    return read_json(response, parse)
+                    decoded = read_json(response)
+                    if note:
+                        note(decoded, response.body)
+                    return decoded
             except APIError as error:
                 misses, now = misses + 1, time.monotonic()
                 if self._identity and is_gateway_error(error) and now < give_up_at:
