@@ -9,7 +9,8 @@
 #include <inttypes.h>
 
 /* What a leader's scheduler knows, against what is written down: it has each allocation that has not ended, no other one, and each task
- * that waits. Nothing that a job lacks is forgotten by who is to place it. */
+ * that waits. Nothing that a job lacks is forgotten by who is to place it. Only a batch task may be missing once its end has
+ * been proposed. */
 
 static void check_allocations(const struct node *node)
 {
@@ -20,6 +21,9 @@ static void check_allocations(const struct node *node)
 		TAILQ_FOREACH (allocation, &use->allocations, of_node) {
 			struct scheduler_allocation facts = {
 				.id = allocation->id, .job = allocation->job->id, .task = allocation->task, .node = use->id};
+			bool is_ending = job_kind(allocation->job) == JOB_BATCH && placing_is_ending(node->placing, facts.id);
+			if (is_ending && !scheduler_has(scheduler, &facts))
+				continue;
 			if (!scheduler_has(scheduler, &facts))
 				sim_fail(sim_running, "the scheduler does not know allocation %" PRIu64 " of task %u of job %" PRIu64,
 				         facts.id, facts.task, facts.job);
