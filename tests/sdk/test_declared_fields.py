@@ -48,6 +48,11 @@ class Model(pydantic.BaseModel):
     state: State = State.OPEN
 
 
+class Sample(pydantic.BaseModel):
+    reads: clusterd.File
+    tree: clusterd.Directory
+
+
 class Unchecked(Model):
     def __init__(self, **fields):
         super().__init__()
@@ -261,6 +266,35 @@ if hasattr(pydantic, "computed_field"):
         assert (got == Open(cents=3)) if way is as_run else "twice would arrive as an extra field" in said
         for kind in TABLES:
             assert as_run([Open(cents=3), kind(id=1, due=NOON)], list)[0][0] == Open(cents=3)
+
+
+def test_a_file_can_be_a_field_of_a_model():
+    file = {"name": "a", "size": 1, "sha256": "0" * 64}
+    tree = {"name": "t", "files": [{"path": "a", "file": {**file, "mode": "755"}}], "empty": []}
+    sample = Sample(reads=file, tree=tree)
+    for way in WAYS:
+        assert way(sample, Sample) == (sample, "")
+    assert sample.tree["files"][0]["file"]["mode"] == "755"
+    with pytest.raises(pydantic.ValidationError):
+        Sample(reads={"name": "a"}, tree=sample.tree)
+
+
+def test_a_pydantic_dataclass_can_be_declared():
+    @pydantic.dataclasses.dataclass
+    class Item:
+        count: int = pydantic.Field(1, gt=0)
+
+    def order(item):
+        pass
+
+    order.__annotations__ = {"item": Item}
+    assert clusterd.Worker().task(order).__clusterd__.declaration()["parameters"] == [{"name": "item", "type": "json"}]
+
+
+def test_a_record_that_contains_itself_is_refused_with_the_reason():
+    row = Plain()
+    row.id = [row]
+    assert "the result contains itself" in str(as_run(row, Plain)[0])
 
 
 def test_a_field_that_is_added_later_gets_its_default():

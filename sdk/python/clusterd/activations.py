@@ -26,6 +26,7 @@ from .comparison import Comparison
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Error, UnreadableValueError, storable
 from .execution import Blocked, Command, Entry, Execution, replay
+from .json_text import encode, encode_plain, encode_value
 from .logs import Log, log, warn
 from .middleware import around_step
 from .operations import Operation
@@ -33,7 +34,7 @@ from .roundtrip import to_checked_result, to_checked_tags
 from .streams import Output, Written
 from .threads import SerialThread, in_thread
 from .timeouts import Timeouts
-from .transport import encode, encode_plain, encode_value, with_query
+from .transport import with_query
 
 INLINE_SECONDS = 0.02
 QUEUED_SECONDS = 0.5  # How much longer an answer waits for runs that a busy worker has not begun at once.

@@ -10,8 +10,8 @@ import hashlib
 from typing import Any, Callable, Mapping, NamedTuple
 
 from . import records
+from .json_text import encode, parse_json
 from .roundtrip import try_tags
-from .transport import encode, parse_json
 from .values import EXACT, from_tagged
 
 WHOLE = ""  # The only field of a context that has none, such as a list.

@@ -31,6 +31,7 @@ from .errors import (
     MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, RetryableError, UnreadableValueError,
     describe, leaves, storable,
 )
+from .json_text import INLINE_BYTES, VALUE_BYTES, encode
 from .logs import Log, Outbox, Public, current_log, log, step_logger, warn
 from .middleware import around_step
 from .pauses import Pauses
@@ -44,7 +45,6 @@ from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads, in_thread
 from .timeouts import Timeouts
-from .transport import INLINE_BYTES, VALUE_BYTES, encode
 
 if TYPE_CHECKING:
     from .operations import Operation

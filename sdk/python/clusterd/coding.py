@@ -14,8 +14,9 @@ from typing import Any, Iterator, Protocol
 
 from .errors import APIError, UnreadableValueError
 from .files import fetch, store
+from .json_text import INLINE_BYTES, VALUE_BYTES, encode, parse_json
 from .references import mentioned_hashes, stored_among, warn_of_unlisted
-from .transport import INLINE_BYTES, VALUE_BYTES, Transport, encode, parse_json
+from .transport import Transport
 
 MARK = "$encoded"
 MARKER = "$codec"  # An encrypted argument in place of none, so that a worker without the key cannot run the function.

@@ -9,9 +9,9 @@ import contextlib
 from typing import Any, Callable, Iterator, Mapping
 
 from . import records
+from .json_text import encode_value
 from .records import ATOMS, Path
 from .roundtrip import is_same, to_checked_tags
-from .transport import encode_value
 from .marks import all_set
 from .values import from_tagged
 

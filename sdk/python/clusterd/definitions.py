@@ -313,7 +313,7 @@ def _record(kind: Any, enclosing: tuple[Any, ...]) -> Any:
     defaults = {}
     for field in dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ():
         factory: Any = field.default_factory
-        if type(field.default).__module__.startswith("sqlalchemy."):  # It stands for a default of the mapping.
+        if type(field.default).__module__.startswith(("sqlalchemy.", "pydantic.")):  # It only describes the field.
             continue
         if field.default is not dataclasses.MISSING:
             defaults[field.name] = field.default

@@ -26,6 +26,7 @@ from .comparison import Comparison, dropped_member, renamed_field
 from .context import Context
 from .definitions import Definition
 from .errors import NondeterminismError, SignalTimeout, describe, leaves, storable
+from .json_text import encode, encode_value
 from .logs import Log, current_log
 from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, note_handling
 from .messages import checked_message
@@ -36,7 +37,7 @@ from .requests import Request
 from .roundtrip import to_checked_json
 from .settings import InitialDecimals
 from .streams import Written
-from .transport import encode, encode_value, milliseconds
+from .transport import milliseconds
 from .values import is_json_type
 from .watchdog import Interrupted, Watch
 

@@ -6,10 +6,10 @@ import contextlib
 from typing import Any, Callable, Mapping
 
 from .errors import RequestError, StepError, WorkflowError, message_of, storable
+from .json_text import encode, encode_value, parse_json
 from .logs import Public, warn, warn_once
 from .masking import mask_json
 from .roundtrip import to_checked_json, to_checked_tags
-from .transport import encode, encode_value, parse_json
 from .values import from_json, from_tagged
 
 MEMBERS = ("details", "caused_by")  # Only a cluster with protocol 2 takes them.

@@ -11,9 +11,10 @@ import urllib.parse
 from typing import Any, AsyncIterator, Awaitable, Callable, Iterator, TypeVar
 
 from .connection import READ_BYTES, Response, request_head
+from .json_text import parse_json
 from .loop import in_workflow, nondeterminism
 from .threads import in_thread, notify
-from .transport import FAILURES, Node, Outage, Transport, parse_json, protect_path, refusal, with_query
+from .transport import FAILURES, Node, Outage, Transport, protect_path, refusal, with_query
 
 T = TypeVar("T")
 

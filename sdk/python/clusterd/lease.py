@@ -13,10 +13,9 @@ import time
 from typing import Any, TypeVar
 
 from .errors import APIError, Error, is_absent
+from .json_text import encode
 from .threads import in_thread, stop_if_cancelled
-from .transport import (
-    FAILURES, GRACE_SECONDS, Transport, backoff, duration, encode, is_temporary, read_json, time_limit,
-)
+from .transport import FAILURES, GRACE_SECONDS, Transport, backoff, duration, is_temporary, read_json, time_limit
 
 Self = TypeVar("Self", bound="Lease")
 

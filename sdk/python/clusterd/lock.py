@@ -7,9 +7,10 @@ import time
 from typing import Any
 
 from .errors import APIError, UnavailableError
+from .json_text import encode
 from .lease import Acquisition, Grant, Lease
 from .logs import log
-from .transport import FAILURES, Transport, backoff, duration, encode, poll_seconds, quote, with_query
+from .transport import FAILURES, Transport, backoff, duration, poll_seconds, quote, with_query
 from .watches import KeyWatch
 
 

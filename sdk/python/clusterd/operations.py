@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, 
 
 from .asyncio_private import GATHER, is_relay
 from .closures import Capture
+from .json_text import encode_value
 from .loop import Future, Task
 from .messages import checked_message
-from .transport import Seconds, encode_value, milliseconds
+from .transport import Seconds, milliseconds
 from .values import from_json, to_json
 
 if TYPE_CHECKING:

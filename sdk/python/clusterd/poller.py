@@ -35,13 +35,14 @@ from .calls import Call, Result, Runner, failure, render
 from .client import Client
 from .definitions import Definition
 from .errors import APIError, UnavailableError
+from .json_text import encode, parse_json
 from .logs import Log, Outbox, Public, log, print_logs
 from .pauses import Pauses
 from .retirement import Limits
 from .step_loop import StepLoop
 from .threads import Mailbox, in_thread
 from .timeouts import Timeouts
-from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, encode, is_temporary, parse_json
+from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, is_temporary
 
 POLL_PATH = "/v1/workers/poll"
 WAIT_SECONDS = 4.0

@@ -9,10 +9,10 @@ from typing import Any, Mapping
 
 from .calls import Result, Runner, render
 from .definitions import Definition
+from .json_text import encode, parse_json
 from .logs import warn_once
 from .step_loop import StepLoop
 from .threads import in_thread
-from .transport import encode, parse_json
 
 HEARTBEAT_SECONDS = 0.2  # A pool program is not told the process's heartbeat setting.
 

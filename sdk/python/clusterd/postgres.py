@@ -25,11 +25,12 @@ from .clients.base import as_text, once, pass_on_warning
 from .coding import Codec, Coder
 from .django_connections import keeping_callbacks
 from .errors import APIError, Error, NonRetryableError, is_absent
+from .json_text import encode, encode_value, parse_json
 from .logs import log
 from .roundtrip import to_checked_tags
 from .sqlalchemy_sessions import SessionConnection
 from .targets import Instance, Key
-from .transport import Interruption, Seconds, encode, encode_value, interruption, milliseconds, parse_json
+from .transport import Interruption, Seconds, interruption, milliseconds
 from .values import from_tagged
 
 __all__ = ["AsyncDatabase", "Database", "Outbox", "UnknownOutcomeError"]

@@ -23,6 +23,7 @@ ATOMS = frozenset([type(None), str, int, bool, float])
 TAG = "$python"
 UNREADABLE = "$unreadable"  # A member beside a record's fields, which lists those that its sender could not read.
 HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydantic_core_schema__")
+OWN_HOOKS = ("pydantic", f"{__package__}.")  # The modules whose hooks only check types.
 LISTS = ("__validators__", "__pre_root_validators__", "__post_root_validators__")  # In pydantic 1.
 DECORATORS = ("validators", "field_validators", "root_validators", "model_validators")  # In pydantic 2.
 CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
@@ -147,7 +148,7 @@ def validates(kind: type) -> bool:
 
 def _has_hooks(kind: type) -> bool:
     hooks = [getattr(kind, name, None) for name in (*HOOKS, *["__init__"] * is_model(kind))]
-    return any(not (getattr(hook, "__module__", None) or "pydantic").startswith("pydantic") for hook in hooks)
+    return any(not (getattr(hook, "__module__", None) or "pydantic").startswith(OWN_HOOKS) for hook in hooks)
 
 
 def _annotations(kind: Any, name: str) -> list[type]:
@@ -194,9 +195,13 @@ def given_fields(model: Any) -> set[str]:
     return found
 
 
-@functools.lru_cache(maxsize=1024)
 def excluded_fields(kind: Any) -> list[str]:
     """The fields that a model must never write."""
+    return _excluded_fields(kind)
+
+
+@functools.lru_cache(maxsize=1024)
+def _excluded_fields(kind: Any) -> list[str]:
     found = model_fields(kind) if is_model(kind) else {}
     return [name for name, field in found.items() if getattr(field, "field_info", field).exclude is True]
 

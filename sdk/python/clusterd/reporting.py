@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, Sequence
 from .attempt_context import separate
 from .django_connections import released
 from .errors import Error, WorkflowError
+from .json_text import parse_json
 from .logs import log
 from .middleware import Failure, Middleware, with_failure_hook
 from .threads import in_thread
-from .transport import parse_json
 
 if TYPE_CHECKING:
     from .calls import Call, Result

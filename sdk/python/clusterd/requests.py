@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any, Generic, Mapping, TypeVar
 
 from .errors import MESSAGE_CHARACTERS, Error, storable
 from .failures import MEMBER_BYTES
+from .json_text import encode_value
 from .masking import mask_json
 from .roundtrip import to_checked_json, to_checked_message
-from .transport import encode_value
 
 if TYPE_CHECKING:
     from .execution import Execution

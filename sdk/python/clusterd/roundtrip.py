@@ -50,7 +50,12 @@ def always() -> bool:
 
 def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> None:
     """Reads the declared fields of all records in a value, and warns of those that cannot be read."""
-    for found in list(_unreadable(value, ()))[:WARNINGS_PER_MESSAGE]:
+    try:
+        unreadable = list(_unreadable(value, ()))
+    except RecursionError:
+        why = "as a mapped dataclass does through a relationship that leads back to it"
+        raise RecursionError(f"{where} contains itself, {why}; send a model without that field") from None
+    for found in unreadable[:WARNINGS_PER_MESSAGE]:
         warning(found.describe(where))
 
 

@@ -14,9 +14,10 @@ from typing import Any, Callable, Iterator, NamedTuple
 
 from .coding import Coder
 from .errors import APIError, Error, NonRetryableError, UnavailableError
+from .json_text import encode, encode_value, parse_json
 from .roundtrip import to_checked_json
 from .threads import Mailbox, in_thread
-from .transport import Transport, encode, encode_value, parse_json
+from .transport import Transport
 
 NAME_BYTES = 128
 CHUNK_BYTES = 256 << 10

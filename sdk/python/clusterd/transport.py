@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import contextvars
 import datetime
-import decimal
 import http.client
 import json
 import math
@@ -23,16 +22,14 @@ import weakref
 from pathlib import Path
 from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union
 
-from . import marks
 from .connection import Connection, Response
 from .contexts import Trust
 from .errors import APIError, UnavailableError, UnavailableInTime
+from .json_text import encode, encode_value, parse_json  # noqa: F401 (the tests of release 0.8 import them here)
 from .local import current_url
 from .logs import Public, log, warn
 from .loop import in_workflow
 from .monitor import INTERVAL_SECONDS, Monitor
-from .records import plain_copy
-from .values import to_json
 
 T = TypeVar("T")
 Seconds = Union[float, datetime.timedelta]
@@ -44,9 +41,6 @@ RESPONSE_SECONDS = 15.0  # A node waits up to 10 s for a leader before it respon
 GRACE_SECONDS = 1.0  # For the response to a wait that ends with the timeout of its call.
 IDLE_SECONDS = 30.0  # A node closes idle connections after 60 s.
 IDLE_CONNECTIONS = 128
-INLINE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
-VALUE_BYTES = (64 << 20) + 1024  # The same for a value that goes into a stored file.
-VALUE_DEPTH = 100
 CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
 NODE_HEADER = "Clusterd-Node"
 _WARNING = re.compile(r'199 - "([^"]*)"')
@@ -56,76 +50,9 @@ MISSES_MAX = 64  # Attempts in a row that do not reach a node, after which it is
 GATEWAY_SECONDS = 2.0  # The same for a proxy's errors, which may be slow. A worker has 3 s to replace a dead node.
 FAILURES = (OSError, http.client.HTTPException, APIError)
 
-_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), default=to_json)
-_plain_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), check_circular=False)
-_AS_BRACKETS = bytes.maketrans(b"{}", b"[]")
-_NOT_STRUCTURE = bytes(set(range(256)).difference(b'[]{}"'))
 _jitter = random.SystemRandom()  # Leaves the program's own random sequence alone.
 _transports: weakref.WeakSet[Transport] = weakref.WeakSet()
 _deadline = contextvars.ContextVar("clusterd_deadline", default=math.inf)
-
-
-def encode(value: Any) -> bytes:
-    if type(value) is int:  # The encoder takes several times as long to set itself up.
-        return b"%d" % value
-    return (marks.write(value, _encoder.encode) if marks.Marked.exists else _encoder.encode(value)).encode()
-
-
-def encode_value(value: Any) -> bytes:
-    """Also refuses what would make a node refuse the whole request that carries the value."""
-    text = _sendable(encode(value))
-    if len(text) > 2 * VALUE_DEPTH and _is_too_deep(text):
-        raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
-    return text
-
-
-def encode_plain(value: Any) -> tuple[bytes, Any] | None:
-    """Returns the same JSON and a copy of the value, or None unless it needs no conversion and a node accepts it."""
-    try:
-        copy = plain_copy(value, VALUE_DEPTH)
-        return _sendable(_plain_encoder.encode(copy).encode()), copy
-    except (TypeError, ValueError):
-        return None
-
-
-def _sendable(text: bytes) -> bytes:
-    if len(text) > VALUE_BYTES:
-        raise ValueError(f"it has {len(text)} bytes, but the limit is 64 MiB; use a file")
-    if b"\\" in text and b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
-        raise ValueError("text cannot contain the character NUL; use bytes")
-    return text
-
-
-def _is_too_deep(text: bytes) -> bool:
-    """Reduces the JSON to its brackets outside of strings. Each round then removes the innermost pairs."""
-    shape = text.translate(_AS_BRACKETS, _NOT_STRUCTURE)
-    if shape.count(b"[") <= VALUE_DEPTH:
-        return False
-    if b"\\" in text:
-        shape = text.replace(b"\\\\", b"").replace(b'\\"', b"").translate(_AS_BRACKETS, _NOT_STRUCTURE)
-    shape = b"".join(shape.replace(b'""', b"").split(b'"')[::2])
-    for _ in range(VALUE_DEPTH):
-        if not (shape := shape.replace(b"[]", b"")):
-            return False
-    return True
-
-
-def _integer(digits: str) -> int | decimal.Decimal:
-    try:
-        return int(digits)
-    except ValueError:
-        return decimal.Decimal(digits)
-
-
-def parse_json(text: bytes | str) -> Any:
-    """The holder of a link chooses some of the text, so an integer with too many digits becomes a Decimal."""
-    text = text if isinstance(text, str) else text.decode()
-    if "\t" in text and marks.MARK in text:  # The search for one character is much faster.
-        return marks.read(text, parse_int=_integer)
-    try:
-        return json.loads(text)
-    except ValueError:
-        return json.loads(text, parse_int=_integer)  # This is slower. It raises again if the text is not JSON.
 
 
 def quote(segment: str | int) -> str:

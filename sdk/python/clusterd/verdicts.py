@@ -8,8 +8,8 @@ from typing import Any, Iterable, Mapping, Sequence
 
 from . import records, values
 from .defaults import RECORD_BYTES
+from .json_text import encode_value
 from .roundtrip import try_tags
-from .transport import encode_value
 
 
 def field_hints(kind: Any) -> dict[str, list[Any]]:

@@ -17,8 +17,9 @@ from concurrent.futures import Future
 from typing import Any, Callable, Dict, TypeVar
 
 from .errors import APIError, UnavailableError, UnavailableInTime
+from .json_text import encode
 from .suspending import Suspending
-from .transport import GRACE_SECONDS, Transport, duration, encode, poll_seconds, with_query
+from .transport import GRACE_SECONDS, Transport, duration, poll_seconds, with_query
 
 T = TypeVar("T")
 Row = Dict[str, Any]

@@ -19,6 +19,7 @@ from .definitions import Definition, Schedule, attach, derive_name, guarded, pla
 from .digests import digest
 from .errors import APIError, Error, UnavailableError
 from .failures import NO_RETRY_TIMES
+from .json_text import encode
 from .middleware import Middleware, checked
 from .poller import Poller
 from .pool import PoolServer
@@ -26,7 +27,7 @@ from .processes.program import Loader, loader_of
 from .step_loop import StepLoop, serve_beside
 from .step_threads import separate_threads
 from .threads import in_thread, notify
-from .transport import Seconds, encode
+from .transport import Seconds
 
 if TYPE_CHECKING:
     from .definitions import P, R, Task

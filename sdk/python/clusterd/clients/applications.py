@@ -8,12 +8,13 @@ from typing import Any, Awaitable, Callable, Iterator
 from ..definitions import definition_of
 from ..failures import request_error
 from ..following import Feed, follow
+from ..json_text import encode
 from ..middleware import around_client
 from ..roundtrip import to_checked_message
 from ..streams import Chunk
 from ..suspending import Suspending, complete
 from ..targets import Instance, Start, key_for_start, link_members
-from ..transport import Seconds, duration, encode, quote, time_limit, with_query
+from ..transport import Seconds, duration, quote, time_limit, with_query
 from ..values import from_json, to_json
 from ..waits import OPTIONAL, Wait
 from .base import Base, needs_new_release, once, pass_on_warning

@@ -13,10 +13,11 @@ from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, T
 from .. import surroundings
 from ..coding import Codec, Coder
 from ..errors import APIError, DefinitionWarning, Error
+from ..json_text import encode
 from ..logs import log
 from ..middleware import Middleware, around_client
 from ..targets import Instance, Key
-from ..transport import Transport, encode, quote, with_query
+from ..transport import Transport, quote, with_query
 from ..marks import without_marks
 from ..waits import OPTIONAL
 

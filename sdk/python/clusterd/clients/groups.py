@@ -10,9 +10,10 @@ from typing import Any, Awaitable, Callable, Iterator, Mapping
 from ..coding import Coder
 from ..definitions import Arguments, Schedule, definition_of, target_of
 from ..errors import Error
+from ..json_text import encode
 from ..roundtrip import to_checked_message
 from ..targets import Key, Signal, checked_labels
-from ..transport import encode, quote, timestamp, with_query
+from ..transport import quote, timestamp, with_query
 from ..values import to_json
 from .base import Base, needs_new_release, once, pass_on_warning, warn_about
 from .instances import fork_members

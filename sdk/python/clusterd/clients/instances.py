@@ -7,9 +7,10 @@ from typing import Any, Iterator, Sequence
 
 from ..errors import APIError
 from ..following import Feed, follow
+from ..json_text import encode
 from ..roundtrip import to_checked_message
 from ..targets import Instance
-from ..transport import encode, quote, with_query
+from ..transport import quote, with_query
 from ..values import from_json, to_json
 from .base import needs_new_release, pass_on_warning
 from .storage import Storage

@@ -6,8 +6,9 @@ import time
 from typing import Any, Iterator, Mapping
 
 from ..definitions import Arguments, target_of
+from ..json_text import encode
 from ..suspending import Suspending, complete
-from ..transport import encode, quote, time_limit, with_query
+from ..transport import quote, time_limit, with_query
 from ..waits import Wait
 from .base import Base, StrPath, as_text, warn_about
 

@@ -15,10 +15,11 @@ from .. import surroundings
 from ..definitions import Arguments, Target, definition_of, target_of
 from ..errors import APIError, Error
 from ..failures import workflow_error
+from ..json_text import encode
 from ..roundtrip import to_checked_message
 from ..suspending import Suspending, complete
 from ..targets import Instance, Key, Signal, checked_labels
-from ..transport import Seconds, duration, encode, quote, time_limit, timestamp, with_query
+from ..transport import Seconds, duration, quote, time_limit, timestamp, with_query
 from ..values import from_json, to_json
 from ..waits import Wait
 from .base import Base, StrPath, as_text, pass_on_warning, warn_about

@@ -12,8 +12,9 @@ from ..connection import Response
 from ..directories import Directory
 from ..errors import APIError, Error, is_absent
 from ..files import File
+from ..json_text import encode
 from ..lock import Lock
-from ..transport import encode, quote, with_query
+from ..transport import quote, with_query
 from ..watches import value_of
 from .base import Base, StrPath
 

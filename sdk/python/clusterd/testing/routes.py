@@ -16,7 +16,8 @@ from ..definitions import Definition
 from ..directories import check_name
 from ..errors import APIError, Error
 from ..execution import Entry
-from ..transport import Node, Transport, encode, parse_json
+from ..json_text import encode, parse_json
+from ..transport import Node, Transport
 from .instances import Message, State, TestInstance
 
 if TYPE_CHECKING:

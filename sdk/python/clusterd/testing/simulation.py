@@ -27,10 +27,11 @@ from ..defaults import RUN_NAME
 from ..definitions import ATTRIBUTE, Definition, Target, definition_of
 from ..errors import Error, NondeterminismError, StepError
 from ..execution import Blocked, Entry, Execution, replay
+from ..json_text import parse_json
 from ..logs import collecting, log
 from ..middleware import around_step
 from ..surroundings import entering
-from ..transport import Seconds, milliseconds, parse_json, timestamp
+from ..transport import Seconds, milliseconds, timestamp
 from ..values import MILLISECOND, from_json, to_json
 from ..worker import Worker
 from .async_steps import run_async
