@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 import sys
 from pathlib import Path
 from typing import Any, Optional, TypedDict
@@ -47,6 +48,14 @@ def script() -> File:
 @worker.workflow
 async def extended(ctx: clusterd.Context, tree: Directory) -> Directory:
     return await ctx.call(extend, tree, await ctx.call(script))
+
+
+class Reversed:
+    def encode(self, data):
+        return b"key1" + data[::-1]
+
+    def decode(self, data):
+        return data[4:][::-1]
 
 
 @pytest.fixture
@@ -93,6 +102,27 @@ def test_a_directory_passes_through_steps_on_a_node_and_in_a_simulation(tree, tm
             }}
             workflow Pooled(tree: Directory) -> Directory {{ Pass(tree) }}""", files={"pool.py": tmp_path / "pool.py"})
         assert node.client.run("Pooled", {"tree": value}) == value
+
+
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_clusterctl_downloads_a_result_that_is_larger_than_value_max(tree, tmp_path, monkeypatch, is_encrypted):
+    def clusterctl(*words):
+        program = Path(os.environ["CLUSTERD_PROGRAM"]).parents[2] / "tools/clusterctl/clusterctl"
+        return subprocess.run([program, "--data-dir", node.directory, *words], capture_output=True, text=True)
+
+    for number in range(40):
+        (tree / str(number)).write_text("a")
+    monkeypatch.setattr(clusterd.coding, "USUAL_BYTES", 0)
+    with Node(codec=Reversed() if is_encrypted else None) as node:
+        assert clusterctl("setting", "set", "value_max", "4096").returncode == 0
+        node.serve(worker)
+        instance = node.client.start(extended, node.client.upload_directory(tree))
+        ended = clusterctl("workflow", "wait", str(instance), "--output-tree", tmp_path / "out")
+    assert "$encoded" in ended.stdout
+    if is_encrypted:
+        assert ended.returncode == 1 and "the result is encrypted" in ended.stderr
+    else:
+        assert contents(tmp_path / "out/tree") == {**contents(tree), "extra": ("true", 0o755)}, ended.stderr
 
 
 def test_a_single_file_has_a_mode_only_on_request(tree, tmp_path, monkeypatch):

@@ -2,16 +2,21 @@
  * --output-tree. Nothing is deleted, so it warns of what could be mistaken for a part of the result. */
 #include "ask.h"
 #include "files.h"
+#include "input.h"
 #include "interrupt.h"
 
 #include "base/memory.h"
 #include "base/name_map.h"
 #include "queries/instance_statements.h"
+#include "workflow/types/encoded_value.h"
 #include "workflow/types/file_layout.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <sys/stat.h>
+
+#define STORED_RESULT_MAX (65u << 20) /* above the limit of the SDKs */
 
 /* All paths are relative to `directory`, and begin with a slash. */
 struct saving {
@@ -196,6 +201,28 @@ static int save_result(struct context *context, struct slice shape, struct slice
 	return code;
 }
 
+/* An SDK moves a large result, such as a long list of files, to a stored file. Replaces `result` with the content of that. */
+static int fetch_stored_result(struct context *context, struct slice *result)
+{
+	struct file_id file;
+	struct buffer content = BUFFER_EMPTY;
+	struct slice stored = json_get(*result, "$encoded");
+	if (!json_is(json_get(stored, "name"), "plain") || !file_value_read(stored, &file, NULL))
+		return error_set(&context->error, ERR_INVALID,
+		                 "the result is encrypted, so only an SDK with its codec can download its files");
+	FILE *copy = tmpfile();
+	if (copy == NULL)
+		return error_set(&context->error, ERR_IO, "cannot create a temporary file: %s", strerror(errno));
+	int code = download_into(context, file.hash, fileno(copy), "the result");
+	rewind(copy);
+	if (code == 0)
+		code = read_stream(copy, "the result", STORED_RESULT_MAX, &content, &context->error);
+	fclose(copy);
+	*result = (struct slice){arena_string(&context->arena, buffer_slice(&content)), content.size};
+	buffer_finish(&content);
+	return code;
+}
+
 static int report_download(struct context *context, uint64_t id)
 {
 	int code = report(context);
@@ -224,8 +251,12 @@ int await_end_with_files(struct context *context, uint64_t id, const struct argu
 		return FAIL_WITH(EXIT_FAILED, "workflow %" PRIu64 " is no longer retained", id);
 	const char *name = cell_text(context, row, 0);
 	struct slice result = slice_of(cell_text(context, row, 2));
-	if (ask_file_shapes(context, name, (uint32_t)cell_number(row, 1), &context->arena, &unused, &shape) != 0 ||
-	    save_result(context, shape, result, tree, true) != 0 ||
+	if (ask_file_shapes(context, name, (uint32_t)cell_number(row, 1), &context->arena, &unused, &shape) != 0)
+		return report_download(context, id);
+	if (shape.size != 0 && json_check(result, NULL) == 0 && value_is_encoded(MACHINE_VERSION, result) &&
+	    fetch_stored_result(context, &result) != 0)
+		return report(context);
+	if (save_result(context, shape, result, tree, true) != 0 ||
 	    save_result(context, shape, result, flat, false) != 0)
 		return report_download(context, id);
 	if (shape.size == 0)
