@@ -658,7 +658,7 @@ const struct route worker_routes[] = {
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
 	             "lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
 	             "timed_out?:[string],taken:[string],reset:boolean,"
-	             "protocol?:integer,retry_times?:boolean,successors?:boolean,sequences?:boolean,"
+	             "protocol?:integer,retry_times?:boolean,keeping?:boolean,successors?:boolean,sequences?:boolean,"
 	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
