@@ -167,3 +167,25 @@ def test_a_function_gets_its_own_copy_of_a_result_and_a_replay_gets_the_same(cac
             thread.join()
     assert shared == {"rows": [[1], [1]]}
     assert [each & {"kept", "value"} for each in entries] == ([{"kept"}, {"value"}] if cache else [])
+
+
+@pytest.mark.parametrize("key", ["$encoded", r"\u0024encoded", r"$\u0065ncoded"])
+def test_an_encoded_argument_is_decoded_however_its_key_is_spelled(key):
+    with Node() as node:
+        worker = clusterd.Worker(node.client)
+
+        @worker.task(name="Echo")
+        def echo(n: int) -> int:
+            return n
+
+        thread = threading.Thread(target=worker.run)
+        thread.start()
+        try:
+            until(node.client.workers)
+            body = ('{"n":{"' + key + '":[7]}}').encode()
+            headers = {"Content-Type": "application/json"}
+            outcome = node.client.transport.write("POST", "/v1/workflows/Echo/start?wait=10s", body, headers, wait=10)
+            assert outcome.get("result") == 7, outcome
+        finally:
+            worker.stop()
+            thread.join()

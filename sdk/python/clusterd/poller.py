@@ -58,10 +58,13 @@ SLOWEST_BYTES_PER_SECOND = 1 << 16
 HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, which an old node names as unknown.
 
 _encode_members = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode  # They have no values.
+_ESCAPED_PRINTABLE = re.compile(rb"\\u00[2-7]")
 
 
 def _mark_plain_calls(response: Any, text: bytes) -> None:
     """If the text has no mark, tag or encoded value, the results in it need not be searched for one."""
+    if b"\\" in text and _ESCAPED_PRINTABLE.search(text):  # It could spell a tag.
+        return
     if b"\t" not in text and (b"$" not in text or not (b'"$python"' in text or b'"$encoded"' in text)):
         for assignment in response.get("calls", ()) if type(response) is dict else ():
             assignment["is_plain"] = True
