@@ -209,6 +209,16 @@ static const struct sim_ran *astray(const struct sim *sim, const struct machine 
 	return NULL;
 }
 
+/* The leader gives up the tasks of a lost machine only after lost_after. */
+static const struct sim_ran *missed_loss(const struct sim *sim, const struct machine *machine)
+{
+	for (const struct sim_ran *ran = sim->ran; ran != NULL; ran = ran->hh.next) {
+		if (ran->server->gone && machine_allocation(machine, ran->id) != NULL)
+			return ran;
+	}
+	return NULL;
+}
+
 bool jobs_done(const struct sim *sim)
 {
 	const struct machine *machine = newest_machine(sim);
@@ -221,7 +231,7 @@ bool jobs_done(const struct sim *sim)
 
 bool tasks_are_wanted(const struct sim *sim)
 {
-	return astray(sim, newest_machine(sim)) == NULL;
+	return astray(sim, newest_machine(sim)) == NULL && missed_loss(sim, newest_machine(sim)) == NULL;
 }
 
 void jobs_explain(struct sim *sim)
@@ -245,6 +255,9 @@ void tasks_explain(struct sim *sim)
 	if (ran != NULL)
 		sim_fail(sim, "task %u of job %" PRIu64 " runs on %s as allocation %" PRIu64 ", which nobody wants", ran->task, ran->job,
 		         ran->server->name, ran->id);
+	ran = machine != NULL ? missed_loss(sim, machine) : NULL;
+	if (ran != NULL)
+		sim_fail(sim, "allocation %" PRIu64 " is not given up, although %s is gone", ran->id, ran->server->name);
 }
 
 /* --- what is written down ------------------------------------------------------------------------------------------ */

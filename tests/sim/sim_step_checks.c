@@ -10,6 +10,7 @@
 #include "coordinator/state/internal.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/calls/internal.h"
+#include "node/cluster/internal.h"
 #include "node/jobs/placing_internal.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
@@ -282,6 +283,13 @@ bool __wrap_dispatch_next(struct dispatch *dispatch, msec now, struct assignment
 
 /* --- what really runs --- */
 
+/* The attempts of a node that has left the cluster are lost at once, although they run until its daemon exits. */
+static bool counts_as_running(const struct handed_out *attempt)
+{
+	return attempt->server != NULL && calls_is_running(attempt->server, attempt->call) &&
+	       !attempt->server->node->cluster->leave.leave_said;
+}
+
 void step_checks_call_starts(struct server *server, struct call_id call)
 {
 	struct handed_out *attempt = attempt_of(call.instance, call.ref, call.attempt);
@@ -291,9 +299,8 @@ void step_checks_call_starts(struct server *server, struct call_id call)
 	if (server->sim->now - attempt->at > ORDER_DELAY_MS)
 		return;
 	for (const struct handed_out *other = record.attempts; other < record.attempts + record.attempt_count; other++)
-		running += other->server != NULL && other->fan->kind == attempt->fan->kind &&
-		           !other->fan->is_cancelled && is_known_in(other, attempt->term) &&
-		           calls_is_running(other->server, other->call);
+		running += other->fan->kind == attempt->fan->kind && !other->fan->is_cancelled &&
+		           is_known_in(other, attempt->term) && counts_as_running(other);
 	if (process->concurrency != 0 && running >= process->concurrency && !attempt->fan->is_cancelled)
 		server_fail(server, "more steps of %s run than its concurrency allows", process->name);
 	attempt->server = server;

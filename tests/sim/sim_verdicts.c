@@ -274,6 +274,8 @@ static void sample_job(struct sim *sim, const struct machine *machine, const str
 	    job->rollout.previous != NULL)
 		object(name, "keeps an unhealthy update that was to be undone", job);
 	uint64_t rollout = job->id << 32 | job->rollout.first_allocation; /* Each has to watch its own new tasks. */
+	if (job_kind(job) == JOB_SYSTEM)
+		rollout = table_mix(rollout) + sim->server_count; /* A new node gets one more of them. */
 	if (verdict_is_true(machine, job, real)) {
 		table_remove(&checks.wrong_for, rollout);
 		return;
