@@ -96,3 +96,18 @@ for (const cache of [0, 100])
     await serving(worker, async () => assert.deepEqual(await client.run(main), [{ rows: [[1, 2], [1]] }, 5]));
     assert.deepEqual(row, [1]);
   });
+
+test("a tag is noticed however it is spelled", async () => {
+  const fresh = (text) => import(`./node_modules/clusterd/dist/esm/values.js?${encodeURIComponent(text)}`);
+  for (const key of ["$encoded", "\\u0024encoded", "$enc\\u006Fded"]) {
+    const values = await fresh(key);
+    values.decode('{"html":"\\u003cb\\u003e"}');
+    assert.equal(values.mayBeEncoded(), false);
+    values.decode(`{"${key}":[7]}`);
+    assert.equal(values.mayBeEncoded(), true, key);
+  }
+  for (const key of ["$class", "\\u0024class", "$cla\\u0073s"]) {
+    const values = await fresh(key);
+    assert.deepEqual(values.unpack(values.decode(`{"${key}":"","value":[["a",1]]}`)), { a: 1 }, key);
+  }
+});

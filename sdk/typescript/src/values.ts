@@ -17,6 +17,7 @@ export const INLINE_BYTES_MAX = 8 << 20; // The largest value_max.
 export const VALUE_BYTES_MAX = 64 << 20; // For a value that goes into a stored file.
 const UNSENDABLE = /\0|\p{Surrogate}/u;
 const MAYBE_UNSENDABLE = /[\0\ud800-\udfff]/;
+const ESCAPE_IN_TAG = /\\u00(?:24|6|73)/; // It may spell a character of "$class" or "$encoded".
 const SIXTEEN_DIGITS = new RegExp("\\d".repeat(16)); // V8 searches for this several times as fast as for \d{16}.
 const MAYBE_LARGE_INTEGER = new RegExp(`[:,[\\s]-?${SIXTEEN_DIGITS.source}`);
 
@@ -347,8 +348,9 @@ function endOfString(text: string, start: number): number {
 
 /** Like JSON.parse, but an integer that a number cannot hold exactly becomes a bigint. */
 export function decode(text: string): unknown {
-  hasSeenClass ||= text.includes("$class");
-  hasSeenEncoded ||= text.includes("$encoded");
+  const mayHideTag = text.includes("\\u00") && ESCAPE_IN_TAG.test(text);
+  hasSeenClass ||= mayHideTag || text.includes("$class");
+  hasSeenEncoded ||= mayHideTag || text.includes("$encoded");
   if (!SIXTEEN_DIGITS.test(text) || !(MAYBE_LARGE_INTEGER.test(text) || /^-?\d/.test(text))) return JSON.parse(text);
   const marker = randomUUID();
   const token = /"|-?\d[\d.eE+-]*/g;
