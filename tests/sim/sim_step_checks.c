@@ -10,7 +10,7 @@
 #include "coordinator/state/internal.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/calls/internal.h"
-#include "node/cluster/internal.h"
+#include "node/cluster/cluster.h"
 #include "node/jobs/placing_internal.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
@@ -287,7 +287,7 @@ bool __wrap_dispatch_next(struct dispatch *dispatch, msec now, struct assignment
 static bool counts_as_running(const struct handed_out *attempt)
 {
 	return attempt->server != NULL && calls_is_running(attempt->server, attempt->call) &&
-	       !attempt->server->node->cluster->leave.leave_said;
+	       !leaving_announced(attempt->server->node);
 }
 
 void step_checks_call_starts(struct server *server, struct call_id call)
