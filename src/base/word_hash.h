@@ -20,6 +20,16 @@ static inline unsigned word_hash(const void *key, size_t size)
 	return (unsigned)hash;
 }
 
+/* For a short key of any size. A file whose tables have such keys can define HASH_FUNCTION with this. */
+static inline unsigned short_hash(const void *key, size_t size)
+{
+	uint64_t rest = 0;
+	size_t whole = size - size % sizeof rest;
+	for (size_t at = whole; at < size; at++)
+		rest = rest << 8 | ((const unsigned char *)key)[at];
+	return (unsigned)((rest + word_hash(key, whole)) * 0x9E3779B97F4A7C15U >> 32);
+}
+
 /* Sets `found` to the item whose key equals `*key`, or to NULL. */
 #define WORD_HASH_FIND(head, key, found)                                                              \
 	do {                                                                                          \

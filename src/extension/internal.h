@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/random.h"
+#include "base/word_hash.h"
 #include "extension/channel.h"
 #include "extension/clusterd_extension.h"
 #include "extension/extensions.h"
@@ -16,19 +17,8 @@
 #include <sys/queue.h>
 
 /* Most keys are one or two 64-bit ids, for which uthash's default function costs more than the rest of a lookup. */
-static inline unsigned hash_key(const void *key, size_t size)
-{
-	uint64_t hash = 0;
-	for (size_t at = 0; at < size; at += sizeof hash) {
-		uint64_t word = 0;
-		memcpy(&word, (const char *)key + at, size - at < sizeof word ? size - at : sizeof word);
-		hash = (hash ^ word ^ hash >> 32) * UINT64_C(0x9E3779B97F4A7C15);
-	}
-	return (unsigned)(hash >> 32);
-}
-#include <uthash.h>
 #undef HASH_FUNCTION
-#define HASH_FUNCTION(key, size, hash) ((hash) = hash_key(key, size))
+#define HASH_FUNCTION(key, size, hash) ((hash) = short_hash(key, size))
 
 #define EXTENSION_NAME_MAX 40
 #define EXTENSION_METRICS_MAX 64

@@ -3,11 +3,15 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "base/word_hash.h"
 #include "coordinator/state/functions/code.h"
 #include "coordinator/state/instances/ended_attempts.h"
 #include "node/calls/calls.h"
 
 #include <assert.h>
+
+#undef HASH_FUNCTION
+#define HASH_FUNCTION(key, size, hash) ((hash) = short_hash(key, size))
 
 const char *const workflow_outcomes[METRIC_OUTCOMES] = {"completed", "failed", "cancelled", "stuck"};
 const char *const call_outcomes[METRIC_OUTCOMES] = {"succeeded", "failed", "timed_out", "invalid_result"};
@@ -22,8 +26,12 @@ static bool counts(const struct node *node)
 
 static void count(uint64_t *counters, const char *const *names, const char *outcome)
 {
-	for (size_t i = 0; i < METRIC_OUTCOMES; i++)
-		counters[i] += strcmp(names[i], outcome) == 0;
+	for (size_t i = 0; i < METRIC_OUTCOMES; i++) {
+		if (strcmp(names[i], outcome) == 0) {
+			counters[i]++;
+			return;
+		}
+	}
 }
 
 /* Takes the entry "(other)" if the name is new and the table is full. */

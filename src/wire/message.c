@@ -149,7 +149,7 @@ static int next_field(const struct scan *scan, const ProtobufCMessageDescriptor 
 {
 	uint64_t key;
 	uint64_t length = 0;
-	*found = (struct found){.at = *at};
+	found->at = *at;
 	if (!varint(scan, at, end, &key) || key > UINT32_MAX || key >> 3 == 0 || *at - found->at > 5)
 		return malformed(scan, type, found->at, "invalid field tag");
 	found->tag = key >> 3;
@@ -364,7 +364,7 @@ int message_unpack_known(const ProtobufCMessageDescriptor *descriptor, struct sl
 
 enum { FIELD_OVERHEAD_MAX = 15 }; /* a tag, and a number or a length */
 
-static size_t size_bound(const ProtobufCMessage *message, uint64_t *used);
+static size_t size_bound(const ProtobufCMessage *message);
 
 /* The bytes that follow the lengths of `count` strings, byte arrays or messages. */
 static size_t contents_bound(ProtobufCType type, const void *values, size_t count)
@@ -379,7 +379,7 @@ static size_t contents_bound(ProtobufCType type, const void *values, size_t coun
 		else if (type == PROTOBUF_C_TYPE_STRING)
 			size += strings[i] != NULL ? strlen(strings[i]) : 0;
 		else if (messages[i] != NULL)
-			size += size_bound(messages[i], NULL);
+			size += size_bound(messages[i]);
 	}
 	return size;
 }
@@ -396,49 +396,104 @@ static inline __attribute__((always_inline)) bool is_omitted(const ProtobufCFiel
 	return (field->type == PROTOBUF_C_TYPE_UINT32 || field->type == PROTOBUF_C_TYPE_BOOL) && *(const uint32_t *)value == 0;
 }
 
-/* The packed message is no larger than this. The exact size costs as much as packing does. Unless `used` is NULL, it gets
- * the fields other than defaults, empty lists, absent messages and the alternatives of a `oneof` that were not chosen. */
-static size_t size_bound(const ProtobufCMessage *message, uint64_t *used)
+/* The packed field is no larger than this. It is 0 for an empty list, an absent message, an alternative of a `oneof` that
+ * was not chosen, and, with `omits`, a default. */
+static inline __attribute__((always_inline)) size_t field_bound(const ProtobufCMessage *message,
+                                                                const ProtobufCFieldDescriptor *field, bool omits)
+{
+	const void *quantifier = (const char *)message + field->quantifier_offset;
+	if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && *(const uint32_t *)quantifier != field->id)
+		return 0;
+	const void *value = (const char *)message + field->offset;
+	if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+		size_t count = *(const size_t *)quantifier;
+		if (count == 0 || wire_types[field->type] != PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
+			return count * FIELD_OVERHEAD_MAX;
+		return count * FIELD_OVERHEAD_MAX + contents_bound(field->type, *(const void *const *)value, count);
+	}
+	if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
+		const ProtobufCMessage *inner = *(const ProtobufCMessage *const *)value;
+		return inner != NULL ? FIELD_OVERHEAD_MAX + size_bound(inner) : 0;
+	}
+	if (omits && is_omitted(field, value))
+		return 0;
+	if (field->type == PROTOBUF_C_TYPE_BYTES)
+		return FIELD_OVERHEAD_MAX + ((const ProtobufCBinaryData *)value)->len;
+	return FIELD_OVERHEAD_MAX + (field->type == PROTOBUF_C_TYPE_STRING ? contents_bound(field->type, value, 1) : 0);
+}
+
+static inline size_t unknown_bound(const ProtobufCMessage *message)
+{
+	size_t size = 0;
+	for (unsigned i = 0; i < message->n_unknown_fields; i++)
+		size += FIELD_OVERHEAD_MAX + message->unknown_fields[i].len;
+	return size;
+}
+
+/* The packed message is no larger than this. The exact size costs as much as packing does. */
+static size_t size_bound(const ProtobufCMessage *message)
 {
 	const ProtobufCMessageDescriptor *type = message->descriptor;
 	const ProtobufCFieldDescriptor *end = type->fields != NULL ? type->fields + type->n_fields : NULL;
-	size_t size = 0;
-	for (const ProtobufCFieldDescriptor *field = type->fields; field != end; field++) {
-		const void *quantifier = (const char *)message + field->quantifier_offset;
-		if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && *(const uint32_t *)quantifier != field->id)
-			continue;
-		const void *value = (const char *)message + field->offset;
-		if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-			size_t count = *(const size_t *)quantifier;
-			if (count == 0)
-				continue;
-			size += (count - 1) * FIELD_OVERHEAD_MAX;
-			if (wire_types[field->type] == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
-				size += contents_bound(field->type, *(const void *const *)value, count);
-		} else if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
-			if (*(const void *const *)value == NULL)
-				continue;
-			size += size_bound(*(const ProtobufCMessage *const *)value, NULL);
-		} else if (used != NULL && is_omitted(field, value)) {
-			continue;
-		} else if (field->type == PROTOBUF_C_TYPE_BYTES) {
-			size += ((const ProtobufCBinaryData *)value)->len;
-		} else if (field->type == PROTOBUF_C_TYPE_STRING) {
-			size += contents_bound(field->type, value, 1);
-		}
-		size += FIELD_OVERHEAD_MAX;
-		if (used != NULL)
-			set_add(used, (size_t)(field - type->fields));
+	size_t size = message->n_unknown_fields != 0 ? unknown_bound(message) : 0;
+	for (const ProtobufCFieldDescriptor *field = type->fields; field != end; field++)
+		size += field_bound(message, field, false);
+	return size;
+}
+
+/* Most fields of a wide type are the alternatives of one `oneof`, of which only the chosen one has to be visited. */
+struct wide_type {
+	const ProtobufCMessageDescriptor *type;
+	unsigned choice_offset;           /* of the tag of the chosen alternative; 0 without a `oneof` */
+	uint64_t others[FIELDS_MAX / 64]; /* the fields that are not in its first `oneof` */
+};
+
+static const struct wide_type *wide_type_of(const ProtobufCMessageDescriptor *type)
+{
+	static _Thread_local struct wide_type known[8]; /* any further types share the last place */
+	struct wide_type *wide = known;
+	while (wide->type != type && wide->type != NULL && wide + 1 < known + sizeof known / sizeof *known)
+		wide++;
+	if (wide->type == type)
+		return wide;
+	*wide = (struct wide_type){.type = type};
+	for (unsigned i = 0; i < type->n_fields; i++) {
+		const ProtobufCFieldDescriptor *field = &type->fields[i];
+		if (wide->choice_offset == 0 && (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)
+			wide->choice_offset = field->quantifier_offset;
+		if (wide->choice_offset == 0 || field->quantifier_offset != wide->choice_offset)
+			set_add(wide->others, i);
 	}
-	for (unsigned i = 0; i < message->n_unknown_fields; i++)
-		size += FIELD_OVERHEAD_MAX + message->unknown_fields[i].len;
+	return wide;
+}
+
+/* As size_bound, for a wide type. `used` gets the fields that the packed message may have. */
+static size_t wide_size_bound(const ProtobufCMessage *message, uint64_t *used)
+{
+	const ProtobufCMessageDescriptor *type = message->descriptor;
+	const struct wide_type *wide = wide_type_of(type);
+	uint32_t tag = wide->choice_offset != 0 ? *(const uint32_t *)((const char *)message + wide->choice_offset) : 0;
+	const ProtobufCFieldDescriptor *chosen = tag != 0 ? find_field(type, tag) : NULL;
+	size_t size = unknown_bound(message);
+	memcpy(used, wide->others, sizeof wide->others);
+	if (chosen != NULL)
+		set_add(used, (size_t)(chosen - type->fields));
+	for (unsigned word = 0; word * 64 < type->n_fields; word++) {
+		for (uint64_t rest = used[word]; rest != 0; rest &= rest - 1) {
+			unsigned bit = (unsigned)__builtin_ctzll(rest);
+			size_t bound = field_bound(message, &type->fields[word * 64 + bit], true);
+			if (bound == 0)
+				used[word] &= ~((uint64_t)1 << bit);
+			size += bound;
+		}
+	}
 	return size;
 }
 
 void message_append(struct buffer *out, const ProtobufCMessage *message)
 {
 	const ProtobufCMessageDescriptor *type = message->descriptor;
-	uint64_t used[FIELDS_MAX / 64] = {0};
+	uint64_t used[FIELDS_MAX / 64];
 	struct narrow_type narrow;
 	union {
 		ProtobufCMessage base;
@@ -446,7 +501,7 @@ void message_append(struct buffer *out, const ProtobufCMessage *message)
 	} copy;
 	bool wide = type->n_fields > NARROW_FIELDS && type->sizeof_message <= sizeof copy;
 	assert(type->n_fields <= FIELDS_MAX);
-	size_t bound = size_bound(message, wide ? used : NULL);
+	size_t bound = wide ? wide_size_bound(message, used) : size_bound(message);
 	if (wide) {
 		message = memcpy(&copy, message, type->sizeof_message);
 		copy.base.descriptor = narrow_to(type, used, &narrow);
@@ -463,7 +518,7 @@ static bool fits_frame(enum frame_type type, size_t size, struct slice payload)
 
 bool message_fits(enum frame_type type, const ProtobufCMessage *message, struct slice payload)
 {
-	return fits_frame(type, size_bound(message, NULL), payload) ||
+	return fits_frame(type, size_bound(message), payload) ||
 	       fits_frame(type, protobuf_c_message_get_packed_size(message), payload);
 }
 

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "base/word_hash.h"
 #include "lang/parser.h"
 #include "workflow/attachment_paths.h"
 #include "workflow/check/check.h"
@@ -22,6 +23,10 @@
 
 #include <assert.h>
 #include <uthash.h>
+
+/* Each call looks up its process several times, and uthash's own function costs more than the rest of a lookup. */
+#undef HASH_FUNCTION
+#define HASH_FUNCTION(key, size, hash) ((hash) = short_hash(key, size))
 
 /* All versions of one name: version v is versions[v − 1]. */
 struct named {

@@ -199,7 +199,8 @@ static void order_ready(struct instance *instance)
 		if (instance->ready[i] != NULL)
 			instance->ready[count++] = instance->ready[i];
 	instance->ready_count = count;
-	qsort(instance->ready, count, sizeof *instance->ready, by_release);
+	if (count > 1)
+		qsort(instance->ready, count, sizeof *instance->ready, by_release);
 	for (size_t i = 0; i < count; i++)
 		instance->ready[i]->ref = (uint32_t)i;
 }

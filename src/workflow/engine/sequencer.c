@@ -165,7 +165,8 @@ bool sequencer_next(struct sequencer *sequencer, uint64_t *ret_instance, struct 
 	for (uint32_t i = 0; i < count; i++)
 		sequencer->lent[i] = take_first(sequencer, sequence);
 	sequencer->lent_count = count;
-	qsort(sequencer->lent, count, sizeof *sequencer->lent, by_reference);
+	if (count > 1)
+		qsort(sequencer->lent, count, sizeof *sequencer->lent, by_reference);
 	sequence->under_way = true;
 	settle(sequencer, sequence);
 	*ret_instance = sequence->instance;
