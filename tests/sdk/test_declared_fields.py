@@ -12,13 +12,14 @@ import logging
 import os
 import random
 import uuid
-from typing import List, Optional
+from typing import Any, List, Optional
 
 import clusterd
 import numpy
 import pydantic
 import pytest
 import sqlalchemy
+from clusterd.roundtrip import to_checked_tags
 from clusterd.testing import Simulation
 from clusterd.transport import parse_json
 from clusterd.values import from_json, from_tagged
@@ -242,6 +243,35 @@ def test_an_unreadable_field_never_gets_its_default(session, kind, way):
     assert got.cents == 5
 
 
+@pytest.mark.parametrize("way", [as_argument, as_result, as_signal])
+@pytest.mark.parametrize("hint", [Any, dict])
+def test_a_receiver_of_plain_data_gets_only_the_fields_that_can_be_read(way, hint):
+    model = Model(id=7)
+    del model.cents
+    assert way(model, hint)[0] == {"id": 7, "due": None, "state": "open"}
+
+
+def test_the_recorded_attributes_of_a_model_are_only_its_own():
+    model = getattr(Sample, "model_construct", Sample.construct)(reads={})
+    _, members, others = to_checked_tags(model, {}, "the result")["value"]  # Release 0.8 assigns them all.
+    assert [*members, *others] == ["reads"]
+    with pytest.raises(AttributeError):
+        as_run(model, Sample)[0].tree
+
+
+def test_a_task_on_a_node_gets_only_the_fields_that_can_be_read():
+    worker, model = clusterd.Worker(), Model(id=7)
+    del model.cents
+
+    @worker.task
+    def names(row: Any) -> List[str]:
+        return list(row)
+
+    with clusterd.testing.Node() as node:
+        node.serve(worker)
+        assert node.client.run(names, model) == ["id", "due", "state"]
+
+
 class Scores(pydantic.BaseModel):
     by_name: dict
 
@@ -295,6 +325,9 @@ def test_a_record_that_contains_itself_is_refused_with_the_reason():
     row = Plain()
     row.id = [row]
     assert "the result contains itself" in str(as_run(row, Plain)[0])
+    for caught in RecursionError, ValueError:  # Pydantic 2 raises the second for its models.
+        with pytest.raises(caught):
+            to_checked_tags(row, {}, "the result")
 
 
 def test_a_field_that_is_added_later_gets_its_default():

@@ -65,9 +65,13 @@ def _rename(data: Any, rename: Callable[[str], str | None]) -> Any:
     return {name: _rename(item, rename) for key, item in data.items() if (name := rename(key)) is not None}
 
 
+def _is_unreadable(key: str) -> bool:
+    return isinstance(key, Typed) and key == UNREADABLE
+
+
 def without_marks(data: Any) -> Any:
-    """The program must get ordinary strings."""
-    return _rename(data, str) if Marked.exists else data
+    """The program must get ordinary strings, and only the members that are data."""
+    return _rename(data, lambda key: None if _is_unreadable(key) else str(key)) if Marked.exists else data
 
 
 def all_set(data: Any) -> Any:
@@ -75,7 +79,7 @@ def all_set(data: Any) -> Any:
 
 
 def only_fields(data: Any) -> Any:
-    return _rename(data, lambda key: None if isinstance(key, Typed) and key == UNREADABLE else key)
+    return _rename(data, lambda key: None if _is_unreadable(key) else key)
 
 
 def write(data: Any, encode: Callable[[Any], str]) -> str:

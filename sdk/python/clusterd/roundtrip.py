@@ -44,6 +44,10 @@ class Difference(NamedTuple):
         return where + "".join(f".{key}" if isinstance(key, str) else f"[{key[0]}]" for key in self.path) + self.text
 
 
+class _CycleError(RecursionError, ValueError):
+    """Programs catch the first for a dataclass, and the second for a model of pydantic 2."""
+
+
 def always() -> bool:
     return True
 
@@ -54,7 +58,7 @@ def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> None:
         unreadable = list(_unreadable(value, ()))
     except RecursionError:
         why = "as a mapped dataclass does through a relationship that leads back to it"
-        raise RecursionError(f"{where} contains itself, {why}; send a model without that field") from None
+        raise _CycleError(f"{where} contains itself, {why}; send a model without that field") from None
     for found in unreadable[:WARNINGS_PER_MESSAGE]:
         warning(found.describe(where))
 

@@ -129,8 +129,12 @@ def to_json(value: Any, tagged: int = 0) -> Any:
     name, content = _convert(value, tagged)
     if not (tagged and name):
         return content
-    absent = _unset_fields(value) if is_model(kind) and name != "converted" else None
-    return {TAG: name, "value": content, **({"unset": absent} if absent else {})}
+    data = {TAG: name, "value": content}
+    if is_model(kind) and name != "converted" and (absent := _unset_fields(value)):
+        data["unset"] = absent
+    if name == "attributes" and UNREADABLE in content[1]:  # Release 0.8 would take it for one of them.
+        data[UNREADABLE] = content[1].pop(UNREADABLE)
+    return data
 
 
 def has_unstorable(data: Any) -> bool:
@@ -246,15 +250,15 @@ def _attributes(record: Any) -> list[Any]:
     return [_class_path(type(record)), _members(record, EXACT), others]
 
 
-def _from_attributes(content: list[Any], scope: Mapping[str, Any]) -> Any:
-    path, members, others = content[0], dict(content[1]), content[2]
-    unreadable = members.pop(UNREADABLE, ())
+def _from_attributes(content: list[Any], unreadable: list[str], scope: Mapping[str, Any]) -> Any:
+    path, members, others = content
     kind = _find_generic(path, _find_class(path[0], scope), scope)
     if is_model(kind):
         record, members = records.blank_model(kind, from_tagged(members, scope)), {}
     else:
         try:
-            record = _build(kind, from_tagged(content[1], scope))  # For new fields, and for what was not recorded.
+            # For new fields, and for what was not recorded.
+            record = _build(kind, {**from_tagged(members, scope), UNREADABLE: unreadable})
         except Exception:
             record = object.__new__(kind)
     for name, data in {**members, **others}.items():
@@ -339,7 +343,7 @@ def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
     if name == "converted":
         return converter_named(content[0]).decode(from_tagged(content[1], scope))
     if name == "attributes":
-        value = _from_attributes(content, scope)
+        value = _from_attributes(content, data.get(UNREADABLE, []), scope)
     elif is_model(kind := _find_class(name, scope)):
         value = _load_model(kind, content)
     else:
