@@ -11,6 +11,7 @@ ip link set to-1 gso_max_segs 1 && ip link set bridge gso_max_segs 1 # so that e
 start a
 until_true "the node is ready" capacity_is_known a 1
 peer serve 7000 10.77.0.1 2>/dev/null &
+until_true "the outside host listens" answers intact peer bulk 10.77.0.1 7000
 
 start_task() { # NAME PORT
 	service "$1" "network = \"shop\" update = {drain: 0s} $(runs serve 80) ports = {p: {port: $2, to: 80}}
