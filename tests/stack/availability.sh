@@ -253,13 +253,14 @@ part_repairs() {
 
 on_each_replica() { for task in 0 1 2; do on_replica "$task" "$1"; done | xargs; }
 part_settings() {
-	local bad started
-	started=$(query 'SELECT pg_postmaster_start_time()')
+	local bad started primary
+	primary=$(current_tasks task "job_name = 'shop_db' AND serving") # `query` might choose the replica that keeps crashing.
+	started=$(on_replica "$primary" 'SELECT pg_postmaster_start_time()')
 	for bad in shared_buffers=1000GB "work_mem=77MB no_such_setting=1" max_connections=10; do
 		echo "DB_SETTINGS='$bad'" >>.env
 		if compose up --wait --builder podman >"$work/up" 2>&1; then fail "up has accepted $bad"; fi
 		has "up refuses $bad" "$(cat "$work/up")" DB_SETTINGS
-		same "the primary is untouched" "$(query "SELECT pg_postmaster_start_time(), current_setting('work_mem'),
+		same "the primary is untouched" "$(on_replica "$primary" "SELECT pg_postmaster_start_time(), current_setting('work_mem'),
 			(SELECT count(*) FROM pg_settings WHERE pending_restart)")" "$started|4MB|0"
 	done
 	echo DB_SETTINGS= >>.env
