@@ -4,6 +4,7 @@
 # These tables are meant to outlast what they describe.
 lasting_tables=(
 	process unit file private_file build released_version reverted_version job_setting definition_reference # definitions, for a revert
+	task_request # a part of each definition that has run
 	project project_revision project_service expired_job image
 	audit workflow_activity kv_change idempotency_key session # each has a retention of its own
 	network_tunnel node_restart meta setting
