@@ -3,15 +3,11 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "base/word_hash.h"
 #include "coordinator/state/functions/code.h"
 #include "coordinator/state/instances/ended_attempts.h"
 #include "node/calls/calls.h"
 
 #include <assert.h>
-
-#undef HASH_FUNCTION
-#define HASH_FUNCTION(key, size, hash) ((hash) = short_hash(key, size))
 
 const char *const workflow_outcomes[METRIC_OUTCOMES] = {"completed", "failed", "cancelled", "stuck"};
 const char *const call_outcomes[METRIC_OUTCOMES] = {"succeeded", "failed", "timed_out", "invalid_result"};

@@ -441,51 +441,28 @@ static size_t size_bound(const ProtobufCMessage *message)
 	return size;
 }
 
-/* Most fields of a wide type are the alternatives of one `oneof`, of which only the chosen one has to be visited. */
-struct wide_type {
-	const ProtobufCMessageDescriptor *type;
-	unsigned choice_offset;           /* of the tag of the chosen alternative; 0 without a `oneof` */
-	uint64_t others[FIELDS_MAX / 64]; /* the fields that are not in its first `oneof` */
-};
-
-static const struct wide_type *wide_type_of(const ProtobufCMessageDescriptor *type)
-{
-	static _Thread_local struct wide_type known[8]; /* any further types share the last place */
-	struct wide_type *wide = known;
-	while (wide->type != type && wide->type != NULL && wide + 1 < known + sizeof known / sizeof *known)
-		wide++;
-	if (wide->type == type)
-		return wide;
-	*wide = (struct wide_type){.type = type};
-	for (unsigned i = 0; i < type->n_fields; i++) {
-		const ProtobufCFieldDescriptor *field = &type->fields[i];
-		if (wide->choice_offset == 0 && (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)
-			wide->choice_offset = field->quantifier_offset;
-		if (wide->choice_offset == 0 || field->quantifier_offset != wide->choice_offset)
-			set_add(wide->others, i);
-	}
-	return wide;
-}
-
-/* As size_bound, for a wide type. `used` gets the fields that the packed message may have. */
+/* As size_bound, for a wide type. Adds to `used` the fields that the packed message may have. Most fields of such a type are
+ * the alternatives of a `oneof`, so it steps over each run of those, and visits only the chosen one. */
 static size_t wide_size_bound(const ProtobufCMessage *message, uint64_t *used)
 {
 	const ProtobufCMessageDescriptor *type = message->descriptor;
-	const struct wide_type *wide = wide_type_of(type);
-	uint32_t tag = wide->choice_offset != 0 ? *(const uint32_t *)((const char *)message + wide->choice_offset) : 0;
-	const ProtobufCFieldDescriptor *chosen = tag != 0 ? find_field(type, tag) : NULL;
+	const ProtobufCFieldDescriptor *end = type->fields + type->n_fields;
 	size_t size = unknown_bound(message);
-	memcpy(used, wide->others, sizeof wide->others);
-	if (chosen != NULL)
-		set_add(used, (size_t)(chosen - type->fields));
-	for (unsigned word = 0; word * 64 < type->n_fields; word++) {
-		for (uint64_t rest = used[word]; rest != 0; rest &= rest - 1) {
-			unsigned bit = (unsigned)__builtin_ctzll(rest);
-			size_t bound = field_bound(message, &type->fields[word * 64 + bit], true);
-			if (bound == 0)
-				used[word] &= ~((uint64_t)1 << bit);
-			size += bound;
+	for (const ProtobufCFieldDescriptor *next = type->fields; next != end;) {
+		const ProtobufCFieldDescriptor *field = next++;
+		if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
+			unsigned offset = field->quantifier_offset;
+			uint32_t tag = *(const uint32_t *)((const char *)message + offset);
+			while (next != end && next->quantifier_offset == offset)
+				next++;
+			if (tag < field->id || tag > next[-1].id)
+				continue;
+			field = find_field(type, tag);
 		}
+		size_t bound = field != NULL ? field_bound(message, field, true) : 0;
+		if (bound != 0)
+			set_add(used, (size_t)(field - type->fields));
+		size += bound;
 	}
 	return size;
 }
@@ -493,7 +470,7 @@ static size_t wide_size_bound(const ProtobufCMessage *message, uint64_t *used)
 void message_append(struct buffer *out, const ProtobufCMessage *message)
 {
 	const ProtobufCMessageDescriptor *type = message->descriptor;
-	uint64_t used[FIELDS_MAX / 64];
+	uint64_t used[FIELDS_MAX / 64] = {0};
 	struct narrow_type narrow;
 	union {
 		ProtobufCMessage base;
