@@ -296,6 +296,23 @@ def test_a_reference_counts_in_any_spelling_and_other_hashes_stay_private() -> N
             node.client._coder.seal_request(path, in_outbox, is_wrapped=True)
 
 
+@pytest.mark.parametrize("has_link, size, keys, warns", [
+    (True, 16 * LARGE, (), True), (False, 16 * LARGE, (), False), (True, 20000, (), False),
+    (True, 16 * LARGE, (NEW,), False)])
+def test_a_link_that_moves_to_a_plain_file_warns(has_link: bool, size: int, keys: tuple[str, ...], warns: bool) -> None:
+    start = "import clusterd, sys; from clusterd.encryption import Encryption; _, text, size, *keys = sys.argv;" \
+        "clusterd.Client(codec=Encryption(*keys) if keys else None).start('PyKeep', {'value': [text, 'x' * int(size)]})"
+    with Node() as node, serving(node, "Py", *keys):
+        node.client.register("workflow Hook(request: Json) -> Json { request }")
+        text = node.client.start_link("Hook") if has_link else "cdl_ is the prefix"
+        for command in ([sys.executable, "-c", start, text, str(size), *keys],
+                        ["node", os.environ["PROGRAM"], "refer", json.dumps(text), str(size)]):
+            said = subprocess.run(command, env=environment(node, *keys), capture_output=True, text=True)
+            assert said.returncode == 0, said.stderr
+            assert ("a read token can use the link" in said.stderr) == warns
+            assert text not in said.stderr
+
+
 def test_a_plain_value_with_the_reserved_member_stays_as_it_is(tmp_path: Path) -> None:
     plain = [{"$encoded": each} for each in (True, None, "text", "not base64!!", [], [1, 2], {"name": "plain"})]
     plain.append({"$encoded": [1], "more": 2})

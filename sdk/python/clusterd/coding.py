@@ -15,6 +15,7 @@ from typing import Any, Iterator, Protocol
 from .errors import APIError, UnreadableValueError
 from .files import fetch, store
 from .json_text import INLINE_BYTES, VALUE_BYTES, encode, parse_json
+from .logs import warn_once
 from .references import mentioned_hashes, stored_among, warn_of_unlisted
 from .transport import Transport
 
@@ -26,6 +27,9 @@ USUAL_BYTES = 1 << 20  # The default of value_max. Only for a larger value is th
 DETAILS_BYTES = 16 << 10
 REFERENCE_BYTES = 256
 PADDING = 16  # Otherwise the length would tell true from false.
+LINK = re.compile(rb"cdl_[0-9a-f]{49}")
+EXPOSED_LINK = ("a value with a link is so large that it is stored as a file, where a read token can use the link; "
+                "pass the link in a separate, small value")
 PARTS = ("activation", "commands", "entries", "given", "error", "failure")  # The members that hold further records.
 
 _ROUTE = re.compile(r"/v1/(?:(workflows)/[^/?]+/start|(instances)/[^/?]+/(?:signals|requests)/[^/?]+|[^?]*)(?:\?|$)")
@@ -217,6 +221,8 @@ class Coder:
             return {**value, MARK: store(self._transport, io.BytesIO(base64.b64decode(value[MARK])), "encoded")}
         value = value[MARK][0] if _is_encoded(value) else value
         text = encode(value)
+        if LINK.search(text):
+            warn_once(EXPOSED_LINK)
         stored = {MARK: store(self._transport, io.BytesIO(text), "plain"), **_listed_files(value, text)}
         return self._with_references(stored, text)
 

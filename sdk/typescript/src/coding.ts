@@ -4,6 +4,7 @@
 import { createHash } from "node:crypto";
 import { ApiError, UnreadableValueError } from "./errors.js";
 import { fetchBytes, storeBytes, type FileValue } from "./files.js";
+import { warnOnce } from "./options.js";
 import { mentionedHashes, storedAmong, warnOfUnlisted } from "./references.js";
 import type { Transport } from "./transport.js";
 import { decode, encodePlain, INLINE_BYTES_MAX, VALUE_BYTES_MAX } from "./values.js";
@@ -16,6 +17,10 @@ const USUAL_BYTES = 1 << 20; // The default of value_max. Only for a larger valu
 const DETAILS_BYTES = 16 << 10;
 const REFERENCE_BYTES = 256;
 const PADDING = 16; // Otherwise the length would tell true from false.
+const LINK = /cdl_[0-9a-f]{49}/;
+const EXPOSED_LINK =
+  "a value with a link is so large that it is stored as a file, where a read token can use the link; " +
+  "pass the link in a separate, small value";
 const ROUTE = /^\/v1\/(?:(workflows)\/[^/?]+\/start|(instances)\/[^/?]+\/(?:signals|requests)\/[^/?]+)(?:\?|$)/;
 const ROUTE_WITH_VALUES = /^\/v1\/(?:workflows\/|bulk\/signal|schedules\/)/;
 
@@ -225,6 +230,7 @@ export class Coder {
     }
     if (isEncoded(value)) [value] = value.$encoded as [unknown];
     const text = encodePlain(value);
+    if (LINK.test(text)) warnOnce(EXPOSED_LINK);
     const file = await storeBytes(this.transport!, Buffer.from(text), "plain");
     return this.#withReferences({ $encoded: file, ...listedFiles(value, text) }, text);
   }
