@@ -232,7 +232,8 @@ class ScratchFile(Neighbour):
     def load(self) -> None:
         fill = "fallocate -l $(($(stat -f -c '%a * %S' .) - 20000000)) scratch"
         self.fan_out(1, "retries = 0", f"{fill}; {self.endless}")
-        self.await_begun(1)
+        # The node may end the step before it has run its next command.
+        until(lambda: self.node.sql("SELECT 1 FROM pi_instance WHERE error LIKE '%the step filled the disk%'"))
         until(lambda: all(shutil.disk_usage(node.directory).free > 300 << 20 for node in self.nodes))
         until(lambda: self.node.request("PUT", "/v1/kv/small", "1").status == 200)
 
