@@ -36,7 +36,9 @@ cp -a --parents "${product[@]}" "$tree"
 tools/npm-install
 ! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
 ln -s "$PWD"/{build,node_modules} "$tree"
-echo 'subdirs(tests/cluster tests/http tests/sdk)' | tee "$old/CTestTestfile.cmake" >"$tree/CTestTestfile.cmake"
+# The included file labels the long tests, and applies CLUSTERD_TEST_SLOWNESS.
+printf '%s\n' "include(\"$old/tests/each_test.cmake\")" 'subdirs(tests/cluster tests/http tests/sdk)' |
+	tee "$old/CTestTestfile.cmake" >"$tree/CTestTestfile.cmake"
 for list in tests/{cluster,http,sdk}/CTestTestfile.cmake; do
 	sed -E "s#$source#$tree#g; s#$old(/($programs))?\"#$new\\1\"#g" "$old/$list" >"$tree/$list"
 done
@@ -55,4 +57,5 @@ build dev "${ours[@]}"
 ln -sf "$new/src/daemon/clusterd" "$old/tools/bench/" # where clusterd-bench looks for it
 [ ${#helpers[@]} = 0 ] || quietly "$place/build.log" ninja -C "$old" -j "$jobs" "${helpers[@]}"
 
-LD_LIBRARY_PATH=$new/src/client ctest --test-dir "$tree" -j "$jobs" --output-on-failure --no-tests=error "${selection[@]}"
+# These tests mostly wait, so several run for each core.
+LD_LIBRARY_PATH=$new/src/client ctest --test-dir "$tree" -j $((3 * jobs)) --output-on-failure --no-tests=error "${selection[@]}"
