@@ -5,7 +5,7 @@
 #define CLUSTERD_WORKFLOW_VERSION_H
 
 /* The newest version that this build supports. It supports all earlier ones, too. */
-#define MACHINE_VERSION 10
+#define MACHINE_VERSION 11
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
@@ -198,6 +198,12 @@ enum {
 	FEATURE_AUDITED_TRANSACTIONS = 10,
 	FEATURE_KEPT_OUTPUTS = 10,   /* `kept` in the command of a run */
 	FEATURE_DECLARED_FILES = 10, /* the types "file" and "directory" in a declaration */
+
+	/* Release 0.10 */
+	FEATURE_NEWEST_KEPT = 11,       /* retention_count deletes none of the newest finished instances */
+	FEATURE_UNREADABLE_FIELDS = 11, /* a declared record ignores the member "$unreadable" */
+	FEATURE_KEPT_FILES = 11,        /* a kept instance releases no files, and `workflow keep` is audited */
+	FEATURE_COPIES = 11,            /* the cluster counts the copies of its data */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -165,7 +165,7 @@ check "upgrade fails if it leaves members out" 1 "*these members do not: *a*" pr
 check "it is repeated, and takes the leader last" 0 "*already runs $new*upgrading*"$'\n'"a: upgrading from 0.4.0 to $new"$'\ndone*' \
 	production machine upgrade --package /new.deb
 check "all have the new package" 0 "$new $new $new" versions
-has_new_machine_version() { production status -o json | grep -q '"machine_version":10'; }
+has_new_machine_version() { production status -o json | grep -q '"machine_version":11'; }
 await has_new_machine_version
 check "the data is there" 0 blue production kv get color
 check "a downgrade is refused" 1 "*cannot be downgraded*" production machine upgrade --package /old.deb
