@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by generate_cluster.sh, generate_pipelines.sh and the tests of what they store.
+# Shared by the scripts generate_*.sh and the tests of what they store.
 # Their arguments are RELEASE CLUSTERD CLUSTERCTL.
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
 release=$1 CLUSTERD=$2 CLUSTERCTL=$3

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to one of 0.1 to 0.8.
+# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to the name of a directory in released/.
 : "${work:?}" "${here:?}" "${release:?}"
 compat=$here/../../compat
 released=$compat/released/$release
@@ -60,8 +60,8 @@ check_stored_rows() { # DATA_DIRECTORY
 	same_rows "replaying the whole log writes the rows that the release wrote" "$work/data.rows" "$work/rows"
 }
 
-# Each server has its own index of the open steps, with ids of its own.
-replicated_rows() { grep -avE "^'call_(queue|lane|entry|indexing)'," "$1"; }
+# Each server has its own index of the open steps and tasks, with ids and times of its own. The view workload shows them.
+replicated_rows() { grep -avE "^'(call_(queue|lane|entry|indexing|share)|task_request|workload)'," "$1"; }
 same_rows() { # WHAT EXPECTED_FILE ACTUAL_FILE
 	[ -s "$2" ] || fail "$1: no rows are expected"
 	diff -a <(replicated_rows "$2") <(replicated_rows "$3") >"$work/difference" ||

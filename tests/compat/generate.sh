@@ -128,4 +128,5 @@ grep -rlaF -e "$source_dir" -e "$(realpath "$compat")" "$out" && fail "the files
 pack "$released/stored.tar.xz" -C "$out" .
 ! since 0.7 || bash generate_cluster.sh "$release" "$CLUSTERD" "$CLUSTERCTL"
 ! since 0.8 || bash generate_pipelines.sh "$release" "$CLUSTERD" "$CLUSTERCTL"
+! since 0.9 || bash generate_outputs.sh "$release" "$CLUSTERD" "$CLUSTERCTL"
 ! since 0.8 || ../own_network bash tables.sh "$release" "$CLUSTERD" "$CLUSTERCTL" record

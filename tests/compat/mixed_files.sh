@@ -1,8 +1,8 @@
 #!/bin/bash
-# Stored files travel in both directions between this release and release 0.8, whichever of them leads.
-#   mixed_files.sh CLUSTERD CLUSTERCTL
-CLUSTERD=$1 CLUSTERCTL=$2
-old=$("$(dirname "$0")/../../tools/released-build" 0.8 clusterd)/src/daemon/clusterd || exit
+# Stored files travel in both directions between this build and a release, whichever of them leads.
+#   mixed_files.sh RELEASE CLUSTERD CLUSTERCTL
+release=$1 CLUSTERD=$2 CLUSTERCTL=$3
+old=$("$(dirname "$0")/../../tools/released-build" "$release" clusterd)/src/daemon/clusterd || exit
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../cluster/lib/node.sh"
 # shellcheck source=tests/cluster/lib/nodes.sh
@@ -22,10 +22,12 @@ of a kv put first "$(of a file put "$work/first")" >/dev/null || fail "cannot st
 start b --join "$(address_of a)"
 joins b
 have "$work/first" b || fail "a new server has not waited for the file of an old one"
-has "an old leader cannot keep a workflow" "$(of b workflow keep 1 2>&1)" "upgrade all servers"
-echo 'job once { exec = ["true"] }' >"$work/once.flow"
-has "or skip a job" "$(of b apply "$work/once.flow" --project once --skip once 2>&1)" "needs release 0.9"
-if command -v restic >/dev/null; then
+if [ "$release" = 0.8 ]; then
+	has "an old leader cannot keep a workflow" "$(of b workflow keep 1 2>&1)" "upgrade all servers"
+	echo 'job once { exec = ["true"] }' >"$work/once.flow"
+	has "or skip a job" "$(of b apply "$work/once.flow" --project once --skip once 2>&1)" "needs release 0.9"
+fi
+if [ "$release" = 0.8 ] && command -v restic >/dev/null; then
 	echo password | of a secret put password >/dev/null || fail "cannot store the password"
 	of a backup configure --repository "$work/repository" --password-secret password --schedule @yearly --node a ||
 		fail "cannot configure backups"
@@ -36,8 +38,9 @@ CLUSTERD=$old start c --join "$(address_of a)"
 CLUSTERD=$old start old-agent --role agent --join "$(address_of a)"
 start new-agent --role agent --join "$(address_of a)"
 for name in c old-agent new-agent; do joins $name; done
-has "status --wait warns that an old server does not wait" "$(of c status --wait 2>&1)" "does not wait for its stored files"
-same "but not for a new server or an agent" "$({ joins b && joins old-agent; } 2>&1)" ""
+[ "$release" != 0.8 ] ||
+	has "status --wait warns that an old server does not wait" "$(of c status --wait 2>&1)" "does not wait for its stored files"
+same "status --wait does not warn of a new server or an agent" "$({ joins b && joins old-agent; } 2>&1)" ""
 
 for leader in a b; do
 	[ "$(status_field a leader)" = $leader ] || of a leader transfer $leader >/dev/null || fail "$leader does not lead"

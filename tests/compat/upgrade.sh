@@ -56,6 +56,9 @@ load() { # BUILD PREFIX
 			2) workflow "completed|$((n * 2))" Pipeline "$n" --release-files ;;
 			esac
 		fi
+		if since 0.9 && [ $((n % 3)) = 0 ]; then
+			workflow "completed|$((n + 1))" Summed "$n" && "${client[@]}" workflow keep "$id"
+		fi
 		if with_sdks; then
 			language=${languages[n % 2]}
 			case $((n % 6)) in
@@ -150,6 +153,13 @@ if since 0.2; then
 fi
 if since 0.8; then
 	of a process register "$compat/fixture_0.8.flow" >/dev/null || fail "cannot register the pipelines"
+fi
+if since 0.9; then
+	cat "$compat/fixture_0.9.flow" - >"$work/outputs.flow" <<-'END'
+		process Total(parts: [File]) -> Number { exec = ["awk", "{ sum += $1 } END { print sum }", ...parts] }
+		workflow Summed(n: Number) -> Number { Total(Split(n).parts) }
+	END
+	of a process register "$work/outputs.flow" >/dev/null || fail "cannot register the steps with outputs"
 fi
 job_file service "$(grep '^job service ' "$compat/fixture.flow")"
 service=$(run_job a service)
@@ -267,6 +277,7 @@ none_lost keys keys "SELECT key, value FROM kv"
 none_lost workflows workflows "SELECT id, state, result FROM pi_instance"
 none_lost jobs jobs.acknowledged "SELECT id, state FROM job"
 [ ! -e "$work/wrongly_accepted" ] || fail "a write with a wrong version was accepted"
+! since 0.9 || is a 1 "SELECT count(keep_id) > 0 AS n FROM pi_instance" || fail "no instance is kept"
 same "the service was never restarted" "$(value_of a "SELECT group_concat(state) AS s FROM allocation WHERE job = $service")" running
 of a job stop "$service" >/dev/null
 until_true "the service stops" state_is a "$service" stopped

@@ -1,14 +1,15 @@
 #!/bin/bash
-# The SDK, HTTP and command tests of release 0.8, against the programs, library and SDKs of this tree.
+# The SDK, HTTP and command tests of release 0.9, against the programs, library and SDKs of this tree.
 #   tools/checks/released.sh [CTEST OPTION...]    for example -R '^http/' or -LE long
+# The test typescript_callers compiles the release's TypeScript and JavaScript against today's SDK.
 # All must pass. An exception is a patch of one assertion, in tests/compat/released/exceptions. Its first line is one of
 #   corrected: the wrong result that the assertion expects
 #   private: the private detail that it reads
 # From the release, only the helper programs of the
-# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_8 has them.
+# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_9 has them.
 . "$(dirname "$0")/../build_lib.sh"
 
-commit=5d0b83dc7fea47f0da46fe091322f12cd68b715c
+commit=a088b1380d170e7056304de1d5c08f271c84efcf
 shopt -s nullglob
 exceptions=(tests/compat/released/exceptions/*)
 place=$PWD/build/released-tests-${commit:0:8} new=$PWD/build/dev
@@ -37,7 +38,8 @@ tools/npm-install
 ! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
 ln -s "$PWD"/{build,node_modules} "$tree"
 # The included file labels the long tests, and applies CLUSTERD_TEST_SLOWNESS.
-printf '%s\n' "include(\"$old/tests/each_test.cmake\")" 'subdirs(tests/cluster tests/http tests/sdk)' |
+printf '%s\n' "include(\"$old/tests/each_test.cmake\")" 'subdirs(tests/cluster tests/http tests/sdk)' \
+	"add_test(typescript_callers node \"$PWD/tests/compat/typescript_callers.js\" \"$source\" \"$PWD\")" |
 	tee "$old/CTestTestfile.cmake" >"$tree/CTestTestfile.cmake"
 for list in tests/{cluster,http,sdk}/CTestTestfile.cmake; do
 	sed -E "s#$source#$tree#g; s#$old(/($programs))?\"#$new\\1\"#g" "$old/$list" >"$tree/$list"
@@ -49,7 +51,7 @@ needed=$("$source/tools/test-targets" "$old" "${selection[@]}")
 ours=(clusterd clusterctl libclusterd) helpers=()
 for target in $needed; do
 	case $target in tests/* | examples/* | tools/bench/clusterd-bench)
-		if [ -f "${CLUSTERD_BUILD_0_8:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_8/$target" "$old/$target"; else helpers+=("$target"); fi ;;
+		if [ -f "${CLUSTERD_BUILD_0_9:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_9/$target" "$old/$target"; else helpers+=("$target"); fi ;;
 	*) ours+=("$target") ;;
 	esac
 done

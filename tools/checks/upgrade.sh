@@ -1,11 +1,11 @@
 #!/bin/bash
-# Rolling upgrades of three servers under load, from releases 0.1 to 0.8 to this tree.
-# Each release is built from the git history, unless CLUSTERD_BUILD_0_1 to _0_8 names its build directory.
+# Rolling upgrades of three servers under load, from releases 0.1 to 0.9 to this tree.
+# Each release is built from the git history, unless CLUSTERD_BUILD_0_1 to _0_9 names its build directory.
 . "$(dirname "$0")/../build_lib.sh"
 
 ! once || export ROUNDS=${ROUNDS:-8}
 build dev clusterd clusterctl compat_refusals extension_probe extension_store
-for release in 0.8 0.7 0.6 0.5 0.4 0.3; do
+for release in 0.9 0.8 0.7 0.6 0.5 0.4 0.3; do
 	old=$(tools/released-build $release)
 	bash tests/compat/upgrade.sh $release "$PWD/build/dev" "$old"
 	bash tests/compat/workers.sh $release "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
