@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "workflow/types/encoded_value.h"
+#include "workflow/types/sent_values.h"
 
 const char *definition_kind_name(enum definition_kind kind)
 {
@@ -31,6 +32,17 @@ static int refuse_unknown(const struct definition *definition, struct slice key,
 	                 SLICE_ARGS(shown), SLICE_ARGS(signature));
 }
 
+/* The arguments as a whole can be a record with unreadable fields. */
+static int check_readable(const struct definition *definition, struct slice unreadable, struct error *error)
+{
+	for (const struct param *param = definition->params; param < definition->params + definition->param_count; param++) {
+		if (unreadable_list_has(unreadable, param->name))
+			return error_set(error, ERR_TYPE, "argument `%.*s` is missing, because its sender could not read it",
+			                 SLICE_ARGS(param->name));
+	}
+	return 0;
+}
+
 /* One value for each parameter, and then ENCODED_MARKER; data NULL: not given. */
 static int take_values(uint64_t version, const struct definition *definition, struct slice json, struct slice *values,
                        struct error *error)
@@ -41,6 +53,11 @@ static int take_values(uint64_t version, const struct definition *definition, st
 	json_iterate(&iterator, json);
 	while (json_next(&iterator, &key, &value)) {
 		uint32_t index = find_param(definition, key);
+		if (index == definition->param_count && member_lists_unreadable(version, key, value)) {
+			if (check_readable(definition, value, error) != 0)
+				return ERR_TYPE;
+			continue;
+		}
 		if (index == definition->param_count &&
 		    !(json_key_equal(key, SLICE(ENCODED_MARKER)) && value_is_encoded(version, value)))
 			return refuse_unknown(definition, key, error);
@@ -66,7 +83,7 @@ static int append_value(uint64_t version, const struct definition *definition, c
 		                            : error_set(error, ERR_TYPE, "argument `%.*s` " ENCODED_FOR_FLOW,
 		                                        SLICE_ARGS(param->name));
 	}
-	int result = type_accept(param->type, value, TYPE_ARGUMENT, out, error);
+	int result = type_accept_sent(version, param->type, value, TYPE_ARGUMENT, out, error);
 	if (result < 0 && error != NULL)
 		error_prefix(error, "argument `%.*s`", SLICE_ARGS(param->name));
 	return result;

@@ -5,8 +5,10 @@
 #include "base/memory.h"
 #include "workflow/code/declaration.h"
 #include "workflow/code/schedule.h"
+#include "workflow/code/signature.h"
 #include "workflow/job.h"
 #include "workflow/owners.h"
+#include "workflow/types/sent_values.h"
 
 /* Any earlier version counts, so that a restarted old worker does not become the newest. */
 static const struct definition *find_declared(const struct registry *registry, const struct definition *definition)
@@ -85,6 +87,8 @@ int registry_declare_unit(struct registry *registry, uint64_t version, struct un
 		if (definitions[i].argument_files.size + definitions[i].result_files.size != 0)
 			since = FEATURE_DECLARED_FILES;
 	}
+	for (uint32_t i = 0; i < registration->count; i++)
+		since = declaration_has_loose_files(&definitions[i]) ? FEATURE_LOOSE_FILES : since;
 	if (since > version)
 		return error_set(error, ERR_VERSION,
 		                 "plain tasks and codecs need state machine version %d; upgrade all servers first",

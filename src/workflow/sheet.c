@@ -8,6 +8,7 @@
 #include "base/text_file.h"
 #include "base/utf8.h"
 #include "workflow/types/file_value.h"
+#include "workflow/types/sent_values.h"
 
 #define NO_COLUMN SIZE_MAX
 #define WARNINGS_MAX 50 /* of each kind */
@@ -33,7 +34,8 @@ struct sheet {
 const struct type *sheet_row_type(const struct type *type)
 {
 	type = type_required(type);
-	bool fits = type->kind == TYPE_LIST && type->parts[0]->kind == TYPE_RECORD && !type_is_stored(type->parts[0]);
+	bool fits = type->kind == TYPE_LIST && type->parts[0]->kind == TYPE_RECORD &&
+	            (!type_is_stored(type->parts[0]) || type->parts[0] == &loose_file_type);
 	return fits ? type->parts[0] : NULL;
 }
 
@@ -241,28 +243,39 @@ static bool looks_like_heading(const struct csv_reader *row)
 	return true;
 }
 
-/* Finds the section that has the header, and the columns of its records that have a decimal comma. A spreadsheet
- * pads headings with separators, which can make valid records of them. Only a sheet that begins with one is known to have sections. */
-static void survey_rows(struct sheet *sheet)
+/* Finds the section that has the header, and the columns of its records that have a decimal comma.
+ *
+ * A spreadsheet pads headings with separators, which can make valid records of them. Such a row is a heading only in a
+ * sheet that begins with one. If that first heading is the only one above the header, it may be a mere title. A row
+ * below could then be either, and a wrong choice would lose records or add some. */
+static int survey_rows(struct sheet *sheet, struct error *error)
 {
 	struct csv_reader row = {.rest = sheet->text, .separator = sheet->header.separator};
-	bool begins_with_heading = false;
+	bool begins_with_heading = false, is_ambiguous = false;
 	sheet->end = SIZE_MAX;
 	while (sheet->end == SIZE_MAX && csv_next_row(&row)) {
 		begins_with_heading |= row.row == 1 && sheet->header.row > 1 && looks_like_heading(&row);
 		bool is_below = row.row > sheet->header.row;
 		if (row.row != sheet->header.row && looks_like_heading(&row) &&
-		    (begins_with_heading || !is_record(sheet, &row)))
+		    (begins_with_heading || !is_record(sheet, &row))) {
+			is_ambiguous = is_below && sheet->heading == 1 && is_record(sheet, &row);
 			*(is_below ? &sheet->end : &sheet->heading) = row.row;
+		}
 		for (size_t i = 0; is_below && i < row.count && i < sheet->width; i++)
 			sheet->has_decimal_comma[i] |= memchr(row.cells[i].text.data, ',', row.cells[i].text.size) !=
 			                               NULL;
 	}
 	csv_reader_finish(&row);
+	if (is_ambiguous)
+		return error_set(error, ERR_INVALID,
+		                 "row %zu could be a record or the heading of another section; to read it as a record, "
+		                 "remove the title in row 1, and otherwise remove that section",
+		                 sheet->end);
 	if (sheet->heading > 1)
 		buffer_format(sheet->warnings, "the sections above row %zu are ignored\n", sheet->heading);
 	if (sheet->end != SIZE_MAX)
 		buffer_format(sheet->warnings, "the sections from row %zu on are ignored\n", sheet->end);
+	return 0;
 }
 
 /* Sorting a sheet can move its header below some records, which must not be lost. */
@@ -310,8 +323,7 @@ static int read_rows(struct sheet *sheet, struct buffer *out, struct error *erro
 	struct csv_reader row = {.rest = sheet->text, .separator = sheet->header.separator};
 	struct json_writer json = {.out = out};
 	bool has_records = false;
-	int code = 0;
-	survey_rows(sheet);
+	int code = survey_rows(sheet, error);
 	json_begin_array(&json, NULL);
 	while (code == 0 && csv_next_row(&row) && row.row < sheet->end) {
 		has_records = row.row > sheet->header.row;

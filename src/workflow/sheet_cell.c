@@ -111,7 +111,8 @@ static int convert(const struct type *type, struct slice text, bool point_may_gr
 		return read_bool(text, out, error);
 	if (type->kind == TYPE_DURATION)
 		return read_duration(text, out, error);
-	if (label == NULL && !type_is_stored(type))
+	bool is_path = type_is_stored(type) && (json_check(text, NULL) != 0 || json_kind(text) != JSON_OBJECT);
+	if (label == NULL && !is_path)
 		return argument_from_word(type, text, "the cell", out, NULL, error);
 	json_quote(out, label != NULL ? label->name : text);
 	return 0;

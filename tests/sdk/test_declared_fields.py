@@ -243,6 +243,66 @@ def test_an_unreadable_field_never_gets_its_default(session, kind, way):
     assert got.cents == 5
 
 
+def without_cents(session, kind, option="defer"):
+    committed(session, kind(id=7, cents=1200))
+    session.expunge_all()
+    chosen = orm.defer(kind.cents) if option == "defer" else orm.load_only(kind.due)
+    return session.query(kind).options(chosen).one()
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("kind", TABLES)
+@pytest.mark.parametrize("option", ["defer", "load_only"])
+def test_a_column_that_a_query_left_out_is_not_loaded(session, kind, way, option):
+    row = without_cents(session, kind, option)
+    got, said = way(row, kind)
+    assert "cents" not in vars(row)
+    if dataclasses.is_dataclass(kind) and way is not as_run:
+        assert "cents" in str(got) and "1200" not in str(got) and not isinstance(got, kind)
+        return
+    assert got.id == 7 and "cents" in said
+    with pytest.raises(Exception, match="cents"):
+        got.cents
+
+
+@pytest.mark.parametrize("kind", TABLES)
+@pytest.mark.parametrize("step", ["none", "commit", "commit and change"][:1 if sqlalchemy.__version__ < "2" else 3])
+def test_the_other_columns_of_such_a_row_are_sent(session, kind, step):
+    row = without_cents(session, kind)
+    row.state = State.PAID
+    if step != "none":
+        session.commit()
+    if step == "commit and change":
+        row.due = NOON
+    due = NOON.isoformat() if step == "commit and change" else None
+    assert as_argument(row, dict)[0] == {"id": 7, "due": due, "state": "paid"}
+
+
+def test_a_declared_record_is_refused_only_for_an_unreadable_field_of_its_own():
+    model = Model(id=7)
+    del model.cents
+    fields = "id: Number, due: Text?, state: Text"
+    worker = clusterd.Worker()
+    worker.process("Give")(lambda: model)
+    worker.process("GiveAll")(lambda: model)
+    with clusterd.testing.Node() as node:
+        node.client.register(f"""
+            type Part = {{{fields}}}
+            type All = {{{fields}, cents: Number = 0}}
+            process Give() -> Part {{ retries = 0 }}
+            process GiveAll() -> All {{ retries = 0 }}
+            workflow Takes(row: Part) -> [Part] {{ [row, Give(), signal("row")] }}
+            workflow Needs(row: All) -> All {{ row }}
+            workflow Gets() -> All {{ GiveAll() }}""")
+        node.serve(worker)
+        instance = node.client.start("Takes", {"row": model})
+        node.client.signal(instance, "row", model)
+        assert node.client.wait(instance) == [{"id": 7, "due": None, "state": "open"}] * 3
+        for name, arguments in ("Needs", {"row": model}), ("Gets", {}):
+            with pytest.raises(clusterd.Error, match='"cents" .* its sender could not read it'):
+                node.client.run(name, arguments)
+
+
 @pytest.mark.parametrize("way", [as_argument, as_result, as_signal])
 @pytest.mark.parametrize("hint", [Any, dict])
 def test_a_receiver_of_plain_data_gets_only_the_fields_that_can_be_read(way, hint):

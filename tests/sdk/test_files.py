@@ -104,6 +104,44 @@ def test_a_directory_passes_through_steps_on_a_node_and_in_a_simulation(tree, tm
         assert node.client.run("Pooled", {"tree": value}) == value
 
 
+def test_a_file_may_have_any_name_and_clusterctl_saves_it_inside_the_directory(tree, tmp_path):
+    loose = clusterd.Worker()
+
+    @loose.task(retries=0)
+    def rename(file: File, names: list[str]) -> list[File]:
+        return [{**file, "name": name} for name in names]
+
+    with Node() as node:
+        node.serve(loose)
+        for gone in {"name": "a/b", "size": 5, "sha256": "ab" * 32}, {"name": "", "size": -1, "sha256": "?"}:
+            assert node.client.run(rename, gone, ["c", ".."]) == [{**gone, "name": "c"}, {**gone, "name": ".."}]
+        program = Path(os.environ["CLUSTERD_PROGRAM"]).parents[2] / "tools/clusterctl/clusterctl"
+        names = json.dumps(["may/a", "../../b", f"{tmp_path}/c", "june/a"])
+        workflow = [program, "--data-dir", node.directory, "workflow"]
+        subprocess.run([*workflow, "start", "Rename", tree / "é", names, "--key", "k"], check=True)
+        subprocess.run([*workflow, "wait", "k", "--output-dir", tmp_path / "out/flat",
+                        "--output-tree", tmp_path / "out/tree"], check=True)
+    saved = {path: content for path, content in contents(tmp_path / "out").items() if content}
+    paths = "flat/a flat/b flat/c flat/a-2 tree/0/a tree/1/b tree/2/c tree/3/a"
+    assert saved == dict.fromkeys(paths.split(), ("é", 0o755))
+    assert sorted(os.listdir(tmp_path)) == ["out", "tree"]
+
+
+def test_a_cluster_without_loose_files_gets_the_type_file(monkeypatch, caplog):
+    sent: list[bytes] = []
+
+    def request(method, path, body):
+        sent.append(body)
+        if b"loose_files" in body:
+            raise clusterd.APIError(400, {"code": "invalid", "detail": "unknown member"})
+        return {"processes": []}
+
+    with Simulation() as simulation:
+        monkeypatch.setattr(simulation.client.transport, "request", request)
+        worker.register()
+    assert len(sent) == 2 and b'"file"' in sent[1] and "a File needs a name" in caplog.text
+
+
 @pytest.mark.parametrize("is_encrypted", [False, True])
 def test_clusterctl_downloads_a_result_that_is_larger_than_value_max(tree, tmp_path, monkeypatch, is_encrypted):
     def clusterctl(*words):

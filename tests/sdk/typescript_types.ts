@@ -1,5 +1,5 @@
 // Compiled, never run. tsc fails if it accepts a line after @ts-expect-error, or refuses any other.
-import { Client, registerConverter, Worker, type Context } from "clusterd";
+import { Client, registerConverter, Worker, type Call, type Context } from "clusterd";
 import { TestCluster } from "clusterd/testing";
 import { z } from "zod";
 
@@ -109,4 +109,10 @@ export async function tasks(ctx: Context): Promise<number> {
   // @ts-expect-error: a step cannot be started
   await client.start(charge, { cents: 1 });
   return ids.length + (await client.run(count, { text: "a" })) + (await ctx.call(count, { text: "a" }));
+}
+
+export function outputs(call: Call, paths: string[]) {
+  // @ts-expect-error The option is a Boolean.
+  void call.outputFile("a", { keepMode: 1 });
+  return Promise.all([...paths.map(call.outputFile), call.outputFile("a", { keepMode: true })]);
 }

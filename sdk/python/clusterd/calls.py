@@ -38,7 +38,7 @@ from .pauses import Pauses
 from .records import ATOMS, is_plain
 from .reporting import Reporter
 from .retirement import Limits
-from .roundtrip import load_fields, to_checked_json, to_checked_result, warn_of_lost_number
+from .roundtrip import to_checked_json, to_checked_result, warn_of_lost_number, with_unreadable_listed
 from .settings import is_initial
 from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
@@ -254,8 +254,7 @@ def encode_step_result(definition: Definition | None, output: Any) -> bytes:
 
 def encode_process_result(output: Any) -> bytes:
     """The cluster checks it against the type in the .flow file."""
-    load_fields(output, "the result", warn)
-    text = encode(output)
+    text = encode(with_unreadable_listed(output, "the result"))
     warn_of_lost_number(output, lambda: b"null" in text, "the result")
     return text
 

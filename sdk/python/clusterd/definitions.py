@@ -292,6 +292,11 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     raise TypeError(f"{name} has no JSON form; use a dataclass, plain data or register_converter")
 
 
+def loose_declaration(declared: dict[str, Any]) -> dict[str, Any]:
+    """A File is a TypedDict, so a program may give it any name, and may pass one whose content is gone."""
+    return declared if plain_declaration(declared) == declared else {**declared, "loose_files": True}
+
+
 def plain_declaration(declared: dict[str, Any]) -> dict[str, Any]:
     """Returns a declaration without the types "file" and "directory", which nodes before release 0.9 refuse."""
     parameters = {"parameters": _plain_members(declared["parameters"])} if "parameters" in declared else {}

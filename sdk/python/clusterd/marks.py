@@ -153,7 +153,9 @@ def mark(value: Any, data: Any, marks_unset: bool = True) -> Any:
         marked[key] = item
     if is_model and not records.model_fields(type(value)).keys() <= vars(value).keys():
         if names := records.unreadable_fields(value):
-            marked[Typed(UNREADABLE)] = names
+            # The cluster knows a field by its name in the JSON, which may be an alias.
+            aliases = [alias for name in names for alias in records.names_in_json(kind)[name][1:]]
+            marked[Typed(UNREADABLE)] = list(dict.fromkeys([*names, *aliases]))
     return marked
 
 

@@ -1,7 +1,7 @@
 """Reads and writes the attributes of dataclasses and of pydantic 1 and 2 models, without importing pydantic.
 
 The declared fields of a class say what a record has, and they are read by ordinary access, because an ORM may load one
-only then. No other module uses a private name of pydantic.
+only then. A column that a query has left out is not read. No other module uses a private name of pydantic.
 """
 
 from __future__ import annotations
@@ -215,10 +215,35 @@ def _has_descriptor(kind: type, name: str) -> bool:
     return any(hasattr(vars(base)[name], "__get__") for base in kind.__mro__ if name in vars(base))
 
 
+class LeftOutError(Error):
+    """Stands for the value of a column that the program chose not to load."""
+
+
+def _left_out_columns(record: Any) -> Collection[str]:
+    """The columns that the query of a row of SQLAlchemy has left out. Reading one would load it."""
+    state = getattr(record, "__dict__", {}).get("_sa_instance_state")
+    if state is None or state.key is None:
+        return ()
+    if state.expired and state.load_options and (session := state.session) is not None:
+        # After a commit, reading any column loads them all. Only a refresh repeats the options of the query.
+        with contextlib.suppress(Exception):  # Reading a column will raise it again.
+            if session.autoflush:
+                session.flush()
+            if not session.dirty:  # A refresh would discard the changes.
+                session.refresh(record)
+    by_class = is_model(type(record))  # The deferred columns of a dataclass are loaded, since it needs all its fields.
+    return [
+        column.key for column in state.mapper.column_attrs if column.key not in vars(record).keys() and (
+            column.key in state.callables or by_class and column.deferred and column.key not in state.expired_attributes
+        )
+    ]
+
+
 def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
     """Returns the value of each field that can be read, and the error of each other one."""
     kind: Any = type(record)
-    found, errors = {}, {}
+    found = {}
+    errors: dict[str, Exception] = {}
     if _is_model(kind):
         known: Collection[str] = (declared := model_fields(kind))
         if vars(record).keys() == declared.keys() and not getattr(record, "__pydantic_extra__", None):
@@ -230,8 +255,11 @@ def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
         found.update(getattr(record, "model_extra", None) or {})
     else:
         known = _dataclass_fields(kind)
+    left_out = _left_out_columns(record)
     for name in known:
         try:
+            if name in left_out:
+                raise LeftOutError("its query has left it out")
             if name not in found:
                 found[name] = getattr(record, name)
         except Exception as error:

@@ -52,8 +52,8 @@ def always() -> bool:
     return True
 
 
-def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> None:
-    """Reads the declared fields of all records in a value, and warns of those that cannot be read."""
+def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> bool:
+    """Reads the declared fields of all records in a value. Warns and returns False if some cannot be read."""
     try:
         unreadable = list(_unreadable(value, ()))
     except RecursionError:
@@ -61,6 +61,12 @@ def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> None:
         raise _CycleError(f"{where} contains itself, {why}; send a model without that field") from None
     for found in unreadable[:WARNINGS_PER_MESSAGE]:
         warning(found.describe(where))
+    return not unreadable
+
+
+def with_unreadable_listed(value: Any, where: str) -> Any:
+    """Returns the value, or its JSON if that must tell the cluster which fields not to give their defaults."""
+    return value if load_fields(value, where, warn) else marks.mark(value, to_json(value), marks_unset=False)
 
 
 def _unreadable(value: Any, path: Path) -> Iterator[Difference]:

@@ -225,14 +225,15 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
 
 
 def _members(record: Any, tagged: int) -> dict[str, Any]:
-    """The plain JSON of a dataclass must be complete, because the cluster would fill in the declared defaults."""
+    """The plain JSON of a dataclass must be complete, except for the columns that a query has left out."""
     found, errors = records.read_fields(record)
     excluded = records.excluded_fields(type(record))
     members = {name: to_json(value, tagged) for name, value in found.items() if name not in excluded}
     unreadable = [name for name in errors if name not in excluded]
-    if unreadable and not tagged:
-        raise TypeError(f"the field {unreadable[0]} of {type(record).__name__} cannot be read: {errors[unreadable[0]]}")
-    return {**members, UNREADABLE: unreadable} if unreadable else members
+    for name in () if tagged else unreadable:
+        if not isinstance(errors[name], records.LeftOutError):
+            raise TypeError(f"the field {name} of {type(record).__name__} cannot be read: {errors[name]}")
+    return {**members, UNREADABLE if tagged else marks.Typed(UNREADABLE): unreadable} if unreadable else members
 
 
 def _class_path(kind: Any) -> list[Any]:

@@ -15,7 +15,7 @@ from .attempt_context import share_decimals
 from .checking import check_instance
 from .client import Client
 from .context import optional_ms
-from .definitions import Definition, Schedule, attach, derive_name, guarded, plain_declaration
+from .definitions import Definition, Schedule, attach, derive_name, guarded, loose_declaration, plain_declaration
 from .digests import digest
 from .errors import APIError, Error, UnavailableError
 from .failures import NO_RETRY_TIMES
@@ -37,6 +37,10 @@ Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
 
 UPGRADE_CHECK_SECONDS = 2.0
 MAYBE_RENAMED = "warning: %s %d: %s; if you have renamed that field, do not deploy yet; a strict check fails for this"
+NO_LOOSE_FILES = logs.Public(
+    "until all servers run release 0.10, a File needs a name without a directory, and content that is stored; "
+    "restart the worker after the upgrade"
+)
 NO_FILE_TYPES = logs.Public(
     "File and Directory were declared as plain data, so clusterctl neither uploads nor downloads them; "
     "upgrade all servers to release 0.9, and then restart this worker or deploy it again"
@@ -493,12 +497,19 @@ async def _serve_all(pollers: Sequence[Poller]) -> None:
 
 
 def _send_declarations(client: Client, body: dict[str, Any]) -> Any:
-    """An older cluster refuses the types of files. That was the reason if it accepts their plain forms."""
+    """An older cluster refuses loose files, or all types of files. That was the reason if it accepts an older form."""
     lists = body.keys() & {"steps", "workflows", "tasks"}
-    plain = {**body, **{name: [plain_declaration(each) for each in body[name]] for name in lists}}
-    if has_files := plain != body:
+    loose, plain = (
+        {**body, **{name: [convert(each) for each in body[name]] for name in lists}}
+        for convert in (loose_declaration, plain_declaration)
+    )
+    has_files = plain != body
+    for form in (loose, body) if has_files else ():
         try:
-            return client.transport.request("POST", "/v1/declarations", encode(body))
+            response = client.transport.request("POST", "/v1/declarations", encode(form))
+            if form is body:
+                logs.warn_once(NO_LOOSE_FILES)
+            return response
         except APIError as error:
             if error.status != 400:
                 raise

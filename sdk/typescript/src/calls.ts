@@ -67,6 +67,8 @@ export interface Call {
   /** Returns the local path of a File argument, after downloading it if necessary. */
   inputFile(argument: FileValue | string): Promise<string>;
   /** Returns the value that stands for a local file in a result, after uploading it if necessary. */
+  outputFile(path: string): Promise<FileValue | string>;
+  /** The same with options. It is a second signature, so that `paths.map(call.outputFile)` compiles. */
   outputFile(path: string, options?: FileOptions): Promise<FileValue | string>;
   /** The same as `inputFile` for a Directory. */
   inputDirectory(argument: DirectoryValue | string): Promise<string>;

@@ -15,6 +15,7 @@
 #include "coordinator/state/instances/signals.h"
 #include "wire/start.h"
 #include "workflow/code/members.h"
+#include "workflow/code/signature.h"
 
 #include <inttypes.h>
 
@@ -219,8 +220,9 @@ static void propose_starts(const struct request *request, const struct definitio
 	struct error error;
 	if (request_is_scoped(request) && scope == NULL)
 		return;
-	if (workflow->argument_files.size != 0)
-		buffer_format(&shape, "[{\"args\":%.*s}]", SLICE_ARGS(workflow->argument_files));
+	struct slice required = required_argument_files(workflow);
+	if (required.size != 0)
+		buffer_format(&shape, "[{\"args\":%.*s}]", SLICE_ARGS(required));
 	if (accept_items(request, workflow, scope, &items, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (request_files_ready(request, buffer_slice(&shape), buffer_slice(&items))) {

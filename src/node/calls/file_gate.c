@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "coordinator/state/machine.h"
 #include "node/calls/internal.h"
+#include "workflow/code/signature.h"
 
 #include <assert.h>
 
@@ -227,7 +228,7 @@ void files_add_result(struct node *node, const struct call *call, struct returne
 	bool has_returned = take_returned->outcome == OUTCOME_RETURNED;
 	take_returned->secrets_hash = call->secrets_attempt == id.attempt ? call->secrets_hash : 0;
 	if (has_returned)
-		file_ids_add_values(&files, call->process->result_files, text_slice(take_returned->value));
+		file_ids_add_values(&files, required_result_files(call->process), text_slice(take_returned->value));
 	file_ids_add_mentions(&files, text_slice(take_returned->value));
 	if (take_returned->metadata != NULL)
 		file_ids_add_mentions(&files, text_slice(take_returned->metadata));

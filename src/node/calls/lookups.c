@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/word_hash.h"
+#include "workflow/code/signature.h"
 
 #define HIT_BYTES_MAX (8U << 20)
 
@@ -142,7 +143,7 @@ static void files_checked(struct node *node, const struct file_wait *wait, const
 static void check_files(struct node *node, const struct lookup *lookup, const struct call *call)
 {
 	struct file_ids files = {0};
-	file_ids_add_values(&files, call->process->result_files, text_slice(lookup->hit.value));
+	file_ids_add_values(&files, required_result_files(call->process), text_slice(lookup->hit.value));
 	file_ids_add_mentions(&files, text_slice(lookup->hit.value));
 	if (files_needed(node, &files)) {
 		const struct file_wait wait = {.resume = files_checked,

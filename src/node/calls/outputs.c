@@ -3,6 +3,7 @@
 #include "base/mask.h"
 #include "node/calls/internal.h"
 #include "workflow/types/encoded_value.h"
+#include "workflow/types/sent_values.h"
 
 int node_calls_accept(struct node *node, const struct call *call, struct slice value, struct error *error)
 {
@@ -17,7 +18,8 @@ int node_calls_accept(struct node *node, const struct call *call, struct slice v
 		buffer_append_slice(&node->scratch, value);
 		return call->owner->workflow->declared ? 0 : error_set(error, ERR_TYPE, "its output " ENCODED_FOR_FLOW);
 	}
-	int code = type_accept(call->process->result, value, TYPE_OUTPUT, &node->scratch, error);
+	int code = type_accept_sent(machine_version(node->machine), call->process->result, value, TYPE_OUTPUT,
+	                            &node->scratch, error);
 	bool masked = code != 0 && memmem(value.data, value.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL;
 	if (code != 0)
 		error_prefix(error, "its output is not of the declared type%s", masked ? MASKING_HINT : "");

@@ -9,7 +9,7 @@
 #include "workflow/code/schedule.h"
 #include "workflow/code/signature.h"
 #include "workflow/types/file_value.h"
-#include "workflow/version.h"
+#include "workflow/types/sent_values.h"
 
 #include <xxhash.h>
 
@@ -178,6 +178,7 @@ static struct slice keep(struct arena *arena, const struct buffer *text)
 static void describe(struct arena *arena, struct definition *definition)
 {
 	struct buffer text = BUFFER_EMPTY;
+	file_shapes_set(definition, arena);
 	print_signature(definition, &text);
 	definition->signature = keep(arena, &text);
 	buffer_clear(&text);
@@ -188,13 +189,14 @@ static void describe(struct arena *arena, struct definition *definition)
 		print_settings(&definition->settings, &text);
 	if (definition->schedule != NULL)
 		buffer_format(&text, "\n# Schedule: %.*s", SLICE_ARGS(definition->schedule->source));
+	if (declaration_has_loose_files(definition))
+		buffer_append_string(&text, "\n# Loose files");
 	definition->source = keep(arena, &text);
 	for (uint32_t i = 0; i < definition->param_count; i++)
 		print_defaults(definition->params[i].type, &text);
 	print_defaults(definition->result, &text);
 	definition->fingerprint = XXH3_64bits(text.data, text.size);
 	buffer_finish(&text);
-	file_shapes_set(definition, arena);
 }
 
 /* --- reading --- */
@@ -212,9 +214,10 @@ static void update_step(const struct definition *task)
 static int read_one(struct arena *arena, uint64_t version, enum file_types files, struct slice json, bool may_schedule,
                     struct definition *definition, struct error *error)
 {
-	enum { NAME, PARAMETERS, RESULT, SETTINGS, SCHEDULE, COUNT };
-	const char *const names[] = {"name", "parameters", "result", "settings", may_schedule ? "schedule" : NULL,
-	                             NULL};
+	enum { NAME, PARAMETERS, RESULT, SETTINGS, OPTIONAL, COUNT = OPTIONAL + 2 };
+	const char *names[COUNT + 1] = {"name", "parameters", "result", "settings", may_schedule ? "schedule" : NULL};
+	names[OPTIONAL + may_schedule] = version >= FEATURE_LOOSE_FILES ? "loose_files" : NULL;
+	bool is_loose = false;
 	struct slice values[COUNT] = {0};
 	definition->name = SLICE("");
 	int code = members_read(json, names, values, error);
@@ -228,14 +231,17 @@ static int read_one(struct arena *arena, uint64_t version, enum file_types files
 			SLICE_ARGS(utf8_cut(definition->name, 60)), NAME_SIZE_MAX);
 	definition->declared = true;
 	check_settings_default(&definition->settings);
-	code = read_signature(arena, files, values[PARAMETERS], values[RESULT], definition, error);
+	code = member_flag("loose_files", values[OPTIONAL + may_schedule], &is_loose, error);
+	if (code == 0)
+		code = read_signature(arena, is_loose && files == FILE_TYPES_KNOWN ? FILE_TYPES_LOOSE : files,
+		                      values[PARAMETERS], values[RESULT], definition, error);
 	bool has_settings = member_given(values[SETTINGS]) && !slice_is(values[SETTINGS], "{}");
 	if (code == 0 && has_settings && definition->kind == DEFINITION_WORKFLOW && definition->step == NULL)
 		code = error_set(error, ERR_INVALID, "a workflow has no settings");
 	if (code == 0 && has_settings)
 		code = read_settings(arena, version, values[SETTINGS], definition, error);
-	if (code == 0 && member_given(values[SCHEDULE]) &&
-	    schedule_read_own(arena, values[SCHEDULE], definition, error) != 0)
+	if (code == 0 && may_schedule && member_given(values[OPTIONAL]) &&
+	    schedule_read_own(arena, values[OPTIONAL], definition, error) != 0)
 		code = error_prefix(error, "schedule");
 	if (code != 0)
 		return error_prefix(error, "%.*s", SLICE_ARGS(definition->name));

@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "workflow/code/members.h"
 #include "workflow/types/file_value.h"
+#include "workflow/types/sent_values.h"
 
 #define MEMBERS_MAX 1000 /* of one record, enum or list of parameters */
 #define MEMBER_NAME_MAX 256
@@ -133,7 +134,9 @@ int signature_read_type(struct arena *arena, enum file_types files, struct slice
 		}
 	}
 	if (files != FILE_TYPES_UNKNOWN && slice_is(json, "\"file\"")) {
-		*ret_type = files == FILE_TYPES_PLAIN ? plain_file_type(arena) : &file_type;
+		*ret_type = files == FILE_TYPES_PLAIN   ? plain_file_type(arena)
+		            : files == FILE_TYPES_LOOSE ? &loose_file_type
+		                                        : &file_type;
 		return 0;
 	}
 	if (files != FILE_TYPES_UNKNOWN && slice_is(json, "\"directory\"")) {
@@ -153,6 +156,39 @@ int signature_read_type(struct arena *arena, enum file_types files, struct slice
 	return error_set(error, ERR_INVALID,
 	                 "%.*s is not a type; expected json, text, number, bool, %slist, record, optional or enum",
 	                 SLICE_ARGS(utf8_cut(json, 60)), files != FILE_TYPES_UNKNOWN ? "file, directory, " : "");
+}
+
+/* --- loose files --- */
+
+static bool has_loose_file(const struct type *type)
+{
+	bool found = type == &loose_file_type || (type != NULL && has_loose_file(type->parts[0]));
+	for (uint32_t i = 0; type != NULL && i < type->member_count && !found; i++)
+		found = has_loose_file(type->members[i].type);
+	return found;
+}
+
+bool declaration_has_loose_files(const struct definition *definition)
+{
+	if (!definition->declared || definition->argument_files.size + definition->result_files.size == 0)
+		return false;
+	bool found = has_loose_file(definition->result);
+	for (uint32_t i = 0; i < definition->param_count && !found; i++)
+		found = has_loose_file(definition->params[i].type);
+	return found;
+}
+
+/* The shapes of the plain form have only the Directories. */
+struct slice required_argument_files(const struct definition *definition)
+{
+	return (declaration_has_loose_files(definition) ? plain_form(definition) : definition)->argument_files;
+}
+
+struct slice required_result_files(const struct definition *definition)
+{
+	if (definition->duty != DUTY_CALL) /* A duty has the shapes of its workflow, but returns any JSON. */
+		return SLICE("");
+	return (declaration_has_loose_files(definition) ? plain_form(definition) : definition)->result_files;
 }
 
 /* --- comparing --- */

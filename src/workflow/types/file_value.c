@@ -7,6 +7,7 @@
 #include "base/path.h"
 #include "base/utf8.h"
 #include "workflow/types/encoded_value.h"
+#include "workflow/types/sent_values.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,6 +23,8 @@ static struct type_member file_members[] = {
 	{.name = {"sha256", 6}, .type = &text_type},
 };
 const struct type file_type = {.kind = TYPE_RECORD, .name = {"File", 4}, .members = file_members, .member_count = 3};
+const struct type loose_file_type = {
+	.kind = TYPE_RECORD, .name = {"File", 4}, .members = file_members, .member_count = 3};
 
 static struct type_member entry_members[] = {
 	{.name = {"path", 4}, .type = &text_type},

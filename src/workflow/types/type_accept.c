@@ -1,12 +1,15 @@
 /* JSON values checked against types: one walk over type and text side by side. What is to be changed is written as it
  * is found, together with all that stands before it; a text without changes is appended at the end in one piece. */
-#include "base/json.h"
+#include "base/json_reader.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "workflow/types/file_value.h"
+#include "workflow/types/sent_values.h"
 #include "workflow/types/type_internal.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <uthash.h>
 
 #define DURATION_MAX ((1LL << 53) - 1) /* what every JSON reader takes for an exact integer */
@@ -32,6 +35,7 @@ struct acceptance {
 	const char *end;
 	const char *copied; /* the text up to here is in `out`, changes made */
 	enum type_strictness strictness;
+	uint64_t version; /* of the state machine; 0 for a value that no SDK has sent */
 	struct buffer *out;
 	size_t filled; /* bytes of defaults in the value so far */
 	struct member_index *indexes;
@@ -416,6 +420,7 @@ struct reading {
 	uint32_t seen_count;
 	const char *kept_end; /* behind the last member that was kept, or the opening brace */
 	bool dropped;         /* something stands behind kept_end that is not kept */
+	struct slice unreadable; /* the list of fields that the sender has left out, or empty */
 };
 
 static int fill_default(struct acceptance *acceptance, const struct type_member *member);
@@ -430,11 +435,13 @@ static int fill_missing(struct acceptance *acceptance, struct reading *reading, 
 		const struct type_member *member = &type->members[i];
 		if ((reading->seen[i / 64] >> (i % 64) & 1) != 0)
 			continue;
-		if (!member->has_default) {
+		bool is_unreadable = reading->unreadable.size != 0 && unreadable_list_has(reading->unreadable, member->name);
+		if (!member->has_default || is_unreadable) {
 			struct buffer quoted = BUFFER_EMPTY;
 			json_quote(&quoted, member->name);
 			struct slice name = {quoted.data + 1, quoted.size - 2};
-			int result = fail_name(acceptance, type, place, "member", name, " is missing");
+			int result = fail_name(acceptance, type, place, "member", name,
+			                       is_unreadable ? " is missing, because its sender could not read it" : " is missing");
 			buffer_finish(&quoted);
 			return result;
 		}
@@ -454,7 +461,9 @@ static int accept_member(struct acceptance *acceptance, struct reading *reading,
 	struct slice raw = read_key(acceptance);
 	uint32_t index = find_member(acceptance, reading->type, raw, reading->seen_count);
 	if (index == NO_MEMBER) {
-		if (acceptance->strictness == TYPE_ARGUMENT)
+		if (member_lists_unreadable(acceptance->version, raw, value_here(acceptance)))
+			reading->unreadable = value_here(acceptance);
+		else if (acceptance->strictness == TYPE_ARGUMENT)
 			return fail_name(acceptance, reading->type, place, "unknown member", raw, "");
 		acceptance->at = json_skip_value(acceptance->at, acceptance->end);
 		reading->dropped = true;
@@ -509,6 +518,30 @@ static int accept_file(struct acceptance *acceptance, const struct type *type, c
 	return 0;
 }
 
+/* It is written like a File. A value that lacks a member gets the error of a record. */
+static int accept_loose_file(struct acceptance *acceptance, const struct type *type, const struct place *place)
+{
+	struct slice value = value_here(acceptance);
+	struct slice name = json_get(value, "name"), size = json_get(value, "size"), hash = json_get(value, "sha256");
+	struct json_writer json = {.out = acceptance->out};
+	char octal[16];
+	if (file_value_read(value, &(struct file_id){0}, NULL))
+		return accept_file(acceptance, type, place);
+	if (json_kind(name) != JSON_STRING || json_kind(size) != JSON_NUMBER || json_kind(hash) != JSON_STRING)
+		return accept_record(acceptance, type, place);
+	acceptance->at += value.size;
+	leave_out(acceptance, value.data, acceptance->at);
+	json_begin_object(&json, NULL);
+	json_write_raw(&json, "name", name);
+	json_write_raw(&json, "size", size);
+	json_write_raw(&json, "sha256", hash);
+	snprintf(octal, sizeof octal, "%o", file_value_mode(value));
+	if (file_value_mode(value) != FILE_MODE_USUAL)
+		json_write_string(&json, "mode", octal);
+	json_end_object(&json);
+	return 0;
+}
+
 static int accept_directory(struct acceptance *acceptance, const struct type *type, const struct place *place)
 {
 	struct buffer name = BUFFER_EMPTY;
@@ -536,6 +569,8 @@ static int accept_value(struct acceptance *acceptance, const struct type *type, 
 	case TYPE_RECORD:
 		if (!type_is_stored(type))
 			return accept_record(acceptance, type, place);
+		if (type == &loose_file_type)
+			return accept_loose_file(acceptance, type, place);
 		return type_is_file(type) ? accept_file(acceptance, type, place) : accept_directory(acceptance, type, place);
 	case TYPE_CHOICE:
 		return accept_choice(acceptance, type, place);
@@ -545,8 +580,8 @@ static int accept_value(struct acceptance *acceptance, const struct type *type, 
 }
 
 /* A text that json_check accepted. `filled` is what defaults added before. */
-static int accept_checked(const struct type *type, struct slice json, enum type_strictness strictness, size_t filled,
-                          struct buffer *out, size_t *ret_filled, struct error *error)
+static int accept_checked(uint64_t version, const struct type *type, struct slice json, enum type_strictness strictness,
+                          size_t filled, struct buffer *out, size_t *ret_filled, struct error *error)
 {
 	struct slice text = json_trim(json);
 	struct acceptance acceptance = {
@@ -554,6 +589,7 @@ static int accept_checked(const struct type *type, struct slice json, enum type_
 		.end = text.data + text.size,
 		.copied = text.data,
 		.strictness = strictness,
+		.version = version,
 		.out = out,
 		.filled = filled,
 		.error = error,
@@ -578,7 +614,7 @@ static int fill_default(struct acceptance *acceptance, const struct type_member 
 	size_t filled;
 	json_quote(out, member->name);
 	buffer_append_char(out, ':');
-	int result = accept_checked(member->type, member->default_json, TYPE_ARGUMENT, acceptance->filled, out, &filled,
+	int result = accept_checked(0, member->type, member->default_json, TYPE_ARGUMENT, acceptance->filled, out, &filled,
 	                            acceptance->error);
 	if (result < 0)
 		return result;
@@ -592,11 +628,17 @@ static int fill_default(struct acceptance *acceptance, const struct type_member 
 int type_accept(const struct type *type, struct slice json, enum type_strictness strictness, struct buffer *out,
                 struct error *error)
 {
+	return type_accept_sent(0, type, json, strictness, out, error);
+}
+
+int type_accept_sent(uint64_t version, const struct type *type, struct slice json, enum type_strictness strictness,
+                     struct buffer *out, struct error *error)
+{
 	size_t start = out->size;
 	size_t filled;
 	int result = json_check(json, error);
 	if (result == 0)
-		result = accept_checked(type, json, strictness, 0, out, &filled, error);
+		result = accept_checked(version, type, json, strictness, 0, out, &filled, error);
 	/* Defaults may have made it too deep. */
 	if (result == 0 && filled > 0) {
 		struct error why;

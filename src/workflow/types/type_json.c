@@ -1,7 +1,9 @@
-/* A type is {"kind", "name", "parts": [TYPE], "members": [{"name", "type", "default"}]}. A default is JSON in a string. */
+/* A type is {"kind", "name", "parts": [TYPE], "members": [{"name", "type", "default"}]}. A default is JSON in a string.
+ * The loose File also has "loose". */
 #include "workflow/types/type_json.h"
 
 #include "base/json_reader.h"
+#include "workflow/types/sent_values.h"
 
 #define DEPTH_MAX (JSON_DEPTH / 4) /* A member is three levels of JSON below its record. */
 
@@ -25,6 +27,8 @@ static void write_type(struct json_writer *json, const char *key, const struct t
 	json_write_string(json, "kind", kinds[type->kind].name);
 	if (type->name.size != 0)
 		json_write_slice(json, "name", type->name);
+	if (type == &loose_file_type)
+		json_write_bool(json, "loose", true);
 	json_begin_array(json, "parts");
 	for (size_t i = 0; i < kinds[type->kind].parts; i++)
 		write_type(json, NULL, type->parts[i], depth + 1);
@@ -66,6 +70,8 @@ void type_json_write_parameters(struct json_writer *json, const char *key, const
 
 const struct type *type_json_read(struct arena *arena, struct slice json)
 {
+	if (json_get_bool(json, "loose"))
+		return &loose_file_type;
 	struct type *type = arena_alloc(arena, sizeof *type);
 	struct slice members = json_get(json, "members");
 	*type = (struct type){.kind = TYPE_JSON, .name = slice_of(json_keep(arena, json_get(json, "name")))};

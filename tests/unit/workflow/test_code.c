@@ -10,6 +10,7 @@
 #include "workflow/code/declaration.h"
 #include "workflow/code/signature.h"
 #include "workflow/registry.h"
+#include "workflow/types/sent_values.h"
 #include "workflow/version.h"
 
 #include <stdio.h>
@@ -135,6 +136,48 @@ static void an_older_sdk_does_not_replace_a_version_with_files(void **state)
 	assert_ptr_equal(declare(COPY(PLAIN_FILE)), new);
 }
 
+static int accept_args(uint64_t version, const struct definition *definition, const char *json)
+{
+	struct buffer out = BUFFER_EMPTY;
+	int code = definition_accept_sent_args(version, definition, slice_of(json), &out, &(struct error){0});
+	buffer_finish(&out);
+	return code;
+}
+
+#define LOOSE "{\"steps\":[{\"name\":\"S\",\"loose_files\":true,\"parameters\":" ONE("\"file\"") "}]}"
+
+static void only_a_loose_file_can_have_any_name(void **state)
+{
+	static const char odd[] = "{\"x\":{\"name\":\"a/b\",\"size\":1,\"sha256\":\"\"}}";
+	const struct definition *refused;
+	(void)state;
+	assert_int_equal(declare_at(FEATURE_LOOSE_FILES - 1, LOOSE, &refused), ERR_INVALID);
+	const struct definition *strict = declare("{\"steps\":[{\"name\":\"S\",\"parameters\":" ONE("\"file\"") "}]}");
+	const struct definition *loose = declare(LOOSE);
+	assert_int_equal(loose->version, 2);
+	assert_int_equal(loose->since, FEATURE_LOOSE_FILES);
+	assert_true(declarations_share_signature(strict, loose));
+	assert_int_equal(accept_args(MACHINE_VERSION, strict, odd), ERR_TYPE);
+	assert_int_equal(accept_args(MACHINE_VERSION, loose, odd), 0);
+	assert_int_equal(accept_args(MACHINE_VERSION, loose, "{\"x\":{\"name\":\"a\",\"size\":1}}"), ERR_TYPE);
+	assert_int_equal(accept_args(MACHINE_VERSION, loose, "{\"x\":[]}"), ERR_TYPE);
+	assert_true(required_argument_files(strict).size != 0 && required_argument_files(loose).size == 0);
+}
+
+static void unreadable_fields_are_ignored_from_their_version_on(void **state)
+{
+	(void)state;
+	const struct definition *step = declare(
+		"{\"steps\":[{\"name\":\"S\",\"parameters\":" ONE(RECORD("{\"name\":\"a\",\"default\":1}")) "}]}");
+	const char *const others[] = {"{\"x\":{\"$unreadable\":[\"b\"]}}", "{\"$unreadable\":[\"b\"],\"x\":{}}"};
+	for (size_t i = 0; i < 2; i++) {
+		assert_int_equal(accept_args(FEATURE_UNREADABLE_FIELDS, step, others[i]), 0);
+		assert_int_equal(accept_args(FEATURE_UNREADABLE_FIELDS - 1, step, others[i]), ERR_TYPE);
+	}
+	assert_int_equal(accept_args(MACHINE_VERSION, step, "{\"x\":{\"$unreadable\":[\"a\"]}}"), ERR_TYPE);
+	assert_int_equal(accept_args(MACHINE_VERSION, step, "{\"x\":{\"$unreadable\":1}}"), ERR_TYPE);
+}
+
 static const struct definition *register_flow(const char *text)
 {
 	const struct source_file file = {SLICE("w.flow"), slice_of(text)};
@@ -206,6 +249,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_version_depends_on_what_is_declared, begin, end),
 		cmocka_unit_test_setup_teardown(files_can_be_declared_beside_their_plain_records, begin, end),
 		cmocka_unit_test_setup_teardown(an_older_sdk_does_not_replace_a_version_with_files, begin, end),
+		cmocka_unit_test_setup_teardown(only_a_loose_file_can_have_any_name, begin, end),
+		cmocka_unit_test_setup_teardown(unreadable_fields_are_ignored_from_their_version_on, begin, end),
 		cmocka_unit_test_setup_teardown(a_flow_file_with_the_plain_record_still_calls_the_step, begin, end),
 		cmocka_unit_test_setup_teardown(an_earlier_declaration_can_be_made_the_newest, begin, end),
 		cmocka_unit_test_setup_teardown(an_older_cluster_refuses_declarations, begin, end),

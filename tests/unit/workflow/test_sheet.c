@@ -169,6 +169,9 @@ static void only_the_section_with_the_header_is_read(void **state)
 	expect("id,n\n[blank],\nb,\n", "[{\"id\":\"[blank]\"},{\"id\":\"b\"}]");
 	assert_non_null(strstr(buffer_string(&warnings), "row 2 looks like a heading"));
 	expect("[Run],\nReads,2\n[Data],\nid,n\na,\n[Cloud],\nb,\n", "[{\"id\":\"a\"}]");
+	expect("[Plate 1]\nid,n\na,1\n[NTC],\nb,2\n", "row 4 could be a record or the heading");
+	expect("[Plate 1],\nnote\nid,n\n[NTC],\n", "row 4 could be a record or the heading");
+	expect("[Data]\nid,n\na,\n[Cloud]\nb,\n", "[{\"id\":\"a\"}]");
 	expect("sep=;\nid;n\na;\n", "[{\"id\":\"a\"}]");
 	expect("id,note,n\na,\",1\nb,\",2\n", "[{\"id\":\"a\",\"n\":2}]");
 	assert_non_null(strstr(buffer_string(&warnings), "row 2, column 2: the quotes enclose several lines"));

@@ -163,6 +163,24 @@ static int save_directory(struct saving *saving, const struct layout_file *direc
 	return code;
 }
 
+/* A worker's File can have any name. Only its last component is used, so that no name leads out of the directory. */
+static int drop_folders(void *context, struct slice value, struct buffer *out)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct slice name = json_get(value, "name");
+	const char *slash = json_kind(name) == JSON_STRING ? strrchr(json_text(name, &text), '/') : NULL;
+	(void)context;
+	if (slash != NULL) {
+		buffer_append(out, value.data, (size_t)(name.data - value.data));
+		json_quote(out, slice_of(slash + 1));
+		buffer_append(out, name.data + name.size, (size_t)(value.data + value.size - (name.data + name.size)));
+	} else {
+		buffer_append_slice(out, value);
+	}
+	buffer_finish(&text);
+	return 0;
+}
+
 static int save_result(struct context *context, struct slice shape, struct slice result, const char *directory,
                        bool mirrors)
 {
@@ -170,6 +188,9 @@ static int save_result(struct context *context, struct slice shape, struct slice
 	int code = 0;
 	if (directory == NULL || json_check(result, NULL) != 0)
 		return 0;
+	struct buffer renamed = BUFFER_EMPTY;
+	file_values_map(shape, result, drop_folders, NULL, &renamed);
+	result = buffer_slice(&renamed);
 	const char *field = mirrors ? flag_value(context->arguments, "--name-by") : NULL;
 	if (field == NULL)
 		file_layout_init(&saving.layout, shape, result);
@@ -198,6 +219,7 @@ static int save_result(struct context *context, struct slice shape, struct slice
 	mem_free(saving.made);
 	name_map_finish(&saving.saved);
 	file_layout_finish(&saving.layout);
+	buffer_finish(&renamed);
 	return code;
 }
 

@@ -8,6 +8,7 @@
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/internal.h"
 #include "workflow/types/encoded_value.h"
+#include "workflow/types/sent_values.h"
 #include "workflow/types/number.h"
 
 #include <math.h>
@@ -90,7 +91,7 @@ int signal_accept(const struct machine *machine, const struct definition *workfl
 	if (code == 0 && !workflow->declared && value_is_encoded(machine->version, value))
 		code = error_set(error, ERR_TYPE, "the value " ENCODED_FOR_FLOW);
 	if (code == 0)
-		code = type_accept(signal->type, value, TYPE_ARGUMENT, out_value, error);
+		code = type_accept_sent(machine->version, signal->type, value, TYPE_ARGUMENT, out_value, error);
 	if (code == 0 && out_value->size > limit)
 		code = error_set(error, ERR_LIMIT,
 		                 "the value has %zu bytes; at most %u are allowed (setting value_max)", out_value->size,

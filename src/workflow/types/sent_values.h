@@ -1,0 +1,26 @@
+/* Two things that SDKs send, and that a .flow file has no syntax for: loose files, and records with unreadable fields. */
+#ifndef CLUSTERD_WORKFLOW_SENT_VALUES_H
+#define CLUSTERD_WORKFLOW_SENT_VALUES_H
+
+#include "workflow/types/type.h"
+#include "workflow/version.h"
+
+enum { FEATURE_LOOSE_FILES = 11 }; /* `loose_files` in a declaration */
+
+/* The type "file" of a declaration with `loose_files`. It is equal to File, but it accepts any name, size and hash,
+ * because only a worker gets the value, and no node turns it into a path. */
+extern const struct type loose_file_type;
+
+/* The member in which a sender lists the fields of a record that it could not read, and has left out. */
+#define UNREADABLE_MEMBER "$unreadable"
+
+/* Whether a member of an object, with the key as it stands between its quotes, is such a list in this version. */
+bool member_lists_unreadable(uint64_t version, struct slice key, struct slice value);
+bool unreadable_list_has(struct slice list, struct slice name);
+
+/* As type_accept. From FEATURE_UNREADABLE_FIELDS on, a record drops the list of unreadable fields, and is refused if
+ * it has one of these fields, even with a default. */
+int type_accept_sent(uint64_t version, const struct type *type, struct slice json, enum type_strictness strictness,
+                     struct buffer *out, struct error *error);
+
+#endif
