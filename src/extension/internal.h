@@ -48,6 +48,10 @@ struct clusterd_extension {
 	char *directory;
 	struct buffer options; /* key, NUL, value, NUL, … */
 	uint32_t open_calls;
+	char *crash_record; /* its path; NULL for the node's own service */
+	int early_crashes;  /* the consecutive ones before this start */
+	msec started_at;
+	void *worker_stack; /* for the signal handler on its worker thread */
 
 	LIST_HEAD(, clusterd_timer) timers;
 	LIST_HEAD(, clusterd_io) watches;
@@ -105,6 +109,22 @@ struct extensions {
 	struct rpc_counts counts;
 	msec quiet_until; /* for warnings about RPC */
 };
+
+/* crashes.c */
+#define CRASHES_EARLY_MS 60000 /* A crash counts if it comes this soon after the extension's start. */
+#define CRASHES_MAX 3
+/* Runs a statement that calls the code of an extension, so that a crash in it is attributed to that extension. */
+#define AS_EXTENSION(extension, statement)                                                                             \
+	do {                                                                                                           \
+		const struct clusterd_extension *outer_ = crashes_enter(extension);                                    \
+		statement;                                                                                             \
+		crashes_leave(outer_);                                                                                 \
+	} while (0)
+void crashes_watch(struct clusterd_extension *extension);        /* on the loop, before its library is opened */
+void crashes_watch_worker(struct clusterd_extension *extension); /* on its worker thread, before each job */
+const struct clusterd_extension *crashes_enter(const struct clusterd_extension *extension);
+void crashes_leave(const struct clusterd_extension *outer);
+int crashes_read(const char *record); /* Returns the number in a crash record, or -1 if there is no record. */
 
 /* loader.c. `options` is a sequence of NUL-terminated words KEY=VALUE. */
 int loader_load(struct extensions *runtime, const char *name, struct slice options, bool save,

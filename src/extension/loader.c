@@ -3,6 +3,7 @@
  *   NAME/          its own files
  *   NAME.loaded    its options, if it was loaded by a command and is to be loaded again
  *   NAME.starting  present while it starts; if the node finds one at startup, the extension is presumed to have crashed it
+ *   NAME.crashed   written when one of its callbacks crashes the node; see crashes.c
  */
 #include "extension/internal.h"
 
@@ -24,6 +25,7 @@
 #define OPTIONS_MAX 256
 #define LOADED ".loaded"
 #define STARTING ".starting"
+#define CRASHED ".crashed"
 
 /* Files */
 
@@ -208,7 +210,8 @@ static int open_library(struct clusterd_extension *extension, const char *path, 
 static int call_start(struct clusterd_extension *extension, struct clusterd_error *error)
 {
 	struct clusterd_error failure = {0};
-	int code = extension->info->start(extension, &extension->user_state, &failure);
+	int code;
+	AS_EXTENSION(extension, code = extension->info->start(extension, &extension->user_state, &failure));
 	if (code == 0)
 		return 0;
 	code = code < 0 ? code : CLUSTERD_ERR_IO;
@@ -253,8 +256,10 @@ static int start(struct clusterd_extension *extension, struct clusterd_error *er
 	if (code == 0)
 		code = write_state(runtime, extension->name, STARTING, SLICE(""), error);
 	if (code == 0) {
+		remove_state(runtime, extension->name, CRASHED, NULL);
+		crashes_watch(extension);
 		if (extension->info == NULL)
-			code = open_library(extension, extension->path, error);
+			AS_EXTENSION(extension, code = open_library(extension, extension->path, error));
 		if (code == 0)
 			code = call_start(extension, error);
 		remove_state(runtime, extension->name, STARTING, NULL);
@@ -278,6 +283,7 @@ static struct clusterd_extension *create(struct extensions *runtime, const char 
 	extension->runtime = runtime;
 	snprintf(extension->name, sizeof extension->name, "%s", name);
 	extension->directory = state_path(runtime, name, "");
+	extension->crash_record = state_path(runtime, name, CRASHED);
 	TAILQ_INSERT_TAIL(&runtime->loaded, extension, entry);
 	return extension;
 }
@@ -294,7 +300,7 @@ static void destroy(struct clusterd_extension *extension)
 	resources_finish_work(extension);
 	if (extension->state == EXTENSION_STOPPING) {
 		if (extension->info->stop != NULL)
-			extension->info->stop(extension->user_state);
+			AS_EXTENSION(extension, extension->info->stop(extension->user_state));
 		log_write(LOG_INFO, "extension", "stopped %s", extension->name);
 	}
 	resources_release(extension);
@@ -306,6 +312,7 @@ static void destroy(struct clusterd_extension *extension)
 	TAILQ_REMOVE(&extension->runtime->loaded, extension, entry);
 	buffer_finish(&extension->options);
 	mem_free(extension->directory);
+	mem_free(extension->crash_record);
 	mem_free(extension->path);
 	mem_free(extension);
 }
@@ -337,8 +344,8 @@ static int report(const char *name, const struct clusterd_error *cause, struct c
 	return cause->code;
 }
 
-int loader_load(struct extensions *runtime, const char *name, struct slice options, bool save,
-                struct clusterd_error *error)
+static int load_after_crashes(struct extensions *runtime, const char *name, struct slice options, bool save,
+                              int early_crashes, struct clusterd_error *error)
 {
 	struct clusterd_error cause;
 	if (check_name(name, error) != 0)
@@ -348,6 +355,7 @@ int loader_load(struct extensions *runtime, const char *name, struct slice optio
 		return clusterd_error_set(error, CLUSTERD_ERR_EXISTS, "extension %s is %s", name,
 		                          earlier->state == EXTENSION_RUNNING ? "already loaded" : "still stopping");
 	struct clusterd_extension *extension = create(runtime, name);
+	extension->early_crashes = early_crashes;
 	if (parse_options(options, &extension->options, &cause) != 0 || start(extension, &cause) != 0) {
 		disconnect(extension, EXTENSION_FAILED);
 		destroy(extension);
@@ -365,6 +373,12 @@ int loader_load(struct extensions *runtime, const char *name, struct slice optio
 	return 0;
 }
 
+int loader_load(struct extensions *runtime, const char *name, struct slice options, bool save,
+                struct clusterd_error *error)
+{
+	return load_after_crashes(runtime, name, options, save, 0, error);
+}
+
 int loader_unload(struct extensions *runtime, const char *name, uint64_t call, struct clusterd_error *error)
 {
 	struct clusterd_extension *extension = find(runtime, name);
@@ -372,7 +386,8 @@ int loader_unload(struct extensions *runtime, const char *name, uint64_t call, s
 		return clusterd_error_set(error, CLUSTERD_ERR_NOT_FOUND, "extension %.80s is not loaded", name);
 	if (extension->state == EXTENSION_STOPPING)
 		return clusterd_error_set(error, CLUSTERD_ERR_CONFLICT, "extension %s is already stopping", name);
-	if (remove_state(runtime, name, LOADED, error) != 0 || remove_state(runtime, name, STARTING, error) != 0)
+	if (remove_state(runtime, name, LOADED, error) != 0 || remove_state(runtime, name, STARTING, error) != 0 ||
+	    remove_state(runtime, name, CRASHED, error) != 0)
 		return error->code;
 	extension->saved = false;
 	extension->unload_call = call;
@@ -397,6 +412,17 @@ void loader_stop_all(struct extensions *runtime)
 
 /* Startup */
 
+/* Returns the number of consecutive early crashes. */
+static int read_crashes(const struct extensions *runtime, const char *name)
+{
+	char *record = state_path(runtime, name, CRASHED);
+	int count = crashes_read(record);
+	mem_free(record);
+	if (count >= 0 && count < CRASHES_MAX)
+		log_write(LOG_WARNING, "extension", "extension %s crashed the node in its last run", name);
+	return count > 0 ? count : 0;
+}
+
 /* `options` NULL: the saved ones. A failure is kept in the list, because no client is waiting for it. */
 static void load_at_startup(struct extensions *runtime, const char *name, const struct buffer *options)
 {
@@ -409,16 +435,22 @@ static void load_at_startup(struct extensions *runtime, const char *name, const 
 	}
 	if (find(runtime, name) != NULL)
 		return;
+	int crashes = read_crashes(runtime, name);
 	if (has_state(runtime, name, STARTING))
 		clusterd_error_set(
 			&cause, CLUSTERD_ERR_CONFLICT,
 			"the node crashed while starting it; run `clusterctl extension load %s` to try again", name);
+	else if (crashes >= CRASHES_MAX)
+		clusterd_error_set(&cause, CLUSTERD_ERR_CONFLICT,
+		                   "it crashed the node %d times in a row, each within a minute of its start; run "
+		                   "`clusterctl extension load %s` to try again",
+		                   crashes, name);
 	else if (options == NULL)
 		read_options(runtime, name, &saved, &cause);
 	if (cause.code != 0)
 		report(name, &cause, &error);
 	else
-		loader_load(runtime, name, buffer_slice(options != NULL ? options : &saved), false, &error);
+		load_after_crashes(runtime, name, buffer_slice(options != NULL ? options : &saved), false, crashes, &error);
 	buffer_finish(&saved);
 	if (error.code == 0)
 		return;

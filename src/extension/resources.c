@@ -11,11 +11,17 @@ struct clusterd_timer {
 	LIST_ENTRY(clusterd_timer) entry;
 	struct loop *loop;
 	struct loop_timer *timer;
+	struct clusterd_extension *extension;
+	clusterd_callback *callback;
+	void *context;
 };
 
 struct clusterd_io {
 	LIST_ENTRY(clusterd_io) entry;
 	struct loop_watch *watch;
+	struct clusterd_extension *extension;
+	clusterd_io_callback *callback;
+	void *context;
 };
 
 struct work_item {
@@ -116,12 +122,21 @@ int64_t clusterd_extension_now_ms(const struct clusterd_extension *extension)
 	return loop_now(extension->runtime->loop);
 }
 
+static void timer_due(void *context)
+{
+	const struct clusterd_timer *timer = context;
+	AS_EXTENSION(timer->extension, timer->callback(timer->context));
+}
+
 struct clusterd_timer *clusterd_timer_create(struct clusterd_extension *extension, clusterd_callback *callback,
                                              void *context)
 {
 	struct clusterd_timer *timer = mem_zero(sizeof *timer);
 	timer->loop = extension->runtime->loop;
-	timer->timer = loop_timer_create(timer->loop, callback, context);
+	timer->extension = extension;
+	timer->callback = callback;
+	timer->context = context;
+	timer->timer = loop_timer_create(timer->loop, timer_due, timer);
 	LIST_INSERT_HEAD(&extension->timers, timer, entry);
 	return timer;
 }
@@ -141,11 +156,20 @@ void clusterd_timer_destroy(struct clusterd_timer *timer)
 	mem_free(timer);
 }
 
+static void io_ready(void *context, bool readable, bool writable)
+{
+	const struct clusterd_io *io = context;
+	AS_EXTENSION(io->extension, io->callback(io->context, readable, writable));
+}
+
 struct clusterd_io *clusterd_io_create(struct clusterd_extension *extension, int descriptor,
                                        clusterd_io_callback *callback, void *context)
 {
 	struct clusterd_io *io = mem_zero(sizeof *io);
-	io->watch = loop_watch_create(extension->runtime->loop, descriptor, callback, context);
+	io->extension = extension;
+	io->callback = callback;
+	io->context = context;
+	io->watch = loop_watch_create(extension->runtime->loop, descriptor, io_ready, io);
 	loop_watch_set(io->watch, true, false);
 	LIST_INSERT_HEAD(&extension->watches, io, entry);
 	return io;
@@ -170,14 +194,15 @@ void clusterd_io_destroy(struct clusterd_io *io)
 static void work_run(struct job *job)
 {
 	struct work_item *item = (struct work_item *)job;
-	item->run(item->context);
+	crashes_watch_worker(item->extension);
+	AS_EXTENSION(item->extension, item->run(item->context));
 }
 
 static void work_done(struct job *job)
 {
 	struct work_item *item = (struct work_item *)job;
 	if (item->done != NULL && item->extension->state != EXTENSION_FAILED)
-		item->done(item->context);
+		AS_EXTENSION(item->extension, item->done(item->context));
 	mem_free(item);
 }
 
@@ -220,22 +245,25 @@ void resources_finish_work(struct clusterd_extension *extension)
 	jobs_destroy(extension->worker);
 	extension->worker_watch = NULL;
 	extension->worker = NULL;
+	mem_free(extension->worker_stack);
+	extension->worker_stack = NULL;
 }
 
 /* The client */
 
 static void client_ready(void *context, bool readable, bool writable)
 {
+	struct clusterd_extension *extension = context;
 	(void)readable;
 	(void)writable;
-	clusterd_client_dispatch(context);
+	AS_EXTENSION(extension, clusterd_client_dispatch(extension->client));
 }
 
 static void client_timer_due(void *context)
 {
 	struct clusterd_extension *extension = context;
 	extension->client_due = MSEC_NEVER;
-	clusterd_client_dispatch(extension->client);
+	AS_EXTENSION(extension, clusterd_client_dispatch(extension->client));
 }
 
 void resources_schedule_client(struct clusterd_extension *extension)
@@ -264,8 +292,7 @@ struct clusterd_client *clusterd_extension_client(struct clusterd_extension *ext
 	extension->client->in_node = true;
 	extension->client_due = MSEC_NEVER;
 	extension->client_timer = loop_timer_create(loop, client_timer_due, extension);
-	extension->client_watch = loop_watch_create(loop, clusterd_client_descriptor(extension->client), client_ready,
-	                                            extension->client);
+	extension->client_watch = loop_watch_create(loop, clusterd_client_descriptor(extension->client), client_ready, extension);
 	loop_watch_set(extension->client_watch, true, false);
 	return extension->client;
 }

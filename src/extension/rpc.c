@@ -151,6 +151,7 @@ static void finish(struct call *call, const struct clusterd_rpc_message *reply, 
 {
 	clusterd_rpc_done *done = call->owner->state != EXTENSION_FAILED ? call->callbacks.done : NULL;
 	void *context = call->context;
+	const struct clusterd_extension *owner = call->owner;
 	struct rpc_counts *counts = &call->owner->runtime->counts;
 	if (error != NULL && !call->serving) {
 		counts->failed++;
@@ -161,7 +162,7 @@ static void finish(struct call *call, const struct clusterd_rpc_message *reply, 
 		         call->service, call->owner->name, call->timeout_ms);
 	call_destroy(call);
 	if (done != NULL)
-		done(context, reply, error);
+		AS_EXTENSION(owner, done(context, reply, error));
 }
 
 static void expire(struct call *call)
@@ -443,7 +444,7 @@ static void receive_request(struct extensions *runtime, uint64_t node, const str
 	memcpy(method, request->method.data, request->method.size);
 	message.method = method;
 	runtime->arriving = &call;
-	service->handler(service->context, &message);
+	AS_EXTENSION(service->owner, service->handler(service->context, &message));
 	if (runtime->arriving != NULL)
 		call_keep(&call, call.timeout_ms);
 	runtime->arriving = NULL;
@@ -455,7 +456,7 @@ static void receive_message(struct call *call, const struct rpc_frame *frame)
 	struct clusterd_rpc_message message = message_of(call, frame);
 	call->consumed += RPC_HEADER_SIZE + frame->data.size;
 	if (call->callbacks.message != NULL)
-		call->callbacks.message(call->context, &message);
+		AS_EXTENSION(call->owner, call->callbacks.message(call->context, &message));
 	call = find(runtime, message.call);
 	if (call != NULL)
 		grant_credit(call);
@@ -468,7 +469,7 @@ static void receive_credit(struct call *call, uint32_t bytes)
 		return;
 	call->blocked = false;
 	if (call->callbacks.writable != NULL)
-		call->callbacks.writable(call->context);
+		AS_EXTENSION(call->owner, call->callbacks.writable(call->context));
 }
 
 static void receive_for_call(struct call *call, const struct rpc_frame *frame)

@@ -2,6 +2,7 @@
 clusterd_extension(probe TEST SOURCES probe.c probe_traffic.c USES PkgConfig::XXHASH pthread)
 clusterd_extension(future TEST SOURCES unusable.c)
 target_compile_definitions(extension_future PRIVATE FUTURE_API)
+clusterd_extension(faulty TEST SOURCES faulty.c)
 clusterd_extension(plain TEST SOURCES unusable.c)
 clusterd_extension(space TEST SOURCES ${CMAKE_SOURCE_DIR}/examples/free-space/space.c)
 foreach(release 1 2)
@@ -17,7 +18,7 @@ set_target_properties(wall_shift PROPERTIES PREFIX "")
 add_executable(rpc_caller caller.c)
 target_link_libraries(rpc_caller PRIVATE clusterd_flags libclusterd)
 
-foreach(name loading reloading rpc membership free_space)
+foreach(name loading crashes reloading rpc membership free_space)
   add_test(NAME extension/${name} COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd>
     $<TARGET_FILE:clusterctl> ${CMAKE_CURRENT_BINARY_DIR} $<TARGET_FILE:mischief>)
   set_tests_properties(extension/${name} PROPERTIES TIMEOUT 200 SKIP_RETURN_CODE 77)
