@@ -21,11 +21,20 @@ static bool share_ipv6_prefix(const struct address *left, const struct address *
 	return left->any.sa_family == AF_INET6 && memcmp(&one->sin6_addr, &other->sin6_addr, 8) == 0;
 }
 
+static bool is_link_local(const struct address *address)
+{
+	const struct sockaddr_in *v4 = (const void *)&address->storage;
+	return address->any.sa_family == AF_INET && ntohl(v4->sin_addr.s_addr) >> 16 == SELF_ASSIGNED;
+}
+
 /* The kernel prefers a temporary address as a source, so the lasting one beside it comes next. */
 static int rank(const struct own_address *one, const struct own_address *routed)
 {
 	if (one->former)
 		return 7;
+	/* Only the machines on its link can reach such an address, even if it is the source of the default route. */
+	if (is_link_local(&one->address) && !(one->routed && one->on_link))
+		return -1;
 	if (routed != NULL && one->lasting && one->address.any.sa_family == routed->address.any.sa_family &&
 	    strcmp(one->interface, routed->interface) == 0)
 		return one->routed ? 6 : 4 + share_ipv6_prefix(&one->address, &routed->address);
@@ -92,6 +101,7 @@ static bool mark_route_to(const char *target, struct own_address *all, size_t co
 			continue;
 		for (size_t i = 0; i < count; i++) {
 			all[i].routed = is_same_host(&all[i].address, &source);
+			all[i].on_link = is_link_local(&choices[k]);
 			if (all[i].routed)
 				return true;
 		}

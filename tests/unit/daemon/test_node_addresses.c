@@ -41,6 +41,21 @@ static void the_lasting_address_is_in_the_prefix_of_the_route(void **state)
 	assert_ptr_equal(own_address_choose(all, 3), &all[1]);
 }
 
+static void a_link_local_address_comes_last(void **state)
+{
+	struct own_address all[] = {{.interface = "eth0", .connected = true, .routed = true}, {.interface = "eth1"}};
+	(void)state;
+	assert_true(address_parse("169.254.1.2:1", &all[0].address));
+	assert_true(address_parse("10.0.0.2:1", &all[1].address));
+	assert_ptr_equal(own_address_choose(all, 1), &all[0]);
+	assert_ptr_equal(own_address_choose(all, 2), &all[1]);
+	all[0].on_link = true; /* The node that it joins has such an address too. */
+	assert_ptr_equal(own_address_choose(all, 2), &all[0]);
+	all[0].on_link = false;
+	all[0].former = true;
+	assert_ptr_equal(own_address_choose(all, 2), &all[0]);
+}
+
 static void names_outlast_a_restart_and_bad_lines(void **state)
 {
 	struct address addresses[ADDRESS_CHOICES];
@@ -72,6 +87,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_address_beats_those_before_it),
 		cmocka_unit_test(the_lasting_address_is_in_the_prefix_of_the_route),
+		cmocka_unit_test(a_link_local_address_comes_last),
 		cmocka_unit_test_setup_teardown(names_outlast_a_restart_and_bad_lines, fixture_setup, fixture_teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
