@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import signal
+import os
 import subprocess
 import time
 import unittest
@@ -102,6 +103,30 @@ class SmallDisks(FileTest):
             self.run_ok("job", "stop", "busy")
             self.assertIn("done", self.run_ok("workflow", "wait", instance))
             self.assertEqual(self.node.sql(f"SELECT attempts FROM pi_call WHERE instance = {instance}"), [[attempts]])
+
+    def test_a_step_is_charged_only_for_what_deleting_its_directory_frees(self):
+        image, disk = self.root / "xfs.image", self.root / "xfs.disk"
+        disk.mkdir()
+        make = f"truncate -s 400M {image} && mkfs.xfs -q -m reflink=1 {image} && mount -o loop {image} {disk}"
+        if subprocess.run(["sh", "-c", make], capture_output=True).returncode:
+            self.skipTest("no mkfs.xfs, or no right to mount a loop device")
+        self.addCleanup(subprocess.run, ["umount", "-l", disk])
+        (disk / "data").mkdir(0o700)
+        (self.root / "xfs").symlink_to(disk / "data")
+        self.use(self.add("xfs", "--protect-disk"))
+        (disk / "cloned").write_bytes(bytes(90 << 20))
+        (disk / "linked").write_bytes(bytes(90 << 20))
+        began, go = self.root / "began", self.root / "go"
+        instance = self.begin_script("InPlain", f"""cp --reflink {disk}/cloned a; for n in 1 2 3 4 5 6 7 8 9; do
+            ln {disk}/linked $n; done; touch {began}; until [ -e {go} ]; do sleep 0.1; done; echo done""")
+        until(began.exists)
+        room = os.statvfs(disk)
+        subprocess.run(["fallocate", "-l", str(room.f_bavail * room.f_frsize - (24 << 20)), disk / "other"], check=True)
+        until(lambda: "MiB are used by" in self.node.log.read_text() + str(self.node.sql("SELECT * FROM problem")))
+        self.assertNotIn("the step", self.node.log.read_text() + str(self.node.sql("SELECT cause FROM problem")))
+        (disk / "other").unlink()
+        go.touch()
+        self.assertIn("done", self.run_ok("workflow", "wait", instance))
 
     def test_protection_fails_a_step_that_has_no_other_node_and_only_names_other_users(self):
         nodes = {name: self.small(name, "--protect-disk") for name in ("task", "volume", "foreign")}

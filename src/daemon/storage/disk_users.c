@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "catalog/query.h"
 #include "catalog/tables/retention.h"
+#include "daemon/storage/freed_space.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 #include "net/jobs.h"
@@ -115,7 +116,7 @@ static void describe(struct survey *survey, const char *user, const char *advice
 
 static void count_running(struct survey *survey, const struct directory_user *user)
 {
-	if (!count_user(survey, measure(survey, user->directory)))
+	if (!file_same_disk(user->directory, survey->disk) || !count_user(survey, freed_space_measure(user->directory)))
 		return;
 	const char *name = format(survey, "%.*s", NAME_SHOWN, user->name.data);
 	survey->step = user->instance != 0 ? user : NULL;

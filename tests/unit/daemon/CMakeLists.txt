@@ -14,6 +14,7 @@ clusterd_unit_test(peers peers_fixture)
 clusterd_unit_test(copies peers_fixture)
 clusterd_unit_test(peer_relay peers_fixture)
 clusterd_unit_test(node_addresses peers_fixture)
+clusterd_unit_test(freed_space peers_fixture)
 clusterd_unit_test(service_files peers_fixture)
 if(NOT CLUSTERD_SANITIZE) # It measures glibc's allocator, which a sanitizer replaces.
   clusterd_unit_test(spare_memory clusterd_daemon)
