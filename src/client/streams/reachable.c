@@ -69,8 +69,9 @@ static int choose(struct slice probe, struct arena *arena, struct reachable *ret
 	return 0;
 }
 
-int reachable_find(struct clusterd_client *client, int timeout_ms, struct arena *arena, struct reachable *ret_reachable,
-                   struct clusterd_error *error)
+/* `ret_is_elsewhere` tells whether the node has answered, but is not in this network. */
+static int ask_node(struct clusterd_client *client, int timeout_ms, struct arena *arena, struct reachable *ret_reachable,
+                    bool *ret_is_elsewhere, struct clusterd_error *error)
 {
 	struct probe probe;
 	struct clusterd_reply *reply;
@@ -81,7 +82,60 @@ int reachable_find(struct clusterd_client *client, int timeout_ms, struct arena 
 		return code;
 	code = choose(buffer_slice(&reply->payload), arena, ret_reachable, &failure);
 	clusterd_reply_destroy(reply);
+	*ret_is_elsewhere = code != 0;
 	return code == 0 ? 0 : client_say(error, &failure);
+}
+
+/* A client of its own leaves the connection of `client` as it is. */
+static bool ask_other(const struct clusterd_client *client, const char *address, msec deadline, struct arena *arena,
+                      struct reachable *ret_reachable)
+{
+	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
+	struct clusterd_client *other;
+	bool is_elsewhere;
+	options.addresses = address;
+	options.name = client->base.name;
+	options.token = client->base.token;
+	if (clusterd_client_create(&options, &other, NULL) != 0)
+		return false;
+	other->base.plaintext = client->base.plaintext;
+	other->base.required = client->base.cluster[0] != '\0' ? client->base.cluster : NULL;
+	bool found = clusterd_client_connect(other, client_left(deadline), NULL) == 0 &&
+	             ask_node(other, client_left(deadline), arena, ret_reachable, &is_elsewhere, NULL) == 0;
+	clusterd_client_destroy(other);
+	return found;
+}
+
+static bool is_on_this_machine(const char *text)
+{
+	struct address address;
+	return address_is_file(text) || find_own(text, &address, NULL) == 0;
+}
+
+int reachable_find(struct clusterd_client *client, int timeout_ms, struct arena *arena, struct reachable *ret_reachable,
+                   struct clusterd_error *error)
+{
+	const struct link_base *base = &client->base;
+	struct clusterd_error failure;
+	bool is_elsewhere = false;
+	bool is_asked[LINK_ADDRESSES_MAX] = {false};
+	client_look_at_clock(client);
+	msec deadline = client_deadline(client, timeout_ms);
+	int code = ask_node(client, timeout_ms, arena, ret_reachable, &is_elsewhere, &failure);
+	is_asked[link_index(client->link)] = true;
+	/* This machine's addresses go first, so that no dead node delays them. Behind NAT, any address may lead here. */
+	for (int round = 0; round < 2 && is_elsewhere; round++) {
+		for (size_t i = 0; i < base->address_count; i++) {
+			if (is_asked[i] || (round == 0 && !is_on_this_machine(base->addresses[i])))
+				continue;
+			is_asked[i] = true;
+			if (ask_other(client, base->addresses[i], deadline, arena, ret_reachable))
+				return 0;
+		}
+	}
+	if (code != 0 && error != NULL)
+		*error = failure;
+	return code;
 }
 
 int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen, int timeout_ms,

@@ -12,7 +12,8 @@ struct reachable {
 	const char *warning;   /* NULL, or why other machines cannot connect all the same */
 };
 
-/* Asks the client's node, and blocks. The texts live in `arena`. CLUSTERD_ERR_IO: that node is in another network. */
+/* Asks the client's node, and then those at its other addresses, and blocks. The texts live in `arena`.
+ * CLUSTERD_ERR_IO: none of them is in this network. */
 int reachable_find(struct clusterd_client *client, int timeout_ms, struct arena *arena, struct reachable *ret_reachable,
                    struct clusterd_error *error);
 
