@@ -22,7 +22,8 @@ extern "C" {
 #define CLUSTERD_FROM_NOW UINT64_MAX
 #define CLUSTERD_MESSAGE_MAX (16u << 20) /* bytes of a message, an item, a request or an answer of a service */
 
-/* What becomes of a subscriber that cannot keep up, when more than `queue_size` waits for it. */
+/* What becomes of a subscriber that cannot keep up, when more than `queue_size` waits for it. DROP and DISCONNECT do not
+ * count the largest message or commit of a collection that waits, if that has 64 KiB or more. */
 enum clusterd_slow {
 	CLUSTERD_SLOW_BLOCK = 0,     /* the publisher waits for it: nothing can be sent (CLUSTERD_ERR_BUSY) */
 	CLUSTERD_SLOW_DROP = 1,      /* it misses epochs, whole ones, and is told which; of a collection it gets the state again */
@@ -65,8 +66,8 @@ struct clusterd_publisher_options {
 
 struct clusterd_publisher;
 
-/* A value for the option `listen` of a publisher or service that other machines can reach: the address of the client's node, with
- * a free port. It is for clusterd_free. Blocks. CLUSTERD_ERR_IO: that address belongs to another machine or network. */
+/* A value for the option `listen` of a publisher or service that other machines can reach: the address of a node on this machine, with
+ * a free port. It is for clusterd_free. Blocks. CLUSTERD_ERR_IO: all of the client's nodes are on other machines or networks. */
 int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen, int timeout_ms, struct clusterd_error *error);
 
 /* Listens, and publishes. CLUSTERD_ERR_INVALID, CLUSTERD_ERR_LIMIT; CLUSTERD_ERR_IO: it cannot listen there; CLUSTERD_ERR_DENIED: it

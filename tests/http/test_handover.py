@@ -2,6 +2,7 @@
 
 import os
 import signal
+import time
 import unittest
 from pathlib import Path
 
@@ -63,6 +64,23 @@ class Handover(ClientsTest):
         self.assertIn("dropped 1 line,", publisher.err.read_text())
         endless = self.node.ctl("topic", "publish", "epochs", "--epoch-line", "END", "--", "yes", "x" * 1000)
         self.assertEqual((endless.returncode, "64 MiB" in endless.stderr), (1, True))
+
+    def test_one_large_epoch_does_not_make_a_subscriber_slow(self):
+        for kind in "topic", "collection":
+            reader = self.spawn(kind, "subscribe", f"large-{kind}", "--wait")
+            lines = self.script(f"echo +first; echo .; await {kind}; seq -f +%0999.0f 20000; echo .; await {kind}.end")
+            publisher = self.spawn(kind, "publish", f"large-{kind}", "--epoch-line", ".", "--slow", "disconnect",
+                                   "--subscribers", "1", *lines)
+            until(reader.out.read_text)
+            reader.process.send_signal(signal.SIGSTOP)  # Otherwise it may happen to read fast enough.
+            (self.root / kind).touch()
+            time.sleep(1)
+            reader.process.send_signal(signal.SIGCONT)
+            until(lambda: reader.out.stat().st_size > 20000 * 1000)
+            (self.root / f"{kind}.end").touch()
+            self.assertEqual((publisher.finish(), reader.finish()), (0, 0))
+            self.assertEqual(len(reader.out.read_text().splitlines()), 20001)
+            self.assertNotIn("lost", reader.err.read_text())
 
     def test_a_stopped_publisher_passes_on_the_last_lines(self):
         reader = self.spawn("topic", "subscribe", "feed", "--wait")

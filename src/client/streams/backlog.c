@@ -159,6 +159,11 @@ size_t backlog_unsealed(const struct backlog *backlog)
 	return backlog->open ? last_chunk(backlog)->end - backlog->begin : 0;
 }
 
+uint64_t backlog_size(const struct backlog *backlog)
+{
+	return last_chunk(backlog)->base + last_chunk(backlog)->end;
+}
+
 void backlog_add(struct backlog *backlog, enum stream_frame_type type, uint64_t time, struct slice part, int64_t count)
 {
 	size_t needed = part_size(type, part.size);

@@ -27,7 +27,6 @@ struct backlog {
 	struct backlog_run run; /* never empty */
 	size_t memory;          /* of its chunks */
 	size_t kept;            /* so many bytes stay though nobody is to get them */
-	uint64_t end;           /* bytes said so far */
 	uint64_t frontier;
 	uint64_t top;           /* one more than the highest time of data */
 	bool open;              /* the last frame is not whole yet */
@@ -61,6 +60,8 @@ void backlog_advance(struct backlog *backlog, uint64_t frontier);
 void backlog_seal(struct backlog *backlog);
 /* So many bytes of a last frame are not sealed. */
 size_t backlog_unsealed(const struct backlog *backlog);
+/* The bytes that were added so far. */
+uint64_t backlog_size(const struct backlog *backlog);
 /* The first epoch of which nothing was said. */
 uint64_t backlog_next_epoch(const struct backlog *backlog);
 

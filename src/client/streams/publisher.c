@@ -22,6 +22,7 @@ struct feed {
 	struct liveness *liveness; /* NULL: only TCP gives the connection up */
 	uint64_t subscriber;       /* 0: unknown */
 	struct backlog_cursor cursor;
+	uint64_t burst_begin, burst_end; /* in the backlog; see note_burst */
 	bool waits;      /* its socket takes no more now */
 	bool no_changes; /* it ends when it has the state */
 };
@@ -252,6 +253,33 @@ static void send_what_is_there(void *context)
 	look(publisher);
 }
 
+/* Returns the bytes of its burst that the feed has not got. */
+static size_t burst_left(const struct feed *feed)
+{
+	const struct backlog *backlog = &feed->publisher->backlog;
+	uint64_t got = backlog_size(backlog) - backlog_unsealed(backlog) - backlog_lag(backlog, &feed->cursor);
+	uint64_t from = got > feed->burst_begin ? got : feed->burst_begin;
+	return from < feed->burst_end ? (size_t)(feed->burst_end - from) : 0;
+}
+
+/* A burst is a large message or epoch that was added at once, from `begin` on. No subscriber can take it that fast, so
+ * the largest burst in a feed's queue does not make it slow. The others do, which keeps the queue bounded. A publisher
+ * that blocks loses nothing by waiting, so it makes no such allowance. */
+static void note_burst(struct clusterd_publisher *publisher, uint64_t begin)
+{
+	struct feed *feed;
+	uint64_t end = backlog_size(&publisher->backlog);
+	if (end - begin < BATCH_SIZE || publisher->options.slow == CLUSTERD_SLOW_BLOCK)
+		return;
+	backlog_seal(&publisher->backlog);
+	TAILQ_FOREACH (feed, &publisher->feeds, entry) {
+		if (end - begin > burst_left(feed)) {
+			feed->burst_begin = begin;
+			feed->burst_end = end;
+		}
+	}
+}
+
 /* A feed for which more waits than may: makes room, if that is what is to be done. false: the publisher has to wait for it. */
 static bool deal_with(struct feed *feed)
 {
@@ -288,7 +316,7 @@ bool publisher_has_room(struct clusterd_publisher *publisher, size_t size)
 	publisher->room = 0;
 	push(publisher);
 	for (feed = TAILQ_FIRST(&publisher->feeds); feed != NULL; feed = next) {
-		size_t lag = backlog_lag(&publisher->backlog, &feed->cursor);
+		size_t lag = backlog_lag(&publisher->backlog, &feed->cursor) - burst_left(feed);
 		next = TAILQ_NEXT(feed, entry);
 		if (lag >= limit) {
 			if (!deal_with(feed))
@@ -331,10 +359,15 @@ int publisher_add(struct clusterd_publisher *publisher, uint64_t time, struct sl
 	if (time < publisher->frontier || time == STREAM_TIME_END)
 		return error_set(error, ERR_INVALID, "epoch %" PRIu64 " is already complete: the frontier is %" PRIu64,
 		                 time, publisher->frontier);
-	int code = publisher_make_room(publisher, part.size + STREAM_ITEM_HEAD + STREAM_HEADER_SIZE, error);
-	if (code == 0)
-		publisher_put(publisher, time, part, count);
-	return code;
+	bool is_unchecked = publisher->whole_epochs && publisher->options.slow != CLUSTERD_SLOW_BLOCK;
+	int code = is_unchecked ? 0 : publisher_make_room(publisher, part.size + STREAM_ITEM_HEAD + STREAM_HEADER_SIZE, error);
+	if (code != 0)
+		return code;
+	uint64_t begin = backlog_size(&publisher->backlog);
+	publisher_put(publisher, time, part, count);
+	if (!publisher->whole_epochs)
+		note_burst(publisher, begin);
+	return 0;
 }
 
 int publisher_advance(struct clusterd_publisher *publisher, uint64_t frontier, struct error *error)
@@ -342,10 +375,13 @@ int publisher_advance(struct clusterd_publisher *publisher, uint64_t frontier, s
 	if (frontier < publisher->frontier)
 		return error_set(error, ERR_INVALID, "the frontier is already at %" PRIu64 " and cannot move back", publisher->frontier);
 	publisher->frontier = frontier;
+	if (publisher->whole_epochs)
+		note_burst(publisher, publisher->epoch_begin);
 	if (publisher_has_room(publisher, STREAM_HEADER_SIZE))
 		catch_up(publisher);
 	else
 		publisher->drained = false;
+	publisher->epoch_begin = backlog_size(&publisher->backlog);
 	return 0;
 }
 
@@ -413,6 +449,7 @@ int publisher_create(struct clusterd_client *client, const struct clusterd_publi
 	publisher->options.queue_size = known.queue_size != 0 ? known.queue_size : PUBLISHER_QUEUE_DEFAULT;
 	publisher->options.subscribers_max = known.subscribers_max != 0 ? known.subscribers_max
 	                                                                : PUBLISHER_SUBSCRIBERS_DEFAULT;
+	publisher->whole_epochs = state != NULL;
 	publisher->state = state;
 	publisher->state_context = state_context;
 	publisher->type = state != NULL ? STREAM_CHANGES : STREAM_DATA;

@@ -32,6 +32,9 @@ struct clusterd_publisher {
 	uint64_t frontier;  /* that was said; the backlog's follows when there is room */
 	size_t room;        /* so many bytes may be added before it is looked at how the feeds are */
 	struct timer timer; /* to send what was added */
+	/* Its owner adds each epoch at once, and limits the size. A subscriber cannot fall behind in the middle of one. */
+	bool whole_epochs;
+	uint64_t epoch_begin; /* the backlog's size at the last advance */
 	bool blocked;       /* something was refused */
 	bool can_send;      /* again */
 	bool drained;       /* each feed has all */

@@ -510,6 +510,31 @@ static void an_unlisted_publisher_refuses_drop_unreachable(void **state)
 	assert_int_equal(clusterd_publisher_create(client, &options, &publisher, &error), 0);
 }
 
+static void one_large_message_does_not_make_a_subscriber_slow(void **state)
+{
+	static char large[CLUSTERD_MESSAGE_MAX];
+	(void)state;
+	options.slow = CLUSTERD_SLOW_DISCONNECT;
+	options.queue_size = 1 << 20;
+	publish();
+	subscribe(&ends[0]);
+	until(subscribers() == 1);
+	for (uint64_t time = 0; time < 2; time++) {
+		assert_int_equal(clusterd_publisher_send(publisher, time, large, sizeof large, &error), 0);
+		send_text(time, "small");
+		advance(time + 1);
+		assert_int_equal(subscribers(), 1);
+		until(ends[0].frontier == time + 1);
+	}
+	assert_int_equal(ends[0].messages, 4);
+	/* The allowance is for one such message, so the queue of a subscriber that does not read is still bounded. */
+	for (uint64_t time = 2; time < 5; time++) {
+		assert_int_equal(clusterd_publisher_send(publisher, time, large, sizeof large, &error), 0);
+		advance(time + 1);
+	}
+	assert_int_equal(subscribers(), 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -519,6 +544,7 @@ int main(void)
 		TEST(earlier_epochs_can_be_had_while_they_are_kept),
 		TEST(who_is_slow_misses_whole_epochs_and_is_told_which),
 		TEST(who_is_slow_is_disconnected_and_comes_back),
+		TEST(one_large_message_does_not_make_a_subscriber_slow),
 		TEST(who_is_slow_holds_the_publisher_up),
 		TEST(who_waits_for_a_slow_one_can_send_after_it),
 		TEST(others_miss_nothing_when_one_goes),
