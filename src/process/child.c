@@ -367,6 +367,7 @@ static bool open_descriptors(const struct child_options *options, int ret_ours[3
 		.argv = options->argv,
 		.env = options->env,
 		.isolation = options->isolation,
+		.outputs = options->outputs,
 	});
 	return ret_theirs[SHIM_ORDER] >= 0;
 }

@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/program_usage.h"
+#include "base/slice.h"
 #include "net/loop.h"
 
 #include <stdint.h>
@@ -35,7 +36,8 @@ struct child_options {
 	struct child_limits limits;
 	bool no_core_dumps;             /* of the shim and all below it, because `env` has secrets */
 	bool expendable;                /* as in struct launch */
-	bool awaits_group;              /* after a success, see DESCENDANTS_AWAITED */
+	bool awaits_group;              /* see AWAITS_WRITERS */
+	struct slice outputs;           /* for that, a list of open_outputs.h */
 	bool terminal;                  /* the first descriptor is the socket of process/terminal.h */
 	bool without_group;             /* no control group, even where one is allowed: the tree of processes must do */
 };

@@ -93,6 +93,20 @@ static void place_process(struct processes *processes, struct process *process, 
 	top->mark = below ? BELOW : ELSEWHERE;
 }
 
+void descendants_list(struct processes *processes)
+{
+	pid_t self = getpid();
+	size_t kept = 0;
+	processes_list(processes);
+	for (size_t i = 0; i < processes->count; i++)
+		place_process(processes, &processes->all[i], self);
+	for (size_t i = 0; i < processes->count; i++) {
+		if (processes->all[i].mark == BELOW && !processes->all[i].has_ended)
+			processes->all[kept++] = processes->all[i];
+	}
+	processes->count = kept;
+}
+
 /* Stops all that is below this process; how many there are that `before` did not have. */
 static size_t freeze(struct processes *processes, const struct processes *before)
 {

@@ -10,12 +10,12 @@
 
 #define DESCENDANTS_PATIENCE_MS 10000 /* for what cannot die: stuck in the kernel, or of another user */
 
-/* A step with `output` has ended only when its whole process group has, because a process such as the one of `>(gzip)`
- * may still be writing an output. This is logged when such a wait begins. */
-#define DESCENDANTS_AWAITED "clusterd: the command has exited; waiting for its background processes\n"
+struct processes;
 
 typedef void descendants_reaped(void *context, pid_t pid, int status);
 
+/* Lists the processes below this one that have not ended. */
+void descendants_list(struct processes *processes);
 /* Collects what has ended; true: no child is left. */
 bool descendants_reap(descendants_reaped *reaped, void *context);
 /* Waits for all children to end by themselves. Returns false if patience ends first. */

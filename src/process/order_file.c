@@ -16,6 +16,7 @@ struct head {
 	uint64_t isolation;     /* the offset of the request; 0: there is none */
 	uint64_t stdout_path;   /* likewise */
 	uint64_t input_size;
+	uint64_t outputs_size; /* They follow the input. */
 	uint32_t argc;
 	uint32_t envc;
 };
@@ -64,6 +65,7 @@ int order_file_write(const struct order_contents *contents)
 	struct head head = {
 		.settings_size = (contents->settings_size + sizeof(char *) - 1) / sizeof(char *) * sizeof(char *),
 		.input_size = contents->input.size,
+		.outputs_size = contents->outputs.size,
 		.argc = count_strings(contents->argv),
 		.envc = count_strings(contents->env) + (contents->first_variable != NULL),
 	};
@@ -79,6 +81,7 @@ int order_file_write(const struct order_contents *contents)
 	for (const char *const *variable = contents->env; *variable != NULL; variable++)
 		append_string(&buffer, *variable);
 	buffer_append_slice(&buffer, contents->input);
+	buffer_append_slice(&buffer, contents->outputs);
 	if (contents->stdout_path != NULL) {
 		head.stdout_path = buffer.size;
 		memcpy(buffer.data, &head, sizeof head);
@@ -126,8 +129,15 @@ bool order_file_open(int file, struct order_file *ret_order)
 	char *directory = (char *)(env + head->envc + 1);
 	char *variables = point_at_strings(argv, head->argc, directory + strlen(directory) + 1);
 	const struct slice input = {point_at_strings(env, head->envc, variables), (size_t)head->input_size};
-	*ret_order = (struct order_file){head, (size_t)size, head + 1, directory, argv,
-	                                 env,  head->envc,   NULL,     input,     NULL};
+	*ret_order = (struct order_file){.memory = head,
+	                                 .size = (size_t)size,
+	                                 .settings = head + 1,
+	                                 .directory = directory,
+	                                 .argv = argv,
+	                                 .env = env,
+	                                 .envc = head->envc,
+	                                 .input = input,
+	                                 .outputs = {input.data + input.size, (size_t)head->outputs_size}};
 	if (head->stdout_path != 0)
 		ret_order->stdout_path = (char *)head + head->stdout_path;
 	if (head->isolation != 0)

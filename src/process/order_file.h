@@ -21,6 +21,7 @@ struct order_contents {
 	const struct isolation_request *isolation; /* NULL: none */
 	struct slice input;
 	const char *stdout_path; /* NULL: none */
+	struct slice outputs;    /* a list of open_outputs.h */
 };
 
 /* An order as its reader sees it. Everything points into one mapping. */
@@ -35,6 +36,7 @@ struct order_file {
 	const struct isolation_request *isolation;
 	struct slice input;
 	const char *stdout_path; /* NULL: none */
+	struct slice outputs;
 };
 
 /* Returns a descriptor that is closed on exec, or -1 with errno set. */

@@ -16,7 +16,8 @@ static bool read_process(pid_t pid, struct process *ret_process)
 {
 	char path[64];
 	char text[1024];
-	int parent;
+	char state;
+	int parent, group, session;
 	long threads;
 	unsigned long pages;
 	unsigned long times[4];
@@ -27,10 +28,14 @@ static bool read_process(pid_t pid, struct process *ret_process)
 		close(file);
 	text[size > 0 ? size : 0] = '\0';
 	const char *end = strrchr(text, ')');
-	if (end == NULL || sscanf(end + 1, " %*c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %ld %*d %*u %*u %lu",
-	                          &parent, &times[0], &times[1], &times[2], &times[3], &threads, &pages) != 7)
+	if (end == NULL || sscanf(end + 1, " %c %d %d %d %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %ld %*d %*u %*u %lu",
+	                          &state, &parent, &group, &session, &times[0], &times[1], &times[2], &times[3], &threads,
+	                          &pages) != 10)
 		return false;
 	*ret_process = (struct process){.pid = pid, .parent = parent, .threads = threads > 0 ? (uint32_t)threads : 1};
+	ret_process->group = group;
+	ret_process->session = session;
+	ret_process->has_ended = state == 'Z' && threads <= 1;
 	ret_process->ticks = (uint64_t)times[0] + times[1] + times[2] + times[3];
 	ret_process->resident = (uint64_t)pages * (uint64_t)getpagesize();
 	return true;

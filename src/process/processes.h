@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_PROCESS_PROCESSES_H
 #define CLUSTERD_PROCESS_PROCESSES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -10,6 +11,9 @@
 struct process {
 	pid_t pid;
 	pid_t parent;
+	pid_t group;
+	pid_t session;
+	bool has_ended; /* Its parent has not collected it yet. */
 	uint32_t threads;
 	uint64_t resident; /* bytes, including the pages of files and pages that other processes share */
 	uint64_t ticks;    /* of CPU time, including that of the children that it has waited for */

@@ -6,6 +6,7 @@
 #include "process/shim.h"
 
 #include "process/cgroup.h"
+#include "process/command_processes.h"
 #include "process/descendants.h"
 #include "process/inherited.h"
 #include "sandbox/isolation.h"
@@ -32,8 +33,7 @@ struct shim {
 	char cgroup[CGROUP_PATH_SIZE]; /* "": none */
 	int cgroup_entrance;           /* −1: none */
 	int signals;                   /* signalfd */
-	pid_t pid;                     /* of the command; 0: not started, or collected */
-	pid_t awaited;                 /* its process group, while that must end too; 0: none */
+	struct command_processes command;
 	bool enters_sandbox;
 	struct shim_report report;
 };
@@ -46,40 +46,16 @@ static void not_started(struct shim *shim, const char *what, int failure)
 	shim->report.reusable = false;
 }
 
-static void note_end(void *context, pid_t pid, int status)
-{
-	struct shim *shim = context;
-	if (pid != shim->pid)
-		return;
-	shim->pid = 0;
-	shim->report.exit.code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-	shim->report.exit.signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-}
-
-static bool awaits_group(const struct shim *shim)
-{
-	return shim->pid == 0 && shim->awaited > 0 && shim->report.exit.code == 0 && kill(-shim->awaited, 0) == 0;
-}
-
-/* The outputs may be incomplete, so the command's success does not count. */
-static void stop_awaiting(struct shim *shim)
-{
-	if (awaits_group(shim))
-		shim->report.exit = (struct child_exit){.code = -1, .signal = SIGKILL};
-	shim->awaited = 0;
-}
-
 static void end_all(struct shim *shim)
 {
 	struct child_exit *exit = &shim->report.exit;
 	shim->report.reusable = false;
-	stop_awaiting(shim);
-	if (shim->enters_sandbox && shim->pid > 0)
-		kill(shim->pid, SIGKILL);
-	bool gone = shim->enters_sandbox && descendants_await(DESCENDANTS_PATIENCE_MS, note_end, shim);
+	if (shim->enters_sandbox)
+		command_processes_signal(&shim->command, SIGKILL, TO_COMMAND);
+	bool gone = shim->enters_sandbox && command_processes_wait(&shim->command, DESCENDANTS_PATIENCE_MS);
 	cgroup_kill(shim->cgroup);
 	if (!shim->enters_sandbox)
-		gone = descendants_end(note_end, shim);
+		gone = command_processes_kill(&shim->command);
 	if (!gone)
 		snprintf(exit->text, sizeof exit->text, "processes that it left behind could not be killed");
 }
@@ -87,9 +63,7 @@ static void end_all(struct shim *shim)
 static void terminate(struct shim *shim)
 {
 	shim->report.reusable = false;
-	stop_awaiting(shim);
-	if (shim->pid > 0)
-		kill(-shim->pid, SIGTERM);
+	command_processes_signal(&shim->command, SIGTERM, TO_GROUPS);
 }
 
 /* False: the daemon is gone. */
@@ -122,22 +96,23 @@ static bool take_signals(const struct shim *shim)
 static void watch_over(struct shim *shim, int log)
 {
 	struct pollfd ready[2] = {{.fd = SHIM_CONTROL, .events = POLLIN}, {.fd = shim->signals, .events = POLLIN}};
-	bool alone = false;
-	while (shim->pid > 0 || awaits_group(shim)) {
-		if (shim->pid == 0 && log >= 0 && dprintf(log, DESCENDANTS_AWAITED) != 0)
-			log = -1;
-		if (poll(ready, 2, -1) < 0)
+	struct command_processes *command = &shim->command;
+	while (command_processes_remain(command)) {
+		if (poll(ready, 2, command_processes_timeout(command)) < 0)
 			continue;
-		if (ready[1].revents != 0) {
-			if (take_signals(shim))
-				terminate(shim);
-			alone = descendants_reap(note_end, shim);
-		}
+		if (ready[1].revents != 0 && take_signals(shim))
+			terminate(shim);
+		if (command_processes_update(command) && log >= 0)
+			dprintf(log, COMMAND_PROCESSES_NOTICE);
 		if (ready[0].revents != 0 && !take_order(shim))
 			break;
 	}
-	if (!alone)
+	if (command->has_children)
 		end_all(shim);
+	if (command->pid != 0)
+		return;
+	shim->report.exit.code = WIFEXITED(command->status) ? WEXITSTATUS(command->status) : -1;
+	shim->report.exit.signal = WIFSIGNALED(command->status) ? WTERMSIG(command->status) : 0;
 }
 
 static int open_cgroup(struct shim *shim)
@@ -170,19 +145,21 @@ static void start(struct shim *shim, const struct order_file *order, const int d
 		shim->report.reusable = false;
 	}
 	shim->enters_sandbox = isolation_enters_sandbox(order->isolation);
-	shim->pid = launch_start(&launch, &failure);
-	shim->awaited = failure == 0 && settings->awaits_group && !shim->enters_sandbox ? shim->pid : 0;
-	if (failure == 0)
+	pid_t pid = launch_start(&launch, &failure);
+	if (failure == 0) {
+		command_processes_init(&shim->command, pid, pid, pid);
+		if (settings->awaits_group && !shim->enters_sandbox)
+			command_processes_await_writers(&shim->command, order->directory, order->outputs);
 		return;
-	if (shim->pid >= 0 && launch.directory != NULL && chdir(launch.directory) != 0) {
+	}
+	if (pid >= 0 && launch.directory != NULL && chdir(launch.directory) != 0) {
 		not_started(shim, launch.directory, errno);
 	} else {
 		not_started(shim, "", failure);
-		launch_describe_start(shim->report.exit.text, sizeof shim->report.exit.text, &launch, shim->pid, failure);
+		launch_describe_start(shim->report.exit.text, sizeof shim->report.exit.text, &launch, pid, failure);
 	}
-	if (shim->pid > 0)
-		waitpid(shim->pid, NULL, 0);
-	shim->pid = 0;
+	if (pid > 0)
+		waitpid(pid, NULL, 0);
 }
 
 static void run(struct shim *shim, const int descriptors[SHIM_DESCRIPTORS])
@@ -198,16 +175,16 @@ static void run(struct shim *shim, const int descriptors[SHIM_DESCRIPTORS])
 		start(shim, &order, descriptors);
 	order_file_close(&order);
 	/* The pipes are the command's alone: they end when it and what it started have ended. */
-	int log = shim->awaited > 0 ? descriptors[SHIM_STDERR] : -1;
+	int log = shim->command.awaited == AWAITS_WRITERS ? descriptors[SHIM_STDERR] : -1;
 	for (int i = SHIM_STDIN; i <= SHIM_STDERR; i++) {
 		if (descriptors[i] != log)
 			close(descriptors[i]);
 	}
-	if (shim->pid > 0)
+	if (shim->command.pid > 0)
 		watch_over(shim, log);
 	if (log >= 0)
 		close(log);
-	shim->awaited = 0;
+	command_processes_finish(&shim->command);
 	shim->report.exit.usage = descendants_take_usage();
 }
 

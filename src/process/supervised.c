@@ -504,6 +504,7 @@ static int write_order(const struct supervised_options *options)
 		.isolation = options->isolation,
 		.input = options->input,
 		.stdout_path = options->stdout_path,
+		.outputs = options->outputs,
 	});
 	mem_free(mark);
 	return file;

@@ -1,6 +1,7 @@
 #include "process/supervisor.h"
 
 #include "process/cgroup.h"
+#include "process/command_processes.h"
 #include "process/descendants.h"
 #include "process/inherited.h"
 #include "sandbox/isolation.h"
@@ -52,13 +53,11 @@ struct supervisor {
 	bool adopted;   /* the connection is one that was made to `control` */
 	int signals;    /* signalfd */
 	int record;     /* exit.new */
-	pid_t pid;      /* of the command; 0: not started, or collected */
-	pid_t first_pid;
+	struct command_processes processes;
 	msec since; /* it runs, on a clock that nobody sets */
 	bool stopping;
 	bool signalled; /* by a signal to this process, not by the daemon */
 	bool killed;
-	bool awaits_group; /* see DESCENDANTS_AWAITED */
 	bool has_secrets; /* so this process is not reused */
 	bool haunted; /* something below it could not be killed */
 	int refused;  /* errno's value, when the machine could not give what the command takes to start */
@@ -112,7 +111,7 @@ static void refuse(const struct supervisor *supervisor, int failure)
 
 static void tell_running(const struct supervisor *supervisor)
 {
-	tell(supervisor, SUPERVISOR_RUNNING " %d %" PRId64 " %" PRId64, (int)supervisor->first_pid, supervisor->exit.started_ms,
+	tell(supervisor, SUPERVISOR_RUNNING " %d %" PRId64 " %" PRId64, (int)supervisor->processes.first_pid, supervisor->exit.started_ms,
 	     monotonic_ms() - supervisor->since);
 }
 
@@ -151,40 +150,12 @@ static void take_connection(struct supervisor *supervisor)
 
 /* ---- Ending ---- */
 
-static void note_end(void *context, pid_t pid, int status)
-{
-	struct supervisor *supervisor = context;
-	if (pid != supervisor->pid)
-		return;
-	supervisor->pid = 0;
-	supervisor->exit.code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-	supervisor->exit.signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-}
-
-static bool awaits_group(const struct supervisor *supervisor)
-{
-	return supervisor->awaits_group && supervisor->pid == 0 && supervisor->first_pid > 0 && supervisor->exit.code == 0 &&
-	       kill(-supervisor->first_pid, 0) == 0;
-}
-
-/* The outputs may be incomplete, so the command's success does not count. */
-static void stop_awaiting(struct supervisor *supervisor)
-{
-	if (awaits_group(supervisor)) {
-		supervisor->exit.code = -1;
-		supervisor->exit.signal = SIGKILL;
-		kill(-supervisor->first_pid, SIGKILL);
-	}
-	supervisor->awaits_group = false;
-}
-
 static void end_all(struct supervisor *supervisor)
 {
-	stop_awaiting(supervisor);
 	supervisor->killed = true;
 	supervisor->kill_at = MSEC_NEVER;
 	cgroup_kill(supervisor->cgroup);
-	supervisor->haunted = !descendants_end(note_end, supervisor);
+	supervisor->haunted = !command_processes_kill(&supervisor->processes);
 	if (supervisor->haunted)
 		snprintf(supervisor->exit.text, sizeof supervisor->exit.text,
 		         "processes that it left behind could not be killed");
@@ -194,18 +165,16 @@ static void stop(struct supervisor *supervisor)
 {
 	if (supervisor->stopping)
 		return;
-	stop_awaiting(supervisor);
 	supervisor->stopping = true;
 	supervisor->kill_at = monotonic_ms() + supervisor->stop_grace;
-	if (supervisor->pid > 0)
-		kill(supervisor->stop_alone ? supervisor->pid : -supervisor->pid, supervisor->stop_signal);
+	command_processes_stop(&supervisor->processes, supervisor->stop_signal, supervisor->stop_alone);
 }
 
 /* The kernel drops a signal to process 1 unless that has a handler for it. */
 static void end_grace(struct supervisor *supervisor)
 {
-	if (supervisor->has_image && supervisor->stop_grace > 0 && supervisor->pid > 0 &&
-	    isolation_runs_process_one(supervisor->pid))
+	if (supervisor->has_image && supervisor->stop_grace > 0 && supervisor->processes.pid > 0 &&
+	    isolation_runs_process_one(supervisor->processes.pid))
 		snprintf(supervisor->exit.text, sizeof supervisor->exit.text,
 		         "killed after stop_grace; if its program does not handle the stop signal, set `init = true`");
 	end_all(supervisor);
@@ -276,10 +245,6 @@ static void take_signals(struct supervisor *supervisor)
 		supervisor->signalled |= !supervisor->stopping;
 		stop(supervisor);
 	}
-	bool ran = supervisor->pid > 0;
-	descendants_reap(note_end, supervisor);
-	if (ran && awaits_group(supervisor))
-		output_keep(&supervisor->outputs[COMPLAINTS], DESCENDANTS_AWAITED, strlen(DESCENDANTS_AWAITED));
 }
 
 /* ---- While it runs ---- */
@@ -294,16 +259,17 @@ static int time_left(const struct supervisor *supervisor)
 	return left <= 0 ? 0 : left < 3600000 ? (int)left : 3600000;
 }
 
-/* Each process that got the stop signal has the grace period, even if a wrapper such as npm exits at once. */
-static bool is_running(const struct supervisor *supervisor)
+static int poll_timeout(const struct supervisor *supervisor)
 {
-	return supervisor->pid > 0 || awaits_group(supervisor) ||
-	       (supervisor->stopping && !supervisor->stop_alone && !supervisor->killed && kill(-supervisor->first_pid, 0) == 0);
+	int left = time_left(supervisor);
+	int look = command_processes_timeout(&supervisor->processes);
+	return look >= 0 && (left < 0 || look < left) ? look : left;
 }
 
 static void watch_over(struct supervisor *supervisor)
 {
-	while (is_running(supervisor)) {
+	struct command_processes *processes = &supervisor->processes;
+	while (command_processes_remain(processes)) {
 		struct pollfd ready[WATCHED] = {
 			[SIGNALS] = {.fd = supervisor->signals, .events = POLLIN},
 			[CONNECTION] = {.fd = supervisor->connection, .events = POLLIN},
@@ -312,11 +278,13 @@ static void watch_over(struct supervisor *supervisor)
 		};
 		for (int i = 0; i < OUTPUTS; i++)
 			ready[PIPES + i] = (struct pollfd){.fd = supervisor->outputs[i].pipe, .events = POLLIN};
-		if (poll(ready, WATCHED, time_left(supervisor)) < 0)
+		if (poll(ready, WATCHED, poll_timeout(supervisor)) < 0)
 			continue;
 		if (ready[SIGNALS].revents != 0)
 			take_signals(supervisor);
-		if (is_running(supervisor) && is_past_deadline(supervisor))
+		if ((ready[SIGNALS].revents != 0 || processes->pid == 0) && command_processes_update(processes))
+			output_keep(&supervisor->outputs[COMPLAINTS], COMMAND_PROCESSES_NOTICE, strlen(COMMAND_PROCESSES_NOTICE));
+		if (command_processes_remain(processes) && is_past_deadline(supervisor))
 			fence(supervisor);
 		for (int i = 0; i < OUTPUTS; i++) {
 			if (ready[PIPES + i].revents != 0)
@@ -330,6 +298,9 @@ static void watch_over(struct supervisor *supervisor)
 			end_grace(supervisor);
 	}
 	end_all(supervisor);
+	supervisor->exit.code = WIFEXITED(processes->status) ? WEXITSTATUS(processes->status) : -1;
+	supervisor->exit.signal = WIFSIGNALED(processes->status) ? WTERMSIG(processes->status) : 0;
+	command_processes_finish(processes);
 	for (int i = 0; i < OUTPUTS; i++) {
 		for (int chunks = 0; chunks < LAST_OUTPUT && output_take(&supervisor->outputs[i]); chunks++)
 			;
@@ -438,22 +409,24 @@ static void start_command(struct supervisor *supervisor)
 	supervisor->exit.started_ms = wall_ms();
 	supervisor->since = monotonic_ms();
 	strays_mark_children(supervisor->command.directory);
-	supervisor->pid = launch_start(&launch, &failure);
+	pid_t pid = launch_start(&launch, &failure);
 	strays_mark_children(NULL);
-	supervisor->first_pid = supervisor->pid;
 	if (launch.standard[0] >= 0)
 		close(launch.standard[0]);
 	close(launch.standard[1]);
 	close(launch.standard[2]);
 	if (launch.cgroup_entrance >= 0)
 		close(launch.cgroup_entrance);
-	if (failure == 0)
+	if (failure == 0) {
+		command_processes_init(&supervisor->processes, pid, pid, pid);
+		if (order->awaits_group && !isolation_enters_sandbox(launch.isolation))
+			command_processes_await_writers(&supervisor->processes, launch.directory, supervisor->command.outputs);
 		return;
-	launch_describe_start(text, sizeof text, &launch, supervisor->pid, failure);
+	}
+	launch_describe_start(text, sizeof text, &launch, pid, failure);
 	not_started(supervisor, failure, text);
-	if (supervisor->pid > 0)
-		waitpid(supervisor->pid, NULL, 0);
-	supervisor->pid = 0;
+	if (pid > 0)
+		waitpid(pid, NULL, 0);
 }
 
 /* They are the first message. Returns false if the daemon has gone, or could not send them. */
@@ -586,7 +559,6 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 	supervisor->attached = order->attached;
 	supervisor->stop_signal = order->stop_signal;
 	supervisor->stop_alone = order->stop_alone;
-	supervisor->awaits_group = order->awaits_group && !isolation_enters_sandbox(supervisor->command.isolation);
 	supervisor->has_image = supervisor->command.isolation != NULL && supervisor->command.isolation->image.size != 0;
 	supervisor->stop_grace = order->stop_grace;
 	supervisor->exit.code = -1;

@@ -127,6 +127,9 @@ static int write_order(const struct isolated *isolated)
 	buffer_append(&text, directory, strlen(directory) + 1);
 	order.argc = append_strings(&text, isolated->plan.argv);
 	order.envc = append_strings(&text, isolated->plan.env);
+	buffer_append(&text, isolated->directory, strlen(isolated->directory) + 1);
+	buffer_append_slice(&text, isolated->request.outputs);
+	order.outputs_size = (uint32_t)isolated->request.outputs.size;
 	memcpy(text.data, &order, sizeof order);
 	int file = memfd_create("order", 0);
 	if (file < 0 || write(file, text.data, text.size) != (ssize_t)text.size)

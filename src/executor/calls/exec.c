@@ -213,12 +213,15 @@ static int execute(struct exec_call *call, struct error *error)
 		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena, &isolation,
 		                               error);
 	options.isolation = isolation;
-	options.awaits_group = settings->output != NULL;
-	if (isolation != NULL)
-		isolation->awaits_group = options.awaits_group;
 	struct slice outputs = SLICE("");
 	if (result == 0 && settings->output != NULL)
 		result = outputs_evaluate(call->call.process, args, call->words, &arena, &outputs, error);
+	options.awaits_group = settings->output != NULL;
+	options.outputs = output_files_list(outputs, &arena);
+	if (isolation != NULL) {
+		isolation->awaits_group = options.awaits_group;
+		isolation->outputs = options.outputs;
+	}
 	if (result == 0 && settings->stdout_to_file)
 		result = output_files_create_stdout(outputs, call->call.directory, &arena, &options.stdout_path, error);
 	const struct process_variable *env = NULL;

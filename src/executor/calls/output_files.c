@@ -7,6 +7,7 @@
 #include "base/name_map.h"
 #include "executor/calls/output.h"
 #include "executor/files/file_io.h"
+#include "process/open_outputs.h"
 #include "workflow/outputs.h"
 #include "workflow/types/file_value.h"
 
@@ -51,6 +52,35 @@ int output_files_create_stdout(struct slice outputs, const char *directory, stru
 	}
 	mem_free(path);
 	return file < 0 ? ERR_IO : 0;
+}
+
+static void list_rule(struct slice rule, struct arena *arena, struct buffer *list)
+{
+	struct json_iterator iterator;
+	struct slice inner, key, part;
+	char kind = OPEN_OUTPUTS_PATH;
+	if (json_member(rule, SLICE("members"), &inner) || json_member(rule, SLICE("items"), &inner)) {
+		for (json_iterate(&iterator, inner); json_next(&iterator, &key, &part);)
+			list_rule(part, arena, list);
+		return;
+	}
+	if (json_member(rule, SLICE("pattern"), &inner))
+		kind = json_get_bool(rule, "directory") ? OPEN_OUTPUTS_DIRECTORIES : OPEN_OUTPUTS_FILES;
+	else
+		inner = json_get(rule, "path");
+	buffer_format(list, "%c%s", kind, json_keep(arena, inner));
+	buffer_append_char(list, '\0');
+}
+
+struct slice output_files_list(struct slice outputs, struct arena *arena)
+{
+	struct buffer list = BUFFER_EMPTY;
+	if (outputs.size == 0 || json_kind(json_get(outputs, "result")) != JSON_OBJECT)
+		return SLICE("");
+	list_rule(json_get(outputs, "result"), arena, &list);
+	struct slice kept = {arena_string(arena, buffer_slice(&list)), list.size};
+	buffer_finish(&list);
+	return kept;
 }
 
 static FTS *start_walk(const struct search *search)

@@ -11,6 +11,8 @@
 /* With `stdout = file`, creates that file and sets its whole path, in the arena. `outputs` may be empty. */
 int output_files_create_stdout(struct slice outputs, const char *directory, struct arena *arena, const char **ret_path,
                                struct error *error);
+/* Returns the declared outputs as a list of process/open_outputs.h, in the arena. */
+struct slice output_files_list(struct slice outputs, struct arena *arena);
 /* `value` has the JSON of the step's `result` file, or null. It is replaced by the result with the paths of the outputs.
  * False: an output is missing, and `value` has the message. `mask` may be NULL. */
 bool output_files_find(struct slice outputs, const char *directory, struct mask *mask, struct buffer *value);

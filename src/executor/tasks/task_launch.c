@@ -110,6 +110,7 @@ static int execute(struct task *task, struct error *error)
 			.stdout_path = stdout_path,
 			.stop_alone = order->stop_alone,
 			.awaits_group = order->call->outputs.len != 0,
+			.outputs = output_files_list(to_slice(order->call->outputs), &arena),
 			.expendable = order->call->instance != 0,
 			.stop_grace = (msec)order->stop_grace_ms,
 			.limits = task_cgroup_limits(task),

@@ -34,8 +34,10 @@ void task_step_isolate(const struct task *task, struct supervised_options *optio
 	struct isolation_request *request = NULL;
 	isolation_choose_step(&task->allocations->options.isolation, &settings, !task->record.image_directory, arena,
 	                      &request, NULL);
-	if (request != NULL)
+	if (request != NULL) {
 		request->awaits_group = options->awaits_group;
+		request->outputs = options->outputs;
+	}
 	options->isolation = request;
 }
 

@@ -6,7 +6,7 @@
  * It is a static program of its own, so that it starts quickly and in any root. The daemon contains a copy. */
 #include "base/memory.h"
 #include "base/root_daemon.h"
-#include "process/descendants.h"
+#include "process/command_processes.h"
 #include "process/launch.h"
 #include "sandbox/init/filter.h"
 #include "sandbox/init/order.h"
@@ -39,12 +39,11 @@ struct init {
 	const char *directory;
 	char *const *argv;
 	char *const *env;
+	const char *outputs_directory;
+	struct slice outputs;
 	int user_watch;     /* reports changes of user and owner; -1: none */
 	bool needed_others; /* the command has tried to use another user */
-	pid_t command;      /* 0: it has ended */
-	pid_t stopping;     /* the process group that has got the stop signal; 0: none */
-	pid_t awaited;      /* the process group of a command that has succeeded, while that must end too; 0: none */
-	int status;
+	struct command_processes command;
 };
 
 static _Noreturn void fail(const char *action)
@@ -83,6 +82,8 @@ static void read_order(struct init *init, int file)
 	at += strlen(at) + 1;
 	init->argv = take_strings(&at, order->argc);
 	init->env = take_strings(&at, order->envc);
+	init->outputs_directory = at;
+	init->outputs = (struct slice){at + strlen(at) + 1, order->outputs_size};
 }
 
 static void apply_profile(void)
@@ -122,6 +123,13 @@ static int execute(const struct init *init)
 	return failure != 0 ? failure : launch_execute(init->argv, init->env);
 }
 
+static void note_start(struct init *init, pid_t pid, pid_t session)
+{
+	command_processes_init(&init->command, pid, pid, session);
+	if (init->order->awaits_group)
+		command_processes_await_writers(&init->command, init->outputs_directory, init->outputs);
+}
+
 /* Returns 0, or errno's value if the command could not be executed. The child writes that in the shared memory. */
 __attribute__((noinline)) static int start(struct init *init)
 {
@@ -139,8 +147,10 @@ __attribute__((noinline)) static int start(struct init *init)
 		_exit(127);
 	}
 	/* NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
-	init->command = pid;
-	return pid < 0 ? errno : failure;
+	if (pid < 0)
+		return errno;
+	note_start(init, pid, pid);
+	return failure;
 }
 
 static void report_start(const struct init *init, int failure)
@@ -151,36 +161,21 @@ static void report_start(const struct init *init, int failure)
 	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
 }
 
-static void note_end(void *context, pid_t pid, int status)
+static void update(struct init *init)
 {
-	struct init *init = context;
-	if (pid != init->command)
-		return;
-	init->command = 0;
-	init->status = status;
-	if (init->order->awaits_group && status == 0 && kill(-pid, 0) == 0) {
-		init->awaited = pid;
-		fputs(DESCENDANTS_AWAITED, stderr);
-	}
+	if (command_processes_update(&init->command))
+		fputs(COMMAND_PROCESSES_NOTICE, stderr);
 }
 
 static void pass_signal(struct init *init, int number)
 {
-	if (init->awaited > 0) /* The outputs may be incomplete, so the command's success does not count. */
-		init->status = SIGKILL;
-	init->awaited = 0;
-	if (init->command <= 0)
+	bool alone = init->order->signal_alone;
+	if (init->command.pid == 0 && init->command.awaited != AWAITS_WRITERS)
 		return;
-	if ((number & INIT_SIGNAL_STOPS) != 0 && !init->order->signal_alone)
-		init->stopping = init->command;
-	kill(init->order->signal_alone ? init->command : -init->command, number & ~INIT_SIGNAL_STOPS);
-}
-
-/* The command is running, or a process that got the stop signal with it, or one that is awaited. */
-static bool is_running(const struct init *init)
-{
-	pid_t group = init->stopping > 0 ? init->stopping : init->awaited;
-	return init->command > 0 || (group > 0 && kill(-group, 0) == 0);
+	if ((number & INIT_SIGNAL_STOPS) != 0)
+		command_processes_stop(&init->command, number & ~INIT_SIGNAL_STOPS, alone);
+	else
+		command_processes_signal(&init->command, number, alone ? TO_COMMAND : TO_GROUPS);
 }
 
 /* Returns early if the monitor has gone. */
@@ -191,8 +186,8 @@ static void watch(struct init *init, int signals)
 	                         {.fd = init->user_watch, .events = POLLIN}};
 	struct signalfd_siginfo info;
 	int number;
-	while (is_running(init)) {
-		if (poll(ready, 3, -1) < 0)
+	while (command_processes_remain(&init->command)) {
+		if (poll(ready, 3, command_processes_timeout(&init->command)) < 0)
 			continue;
 		if (ready[0].revents != 0) {
 			if (recv(CHANNEL, &number, sizeof number, 0) != (ssize_t)sizeof number)
@@ -201,17 +196,17 @@ static void watch(struct init *init, int signals)
 		}
 		if (ready[2].revents != 0 && filter_take_change(init->user_watch))
 			init->needed_others = true;
-		if (ready[1].revents != 0 && read(signals, &info, sizeof info) > 0)
-			descendants_reap(note_end, init);
+		if (ready[1].revents == 0 || read(signals, &info, sizeof info) > 0)
+			update(init);
 	}
 }
 
 /* PostgreSQL, for example, takes an orphan that was killed for a crash of its own. */
 static void leave_no_orphans(struct init *init)
 {
-	bool has_left_some = init->order->attended && init->command == 0 &&
-	                     !descendants_await(BACKGROUND_MS, note_end, init);
-	descendants_end(note_end, init);
+	bool has_left_some = init->order->attended && init->command.pid == 0 &&
+	                     !command_processes_wait(&init->command, BACKGROUND_MS);
+	command_processes_kill(&init->command);
 	while (waitpid(-1, NULL, __WALL) > 0)
 		continue;
 	if (has_left_some)
@@ -250,26 +245,31 @@ static int be_process_one(struct init *init, const sigset_t *signals)
 	read_order(init, ORDER);
 	close(ORDER);
 	fcntl(CHANNEL, F_SETFD, FD_CLOEXEC);
-	if (pipe2(closed, O_CLOEXEC) != 0 || (init->command = fork()) < 0)
+	pid_t pid = pipe2(closed, O_CLOEXEC) == 0 ? fork() : -1;
+	if (pid < 0)
 		return errno;
-	if (init->command == 0) {
+	if (pid == 0) {
 		close(closed[1]);
 		setpgid(0, 0);
 		tcsetpgrp(STDIN_FILENO, getpid());
 		return read(closed[0], &(char){0}, 1) < 0 ? errno : execute(init);
 	}
+	note_start(init, pid, getsid(0));
 	set_limits(init);
 	close_range(CHANNEL, ~0U, 0);
-	while (is_running(init)) {
-		int number = sigwaitinfo(signals, &info);
+	while (command_processes_remain(&init->command)) {
+		int timeout = command_processes_timeout(&init->command);
+		const struct timespec limit = {.tv_nsec = timeout * 1000000L};
+		int number = sigtimedwait(signals, &info, timeout >= 0 ? &limit : NULL);
 		if (number > 0 && info.si_code == SI_QUEUE && info.si_pid == 0) /* from the keeper */
 			pass_signal(init, info.si_int);
-		else if (number > 0 && number != SIGCHLD && init->command > 0)
-			kill(init->command, number);
-		descendants_reap(note_end, init);
+		else if (number > 0 && number != SIGCHLD && init->command.pid > 0)
+			kill(pid, number);
+		update(init);
 	}
-	init->order->signaled = WIFSIGNALED(init->status);
-	_exit(WIFSIGNALED(init->status) ? 128 + WTERMSIG(init->status) : WEXITSTATUS(init->status));
+	int status = init->command.status;
+	init->order->signaled = WIFSIGNALED(status);
+	_exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
 }
 
 /* ---- As the command of `clusterctl doctor` ---- */
@@ -332,12 +332,12 @@ int main(int argc, char **argv)
 	report_start(&init, failure);
 	if (failure == 0)
 		watch(&init, signals);
-	if (init.needed_others && init.status != 0)
+	if (init.needed_others && init.command.status != 0)
 		fputs("clusterd: this image needs a second user; set `user` to the one that it switches to, or use a "
 		      "root daemon" ROOT_DAEMON_HINT "\n",
 		      stderr);
 	if (getpid() != 1)
 		leave_no_orphans(&init);
-	send(CHANNEL, &init.status, sizeof init.status, MSG_NOSIGNAL);
+	send(CHANNEL, &init.command.status, sizeof init.command.status, MSG_NOSIGNAL);
 	_exit(0);
 }

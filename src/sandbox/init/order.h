@@ -23,7 +23,7 @@ struct account {
 };
 
 /* The start of a file in memory. The groups follow, and then strings with their NULs: the working directory, the
- * arguments and the environment. */
+ * arguments, the environment, the directory of the outputs, and their list (process/open_outputs.h). */
 struct init_order {
 	struct isolation_ulimit ulimits[ISOLATION_ULIMITS]; /* none needs a higher hard limit than init has */
 	uint32_t switches;
@@ -37,7 +37,7 @@ struct init_order {
 	uint32_t contained;       /* an OCI runtime starts init, as process 1 */
 	uint32_t signaled;        /* such an init sets this in the file if its exit code stands for a signal */
 	uint32_t replaces;        /* init executes the command in its own process */
-	uint32_t awaits_group;    /* after a success, see DESCENDANTS_AWAITED */
+	uint32_t awaits_group;    /* see AWAITS_WRITERS */
 	uint32_t signal_alone;    /* signals go to the command, not to its process group */
 	uint32_t terminal;        /* see process/terminal.h */
 	uint32_t attended;        /* see struct isolation_request */
@@ -45,6 +45,7 @@ struct init_order {
 	uint32_t group_count;
 	uint32_t argc;
 	uint32_t envc;
+	uint32_t outputs_size;
 };
 
 struct start_report {

@@ -140,7 +140,7 @@ static const struct command_line commands[] = {
                                  "send one request at a time, and restart COMMAND if it does not reply in this time"},
 				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
 				{"--grace", NULL, "DURATION",
-                                 "after SIGTERM, how long the requests in progress may take (default 5s)"},
+                                 "after SIGTERM, how long requests and COMMAND's helpers may take (default 5s)"},
 			},
 		.run = run_service_announce,
 	},

@@ -1,7 +1,7 @@
 #include "guard.h"
 
 #include "command.h"
-#include "process/descendants.h"
+#include "process/command_processes.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -11,12 +11,7 @@
 #include <unistd.h>
 
 #define END_ALL SIGRTMAX /* none that a command sends to its group */
-
-struct guard {
-	pid_t command; /* 0: it has ended */
-	int exit_code;
-	int killed_code;
-};
+#define ORDER (SIGRTMAX - 1) /* Its value is an enum guard_order. */
 
 int guard_exit_code(int status)
 {
@@ -35,15 +30,6 @@ void guard_exec(const char *const *argv, int refused_code)
 	int failure = errno;
 	fprintf(stderr, "clusterctl: cannot run %s: %s\n", argv[0], strerror(failure));
 	_exit(failure == ENOENT ? GUARD_NOT_FOUND : refused_code);
-}
-
-static void note_end(void *context, pid_t pid, int status)
-{
-	struct guard *guard = context;
-	if (pid != guard->command)
-		return;
-	guard->command = 0;
-	guard->exit_code = WIFSIGNALED(status) && guard->killed_code != 0 ? guard->killed_code : guard_exit_code(status);
 }
 
 /* Dies with the guard, whatever becomes of that. */
@@ -80,46 +66,83 @@ static int stopped_child(void)
 	return waitid(P_ALL, 0, &stopped, WSTOPPED | WNOHANG) == 0 ? stopped.si_status : 0;
 }
 
-/* All signals are blocked: those to the group are the command's, and none stops the guard. */
-static void watch_over(struct guard *guard)
+/* SIGCONT follows, because a process may have been stopped when it asked for the terminal. */
+static bool send_stop(struct command_processes *command, int number, enum command_recipients recipients)
 {
-	static const int numbers[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGTSTP, SIGTTIN, SIGTTOU};
-	sigset_t awaited;
-	bool told = false;
-	bool left = true; /* there is something below it */
-	sigemptyset(&awaited);
-	sigaddset(&awaited, END_ALL);
-	for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
-		sigaddset(&awaited, numbers[i]);
-	while (guard->command != 0 || (told && left)) {
-		int number = sigwaitinfo(&awaited, NULL);
-		told = told || number == SIGTERM || number == SIGINT || number == SIGHUP;
-		go_on(number == SIGCHLD ? stopped_child() : number);
-		left = number == END_ALL ? !descendants_end(note_end, guard) : !descendants_reap(note_end, guard);
-		if (number == END_ALL)
-			return;
+	bool sent = command_processes_signal(command, number, recipients);
+	command_processes_signal(command, SIGCONT, recipients);
+	return sent;
+}
+
+static void obey(struct command_processes *command, enum guard_order order)
+{
+	if (order == GUARD_STOP_COMMAND) {
+		command_processes_await(command, AWAITS_SESSION);
+		send_stop(command, SIGTERM, TO_COMMAND);
+	} else if (order == GUARD_LEAVE_REST) {
+		command_processes_await(command, AWAITS_NOTHING);
+	} else if (send_stop(command, SIGTERM, TO_REST)) {
+		print_error("sent SIGTERM to the command's other processes, which have not ended within --grace");
 	}
 }
 
-static void be_guard(pid_t parent, guard_become *become, const void *context, bool in_front, int killed_code)
+/* All signals are blocked: those to the group are the command's, and none stops the guard. */
+static void watch_over(struct command_processes *command, bool stops_in_steps)
 {
-	struct guard guard = {.exit_code = EXIT_SIGNAL + SIGKILL, .killed_code = killed_code};
+	static const int numbers[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGTSTP, SIGTTIN, SIGTTOU};
+	sigset_t awaited;
+	siginfo_t info;
+	sigemptyset(&awaited);
+	sigaddset(&awaited, END_ALL);
+	sigaddset(&awaited, ORDER);
+	for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
+		sigaddset(&awaited, numbers[i]);
+	if (stops_in_steps)
+		command_processes_await(command, AWAITS_ALL);
+	while (command_processes_remain(command)) {
+		int timeout = command_processes_timeout(command);
+		const struct timespec limit = {.tv_nsec = timeout * 1000000L};
+		int number = sigtimedwait(&awaited, &info, timeout >= 0 ? &limit : NULL);
+		if (number == END_ALL) {
+			command_processes_kill(command);
+			return;
+		}
+		if (number == ORDER)
+			obey(command, (enum guard_order)info.si_value.sival_int);
+		if (number == SIGTERM || number == SIGINT || number == SIGHUP) {
+			if (!stops_in_steps)
+				command_processes_await(command, AWAITS_ALL);
+			/* After TO_REST, the guard gets its own signal, which all others have had. */
+			if (info.si_pid != getpid())
+				send_stop(command, number, TO_JOINED_GROUP);
+		}
+		go_on(number == SIGCHLD ? stopped_child() : number);
+		command_processes_update(command);
+	}
+}
+
+static void be_guard(pid_t parent, guard_become *become, const void *context, struct guard_options options)
+{
+	struct command_processes command;
 	setpgid(0, 0);
-	if (in_front)
+	if (options.in_front)
 		tcsetpgrp(STDIN_FILENO, getpid());
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	prctl(PR_SET_PDEATHSIG, END_ALL);
 	if (getppid() != parent)
-		_exit(guard.exit_code);
-	guard.command = start_command(become, context);
-	if (guard.command < 0)
+		_exit(EXIT_SIGNAL + SIGKILL);
+	pid_t pid = start_command(become, context);
+	if (pid < 0)
 		_exit(126); /* as shells say that something cannot be executed */
 	close_range(STDERR_FILENO + 1, ~0u, 0); /* connections are the parent's */
-	watch_over(&guard);
-	_exit(guard.exit_code);
+	command_processes_init(&command, pid, getpid(), getsid(0));
+	watch_over(&command, options.stops_in_steps);
+	if (command.pid != 0)
+		_exit(EXIT_SIGNAL + SIGKILL);
+	_exit(WIFSIGNALED(command.status) && options.killed_code != 0 ? options.killed_code : guard_exit_code(command.status));
 }
 
-pid_t guard_start(guard_become *become, const void *context, bool in_front, int killed_code)
+pid_t guard_start(guard_become *become, const void *context, struct guard_options options)
 {
 	sigset_t all;
 	sigset_t before;
@@ -128,13 +151,25 @@ pid_t guard_start(guard_become *become, const void *context, bool in_front, int 
 	sigprocmask(SIG_SETMASK, &all, &before); /* the guard has the parent's handlers: they never run there */
 	pid_t guard = fork();
 	if (guard == 0)
-		be_guard(parent, become, context, in_front, killed_code);
+		be_guard(parent, become, context, options);
 	int failure = errno;
 	if (guard > 0)
 		setpgid(guard, guard); /* whoever is first */
 	sigprocmask(SIG_SETMASK, &before, NULL);
 	errno = failure;
 	return guard;
+}
+
+void guard_signal(pid_t guard, int number)
+{
+	kill(-guard, number);
+	kill(-guard, SIGCONT);
+}
+
+void guard_order(pid_t guard, enum guard_order order)
+{
+	sigqueue(guard, ORDER, (union sigval){.sival_int = (int)order});
+	kill(-guard, SIGCONT);
 }
 
 void guard_kill(pid_t guard)

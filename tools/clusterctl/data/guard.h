@@ -12,12 +12,27 @@
 /* Becomes the command; does not return. */
 typedef void guard_become(const void *context);
 
-/* Starts a guard, and the command under it, both in a process group that has the guard's pid; `in_front` of the terminal, or once it asks
- * that. Signals to the group are the command's, but Ctrl-Z does not stop it. The guard ends when the command has ended, with its exit code,
- * or 128 and the signal that ended it (`killed_code` instead, unless that is 0); after a SIGTERM, SIGINT or SIGHUP to the group
- * when all that the command has started has ended, too: shells let what they start in the background ignore some of them.
+struct guard_options {
+	bool in_front;   /* of the terminal, at once; otherwise when the command asks for it */
+	int killed_code; /* the exit code if a signal ends the command; 0: 128 and that signal */
+	bool stops_in_steps; /* The guard outlives the command while that has left processes, until it gets an order. */
+};
+
+/* The steps of a stop, in this order. */
+enum guard_order {
+	GUARD_STOP_COMMAND, /* SIGTERM goes to the command alone. The guard ends when the command's session is empty. */
+	GUARD_STOP_REST,    /* SIGTERM goes to the others in that session. */
+	GUARD_LEAVE_REST,   /* The guard waits only for the command. */
+};
+
+/* Starts a guard, and the command under it, both in a process group that has the guard's pid. Signals to the group are the command's,
+ * but Ctrl-Z does not stop it. The guard ends when the command has ended, with its exit code; after a SIGTERM, SIGINT or SIGHUP to the
+ * group when all that the command has started has ended, too: shells let what they start in the background ignore some of them.
  * −1 with errno: no process can be started. */
-pid_t guard_start(guard_become *become, const void *context, bool in_front, int killed_code);
+pid_t guard_start(guard_become *become, const void *context, struct guard_options options);
+/* Sends SIGTERM, SIGINT or SIGHUP to the guard's group. The guard passes it on to the group that the command has joined. */
+void guard_signal(pid_t guard, int number);
+void guard_order(pid_t guard, enum guard_order order);
 /* For the end of a guard_become: restores the signals, and executes the command, or exits with GUARD_NOT_FOUND, or
  * with `refused_code` if the file cannot be executed. */
 _Noreturn void guard_exec(const char *const *argv, int refused_code);

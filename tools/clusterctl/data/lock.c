@@ -43,17 +43,11 @@ struct holder {
 
 /* --- signals ------------------------------------------------------------------------------------------------------- */
 
-static void pass_on(const struct holder *holder, int number)
-{
-	kill(-holder->child, number);
-	kill(-holder->child, SIGCONT); /* it may have been stopped since it wanted the terminal */
-}
-
 /* While a command runs, a signal is the command's, which takes the time that it needs. */
 static void stop(struct holder *holder, int number)
 {
 	if (holder->child != 0) {
-		pass_on(holder, number);
+		guard_signal(holder->child, number);
 		return;
 	}
 	if (holder->stopped_by == 0)
@@ -115,7 +109,7 @@ static int start(struct holder *holder)
 	bool is_read = is_pipe(STDOUT_FILENO); /* by a `less`, maybe, which is in this process's group and needs the terminal */
 	fflush(stdout);
 	fflush(stderr);
-	holder->child = guard_start(become, holder, holder->has_terminal && !is_read, 0);
+	holder->child = guard_start(become, holder, (struct guard_options){.in_front = holder->has_terminal && !is_read});
 	if (holder->child > 0)
 		return 0;
 	holder->child = 0;
@@ -142,7 +136,7 @@ static void end_command(struct holder *holder)
 	struct client *client = holder->context->client;
 	msec left = msec_earlier(holder->grace, (msec)clusterd_contender_left_ms(holder->contender));
 	msec kill_at = client_clock(client) + left;
-	pass_on(holder, SIGTERM);
+	guard_signal(holder->child, SIGTERM);
 	while (!collect(holder) && client_clock(client) < kill_at) {
 		client_go_on(client);
 		client_idle(client, kill_at);

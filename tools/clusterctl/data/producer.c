@@ -16,6 +16,7 @@
 
 #define GRACE_DEFAULT 5000
 #define GRACE_MAX 86400000
+#define HELPERS_LEAST_MS 1250
 
 struct launch {
 	const char *const *command;
@@ -56,12 +57,13 @@ static void close_if_open(int descriptor)
 bool producer_start(struct producer *producer)
 {
 	int in[2] = {-1, -1}, out[2] = {-1, -1};
+	const struct guard_options options = {.killed_code = producer->takes_requests ? EXIT_FAILED : 0,
+	                                      .stops_in_steps = producer->takes_requests};
 	pid_t guard = -1;
 	signal(SIGCHLD, SIG_DFL); /* If our parent ignores it, the exit code would be lost. */
 	signal(SIGTTOU, SIG_IGN); /* The command gets the terminal if it reads from it. */
 	if (pipe2(out, O_CLOEXEC) == 0 && (!producer->takes_requests || pipe2(in, O_CLOEXEC) == 0))
-		guard = guard_start(become, &(struct launch){producer->command, in[0], out[1]}, false,
-		                    producer->takes_requests ? EXIT_FAILED : 0);
+		guard = guard_start(become, &(struct launch){producer->command, in[0], out[1]}, options);
 	producer->watch = guard > 0 ? (int)syscall(SYS_pidfd_open, guard, 0) : -1;
 	close_if_open(in[0]);
 	close_if_open(out[1]);
@@ -80,10 +82,8 @@ bool producer_start(struct producer *producer)
 
 void producer_signal(const struct producer *producer)
 {
-	if (producer->watch < 0)
-		return;
-	kill(-producer->guard, SIGTERM);
-	kill(-producer->guard, SIGCONT);
+	if (producer->watch >= 0)
+		guard_signal(producer->guard, SIGTERM);
 }
 
 void producer_kill(const struct producer *producer)
@@ -119,23 +119,39 @@ void producer_read_rest(const struct producer *producer, struct buffer *rest)
 		rest->size += (size_t)got;
 }
 
-int producer_finish(struct producer *producer, msec limit)
+static bool ends_within(const struct producer *producer, msec limit)
 {
-	int code = producer->exit_code;
+	return poll(&(struct pollfd){producer->watch, POLLIN, 0}, 1, (int)limit) == 1;
+}
+
+void producer_finish(struct producer *producer)
+{
 	if (producer->guard == 0)
-		return code;
-	if (producer->takes_requests) { /* Nobody reads its output any more, so it must not block on that. */
-		close(producer->input);
-		close(producer->output);
-	}
+		return;
 	if (producer->watch >= 0) {
 		producer_signal(producer);
-		if (limit != MSEC_NEVER && poll(&(struct pollfd){producer->watch, POLLIN, 0}, 1, (int)limit) != 1)
+		if (!ends_within(producer, producer->grace))
 			producer_kill(producer);
-		code = reap(producer);
+		reap(producer);
 	}
-	if (!producer->takes_requests)
-		close(producer->output);
+	close(producer->output);
+	producer->guard = 0;
+}
+
+int producer_finish_service(struct producer *producer, msec left, bool awaits_rest)
+{
+	/* Helpers get most of the time, and the rest is for a server that needs the signal. Slow requests may have used
+	 * up the grace, and a helper that is signalled at once loses its data. */
+	msec least = msec_earlier(producer->grace, HELPERS_LEAST_MS);
+	close(producer->input);
+	close(producer->output); /* Nobody reads the command's output any more, so it must not block on that. */
+	guard_order(producer->guard, GUARD_STOP_COMMAND);
+	if (!ends_within(producer, (left > least ? left : least) * 4 / 5)) {
+		guard_order(producer->guard, GUARD_STOP_REST);
+		if (!awaits_rest)
+			guard_order(producer->guard, GUARD_LEAVE_REST);
+	}
+	int code = reap(producer);
 	producer->guard = 0;
 	return code;
 }

@@ -24,7 +24,7 @@ struct producer {
 bool producer_read_grace(struct producer *producer, const struct arguments *arguments);
 /* Returns false, with errno, if no process can be started. */
 bool producer_start(struct producer *producer);
-/* Sends SIGTERM to the command's group, if the command runs. */
+/* Sends SIGTERM to the command's groups, if the command runs. */
 void producer_signal(const struct producer *producer);
 /* Kills the command and all that it has started. `watch` then becomes readable. */
 void producer_kill(const struct producer *producer);
@@ -32,8 +32,11 @@ void producer_kill(const struct producer *producer);
 void producer_collect(struct producer *producer);
 /* Appends what the pipe holds. A background process may keep it open, so this does not wait for the end of the output. */
 void producer_read_rest(const struct producer *producer, struct buffer *rest);
-/* Closes the pipes. A command that still runs gets SIGTERM, and SIGKILL after `limit`, which may be MSEC_NEVER.
- * Returns the command's exit code, and leaves `exit_code` as it is. */
-int producer_finish(struct producer *producer, msec limit);
+/* Closes the pipe of a publisher's command. If the command still runs, it gets SIGTERM, and SIGKILL after the grace. */
+void producer_finish(struct producer *producer);
+/* Closes the pipes of a started command that `takes_requests`, and sends it SIGTERM. The other processes of its session
+ * get SIGTERM shortly before the time that is `left` of the grace ends. Waits for the command, and with `awaits_rest`
+ * for those too. Returns the command's exit code. */
+int producer_finish_service(struct producer *producer, msec left, bool awaits_rest);
 
 #endif

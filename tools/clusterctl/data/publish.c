@@ -407,7 +407,7 @@ static int finish(struct feeder *feeder, const char *topic)
 	else
 		clusterd_publisher_destroy(feeder->publisher);
 	buffer_finish(&feeder->input);
-	producer_finish(&feeder->producer, feeder->producer.grace);
+	producer_finish(&feeder->producer);
 	return feeder->producer.exit_code != 0 && !feeder->interrupted ? feeder->producer.exit_code : code;
 }
 
@@ -457,6 +457,7 @@ static int publish(struct context *context, const struct arguments *arguments,
 	}
 	if (code != 0)
 		return report_failure(context, &feeder.error);
+	feeder.publisher->whole_epochs |= feeder.epoch_line != NULL;
 	feeder.loading = collection && feeder.epoch_line != NULL;
 	if (feeder.loading)
 		door_refuse(feeder.publisher->door, "is still loading its state");

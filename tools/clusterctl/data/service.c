@@ -174,7 +174,7 @@ static void restart_child(struct server *server)
 	print_error("%s did not reply within --reply-timeout; restarting it", server->child.command[0]);
 	refuse_first(&server->asked, "the service's program did not reply in time, and was restarted");
 	producer_kill(&server->child);
-	producer_finish(&server->child, MSEC_NEVER);
+	producer_finish_service(&server->child, 0, true);
 	buffer_clear(&server->to_child);
 	buffer_clear(&server->from_child);
 	start_child(server);
@@ -270,7 +270,10 @@ static int finish(struct server *server)
 	while (!STAILQ_EMPTY(&server->waiting))
 		refuse_first(&server->waiting, "the service has stopped, and did not execute the request");
 	clusterd_service_destroy(server->service);
-	int code = server->child.guard != 0 ? producer_finish(&server->child, MSEC_NEVER) : EXIT_FAILED;
+	msec left = server->stop_by != MSEC_NEVER ? server->stop_by - timers_now() : server->child.grace;
+	/* What a crashed command has left behind must not keep a supervisor from restarting the service. */
+	bool awaits_rest = server->fault == NULL || server->stop_by != MSEC_NEVER;
+	int code = server->child.guard != 0 ? producer_finish_service(&server->child, left, awaits_rest) : EXIT_FAILED;
 	int interrupted = interrupt_close(server->interrupt);
 	while (!STAILQ_EMPTY(&server->asked)) {
 		struct asked *asked = STAILQ_FIRST(&server->asked);

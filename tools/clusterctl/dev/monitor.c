@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "os/clock.h"
-#include "process/descendants.h"
+#include "process/command_processes.h"
 #include "process/launch.h"
 
 #include <signal.h>
@@ -19,21 +19,6 @@
 #define SIGNAL_KILL_NOW SIGUSR1
 #define GROUP_CHECK_NS 20000000
 
-struct command_state {
-	pid_t pid;
-	bool ended;
-	struct monitor_result *result;
-};
-
-static void note_end(void *context, pid_t pid, int status)
-{
-	struct command_state *command = context;
-	if (pid != command->pid || command->ended)
-		return;
-	command->ended = true;
-	command->result->status = status;
-}
-
 static sigset_t monitor_signals(void)
 {
 	sigset_t set;
@@ -45,16 +30,17 @@ static sigset_t monitor_signals(void)
 }
 
 /* Waits for the whole group, because a wrapper such as `sh -c` ends at once while the worker below it cleans up. */
-static void terminate_group(struct command_state *command, msec grace)
+static void terminate_group(struct command_processes *command, msec grace, struct monitor_result *result)
 {
 	const struct timespec moment = {.tv_nsec = GROUP_CHECK_NS};
 	sigset_t signals = monitor_signals();
 	msec deadline = monotonic_ms() + grace;
-	kill(-command->pid, SIGTERM);
-	kill(-command->pid, SIGCONT);
-	while (!descendants_reap(note_end, command) && kill(-command->pid, 0) == 0) {
-		command->result->forced = monotonic_ms() >= deadline;
-		if (command->result->forced || sigtimedwait(&signals, NULL, &moment) == SIGNAL_KILL_NOW)
+	command_processes_await(command, AWAITS_GROUP);
+	command_processes_signal(command, SIGTERM, TO_GROUPS);
+	command_processes_signal(command, SIGCONT, TO_GROUPS);
+	for (command_processes_update(command); command_processes_remain(command); command_processes_update(command)) {
+		result->forced = monotonic_ms() >= deadline;
+		if (result->forced || sigtimedwait(&signals, NULL, &moment) == SIGNAL_KILL_NOW)
 			return;
 	}
 }
@@ -62,7 +48,7 @@ static void terminate_group(struct command_state *command, msec grace)
 static void run_monitor(char *const *argv, msec grace, pid_t parent, struct monitor_result *result)
 {
 	struct launch launch = {.argv = argv, .env = environ, .cgroup_entrance = -1, .standard = {-1, -1, -1}};
-	struct command_state command = {.result = result};
+	struct command_processes command;
 	sigset_t signals = monitor_signals();
 	setsid();
 	launch_reset_signals();
@@ -70,17 +56,20 @@ static void run_monitor(char *const *argv, msec grace, pid_t parent, struct moni
 	prctl(PR_SET_PDEATHSIG, SIGTERM);
 	if (getppid() != parent)
 		return;
-	command.pid = launch_start(&launch, &result->failure);
-	if (command.pid < 0)
+	pid_t pid = launch_start(&launch, &result->failure);
+	if (pid < 0)
 		return;
+	command_processes_init(&command, pid, pid, pid);
 	int received = 0;
-	while (!command.ended && received != SIGTERM && received != SIGNAL_KILL_NOW) {
+	while (command.pid != 0 && received != SIGTERM && received != SIGNAL_KILL_NOW) {
 		received = sigwaitinfo(&signals, NULL);
-		descendants_reap(note_end, &command);
+		command_processes_update(&command);
 	}
 	if (received != SIGNAL_KILL_NOW)
-		terminate_group(&command, grace);
-	descendants_end(note_end, &command);
+		terminate_group(&command, grace, result);
+	command_processes_kill(&command);
+	if (command.pid == 0)
+		result->status = command.status;
 }
 
 bool monitor_start(struct monitor *monitor, char *const *argv, msec grace)

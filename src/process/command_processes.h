@@ -1,0 +1,79 @@
+/* The processes of one command, as its parent sees them: which of them get a signal, and which must end before the
+ * command counts as ended. Steps, tasks, the init of a sandbox and the commands of clusterctl all use these rules.
+ *
+ * A process group is not the command. `timeout`, `setsid` and shells with job control move processes out of the group
+ * in which the command was started. The parent must be a subreaper with SIGCHLD blocked, as descendants.h describes. */
+#ifndef CLUSTERD_PROCESS_COMMAND_PROCESSES_H
+#define CLUSTERD_PROCESS_COMMAND_PROCESSES_H
+
+#include "base/slice.h"
+#include "base/time.h"
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* The line for the log of a step that begins to wait for the writers of its outputs. */
+#define COMMAND_PROCESSES_NOTICE "clusterd: the command has exited; waiting for its background processes\n"
+
+/* The processes that must end besides the command's own. */
+enum command_awaited {
+	AWAITS_NOTHING,
+	AWAITS_WRITERS, /* after a success: its group, and those in its session that write a declared output */
+	AWAITS_GROUP,   /* the group in which it was started */
+	AWAITS_SESSION, /* all that it has started, except those that have a session of their own */
+	AWAITS_ALL,
+};
+
+enum command_recipients {
+	TO_COMMAND,      /* its own process */
+	TO_GROUPS,       /* the group in which it was started, and the group that it has joined */
+	TO_JOINED_GROUP, /* only the latter, because the former has had the signal */
+	TO_REST,         /* the processes of AWAITS_SESSION, without the command's own */
+};
+
+/* A zeroed structure has no processes. The caller may read `pid`, `first_pid`, `status`, `has_children` and
+ * `awaited`. */
+struct command_processes {
+	pid_t pid; /* 0: it has been collected */
+	pid_t first_pid;
+	int status;        /* of waitpid, once it has been collected */
+	bool has_children; /* this process had some at the last update */
+	pid_t group;
+	pid_t session;
+	enum command_awaited awaited;
+	bool others_remain;
+	bool is_waiting; /* An update has returned true. */
+	int empty_looks; /* the consecutive looks that have found no writer */
+	msec next_look;
+	char *directory;
+	char *outputs;
+	size_t outputs_size;
+};
+
+/* `group` and `session` are those in which the command starts. Each is `pid` if the command is its leader. */
+void command_processes_init(struct command_processes *command, pid_t pid, pid_t group, pid_t session);
+void command_processes_finish(struct command_processes *command);
+/* Sets AWAITS_WRITERS. `outputs` is a list of open_outputs.h, relative to `directory`. Both are copied. */
+void command_processes_await_writers(struct command_processes *command, const char *directory, struct slice outputs);
+void command_processes_await(struct command_processes *command, enum command_awaited awaited);
+
+/* Collects the children that have ended, and looks for awaited processes. Call it after SIGCHLD, and whenever the
+ * timeout is not -1. Returns true once, when COMMAND_PROCESSES_NOTICE is due. */
+bool command_processes_update(struct command_processes *command);
+/* Milliseconds until the next update, or -1. No signal reports that a process has left a group or closed a file. */
+int command_processes_timeout(const struct command_processes *command);
+/* Whether the command or an awaited process was running at the last update. */
+bool command_processes_remain(const struct command_processes *command);
+
+/* Returns whether the signal had a recipient. Any signal ends AWAITS_WRITERS. If that wait was under way, the outputs
+ * may be incomplete, so the status becomes that of SIGKILL. */
+bool command_processes_signal(struct command_processes *command, int number, enum command_recipients recipients);
+/* Sends the stop signal of a task, to the command `alone` or to its groups. Every recipient is then awaited, because a
+ * wrapper such as npm exits at once. */
+void command_processes_stop(struct command_processes *command, int number, bool alone);
+/* Kills all processes below this one, and counts as a signal. Returns false if some have not died in time. */
+bool command_processes_kill(struct command_processes *command);
+/* Waits for all processes below this one to end by themselves. Returns false if `patience_ms` ends first. */
+bool command_processes_wait(struct command_processes *command, int patience_ms);
+
+#endif
