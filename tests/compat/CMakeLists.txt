@@ -73,5 +73,10 @@ set_tests_properties(compat/upgrade PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 
 add_test(NAME compat/scoped_commands COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/scoped_commands.sh $<TARGET_FILE:clusterctl> 0.9)
 add_test(NAME compat/mixed_files COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/mixed_files.sh 0.9 ${programs})
 add_test(NAME compat/mixed_files_0.8 COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/mixed_files.sh 0.8 ${programs})
+set(compare ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/generated/compare.sh)
+add_test(NAME compat/generated COMMAND ${compare} 0.9 ${programs} 1-3)
+add_test(NAME compat/generated_long COMMAND ${compare} 0.9 ${programs} 4-40)
+add_test(NAME compat/generated_0.8 COMMAND ${compare} 0.8 ${programs} 1-10)
 set_tests_properties(compat/mixed_files compat/mixed_files_0.8 compat/scoped_commands
+  compat/generated compat/generated_long compat/generated_0.8
   PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 DEPENDS compat/upgrade)

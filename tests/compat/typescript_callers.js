@@ -26,7 +26,11 @@ function compile(source, roots) {
     moduleDetection: ts.ModuleDetectionKind.Force,
     types: ["node"],
     typeRoots: [`${tools}/@types`],
-    paths: { clusterd: [`${sdk}/index.ts`], "clusterd/*": [`${sdk}/*.ts`, `${sdk}/*/index.ts`], zod: [`${tools}/zod`] },
+    paths: {
+      clusterd: [`${sdk}/index.ts`],
+      "clusterd/*": [`${sdk}/*.ts`, `${sdk}/*/index.ts`],
+      ...Object.fromEntries(["zod", "@opentelemetry/api"].map((name) => [name, [`${tools}/${name}`]])),
+    },
   };
   const host = ts.createCompilerHost(options);
   host.readFile = (path) => callers.get(path) ?? ts.sys.readFile(path);
