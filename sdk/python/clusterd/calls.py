@@ -32,7 +32,7 @@ from .errors import (
     describe, leaves, storable,
 )
 from .json_text import INLINE_BYTES, VALUE_BYTES, encode
-from .logs import Log, Outbox, Public, current_log, log, step_logger, warn
+from .logs import Log, Outbox, Public, current_log, log, step_logger
 from .middleware import around_step
 from .pauses import Pauses
 from .records import ATOMS, is_plain
