@@ -217,6 +217,8 @@ struct backup_snapshots backup_select(struct backup *backup, const struct backup
 /* Leaves only the backup `last`, and the earlier ones in its history. */
 void backup_narrow(struct backup *backup, struct backup_snapshots *snapshots, const struct backup_snapshot **last);
 void backup_warn_of_others(const struct backup_snapshots *snapshots, const char *origin, const char *history);
+/* Warns once if the newest backup of `origin` is dated in the future, and names the newest that is not. */
+void backup_warn_of_future(const struct backup_snapshots *snapshots, const char *origin);
 bool backup_is_in_history(const struct backup_snapshot *one, const char *history);
 
 /* ---- branches.c ---- */
@@ -264,7 +266,8 @@ int backup_save_files(struct backup *backup); /* fills BACKUP_FILES_DIRECTORY fo
 struct file_ids;
 /* Downloads the last snapshot of a backup to the stage. A stored file that does not arrive intact is no failure: it is
  * printed, left out, and added to `damaged`. */
-int backup_download_cluster(struct backup *backup, const struct backup_snapshot *last, struct file_ids *damaged);
+int backup_download_cluster(struct backup *backup, const struct backup_snapshot *last, bool with_store,
+                            struct file_ids *damaged);
 
 /* ---- restore_files.c ---- */
 

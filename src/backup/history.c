@@ -5,8 +5,10 @@
 #include "catalog/file/copy.h"
 
 #include <inttypes.h>
+#include <time.h>
 
 #define KEY_HISTORY "cluster_backup/history" /* that of the newest run */
+#define CLOCK_SKEW_SECONDS 300 /* The clock of another machine may be ahead by this much without a warning. */
 
 /* Puts the cluster first, in place of its earlier entry. */
 static const char *with_run(struct backup *backup, const char *history, const char *cluster, const char *id)
@@ -113,4 +115,28 @@ void backup_warn_of_others(const struct backup_snapshots *snapshots, const char 
 		        one->id);
 		return;
 	}
+}
+
+void backup_warn_of_future(const struct backup_snapshots *snapshots, const char *origin)
+{
+	static bool has_warned;
+	const struct backup_snapshot *future = NULL, *past = NULL;
+	char now[32];
+	strftime(now, sizeof now, "%Y%m%dT%H%M%SZ",
+	         gmtime_r(&(time_t){time(NULL) + CLOCK_SKEW_SECONDS}, &(struct tm){0}));
+	for (size_t i = snapshots->count; i-- > 0;) {
+		const struct backup_snapshot *one = &snapshots->all[i];
+		if (one->is_last && strcmp(one->origin, origin) == 0)
+			*(strcmp(one->id, now) > 0 ? &future : &past) = one;
+	}
+	if (future == NULL || has_warned)
+		return;
+	has_warned = true;
+	fprintf(stderr,
+	        "warning: the backup %s is dated in the future, so a clock is or was wrong; it counts as the newest, "
+	        "although it may have older data\n",
+	        future->id);
+	if (past != NULL)
+		fprintf(stderr, "The newest backup that is not in the future is %s. To restore it, give that id.\n",
+		        past->id);
 }

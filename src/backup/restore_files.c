@@ -2,29 +2,30 @@
  * content, which the node verifies, so any backup of the cluster can supply it, whatever its age or branch.
  *
  * Each run of restic takes about a second, so files pass through the stage in batches. A file that is alone in its batch is
- * streamed instead, and needs no space there. */
-#include "backup/backup.h"
+ * streamed instead, and needs no space there.
+ *
+ * Finding a file on which restic fails takes several runs, and other backups usually share the damage. So in those, all such
+ * files get batches of their own, which are tried only once. */
+#include "backup/download_files.h"
 
 #include "base/lost_file.h"
-#include "daemon/storage/backup_checksum.h"
 #include "os/file.h"
 #include "queries/files.h"
-#include "workflow/types/file_value.h"
 
 #include <errno.h>
 #include <unistd.h>
 
-#define BATCH_FILES 1000 /* Each is an argument of restic. */
 #define BATCH_BYTES ((uint64_t)1 << 30)
-#define IN_SNAPSHOT "/" BACKUP_FILES_DIRECTORY
+
+enum progress { LOST, STOPS_RESTIC, BACK };
 
 struct restoring {
-	struct file_ids lost; /* by hash */
-	bool *is_back;        /* for each of them */
+	struct file_ids lost;    /* by hash */
+	enum progress *progress; /* of each of them */
 	size_t left;
 	char *piece;
 	const struct backup_snapshot *source;
-	const struct file_id *batch[BATCH_FILES];
+	struct file_download *batch;
 	size_t count;
 	uint64_t bytes;
 };
@@ -91,10 +92,6 @@ static int upload_stream(struct backup *backup, void *context, struct backup_str
 
 static int upload_staged(struct backup *backup, const char *path, struct upload *upload)
 {
-	if (!backup_file_is_intact(path, upload->file->hash)) {
-		unlink(path);
-		return error_set(&backup->error, ERR_CORRUPT, "its copy in that backup is damaged or unreadable");
-	}
 	struct backup_stream stream = {.file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
 	if (stream.file < 0)
 		return error_set(&backup->error, ERR_IO, "cannot read its download: %s", strerror(errno));
@@ -106,68 +103,83 @@ static int upload_staged(struct backup *backup, const char *path, struct upload 
 
 /* ---- Backups ---- */
 
-/* restic goes on after a damaged file, so the others are used even if this fails. */
-static void download_batch(struct backup *backup, const struct restoring *restoring, const char *target)
-{
-	enum { FIRST = 5 };
-	const char *words[FIRST + BATCH_FILES + 1] = {"restore", "--no-lock", restoring->source->snapshot, "--target",
-	                                              target};
-	for (size_t i = 0; i < restoring->count; i++)
-		words[FIRST + i] = backup_format(backup, "--include=" IN_SNAPSHOT "/%s", restoring->batch[i]->hash);
-	backup_restic(backup, (struct restic_call){.words = words, .purpose = "download stored files"});
-}
-
-static void restore_batch(struct backup *backup, struct restoring *restoring)
-{
-	const char *target = backup_staged(backup, "lost");
-	if (restoring->count > 1)
-		download_batch(backup, restoring, target);
-	for (size_t i = 0; i < restoring->count; i++) {
-		struct upload upload = {restoring->batch[i], restoring->piece, false};
-		const char *path = backup_format(backup, IN_SNAPSHOT "/%s", upload.file->hash);
-		const char *const *dump = WORDS("dump", "--no-lock", restoring->source->snapshot, path);
-		if (restoring->count > 1)
-			upload_staged(backup, backup_format(backup, "%s%s", target, path), &upload);
-		else
-			backup_try_restic(backup, (struct restic_call){
-							  .words = dump, .drain = upload_stream, .context = &upload});
-		if (!upload.is_stored)
-			backup_fail("cannot restore the stored file %s from the backup %s: %s", upload.file->hash,
-			            restoring->source->id, backup->error.text);
-		restoring->is_back[upload.file - restoring->lost.all] = upload.is_stored;
-		restoring->left -= upload.is_stored;
-	}
-	restoring->count = restoring->bytes = 0;
-}
-
 static int by_hash(const void *hash, const void *file)
 {
 	return strncmp(hash, ((const struct file_id *)file)->hash, FILE_HASH_SIZE - 1);
 }
 
+/* Returns NULL unless the text begins with the hash of a lost file. */
+static const struct file_id *find_lost(const struct restoring *restoring, const char *text)
+{
+	return bsearch(text, restoring->lost.all, restoring->lost.count, sizeof *restoring->lost.all, by_hash);
+}
+
+static void download_batch(struct backup *backup, struct restoring *restoring, enum progress kind, const char *target)
+{
+	const char *snapshot = restoring->source->snapshot;
+	int code = kind == LOST ? backup_download_files(backup, snapshot, target, restoring->batch, restoring->count)
+	                        : backup_download_files_once(backup, snapshot, target, restoring->batch,
+	                                                     restoring->count, &(size_t){0});
+	if (code != 0)
+		backup_fail("cannot download stored files: %s", backup->error.text);
+}
+
+static void restore_batch(struct backup *backup, struct restoring *restoring, enum progress kind)
+{
+	const char *target = backup_staged(backup, "lost");
+	if (restoring->count > 1)
+		download_batch(backup, restoring, kind, target);
+	for (const struct file_download *one = restoring->batch; one < restoring->batch + restoring->count; one++) {
+		struct upload upload = {&one->id, restoring->piece, false};
+		enum progress *progress =
+			&restoring->progress[find_lost(restoring, one->id.hash) - restoring->lost.all];
+		const char *const *dump = WORDS("dump", "--no-lock", restoring->source->snapshot,
+		                                backup_download_path(backup, "", &one->id));
+		if (restoring->count == 1)
+			backup_try_restic(backup, (struct restic_call){
+							  .words = dump, .drain = upload_stream, .context = &upload});
+		else if (one->is_intact)
+			upload_staged(backup, backup_download_path(backup, target, &one->id), &upload);
+		else
+			error_set(&backup->error, ERR_CORRUPT, "its copy in that backup is damaged or unreadable");
+		if (!upload.is_stored)
+			backup_fail("cannot restore the stored file %s from the backup %s: %s", upload.file->hash,
+			            restoring->source->id, backup->error.text);
+		*progress = upload.is_stored ? BACK : one->stops_restic ? STOPS_RESTIC : kind;
+		restoring->left -= upload.is_stored;
+	}
+	restoring->count = restoring->bytes = 0;
+}
+
 /* A batch takes at most half of the room, because the node may store its files on the same disk. */
+static void restore_listed(struct backup *backup, struct restoring *restoring, const char *listing, enum progress kind)
+{
+	for (const char *at = listing; (at = strstr(at, BACKUP_FILES_IN_SNAPSHOT "/")) != NULL;) {
+		at += strlen(BACKUP_FILES_IN_SNAPSHOT "/");
+		const struct file_id *file = find_lost(restoring, at);
+		if (file == NULL || restoring->progress[file - restoring->lost.all] != kind)
+			continue;
+		uint64_t bytes = restoring->bytes + file->size;
+		if (restoring->count == BACKUP_DOWNLOAD_FILES_MAX || bytes > BATCH_BYTES ||
+		    bytes > backup_room(backup) / 2)
+			restore_batch(backup, restoring, kind);
+		restoring->batch[restoring->count++] = (struct file_download){.id = *file};
+		restoring->bytes += file->size;
+	}
+	restore_batch(backup, restoring, kind);
+}
+
 static void restore_from_source(struct backup *backup, struct restoring *restoring)
 {
-	static const char directory[] = IN_SNAPSHOT;
-	const char *at = "";
+	static const char directory[] = BACKUP_FILES_IN_SNAPSHOT;
+	const char *listing = "";
 	size_t before = restoring->left;
 	backup_restic(backup, (struct restic_call){
 				      .words = WORDS("ls", "--no-lock", restoring->source->snapshot, directory),
 				      .purpose = backup_format(backup, "list the backup %s", restoring->source->id),
-				      .ret_output = &at});
-	while ((at = strstr(at, IN_SNAPSHOT "/")) != NULL) {
-		at += strlen(IN_SNAPSHOT "/");
-		const struct file_id *file = bsearch(at, restoring->lost.all, restoring->lost.count, sizeof *file,
-		                                     by_hash);
-		if (file == NULL || restoring->is_back[file - restoring->lost.all])
-			continue;
-		uint64_t bytes = restoring->bytes + file->size;
-		if (restoring->count == BATCH_FILES || bytes > BATCH_BYTES || bytes > backup_room(backup) / 2)
-			restore_batch(backup, restoring);
-		restoring->batch[restoring->count++] = file;
-		restoring->bytes += file->size;
-	}
-	restore_batch(backup, restoring);
+				      .ret_output = &listing});
+	restore_listed(backup, restoring, listing, STOPS_RESTIC);
+	restore_listed(backup, restoring, listing, LOST);
 	if (restoring->left < before)
 		fprintf(stderr, "restored %zu stored file%s from the backup %s\n", before - restoring->left,
 		        before - restoring->left == 1 ? "" : "s", restoring->source->id);
@@ -181,7 +193,8 @@ static int search_backups(struct backup *backup, struct restoring *restoring)
 	if (backup_get(backup, BACKUP_KEY_ORIGIN, &origin) || backup_read_snapshots(backup, &snapshots) ||
 	    (backup->stage == NULL && backup_need_stage(backup, NULL)))
 		return EXIT_FAILURE;
-	restoring->is_back = arena_alloc(&backup->arena, restoring->lost.count * sizeof *restoring->is_back);
+	restoring->progress = arena_alloc(&backup->arena, restoring->lost.count * sizeof *restoring->progress);
+	restoring->batch = arena_alloc(&backup->arena, BACKUP_DOWNLOAD_FILES_MAX * sizeof *restoring->batch);
 	restoring->piece = arena_alloc(&backup->arena, BACKUP_PIECE_SIZE);
 	for (size_t i = 0; i < snapshots.count && restoring->left > 0; i++) {
 		restoring->source = &snapshots.all[i];

@@ -445,6 +445,8 @@ static int open_history(struct backup *backup, const struct backup_selection *se
 		return backup_fail("the repository has no backup of this cluster; name another by its id from "
 		                   "`clusterctl backup list --repository …`");
 	code = backup_choose(&history->snapshots, id, "", &history->chosen);
+	if (code == EXIT_SUCCESS && selection->id[0] == '\0')
+		backup_warn_of_future(&history->snapshots, history->chosen->origin);
 	if (code == EXIT_SUCCESS && selection->id[0] == '\0' && origin[0] == '\0')
 		backup_warn_of_others(&history->snapshots, history->chosen->origin, history->chosen->history);
 	if (code == EXIT_SUCCESS && paused && selection->volume[0] != '\0')

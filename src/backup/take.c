@@ -71,6 +71,7 @@ static int maintain(struct backup *backup, const char *origin, const char *id, b
 	int code = backup_read_snapshots(backup, &snapshots);
 	struct backup_snapshots own = backup_select(backup, &snapshots, origin, backup->history);
 	backup_warn_of_others(&snapshots, origin, backup->history);
+	backup_warn_of_future(&snapshots, origin);
 	for (const struct backup_snapshot *one = own.all; one < own.all + own.count; one++) {
 		if (strcmp(one->id, id) < 0 && backup_is_newest_of_path(&own, one))
 			fprintf(stderr,

@@ -11,6 +11,9 @@
 /* This action of BACKUP_TOOL_JOB needs a job key with this prefix, which only the role `admin` may dispatch. */
 #define BACKUP_RESTORE_FILES "restore-files"
 #define BACKUP_ADMIN_KEY "by-admin-"
+/* A client that restores files by itself, with --repository, puts this key so that the cluster audits it. */
+#define RESTORE_FILES_KEY "cluster_backup/files_restored"
+#define RESTORE_FILES_ACTION "backup restore --files"
 
 /* Options that the jobs have in `env`. */
 #define BACKUP_LIMIT_VARIABLE "BACKUP_TIME_LIMIT" /* the job's timeout */

@@ -173,6 +173,7 @@ class BackupFiles(FileTest):
         self.run_ok("file", "forget", never.name)
         repository = ("--repository", self.repository, "--password-file", self.root / "password")
         self.run_ok("backup", "restore", "--files", *repository)
+        self.assertEqual(self.node.sql("SELECT count(*) FROM audit WHERE action = 'backup restore --files'"), [[2]])
 
         new = self.root / "recovered"
         ctl = (CLUSTERCTL, "--data-dir", new)
@@ -233,6 +234,42 @@ class BackupFiles(FileTest):
         flip(*blobs)  # Now the catalog is damaged, and those two are intact.
         self.assertIn("cannot download the backup", restore("refused"))
         self.assertFalse((self.root / "refused").exists())
+
+    def test_a_missing_blob_and_a_date_in_the_future(self):
+        self.begin_cluster("index", 1)
+        self.assertEqual(self.agent.ctl("member", "leave").returncode, 0)
+        self.configure(self.node)
+        repository = ("--repository", self.repository, "--password-file", self.root / "password")
+        gone, *intact = map(self.store, (b"gone", b"one", b"two"))
+        # These two get a pack of their own, because the repository has them before any backup of the cluster.
+        (self.root / "store.db").write_bytes(b"store")
+        self.restic("backup", gone, self.root / "store.db")
+        pack = next(pack["id"] for index in (self.repository / "index").iterdir()
+                    for pack in json.loads(self.restic("cat", "index", index.name))["packs"]
+                    if any(blob["id"] == gone.name for blob in pack["blobs"]))
+        self.run_ok("backup", "run")
+        [real] = json.loads(self.restic("snapshots", "--json", "--tag", "clusterd"))
+        past = next(tag for tag in real["tags"] if tag.startswith("backup="))[len("backup="):]
+        self.restic("restore", real["id"], "--target", self.root / "copy")
+        shutil.copy(self.root / "store.db", self.root / "copy/cluster")
+        tags = ",".join(real["tags"]).replace("backup=" + past, "backup=29990101T000000Z")
+        subprocess.check_call(["restic", "-q", "-r", self.repository, "-p", self.root / "password", "backup", "--host",
+                               real["hostname"], "--tag", tags, "cluster"], cwd=self.root / "copy")
+        (self.repository / "data" / pack[:2] / pack).unlink()
+        subprocess.check_call(["restic", "-q", "-r", self.repository, "-p", self.root / "password", "rebuild-index"])
+
+        code, said = self.recover(self.root / "refused", *repository)
+        self.assertRegex(said, f"(?s)29990101T000000Z is dated in the future.*future is {past}.*add --without-store")
+        self.assertEqual(code, 1)
+        code, said = self.recover(self.root / "new", *repository, "--without-store")
+        self.assertIn("1 stored files: no backup has", said)
+        for file in intact:
+            self.assertEqual((self.root / "new/programs" / file.name).read_bytes(), file.read_bytes())
+
+        for file in gone, *intact:
+            file.unlink()
+        self.assertRegex(self.run_failing("backup", "restore", "--files"), "(?s)restored 2 .*1 stored file could not")
+        self.assertIn("29990101T000000Z is dated in the future", self.run_failing("backup", "run"))
 
 
 if __name__ == "__main__":

@@ -64,6 +64,7 @@ static const struct command_line commands[] = {
 		.flags = {
 			REPOSITORY_FLAGS,
 			{"--paused", NULL, NULL, "start no job, schedule or step until `setting set paused false`"},
+			{"--without-store", NULL, NULL, "leave out the store, if the backup has a damaged copy of it"},
 			{"--files", NULL, NULL, "restore the files of `file list --missing`, each from any backup that has it"},
 			{"--volumes", NULL, NULL, "restore every volume of `volume list` whose data is missing"},
 			{"--volume", NULL, "JOB/NAME", "restore this volume, which must not exist"},
@@ -104,6 +105,7 @@ static const struct command_line commands[] = {
 			REPOSITORY_FLAGS,
 			{"--from", NULL, "DIR", "take the catalog and files from this stopped server; it may be --data-dir itself"},
 			{"--paused", NULL, NULL, "start no job, schedule or step until `setting set paused false`"},
+			{"--without-store", NULL, NULL, "leave out the store, if the backup has a damaged copy of it"},
 			{"--node", NULL, "NAME", "the node that gets the volumes of nodes that are not alive"},
 			{"--host-paths", NULL, NULL, "also restore this node's host paths that are absent or empty"},
 		},

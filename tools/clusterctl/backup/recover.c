@@ -448,6 +448,8 @@ static int recover(struct backup *backup)
 			EXIT_USAGE,
 			"give --data-dir and no --address, and --repository or --from; ID, --node, --host-paths and "
 			"--password-file need --repository");
+	if (flag_given(arguments, "--without-store") && flag_given(arguments, "--from"))
+		return FAIL_WITH(EXIT_USAGE, "--without-store cannot be combined with --from");
 	size_t count = 0; /* The node must not inherit the variables that are set for restic. */
 	while (environ[count] != NULL)
 		count++;

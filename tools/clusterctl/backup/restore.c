@@ -135,6 +135,8 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct file_id
 	int code = backup_read_snapshots(backup, &snapshots);
 	if (code == EXIT_DONE)
 		code = backup_choose(&snapshots, id, "", &last);
+	if (code == EXIT_DONE)
+		backup_warn_of_future(&snapshots, last->origin);
 	if (code == EXIT_DONE && id[0] == '\0' && (code = backup_need_one_branch(&snapshots)) != EXIT_DONE)
 		print_branches(backup, &snapshots);
 	if (code == EXIT_DONE)
@@ -147,7 +149,7 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct file_id
 	fprintf(stderr, "restoring the backup %s%s\n", last->id, last->complete ? "" : ", which is incomplete");
 	if (last->restored[0] != '\0')
 		fprintf(stderr, "It is of a cluster that was itself restored at %s.\n", last->restored);
-	code = backup_download_cluster(backup, last, damaged);
+	code = backup_download_cluster(backup, last, !flag_given(arguments_of(backup), "--without-store"), damaged);
 	if (code == EXIT_DONE && ret_manifest != NULL)
 		code = backup_read_manifest(backup, last, ret_manifest);
 	if (code != EXIT_DONE) {
@@ -180,6 +182,8 @@ static const char *find_fault(struct backup *backup, bool whole)
 		return "--task takes a number, and needs --volume";
 	if (flag_given(arguments, "--replace") && (volume == NULL || flag_given(arguments, "--node")))
 		return "--replace needs --volume, and cannot be combined with --node";
+	if (!whole && flag_given(arguments, "--without-store"))
+		return "--without-store only applies to a whole cluster";
 	if (!whole)
 		return flag_given(arguments, "--paused") ? "--paused only applies to a whole cluster" : NULL;
 	if (flag_given(arguments, "--node"))
@@ -225,6 +229,8 @@ static int restore(struct backup *backup)
 	int code = backup_use_repository(backup);
 	if (code != EXIT_DONE)
 		return code;
+	if (files) /* This is audited. A failure is printed, but must not keep the files back. */
+		backup_put(backup, RESTORE_FILES_KEY, backup_time_name(backup));
 	if (!whole)
 		return files ? backup_restore_files(backup) : backup_restore_volumes(backup, &selection);
 	return restore_data_directory(backup, selection.id);
