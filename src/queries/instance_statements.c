@@ -3,8 +3,12 @@
 
 #include "queries/usage.h"
 
-static const char *const list_columns[] = {"id", SQL_LIST_COLUMNS, SQL_LIST_TABLE_COLUMNS, SQL_LABELED_COLUMNS,
-                                           SQL_LABELED_TABLE_COLUMNS};
+static const char *const list_columns[] = {"id",
+                                           SQL_LIST_COLUMNS,
+                                           SQL_LIST_TABLE_COLUMNS,
+                                           SQL_LABELED_COLUMNS,
+                                           SQL_LABELED_TABLE_COLUMNS,
+                                           SQL_KEPT_COLUMNS};
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): the statements are concatenated on purpose */
 static const char *const statements[] = {
@@ -16,6 +20,7 @@ static const char *const statements[] = {
 	SQL_INSTANCE_RESULT,
 	SQL_HISTORY,
 	SQL_HISTORY_TABLE,
+	SQL_KEEP_ID,
 	SQL_MOVES,
 	SQL_HAS_PARENTS,
 	SQL_PARENT,

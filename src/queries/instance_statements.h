@@ -18,6 +18,7 @@
 #define SQL_HAS_LABELS "SELECT 1 FROM sqlite_schema WHERE name = 'instance_label'"
 #define SQL_MACHINE_VERSION "SELECT value FROM meta WHERE key = 'machine_version'"
 #define SQL_LABELED_COLUMNS SQL_LIST_COLUMNS ", " INSTANCE_OPTION_COLUMNS
+#define SQL_KEPT_COLUMNS SQL_LABELED_COLUMNS ", " INSTANCE_NEWER_COLUMN("keep_id") " AS keep_id"
 #define SQL_LABELED_TABLE_COLUMNS SQL_LIST_TABLE_COLUMNS ", " INSTANCE_LABELS("group_concat(name || '=' || value, ' ')") " AS labels"
 
 /* In these, ?1 is the id of an instance. */
@@ -33,6 +34,7 @@
 	"coalesce(args, result, detail) AS what" SQL_EVENTS_AFTER
 #define SQL_INSTANCE_OPTIONS "SELECT " INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build, refusal" \
 	" FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
+#define SQL_KEEP_ID "SELECT " INSTANCE_NEWER_COLUMN("keep_id") " FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
 #define SQL_MOVES \
 	"SELECT json_group_array(json_object('time_ms', time_ms, 'from', detail ->> '$.from', 'to', detail ->> '$.build'))," \
 	" group_concat(coalesce('from ' || (detail ->> '$.from') || ' ', '') || 'to ' || (detail ->> '$.build') || ' at '" \

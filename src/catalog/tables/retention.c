@@ -74,6 +74,37 @@ int expiry_count(struct catalog *catalog, uint64_t first, uint64_t last, int sig
 	return result != 0 ? result : resize_by_rows(catalog, statement, sign);
 }
 
+/* It starts from the nearer end. */
+int catalog_oldest_of_newest(struct catalog *catalog, uint64_t count, uint64_t total, struct expiry_place *ret_place)
+{
+	sqlite3_stmt *statement;
+	assert(count > 0 && count <= total);
+	int result = total - count < count
+	                     ? STATEMENT_BIND(catalog, STATEMENT_NTH_OLDEST, &statement, sql_number(total - count))
+	                     : STATEMENT_BIND(catalog, STATEMENT_NTH_NEWEST, &statement, sql_number(count - 1));
+	if (result != 0)
+		return result;
+	result = statement_row(catalog, statement);
+	assert(result != 0);
+	if (result == 1)
+		*ret_place = (struct expiry_place){(msec)column_number(statement, 0), column_number(statement, 1)};
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}
+
+int catalog_group_count_older(struct catalog *catalog, struct slice group, struct expiry_place place, uint64_t limit,
+                              uint64_t *ret_count)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_GROUP_OLDER, ret_count, sql_name(group),
+	                        sql_number(place.finished_ms), sql_number(place.id), sql_number(limit));
+}
+
+int catalog_next_kept(struct catalog *catalog, uint64_t keep_id, uint64_t after, uint64_t *ret_id)
+{
+	*ret_id = 0;
+	return STATEMENT_NUMBER(catalog, STATEMENT_NEXT_KEPT, ret_id, sql_number(keep_id), sql_number(after));
+}
+
 int catalog_set_scoped_key(struct catalog *catalog, uint64_t id)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_SET_SCOPED_KEY, sql_number(id));

@@ -23,7 +23,17 @@
 	" (WITH RECURSIVE each(name) AS (SELECT '' UNION ALL SELECT (SELECT " EXPIRY_GROUP FROM_GROUPS \
 	"  AND " EXPIRY_GROUP " > name ORDER BY 1 LIMIT 1) FROM each WHERE name IS NOT NULL)" \
 	" SELECT min((SELECT finished_ms" FROM_GROUPS " AND " EXPIRY_GROUP " = name ORDER BY 1 LIMIT 1)) FROM each))"
+/* This reads only two indexes, however many rows it passes. */
+#define IN_ORDER_OF_AGE(direction) "SELECT finished_ms, id FROM pi_instance INDEXED BY pi_instance_finished" \
+	" WHERE finished_ms IS NOT NULL AND +id NOT IN (SELECT id FROM pi_instance INDEXED BY pi_instance_kept" \
+	" WHERE keep_id IS NOT NULL) ORDER BY finished_ms" direction ", id" direction " LIMIT 1 OFFSET ?1"
 #define RETENTION_STATEMENTS(X) \
+	X(STATEMENT_NTH_OLDEST, IN_ORDER_OF_AGE("")) \
+	X(STATEMENT_NTH_NEWEST, IN_ORDER_OF_AGE(" DESC")) \
+	X(STATEMENT_GROUP_OLDER, "SELECT count(*) FROM (SELECT 1" FROM_GROUPS " AND " EXPIRY_GROUP " = ?1" \
+	  " AND finished_ms <= ?2 AND (finished_ms < ?2 OR id < ?3) LIMIT ?4)") \
+	X(STATEMENT_NEXT_KEPT, "SELECT id FROM pi_instance INDEXED BY pi_instance_kept WHERE keep_id = ?1 AND id > ?2" \
+	  " AND state = 'completed' ORDER BY id LIMIT 1") \
 	X(STATEMENT_GROUP_SIZES, "SELECT " EXPIRY_GROUP ", count(*)" FROM_GROUPS " GROUP BY 1") \
 	X(STATEMENT_GROUPS_OF_RANGE, "SELECT " EXPIRY_GROUP ", 1 FROM pi_instance NOT INDEXED" \
 	  " WHERE id BETWEEN ?1 AND ?2 AND" MAY_EXPIRE) \
@@ -52,6 +62,18 @@ struct expiry_group {
 int catalog_expiry_groups(struct catalog *catalog, const struct expiry_group **ret_groups);
 /* Call it when the catalog's contents have been replaced. */
 void catalog_forget_expiry_groups(struct catalog *catalog);
+
+/* The place of a finished instance in the order of age. */
+struct expiry_place {
+	msec finished_ms;
+	uint64_t id;
+};
+
+/* Finds the oldest of the `count` newest instances in all groups, whose sizes add up to `total`. */
+int catalog_oldest_of_newest(struct catalog *catalog, uint64_t count, uint64_t total, struct expiry_place *ret_place);
+/* Counts the instances of a group that are older than a place, up to `limit`. */
+int catalog_group_count_older(struct catalog *catalog, struct slice group, struct expiry_place place, uint64_t limit,
+                              uint64_t *ret_count);
 /* Like catalog_instances_expire, for the oldest instances of one group. */
 int catalog_group_expire(struct catalog *catalog, struct slice group, int count);
 /* The instance must not have finished. */
@@ -60,6 +82,8 @@ int catalog_set_scoped_key(struct catalog *catalog, uint64_t id);
 /* These read 0 if the instance, or the parent that started it, is not kept. */
 int catalog_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_kept_by);
 int catalog_parent_kept_by(struct catalog *catalog, uint64_t id, uint64_t *ret_kept_by);
+/* Reads the next completed instance after `after` that has this keep_id, or 0. */
+int catalog_next_kept(struct catalog *catalog, uint64_t keep_id, uint64_t after, uint64_t *ret_id);
 /* Changes the instance and its descendants, down to those that are kept by their own id. 0 lets them expire. */
 int catalog_set_kept_by(struct catalog *catalog, uint64_t id, uint64_t keep_id);
 

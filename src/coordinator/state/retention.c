@@ -9,6 +9,7 @@
 #include "coordinator/state/jobs/internal.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #define EXPIRE_AT_ONCE 256
 #define EXPIRE_HISTORY_AT_ONCE 4096 /* rows that a checkpoint covers */
@@ -24,13 +25,88 @@ static int at_once(uint64_t present, uint64_t allowed)
 	return beyond < EXPIRE_AT_ONCE ? (int)beyond : EXPIRE_AT_ONCE;
 }
 
+/* The instances with a key of one workflow. */
+struct share {
+	struct slice workflow;
+	uint64_t size;
+	int taken;
+};
+
 /* How many instances the next command deletes because there are too many. */
 struct excess {
 	int without_key, with_key;
-	const struct expiry_group *groups;
+	struct share
+		*shares; /* in the order of their names, so that all servers choose the same; the caller frees it */
+	size_t share_count;
 };
 
-static int find_excess(const struct machine *machine, uint64_t allowed, struct excess *ret_excess)
+static int by_workflow(const void *left, const void *right)
+{
+	return slice_compare(((const struct share *)left)->workflow, ((const struct share *)right)->workflow);
+}
+
+/* Each instance is taken from the workflow that then has the most, so bulk work erases only its own keys. */
+static void take_from_largest(struct excess *excess, int count)
+{
+	for (; excess->with_key < count; excess->with_key++) {
+		struct share *largest = excess->shares;
+		for (struct share *one = largest; one < excess->shares + excess->share_count; one++) {
+			if (one->size - (uint64_t)one->taken > largest->size - (uint64_t)largest->taken)
+				largest = one;
+		}
+		assert(largest->size > (uint64_t)largest->taken);
+		largest->taken++;
+	}
+}
+
+/* How many instances remain if no workflow has more than `level`. */
+static uint64_t size_at_level(const struct excess *excess, uint64_t level)
+{
+	uint64_t size = 0;
+	for (const struct share *one = excess->shares; one < excess->shares + excess->share_count; one++)
+		size += one->size < level ? one->size : level;
+	return size;
+}
+
+/* The highest level at which at most `allowed` instances remain. */
+static uint64_t find_level(const struct excess *excess, uint64_t allowed)
+{
+	uint64_t low = 0, high = allowed;
+	while (low < high) {
+		uint64_t middle = high - (high - low) / 2;
+		if (size_at_level(excess, middle) <= allowed)
+			low = middle;
+		else
+			high = middle - 1;
+	}
+	return low;
+}
+
+/* Takes the instances that take_from_largest would take in the end, except for the `allowed` newest of all `total`.
+ * No other workflow loses one in their place. So a key lasts while it is recent, and also while its workflow has few. */
+static int take_all_but_newest(const struct machine *machine, struct excess *excess, uint64_t allowed, uint64_t total)
+{
+	struct expiry_place newest;
+	uint64_t level = find_level(excess, allowed);
+	uint64_t spare = allowed - size_at_level(excess, level); /* The last names keep one more than the level. */
+	int code = catalog_oldest_of_newest(machine->catalog, allowed, total, &newest);
+	for (size_t i = excess->share_count; i-- > 0 && code == 0;) {
+		struct share *one = &excess->shares[i];
+		bool gets_spare = one->size > level && spare > 0;
+		int limit = at_once(one->size, level + gets_spare), room = EXPIRE_AT_ONCE - excess->with_key;
+		uint64_t older = 0;
+		spare -= gets_spare;
+		if (limit > 0 && room > 0)
+			code = catalog_group_count_older(machine->catalog, one->workflow, newest,
+			                                 (uint64_t)(limit < room ? limit : room), &older);
+		one->taken = (int)older;
+		excess->with_key += one->taken;
+	}
+	return code;
+}
+
+/* The instances without a key lose only those beyond their own newest, which are never among the newest of all. */
+static int find_excess(const struct machine *machine, uint64_t allowed, struct excess *excess)
 {
 	const struct expiry_group *groups = NULL;
 	uint64_t without_key = 0;
@@ -39,8 +115,19 @@ static int find_excess(const struct machine *machine, uint64_t allowed, struct e
 	for (const struct expiry_group *group = groups; group != NULL; group = group->hh.next)
 		*(group->name.size == 0 ? &without_key : &with_key) += group->size;
 	assert(without_key + with_key <= machine->finished_count);
-	*ret_excess = (struct excess){at_once(without_key, allowed), at_once(with_key, allowed), groups};
-	return code;
+	*excess = (struct excess){.without_key = at_once(without_key, allowed)};
+	if (with_key <= allowed)
+		return code;
+	excess->shares = mem_array(HASH_COUNT(groups), sizeof *excess->shares);
+	for (const struct expiry_group *group = groups; group != NULL; group = group->hh.next) {
+		if (group->name.size != 0)
+			excess->shares[excess->share_count++] = (struct share){group->name, group->size, 0};
+	}
+	qsort(excess->shares, excess->share_count, sizeof *excess->shares, by_workflow);
+	if (machine->version >= FEATURE_NEWEST_KEPT)
+		return take_all_but_newest(machine, excess, allowed, without_key + with_key);
+	take_from_largest(excess, at_once(with_key, allowed));
+	return 0;
 }
 
 int machine_exceeds_count(const struct machine *machine, uint64_t count)
@@ -49,6 +136,7 @@ int machine_exceeds_count(const struct machine *machine, uint64_t count)
 	if (machine->version < FEATURE_KEPT_INSTANCES)
 		return machine->version >= FEATURE_RETENTION_COUNT && machine->finished_count > count;
 	int code = find_excess(machine, count, &excess);
+	mem_free(excess.shares);
 	return code != 0 ? code : excess.without_key + excess.with_key > 0;
 }
 
@@ -62,57 +150,21 @@ static int note_deleted(struct machine *machine, int deleted)
 	return 0;
 }
 
-struct share {
-	struct slice workflow;
-	uint64_t left;
-	int taken;
-};
-
-/* Names break a tie, so that all servers choose the same. */
-static struct share *largest_share(struct share *shares, size_t count)
-{
-	struct share *largest = shares;
-	for (struct share *one = shares; one < shares + count; one++) {
-		if (one->left > largest->left ||
-		    (one->left == largest->left && slice_compare(one->workflow, largest->workflow) < 0))
-			largest = one;
-	}
-	assert(largest->left > 0);
-	return largest;
-}
-
-/* Each instance is taken from the workflow that then has the most, so bulk work erases only its own keys. */
-static int expire_with_key(struct machine *machine, const struct excess *excess)
-{
-	struct share *shares = mem_zero(HASH_COUNT(excess->groups) * sizeof *shares);
-	size_t count = 0;
-	int code = 0;
-	for (const struct expiry_group *group = excess->groups; group != NULL; group = group->hh.next) {
-		if (group->name.size != 0)
-			shares[count++] = (struct share){group->name, group->size, 0};
-	}
-	for (int i = 0; i < excess->with_key; i++) {
-		struct share *largest = largest_share(shares, count);
-		largest->left--;
-		largest->taken++;
-	}
-	for (const struct share *one = shares; one < shares + count && code == 0; one++) {
-		if (one->taken == 0)
-			continue;
-		code = note_deleted(machine, catalog_group_expire(machine->catalog, one->workflow, one->taken));
-		code = code != 0 ? code : catalog_early_expiry_put(machine->catalog, one->workflow, machine->now);
-	}
-	mem_free(shares);
-	return code;
-}
-
 static int expire_excess(struct machine *machine)
 {
 	struct excess excess;
 	int code = find_excess(machine, machine->settings.retention_count, &excess);
 	if (code == 0 && excess.without_key > 0)
 		code = note_deleted(machine, catalog_group_expire(machine->catalog, SLICE(""), excess.without_key));
-	return code == 0 && excess.with_key > 0 ? expire_with_key(machine, &excess) : code;
+	for (size_t i = 0; i < excess.share_count && code == 0; i++) {
+		const struct share *one = &excess.shares[i];
+		if (one->taken == 0)
+			continue;
+		code = note_deleted(machine, catalog_group_expire(machine->catalog, one->workflow, one->taken));
+		code = code != 0 ? code : catalog_early_expiry_put(machine->catalog, one->workflow, machine->now);
+	}
+	mem_free(excess.shares);
+	return code;
 }
 
 /* The count waits until no instance is too old, so it deletes no more keys than it must. Before

@@ -10,6 +10,7 @@
 #include "node/api/handlers.h"
 #include "wire/bytes.h"
 #include "wire/request.h"
+#include "workflow/backup_jobs.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define RECORD_KEPT_MS (24 * 3600 * 1000)
@@ -49,10 +50,18 @@ static const char *action_of(const struct request *request)
 	const Clusterd__Wire__Request *message = request->message;
 	const char *action = request_handler_of(message)->audit.action;
 	switch (message->body_case) {
+	case BODY(DISPATCH_JOB): /* Only a restore of files needs that role. */
+		return request_permission(message) == PERMISSION_ADMIN ? action : NULL;
 	case BODY(PUT):
+		if (strcmp(message->put->key, RESTORE_FILES_KEY) == 0)
+			return RESTORE_FILES_ACTION;
 		return put_is_take_over(slice_of(message->put->key), request->payload) ? action : NULL;
 	case BODY(TRANSACT):
 		return audited_key(message->transact) != NULL ? action : NULL;
+	case BODY(CONTROL):
+		if (message->control->action == CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_UNKEEP)
+			return "workflow keep --undo";
+		return message->control->action == CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_KEEP ? action : NULL;
 	case BODY(REGISTER):
 		return message->register_->run_jobs ? "job run" : action;
 	case BODY(APPLY_PROJECT):

@@ -2,6 +2,7 @@
 #include "node/api/handlers.h"
 
 #include "coordinator/state/keys/audited_keys.h"
+#include "workflow/backup_jobs.h"
 #include "node/api/consistency.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
@@ -34,7 +35,7 @@ static const struct request_handler handlers[] = {
 	[BODY(START_DEBOUNCED)] = {.handle = request_start, .starts_work = true},
 	[BODY(START_MANY)] = {.handle = request_start, .starts_work = true},
 	[BODY(AWAIT_REPLY)] = {.handle = request_await_reply},
-	[BODY(CONTROL)] = {.handle = request_control},
+	[BODY(CONTROL)] = {.handle = request_control, .audit = {"workflow keep", "instance"}},
 	[BODY(EXPLAIN_INSTANCE)] = {.handle = request_explain_instance},
 	[BODY(WATCH)] = {.handle = request_watch},
 	[BODY(READ_JOURNAL)] = {.handle = request_read_journal},
@@ -110,7 +111,9 @@ static const struct request_handler handlers[] = {
 	[BODY(GET_LINK_URL)] = {.handle = request_local, .service = HOST_LOGIN},
 
 	/* Jobs */
-	[BODY(DISPATCH_JOB)] = {.handle = request_dispatch_job, .starts_work = true},
+	[BODY(DISPATCH_JOB)] = {.handle = request_dispatch_job,
+                                .starts_work = true,
+                                .audit = {RESTORE_FILES_ACTION, "name"}},
 	[BODY(START_JOB)] = {.handle = request_start_job, .audit = {"job start", "job"}},
 	[BODY(PRUNE_JOB)] = {.handle = request_prune_job, .frees_space = true, .audit = {"job prune", "name"}},
 	[BODY(STOP_JOB)] = {.handle = request_stop_job, .frees_space = true, .audit = {"job stop", "job"}},

@@ -24,6 +24,17 @@ for name in kept lost last; do make_file $name $name --key $name; done
 lost=$work/a/programs/$(sha256sum <"$work/lost/out" | cut -c 1-64)
 [ -f "$lost" ] || fail "the node lacks $lost"
 of a workflow keep kept || fail "cannot keep a workflow"
+has "show says that it is kept" "$(of a workflow show kept | xargs)" "kept yes"
+has "and so does its JSON" "$(of a workflow show kept -o jsonl)" '"kept":true,"keep_id":1'
+same "a list tells which are kept" "$(of a workflow list -o jsonl | grep -o '"kept":[a-z]*' | xargs)" "kept:false kept:false kept:true"
+of a workflow keep last
+of a workflow keep last --undo || fail "cannot undo keeping"
+same "keeping is audited" "$(value_of a "SELECT action || ' ' || object AS row FROM audit WHERE action LIKE 'workflow%'" | xargs)" \
+	"workflow keep 1 workflow keep 3 workflow keep --undo 3"
+of a workflow start Make gone --key gone --release-files --wait >/dev/null || fail "cannot start with --release-files"
+has "keeping warns of files that are gone" "$(of a workflow keep gone 2>&1)" "were released before"
+of a workflow keep gone --undo
+of a workflow delete gone || fail "cannot delete a workflow"
 of a setting set retention_count 1
 until_true "the count spares the kept workflow" has_values "1 3" "SELECT id FROM pi_instance ORDER BY 1"
 until_true "the deleted key is a problem" has_values Make "SELECT subject FROM problem WHERE kind = 'keys_expiring'"

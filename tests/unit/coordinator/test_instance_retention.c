@@ -77,6 +77,7 @@ static void an_older_cluster_has_one_count_and_the_old_error(void **state)
 
 static void keys_go_from_the_workflow_that_has_the_most(void **state)
 {
+	((struct machine_fixture *)*state)->version = FEATURE_NEWEST_KEPT - 1;
 	prepare(*state, "9");
 	finishes(*state, "Pay", 2, true);
 	finishes(*state, "Mail", 5, true);
@@ -84,6 +85,23 @@ static void keys_go_from_the_workflow_that_has_the_most(void **state)
 	expires_after(*state, 0);
 	assert_tells(*state, SIZES, "Bulk|3|14,Mail|4|4,Pay|2|1");
 	assert_tells(*state, "SELECT process FROM early_expiry", "Bulk,Mail");
+}
+
+static void the_newest_stay_and_no_other_workflow_loses_keys_for_them(void **state)
+{
+	prepare(*state, "9");
+	finishes(*state, "Pay", 2, true);
+	finishes(*state, "Mail", 5, true);
+	finishes(*state, "Bulk", 11, true);
+	expires_after(*state, 0);
+	assert_tells(*state, SIZES, "Bulk|9|10,Mail|4|4,Pay|2|1");
+	finishes(*state, "Bulk", 4, false);
+	controls(*state, 22, CONTROL_KEEP);
+	expires_after(*state, 0);
+	assert_tells(*state, SIZES, "Bulk|10|13,Mail|4|4,Pay|2|1");
+	finishes(*state, "Bulk", 20, false);
+	expires_after(*state, 0);
+	assert_tells(*state, SIZES, "Bulk|13|16,Mail|4|4,Pay|2|1");
 }
 
 static void old_keys_go_before_the_count_takes_any(void **state)
@@ -203,6 +221,7 @@ int main(void)
 		MACHINE_TEST(instances_without_a_key_erase_no_key),
 		MACHINE_TEST(an_older_cluster_has_one_count_and_the_old_error),
 		MACHINE_TEST(keys_go_from_the_workflow_that_has_the_most),
+		MACHINE_TEST(the_newest_stay_and_no_other_workflow_loses_keys_for_them),
 		MACHINE_TEST(old_keys_go_before_the_count_takes_any),
 		MACHINE_TEST(a_kept_instance_neither_expires_nor_counts),
 		MACHINE_TEST(descendants_are_kept),

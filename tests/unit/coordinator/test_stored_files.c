@@ -172,6 +172,36 @@ static void the_option_of_a_start_keeps_the_files_for_a_retry(void **state)
 	assert_string_equal(kept_and_required(fixture), "2 2");
 }
 
+static void completes_kept(struct machine_fixture *fixture)
+{
+	registers(fixture, FLOWS);
+	starts_releasing(fixture, "Chain", "{\"x\":1}");
+	controls(fixture, 1, CONTROL_KEEP);
+	signals(fixture, 1, "go", "null", "1");
+	completes(fixture, 1, 2, VALUE(1));
+	completes(fixture, 1, 3, VALUE(2));
+}
+
+static void a_kept_instance_releases_its_files_only_when_that_is_undone(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	completes_kept(fixture);
+	assert_string_equal(kept_and_required(fixture), "12 12");
+	controls(fixture, 1, CONTROL_UNKEEP);
+	assert_string_equal(kept_and_required(fixture), "2 2");
+	controls(fixture, 1, CONTROL_KEEP);
+	assert_non_null(strstr(buffer_string(&fixture->text), "were released before"));
+	assert_string_equal(kept_and_required(fixture), "2 2");
+}
+
+static void an_older_cluster_releases_the_files_of_a_kept_instance(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_KEPT_FILES - 1;
+	completes_kept(fixture);
+	assert_string_equal(kept_and_required(fixture), "2 2");
+}
+
 static void a_fork_inherits_the_option_of_a_start_but_not_a_later_release(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -243,6 +273,8 @@ int main(void)
 		MACHINE_TEST(a_row_lasts_as_long_as_the_nodes_keep_its_file),
 		MACHINE_TEST(a_release_drops_only_what_the_steps_of_a_completed_instance_refer_to),
 		MACHINE_TEST(the_option_of_a_start_keeps_the_files_for_a_retry),
+		MACHINE_TEST(a_kept_instance_releases_its_files_only_when_that_is_undone),
+		MACHINE_TEST(an_older_cluster_releases_the_files_of_a_kept_instance),
 		MACHINE_TEST(a_fork_inherits_the_option_of_a_start_but_not_a_later_release),
 		cmocka_unit_test(a_mention_is_remembered_until_a_search_misses_it),
 		MACHINE_TEST(a_repeated_start_warns_that_it_releases_nothing),

@@ -18,7 +18,7 @@ static void write_text(struct json_writer *json, const char *key, const char *te
 
 int instance_options_load(struct context *context, uint64_t id, struct instance_options *ret_options)
 {
-	struct slice row = {0}, moves = {0};
+	struct slice row = {0}, moves = {0}, kept = {0};
 	bool has_tables = false;
 	int code = ask_has_labels(context, &has_tables);
 	if (has_tables)
@@ -28,16 +28,35 @@ int instance_options_load(struct context *context, uint64_t id, struct instance_
 	if (build[0] != '\0' && try_row(context, SQL(SQL_MOVES, DECIMAL(id)), &moves) != 0 &&
 	    context->error.code != ERR_UNSUPPORTED)
 		code = report(context);
+	/* A server before release 0.10 does the same with this one. */
+	if (code == 0 && try_row(context, SQL(SQL_KEEP_ID, DECIMAL(id)), &kept) != 0 &&
+	    context->error.code != ERR_UNSUPPORTED)
+		code = report(context);
+	long long keep_id = kept.size != 0 ? cell_number(kept, 0) : -1;
 	*ret_options = (struct instance_options){
 		.labels = row.size != 0 ? cell_text(context, row, 0) : "{}",
 		.deadline_ms = cell_number(row, 1),
 		.forked_from = cell_number(row, 2),
+		.keep_id = keep_id,
+		.is_kept_itself = keep_id == (long long)id,
 		.build = build,
 		.refusal = cell_text(context, row, 4),
 		.moves = moves.size != 0 ? cell_text(context, moves, 0) : "[]",
 		.moves_text = cell_text(context, moves, 1),
 	};
 	return code;
+}
+
+void write_kept(struct json_writer *json, bool as_members, long long keep_id)
+{
+	json_write_raw(json, as_members ? "kept" : NULL,
+	               slice_of(keep_id < 0   ? "null"
+	                        : keep_id > 0 ? "true"
+	                                      : "false"));
+	if (keep_id > 0)
+		json_write_int(json, as_members ? "keep_id" : NULL, keep_id);
+	else
+		json_write_null(json, as_members ? "keep_id" : NULL);
 }
 
 void instance_options_write(const struct instance_options *options, struct json_writer *json)
@@ -51,6 +70,7 @@ void instance_options_write(const struct instance_options *options, struct json_
 	write_text(json, "build", options->build);
 	json_write_raw(json, "moves", slice_of(options->moves));
 	write_text(json, "not_moved", options->refusal);
+	write_kept(json, true, options->keep_id);
 }
 
 static int append_label(void *context, struct slice name, struct slice value)
@@ -89,6 +109,12 @@ size_t instance_options_add(const struct instance_options *options, const char *
 	if (options->refusal[0] != '\0') {
 		columns[count++] = "not_moved";
 		write_text(row, NULL, options->refusal);
+	}
+	if (options->keep_id > 0) {
+		buffer_format(&text, "yes, with workflow %lld", options->keep_id);
+		columns[count++] = "kept";
+		json_write_string(row, NULL, options->is_kept_itself ? "yes" : buffer_string(&text));
+		buffer_finish(&text);
 	}
 	return count;
 }

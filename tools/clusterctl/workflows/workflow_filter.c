@@ -170,5 +170,11 @@ int ask_instance_list(struct context *context, const struct instance_filter *fil
 	if (context->form == OUTPUT_TABLE)
 		return ask_instances(context, filter, has_labels ? SQL_LABELED_TABLE_COLUMNS : SQL_LIST_TABLE_COLUMNS,
 		                     ret_reply);
+	/* A server before release 0.10 refuses the newest columns to a token with a scope, and refuses SQL_KEEP_ID too. */
+	struct slice row;
+	if (has_labels && try_row(context, SQL(SQL_KEEP_ID, "0"), &row) == 0)
+		return ask_instances(context, filter, SQL_KEPT_COLUMNS, ret_reply);
+	if (has_labels && context->error.code != ERR_UNSUPPORTED)
+		return report(context);
 	return ask_instances(context, filter, has_labels ? SQL_LABELED_COLUMNS : SQL_LIST_COLUMNS, ret_reply);
 }

@@ -1,5 +1,6 @@
 /* The commands that select instances: `workflow list`, `workflow count`, and the lookup of an instance by its key. */
 #include "ask.h"
+#include "show_options.h"
 #include "show_values.h"
 #include "timeline.h"
 #include "workflow_filter.h"
@@ -73,7 +74,8 @@ static bool ask_holdup(struct context *context, uint64_t id, struct buffer *reas
 	return true;
 }
 
-/* Adds the column `held_up`. Each running instance costs a request, so only the first ones are asked about. */
+/* Adds the column `held_up`. Each running instance costs a request, so only the first ones are asked about.
+ * If the list ends with `keep_id`, that column and `kept` follow. */
 static void print_list(struct context *context, const struct reply *list)
 {
 	Clusterd__Wire__Rows header = *list->response->rows;
@@ -81,6 +83,8 @@ static void print_list(struct context *context, const struct reply *list)
 	struct buffer rows = BUFFER_EMPTY;
 	struct buffer reason = BUFFER_EMPTY;
 	struct json_writer json = {.out = &rows};
+	bool has_keep_id = strcmp(header.columns[header.n_columns - 1], "keep_id") == 0;
+	header.n_columns -= has_keep_id;
 	size_t asks_left = context->consistency == CLUSTERD_LOCAL ? 0 : EXPLAINED_MAX;
 	json_begin_array(&json, NULL);
 	JSON_EACH (row, list->payload) {
@@ -88,18 +92,24 @@ static void print_list(struct context *context, const struct reply *list)
 		long long id = cell_number(row, 0);
 		buffer_clear(&reason);
 		json_begin_array(&json, NULL);
-		for (size_t i = 0; json_step(row, &cell); i++) {
+		for (size_t i = 0; i < header.n_columns && json_step(row, &cell); i++) {
 			if (asks_left > 0 && strcmp(header.columns[i], "state") == 0 && slice_is(cell, "\"running\""))
 				asks_left = ask_holdup(context, (uint64_t)id, &reason) ? asks_left - 1 : 0;
 			json_write_raw(&json, NULL, cell);
 		}
 		json_write_string(&json, NULL, reason.size != 0 ? buffer_string(&reason) : NULL);
+		if (has_keep_id)
+			write_kept(&json, false, cell_number(row, header.n_columns));
 		json_end_array(&json);
 	}
 	json_end_array(&json);
-	header.columns = mem_array(header.n_columns + 1, sizeof *header.columns);
+	header.columns = mem_array(header.n_columns + 3, sizeof *header.columns);
 	memcpy(header.columns, list->response->rows->columns, header.n_columns * sizeof *header.columns);
 	header.columns[header.n_columns++] = unconst("held_up");
+	if (has_keep_id) {
+		header.columns[header.n_columns++] = unconst("kept");
+		header.columns[header.n_columns++] = unconst("keep_id");
+	}
 	response.rows = &header;
 	output_report(context->form, &(struct reply){.response = &response, .payload = buffer_slice(&rows)}, stdout);
 	mem_free(header.columns);

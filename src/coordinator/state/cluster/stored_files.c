@@ -2,8 +2,9 @@
  * anything: each server finds out by itself what is no longer referred to (catalog/tables/file_references.h). */
 #include "coordinator/state/cluster/stored_files.h"
 
+#include "catalog/tables/retention.h"
 #include "catalog/tables/step_results.h"
-#include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/keeping.h"
 
 #include <inttypes.h>
 
@@ -59,18 +60,50 @@ int apply_stored_files(struct machine *machine, const struct command *command)
 	return code;
 }
 
+static int release(struct machine *machine, uint64_t instance)
+{
+	int code = catalog_file_release_put(machine->catalog, instance);
+	return code != 0 ? code : catalog_step_results_release(machine->catalog, instance);
+}
+
 int release_files(struct machine *machine, uint64_t instance, struct answer *ret_answer)
 {
 	struct catalog_instance row;
-	int code = catalog_instance_read(machine->catalog, instance, &row);
+	int code = keeping_check_delete(machine, instance, ret_answer);
+	if (code != 0 || ret_answer->code != 0)
+		return code;
+	code = catalog_instance_read(machine->catalog, instance, &row);
 	if (code != 0)
 		return code == ERR_NOT_FOUND ? refuse_finished(machine, instance, ret_answer) : code;
-	if (slice_is(row.state, "completed")) {
-		code = catalog_file_release_put(machine->catalog, instance);
-		return code != 0 ? code : catalog_step_results_release(machine->catalog, instance);
-	}
+	if (slice_is(row.state, "completed"))
+		return release(machine, instance);
 	*ret_answer = answer_error(
 		ERR_CONFLICT, "workflow %" PRIu64 " is %.*s, and only the files of a completed one can be released%s",
 		instance, SLICE_ARGS(row.state), row.finished_ms != 0 ? "; delete it instead" : "");
 	return 0;
+}
+
+/* A row in file_release takes effect as soon as its instance has completed, so a kept instance must lose the row now. */
+int release_files_on_completion(struct machine *machine, uint64_t instance)
+{
+	uint64_t keep_id = 0;
+	int code = catalog_has_file_release(machine->catalog, instance);
+	if (code <= 0)
+		return code;
+	code = machine->version >= FEATURE_KEPT_FILES ? catalog_kept_by(machine->catalog, instance, &keep_id) : 0;
+	if (code != 0)
+		return code;
+	return keep_id != 0 ? catalog_file_release_delete(machine->catalog, instance)
+	                    : catalog_step_results_release(machine->catalog, instance);
+}
+
+int release_files_of_unkept(struct machine *machine, uint64_t keep_id)
+{
+	uint64_t id = 0;
+	int code = 0;
+	while (code == 0 && (code = catalog_next_kept(machine->catalog, keep_id, id, &id)) == 0 && id != 0) {
+		code = catalog_started_with_release(machine->catalog, id);
+		code = code == 1 ? release(machine, id) : code;
+	}
+	return code;
 }

@@ -96,12 +96,6 @@ static int delete_finished(struct machine *machine, uint64_t id, struct answer *
 	return code < 0 ? code : 0;
 }
 
-static int release_unkept(struct machine *machine, uint64_t id, struct answer *ret_answer)
-{
-	int code = keeping_check_delete(machine, id, ret_answer);
-	return code != 0 || ret_answer->code != 0 ? code : release_files(machine, id, ret_answer);
-}
-
 int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
                   struct error *error)
 {
@@ -111,7 +105,7 @@ int apply_control(struct machine *machine, const struct command *command, struct
 	if (command->control.action == CONTROL_DELETE)
 		return catalog_failed(machine, delete_finished(machine, command->control.instance, ret_answer), error);
 	if (command->control.action == CONTROL_RELEASE_FILES)
-		return catalog_failed(machine, release_unkept(machine, command->control.instance, ret_answer), error);
+		return catalog_failed(machine, release_files(machine, command->control.instance, ret_answer), error);
 	bool keeps = command->control.action == CONTROL_KEEP;
 	if (keeps || command->control.action == CONTROL_UNKEEP)
 		return catalog_failed(machine, keeping_apply(machine, command->control.instance, keeps, ret_answer),
@@ -203,6 +197,8 @@ static int compare_stored_options(struct machine *machine, const struct command 
 	if (code != 0 || answer->text != NULL || !command->start.release_files)
 		return code;
 	int releases = catalog_has_file_release(machine->catalog, answer->number);
+	if (releases == 0 && machine->version >= FEATURE_KEPT_FILES) /* A kept instance has lost its row. */
+		releases = catalog_started_with_release(machine->catalog, answer->number);
 	if (releases == 0)
 		warn_of_other_option(machine, command->start.key, "choice about releasing its files", answer);
 	return releases < 0 ? releases : 0;

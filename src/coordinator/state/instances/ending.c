@@ -1,6 +1,7 @@
 #include "coordinator/state/instances/starts.h"
 
 #include "coordinator/state/cluster/problems.h"
+#include "coordinator/state/cluster/stored_files.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/retry_versions.h"
@@ -265,7 +266,7 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	effect->result = take_result;
 	effect->error = take_error;
 	if (code == 0 && !running->has_no_keys && slice_is(row.state, "completed"))
-		code = reuse_instance_completed(machine, running);
+		code = release_files_on_completion(machine, running->id);
 	bool leaves_work = false;
 	if (code == 0 && running->queue != NULL)
 		code = find_work(machine, running, &leaves_work);

@@ -2,6 +2,7 @@
 #include "coordinator/state/instances/keeping.h"
 
 #include "catalog/tables/retention.h"
+#include "coordinator/state/cluster/stored_files.h"
 
 #include <inttypes.h>
 
@@ -11,6 +12,19 @@ static struct answer refuse_kept(uint64_t id, uint64_t keep_id)
 	                    "workflow %" PRIu64 " is kept%s; to end that, run: clusterctl workflow keep %" PRIu64
 	                    " --undo",
 	                    id, keep_id != id ? " with its parent" : "", keep_id);
+}
+
+static int warn_if_released(struct machine *machine, uint64_t id, struct answer *ret_answer)
+{
+	int released = catalog_files_are_released(machine->catalog, id);
+	if (released <= 0)
+		return released;
+	buffer_clear(&machine->scratch);
+	buffer_format(&machine->scratch,
+	              "{\"warning\":\"workflow %" PRIu64 " is kept, but its intermediate files were released before\"}",
+	              id);
+	ret_answer->text = text_create(buffer_slice(&machine->scratch));
+	return 0;
 }
 
 int keeping_apply(struct machine *machine, uint64_t id, bool keeps, struct answer *ret_answer)
@@ -24,6 +38,8 @@ int keeping_apply(struct machine *machine, uint64_t id, bool keeps, struct answe
 		code = catalog_parent_kept_by(machine->catalog, id, &inherited);
 	if (inherited != 0) /* It would stay, although the command had succeeded. */
 		*ret_answer = refuse_kept(id, inherited);
+	if (code == 0 && inherited == 0 && machine->version >= FEATURE_KEPT_FILES)
+		code = keeps ? warn_if_released(machine, id, ret_answer) : release_files_of_unkept(machine, id);
 	return code != 0 || inherited != 0 ? code : catalog_set_kept_by(machine->catalog, id, keeps ? id : 0);
 }
 

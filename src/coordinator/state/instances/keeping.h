@@ -1,5 +1,5 @@
 /* `workflow keep`, which exempts an instance and its descendants from retention. Their files and reusable results last as
- * long as their rows do, and so need no rule of their own. catalog/tables/retention.h describes what is stored. */
+ * long as their rows do, unless cluster/stored_files.h releases them. catalog/tables/retention.h describes what is stored. */
 #ifndef CLUSTERD_COORDINATOR_STATE_KEEPING_H
 #define CLUSTERD_COORDINATOR_STATE_KEEPING_H
 

@@ -223,9 +223,3 @@ int reuse_take_hit(struct machine *machine, struct running *running, const struc
 	running->pending = true;
 	return code != 0 ? code : call_return(machine, call, text_create(hit->value), SLICE(""));
 }
-
-int reuse_instance_completed(struct machine *machine, const struct running *running)
-{
-	int releases = catalog_has_file_release(machine->catalog, running->id);
-	return releases <= 0 ? releases : catalog_step_results_release(machine->catalog, running->id);
-}

@@ -190,7 +190,8 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	running->queue = origin->queue.size != 0 ? text_create(origin->queue) : NULL;
 	running->due_ms = origin->due_ms;
 	running->reuse = origin->reuse.size != 0 ? text_create(origin->reuse) : NULL;
-	running->knows_reuse = running->has_no_keys = true;
+	running->knows_reuse = true;
+	running->has_no_keys = !origin->releases_files; /* Its completion must then check whether it is kept. */
 	buffer_clear(&machine->scratch);
 	limits_print(&running->limits, running->renewed, &machine->scratch);
 	const struct catalog_instance row = {
