@@ -114,11 +114,11 @@ struct extensions {
 #define CRASHES_EARLY_MS 60000 /* A crash counts if it comes this soon after the extension's start. */
 #define CRASHES_MAX 3
 /* Runs a statement that calls the code of an extension, so that a crash in it is attributed to that extension. */
-#define AS_EXTENSION(extension, statement)                                                                             \
-	do {                                                                                                           \
-		const struct clusterd_extension *outer_ = crashes_enter(extension);                                    \
-		statement;                                                                                             \
-		crashes_leave(outer_);                                                                                 \
+#define AS_EXTENSION(extension, statement)                                          \
+	do {                                                                        \
+		const struct clusterd_extension *outer_ = crashes_enter(extension); \
+		statement;                                                          \
+		crashes_leave(outer_);                                              \
 	} while (0)
 void crashes_watch(struct clusterd_extension *extension);        /* on the loop, before its library is opened */
 void crashes_watch_worker(struct clusterd_extension *extension); /* on its worker thread, before each job */

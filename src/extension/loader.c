@@ -450,7 +450,8 @@ static void load_at_startup(struct extensions *runtime, const char *name, const 
 	if (cause.code != 0)
 		report(name, &cause, &error);
 	else
-		load_after_crashes(runtime, name, buffer_slice(options != NULL ? options : &saved), false, crashes, &error);
+		load_after_crashes(runtime, name, buffer_slice(options != NULL ? options : &saved), false, crashes,
+		                   &error);
 	buffer_finish(&saved);
 	if (error.code == 0)
 		return;

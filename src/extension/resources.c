@@ -292,7 +292,8 @@ struct clusterd_client *clusterd_extension_client(struct clusterd_extension *ext
 	extension->client->in_node = true;
 	extension->client_due = MSEC_NEVER;
 	extension->client_timer = loop_timer_create(loop, client_timer_due, extension);
-	extension->client_watch = loop_watch_create(loop, clusterd_client_descriptor(extension->client), client_ready, extension);
+	extension->client_watch = loop_watch_create(loop, clusterd_client_descriptor(extension->client), client_ready,
+	                                            extension);
 	loop_watch_set(extension->client_watch, true, false);
 	return extension->client;
 }

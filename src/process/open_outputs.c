@@ -43,45 +43,36 @@ static bool is_output(const char *file, const char *directory, struct slice outp
 	return false;
 }
 
-/* Returns 1 if the process writes an output, 0 if it does not, and -1 if its descriptors are hidden. */
-static int search(const char *descriptors, const char *directory, struct slice outputs)
+/* In a container, root usually lacks CAP_SYS_PTRACE, and may read the links of another user only as that user. */
+static void read_link(int directory, const char *name, const struct stat *link, char ret_file[PATH_MAX])
 {
-	char file[PATH_MAX];
-	struct stat status;
-	int found = 0;
-	DIR *list = opendir(descriptors);
-	if (list == NULL)
-		return errno == EACCES ? -1 : 0;
-	for (struct dirent *entry; found == 0 && (entry = readdir(list)) != NULL;) {
-		if (fstatat(dirfd(list), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0 ||
-		    (status.st_mode & S_IWUSR) == 0)
-			continue;
-		ssize_t size = readlinkat(dirfd(list), entry->d_name, file, sizeof file - 1);
-		file[size > 0 ? size : 0] = '\0';
-		if (size < 0 && errno == EACCES)
-			found = -1;
-		else if (file[0] == '/' && is_output(file, directory, outputs))
-			found = fstatat(dirfd(list), entry->d_name, &status, 0) == 0 && status.st_nlink > 0;
+	ssize_t size = readlinkat(directory, name, ret_file, PATH_MAX - 1);
+	if (size < 0 && errno == EACCES && geteuid() == 0 && link->st_uid != 0) {
+		setfsgid(link->st_gid);
+		setfsuid(link->st_uid);
+		size = readlinkat(directory, name, ret_file, PATH_MAX - 1);
+		setfsuid(0);
+		setfsgid(getegid());
 	}
-	closedir(list);
-	return found;
+	ret_file[size > 0 ? size : 0] = '\0';
 }
 
 bool open_outputs_has_any(pid_t pid, const char *directory, struct slice outputs)
 {
-	char process[32];
-	char descriptors[40];
-	struct stat owner;
-	snprintf(process, sizeof process, "/proc/%d", (int)pid);
-	snprintf(descriptors, sizeof descriptors, "%s/fd", process);
-	int found = search(descriptors, directory, outputs);
-	/* In a container, root usually lacks CAP_SYS_PTRACE, and sees the descriptors of a user only as that user. */
-	if (found < 0 && geteuid() == 0 && stat(process, &owner) == 0 && owner.st_uid != 0) {
-		setfsgid(owner.st_gid);
-		setfsuid(owner.st_uid);
-		found = search(descriptors, directory, outputs);
-		setfsuid(0);
-		setfsgid(getegid());
+	char file[PATH_MAX];
+	struct stat link;
+	bool found = false;
+	snprintf(file, sizeof file, "/proc/%d/fd", (int)pid);
+	DIR *list = opendir(file);
+	if (list == NULL)
+		return false;
+	for (struct dirent *entry; !found && (entry = readdir(list)) != NULL;) {
+		if (fstatat(dirfd(list), entry->d_name, &link, AT_SYMLINK_NOFOLLOW) != 0 ||
+		    (link.st_mode & S_IWUSR) == 0)
+			continue;
+		read_link(dirfd(list), entry->d_name, &link, file);
+		found = file[0] == '/' && is_output(file, directory, outputs) && access(file, F_OK) == 0;
 	}
-	return found > 0;
+	closedir(list);
+	return found;
 }

@@ -1,5 +1,6 @@
 """One table of commands, run through everything that starts, awaits and stops a command's processes."""
 
+import ctypes
 import fcntl
 import gzip
 import json
@@ -9,11 +10,15 @@ import subprocess
 import tempfile
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
 from file_cluster import FileTest
 from harness import CLUSTERCTL, SLOWNESS, can_sandbox, until
+
+PR_CAPBSET_DROP = 24
+CAP_SYS_PTRACE = 19
 
 # This program holds a lock while it lives, and notes each SIGTERM. It ends with the first, unless it is stubborn.
 SERVER = """cd "$1"; exec 9>alive; flock 9
@@ -195,6 +200,21 @@ class CommandProcesses(FileTest):
     @unittest.skipUnless(can_sandbox(), "no sandbox")
     def test_step_in_a_sandbox(self):
         self.run_steps("sandbox = true")
+
+    @unittest.skipUnless(os.geteuid() == 0, "not root")
+    def test_step_of_another_user(self):
+        """As in a container, the daemon may not trace other users' processes."""
+        self.root.chmod(0o711)
+        libc = ctypes.CDLL(None)
+
+        def start():  # The bounding set belongs to a thread, and its children inherit it.
+            self.assertEqual(libc.prctl(PR_CAPBSET_DROP, CAP_SYS_PTRACE, 0, 0, 0), 0)
+            return self.add("untracing")
+
+        with ThreadPoolExecutor() as pool:
+            self.node = pool.submit(start).result()
+        self.node.await_ready()
+        self.run_steps('user = "nobody"')
 
     def test_every_form_of_output_is_awaited(self):
         forms = (("[File]", '"*.gz"', "a.gz", ""), ("Directory", '"d"', "d/e/a", ""),

@@ -80,7 +80,7 @@ class Handover(ClientsTest):
             (self.root / f"{kind}.end").touch()
             self.assertEqual((publisher.finish(), reader.finish()), (0, 0))
             self.assertEqual(len(reader.out.read_text().splitlines()), 20001)
-            self.assertNotIn("lost", reader.err.read_text())
+            self.assertEqual(reader.err.read_text().count("connected to"), 1)
 
     def test_a_stopped_publisher_passes_on_the_last_lines(self):
         reader = self.spawn("topic", "subscribe", "feed", "--wait")

@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import signal
-import os
 import subprocess
 import time
 import unittest

@@ -70,8 +70,8 @@ static int choose(struct slice probe, struct arena *arena, struct reachable *ret
 }
 
 /* `ret_is_elsewhere` tells whether the node has answered, but is not in this network. */
-static int ask_node(struct clusterd_client *client, int timeout_ms, struct arena *arena, struct reachable *ret_reachable,
-                    bool *ret_is_elsewhere, struct clusterd_error *error)
+static int ask_node(struct clusterd_client *client, int timeout_ms, struct arena *arena,
+                    struct reachable *ret_reachable, bool *ret_is_elsewhere, struct clusterd_error *error)
 {
 	struct probe probe;
 	struct clusterd_reply *reply;

@@ -1,6 +1,7 @@
 #include "guard.h"
 
 #include "command.h"
+#include "os/clock.h"
 #include "process/command_processes.h"
 
 #include <errno.h>
@@ -12,6 +13,12 @@
 
 #define END_ALL SIGRTMAX /* none that a command sends to its group */
 #define ORDER (SIGRTMAX - 1) /* Its value is an enum guard_order. */
+#define ORPHANS_MS 10000 /* Nobody but the guard waits for what a stopped command has left, so a long grace does not apply. */
+
+struct stop {
+	bool has_signalled_rest;
+	msec rest_at; /* 0: the command has not ended yet */
+};
 
 int guard_exit_code(int status)
 {
@@ -74,15 +81,32 @@ static bool send_stop(struct command_processes *command, int number, enum comman
 	return sent;
 }
 
-static void obey(struct command_processes *command, enum guard_order order)
+static void stop_rest(struct command_processes *command, struct stop *stop)
+{
+	if (!stop->has_signalled_rest && send_stop(command, SIGTERM, TO_REST))
+		print_error("sent SIGTERM to the command's other processes, which have not ended by themselves");
+	stop->has_signalled_rest = true;
+}
+
+static void check_orphans(struct command_processes *command, struct stop *stop)
+{
+	if (command->pid != 0 || command->awaited != AWAITS_SESSION)
+		return;
+	if (stop->rest_at == 0)
+		stop->rest_at = monotonic_ms() + ORPHANS_MS;
+	else if (monotonic_ms() >= stop->rest_at)
+		stop_rest(command, stop);
+}
+
+static void obey(struct command_processes *command, struct stop *stop, enum guard_order order)
 {
 	if (order == GUARD_STOP_COMMAND) {
 		command_processes_await(command, AWAITS_SESSION);
 		send_stop(command, SIGTERM, TO_COMMAND);
 	} else if (order == GUARD_LEAVE_REST) {
 		command_processes_await(command, AWAITS_NOTHING);
-	} else if (send_stop(command, SIGTERM, TO_REST)) {
-		print_error("sent SIGTERM to the command's other processes, which have not ended within --grace");
+	} else {
+		stop_rest(command, stop);
 	}
 }
 
@@ -92,6 +116,7 @@ static void watch_over(struct command_processes *command, bool stops_in_steps)
 	static const int numbers[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGTSTP, SIGTTIN, SIGTTOU};
 	sigset_t awaited;
 	siginfo_t info;
+	struct stop stop = {0};
 	sigemptyset(&awaited);
 	sigaddset(&awaited, END_ALL);
 	sigaddset(&awaited, ORDER);
@@ -108,7 +133,7 @@ static void watch_over(struct command_processes *command, bool stops_in_steps)
 			return;
 		}
 		if (number == ORDER)
-			obey(command, (enum guard_order)info.si_value.sival_int);
+			obey(command, &stop, (enum guard_order)info.si_value.sival_int);
 		if (number == SIGTERM || number == SIGINT || number == SIGHUP) {
 			if (!stops_in_steps)
 				command_processes_await(command, AWAITS_ALL);
@@ -118,6 +143,7 @@ static void watch_over(struct command_processes *command, bool stops_in_steps)
 		}
 		go_on(number == SIGCHLD ? stopped_child() : number);
 		command_processes_update(command);
+		check_orphans(command, &stop);
 	}
 }
 

@@ -21,7 +21,7 @@ struct guard_options {
 /* The steps of a stop, in this order. */
 enum guard_order {
 	GUARD_STOP_COMMAND, /* SIGTERM goes to the command alone. The guard ends when the command's session is empty. */
-	GUARD_STOP_REST,    /* SIGTERM goes to the others in that session. */
+	GUARD_STOP_REST,    /* SIGTERM goes to the others in that session, if 10 s without the command have not caused that. */
 	GUARD_LEAVE_REST,   /* The guard waits only for the command. */
 };
 
