@@ -88,8 +88,8 @@ def compare(name, release, sides, seeds):
     if unused and not any(is_before(release, later.name) for later in RELEASED.glob("0.*")):  # Older ones lack routes.
         print(f"FAILED: {name} tests too little, because every case is refused on the routes {unused}")
         return False
-    if verdicts["same"] * 5 < sum(verdicts.values()):
-        print(f"FAILED: {name} tests too little, because less than a fifth of its outcomes are equal results")
+    if verdicts["same"] * 5 <= len(cases) * (len(accepted) - len(unused)):
+        print(f"FAILED: {name} tests too little, because at most a fifth of its outcomes are equal results")
         return False
     return not verdicts["different"]
 

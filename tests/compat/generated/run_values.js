@@ -18,7 +18,7 @@ async function outcomeOf(action) {
 }
 
 async function serving(worker, action) {
-  await worker.register();
+  await (worker.register ? worker.register() : worker.declare()); // Release 0.3 has only the second.
   const served = worker.serve();
   try {
     return await action();

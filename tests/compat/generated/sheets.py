@@ -62,7 +62,7 @@ def generate(dice, case):
     below = dice.some(lambda: record(dice, [kinds.get(name, "Text") for name in columns]), 0, 5)
     below += section(dice, width) if dice.chance(15) else []
 
-    headings = sum(row[0].startswith("[") for row in above)
+    headings = sum(row[0].startswith("[") and row[0] != "[1]" for row in above)  # JSON is no heading.
     case.facts.add("several headings" if headings > 1 else "one heading" if headings else "no heading")
 
     separator, newline = dice.choice(",,,;;\t|"), dice.pick("\n", "\n", "\r\n", "\r")
