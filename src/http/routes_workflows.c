@@ -533,7 +533,7 @@ const struct route workflow_routes[] = {
 	{"POST", "/v1/instances/{id}/release", "releaseFiles", "Release the intermediate files of a completed instance", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/keep", "keepInstance", "Exempt an instance and its children from retention", control,
-	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	 .request = BODY(CONTROL), .response = "{warning?:string}", .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/unkeep", "unkeepInstance", "Let retention delete a kept instance again", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"GET", "/v1/instances/{id}/waiting", "explainInstance", "Explain why the calls of an instance wait", handle_native,

@@ -128,6 +128,7 @@ static void the_type_decides_what_a_cell_means(void **state)
 		{"Kind", "Tumor", ":\"tumor\"}"},
 		{"Kind", "tumor-", "row 2, column 2 (x)"},
 		{"File", "12", ":\"/12\"}"},
+		{"File", "{\"name\":\"a\"}", "expected File"},
 		{"Directory?", "d", ":\"/d/\"}"},
 		{"[File]", "[\"a\",\"b\"]", ":[\"/a\",\"/b\"]}"},
 		{"[File]", "a", "row 2, column 2 (x)"},
