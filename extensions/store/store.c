@@ -80,6 +80,7 @@ static void finish_work(void *context)
 	clusterd_extension_metric(store->extension, "rebuilds", store->rebuilds);
 	clusterd_extension_metric(store->extension, "sync_rounds", store->rounds);
 	clusterd_extension_metric(store->extension, "sync_bytes", store->sync_bytes);
+	first_copy_report(store);
 	work->done(work);
 }
 
@@ -134,16 +135,22 @@ void store_serve(struct store *store, const struct clusterd_rpc_message *message
 	work_submit(work_create(store, message->data, message->size, call), run, served);
 }
 
+/* `status --wait` asks for a round, because sync_interval may be longer than anyone would wait for the first copy. */
+static void handle_sync(struct store *store, const struct clusterd_rpc_message *message)
+{
+	if (store->is_pausing)
+		clusterd_timer_set(store->timer, 0);
+	clusterd_rpc_reply(store->extension, message->call, NULL, 0);
+}
+
 static void handle_client(void *context, const struct clusterd_rpc_message *message)
 {
 	static const struct {
 		const char *name;
 		void (*handle)(struct store *store, const struct clusterd_rpc_message *message);
-	} methods[] = {{"replicas", store_handle_replicas},
-	               {"forget", store_handle_forget},
-	               {"backup", store_handle_backup},
-	               {"handover", store_handle_handover},
-	               {"resume", store_handle_resume}};
+	} methods[] = {{"replicas", store_handle_replicas}, {"forget", store_handle_forget},
+	               {"backup", store_handle_backup},     {"sync", handle_sync},
+	               {"handover", store_handle_handover}, {"resume", store_handle_resume}};
 	for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
 		if (strcmp(message->method, methods[i].name) == 0) {
 			methods[i].handle(context, message);
@@ -165,6 +172,8 @@ static void handle_peer(void *context, const struct clusterd_rpc_message *messag
 	struct store *store = context;
 	if (strcmp(message->method, GREETING_METHOD) == 0) {
 		store_handle_greeting(store, message);
+	} else if (strcmp(message->method, WHOLE_METHOD) == 0) {
+		first_copy_handle_question(store, message);
 	} else if (strcmp(message->method, REPLICA_METHOD) != 0) {
 		clusterd_rpc_fail(store->extension, message->call, CLUSTERD_ERR_VERSION,
 		                  "the store on this node speaks only protocol " REPLICA_METHOD);
@@ -180,11 +189,14 @@ static void handle_peer(void *context, const struct clusterd_rpc_message *messag
 static void end_round(struct store *store, const struct clusterd_error *error)
 {
 	store_warn(store, "anti-entropy", error);
-	if (error->code == 0 && store->round.phase == ROUND_COMPLETE) {
+	bool complete = error->code == 0 && store->round.phase == ROUND_COMPLETE;
+	if (complete) {
 		store->rounds++;
 		store->rebuilding = false;
 	}
+	first_copy_round_ends(store, complete);
 	round_finish(&store->round);
+	store->is_pausing = true;
 	clusterd_timer_set(store->timer, store->sync_interval_ms);
 }
 
@@ -214,6 +226,7 @@ static void peer_replied(void *context, const struct clusterd_rpc_message *reply
 static void round_stepped(struct work *work)
 {
 	struct store *store = work->store;
+	first_copy_round_advances(store);
 	if (work->error.code != 0 || store->round.phase == ROUND_COMPLETE)
 		end_round(store, &work->error);
 	else
@@ -253,10 +266,12 @@ static void skip_round(struct work *work)
 
 static void purged(struct work *work)
 {
-	if (work->error.code == 0 && choose_peer(work->store))
-		work_submit(work, step_round, round_stepped);
-	else
+	if (work->error.code != 0 || !choose_peer(work->store)) {
 		skip_round(work);
+		return;
+	}
+	first_copy_round_begins(work->store);
+	work_submit(work, step_round, round_stepped);
 }
 
 static int set_aside(struct work *work)
@@ -280,12 +295,14 @@ static void start_round(void *context)
 {
 	struct store *store = context;
 	bool rebuild = store->stats.unreadable && can_rebuild(store);
+	store->is_pausing = false;
 	if (rebuild) {
 		clusterd_extension_log(store->extension, CLUSTERD_LOG_WARNING,
 		                       "%s is damaged; keeping it as store.db.damaged and copying the other replicas",
 		                       store->path);
 		store->rebuilding = true;
 		store->rebuilds++;
+		first_copy_begin(store);
 	}
 	work_submit(work_create(store, NULL, 0, NULL), rebuild ? set_aside : purge, purged);
 }
@@ -360,6 +377,7 @@ static void stop(void *state)
 	if (store->replica != NULL)
 		replica_destroy(store->replica);
 	round_finish(&store->round);
+	clusterd_request_cancel(store->first_copy.query);
 	if (store->member_watch != NULL)
 		clusterd_member_watch_destroy(store->member_watch);
 	backup_close(&store->backup);
@@ -403,6 +421,7 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 	}
 	store->replica = replica_create(&config);
 	store->timer = clusterd_timer_create(extension, start_round, store);
+	first_copy_start(store);
 	/* This opens the file and then starts the timer. */
 	work_submit(work_create(store, NULL, 0, NULL), purge, skip_round);
 	store_start_greetings(store);

@@ -9,12 +9,24 @@
 #define REPLICA_SERVICE "store.replica"
 #define REPLICA_METHOD "v1"
 #define GREETING_METHOD "greet"
+#define WHOLE_METHOD "whole"
 
 /* The backup that a client is reading. Only work items use it. */
 struct backup {
 	uint64_t number; /* 0: there is none */
 	int file;
 	int64_t used_ms;
+};
+
+/* See first_copy.c. The node relies on the numbers of the states. */
+struct first_copy {
+	enum { FIRST_COPY_WHOLE, FIRST_COPY_COPYING, FIRST_COPY_NEW } state;
+	int64_t missing; /* The millionths of the store that the current round has yet to copy. */
+	struct clusterd_timer *timer;
+	int64_t pause_ms;
+	struct clusterd_request *query; /* It reads the catalog's record. */
+	uint64_t question;              /* This call asks the round's peer whether it is whole. */
+	bool source_is_whole;
 };
 
 struct store {
@@ -30,7 +42,8 @@ struct store {
 
 	struct clusterd_timer *timer;
 	struct round round;
-	uint64_t peer; /* of the current or last round */
+	bool is_pausing; /* between two rounds */
+	uint64_t peer;   /* of the current or last round */
 	int64_t rounds;
 	int64_t sync_bytes;
 	int logged_code; /* of the last failure in the log */
@@ -42,6 +55,7 @@ struct store {
 	bool repairing;
 	bool rebuilding; /* the file was set aside, and no round has completed since */
 	int64_t rebuilds;
+	struct first_copy first_copy;
 
 	struct handover *handover; /* in progress */
 	int64_t frozen_until_ms;
@@ -90,6 +104,15 @@ void store_handle_greeting(struct store *store, const struct clusterd_rpc_messag
 /* These two queue work if it is needed, which then precedes all work that is queued later. */
 void store_save_roster(struct store *store);
 void store_check_clock(struct store *store);
+
+/* first_copy.c */
+void first_copy_start(struct store *store); /* before any other work is queued */
+void first_copy_begin(struct store *store); /* before the work that empties the replica is queued */
+void first_copy_report(struct store *store);
+void first_copy_handle_question(struct store *store, const struct clusterd_rpc_message *message);
+void first_copy_round_begins(struct store *store);
+void first_copy_round_advances(struct store *store); /* while no work item uses the round */
+void first_copy_round_ends(struct store *store, bool complete);
 
 /* handover.c */
 #define FROZEN_TEXT "the store is closed because its node is leaving the cluster; use another node"

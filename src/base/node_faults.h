@@ -35,13 +35,13 @@ enum node_fault {
 #define KEY_DISK_USER "disk-user" /* what has filled a disk */
 #define KEY_FAULT_NETWORK "net-fault"
 #define KEY_FAULT_FILE "file-fault"     /* the hash of a stored file that is not on a majority of the voters */
-#define KEY_FILE_BACKLOG "file-backlog" /* [files, bytes] that a server has yet to fetch */
+#define KEY_FILE_BACKLOG "file-backlog" /* [files, bytes] of a server's backlog, and then of all that it lacks */
 #define FAULT_DETAIL_MAX 130            /* bytes, since all that a node says of itself must fit in a datagram */
 
 /* These are no faults, but only the node knows them too. Each is "1" or absent. */
 #define KEY_HAS_FILES "files"
 #define KEY_HAS_UNRECORDED_FILES "new-files" /* which the table stored_file may lack */
-#define KEY_HAS_STORE "store"
+#define KEY_HAS_STORE "store" /* or another word, unless the replica is whole; see node/cluster/copies.c */
 
 /* A node with a hung disk cannot gossip. It sends this datagram instead, with its id in hex after the prefix. No protobuf
  * message begins with "w", whose wire type is 7. */

@@ -50,6 +50,8 @@ enum job_action {
 	/* Since version 10. */
 	JOB_ACTION_RETRY_LATEST, /* as JOB_ACTION_RETRY */
 	JOB_ACTION_SET_PRIORITY, /* `job`; `task` is the priority */
+	/* Since version 11. */
+	JOB_ACTION_SET_REPLICA, /* of the store: `node`, `node_name`, and as `task` its enum replica_record */
 	JOB_ACTION_END,
 };
 

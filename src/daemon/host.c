@@ -40,6 +40,7 @@ static void turn_end(void *context)
 {
 	struct host *host = context;
 	upkeep_turn(&host->upkeep);
+	host_report_copies(host);
 	node_turn(host->node);
 	file_keeper_turn(host->file_keeper);
 	tidings_turn(&host->tidings, host->node);

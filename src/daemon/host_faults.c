@@ -101,9 +101,27 @@ void host_review_faults(struct host *host)
 	review_pools(host);
 	review_room(host, room);
 	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
-	node_set_fault_detail(host->node, KEY_HAS_STORE, extensions_is_loaded(host->extensions, "store") ? "1" : "");
-	node_set_fault_detail(host->node, KEY_HAS_FILES,
-	                      replicator_is_empty(programs_replicator(host->programs)) ? "" : "1");
+}
+
+/* The numbers of the metric copy_state are those of extensions/store/store.h. An older store has no such metric. */
+static enum replica_report store_report(const struct host *host)
+{
+	static const enum replica_report states[] = {REPLICA_WHOLE, REPLICA_COPYING, REPLICA_NEW};
+	if (!extensions_is_loaded(host->extensions, "store"))
+		return REPLICA_NONE;
+	if (!extensions_is_running(host->extensions, "store"))
+		return REPLICA_FAILED;
+	uint64_t state = (uint64_t)extensions_metric(host->extensions, "store", "copy_state");
+	return state < sizeof states / sizeof *states ? states[state] : REPLICA_COPYING;
+}
+
+void host_report_copies(struct host *host)
+{
+	struct own_copies own = {.store = store_report(host),
+	                         .has_files = !replicator_is_empty(programs_replicator(host->programs))};
+	if (own.store == REPLICA_COPYING || own.store == REPLICA_NEW)
+		own.store_missing = (uint64_t)extensions_metric(host->extensions, "store", "copy_missing");
+	node_set_own_copies(host->node, own);
 }
 
 void host_faults_status(const struct host *host, struct buffer *out)

@@ -175,6 +175,7 @@ enum isolation_level host_isolation_level(const struct host *host); /* tries the
 
 /* host_faults.c */
 void host_review_faults(struct host *host);
+void host_report_copies(struct host *host); /* before each turn of the node */
 void host_protect_disk(void *context); /* the callback of protect_timer */
 void host_faults_status(const struct host *host, struct buffer *out);
 void host_announce_damage(struct host *host); /* after the loop has stopped, if that was the reason */

@@ -40,6 +40,29 @@ bool extensions_have_failed(const struct extensions *extensions)
 	return extension != NULL;
 }
 
+static const struct clusterd_extension *find_running(const struct extensions *extensions, const char *name)
+{
+	const struct clusterd_extension *extension = extensions != NULL ? TAILQ_FIRST(&extensions->loaded) : NULL;
+	while (extension != NULL && (extension->state != EXTENSION_RUNNING || strcmp(extension->name, name) != 0))
+		extension = TAILQ_NEXT(extension, entry);
+	return extension;
+}
+
+bool extensions_is_running(const struct extensions *extensions, const char *name)
+{
+	return find_running(extensions, name) != NULL;
+}
+
+int64_t extensions_metric(const struct extensions *extensions, const char *name, const char *metric)
+{
+	const struct clusterd_extension *extension = find_running(extensions, name);
+	for (size_t i = 0; extension != NULL && i < extension->metric_count; i++) {
+		if (strcmp(extension->metrics[i].name, metric) == 0)
+			return extension->metrics[i].value;
+	}
+	return 0;
+}
+
 void extensions_status(struct extensions *extensions, struct buffer *out)
 {
 	if (extensions != NULL)

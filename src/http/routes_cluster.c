@@ -375,6 +375,12 @@ const struct route cluster_routes[] = {
 	             "steps:[{process:string,instance:integer,ref:integer,only_here:boolean}],only_here:[string],"
 	             "bound_jobs:[string],host_paths:[string],volumes:[{job:string,name:string,task:integer}],"
 	             "copies:[{job:string,name:string,task:integer,state:string}],copies_known:boolean}"},
+	{"GET", "/v1/copies", "listCopies", "Show how many copies the data has, and which nodes may be lost", handle_native,
+	 .request = BODY(LIST_COPIES),
+	 .response = "Copies{kinds:[string],data:[{kind:string,name:string,whole:integer,wanted:integer,"
+	             "copies:[{node:string,id:integer?,state:string,entries_missing?:integer,files_missing?:integer,"
+	             "bytes_missing?:integer}]}],nodes:[{node:string,id:integer,state:string,may_lose:boolean,"
+	             "needed_for_quorum:boolean,last_copy_of:[{kind:string,name:string}]}]}"},
 	{"POST", "/v1/members/{name}/drain", "drainMember", "Move all tasks off a node, or cancel that", drain,
 	 .request = BODY(DRAIN_NODE),
 	 .parameters = PARAMETERS(MEMBER_NAME,

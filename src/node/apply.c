@@ -180,7 +180,8 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	arena_reset(&node->arena);
 	if (code == 0 &&
 	    (command.kind == COMMAND_CONFIGURATION || command.kind == COMMAND_NODE ||
-	     (command.kind == COMMAND_JOB_CONTROL && command.job_control.action == JOB_ACTION_END_AWAITING)))
+	     (command.kind == COMMAND_JOB_CONTROL && (command.job_control.action == JOB_ACTION_END_AWAITING ||
+	                                              command.job_control.action == JOB_ACTION_SET_REPLICA))))
 		node_tell(node, WAIT_CONFIGURATION, index);
 	if (code == 0 && command.kind == COMMAND_STORED_FILES)
 		uploads_recorded(node, index);

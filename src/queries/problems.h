@@ -12,6 +12,7 @@
 #define HEARTBEAT_ID "(SELECT id FROM job WHERE name = '" HEARTBEAT_JOB "' AND parent IS NULL AND state = 'running')"
 #define NOTICE_UNDELIVERED "(SELECT min(instance) FROM queue_entry WHERE queue = '" NOTICE_QUEUE "')"
 
+#define LOST_REPLICA_PROBLEM "SELECT remedy FROM problem WHERE kind = 'replica_lost' AND subject = ?1"
 #define NOTICE_STATE "SELECT " NOTICE_RECEIVER ", " NOTICE_UNDELIVERED
 #define HEARTBEAT_JOB_ID "SELECT " HEARTBEAT_ID
 #define NOTICE_STATUS \

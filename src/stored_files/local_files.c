@@ -157,7 +157,11 @@ bool replicator_begin_search(struct replicator *replicator, msec now, struct log
 	store->searched_as_voter &= position.votes;
 	store->search_position.votes &= position.votes;
 	bool lists_backlog = !store->searched || has_new_vote(store, position);
-	if (store->searching || (now < store->search_due && (!lists_backlog || store->search_failed)))
+	/* A file that was on a majority of the former voters may now be on one server, and the leader must learn of that. */
+	bool has_other_voters = position.configuration != store->search_position.configuration &&
+	                        position.applied >= position.configuration;
+	bool is_urgent = (lists_backlog || has_other_voters) && !store->search_failed;
+	if (store->searching || (now < store->search_due && !is_urgent))
 		return false;
 	if (!position.caught_up) {
 		store->was_behind = true;
@@ -167,7 +171,7 @@ bool replicator_begin_search(struct replicator *replicator, msec now, struct log
 	for (struct local_file *file = store->files; store->was_behind && file != NULL; file = file->hh.next)
 		use(file, now);
 	store->was_behind = false;
-	if (!lists_backlog && position.applied == store->settled_index) {
+	if (!lists_backlog && !has_other_voters && position.applied == store->settled_index) {
 		store->counted_until = now;
 		store->search_due = now + period(replicator, PERIOD_MS);
 		return false;

@@ -83,10 +83,19 @@ static void set_scarce(struct replicator *replicator, struct missing_file *file,
 	file->scarce = scarce;
 }
 
+/* Because of the delay, a file that arrives at once is never gossiped. */
+static void set_required(struct replicator *replicator, struct missing_file *file, bool required)
+{
+	if (file->required != required)
+		alarm_advance(replicator, &replicator->missing->gossip, replicator->now + GOSSIP_MS);
+	file->required = required;
+}
+
 static void forget(struct replicator *replicator, struct missing_file *file)
 {
 	set_in_backlog(replicator, file, false);
 	set_scarce(replicator, file, false);
+	set_required(replicator, file, false);
 	set_state(replicator, file, WAITING);
 	TAILQ_REMOVE(&replicator->missing->lists[WAITING], file, link);
 	HASH_DELETE(hh, replicator->missing->all, file);
@@ -119,7 +128,7 @@ size_t missing_update(struct replicator *replicator, const struct file_inventory
 			continue;
 		file = find_or_add(missing, id);
 		file->search = missing->searches;
-		file->required = file_ids_contain(&inventory->required, id);
+		set_required(replicator, file, file_ids_contain(&inventory->required, id));
 		set_scarce(replicator, file, file->scarce && file->required);
 		set_in_backlog(replicator, file, file->in_backlog || (to_backlog && (file->required || all_count)));
 		if (to_backlog ? file->state != IN_PROGRESS
@@ -221,14 +230,20 @@ static void gossip(struct replicator *replicator, void *owner)
 {
 	struct missing_files *missing = owner;
 	const struct file_backlog backlog = missing_backlog(replicator);
-	const struct missing_file *scarce = missing->all;
-	char text[48] = "";
-	while (scarce != NULL && !scarce->scarce)
-		scarce = scarce->hh.next;
-	if (backlog.files > 0) {
-		snprintf(text, sizeof text, "[%" PRIu64 ",%" PRIu64 "]", backlog.files, backlog.bytes);
-		alarm_set(replicator, &missing->gossip, replicator->now + GOSSIP_MS);
+	const struct missing_file *scarce = NULL;
+	uint64_t files = 0;
+	uint64_t bytes = 0;
+	char text[96] = "";
+	for (const struct missing_file *file = missing->all; file != NULL; file = file->hh.next) {
+		scarce = scarce == NULL && file->scarce ? file : scarce;
+		files += file->required;
+		bytes += file->required ? file->id.size : 0;
 	}
+	if (backlog.files > 0 || files > 0)
+		snprintf(text, sizeof text, "[%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", backlog.files,
+		         backlog.bytes, files, bytes);
+	if (backlog.files > 0)
+		alarm_set(replicator, &missing->gossip, replicator->now + GOSSIP_MS);
 	action_gossip(replicator, KEY_FILE_BACKLOG, text);
 	action_gossip(replicator, KEY_FAULT_FILE, scarce != NULL ? scarce->id.hash : "");
 }

@@ -88,6 +88,8 @@ class Api(NodeTest):
         self.assertIn(self.node.get("/v1/nodes")["items"][0]["drain"], ("draining", "drained"))
         self.assertTrue(self.node.get("/v1/members/solo/holdings")["vote"])
         self.refused(404, "not_found", "GET", "/v1/members/nobody/holdings")
+        [solo] = self.node.get("/v1/copies")["nodes"]
+        self.assertEqual((solo["may_lose"], solo["last_copy_of"][0]["kind"]), (False, "catalog"))
         self.node.post("/v1/members/solo/drain", {"cancel": True})
         self.node.post("/v1/members/solo/eligibility", {"eligible": True})
         self.node.post("/v1/members/solo/promote")

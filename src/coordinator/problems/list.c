@@ -121,6 +121,8 @@ static const struct kind {
 		"Start the servers that are down, and check the free space and --file-max of $S. If no node has the files, "
 		"restore them with `clusterctl backup restore --files`, "
 		"upload them again, or give them up with `clusterctl file forget`. To see which: clusterctl file list --missing"},
+	[PROBLEM_REPLICA_LOST] = {"replica_lost", false, true,
+		"Start a node named $S, and load the store there. To go on with fewer replicas, run: clusterctl store forget $W"},
 	[PROBLEM_CLOCK_WRONG] = {"clock_wrong", false, false,
 		"Synchronize the clocks, for example with NTP. If they are right, run: clusterctl time correct"},
 	[PROBLEM_CERTIFICATE] = {"certificate", true, true,

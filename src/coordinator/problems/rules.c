@@ -1,7 +1,6 @@
 /* See rules.h. */
 #include "coordinator/problems/rules.h"
 #include "coordinator/verdict.h"
-#include "base/size_text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -339,14 +338,6 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 	if (node->faults & FAULT_REPAIRED)
 		problem_add(list, PROBLEM_NODE_REPAIRED, node->name,
 		            "the node found damaged files, and has replaced them");
-	if (node->missing_files > 0)
-		problem_add(list, PROBLEM_FILES_MISSING, node->name,
-		            "the voter has yet to fetch %lld stored file%s (%s)", node->missing_files,
-		            node->missing_files == 1 ? "" : "s", SIZE_TEXT(node->missing_bytes));
-	if (node->scarce_file.size != 0)
-		problem_add(list, PROBLEM_FILES_AT_RISK, node->name,
-		            "the server lacks stored files that are not on a majority of the voters, such as %.*s",
-		            SLICE_ARGS(node->scarce_file));
 	if (node->full_pool.size != 0)
 		problem_add(list, PROBLEM_POOL_FULL, node->name, "%.*s", SLICE_ARGS(node->full_pool));
 	if (node->network_fault.size != 0)

@@ -82,19 +82,20 @@ struct node_facts {
 	bool disk_hangs;
 	bool outbound; /* no other machine connects to its address */
 	unsigned faults;
-	struct slice disk_fault, disk_user, network_fault, scarce_file, full_pool;
-	long long missing_files, missing_bytes; /* the backlog of a voter */
-	msec sync_ms;                           /* 0: its disk is not slow */
-	msec clock_ahead;                       /* of most servers; 0 if that is not known */
+	struct slice disk_fault, disk_user, network_fault, full_pool;
+	msec sync_ms;     /* 0: its disk is not slow */
+	msec clock_ahead; /* of most servers; 0 if that is not known */
 };
 void rule_node(struct problem_list *list, const struct node_facts *node);
-/* `time_ahead`: how far the cluster's time is ahead of the clocks. */
+struct copy_inventory;
+void rule_copies(struct problem_list *list, const struct copy_inventory *inventory);
 /* An extension reports a problem with the key PROBLEM_KEY_PREFIX + SUBJECT. Its lines are the cause and the remedy. */
 #define PROBLEM_KEY_PREFIX "clusterd/problems/"
 void rule_reported(struct problem_list *list, struct slice key, struct slice value);
 /* A relay of the SDKs counts its lost and unknown rows in the key OUTBOX_KEY_PREFIX + DATABASE, or in that of its job. */
 #define OUTBOX_KEY_PREFIX "outbox/undelivered/"
 void rule_outbox(struct problem_list *list, struct slice key, struct slice value);
+/* `time_ahead`: how far the cluster's time is ahead of the clocks. */
 void rule_cluster(struct problem_list *list, bool paused, msec time_ahead);
 
 #endif

@@ -93,11 +93,13 @@ static void take_found(struct problem_tracker *tracker, struct tracker_moment mo
 static void take_absent(struct problem_tracker *tracker, struct tracker_moment moment, struct sighting *sighting,
                         size_t *ended, struct problem_rows *changes)
 {
-	/* Crashes end with a rollout, or after a quiet period of their own. A backlog of files only shrinks. */
+	/* Crashes end with a rollout, or after a quiet period of their own. A backlog of files only shrinks,
+	 * and a replica that was replaced stays so. */
 	bool may_flap = sighting->stored == NULL ||
 	                !(is_recorded_failure(sighting->stored) ||
 	                  (tracker->is_repaired != NULL && tracker->is_repaired(tracker->context, sighting->stored)) ||
 	                  slice_is(sighting->stored->kind, problem_kind_name(PROBLEM_FILES_MISSING)) ||
+	                  slice_is(sighting->stored->kind, problem_kind_name(PROBLEM_REPLICA_LOST)) ||
 	                  slice_is(sighting->stored->kind, problem_kind_name(PROBLEM_SERVICE_CRASHING)));
 	if (may_flap && moment.now - sighting->last_seen < moment.after / 3)
 		return;

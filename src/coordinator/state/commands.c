@@ -9,6 +9,7 @@
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/cluster/former_nodes.h"
+#include "coordinator/state/cluster/store_replicas.h"
 #include "coordinator/state/instances/chunks.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/fork.h"
@@ -41,6 +42,8 @@ static int apply_node(struct machine *machine, const struct command *command)
 	int code = gone ? 0 : volumes_follow_name(machine, row.id, row.name);
 	if (code == 0)
 		code = former_nodes_note(machine, &row);
+	if (code == 0)
+		code = store_replicas_note_node(machine, &row);
 	if (code != 0)
 		return code;
 	if (gone)

@@ -134,6 +134,7 @@ struct machine {
 	struct session *dirty_sessions;
 	bool services_dirty; /* a dirty job or allocation may show in the views `endpoint` and `route` */
 	uint64_t services_version;
+	struct buffer store_replicas; /* see cluster/store_replicas.h */
 	struct job *dirty_jobs;              /* those that are over are released when they are written */
 	struct allocation *dirty_allocations; /* these too */
 	struct job_news *job_news, *job_news_last; /* of jobs, for the calls that have begun them; empty between commands */

@@ -24,6 +24,7 @@
 #include "coordinator/state/jobs/service_settings.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/cluster/setting_text.h"
+#include "coordinator/state/cluster/store_replicas.h"
 #include "coordinator/state/workload.h"
 
 #include <assert.h>
@@ -251,6 +252,8 @@ static int load_numbers(struct machine *machine)
 	int code = catalog_finished_count(machine->catalog, &machine->finished_count);
 	if (code == 0)
 		code = machine_clock_load(machine);
+	if (code == 0)
+		code = store_replicas_load(machine);
 	return code != 0 ? code : catalog_settings(machine->catalog, setting_loaded, machine);
 }
 
@@ -346,6 +349,7 @@ void machine_destroy(struct machine *machine)
 	buffer_finish(&machine->scratch);
 	buffer_finish(&machine->progressed_projects);
 	buffer_finish(&machine->detail);
+	buffer_finish(&machine->store_replicas);
 	mem_free(machine->effects);
 	mem_free(machine);
 }

@@ -84,6 +84,8 @@ static const struct request_handler handlers[] = {
 	[BODY(DIAGNOSE)] = {.handle = request_local, .service = HOST_DOCTOR},
 	[BODY(CREATE_LOGIN_CODE)] = {.handle = request_local, .service = HOST_LOGIN},
 	[BODY(LIST_HOLDINGS)] = {.handle = request_list_holdings},
+	[BODY(LIST_COPIES)] = {.handle = request_list_copies},
+	[BODY(FORGET_REPLICA)] = {.handle = request_forget_replica, .audit = {"store forget", "member"}},
 	[BODY(HAND_OVER_FILES)] = {.handle = request_hand_over_files, .audit = {"member hand over", NULL}},
 	[BODY(LEAVE)] = {.handle = request_leave, .audit = {"member leave", NULL}},
 	[BODY(REMOVE)] = {.handle = request_remove, .audit = {"member remove", "member"}},

@@ -83,6 +83,10 @@ void request_hand_over_files(const struct request *request);
 
 /* requests_holdings.c */
 void request_list_holdings(const struct request *request);
+
+/* requests_copies.c */
+void request_list_copies(const struct request *request);
+void request_forget_replica(const struct request *request);
 bool request_members_forwarded(const struct request *request);
 void request_members(const struct request *request);
 

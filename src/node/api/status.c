@@ -1,4 +1,5 @@
 #include "node/api/forward.h"
+#include "node/api/joining.h"
 
 #include "base/json.h"
 #include "base/json_writer.h"
@@ -55,52 +56,6 @@ struct log_position node_log_position(const struct node *node)
 	                             .votes = cluster_has_vote(node, node->id)};
 }
 
-/* No other server can have a file that it lacks, so its start need not wait for a search. */
-static bool is_only_server(const struct node *node)
-{
-	struct file_peer servers[FILE_PEERS_MAX];
-	return node->leader && node_cluster_view(node).servers(node, servers) == 1;
-}
-
-static struct file_backlog file_backlog(const struct node *node)
-{
-	if (node->agent || node->host->calls.file_backlog == NULL)
-		return (struct file_backlog){.known = true};
-	struct file_backlog backlog = node->host->calls.file_backlog(node->context);
-	if (cluster_has_vote(node, node->id))
-		backlog.known = backlog.known_as_voter || is_only_server(node);
-	return backlog;
-}
-
-/* What a ready node still lacks before another server may be taken away, or "". Neither the vote nor readiness can wait
- * for the files, because fetching needs them. */
-static const char *waiting_for(const struct node *node, struct file_backlog backlog)
-{
-	if (backlog.files > 0)
-		return "files";
-	if (cluster_awaits_vote(node))
-		return "vote";
-	return backlog.known ? "" : "file_search";
-}
-
-bool node_has_joined(const struct node *node)
-{
-	return node_ready(node) && waiting_for(node, file_backlog(node))[0] == '\0';
-}
-
-static void status_files(const struct node *node, struct buffer *out)
-{
-	const struct file_backlog backlog = file_backlog(node);
-	const char *failure = backlog.search_failed ? "the search for stored files has failed; see the node's log"
-	                                            : backlog.failure;
-	if (node_ready(node) && !node_has_joined(node))
-		status_text(out, "waiting_for", waiting_for(node, backlog));
-	status_number(out, "files_missing", backlog.files);
-	status_number(out, "files_missing_bytes", backlog.bytes);
-	if (failure != NULL)
-		status_text(out, "files_error", failure);
-}
-
 const char *status_state(const struct node *node)
 {
 	if (node->leader)
@@ -151,7 +106,7 @@ void status_print(struct node *node, struct buffer *out)
 	cluster_status_members(node, out);
 	replica_status_writes(node, out);
 	calls_status_unserved(node, out);
-	status_files(node, out);
+	joining_status(node, out);
 	node->host->process.status(node->context, out);
 	buffer_append_char(out, '}');
 }

@@ -414,6 +414,8 @@ void cluster_turn(struct node *node, msec now)
 		roster_turn(node, now);
 	if (node->leader && node->ready && !node->failed)
 		tls_policy_lead(node, now);
+	if (node->leader && node->ready && !node->failed)
+		copies_lead(node);
 }
 
 msec cluster_deadline(const struct node *node)

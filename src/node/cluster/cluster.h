@@ -4,6 +4,7 @@
 #define CLUSTERD_NODE_CLUSTER_CLUSTER_H
 
 #include "node/cluster/contact.h"
+#include "node/cluster/copies.h"
 #include "node/cluster/only_selected.h"
 #include "node/cluster/outbound.h"
 #include "node/node_internal.h"
@@ -55,6 +56,7 @@ void cluster_vote_saved(struct node *node);
 bool cluster_entered(const struct node *node); /* this node takes part in its cluster */
 
 /* cluster_status.c */
+void cluster_status_catalog(const struct node *node, struct buffer *out); /* what a server has yet to receive */
 void cluster_status_comparison(const struct node *node, struct buffer *out);
 void cluster_status_disks(const struct node *node, struct buffer *out);
 void cluster_status_members(const struct node *node, struct buffer *out);

@@ -129,6 +129,19 @@ void node_note_snapshot_progress(struct node *node, uint64_t received, uint64_t 
 	node->cluster->snapshot_size = size;
 }
 
+void cluster_status_catalog(const struct node *node, struct buffer *out)
+{
+	const struct cluster *cluster = node->cluster;
+	if (node->agent || node_ready(node))
+		return;
+	if (node->installing)
+		status_number(out, "catalog_missing_bytes", 0);
+	else if (raft_receives_snapshot(node->raft) && cluster->snapshot_size >= cluster->snapshot_received)
+		status_number(out, "catalog_missing_bytes", cluster->snapshot_size - cluster->snapshot_received);
+	else if (replica_entries_missing(node) > 0)
+		status_number(out, "catalog_missing_entries", replica_entries_missing(node));
+}
+
 static void tell_snapshot(const struct node *node, struct error *problem)
 {
 	const double mib = 1 << 20;

@@ -100,6 +100,7 @@ struct cluster {
 	struct autopilot autopilot;
 	struct leave leave;
 	struct tls_state tls;
+	struct copies_state copies;
 };
 
 /* cluster.c */

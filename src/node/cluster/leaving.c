@@ -78,7 +78,7 @@ static bool request_has_expired(const struct node *node, msec now)
 {
 	const struct leave *leave = &node->cluster->leave;
 	struct gossip_member self;
-	bool has_store = gossip_find(node->gossip, node->id, &self) && cluster_number(&self, KEY_HAS_STORE, 1) == 1;
+	bool has_store = gossip_find(node->gossip, node->id, &self) && gossip_value(&self, KEY_HAS_STORE, &(struct slice){0});
 	return now >= leave->expires_at || (has_store && now >= leave->requested_at + LEAVE_STORE_MS);
 }
 

@@ -16,6 +16,7 @@ void node_set_faults(struct node *node, unsigned faults)
 {
 	struct gossip_member self;
 	char text[12];
+	copies_announce(node);
 	if (node->failed || !gossip_find(node->gossip, node->id, &self) ||
 	    cluster_number(&self, KEY_FAULTS, UINT32_MAX) == faults)
 		return;
@@ -101,13 +102,6 @@ static void look_at_node(const struct node *node, const struct node_use *use, wo
 		gossip_value(&member, KEY_FAULT_NETWORK, &facts.network_fault);
 		if (versions_current(node) >= FEATURE_POOLS)
 			gossip_value(&member, KEY_FAULT_POOL, &facts.full_pool);
-		gossip_value(&member, KEY_FAULT_FILE, &facts.scarce_file);
-		struct slice backlog;
-		if (cluster_has_vote(node, use->id) && gossip_value(&member, KEY_FILE_BACKLOG, &backlog) &&
-		    json_check(backlog, NULL) == 0) {
-			facts.missing_files = json_number(json_at(backlog, 0));
-			facts.missing_bytes = json_number(json_at(backlog, 1));
-		}
 		msec away = gossip_is_live(&member) ? 0 : node->host->clock.now(node->context) - member.since;
 		facts.excused = use->drain == DRAIN_DONE && (member.state != GOSSIP_ALIVE || !use->alive) &&
 		                away < machine_settings(node->machine)->problem_quiet;
@@ -159,5 +153,9 @@ void cluster_find_problems(const struct node *node, work_awaits_node *is_awaited
 			look_at_node(node, use, is_awaited, list);
 	}
 	look_at_awaited_nodes(node, list);
+	struct copy_inventory inventory = {0};
+	copies_take_inventory(node, &inventory);
+	rule_copies(list, &inventory);
+	inventory_finish(&inventory);
 	rule_cluster(list, machine_settings(node->machine)->paused, node_time(node) - node_wall(node));
 }

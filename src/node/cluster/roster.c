@@ -547,6 +547,7 @@ void roster_begin_term(struct node *node)
 {
 	struct autopilot *autopilot = &node->cluster->autopilot;
 	forget(node);
+	copies_begin_term(node);
 	autopilot->leader_since = node->host->clock.now(node->context);
 	autopilot->roster_changed = true;
 	autopilot->displaced = 0;

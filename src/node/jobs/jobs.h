@@ -79,6 +79,8 @@ void host_paths_write_of_node(const struct node *node, const struct node_use *us
 struct json_writer;
 bool drains_job_needs(const struct node *node, const struct job *job, uint64_t member);
 bool volume_stamps_write_copies(const struct node *node, const struct node_use *use, struct json_writer *json);
+/* Adds every volume of the catalog. Returns 0, or the catalog's error. */
+int volume_stamps_add_to_inventory(struct node *node, struct copy_inventory *inventory);
 
 /* plan.c */
 /* Prints, as JSON, what running the jobs of a registration would change. */

@@ -262,6 +262,33 @@ int volume_stamps_find_problems(struct node *node, struct problem_list *list)
 	return catalog_volumes_each(node->catalog, look_at_volume, &(struct search){node, list});
 }
 
+/* --- the inventory ------------------------------------------------------------------------------------------------ */
+
+struct counting {
+	struct node *node;
+	struct copy_inventory *inventory;
+};
+
+/* A node that has not sent its list yet is believed to have its volumes. */
+static void add_to_inventory(void *context, const struct catalog_volume *volume, const char *name,
+                             const struct volume_stamp *stamp)
+{
+	const struct counting *counting = context;
+	const struct node_use *use = homes_live_node(counting->node, name);
+	struct catalog_volume_row row;
+	char text[LABEL_SIZE];
+	struct slice label = label_of(volume, text);
+	bool is_on_disk = !has_current_list(counting->node, use) ||
+	                  volume_judge(stamp->versions[0], copy_on(counting->node, use, label)) != VOLUME_MISSING;
+	catalog_volume_read(counting->node->catalog, volume, &row);
+	inventory_add_volume(counting->inventory, label, name, is_on_disk, row.moving_to);
+}
+
+int volume_stamps_add_to_inventory(struct node *node, struct copy_inventory *inventory)
+{
+	return catalog_volumes_each(node->catalog, add_to_inventory, &(struct counting){node, inventory});
+}
+
 void volume_stamps_wake(struct placing *placing, bool assigned)
 {
 	state_of(placing)->is_due = true;

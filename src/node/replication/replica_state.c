@@ -93,6 +93,13 @@ bool replica_caught_up(const struct node *node)
 	       machine_applied_index(node->machine) >= node->replica->caught_up_at;
 }
 
+uint64_t replica_entries_missing(const struct node *node)
+{
+	uint64_t target = node->replica->caught_up_at;
+	uint64_t applied = machine_applied_index(node->machine);
+	return target != UINT64_MAX && target > applied ? target - applied : 0;
+}
+
 bool node_settled(const struct node *node)
 {
 	return !machine_is_open(node->machine) && !catalog_committing(node->catalog);

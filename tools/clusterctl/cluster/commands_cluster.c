@@ -11,12 +11,20 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--wait", NULL, NULL,
-                                 "wait until the node is ready, and a server has its vote and its stored files"},
+                                 "wait until the node is ready, and has its vote, its stored files and its first copy "
+                                 "of the store"},
 				{"--follow", "-f", NULL,
                                  "print the state, leader and term as a line of JSON, and again on every change"},
 				{"--all", NULL, NULL, "show every field on a terminal, instead of a summary"},
 			},
 		.run = run_status,
+	},
+	{
+		.words = "copies",
+		.usage = "",
+		.summary = "show how many copies the cluster's data has, and which nodes may be lost",
+		.example = "clusterctl copies",
+		.run = run_copies,
 	},
 	{
 		.words = "ui",

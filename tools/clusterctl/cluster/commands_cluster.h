@@ -11,6 +11,7 @@ extern const struct command_topic commands_cluster;
 int await_status(struct context *context, struct slice *ret_status);
 int check_joined(struct context *context, struct slice status);
 int run_status(struct context *context, const struct arguments *arguments);
+int run_copies(struct context *context, const struct arguments *arguments);
 int run_ui(struct context *context, const struct arguments *arguments);
 int run_member_list(struct context *context, const struct arguments *arguments);
 int run_member_leave(struct context *context, const struct arguments *arguments);

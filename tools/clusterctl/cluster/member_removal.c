@@ -1,5 +1,6 @@
 /* `member leave` and `member remove`. Both say which node goes, and what goes with it. */
 #include "ask.h"
+#include "copies.h"
 #include "default_node.h"
 #include "files.h"
 #include "holdings.h"
@@ -153,6 +154,7 @@ int run_member_leave(struct context *context, const struct arguments *arguments)
 		                 name);
 	if (by_chance)
 		print_error("warning: no node was named, so this applies to %s, the first that responded", name);
+	warn_of_last_copies(context, copies_of(context), name, true);
 	holdings_print(context, holdings, "tasks", "tasks that end when it leaves");
 	holdings_print(context, holdings, "steps", "steps that end when it leaves");
 	holdings_print(context, holdings, "only_here", "steps that no other node can run");
@@ -190,10 +192,12 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 	if (code != 0)
 		return code;
 	struct slice holdings = holdings_of(context, name);
+	struct slice copies = copies_of(context);
 	code = remove_all_named(context, name);
 	if (code != 0)
 		return code;
 	fprintf(stderr, "removed the failed member %s\n", name);
+	warn_of_last_copies(context, copies, name, false);
 	bool checked = warn_of_lost_files(context, name);
 	if (json_get_bool(holdings, "alive") && json_get_bool(holdings_of(context, name), "alive")) {
 		print_error("warning: another member named %s counts as alive, so it stays. Use `member leave` on it, "

@@ -1,5 +1,6 @@
 /* `clusterctl store`: a client of the store extension's RPC service, whose requests and replies are netstrings. */
 #include "ask.h"
+#include "cluster/copies.h"
 #include "safe_streams.h"
 #include "values.h"
 
@@ -173,11 +174,47 @@ int run_store_replicas(struct context *context, const struct arguments *argument
 	return EXIT_DONE;
 }
 
+/* The name of a node that runs the store, or NULL. */
+static const char *running_replica(struct context *context)
+{
+	JSON_EACH (copy, copies_of_kind(copies_of(context), "store")) {
+		if (json_is(json_get(copy, "state"), "whole") || json_is(json_get(copy, "state"), "copying"))
+			return json_keep(&context->arena, json_get(copy, "node"));
+	}
+	return NULL;
+}
+
+/* The replicas keep a list for the consistency levels, which needs no quorum. The catalog keeps one for the inventory, which
+ * outlasts the replicas. Either list may lack the node. */
 int run_store_forget(struct context *context, const struct arguments *arguments)
 {
-	if (!check_text(arguments->values[0], "the node"))
+	const char *node = arguments->values[0];
+	const char *other;
+	bool answered;
+	if (!check_text(node, "the node"))
 		return EXIT_USAGE;
-	return call_method(context, NULL, "forget", slice_of(arguments->values[0]));
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	code = ask_service(context, NULL, "store", "forget", slice_of(node), &answered);
+	if (answered && code == ERR_NOT_FOUND && (other = running_replica(context)) != NULL)
+		code = ask_service(context, other, "store", "forget", slice_of(node), &answered);
+	if (!answered)
+		return report(context);
+	const struct error refusal = context->error;
+	int recorded = try_ask_within(context, msec_earlier(context->timeout, LEADER_RESPONSE_MS),
+	                              REQUEST(forget_replica, ForgetReplica, .member = unconst(node)), NULL);
+	bool is_unknown = recorded == ERR_NOT_FOUND || recorded == ERR_UNSUPPORTED || recorded == ERR_INVALID ||
+	                  recorded == ERR_VERSION;
+	if (code == 0 && recorded != 0 && !is_unknown)
+		print_error("warning: the leader still expects this replica, so repeat the command later: %s",
+		            context->error.text);
+	if (code == 0 || (recorded == 0 && code != ERR_TIMEOUT))
+		return EXIT_DONE;
+	print_error("%s", refusal.text);
+	if (code == ERR_NOT_FOUND)
+		print_error("load the store on this node with `clusterctl extension load store`");
+	return code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
 }
 
 static int cannot_write(const char *path)

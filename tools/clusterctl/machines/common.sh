@@ -70,10 +70,12 @@ package_version() {
 	dpkg-deb -f clusterd.deb Version
 }
 
-# Without --timeout, the command waits for as long as stored files keep arriving.
+# Without --timeout, the command waits for as long as data keeps arriving.
 await_node() {
 	ctl --timeout "$patience" status --wait >/dev/null && return
-	case $(status_of waiting_for) in file*) ctl status --wait >/dev/null && return ;; esac
+	case $(ctl status -o json 2>/dev/null) in
+	*'"waiting_for":"file'* | *'"waiting_for":"store'* | *'"catalog_missing_'*) ctl status --wait >/dev/null && return ;;
+	esac
 	journalctl -u clusterd --no-pager -n 10 -o cat >&2 || :
 	fail "the node did not become ready; see journalctl -u clusterd there"
 }

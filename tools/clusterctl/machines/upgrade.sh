@@ -17,6 +17,7 @@ for voter in $voters; do
 	status=$(ctl --address "${voter#*=}" status --wait -o json) || not_ready=yes
 	case $status in # A client before release 0.9 succeeds in this case.
 	*'"waiting_for":"file'*) fail "the voter ${voter%%=*} has not fetched all stored files; see status --wait there" ;;
+	*'"waiting_for":"store'*) fail "the voter ${voter%%=*} does not have its first copy of the store; see status --wait there" ;;
 	esac
 	[ -z "${not_ready:-}" ] || fail "the voter ${voter%%=*} is down or not ready; start it, or remove it with member remove"
 done

@@ -2,6 +2,7 @@
 #include "coordinator/state/jobs/internal.h"
 
 #include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/cluster/store_replicas.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
 #include "coordinator/state/jobs/job_arrays.h"
 #include "coordinator/state/jobs/networks.h"
@@ -25,6 +26,8 @@ int apply_job_control(struct machine *machine, const struct command *command, st
 		return networks_set_tunnel(machine, control);
 	if (control->action == JOB_ACTION_SET_RESOURCES)
 		return node_use_set_resources(machine, control);
+	if (control->action == JOB_ACTION_SET_REPLICA)
+		return store_replicas_set(machine, control);
 	if (control->action == JOB_ACTION_END_AWAITING)
 		return awaited_nodes_remove(machine, control->node_name);
 	if (control->action == JOB_ACTION_STAMP_VOLUMES)

@@ -1,0 +1,128 @@
+/* The inventory of the cluster's data. For each kind of data, it says which members should have a copy, which have a whole
+ * one now, and what is on its way. Everything that tells an operator "safe to go on" reads it: `clusterctl copies`,
+ * `status --wait`, the problems about copies, `member leave` and `member remove`, and backups.
+ *
+ * It is a pure function of facts about the members, which node/cluster/copies.c collects. It replicates nothing. Members are
+ * told apart by id, because a rebuilt node has the name of its predecessor but none of its data. */
+#ifndef CLUSTERD_COORDINATOR_COPIES_INVENTORY_H
+#define CLUSTERD_COORDINATOR_COPIES_INVENTORY_H
+
+#include "base/arena.h"
+#include "base/buffer.h"
+
+#include <stdint.h>
+
+/* A new kind also needs data in tests/cluster/backup/server_recipes.sh, which fails without it. */
+enum data_kind { DATA_CATALOG, DATA_STORED_FILES, DATA_STORE, DATA_VOLUME, DATA_KIND_COUNT };
+
+enum copy_state {
+	COPY_WHOLE,
+	COPY_ARRIVING, /* The member runs, and lacks some of the data. */
+	COPY_UNLOADED, /* The member runs without the extension that serves its copy. */
+	COPY_DOWN,     /* The member does not respond, and may return with its copy. */
+	COPY_MISSING,  /* The member runs, but its disk does not have the data, and nothing is sending it. */
+	COPY_GONE,     /* The member was removed or replaced. */
+};
+
+enum member_presence { MEMBER_LIVE, MEMBER_DOWN, MEMBER_GONE };
+
+/* What a member says of its replica of the store. */
+enum replica_report {
+	REPLICA_NONE,
+	REPLICA_FAILED,  /* The extension could not be loaded. */
+	REPLICA_NEW,     /* The replica began empty, and has not learned yet whether the cluster has a whole one. */
+	REPLICA_COPYING, /* The replica has yet to get its first copy from a whole one. */
+	REPLICA_WHOLE,
+};
+
+/* What the catalog remembers of a member's replica, also after the member has gone. The numbers are stored in the log. */
+enum replica_record {
+	RECORD_NONE,
+	RECORD_COPYING,
+	RECORD_FIRST, /* No replica had data that this one could copy, so it may call itself whole. */
+	RECORD_WHOLE,
+};
+
+struct file_count {
+	uint64_t files, bytes;
+};
+
+struct member_facts {
+	uint64_t id;
+	const char *name;
+	enum member_presence presence;
+	bool is_server, votes;
+
+	bool has_log; /* The server keeps up with the leader's log. */
+	uint64_t entries_missing;
+
+	bool has_files;            /* It has at least one stored file. */
+	bool is_joining;           /* It does not know yet which stored files it lacks. */
+	struct file_count missing; /* The referenced files that it lacks. */
+	struct file_count backlog; /* The files that `status --wait` waits for on it. */
+	struct slice scarce_file;  /* The hash of a file that it lacks, and that no majority has. */
+
+	enum replica_report store;
+	enum replica_record record;
+};
+
+struct data_copy {
+	const struct member_facts *member;
+	enum copy_state state;
+	bool has_data; /* The member has some of the data, or had some when it last ran. */
+};
+
+/* The catalog, all stored files, the store, or one volume. */
+struct data_set {
+	enum data_kind kind;
+	const char *name;
+	struct data_copy *copies;
+	size_t count;
+	struct data_set *next;
+};
+
+/* All zero is empty. Add the members, and then call inventory_count. */
+struct copy_inventory {
+	struct arena arena;
+	struct member_facts *members;
+	size_t member_count, member_capacity;
+	bool has_records; /* The cluster's version records the replicas of the store. */
+	struct data_set *first, *last;
+};
+
+/* Returns the facts to fill in, which are valid until the next call. The name is copied. */
+struct member_facts *inventory_add_member(struct copy_inventory *inventory, uint64_t id, struct slice name);
+struct member_facts *inventory_find_member(const struct copy_inventory *inventory, uint64_t id); /* or NULL */
+/* Lists the catalog, and the stored files and the store if the cluster has any. No member can be added afterwards. */
+void inventory_count(struct copy_inventory *inventory);
+/* A volume belongs to the member that has the name `node` now. `target` is the node to which it is moving, or "". */
+void inventory_add_volume(struct copy_inventory *inventory, struct slice name, const char *node, bool is_on_disk,
+                          const char *target);
+void inventory_finish(struct copy_inventory *inventory);
+
+const struct data_set *inventory_find(const struct copy_inventory *inventory, enum data_kind kind); /* or NULL */
+size_t data_whole_copies(const struct data_set *data);
+size_t data_wanted_copies(const struct data_set *data);
+/* Whether the member may have some of this data, while no other running member has all of it. */
+bool data_depends_on(const struct data_set *data, const struct member_facts *member);
+/* Whether the other voters that have the log are too few for a quorum. */
+bool inventory_quorum_needs(const struct copy_inventory *inventory, const struct member_facts *member);
+bool inventory_may_lose(const struct copy_inventory *inventory, const struct member_facts *member);
+
+/* The running member that has taken the name of this one, or NULL. */
+const struct member_facts *inventory_successor(const struct copy_inventory *inventory,
+                                               const struct member_facts *member);
+
+/* replicas.c. These need only the members. */
+
+/* What the catalog should record of the member's replica. */
+enum replica_record replicas_decide(const struct copy_inventory *inventory, const struct member_facts *member);
+/* Whether the member's replica lacks its first copy, and can expect to get it. */
+bool replicas_awaits_copy(const struct copy_inventory *inventory, const struct member_facts *member);
+/* Whether an earlier member of its name had a replica, and this member has no whole one. */
+bool replicas_lacks_predecessors(const struct copy_inventory *inventory, const struct member_facts *member);
+
+/* print.c: the response to ListCopies. */
+void inventory_print(const struct copy_inventory *inventory, struct buffer *out);
+
+#endif

@@ -1,0 +1,86 @@
+/* The problems of replicated data that has fewer copies than it should. They follow from the inventory alone.
+ *
+ * A member that is merely down raises none of them, because node_unreachable tells of it, and its copies may return with it.
+ * A volume has one copy by design. */
+#include "base/shell_word.h"
+#include "base/size_text.h"
+#include "coordinator/copies/inventory.h"
+#include "coordinator/problems/rules.h"
+
+#include <inttypes.h>
+
+static void rule_server_files(struct problem_list *list, const struct data_set *files,
+                              const struct member_facts *server)
+{
+	const struct slice name = slice_of(server->name);
+	if (server->votes && server->backlog.files > 0)
+		problem_add(list, PROBLEM_FILES_MISSING, name,
+		            "the voter has yet to fetch %" PRIu64 " stored file%s (%s)", server->backlog.files,
+		            server->backlog.files == 1 ? "" : "s", SIZE_TEXT((long long)server->backlog.bytes));
+	if (server->scarce_file.size != 0) {
+		problem_add(list, PROBLEM_FILES_AT_RISK, name,
+		            "the server lacks stored files that are not on a majority of the voters, such as %.*s",
+		            SLICE_ARGS(server->scarce_file));
+		return;
+	}
+	/* `status --wait` and files_missing already hold the operator back while a server joins. */
+	if (server->is_joining || server->backlog.files > 0 || data_whole_copies(files) != 1)
+		return;
+	const struct data_copy *whole = files->copies;
+	while (whole->state != COPY_WHOLE)
+		whole++;
+	problem_remedy(list,
+	               problem_add(list, PROBLEM_FILES_AT_RISK, name,
+	                           "only %s has all stored files, because this server lags", whole->member->name),
+	               "Do not stop or wipe %s until this has ended. Start the servers that are down, and check the "
+	               "link and the disk of %s. See: clusterctl copies",
+	               whole->member->name, server->name);
+}
+
+static void rule_lost_replica(struct problem_list *list, const struct copy_inventory *inventory,
+                              const struct data_set *store, const struct member_facts *former)
+{
+	const struct member_facts *successor = inventory_successor(inventory, former);
+	bool is_copying = successor != NULL && successor->store >= REPLICA_NEW;
+	size_t whole = data_whole_copies(store);
+	struct buffer word = BUFFER_EMPTY;
+	shell_word_append(&word, former->name);
+	const char *name = buffer_string(&word);
+	struct problem *problem = problem_add(list, PROBLEM_REPLICA_LOST, slice_of(former->name),
+	                                      "a replica of the store has gone with the former member of this name; "
+	                                      "%zu of %zu replicas are whole and "
+	                                      "running",
+	                                      whole, data_wanted_copies(store));
+	if (whole == 0)
+		problem_remedy(list, problem,
+		               "Start a node that has a replica, and load the store there, or restore the store from a "
+		               "backup as the manual's page on the store shows. To give up this replica's data, run: "
+		               "clusterctl store forget %s",
+		               name);
+	else if (is_copying)
+		problem_remedy(list, problem,
+		               "Do not stop or wipe another replica until %s has its first copy. `clusterctl status "
+		               "--wait` on %s shows the progress.",
+		               former->name, former->name);
+	else if (successor != NULL)
+		problem_remedy(list, problem,
+		               "Do not wipe another replica. If %s should have none, use `clusterctl store forget %s`. "
+		               "Otherwise run: clusterctl extension load store --node %s",
+		               former->name, name, name);
+	buffer_finish(&word);
+}
+
+void rule_copies(struct problem_list *list, const struct copy_inventory *inventory)
+{
+	const struct data_set *files = inventory_find(inventory, DATA_STORED_FILES);
+	const struct data_set *store = inventory_find(inventory, DATA_STORE);
+	for (size_t i = 0; files != NULL && i < files->count; i++) {
+		if (files->copies[i].state == COPY_ARRIVING)
+			rule_server_files(list, files, files->copies[i].member);
+	}
+	/* Without records, `store forget` could not end the problem. */
+	for (size_t i = 0; store != NULL && inventory->has_records && i < store->count; i++) {
+		if (store->copies[i].state == COPY_GONE)
+			rule_lost_replica(list, inventory, store, store->copies[i].member);
+	}
+}
