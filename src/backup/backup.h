@@ -261,6 +261,10 @@ int backup_save_as(struct backup *backup, const char *name, backup_download *fil
 
 int backup_save_files(struct backup *backup); /* fills BACKUP_FILES_DIRECTORY for the catalog in the stage */
 
+/* ---- save_store.c ---- */
+
+int backup_save_store(struct backup *backup); /* as BACKUP_STORE in the stage, if the cluster has a store */
+
 /* ---- cluster_download.c ---- */
 
 struct file_ids;

@@ -29,8 +29,6 @@ int backup_save_as(struct backup *backup, const char *name, backup_download *fil
 	return code;
 }
 
-/* ---- The catalog ---- */
-
 struct catalog_download {
 	struct backup *backup;
 	struct backup_stream *stream;
@@ -105,94 +103,11 @@ static int save_catalog(struct backup *backup)
 	return code == 0 ? EXIT_SUCCESS : backup_fail("cannot save the catalog: %s", backup->error.text);
 }
 
-/* ---- The store ---- */
-
-static int call_service(struct backup *backup, const char *node, const char *service, const char *method,
-                        struct slice request)
-{
-	Clusterd__Wire__CallService body = CLUSTERD__WIRE__CALL_SERVICE__INIT;
-	body.member = BACKUP_FIELD(node);
-	body.service = BACKUP_FIELD(service);
-	body.method = BACKUP_FIELD(method);
-	body.timeout_ms = (uint32_t)backup->timeout_ms;
-	int code = backup_ask_patiently(backup, BACKUP_REQUEST(CALL_SERVICE, call_service, &body), request);
-	if (code == 0 && backup->response->service_reply->code != 0)
-		code = error_set(&backup->error, ERR_IO, "%.*s", SLICE_ARGS(backup->payload));
-	return code;
-}
-
-/* A reply is terminated, so the number ends within it. */
-static bool take_netstring(struct slice *rest, struct slice *ret_text)
-{
-	char *colon;
-	size_t size = strtoul(rest->data, &colon, 10);
-	size_t start = (size_t)(colon - rest->data) + 1;
-	if (*colon != ':' || size >= rest->size - start)
-		return false;
-	*ret_text = (struct slice){rest->data + start, size};
-	*rest = (struct slice){rest->data + start + size + 1, rest->size - start - size - 1};
-	return true;
-}
-
-/* Each reply has the next request and a piece of the file. The last piece is empty. */
-static int download_store(struct backup *backup, const char *node, struct backup_stream *stream)
-{
-	struct slice next = SLICE("");
-	struct slice piece;
-	int code;
-	do {
-		code = call_service(backup, node, "store", "backup", next);
-		struct slice rest = backup->payload;
-		if (code != 0)
-			return code;
-		if (!take_netstring(&rest, &next) || !take_netstring(&rest, &piece))
-			return error_set(&backup->error, ERR_INVALID, "the store sent a malformed reply");
-		code = backup_write(backup, stream, piece);
-	} while (code == 0 && piece.size > 0);
-	return code;
-}
-
-static bool lists_store(struct backup *backup, struct slice extensions)
-{
-	bool found = false;
-	JSON_EACH (extension, extensions)
-		found = found || strcmp(backup_member(backup, extension, "name"), "store") == 0;
-	return found;
-}
-
-/* Saves the first replica that can be read. If there is none because its node is away, this backup must not replace those
- * that have the store. */
-static int save_store(struct backup *backup)
-{
-	static const char away_sql[] = "SELECT value FROM kv WHERE key = ?1"
-				       " AND NOT EXISTS (SELECT 1 FROM node WHERE name = kv.value AND state = 'alive')";
-	const char *nodes;
-	const char *away;
-	int code = backup_query(backup, "SELECT json_group_array(name) FROM node WHERE state = 'alive'", NULL, &nodes);
-	JSON_EACH (name, slice_of(code == EXIT_SUCCESS ? nodes : "[]")) {
-		const char *node = backup_text(backup, name);
-		if (call_service(backup, node, "clusterd", "extensions", SLICE("")) != 0)
-			code = backup_fail("cannot look for the store on %s: %s", node, backup->error.text);
-		else if (!lists_store(backup, backup->payload))
-			continue;
-		else if (backup_save_as(backup, BACKUP_STORE, download_store, node, NULL) == 0)
-			return backup_put(backup, BACKUP_KEY_STORE, node);
-		else
-			code = backup_fail("cannot save the store of %s: %s", node, backup->error.text);
-	}
-	if (code != EXIT_SUCCESS || (code = backup_query(backup, away_sql, BACKUP_KEY_STORE, &away)) != EXIT_SUCCESS ||
-	    away[0] == '\0')
-		return code;
-	return backup_fail("cannot save the store: its node %s is not alive; if the store is permanently lost, run "
-	                   "`clusterctl backup forget-store`",
-	                   away);
-}
-
 int backup_copy_cluster(struct backup *backup, void *failures)
 {
 	if (save_catalog(backup) != EXIT_SUCCESS)
 		return EXIT_FAILURE;
 	*(unsigned *)failures += backup_save_files(backup) != EXIT_SUCCESS;
-	*(unsigned *)failures += save_store(backup) != EXIT_SUCCESS;
+	*(unsigned *)failures += backup_save_store(backup) != EXIT_SUCCESS;
 	return EXIT_SUCCESS;
 }

@@ -1,0 +1,155 @@
+/* Saves one replica of the eventually consistent store. A backup without the store must not replace those that have it. So the
+ * cluster remembers which member supplied the store last, and backups are incomplete while that member is gone and no other
+ * has a whole replica. */
+#include "backup/backup.h"
+
+#include <stdlib.h>
+
+static int call_service(struct backup *backup, const char *node, const char *service, const char *method,
+                        struct slice request)
+{
+	Clusterd__Wire__CallService body = CLUSTERD__WIRE__CALL_SERVICE__INIT;
+	body.member = BACKUP_FIELD(node);
+	body.service = BACKUP_FIELD(service);
+	body.method = BACKUP_FIELD(method);
+	body.timeout_ms = (uint32_t)backup->timeout_ms;
+	int code = backup_ask_patiently(backup, BACKUP_REQUEST(CALL_SERVICE, call_service, &body), request);
+	if (code == 0 && backup->response->service_reply->code != 0)
+		code = error_set(&backup->error, ERR_IO, "%.*s", SLICE_ARGS(backup->payload));
+	return code;
+}
+
+/* A reply is terminated, so the number ends within it. */
+static bool take_netstring(struct slice *rest, struct slice *ret_text)
+{
+	char *colon;
+	size_t size = strtoul(rest->data, &colon, 10);
+	size_t start = (size_t)(colon - rest->data) + 1;
+	if (*colon != ':' || size >= rest->size - start)
+		return false;
+	*ret_text = (struct slice){rest->data + start, size};
+	*rest = (struct slice){rest->data + start + size + 1, rest->size - start - size - 1};
+	return true;
+}
+
+/* Each reply has the next request and a piece of the file. The last piece is empty. */
+static int download_store(struct backup *backup, const char *node, struct backup_stream *stream)
+{
+	struct slice next = SLICE("");
+	struct slice piece;
+	int code;
+	do {
+		code = call_service(backup, node, "store", "backup", next);
+		struct slice rest = backup->payload;
+		if (code != 0)
+			return code;
+		if (!take_netstring(&rest, &next) || !take_netstring(&rest, &piece))
+			return error_set(&backup->error, ERR_INVALID, "the store sent a malformed reply");
+		code = backup_write(backup, stream, piece);
+	} while (code == 0 && piece.size > 0);
+	return code;
+}
+
+static bool lists_store(struct backup *backup, struct slice extensions)
+{
+	bool found = false;
+	JSON_EACH (extension, extensions)
+		found = found || strcmp(backup_member(backup, extension, "name"), "store") == 0;
+	return found;
+}
+
+/* The copies of the store in the inventory. A leader before release 0.10 has no inventory, so the list is then empty. */
+static int list_copies(struct backup *backup, struct slice *ret_copies)
+{
+	Clusterd__Wire__ListCopies body = CLUSTERD__WIRE__LIST_COPIES__INIT;
+	int code = backup_ask(backup, BACKUP_REQUEST(LIST_COPIES, list_copies, &body), SLICE(""));
+	*ret_copies = SLICE("[]");
+	if (code != 0 && code != ERR_UNSUPPORTED && code != ERR_INVALID && code != ERR_VERSION)
+		return backup_fail("cannot list the replicas of the store: %s", backup->error.text);
+	JSON_EACH (data, json_get(backup->payload, "data")) {
+		if (json_is(json_get(data, "kind"), "store"))
+			*ret_copies = slice_of(arena_string(&backup->arena, json_get(data, "copies")));
+	}
+	return EXIT_SUCCESS;
+}
+
+static bool has_copy(struct slice copies, const char *key, struct slice value, const char *state)
+{
+	JSON_EACH (copy, copies) {
+		if (slice_equal(json_get(copy, key), value) && json_is(json_get(copy, "state"), state))
+			return true;
+	}
+	return false;
+}
+
+/* Saves the first replica that can be read, among those that have their first copy or among the others. Returns its node, or
+ * an empty text. */
+static struct slice save_first(struct backup *backup, struct slice nodes, struct slice copies, bool whole, int *code)
+{
+	JSON_EACH (member, nodes) {
+		const char *node = backup_member(backup, member, "name");
+		if (has_copy(copies, "id", json_get(member, "id"), "copying") == whole)
+			continue;
+		if (call_service(backup, node, "clusterd", "extensions", SLICE("")) != 0)
+			*code = backup_fail("cannot look for the store on %s: %s", node, backup->error.text);
+		else if (!lists_store(backup, backup->payload))
+			continue;
+		else if (backup_save_as(backup, BACKUP_STORE, download_store, node, NULL) == 0)
+			return member;
+		else
+			*code = backup_fail("cannot save the store of %s: %s", node, backup->error.text);
+	}
+	return SLICE("");
+}
+
+static int note_supplier(struct backup *backup, struct slice member)
+{
+	int code = backup_put(backup, BACKUP_KEY_STORE_ID, arena_string(&backup->arena, member));
+	return code != EXIT_SUCCESS ? code
+	                            : backup_put(backup, BACKUP_KEY_STORE, backup_member(backup, member, "name"));
+}
+
+/* Fails if the member that supplied the store last, as `name`, does not run. If its id is not known, the inventory tells whether
+ * a member of that name has gone with a replica. */
+static int check_supplier(struct backup *backup, const char *name, struct slice nodes, struct slice copies)
+{
+	const char *text;
+	if (backup_get(backup, BACKUP_KEY_STORE_ID, &text))
+		return EXIT_FAILURE;
+	struct slice supplier = json_check(slice_of(text), NULL) == 0 ? slice_of(text) : SLICE("{}");
+	bool has_id = json_is(json_get(supplier, "name"), name);
+	const char *why = "is not alive";
+	JSON_EACH (member, nodes) {
+		bool is_named = json_is(json_get(member, "name"), name);
+		if (has_id ? slice_equal(json_get(member, "id"), json_get(supplier, "id"))
+		           : is_named && !has_copy(copies, "node", json_get(member, "name"), "gone"))
+			return EXIT_SUCCESS;
+		why = is_named ? "was replaced, and no running node has a whole replica" : why;
+	}
+	return backup_fail("cannot save the store: its node %s %s; if the store is permanently lost, run "
+	                   "`clusterctl backup forget-store`",
+	                   name, why);
+}
+
+/* A replica without its first copy has only the writes since it was loaded. They are saved if there is nothing better. */
+int backup_save_store(struct backup *backup)
+{
+	static const char sql[] =
+		"SELECT json_group_array(json_object('id', id, 'name', name)) FROM node WHERE state = 'alive'";
+	const char *nodes, *last;
+	struct slice copies;
+	int code = EXIT_SUCCESS;
+	if (backup_query(backup, sql, NULL, &nodes) || list_copies(backup, &copies))
+		return EXIT_FAILURE;
+	struct slice supplier = save_first(backup, slice_of(nodes), copies, true, &code);
+	if (supplier.size != 0)
+		return note_supplier(backup, supplier);
+	int unreadable = EXIT_SUCCESS;
+	supplier = save_first(backup, slice_of(nodes), copies, false, &unreadable);
+	if (code != EXIT_SUCCESS || (supplier.size == 0 && unreadable != EXIT_SUCCESS) ||
+	    backup_get(backup, BACKUP_KEY_STORE, &last))
+		return EXIT_FAILURE;
+	if (last[0] != '\0')
+		return check_supplier(backup, last, slice_of(nodes), copies);
+	return supplier.size != 0 ? note_supplier(backup, supplier) : EXIT_SUCCESS;
+}
