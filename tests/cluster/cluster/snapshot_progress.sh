@@ -18,6 +18,8 @@ limit_rate 2mbit
 start c --join "$(address_in a):9189"
 catches_up() { of c status | grep -q "catching up with the leader.s log: [0-9]* entries"; }
 until_true "the status says that the server catches up" catches_up
+said=$(timeout=5s of c status --wait 2>&1 >/dev/null) && fail "progress has extended an explicit timeout"
+has "status --wait shows the progress" "$said" "catching up with the log: "
 inside a tc qdisc delete dev out root
 stop_member c
 stop_member a && rm -r "$work/a"
@@ -28,7 +30,8 @@ limit_rate 4mbit
 start b --join "$(address_in a):9189"
 shows_progress() { of b status | grep -q "receiving the leader.s snapshot: [0-5]\.. of [6-9]\.. MiB"; }
 until_true "the status shows the progress" shows_progress
-inside a tc qdisc delete dev out root
-of b status --wait >/dev/null || fail "the server does not catch up"
+# The snapshot takes longer than the default timeout.
+said=$("$CLUSTERCTL" --data-dir "$work/b" status --wait 2>&1 >/dev/null) || fail "the server does not catch up: $said"
+has "progress restarts the default timeout" "$said" "receiving the catalog: "
 same "it ends with the snapshot" "$(of b status | grep -c "leader.s snapshot")" 0
 finish

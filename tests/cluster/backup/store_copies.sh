@@ -1,0 +1,81 @@
+#!/bin/bash
+# A replica of the store that has gone with its member is noticed by `copies`, `problems`, `status --wait`, `member remove` and
+# backups. unit/copy_inventory has the rules. The replicas are agents, so that no quorum is at stake.
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=tests/cluster/backup/backup_lib.sh
+. "$(dirname "$0")/backup_lib.sh"
+installed restic || exit 77
+
+must() { "$@" >said 2>&1 || fail "$*: $(tail -n 20 said)"; }
+agent() { start "$1" --role agent --join "$(address_of a)" "${@:2}" && must of "$1" status --wait; }
+store_is() { [ "$(of a copies | sed -n 's/^store  *//p' | xargs)" = "$1" ]; }
+has_failed() { of a member list | grep -w "$1" | grep -qw failed; }
+no_problem() { ! has_problem "$1"; }
+wipe() { stop_member "$1" && rm -r "${work:?}/$1"; }
+saves_key() { restic -r repository -p password.txt dump --tag clusterd latest /cluster/store.db | grep -qa open; }
+
+start a
+must of a status --wait
+must of a setting set problem_after 0s
+must of a secret put password <password.txt
+must of a backup configure --repository "$work/repository" --password-secret password --schedule @yearly --keep-last 1 --node a
+agent b --extension store
+must of b store put sensors door open
+agent c --extension store --extension-option store.sync_interval=1d
+same "status --wait brings the first copy, whatever the interval" "$(of c store get sensors door)" open
+until_true "both replicas are whole" store_is "2 2 b, c"
+has "either may be lost" "$(of a copies -o json)" '"node":"c","id":'"$(value_of a "SELECT id FROM node WHERE name = 'c'")"',"state":"alive","may_lose":true'
+
+stop_member c
+until_true "a replica is down" store_is "1 2 b, c (down)"
+has "so the other has the last copy" "$(of a copies | grep '^b ' | xargs)" "b alive no has the last copy of: store"
+must no_problem replica_lost
+must of a member remove c
+until_true "a removed replica is a problem" has_problem "replica_lost c"
+must of a store forget c
+until_true "which store forget ends, also on a node without the store" no_problem replica_lost
+same "the replicas forget it too" "$(of b store replicas -o jsonl | wc -l)" 1
+fails "a replica is forgotten only once" "has no replica c" of a store forget c
+fails "and not while it runs" "because it is alive" of a store forget b
+must backup run
+must saves_key
+
+wipe b
+agent b
+has "status --wait warns a rebuilt node" "$(cat said)" "the former b had a replica of the store"
+must has_problem "replica_lost b"
+ok "and the problem is listed by then"
+until_true "the former member has failed" has_failed b
+succeeds "removing the former member names its data" "b has the last copy of the store" of a member remove b
+fails "a backup without the store is incomplete" "its node b was replaced" backup run
+must of b extension load store
+must of b status --wait
+until_true "an empty successor is not whole" eval 'of a copies | grep -q "^store  *0  *1 .*b (copying)"'
+must of a kv delete cluster_backup/store_id
+fails "nor does it complete a backup, even if only the name is recorded" "its node b was replaced" backup run
+
+export CLUSTERD_DATA_DIR=$work/b RESTIC_REPOSITORY=$work/repository RESTIC_PASSWORD_FILE=$work/password.txt
+export DIR=$work/b
+must eval "$(recipe store)"
+unset CLUSTERD_DATA_DIR RESTIC_REPOSITORY RESTIC_PASSWORD_FILE
+same "the manual's recipe brings the store back" "$(of b store get sensors door)" open
+until_true "and ends the problem" no_problem replica_lost
+must backup run
+must saves_key
+
+must of b extension unload store
+until_true "an unloaded replica is not counted" store_is "0 1 b (unloaded)"
+succeeds "a leave names what it cannot hand over" "b has the last copy of the store" of b member leave
+until_true "a member that has left is no replica" store_is ""
+fails "but backups still miss it" "its node b is not alive" backup run
+must backup forget-store
+must backup run
+
+agent d --extension store
+until_true "a replica with nothing to copy is whole" store_is "1 1 d"
+wipe d
+agent d
+must has_problem "replica_lost d"
+must of d member leave
+until_true "the leave of a successor ends the problem" no_problem replica_lost
+finish
