@@ -64,7 +64,8 @@ void joining_status(const struct node *node, struct buffer *out)
 	status_number(out, "files_missing_bytes", backlog.bytes);
 	if (failure != NULL)
 		status_text(out, "files_error", failure);
-	cluster_status_catalog(node, out);
+	if (!node->agent && !node_ready(node))
+		cluster_status_catalog(node, out);
 	if (copies_awaits_store(node))
 		status_number(out, "store_missing_millionths", copies_own(node).store_missing);
 	if (copies_lacks_predecessors_store(node))

@@ -132,8 +132,6 @@ void node_note_snapshot_progress(struct node *node, uint64_t received, uint64_t 
 void cluster_status_catalog(const struct node *node, struct buffer *out)
 {
 	const struct cluster *cluster = node->cluster;
-	if (node->agent || node_ready(node))
-		return;
 	if (node->installing)
 		status_number(out, "catalog_missing_bytes", 0);
 	else if (raft_receives_snapshot(node->raft) && cluster->snapshot_size >= cluster->snapshot_received)

@@ -37,8 +37,8 @@ recover() { # OPTION...: it exits with 1 while the other nodes are missing
 
 # Follows the remedy that names the store, if there is one.
 problems_allow() { # NAME
-	of "$1" problems --check >problems.txt 2>&1 && return
-	if grep -q "run: clusterctl extension load store --node $1" problems.txt; then
+	of "$1" problems --check >problems.log 2>&1 && return
+	if grep -q "run: clusterctl extension load store --node $1" problems.log; then
 		of "$1" extension load store --node "$1" 2>/dev/null
 		must of "$1" status --wait
 	fi
@@ -166,6 +166,7 @@ damage_each() {
 		stop "${damaged%/*}"
 		rm -r "$damaged"*
 		resume "${damaged%/*}"
+		rm -rf "${damaged%/*}/damaged"
 	done
 }
 

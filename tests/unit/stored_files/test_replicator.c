@@ -199,7 +199,7 @@ static void the_backlog_counts_the_files_and_bytes_that_remain(void **state)
 	assert_false(backlog().known);
 	search(1, true);
 	run_for(1);
-	assert_string_equal(FIRST.backlog, "[1,3145728]");
+	assert_string_equal(FIRST.backlog, "[1,3145728,1,3145728]");
 	run_for(600);
 	assert_int_equal(backlog().bytes, 2 * PIECE);
 	run_for(1000);
