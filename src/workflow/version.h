@@ -203,6 +203,7 @@ enum {
 	FEATURE_NEWEST_KEPT = 11,       /* retention_count deletes none of the newest finished instances */
 	FEATURE_UNREADABLE_FIELDS = 11, /* a declared record ignores the member "$unreadable" */
 	FEATURE_KEPT_FILES = 11,        /* a kept instance releases no files, and `workflow keep` is audited */
+	FEATURE_LOOSE_FILES = 11,       /* `loose_files` in a declaration */
 	FEATURE_COPIES = 11,            /* the cluster counts the copies of its data */
 };
 

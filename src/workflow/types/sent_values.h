@@ -5,8 +5,6 @@
 #include "workflow/types/type.h"
 #include "workflow/version.h"
 
-enum { FEATURE_LOOSE_FILES = 11 }; /* `loose_files` in a declaration */
-
 /* The type "file" of a declaration with `loose_files`. It is equal to File, but it accepts any name, size and hash,
  * because only a worker gets the value, and no node turns it into a path. */
 extern const struct type loose_file_type;
