@@ -78,7 +78,6 @@ CORRECTIONS = [
     Correction("0.9", "python", "the File in a step's result lost its mode", mode_was_dropped),
     Correction("0.9", "sheets", "the sections after the samples were read as records", later_sections_were_records),
     Correction("0.10", "python", "a column that the query had left out was sent", left_out_column_was_sent),
-    Correction("0.10", "python", "a column that was not loaded arrived as a default", missing_column_got_a_default),
     Correction("0.10", "sheets", "a row in brackets under a title was taken for a heading or a record without proof",
                bracketed_row_was_guessed),
 ]
