@@ -219,6 +219,7 @@ struct catalog {
 	enum rows_needed { ROWS_NONE, ROWS_FINISHED, ROWS_ALL } rows_needed[STATEMENT_COUNT]; /* of the pending ones */
 	struct pending *pending;
 	struct expiry_group *expiry_groups;        /* NULL until they are first needed */
+	struct expiry_mark expiry_mark;
 	int failed;                                /* the I/O error that ended this handle; 0: none */
 	bool in_transaction;
 	bool foreign_write;        /* another program has changed the tables */

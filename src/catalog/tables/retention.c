@@ -8,9 +8,13 @@
 
 #include <assert.h>
 
-static void resize(struct catalog *catalog, struct slice name, int64_t change)
+static void resize(struct catalog *catalog, struct slice name, int64_t change, struct expiry_place place)
 {
+	struct expiry_mark *mark = &catalog->expiry_mark;
 	struct expiry_group *group;
+	if (place.finished_ms != mark->place.finished_ms ? place.finished_ms > mark->place.finished_ms
+	                                                 : place.id >= mark->place.id)
+		mark->newer += (uint64_t)change;
 	HASH_FIND(hh, catalog->expiry_groups, name.data, name.size, group);
 	if (group == NULL) {
 		group = mem_zero(sizeof *group + name.size);
@@ -25,7 +29,8 @@ static int resize_by_rows(struct catalog *catalog, sqlite3_stmt *statement, int 
 {
 	int result;
 	while ((result = statement_row(catalog, statement)) == 1)
-		resize(catalog, column_text(statement, 0), sign * (int64_t)column_number(statement, 1));
+		resize(catalog, column_text(statement, 0), sign * (int64_t)column_number(statement, 1),
+		       (struct expiry_place){(msec)column_number(statement, 2), column_number(statement, 3)});
 	statement_end(statement);
 	return result;
 }
@@ -34,7 +39,7 @@ int catalog_expiry_groups(struct catalog *catalog, const struct expiry_group **r
 {
 	if (catalog->expiry_groups == NULL) {
 		sqlite3_stmt *statement;
-		resize(catalog, SLICE(""), 0);
+		resize(catalog, SLICE(""), 0, (struct expiry_place){0});
 		int result = statement_get(catalog, STATEMENT_GROUP_SIZES, &statement);
 		if (result != 0 || (result = resize_by_rows(catalog, statement, 1)) != 0) {
 			catalog_forget_expiry_groups(catalog);
@@ -48,6 +53,7 @@ int catalog_expiry_groups(struct catalog *catalog, const struct expiry_group **r
 void catalog_forget_expiry_groups(struct catalog *catalog)
 {
 	struct expiry_group *group = catalog->expiry_groups;
+	catalog->expiry_mark = (struct expiry_mark){0};
 	HASH_CLEAR(hh, catalog->expiry_groups);
 	while (group != NULL) {
 		struct expiry_group *next = group->hh.next;
@@ -66,7 +72,8 @@ int expiry_count(struct catalog *catalog, uint64_t first, uint64_t last, int sig
 	if (row != NULL) {
 		assert(first == last);
 		if (row->finished_ms != 0)
-			resize(catalog, row->key.data != NULL ? row->process : SLICE(""), sign);
+			resize(catalog, row->key.data != NULL ? row->process : SLICE(""), sign,
+			       (struct expiry_place){row->finished_ms, first});
 		return 0;
 	}
 	int result = STATEMENT_BIND(catalog, STATEMENT_GROUPS_OF_RANGE, &statement, sql_number(first),
@@ -74,20 +81,24 @@ int expiry_count(struct catalog *catalog, uint64_t first, uint64_t last, int sig
 	return result != 0 ? result : resize_by_rows(catalog, statement, sign);
 }
 
-/* It starts from the nearer end. */
-int catalog_oldest_of_newest(struct catalog *catalog, uint64_t count, uint64_t total, struct expiry_place *ret_place)
+/* It starts from its last result, so it passes only as many rows as have finished or gone since then. */
+int catalog_oldest_of_newest(struct catalog *catalog, uint64_t count, struct expiry_place *ret_place)
 {
+	struct expiry_mark *mark = &catalog->expiry_mark;
 	sqlite3_stmt *statement;
-	assert(count > 0 && count <= total);
-	int result = total - count < count
-	                     ? STATEMENT_BIND(catalog, STATEMENT_NTH_OLDEST, &statement, sql_number(total - count))
-	                     : STATEMENT_BIND(catalog, STATEMENT_NTH_NEWEST, &statement, sql_number(count - 1));
+	assert(count > 0 && catalog->expiry_groups != NULL);
+	bool is_newer = mark->newer >= count;
+	int result = STATEMENT_BIND(catalog, is_newer ? STATEMENT_NTH_NEWER : STATEMENT_NTH_OLDER, &statement,
+	                            sql_number(mark->place.finished_ms), sql_number(mark->place.id),
+	                            sql_number(is_newer ? mark->newer - count : count - mark->newer - 1));
 	if (result != 0)
 		return result;
 	result = statement_row(catalog, statement);
 	assert(result != 0);
-	if (result == 1)
+	if (result == 1) {
 		*ret_place = (struct expiry_place){(msec)column_number(statement, 0), column_number(statement, 1)};
+		*mark = (struct expiry_mark){*ret_place, count};
+	}
 	statement_end(statement);
 	return result < 0 ? result : 0;
 }

@@ -24,18 +24,18 @@
 	"  AND " EXPIRY_GROUP " > name ORDER BY 1 LIMIT 1) FROM each WHERE name IS NOT NULL)" \
 	" SELECT min((SELECT finished_ms" FROM_GROUPS " AND " EXPIRY_GROUP " = name ORDER BY 1 LIMIT 1)) FROM each))"
 /* This reads only two indexes, however many rows it passes. */
-#define IN_ORDER_OF_AGE(direction) "SELECT finished_ms, id FROM pi_instance INDEXED BY pi_instance_finished" \
-	" WHERE finished_ms IS NOT NULL AND +id NOT IN (SELECT id FROM pi_instance INDEXED BY pi_instance_kept" \
-	" WHERE keep_id IS NOT NULL) ORDER BY finished_ms" direction ", id" direction " LIMIT 1 OFFSET ?1"
+#define IN_ORDER_OF_AGE(side, direction) "SELECT finished_ms, id FROM pi_instance INDEXED BY pi_instance_finished" \
+	" WHERE (finished_ms, id) " side " (?1, ?2) AND +id NOT IN (SELECT id FROM pi_instance INDEXED BY pi_instance_kept" \
+	" WHERE keep_id IS NOT NULL) ORDER BY finished_ms" direction ", id" direction " LIMIT 1 OFFSET ?3"
 #define RETENTION_STATEMENTS(X) \
-	X(STATEMENT_NTH_OLDEST, IN_ORDER_OF_AGE("")) \
-	X(STATEMENT_NTH_NEWEST, IN_ORDER_OF_AGE(" DESC")) \
+	X(STATEMENT_NTH_NEWER, IN_ORDER_OF_AGE(">=", "")) \
+	X(STATEMENT_NTH_OLDER, IN_ORDER_OF_AGE("<", " DESC")) \
 	X(STATEMENT_GROUP_OLDER, "SELECT count(*) FROM (SELECT 1" FROM_GROUPS " AND " EXPIRY_GROUP " = ?1" \
 	  " AND finished_ms <= ?2 AND (finished_ms < ?2 OR id < ?3) LIMIT ?4)") \
 	X(STATEMENT_NEXT_KEPT, "SELECT id FROM pi_instance INDEXED BY pi_instance_kept WHERE keep_id = ?1 AND id > ?2" \
 	  " AND state = 'completed' ORDER BY id LIMIT 1") \
-	X(STATEMENT_GROUP_SIZES, "SELECT " EXPIRY_GROUP ", count(*)" FROM_GROUPS " GROUP BY 1") \
-	X(STATEMENT_GROUPS_OF_RANGE, "SELECT " EXPIRY_GROUP ", 1 FROM pi_instance NOT INDEXED" \
+	X(STATEMENT_GROUP_SIZES, "SELECT " EXPIRY_GROUP ", count(*), 0, 0" FROM_GROUPS " GROUP BY 1") \
+	X(STATEMENT_GROUPS_OF_RANGE, "SELECT " EXPIRY_GROUP ", 1, finished_ms, id FROM pi_instance NOT INDEXED" \
 	  " WHERE id BETWEEN ?1 AND ?2 AND" MAY_EXPIRE) \
 	X(STATEMENT_GROUP_OLDEST, "SELECT id" FROM_GROUPS " AND " EXPIRY_GROUP " = ?1 ORDER BY finished_ms, id") \
 	X(STATEMENT_KEPT_BY, "SELECT keep_id FROM pi_instance WHERE id = ?1") \
@@ -69,8 +69,14 @@ struct expiry_place {
 	uint64_t id;
 };
 
-/* Finds the oldest of the `count` newest instances in all groups, whose sizes add up to `total`. */
-int catalog_oldest_of_newest(struct catalog *catalog, uint64_t count, uint64_t total, struct expiry_place *ret_place);
+/* The last result of catalog_oldest_of_newest, or zero. The catalog keeps `newer` current, like the sizes of the groups. */
+struct expiry_mark {
+	struct expiry_place place;
+	uint64_t newer; /* The number of instances in all groups at that place or after it. */
+};
+
+/* Finds the oldest of the `count` newest instances in all groups. The groups must have been counted, and have that many. */
+int catalog_oldest_of_newest(struct catalog *catalog, uint64_t count, struct expiry_place *ret_place);
 /* Counts the instances of a group that are older than a place, up to `limit`. */
 int catalog_group_count_older(struct catalog *catalog, struct slice group, struct expiry_place place, uint64_t limit,
                               uint64_t *ret_count);

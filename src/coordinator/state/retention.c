@@ -82,14 +82,14 @@ static uint64_t find_level(const struct excess *excess, uint64_t allowed)
 	return low;
 }
 
-/* Takes the instances that take_from_largest would take in the end, except for the `allowed` newest of all `total`.
+/* Takes the instances that take_from_largest would take in the end, except for the `allowed` newest of all.
  * No other workflow loses one in their place. So a key lasts while it is recent, and also while its workflow has few. */
-static int take_all_but_newest(const struct machine *machine, struct excess *excess, uint64_t allowed, uint64_t total)
+static int take_all_but_newest(const struct machine *machine, struct excess *excess, uint64_t allowed)
 {
 	struct expiry_place newest;
 	uint64_t level = find_level(excess, allowed);
 	uint64_t spare = allowed - size_at_level(excess, level); /* The last names keep one more than the level. */
-	int code = catalog_oldest_of_newest(machine->catalog, allowed, total, &newest);
+	int code = catalog_oldest_of_newest(machine->catalog, allowed, &newest);
 	for (size_t i = excess->share_count; i-- > 0 && code == 0;) {
 		struct share *one = &excess->shares[i];
 		bool gets_spare = one->size > level && spare > 0;
@@ -125,7 +125,7 @@ static int find_excess(const struct machine *machine, uint64_t allowed, struct e
 	}
 	qsort(excess->shares, excess->share_count, sizeof *excess->shares, by_workflow);
 	if (machine->version >= FEATURE_NEWEST_KEPT)
-		return take_all_but_newest(machine, excess, allowed, without_key + with_key);
+		return take_all_but_newest(machine, excess, allowed);
 	take_from_largest(excess, at_once(with_key, allowed));
 	return 0;
 }

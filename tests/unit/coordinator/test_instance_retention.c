@@ -104,6 +104,37 @@ static void the_newest_stay_and_no_other_workflow_loses_keys_for_them(void **sta
 	assert_tells(*state, SIZES, "Bulk|13|16,Mail|4|4,Pay|2|1");
 }
 
+/* The search goes on from its last result, so it depends on every change since then. */
+static void the_oldest_of_the_newest_is_found_after_any_changes(void **state)
+{
+	static const enum control_action actions[] = {CONTROL_KEEP, CONTROL_UNKEEP, CONTROL_DELETE};
+	struct machine_fixture *fixture = *state;
+	const struct expiry_group *groups;
+	struct expiry_place place;
+	uint64_t started = 0;
+	char sql[160], id[24];
+	prepare(fixture, "12");
+	for (uint64_t round = 1, draw = 1; round <= 200; round++) {
+		draw = draw * 6364136223846793005u + 1442695040888963407u;
+		for (uint64_t i = 0; i < (round == 1 ? 30 : 2 + (draw >> 40) % 3); i++) {
+			snprintf(id, sizeof id, "%llu", (unsigned long long)++started);
+			starts_with_key(fixture, i % 2 == 0 ? "Pay" : "Mail", "{}", started % 3 != 0 ? id : "");
+		}
+		controls(fixture, started - (draw >> 44) % 20, actions[(draw >> 52) % 3]);
+		if ((draw >> 56) % 2 == 0)
+			expires_after(fixture, 1);
+		unsigned count = 1 + (unsigned)(draw >> 60) % 8;
+		assert_int_equal(catalog_expiry_groups(fixture->catalog, &groups), 0);
+		assert_int_equal(catalog_oldest_of_newest(fixture->catalog, count, &place), 0);
+		snprintf(id, sizeof id, "%llu", (unsigned long long)place.id);
+		snprintf(sql, sizeof sql,
+		         "SELECT id FROM pi_instance WHERE" MAY_EXPIRE
+		         " ORDER BY finished_ms DESC, id DESC LIMIT 1 OFFSET %u",
+		         count - 1);
+		assert_tells(fixture, sql, id);
+	}
+}
+
 static void old_keys_go_before_the_count_takes_any(void **state)
 {
 	prepare(*state, "3");
@@ -222,6 +253,7 @@ int main(void)
 		MACHINE_TEST(an_older_cluster_has_one_count_and_the_old_error),
 		MACHINE_TEST(keys_go_from_the_workflow_that_has_the_most),
 		MACHINE_TEST(the_newest_stay_and_no_other_workflow_loses_keys_for_them),
+		MACHINE_TEST(the_oldest_of_the_newest_is_found_after_any_changes),
 		MACHINE_TEST(old_keys_go_before_the_count_takes_any),
 		MACHINE_TEST(a_kept_instance_neither_expires_nor_counts),
 		MACHINE_TEST(descendants_are_kept),
