@@ -60,7 +60,7 @@ struct expiry_group {
 /* The first group; `hh.next` leads to the others, in an order that differs between servers. The first call counts the
  * instances, and from then on the catalog keeps the sizes current. A cluster that never needs them pays nothing. */
 int catalog_expiry_groups(struct catalog *catalog, const struct expiry_group **ret_groups);
-/* Call it when the catalog's contents have been replaced. */
+/* Call it when the catalog's contents have been replaced, or its times have moved. */
 void catalog_forget_expiry_groups(struct catalog *catalog);
 
 /* The place of a finished instance in the order of age. */

@@ -94,6 +94,7 @@ static int run(struct catalog *catalog, const char *sql, struct time_shift *shif
 int catalog_shift_times(struct catalog *catalog, struct time_shift *shift)
 {
 	int result = catalog_resume(catalog);
+	catalog_forget_expiry_groups(catalog); /* Instances change their places in the order of age. */
 	if (result == 0)
 		result = pending_write_all(catalog);
 	if (result == 0)

@@ -121,6 +121,13 @@ static void the_oldest_of_the_newest_is_found_after_any_changes(void **state)
 			starts_with_key(fixture, i % 2 == 0 ? "Pay" : "Mail", "{}", started % 3 != 0 ? id : "");
 		}
 		controls(fixture, started - (draw >> 44) % 20, actions[(draw >> 52) % 3]);
+		if (round == 100) /* The clock is ahead for ten rounds. */
+			passes(fixture, 3600000);
+		if (round == 110) {
+			fixture->now -= 3600000;
+			machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_CORRECT_CLOCK,
+			                                                 .correct_clock.time = fixture->now});
+		}
 		if ((draw >> 56) % 2 == 0)
 			expires_after(fixture, 1);
 		unsigned count = 1 + (unsigned)(draw >> 60) % 8;
