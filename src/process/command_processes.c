@@ -9,12 +9,15 @@
 #include "process/processes.h"
 
 #include <signal.h>
+#include <stdio.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define LOOK_MS 100
 /* The list of processes is not taken in one moment, so one look can miss a writer that has just been forked. */
 #define EMPTY_LOOKS 2
+#define NAMES_MAX 6 /* So many fit in COMMAND_NAMES_SIZE. */
 
 void command_processes_init(struct command_processes *command, pid_t pid, pid_t group, pid_t session)
 {
@@ -26,6 +29,7 @@ void command_processes_finish(struct command_processes *command)
 {
 	mem_free(command->directory);
 	mem_free(command->outputs);
+	mem_free(command->servers);
 	*command = (struct command_processes){0};
 }
 
@@ -68,6 +72,21 @@ static bool is_in_own_group(const struct command_processes *command, const struc
 	return process->group == command->first_pid;
 }
 
+static bool is_in_groups(const struct command_processes *command, const struct process *process)
+{
+	return process->group == command->group || is_in_own_group(command, process) || process->pid == command->pid;
+}
+
+static bool is_outsider(const struct command_processes *command, const struct process *process)
+{
+	return !is_in_groups(command, process);
+}
+
+static bool is_awaited_by_step(const struct command_processes *command, const struct process *process)
+{
+	return process->group == command->group || is_writer(command, process);
+}
+
 typedef bool process_test(const struct command_processes *command, const struct process *process);
 
 static bool has_descendant(const struct command_processes *command, process_test *test)
@@ -79,6 +98,36 @@ static bool has_descendant(const struct command_processes *command, process_test
 		found = test(command, &below.all[i]);
 	processes_finish(&below);
 	return found;
+}
+
+/* Writes a list such as "sort (12), split (13)". Returns false if it is empty. */
+static bool name_descendants(const struct command_processes *command, process_test *test,
+                             char ret_names[COMMAND_NAMES_SIZE])
+{
+	struct processes below = {0};
+	size_t count = 0;
+	size_t size = 0;
+	ret_names[0] = '\0';
+	descendants_list(&below);
+	for (size_t i = 0; i < below.count; i++) {
+		if (test(command, &below.all[i]) && count++ < NAMES_MAX)
+			size += (size_t)snprintf(ret_names + size, COMMAND_NAMES_SIZE - size, "%s%s (%d)",
+			                         size != 0 ? ", " : "", below.all[i].name, (int)below.all[i].pid);
+	}
+	if (count > NAMES_MAX)
+		snprintf(ret_names + size, COMMAND_NAMES_SIZE - size, " and %zu more", count - NAMES_MAX);
+	processes_finish(&below);
+	return count != 0;
+}
+
+bool command_processes_groups_remain(const struct command_processes *command)
+{
+	return command->pid > 0 || has_descendant(command, is_in_groups);
+}
+
+bool command_processes_name_outsiders(const struct command_processes *command, char ret_names[COMMAND_NAMES_SIZE])
+{
+	return name_descendants(command, is_outsider, ret_names);
 }
 
 static bool group_remains(const struct command_processes *command)
@@ -139,12 +188,38 @@ static bool others_remain(struct command_processes *command)
 	return true;
 }
 
-bool command_processes_update(struct command_processes *command)
+static const char *describe_wait(struct command_processes *command)
+{
+	char names[COMMAND_NAMES_SIZE];
+	bool has_names = name_descendants(command, is_awaited_by_step, names);
+	snprintf(command->notice, sizeof command->notice,
+	         "clusterd: the command has exited; waiting for its background processes%s%s\n", has_names ? ": " : "",
+	         names);
+	return command->notice;
+}
+
+static const char *describe_kill(struct command_processes *command)
+{
+	char names[COMMAND_NAMES_SIZE];
+	if (!name_descendants(command, is_in_session, names))
+		return NULL;
+	snprintf(command->notice, sizeof command->notice,
+	         "clusterd: killing background processes that have no output open, so their work may be incomplete: "
+	         "%s\n",
+	         names);
+	return command->notice;
+}
+
+const char *command_processes_update(struct command_processes *command)
 {
 	bool was_waiting = command->is_waiting;
 	command->has_children = !descendants_reap(note_end, command);
 	command->others_remain = command->pid == 0 && command->has_children && others_remain(command);
-	return command->is_waiting && !was_waiting;
+	if (command->is_waiting && !was_waiting)
+		return describe_wait(command);
+	bool has_succeeded = command->awaited == AWAITS_WRITERS && !command_processes_remain(command) &&
+	                     command->status == 0;
+	return has_succeeded && command->has_children ? describe_kill(command) : NULL;
 }
 
 int command_processes_timeout(const struct command_processes *command)
@@ -164,6 +239,59 @@ bool command_processes_wait(struct command_processes *command, int patience_ms)
 	return !command->has_children;
 }
 
+/* ---- The servers below the command of a service ---- */
+
+static bool has_input(pid_t pid, ino_t pipe)
+{
+	char path[64];
+	struct stat input;
+	snprintf(path, sizeof path, "/proc/%d/fd/0", (int)pid);
+	return stat(path, &input) == 0 && S_ISFIFO(input.st_mode) && input.st_ino == pipe;
+}
+
+void command_processes_find_servers(struct command_processes *command, ino_t requests)
+{
+	struct processes below = {0};
+	size_t capacity = 0;
+	descendants_list(&below);
+	for (size_t i = 0; i < below.count; i++) {
+		if (!is_other_in_session(command, &below.all[i]) || !has_input(below.all[i].pid, requests))
+			continue;
+		mem_grow(command->servers, capacity, command->server_count + 1);
+		command->servers[command->server_count++] = (struct command_server){.pid = below.all[i].pid};
+	}
+	processes_finish(&below);
+}
+
+static struct command_server *find_server(const struct command_processes *command, pid_t pid)
+{
+	for (size_t i = 0; i < command->server_count; i++) {
+		if (command->servers[i].pid == pid)
+			return &command->servers[i];
+	}
+	return NULL;
+}
+
+/* A server's children are left to it, as the command's are left to the command. */
+bool command_processes_stop_servers(struct command_processes *command)
+{
+	struct processes below = {0};
+	bool found = command->pid > 0;
+	if (!found && command->server_count != 0)
+		descendants_list(&below);
+	for (size_t i = 0; i < below.count; i++) {
+		struct command_server *server = find_server(command, below.all[i].pid);
+		found |= server != NULL;
+		if (server == NULL || server->is_signalled || find_server(command, below.all[i].parent) != NULL)
+			continue;
+		server->is_signalled = true;
+		kill(server->pid, SIGTERM);
+		kill(server->pid, SIGCONT);
+	}
+	processes_finish(&below);
+	return found;
+}
+
 /* ---- Signals ---- */
 
 static void give_up_writers(struct command_processes *command)
@@ -175,18 +303,28 @@ static void give_up_writers(struct command_processes *command)
 	command_processes_await(command, AWAITS_NOTHING);
 }
 
-/* A signal to a group also reaches a child that is being forked. The command's own group is signalled one process at a
- * time while the command runs, because many programs give up their clean-up at a second signal. */
-static bool signal_rest(const struct command_processes *command, int number)
+static bool is_signalled_server(const struct command_processes *command, const struct process *process)
+{
+	const struct command_server *server = find_server(command, process->pid);
+	return server != NULL && server->is_signalled;
+}
+
+static bool is_of_rest(const struct command_processes *command, const struct process *process)
+{
+	return is_other_in_session(command, process) && !is_signalled_server(command, process);
+}
+
+/* Signals the processes of the session that pass `test`. With `whole_group`, the group in which the command was started
+ * gets one signal instead, which also reaches a child that is being forked. */
+static bool signal_each(const struct command_processes *command, int number, process_test *test, bool whole_group)
 {
 	struct processes below = {0};
 	bool found = false;
-	bool whole_group = command->pid == 0;
 	descendants_list(&below);
 	if (whole_group)
 		kill(-command->group, number);
 	for (size_t i = 0; i < below.count; i++) {
-		if (!is_other_in_session(command, &below.all[i]))
+		if (!is_in_session(command, &below.all[i]) || !test(command, &below.all[i]))
 			continue;
 		found = true;
 		if (!whole_group || below.all[i].group != command->group)
@@ -203,8 +341,11 @@ bool command_processes_signal(struct command_processes *command, int number, enu
 		return false;
 	if (recipients == TO_COMMAND)
 		return command->pid > 0 && kill(command->pid, number) == 0;
-	if (recipients == TO_REST)
-		return signal_rest(command, number);
+	if (recipients == TO_OUTSIDERS)
+		return signal_each(command, number, is_outsider, false);
+	if (recipients == TO_REST) /* Many programs give up their clean-up at a second signal. */
+		return signal_each(command, number, is_of_rest,
+		                   command->pid == 0 && !has_descendant(command, is_signalled_server));
 	bool sent = recipients == TO_GROUPS && kill(-command->group, number) == 0;
 	pid_t joined = joined_group(command);
 	return (joined != 0 && kill(-joined, number) == 0) || sent;

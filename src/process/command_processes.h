@@ -12,8 +12,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* The line for the log of a step that begins to wait for the writers of its outputs. */
-#define COMMAND_PROCESSES_NOTICE "clusterd: the command has exited; waiting for its background processes\n"
+#define COMMAND_NAMES_SIZE 256
 
 /* The processes that must end besides the command's own. */
 enum command_awaited {
@@ -28,7 +27,14 @@ enum command_recipients {
 	TO_COMMAND,      /* its own process */
 	TO_GROUPS,       /* the group in which it was started, and the group that it has joined */
 	TO_JOINED_GROUP, /* only the latter, because the former has had the signal */
-	TO_REST,         /* the processes of AWAITS_SESSION, without the command's own */
+	TO_OUTSIDERS,    /* the processes of AWAITS_SESSION that TO_GROUPS does not reach */
+	TO_REST, /* the processes of AWAITS_SESSION, without the command's own and the servers that have had SIGTERM */
+};
+
+/* A process that has inherited the standard input of a service's command, and so can read the requests. */
+struct command_server {
+	pid_t pid;
+	bool is_signalled;
 };
 
 /* A zeroed structure has no processes. The caller may read `pid`, `first_pid`, `status`, `has_children` and
@@ -42,12 +48,15 @@ struct command_processes {
 	pid_t session;
 	enum command_awaited awaited;
 	bool others_remain;
-	bool is_waiting; /* An update has returned true. */
+	bool is_waiting; /* An update has reported the wait for writers. */
 	int empty_looks; /* the consecutive looks that have found no writer */
 	msec next_look;
 	char *directory;
 	char *outputs;
 	size_t outputs_size;
+	struct command_server *servers;
+	size_t server_count;
+	char notice[COMMAND_NAMES_SIZE + 128];
 };
 
 /* `group` and `session` are those in which the command starts. Each is `pid` if the command is its leader. */
@@ -58,12 +67,24 @@ void command_processes_await_writers(struct command_processes *command, const ch
 void command_processes_await(struct command_processes *command, enum command_awaited awaited);
 
 /* Collects the children that have ended, and looks for awaited processes. Call it after SIGCHLD, and whenever the
- * timeout is not -1. Returns true once, when COMMAND_PROCESSES_NOTICE is due. */
-bool command_processes_update(struct command_processes *command);
+ * timeout is not -1. Returns a line for the step's log, or NULL. Under AWAITS_WRITERS, one line names the processes for
+ * which the wait begins, and one names those of the session that are not awaited, which the caller then kills. */
+const char *command_processes_update(struct command_processes *command);
 /* Milliseconds until the next update, or -1. No signal reports that a process has left a group or closed a file. */
 int command_processes_timeout(const struct command_processes *command);
 /* Whether the command or an awaited process was running at the last update. */
 bool command_processes_remain(const struct command_processes *command);
+/* Whether a process that TO_GROUPS reaches is running. */
+bool command_processes_groups_remain(const struct command_processes *command);
+/* Lists the processes, of any session, that TO_GROUPS does not reach. Returns false if there are none. */
+bool command_processes_name_outsiders(const struct command_processes *command, char ret_names[COMMAND_NAMES_SIZE]);
+
+/* Notes the other processes of the session whose standard input is the pipe with the inode `requests`. Call it before
+ * the command is signalled, so that a process which the command starts for its clean-up does not count. */
+void command_processes_find_servers(struct command_processes *command, ino_t requests);
+/* After the command's exit, sends SIGTERM once to each server that is not the child of another. Returns whether the
+ * command or a server is running. */
+bool command_processes_stop_servers(struct command_processes *command);
 
 /* Returns whether the signal had a recipient. Any signal ends AWAITS_WRITERS. If that wait was under way, the outputs
  * may be incomplete, so the status becomes that of SIGKILL. */

@@ -10,6 +10,12 @@
 #include <string.h>
 #include <unistd.h>
 
+static void copy_name(struct process *process, const char *name, const char *end)
+{
+	for (size_t i = 0; name + i < end && i < sizeof process->name - 1; i++)
+		process->name[i] = (char)(name[i] >= ' ' && name[i] <= '~' ? name[i] : '?');
+}
+
 /* "<pid> (<name>) <state> <parent> …"; the name may hold anything, so the last ")" counts. Field 20 is the number of threads,
  * field 24 the number of resident pages. */
 static bool read_process(pid_t pid, struct process *ret_process)
@@ -33,6 +39,7 @@ static bool read_process(pid_t pid, struct process *ret_process)
 	                          &pages) != 10)
 		return false;
 	*ret_process = (struct process){.pid = pid, .parent = parent, .threads = threads > 0 ? (uint32_t)threads : 1};
+	copy_name(ret_process, text + strcspn(text, "(") + 1, end);
 	ret_process->group = group;
 	ret_process->session = session;
 	ret_process->has_ended = state == 'Z' && threads <= 1;

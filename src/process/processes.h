@@ -13,6 +13,7 @@ struct process {
 	pid_t parent;
 	pid_t group;
 	pid_t session;
+	char name[16];  /* Bytes that are not printable ASCII are replaced. */
 	bool has_ended; /* Its parent has not collected it yet. */
 	uint32_t threads;
 	uint64_t resident; /* bytes, including the pages of files and pages that other processes share */

@@ -102,8 +102,9 @@ static void watch_over(struct shim *shim, int log)
 			continue;
 		if (ready[1].revents != 0 && take_signals(shim))
 			terminate(shim);
-		if (command_processes_update(command) && log >= 0)
-			dprintf(log, COMMAND_PROCESSES_NOTICE);
+		const char *notice = command_processes_update(command);
+		if (notice != NULL && log >= 0)
+			dprintf(log, "%s", notice);
 		if (ready[0].revents != 0 && !take_order(shim))
 			break;
 	}

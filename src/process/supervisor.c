@@ -282,8 +282,10 @@ static void watch_over(struct supervisor *supervisor)
 			continue;
 		if (ready[SIGNALS].revents != 0)
 			take_signals(supervisor);
-		if ((ready[SIGNALS].revents != 0 || processes->pid == 0) && command_processes_update(processes))
-			output_keep(&supervisor->outputs[COMPLAINTS], COMMAND_PROCESSES_NOTICE, strlen(COMMAND_PROCESSES_NOTICE));
+		const char *notice =
+			ready[SIGNALS].revents != 0 || processes->pid == 0 ? command_processes_update(processes) : NULL;
+		if (notice != NULL)
+			output_keep(&supervisor->outputs[COMPLAINTS], notice, strlen(notice));
 		if (command_processes_remain(processes) && is_past_deadline(supervisor))
 			fence(supervisor);
 		for (int i = 0; i < OUTPUTS; i++) {

@@ -5,6 +5,7 @@ import fcntl
 import gzip
 import json
 import os
+import re
 import shlex
 import subprocess
 import tempfile
@@ -35,6 +36,7 @@ class Row(NamedTuple):
 
     When it is stopped, the program `ends` on SIGTERM, is `killed` without SIGTERM, or is `left` running.
     It is `awaited` if nothing ends it. A `+` says that the program has had SIGTERM before one of those.
+    Under `announce`, it is a `server` if it ends on a SIGTERM that comes at once, whatever the grace.
     """
     command: str
     task: str
@@ -45,15 +47,19 @@ class Row(NamedTuple):
 
 
 TABLE = {
-    "plain": Row("exec {}", "ends", "ends", "ends", "ends", True),
-    "timeout": Row("exec timeout 300 {}", "ends", "ends", "ends", "ends", True),
-    "shell": Row("{}; true", "ends", "ends", "ends", "ends", True),
-    "shell_timeout": Row("timeout 300 {}; true", "killed", "killed", "awaited", "ends", True),
-    "job_control": Row("set -m; {} & wait", "killed", "killed", "awaited", "ends", True),
+    "plain": Row("exec {}", "ends", "ends", "ends", "server", True),
+    "timeout": Row("exec timeout 300 {}", "ends", "ends", "ends", "server", True),
+    "shell": Row("{}; true", "ends", "ends", "ends", "server", True),
+    "two_shells": Row("({}; true); true", "ends", "ends", "ends", "server", True),
+    "background": Row("{} & wait", "ends", "ends", "ends", "ends", True),
+    "shell_timeout": Row("timeout 300 {}; true", "killed", "ends", "awaited", "server", True),
+    "shell_trap": Row("trap : TERM; timeout 300 {}; true", "killed", "ends", "awaited", "ends", True),
+    "job_control": Row("set -m; {} & wait", "killed", "ends", "awaited", "server", True),
     # The command of a task or a step already leads a session, so setsid forks there.
-    "setsid": Row("exec setsid --wait {}", "killed", "ends", "ends", "ends", False),
+    "setsid": Row("exec setsid --wait {}", "killed", "ends", "ends", "server", False),
     "detached": Row("setsid {} & wait", "killed", "killed", "awaited", "left", False),
-    "substitution": Row("exec {} 3> >(exec gzip >$0/log.gz)", "ends", "ends", "ends", "ends", True),
+    "substitution": Row("exec {} 3> >(exec gzip >$0/log.gz)", "ends", "ends", "ends", "server", True),
+    "shell_substitution": Row("{} 3> >(exec gzip >$0/log.gz); true", "ends", "ends", "ends", "server", True),
     "stubborn": Row("STUBBORN=1 exec {}", "+killed", "+killed", "+awaited", "+awaited", True),
     "stubborn_child": Row("STUBBORN=1 {}; true", "+killed", "+killed", "+awaited", "+awaited", True),
 }
@@ -88,10 +94,10 @@ class CommandProcesses(FileTest):
         inner = shlex.join(["bash", "-c", program, "program", argument or str(directory)])
         return directory, ["bash", "-c", "exec 3>/dev/null; " + row.command.replace("{}", inner), str(directory)]
 
-    def stop_all(self, column, start):
+    def stop_all(self, column, start, table=TABLE):
         """`start` returns two functions: one stops the command, and one tells whether its parent has finished."""
         cases = {}
-        for name, row in TABLE.items():
+        for name, row in table.items():
             directory, command = self.command(name, row, SERVER)
             cases[name] = (directory, getattr(row, column), *start(name, directory, command))
         for directory, _, _, _ in cases.values():
@@ -100,9 +106,11 @@ class CommandProcesses(FileTest):
             stop()
         for name, (directory, outcome, _, has_finished) in cases.items():
             with self.subTest(name):
-                is_signalled = outcome == "ends" or outcome.startswith("+")
+                is_signalled = outcome in ("ends", "server") or outcome.startswith("+")
                 if is_signalled:
                     until((directory / "signals").exists)
+                if outcome == "awaited":
+                    until(lambda: re.search(r"not had the signal.*bash \(\d+\)", (directory / "errors").read_text()))
                 if outcome.endswith("awaited"):
                     time.sleep(0.2)
                     self.assertEqual((has_finished(), is_alive(directory)), (False, True))
@@ -110,21 +118,24 @@ class CommandProcesses(FileTest):
                 until(has_finished)
                 self.assertEqual(is_alive(directory), outcome == "left")
                 self.assertEqual((directory / "signals").exists(), is_signalled)
+                if column == "lock" and is_signalled:
+                    self.assertNotIn("not had the signal", (directory / "errors").read_text())
         return {name: case[0] for name, case in cases.items()}
 
-    def clusterctl(self, *arguments):
+    def clusterctl(self, *arguments, errors=subprocess.DEVNULL):
         process = subprocess.Popen([CLUSTERCTL, "--data-dir", self.node.directory, *arguments],
-                                   stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=errors)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
 
-    def stop_clusterctl(self, column, *words):
-        def start(name, _, command):
-            process = self.clusterctl(*words, f"{column}-{name}", "--grace", f"{SLOWNESS}s", "--", *command)
+    def stop_clusterctl(self, column, *words, grace=f"{SLOWNESS}s", table=TABLE):
+        def start(name, directory, command):
+            with open(directory / "errors", "w") as errors:
+                process = self.clusterctl(*words, f"{column}-{name}", "--grace", grace, "--", *command, errors=errors)
             return process.terminate, lambda: process.poll() is not None
 
-        return self.stop_all(column, start)
+        return self.stop_all(column, start, table)
 
     def test_publish(self):
         self.stop_clusterctl("publish", "topic", "publish")
@@ -143,9 +154,18 @@ class CommandProcesses(FileTest):
         self.stop_all("task", start)
 
     def test_announce(self):
-        directories = self.stop_clusterctl("announce", "service", "announce")
-        self.assertEqual(gzip.decompress((directories["substitution"] / "log.gz").read_bytes()), b"last\n")
-        self.assertEqual((directories["stubborn"] / "signals").read_text(), "\n")
+        table = {name: row for name, row in TABLE.items() if row.announce != "server"}
+        directories = self.stop_clusterctl("announce", "service", "announce", table=table)
+        for name in ("stubborn", "stubborn_child"):
+            self.assertEqual((directories[name] / "signals").read_text(), "\n")
+
+    def test_announce_signals_a_server_at_once(self):
+        table = {name: row for name, row in TABLE.items() if row.announce == "server"}
+        directories = self.stop_clusterctl("announce", "service", "announce", grace="1h", table=table)
+        for name, directory in directories.items():
+            self.assertNotIn("other processes", (directory / "errors").read_text(), name)
+        for name in ("substitution", "shell_substitution"):
+            self.assertEqual(gzip.decompress((directories[name] / "log.gz").read_bytes()), b"last\n")
 
     def test_announce_ends_after_a_crash_whatever_remains(self):
         row = TABLE["plain"]._replace(
@@ -190,6 +210,11 @@ class CommandProcesses(FileTest):
         sizes = {name: self.node.get(f"/v1/instances/{instance}?wait=50s")["result"]["size"]
                  for name, instance in started.items()}
         self.assertEqual(sizes, {name: len("late\n") if row.step_waits else 0 for name, row in TABLE.items()})
+        for name, row in TABLE.items():
+            log = self.run_ok("workflow", "logs", started[name])
+            self.assertRegex(log, r"killing background processes.*timeout \(\d+\)", name)
+            if row.step_waits:
+                self.assertRegex(log, r"waiting for its background processes: .*bash \(\d+\)", name)
 
     def test_step(self):
         self.run_steps("")

@@ -163,8 +163,9 @@ static void report_start(const struct init *init, int failure)
 
 static void update(struct init *init)
 {
-	if (command_processes_update(&init->command))
-		fputs(COMMAND_PROCESSES_NOTICE, stderr);
+	const char *notice = command_processes_update(&init->command);
+	if (notice != NULL)
+		fputs(notice, stderr);
 }
 
 static void pass_signal(struct init *init, int number)

@@ -12,12 +12,18 @@
 #include <unistd.h>
 
 #define END_ALL SIGRTMAX /* none that a command sends to its group */
-#define ORDER (SIGRTMAX - 1) /* Its value is an enum guard_order. */
+/* The signals of guard_stop_service. Their value is the time that is left. */
+#define STOP_AND_AWAIT (SIGRTMAX - 1)
+#define STOP_AND_LEAVE (SIGRTMAX - 2)
 #define ORPHANS_MS 10000 /* Nobody but the guard waits for what a stopped command has left, so a long grace does not apply. */
+#define LOOK_MS 100
 
+/* A stop has two stages. The second is for the processes that the first signal has not reached. */
 struct stop {
-	bool has_signalled_rest;
-	msec rest_at; /* 0: the command has not ended yet */
+	msec rest_at; /* when the second stage is due; MSEC_NEVER: none is pending */
+	msec ends_at; /* the end of a service's grace */
+	bool leaves_rest;
+	bool signals_outsiders;
 };
 
 int guard_exit_code(int status)
@@ -81,69 +87,104 @@ static bool send_stop(struct command_processes *command, int number, enum comman
 	return sent;
 }
 
-static void stop_rest(struct command_processes *command, struct stop *stop)
+static void stop_service(struct command_processes *command, struct stop *stop, ino_t requests, msec left)
 {
-	if (!stop->has_signalled_rest && send_stop(command, SIGTERM, TO_REST))
-		print_error("sent SIGTERM to the command's other processes, which have not ended by themselves");
-	stop->has_signalled_rest = true;
+	stop->ends_at = monotonic_ms() + left;
+	stop->rest_at = stop->ends_at - left / 5;
+	command_processes_find_servers(command, requests);
+	command_processes_await(command, AWAITS_SESSION);
+	send_stop(command, SIGTERM, TO_COMMAND);
 }
 
-static void check_orphans(struct command_processes *command, struct stop *stop)
+/* Helpers get most of the grace while the command or a server may still write to them. Afterwards they get half of
+ * what is left to end by themselves, and the other half to handle the signal. */
+static void check_service(struct command_processes *command, struct stop *stop)
 {
-	if (command->pid != 0 || command->awaited != AWAITS_SESSION)
+	bool is_serving = command_processes_stop_servers(command);
+	msec now = monotonic_ms();
+	if (!is_serving)
+		stop->rest_at = msec_earlier(stop->rest_at, now + msec_earlier((stop->ends_at - now) / 2, ORPHANS_MS));
+	if (now < stop->rest_at)
 		return;
-	if (stop->rest_at == 0)
-		stop->rest_at = monotonic_ms() + ORPHANS_MS;
-	else if (monotonic_ms() >= stop->rest_at)
-		stop_rest(command, stop);
+	stop->rest_at = MSEC_NEVER;
+	if (send_stop(command, SIGTERM, TO_REST))
+		print_error("sent SIGTERM to the command's other processes, which have not ended by themselves");
+	if (stop->leaves_rest)
+		command_processes_await(command, AWAITS_NOTHING);
 }
 
-static void obey(struct command_processes *command, struct stop *stop, enum guard_order order)
+/* The recipients of the signal get the chance to stop their own children first. */
+static void check_outsiders(struct command_processes *command, struct stop *stop)
 {
-	if (order == GUARD_STOP_COMMAND) {
-		command_processes_await(command, AWAITS_SESSION);
-		send_stop(command, SIGTERM, TO_COMMAND);
-	} else if (order == GUARD_LEAVE_REST) {
-		command_processes_await(command, AWAITS_NOTHING);
-	} else {
-		stop_rest(command, stop);
+	char names[COMMAND_NAMES_SIZE];
+	if (monotonic_ms() < stop->rest_at && command_processes_groups_remain(command))
+		return;
+	stop->rest_at = MSEC_NEVER;
+	if (stop->signals_outsiders)
+		send_stop(command, SIGTERM, TO_OUTSIDERS);
+	else if (command_processes_name_outsiders(command, names))
+		print_error("still waiting for processes that have not had the signal, because they are in another "
+		            "process group: %s",
+		            names);
+}
+
+static void take_stop_signal(struct command_processes *command, struct stop *stop, const siginfo_t *info,
+                             const struct guard_options *options)
+{
+	if (options->requests == 0)
+		command_processes_await(command, AWAITS_ALL);
+	if (options->requests == 0 && !stop->signals_outsiders) {
+		stop->rest_at = monotonic_ms() + options->outsiders_after;
+		stop->signals_outsiders = options->stops_outsiders && info->si_pid == getppid();
 	}
+	/* After TO_REST, the guard gets its own signal, which all others have had. */
+	if (info->si_pid != getpid())
+		send_stop(command, info->si_signo, TO_JOINED_GROUP);
+}
+
+static int look_timeout(const struct command_processes *command, const struct stop *stop)
+{
+	if (stop->rest_at == MSEC_NEVER)
+		return command_processes_timeout(command);
+	msec left = stop->rest_at - monotonic_ms();
+	return left > 0 ? (int)msec_earlier(left, LOOK_MS) : 0;
 }
 
 /* All signals are blocked: those to the group are the command's, and none stops the guard. */
-static void watch_over(struct command_processes *command, bool stops_in_steps)
+static void watch_over(struct command_processes *command, const struct guard_options *options)
 {
-	static const int numbers[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGTSTP, SIGTTIN, SIGTTOU};
+	const int numbers[] = {SIGCHLD, SIGTERM, SIGINT,  SIGHUP,         SIGTSTP,
+	                       SIGTTIN, SIGTTOU, END_ALL, STOP_AND_AWAIT, STOP_AND_LEAVE};
 	sigset_t awaited;
 	siginfo_t info;
-	struct stop stop = {0};
+	struct stop stop = {.rest_at = MSEC_NEVER};
 	sigemptyset(&awaited);
-	sigaddset(&awaited, END_ALL);
-	sigaddset(&awaited, ORDER);
 	for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
 		sigaddset(&awaited, numbers[i]);
-	if (stops_in_steps)
+	if (options->requests != 0)
 		command_processes_await(command, AWAITS_ALL);
 	while (command_processes_remain(command)) {
-		int timeout = command_processes_timeout(command);
+		int timeout = look_timeout(command, &stop);
 		const struct timespec limit = {.tv_nsec = timeout * 1000000L};
 		int number = sigtimedwait(&awaited, &info, timeout >= 0 ? &limit : NULL);
 		if (number == END_ALL) {
 			command_processes_kill(command);
 			return;
 		}
-		if (number == ORDER)
-			obey(command, &stop, (enum guard_order)info.si_value.sival_int);
-		if (number == SIGTERM || number == SIGINT || number == SIGHUP) {
-			if (!stops_in_steps)
-				command_processes_await(command, AWAITS_ALL);
-			/* After TO_REST, the guard gets its own signal, which all others have had. */
-			if (info.si_pid != getpid())
-				send_stop(command, number, TO_JOINED_GROUP);
+		if (number == STOP_AND_AWAIT || number == STOP_AND_LEAVE) {
+			stop.leaves_rest = number == STOP_AND_LEAVE;
+			stop_service(command, &stop, options->requests, info.si_value.sival_int);
 		}
+		if (number == SIGTERM || number == SIGINT || number == SIGHUP)
+			take_stop_signal(command, &stop, &info, options);
 		go_on(number == SIGCHLD ? stopped_child() : number);
 		command_processes_update(command);
-		check_orphans(command, &stop);
+		if (stop.rest_at == MSEC_NEVER || !command_processes_remain(command))
+			continue;
+		if (options->requests != 0)
+			check_service(command, &stop);
+		else
+			check_outsiders(command, &stop);
 	}
 }
 
@@ -162,7 +203,7 @@ static void be_guard(pid_t parent, guard_become *become, const void *context, st
 		_exit(126); /* as shells say that something cannot be executed */
 	close_range(STDERR_FILENO + 1, ~0u, 0); /* connections are the parent's */
 	command_processes_init(&command, pid, getpid(), getsid(0));
-	watch_over(&command, options.stops_in_steps);
+	watch_over(&command, &options);
 	if (command.pid != 0)
 		_exit(EXIT_SIGNAL + SIGKILL);
 	_exit(WIFSIGNALED(command.status) && options.killed_code != 0 ? options.killed_code : guard_exit_code(command.status));
@@ -192,9 +233,9 @@ void guard_signal(pid_t guard, int number)
 	kill(-guard, SIGCONT);
 }
 
-void guard_order(pid_t guard, enum guard_order order)
+void guard_stop_service(pid_t guard, msec left, bool awaits_rest)
 {
-	sigqueue(guard, ORDER, (union sigval){.sival_int = (int)order});
+	sigqueue(guard, awaits_rest ? STOP_AND_AWAIT : STOP_AND_LEAVE, (union sigval){.sival_int = (int)left});
 	kill(-guard, SIGCONT);
 }
 

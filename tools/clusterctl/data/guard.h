@@ -3,6 +3,8 @@
 #ifndef CLUSTERCTL_GUARD_H
 #define CLUSTERCTL_GUARD_H
 
+#include "base/time.h"
+
 #include <stdbool.h>
 #include <sys/types.h>
 
@@ -15,14 +17,13 @@ typedef void guard_become(const void *context);
 struct guard_options {
 	bool in_front;   /* of the terminal, at once; otherwise when the command asks for it */
 	int killed_code; /* the exit code if a signal ends the command; 0: 128 and that signal */
-	bool stops_in_steps; /* The guard outlives the command while that has left processes, until it gets an order. */
-};
-
-/* The steps of a stop, in this order. */
-enum guard_order {
-	GUARD_STOP_COMMAND, /* SIGTERM goes to the command alone. The guard ends when the command's session is empty. */
-	GUARD_STOP_REST,    /* SIGTERM goes to the others in that session, if 10 s without the command have not caused that. */
-	GUARD_LEAVE_REST,   /* The guard waits only for the command. */
+	/* The inode of the pipe that carries a service's requests to the command, or 0. With one, the guard outlives the
+	 * command while that has left processes, until guard_stop_service. */
+	ino_t requests;
+	/* A signal to the guard's group misses the processes in other groups. The guard names those on standard error when
+	 * the signal's recipients have ended, or after this time. */
+	msec outsiders_after;
+	bool stops_outsiders; /* After guard_signal, it sends SIGTERM to those in the command's session instead. */
 };
 
 /* Starts a guard, and the command under it, both in a process group that has the guard's pid. Signals to the group are the command's,
@@ -32,7 +33,10 @@ enum guard_order {
 pid_t guard_start(guard_become *become, const void *context, struct guard_options options);
 /* Sends SIGTERM, SIGINT or SIGHUP to the guard's group. The guard passes it on to the group that the command has joined. */
 void guard_signal(pid_t guard, int number);
-void guard_order(pid_t guard, enum guard_order order);
+/* Sends SIGTERM to the command, then to the servers below it, and within the time that is `left` to the rest of its
+ * session. The guard ends when that session is empty. Without `awaits_rest`, it waits only for the command once all have
+ * had the signal. */
+void guard_stop_service(pid_t guard, msec left, bool awaits_rest);
 /* For the end of a guard_become: restores the signals, and executes the command, or exits with GUARD_NOT_FOUND, or
  * with `refused_code` if the file cannot be executed. */
 _Noreturn void guard_exec(const char *const *argv, int refused_code);

@@ -109,7 +109,8 @@ static int start(struct holder *holder)
 	bool is_read = is_pipe(STDOUT_FILENO); /* by a `less`, maybe, which is in this process's group and needs the terminal */
 	fflush(stdout);
 	fflush(stderr);
-	holder->child = guard_start(become, holder, (struct guard_options){.in_front = holder->has_terminal && !is_read});
+	const struct guard_options options = {.in_front = holder->has_terminal && !is_read, .outsiders_after = holder->grace};
+	holder->child = guard_start(become, holder, options);
 	if (holder->child > 0)
 		return 0;
 	holder->child = 0;

@@ -10,6 +10,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -54,16 +55,24 @@ static void close_if_open(int descriptor)
 	errno = failure;
 }
 
+static struct guard_options options_of(const struct producer *producer, int input)
+{
+	struct stat requests = {0};
+	if (!producer->takes_requests)
+		return (struct guard_options){.outsiders_after = producer->grace / 2, .stops_outsiders = true};
+	fstat(input, &requests);
+	return (struct guard_options){.killed_code = EXIT_FAILED, .requests = requests.st_ino};
+}
+
 bool producer_start(struct producer *producer)
 {
 	int in[2] = {-1, -1}, out[2] = {-1, -1};
-	const struct guard_options options = {.killed_code = producer->takes_requests ? EXIT_FAILED : 0,
-	                                      .stops_in_steps = producer->takes_requests};
 	pid_t guard = -1;
 	signal(SIGCHLD, SIG_DFL); /* If our parent ignores it, the exit code would be lost. */
 	signal(SIGTTOU, SIG_IGN); /* The command gets the terminal if it reads from it. */
 	if (pipe2(out, O_CLOEXEC) == 0 && (!producer->takes_requests || pipe2(in, O_CLOEXEC) == 0))
-		guard = guard_start(become, &(struct launch){producer->command, in[0], out[1]}, options);
+		guard = guard_start(become, &(struct launch){producer->command, in[0], out[1]},
+		                    options_of(producer, in[0]));
 	producer->watch = guard > 0 ? (int)syscall(SYS_pidfd_open, guard, 0) : -1;
 	close_if_open(in[0]);
 	close_if_open(out[1]);
@@ -140,17 +149,11 @@ void producer_finish(struct producer *producer)
 
 int producer_finish_service(struct producer *producer, msec left, bool awaits_rest)
 {
-	/* Helpers get most of the time, and the rest is for a server that needs the signal. Slow requests may have used
-	 * up the grace, and a helper that is signalled at once loses its data. */
+	/* Slow requests may have used up the grace, and a helper that is signalled at once loses its data. */
 	msec least = msec_earlier(producer->grace, HELPERS_LEAST_MS);
 	close(producer->input);
 	close(producer->output); /* Nobody reads the command's output any more, so it must not block on that. */
-	guard_order(producer->guard, GUARD_STOP_COMMAND);
-	if (!ends_within(producer, (left > least ? left : least) * 4 / 5)) {
-		guard_order(producer->guard, GUARD_STOP_REST);
-		if (!awaits_rest)
-			guard_order(producer->guard, GUARD_LEAVE_REST);
-	}
+	guard_stop_service(producer->guard, left > least ? left : least, awaits_rest);
 	int code = reap(producer);
 	producer->guard = 0;
 	return code;

@@ -24,7 +24,7 @@ struct producer {
 bool producer_read_grace(struct producer *producer, const struct arguments *arguments);
 /* Returns false, with errno, if no process can be started. */
 bool producer_start(struct producer *producer);
-/* Sends SIGTERM to the command's groups, if the command runs. */
+/* Sends SIGTERM to the command's groups if the command runs, and later to the rest of its session. */
 void producer_signal(const struct producer *producer);
 /* Kills the command and all that it has started. `watch` then becomes readable. */
 void producer_kill(const struct producer *producer);
@@ -35,8 +35,8 @@ void producer_read_rest(const struct producer *producer, struct buffer *rest);
 /* Closes the pipe of a publisher's command. If the command still runs, it gets SIGTERM, and SIGKILL after the grace. */
 void producer_finish(struct producer *producer);
 /* Closes the pipes of a started command that `takes_requests`, and sends it SIGTERM. The other processes of its session
- * get SIGTERM shortly before the time that is `left` of the grace ends. Waits for the command, and with `awaits_rest`
- * for those too. Returns the command's exit code. */
+ * get SIGTERM within the time that is `left` of the grace. Waits for the command, and with `awaits_rest` for those
+ * too. Returns the command's exit code. */
 int producer_finish_service(struct producer *producer, msec left, bool awaits_rest);
 
 #endif
