@@ -396,6 +396,13 @@ static uint32_t lower(struct compiler *compiler, struct block_draft *block, cons
 	return out;
 }
 
+static void set_version(struct program *program, uint8_t version)
+{
+	program->version = version;
+	for (uint32_t i = 0; i < program->body_count; i++)
+		set_version(program->bodies[i], version);
+}
+
 struct program *compile_program(struct checker *checker, const struct definition *definition,
                                 struct variable *const *params, const struct core *body, struct span span)
 {
@@ -416,8 +423,10 @@ struct program *compile_program(struct checker *checker, const struct definition
 	else if (!compiler.failed)
 		program = draft_program(&draft, out);
 	draft_finish(&draft);
-	if (program != NULL)
+	if (program != NULL) {
+		set_version(program, (uint8_t)checker->version);
 		program_verify(program);
+	}
 	return program;
 }
 

@@ -75,6 +75,15 @@ test("and through those of a TestCluster", async (t) => {
   await assert.rejects(new Client().download(file, newPath()), /TestCluster has no file x/);
 });
 
+test("inputFile refuses a name that is not that of a file", async () => {
+  const reader = new Worker();
+  reader.task("Read", ({ file }, call) => call.inputFile(file));
+  for (const name of ["", ".", "..", "a/.."]) {
+    const file = { name, size: 1, sha256: "0".repeat(64) };
+    await assert.rejects(new TestCluster(reader).run("Read", { file }), /cannot save the File/);
+  }
+});
+
 test("a step of a TestCluster also takes paths", async () => {
   const tree = write();
   const result = await new TestCluster(worker).run("Twice", { tree, script: join(tree, "a.sh") });

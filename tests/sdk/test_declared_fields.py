@@ -12,14 +12,15 @@ import logging
 import os
 import random
 import uuid
-from typing import Any, List, Optional
+from typing import Any, Dict, List, NamedTuple, Optional
 
 import clusterd
 import numpy
 import pydantic
 import pytest
 import sqlalchemy
-from clusterd.roundtrip import to_checked_tags
+from clusterd.json_text import encode
+from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
 from clusterd.testing import Simulation
 from clusterd.transport import parse_json
 from clusterd.values import from_json, from_tagged
@@ -258,7 +259,8 @@ def test_a_column_that_a_query_left_out_is_not_loaded(session, kind, way, option
     got, said = way(row, kind)
     assert "cents" not in vars(row)
     if dataclasses.is_dataclass(kind) and way is not as_run:
-        assert "cents" in str(got) and "1200" not in str(got) and not isinstance(got, kind)
+        reason = said if way is as_signal else str(got)  # The wait refuses the signal, and then times out.
+        assert "lacks the field cents" in reason and "1200" not in reason and isinstance(got, Exception)
         return
     assert got.id == 7 and "cents" in said
     with pytest.raises(Exception, match="cents"):
@@ -276,6 +278,62 @@ def test_the_other_columns_of_such_a_row_are_sent(session, kind, step):
         row.due = NOON
     due = NOON.isoformat() if step == "commit and change" else None
     assert as_argument(row, dict)[0] == {"id": 7, "due": due, "state": "paid"}
+
+
+class Pair(NamedTuple):
+    id: int
+    cents: int = 0
+
+
+class Renamed(pydantic.BaseModel):
+    price: int = pydantic.Field(0, alias="cents")
+
+
+@dataclasses.dataclass
+class Price:
+    cents: int = 0
+
+
+class Holder(pydantic.BaseModel):
+    row: Price
+
+
+class Bag(pydantic.BaseModel):
+    row: Any
+
+
+def received(value, hint):
+    """The sender does not know the receiver's type, as in a call by name."""
+    return from_json(parse_json(encode(to_checked_json(value, Any, "the value")).decode()), hint)
+
+
+@pytest.mark.parametrize("kind", TABLES)
+def test_no_receiver_gets_a_default_for_a_column_that_was_left_out(session, kind):
+    row = without_cents(session, kind)
+    for hint in [each for each in KINDS if dataclasses.is_dataclass(each)] + [Pair]:
+        for value, outer in (row, hint), (row, Optional[hint]), ({"a": [row]}, Dict[str, List[hint]]):
+            with pytest.raises(TypeError, match="lacks the field cents .* its sender could not read it"):
+                received(value, outer)
+    with pytest.raises(TypeError, match="lacks the field cents .* its sender could not read it"):
+        received({"row": row}, Holder)
+    assert not hasattr(received(row, Model), "cents") and not hasattr(received(row, Renamed), "price")
+    assert received(row, Any) == {"id": 7, "due": None, "state": "open"} and "cents" not in vars(row)
+
+
+@pytest.mark.parametrize("kind", [kind for kind in TABLES if dataclasses.is_dataclass(kind)])
+def test_a_model_does_not_load_the_column_of_a_dataclass_inside_it(session, kind):
+    row = without_cents(session, kind)
+    for way in WAYS:
+        assert "is a dataclass inside a model" in str(way(Bag(row=[row]), Bag)[0]) and "cents" not in vars(row)
+
+
+@pytest.mark.parametrize("kind", [kind for kind in TABLES if dataclasses.is_dataclass(kind)])
+def test_both_ends_report_a_signal_that_lacks_a_column_of_its_type(session, kind, caplog):
+    row = without_cents(session, kind)
+    to_checked_message(row, "the signal")
+    assert f"cannot be read back as {kind.__name__}, so a receiver with that type will not get it" in caplog.text
+    assert "ignored a signal: the signal value lacks the field cents" in as_signal(row, kind)[1]
+    assert as_signal(row, Any)[0] == {"id": 7, "due": None, "state": "open"}
 
 
 def test_a_declared_record_is_refused_only_for_an_unreadable_field_of_its_own():

@@ -111,8 +111,19 @@ def test_a_file_may_have_any_name_and_clusterctl_saves_it_inside_the_directory(t
     def rename(file: File, names: list[str]) -> list[File]:
         return [{**file, "name": name} for name in names]
 
+    @loose.task
+    def read(file: File) -> str:
+        call = clusterd.current_call()
+        return str(call.input_file(file).relative_to(call.directory).parts[1:])
+
     with Node() as node:
         node.serve(loose)
+        stored = node.client.upload(tree / "é")
+        for name in "../../a", f"{tmp_path}/a", "a/":
+            assert node.client.run(read, {**stored, "name": name}) == "('a',)"
+        for name in "", ".", "..", "/", "a/..":
+            with pytest.raises(clusterd.Error, match=f"cannot save the File {name!r}"):
+                node.client.run(read, {**stored, "name": name})
         for gone in {"name": "a/b", "size": 5, "sha256": "ab" * 32}, {"name": "", "size": -1, "sha256": "?"}:
             assert node.client.run(rename, gone, ["c", ".."]) == [{**gone, "name": "c"}, {**gone, "name": ".."}]
         program = Path(os.environ["CLUSTERD_PROGRAM"]).parents[2] / "tools/clusterctl/clusterctl"
@@ -121,6 +132,10 @@ def test_a_file_may_have_any_name_and_clusterctl_saves_it_inside_the_directory(t
         subprocess.run([*workflow, "start", "Rename", tree / "é", names, "--key", "k"], check=True)
         subprocess.run([*workflow, "wait", "k", "--output-dir", tmp_path / "out/flat",
                         "--output-tree", tmp_path / "out/tree"], check=True)
+        subprocess.run([*workflow, "start", "Rename", tree / "é", '["", "..", "../.."]', "--key", "bad"], check=True)
+        for flag in "--output-dir", "--output-tree":
+            ended = subprocess.run([*workflow, "wait", "bad", flag, tmp_path / "out/bad"], capture_output=True)
+            assert ended.returncode != 0 and b"has an invalid name" in ended.stderr
     saved = {path: content for path, content in contents(tmp_path / "out").items() if content}
     paths = "flat/a flat/b flat/c flat/a-2 tree/0/a tree/1/b tree/2/c tree/3/a"
     assert saved == dict.fromkeys(paths.split(), ("é", 0o755))

@@ -149,7 +149,7 @@ class Call:
             return Path(argument)
         if self._client is None:
             raise NonRetryableError("the argument is not of type File")
-        return self._client.download(argument, self._new_path(Path(argument["name"]).name))
+        return self._client.download(argument, self._new_path(directories.local_name(argument)))
 
     def output_file(self, path: StrPath, *, keep_mode: bool = False) -> File | str:
         """Returns the value that stands for a local file in a result, after uploading it if necessary.

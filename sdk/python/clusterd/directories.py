@@ -46,6 +46,17 @@ def check_name(name: str) -> str:
     return name
 
 
+def local_name(file: File) -> str:
+    """A File can have any name. Only its last component is used, so that no name leads out of a directory."""
+    name = Path(file["name"]).name
+    if name in ("", "..") or "\0" in name:
+        raise NonRetryableError(
+            f"cannot save the File {file['name']!r}, because that does not end in a file's name; "
+            'pass {**file, "name": "another"} instead'
+        )
+    return name
+
+
 def name_of(path: Path) -> str:
     return check_name(Path(os.path.abspath(path)).name)
 

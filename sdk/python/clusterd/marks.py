@@ -163,7 +163,8 @@ def restore(value: Any, data: Any) -> None:
     """Changes the models in `value`, which was decoded from `only_fields(data)`, as the marks say."""
     if not has_marks(data):
         return
-    value, parts = _parts(value, data)
+    fields = {key: item for key, item in data.items() if not _is_unreadable(key)} if type(data) is dict else data
+    value, parts = _parts(value, fields)
     is_model = records.is_model(type(value))
     for key, (part, name) in parts.items():
         if is_model and isinstance(key, Unset):
@@ -172,4 +173,6 @@ def restore(value: Any, data: Any) -> None:
             part = vars(value)[name] = records.as_declared(type(value), name, only_fields(data[key]))
         restore(part, data[key])
     if is_model and type(data) is dict and UNREADABLE in data:
-        records.make_unreadable(value, data[UNREADABLE])
+        records.make_unreadable(value, records.listed_fields(type(value), data))
+    elif type(data) is dict:
+        records.require_readable(type(value), data, "a part of it")

@@ -286,6 +286,24 @@ class _Incomplete(dict[str, Any]):
         return name in self.keys()
 
 
+def listed_fields(kind: Any, data: Mapping[str, Any]) -> list[str]:
+    """The fields of a record or named tuple that the JSON of a value lacks, and lists as unreadable."""
+    listed = data.get(UNREADABLE)
+    if type(listed) is not list:
+        return []
+    known = names_in_json(kind) if _is_record(kind) else {name: [name] for name in getattr(kind, "_fields", ())}
+    return [
+        name for name, keys in known.items()
+        if any(key in listed for key in keys) and not any(key in data for key in keys)
+    ]
+
+
+def require_readable(kind: Any, data: Mapping[str, Any], where: str) -> None:
+    """Only a model can exist without a field. Any other class would give the field its default."""
+    if names := listed_fields(kind, data):
+        raise TypeError(f"{where} lacks the field {names[0]} of {kind.__name__}, because its sender could not read it")
+
+
 def make_unreadable(record: Any, names: Collection[str]) -> None:
     """Removes fields, so that reading one raises an error instead of giving a default."""
     for name in names:

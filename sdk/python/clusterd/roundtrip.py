@@ -53,12 +53,17 @@ def always() -> bool:
 
 
 def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> bool:
-    """Reads the declared fields of all records in a value. Warns and returns False if some cannot be read."""
+    """Reads the declared fields of all records in a value. Warns and returns False if some cannot be read.
+
+    Raises TypeError if encoding the value would load a column that a query has left out.
+    """
     try:
-        unreadable = list(_unreadable(value, ()))
+        unreadable = list(_unreadable(value, (), False))
     except RecursionError:
         why = "as a mapped dataclass does through a relationship that leads back to it"
         raise _CycleError(f"{where} contains itself, {why}; send a model without that field") from None
+    if refused := next((found for found in unreadable if found.loses_data), None):
+        raise TypeError(refused.describe(where))
     for found in unreadable[:WARNINGS_PER_MESSAGE]:
         warning(found.describe(where))
     return not unreadable
@@ -69,21 +74,27 @@ def with_unreadable_listed(value: Any, where: str) -> Any:
     return value if load_fields(value, where, warn) else marks.mark(value, to_json(value), marks_unset=False)
 
 
-def _unreadable(value: Any, path: Path) -> Iterator[Difference]:
+def _unreadable(value: Any, path: Path, in_model: bool) -> Iterator[Difference]:
     if converter_for(type(value)):
         return
     if not is_record(value):
         for position, part in records.parts_of(value).items():
             if type(part) not in ATOMS and not is_plain(part):
-                yield from _unreadable(part, (*path, [position]))
+                yield from _unreadable(part, (*path, [position]), in_model)
         return
     found, errors = records.read_fields(value)
-    if errors and (names := records.unreadable_fields(value)):
-        text = f" has fields that cannot be read, so using them will raise an error: {', '.join(names)}"
-        yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); load them before you send it", False)
+    is_model = records.is_model(type(value))
+    left_out = [name for name, error in errors.items() if isinstance(error, records.LeftOutError)]
+    if left_out and in_model and not is_model:
+        text = " is a dataclass inside a model, so pydantic would load and send the columns that its query has left out"
+        yield Difference(path, f"{text}: {', '.join(left_out)}; select them, or send the row outside the model", True)
+    elif errors and (names := records.unreadable_fields(value)):
+        text = f" has fields that cannot be read, so they are not sent: {', '.join(names)}"
+        advice = "load them if the receiver needs them; a worker before release 0.10 may use their defaults"
+        yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); {advice}", False)
     for name, part in found.items():
         if type(part) not in ATOMS and not is_plain(part) and name not in records.excluded_fields(type(value)):
-            yield from _unreadable(part, (*path, name))
+            yield from _unreadable(part, (*path, name), in_model or is_model)
 
 
 def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], bool] = always) -> Any:

@@ -489,6 +489,7 @@ def _from_record(data: Any, kind: Any, variables: Mapping[Any, Any], where: str)
         data = dict(zip(known, data))
     if not isinstance(data, dict):
         raise _wrong(data, kind, where)
+    records.require_readable(kind, data, where)
     members = dict(marks.without_marks(data))
     for name, (hint, required) in known.items():
         if name in data:

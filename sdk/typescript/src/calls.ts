@@ -314,6 +314,10 @@ export class Attempt implements Call {
     if (typeof argument === "string") return argument;
     const store = this.#store;
     if (!store) throw new NonRetryableError(`the argument is not of type ${type}`);
+    if (type === "File" && ["", ".", ".."].includes(basename(argument.name)))
+      throw new NonRetryableError(
+        `cannot save the File ${JSON.stringify(argument.name)}, because that does not end in a file's name`,
+      );
     const path = await this.#newPath(argument.name);
     await fetch(store, argument, path);
     return path;

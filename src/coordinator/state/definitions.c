@@ -200,9 +200,29 @@ bool machine_unit_is_new(const struct machine *machine, uint64_t unit)
 	return machine->version >= FEATURE_CONTAINERS && unit > machine->last_old_unit;
 }
 
+/* The version at which a stored unit is registered again, so that its instances replay as they ran. An agent has no
+ * version, and replays nothing. */
+static int version_of_unit(const struct machine *machine, uint64_t unit, uint64_t *ret_version)
+{
+	uint64_t last_lenient = 0;
+	int code = catalog_meta_number(machine->catalog, META_LAST_LENIENT_UNIT, &last_lenient);
+	bool is_agent = machine->first_new_unit != 0;
+	if (!machine_unit_is_new(machine, unit))
+		*ret_version = FEATURE_CONTAINERS - 1;
+	else if (!is_agent && (machine->version < FEATURE_UNREADABLE_FIELDS || unit <= last_lenient))
+		*ret_version = FEATURE_UNREADABLE_FIELDS - 1;
+	else
+		*ret_version = MACHINE_VERSION;
+	return code;
+}
+
 static int unit_loaded(void *context, uint64_t id, struct slice files_json, struct slice attachments_json)
 {
 	struct loading *loading = context;
+	uint64_t version;
+	int code = version_of_unit(loading->machine, id, &version);
+	if (code != 0)
+		return error_set(loading->error, code, "%s", catalog_error(loading->machine->catalog));
 	struct arena arena = {0};
 	struct json_iterator rows;
 	struct slice key;
@@ -228,9 +248,8 @@ static int unit_loaded(void *context, uint64_t id, struct slice files_json, stru
 		arena_finish(&arena);
 		return 0;
 	}
-	bool old = !machine_unit_is_new(loading->machine, id);
-	int code = registry_register_at(loading->machine->registry, old ? FEATURE_CONTAINERS - 1 : MACHINE_VERSION, files,
-	                                file_count, attachments, attachment_count, false, &registration, &diagnostics, loading->error);
+	code = registry_register_at(loading->machine->registry, version, files, file_count, attachments, attachment_count,
+	                            false, &registration, &diagnostics, loading->error);
 	if (code == 0)
 		registration_finish(&registration);
 	else

@@ -174,6 +174,8 @@ bool answer_known(const struct machine *machine, int code, struct slice key, uin
 
 /* definitions.c */
 int definitions_load(struct machine *machine, struct error *error);
+/* The key in `meta` of the last unit from before FEATURE_UNREADABLE_FIELDS, whose `as` gives such a field its default. */
+#define META_LAST_LENIENT_UNIT "last_lenient_unit"
 int apply_register(struct machine *machine, const struct command *command, struct answer *ret_answer);
 
 /* What definitions.c does for COMMAND_REGISTER: `ret_registration` is released by the caller when 0 comes back and nothing was refused,

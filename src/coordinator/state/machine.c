@@ -543,6 +543,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	bool gains_endpoints = machine->version < FEATURE_ENDPOINTS && command->machine_version >= FEATURE_ENDPOINTS;
 	bool gains_task_builds = machine->version < FEATURE_TASK_BUILDS && command->machine_version >= FEATURE_TASK_BUILDS;
 	bool gains_references = machine->version < FEATURE_REFERENCES && command->machine_version >= FEATURE_REFERENCES;
+	bool gains_unreadable = machine->version < FEATURE_UNREADABLE_FIELDS &&
+	                        command->machine_version >= FEATURE_UNREADABLE_FIELDS;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
 		machine->last_old_job = machine->next_job - 1;
 	if (machine->version < FEATURE_CONTAINERS && command->machine_version >= FEATURE_CONTAINERS)
@@ -557,6 +559,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		noted = builds_record_plain_tasks(machine);
 	if (noted == 0 && gains_references)
 		noted = references_store_all(machine->catalog, machine->registry);
+	if (noted == 0 && gains_unreadable && machine->next_unit > 1)
+		noted = catalog_meta_set_number(machine->catalog, META_LAST_LENIENT_UNIT, machine->next_unit - 1);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	if (command->kind == COMMAND_OPEN_SESSION) {

@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "workflow/types/normal_text.h"
 #include "workflow/types/number.h"
+#include "workflow/types/sent_values.h"
 #include "workflow/engine/state.h"
 
 /* An operation counts as one more reduction for each 256 bytes that it reads or writes. */
@@ -25,8 +26,9 @@ static int take_item(struct instance *instance, struct value list, struct value 
 static int convert(struct instance *instance, const struct task *task, const struct value *values, struct buffer *out,
                    struct error *error)
 {
-	const struct type *type = task->frame->program->types[number_parse(value_slice(values[1])).integer];
-	int code = type_accept(type, value_slice(values[0]), TYPE_OUTPUT, out, error);
+	const struct program *program = task->frame->program;
+	const struct type *type = program->types[number_parse(value_slice(values[1])).integer];
+	int code = type_accept_sent(program->version, type, value_slice(values[0]), TYPE_OUTPUT, out, error);
 	reduce_weigh(instance, OPERATION_WEIGHT * (values[0].size + out->size));
 	if (code == 0 && out->size > instance->limits.value_size)
 		return error_set(error, ERR_LIMIT, "the result is larger than %u bytes (setting value_max)",

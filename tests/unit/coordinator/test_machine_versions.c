@@ -70,12 +70,35 @@ static void jobs_from_before_version_4_keep_their_words(void **state)
 		                 expected[id - 1]);
 }
 
+static void a_conversion_follows_the_version_at_which_it_was_registered(void **state)
+{
+	static const char row[] = "{\"j\":{\"id\":7,\"$unreadable\":[\"cents\"]}}";
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_UNREADABLE_FIELDS - 1;
+	registers(fixture, "type All = {id: Number, cents: Number = 0}\n"
+	                   "process P(n: Number) -> Number {}\n"
+	                   "workflow Old(j: Json) -> Number { row = j as All  P(row.cents) }");
+	uint64_t before = starts(fixture, "Old", row);
+	fixture->version = 0;
+	registers(fixture, "type All = {id: Number, cents: Number = 0}\n"
+	                   "type Part = {id: Number, other: Number = 1}\n"
+	                   "workflow Needs(j: Json) -> [All] { each item in [j] { item as All } }\n"
+	                   "workflow Ignores(j: Json) -> Part { j as Part }");
+	completes(fixture, before, 1, "5");
+	starts(fixture, "Needs", row);
+	starts(fixture, "Ignores", row);
+	assert_tells(fixture,
+	             "SELECT state, result, error LIKE '%its sender could not read it%' FROM pi_instance ORDER BY id",
+	             "completed|5|-,failed|-|1,completed|{\"id\":7,\"other\":1}|-");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(version_2_stores_the_released_wording),
 		MACHINE_TEST(version_3_stores_the_current_wording),
 		MACHINE_TEST(jobs_from_before_version_4_keep_their_words),
+		MACHINE_TEST(a_conversion_follows_the_version_at_which_it_was_registered),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
