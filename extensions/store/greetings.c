@@ -165,6 +165,7 @@ void store_handle_greeting(struct store *store, const struct clusterd_rpc_messag
 		return;
 	}
 	struct bytes reply = {0};
+	copy_state_report(store);
 	write_greeting(store, &reply);
 	clusterd_rpc_reply(store->extension, message->call, reply.data, reply.size);
 	bytes_finish(&reply);
@@ -186,6 +187,7 @@ static void greeted(void *context, const struct clusterd_rpc_message *reply, con
 	}
 	if (answered)
 		store_save_roster(store);
+	copy_state_report(store);
 	free(greeting);
 }
 
@@ -224,6 +226,15 @@ static void tick(void *context)
 	clusterd_timer_set(store->greeting_timer, TICK_MS);
 	store_greet(store, is_ahead(store));
 	store_check_clock(store);
+	copy_state_report(store);
+}
+
+static void member_changed(void *context, const struct clusterd_member *member, const struct clusterd_error *error)
+{
+	struct store *store = context;
+	roster_member_changed(&store->roster, member, error);
+	roster_refresh(&store->roster);
+	copy_state_report(store);
 }
 
 void store_start_greetings(struct store *store)
@@ -231,7 +242,7 @@ void store_start_greetings(struct store *store)
 	struct clusterd_client *client = clusterd_extension_client(store->extension);
 	load_roster(store);
 	if (client != NULL)
-		store->member_watch = clusterd_member_watch_create(client, roster_member_changed, &store->roster);
+		store->member_watch = clusterd_member_watch_create(client, member_changed, store);
 	store->greeting_timer = clusterd_timer_create(store->extension, tick, store);
 	clusterd_timer_set(store->greeting_timer, 0);
 }

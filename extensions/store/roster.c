@@ -64,6 +64,11 @@ bool roster_counts(const struct roster *roster, const struct member *member)
 	return member->live || ((member->listed || member->seated) && member->epoch == 0 && !roster->informed);
 }
 
+bool roster_is_peer(const struct roster *roster, const struct member *member)
+{
+	return member->live && member->id != roster->self && !member->without_store;
+}
+
 bool roster_confirms_clock(const struct roster *roster)
 {
 	int64_t offset_ms = wall_clock_ms() - clusterd_extension_now_ms(roster->extension);
@@ -104,7 +109,7 @@ static void take_node(struct roster *roster, const struct clusterd_node *node)
 	changed |= set_text(member->datacenter, node->datacenter);
 	roster->unsaved |= changed && member->epoch != 0;
 	if (member->generation != node->generation)
-		member->without_store = member->greeted = member->has_clock = false;
+		member->without_store = member->greeted = member->has_clock = member->pulling = member->pulled = false;
 	member->generation = node->generation;
 	member->listed = true;
 	member->live = node->live;
@@ -134,8 +139,11 @@ void roster_refresh(struct roster *roster)
 	int64_t wall_ms = wall_clock_ms();
 	struct member *members = roster_members(roster, &count);
 	struct clusterd_node *nodes = clusterd_extension_nodes(roster->extension, &node_count);
-	for (size_t i = 0; i < count; i++)
+	for (size_t i = 0; i < count; i++) {
+		if (!members[i].live)
+			members[i].pulling = members[i].pulled = false;
 		members[i].listed = members[i].live = false;
+	}
 	for (size_t i = 0; i < node_count; i++)
 		take_node(roster, &nodes[i]);
 	members = roster_members(roster, &count);
@@ -151,9 +159,9 @@ void roster_refresh(struct roster *roster)
 	clusterd_free(nodes);
 }
 
-void roster_member_changed(void *context, const struct clusterd_member *member, const struct clusterd_error *error)
+void roster_member_changed(struct roster *roster, const struct clusterd_member *member,
+                           const struct clusterd_error *error)
 {
-	struct roster *roster = context;
 	if (error != NULL) {
 		clusterd_extension_log(
 			roster->extension, CLUSTERD_LOG_WARNING,
@@ -179,6 +187,8 @@ void roster_heard(struct roster *roster, uint64_t id, bool has_store)
 	if (member == NULL)
 		return;
 	member->without_store = !has_store;
+	if (!has_store)
+		member->pulling = member->pulled = false;
 	if (has_store && member->listed)
 		set_replica(roster, member, true);
 }

@@ -25,6 +25,8 @@ struct member {
 	bool without_store; /* according to its last answer */
 	bool greeted;       /* it has answered since it started */
 	bool greeting;
+	bool pulling; /* A round with it has begun since it started or returned. */
+	bool pulled;  /* Such a round has completed. */
 	bool has_clock;
 	bool tells_clock;        /* in greetings; otherwise the timestamps of its messages stand for its wall clock */
 	int64_t clock_offset_ms; /* its wall clock minus this node's monotonic clock */
@@ -47,13 +49,16 @@ struct member *roster_find(const struct roster *roster, uint64_t id);
 bool member_is_replica(const struct member *member);
 /* Whether levels count the member: it is a replica, or it may be one and has not been asked yet. */
 bool roster_counts(const struct roster *roster, const struct member *member);
+/* Whether it is another replica that can be asked now, as far as this one knows. */
+bool roster_is_peer(const struct roster *roster, const struct member *member);
 /* Whether a majority of the replicas, and at least one other, have about the same time as this node. */
 bool roster_confirms_clock(const struct roster *roster);
 
 /* Takes over what gossip knows. */
 void roster_refresh(struct roster *roster);
-/* A callback for clusterd_member_watch_create. */
-void roster_member_changed(void *roster, const struct clusterd_member *member, const struct clusterd_error *error);
+/* Takes the arguments of a callback of clusterd_member_watch_create. */
+void roster_member_changed(struct roster *roster, const struct clusterd_member *member,
+                           const struct clusterd_error *error);
 /* Notes whether a member runs the store. A replica that does not is still a replica, because it keeps its file. */
 void roster_heard(struct roster *roster, uint64_t id, bool has_store);
 void roster_note_clock(struct roster *roster, uint64_t id, int64_t wall_ms);

@@ -80,7 +80,7 @@ static void finish_work(void *context)
 	clusterd_extension_metric(store->extension, "rebuilds", store->rebuilds);
 	clusterd_extension_metric(store->extension, "sync_rounds", store->rounds);
 	clusterd_extension_metric(store->extension, "sync_bytes", store->sync_bytes);
-	first_copy_report(store);
+	copy_state_report(store);
 	work->done(work);
 }
 
@@ -135,7 +135,7 @@ void store_serve(struct store *store, const struct clusterd_rpc_message *message
 	work_submit(work_create(store, message->data, message->size, call), run, served);
 }
 
-/* `status --wait` asks for a round, because sync_interval may be longer than anyone would wait for the first copy. */
+/* `status --wait` and backups ask for a round, because sync_interval may be longer than they would wait. */
 static void handle_sync(struct store *store, const struct clusterd_rpc_message *message)
 {
 	if (store->is_pausing)
@@ -172,8 +172,8 @@ static void handle_peer(void *context, const struct clusterd_rpc_message *messag
 	struct store *store = context;
 	if (strcmp(message->method, GREETING_METHOD) == 0) {
 		store_handle_greeting(store, message);
-	} else if (strcmp(message->method, WHOLE_METHOD) == 0) {
-		first_copy_handle_question(store, message);
+	} else if (strcmp(message->method, FILLED_METHOD) == 0) {
+		copy_state_handle_question(store, message);
 	} else if (strcmp(message->method, REPLICA_METHOD) != 0) {
 		clusterd_rpc_fail(store->extension, message->call, CLUSTERD_ERR_VERSION,
 		                  "the store on this node speaks only protocol " REPLICA_METHOD);
@@ -194,10 +194,11 @@ static void end_round(struct store *store, const struct clusterd_error *error)
 		store->rounds++;
 		store->rebuilding = false;
 	}
-	first_copy_round_ends(store, complete);
+	copy_state_round_ends(store, complete);
 	round_finish(&store->round);
 	store->is_pausing = true;
-	clusterd_timer_set(store->timer, store->sync_interval_ms);
+	store->round_failed = error->code != 0;
+	clusterd_timer_set(store->timer, complete && copy_state_unpulled(store) > 0 ? 0 : store->sync_interval_ms);
 }
 
 static int step_round(struct work *work)
@@ -226,7 +227,7 @@ static void peer_replied(void *context, const struct clusterd_rpc_message *reply
 static void round_stepped(struct work *work)
 {
 	struct store *store = work->store;
-	first_copy_round_advances(store);
+	copy_state_round_advances(store);
 	if (work->error.code != 0 || store->round.phase == ROUND_COMPLETE)
 		end_round(store, &work->error);
 	else
@@ -235,15 +236,18 @@ static void round_stepped(struct work *work)
 	work_destroy(work);
 }
 
-/* A random peer spreads a write to all nodes in a logarithmic number of rounds. */
+/* A random peer spreads a write to all nodes in a logarithmic number of rounds. Peers that have started or returned go first,
+ * but not after a failure, so that a broken one cannot stop the rounds with the others. */
 static bool choose_peer(struct store *store)
 {
 	size_t count;
 	size_t live = 0;
 	roster_refresh(&store->roster);
+	bool only_unpulled = !store->round_failed && copy_state_unpulled(store) > 0;
 	const struct member *members = roster_members(&store->roster, &count);
 	for (const struct member *member = members; member < members + count; member++)
 		if (member->live && member->id != store->roster.self && roster_counts(&store->roster, member) &&
+		    (!only_unpulled || (roster_is_peer(&store->roster, member) && !member->pulled)) &&
 		    store_random(store) % ++live == 0)
 			store->peer = member->id;
 	return live != 0;
@@ -270,7 +274,7 @@ static void purged(struct work *work)
 		skip_round(work);
 		return;
 	}
-	first_copy_round_begins(work->store);
+	copy_state_round_begins(work->store);
 	work_submit(work, step_round, round_stepped);
 }
 
@@ -302,7 +306,7 @@ static void start_round(void *context)
 		                       store->path);
 		store->rebuilding = true;
 		store->rebuilds++;
-		first_copy_begin(store);
+		copy_state_begin(store);
 	}
 	work_submit(work_create(store, NULL, 0, NULL), rebuild ? set_aside : purge, purged);
 }
@@ -377,7 +381,7 @@ static void stop(void *state)
 	if (store->replica != NULL)
 		replica_destroy(store->replica);
 	round_finish(&store->round);
-	clusterd_request_cancel(store->first_copy.query);
+	clusterd_request_cancel(store->copy.query);
 	if (store->member_watch != NULL)
 		clusterd_member_watch_destroy(store->member_watch);
 	backup_close(&store->backup);
@@ -421,7 +425,7 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 	}
 	store->replica = replica_create(&config);
 	store->timer = clusterd_timer_create(extension, start_round, store);
-	first_copy_start(store);
+	copy_state_start(store);
 	/* This opens the file and then starts the timer. */
 	work_submit(work_create(store, NULL, 0, NULL), purge, skip_round);
 	store_start_greetings(store);

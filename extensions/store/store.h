@@ -9,7 +9,7 @@
 #define REPLICA_SERVICE "store.replica"
 #define REPLICA_METHOD "v1"
 #define GREETING_METHOD "greet"
-#define WHOLE_METHOD "whole"
+#define FILLED_METHOD "filled"
 
 /* The backup that a client is reading. Only work items use it. */
 struct backup {
@@ -18,15 +18,18 @@ struct backup {
 	int64_t used_ms;
 };
 
-/* See first_copy.c. The node relies on the numbers of the states. */
-struct first_copy {
-	enum { FIRST_COPY_WHOLE, FIRST_COPY_COPYING, FIRST_COPY_NEW } state;
-	int64_t missing; /* The millionths of the store that the current round has yet to copy. */
+/* See copy_state.c. */
+struct copy_state {
+	enum { FILL_DONE, FILL_COPYING, FILL_UNDECIDED } fill;
 	struct clusterd_timer *timer;
 	int64_t pause_ms;
 	struct clusterd_request *query; /* It reads the catalog's record. */
-	uint64_t question;              /* This call asks the round's peer whether it is whole. */
-	bool source_is_whole;
+	uint64_t question;              /* This call asks the round's peer whether it is filled. */
+	bool peer_is_filled;
+	bool has_source;        /* A round with a filled peer has completed. */
+	uint32_t buckets_left;  /* The current round has yet to go through this many. */
+	int64_t round_began_ms; /* These two are on the monotonic clock. */
+	int64_t current_as_of_ms;
 };
 
 struct store {
@@ -42,6 +45,7 @@ struct store {
 
 	struct clusterd_timer *timer;
 	struct round round;
+	bool round_failed;
 	bool is_pausing; /* between two rounds */
 	uint64_t peer;   /* of the current or last round */
 	int64_t rounds;
@@ -55,7 +59,7 @@ struct store {
 	bool repairing;
 	bool rebuilding; /* the file was set aside, and no round has completed since */
 	int64_t rebuilds;
-	struct first_copy first_copy;
+	struct copy_state copy;
 
 	struct handover *handover; /* in progress */
 	int64_t frozen_until_ms;
@@ -105,14 +109,15 @@ void store_handle_greeting(struct store *store, const struct clusterd_rpc_messag
 void store_save_roster(struct store *store);
 void store_check_clock(struct store *store);
 
-/* first_copy.c */
-void first_copy_start(struct store *store); /* before any other work is queued */
-void first_copy_begin(struct store *store); /* before the work that empties the replica is queued */
-void first_copy_report(struct store *store);
-void first_copy_handle_question(struct store *store, const struct clusterd_rpc_message *message);
-void first_copy_round_begins(struct store *store);
-void first_copy_round_advances(struct store *store); /* while no work item uses the round */
-void first_copy_round_ends(struct store *store, bool complete);
+/* copy_state.c */
+void copy_state_start(struct store *store); /* before any other work is queued */
+void copy_state_begin(struct store *store); /* before the work that empties the replica is queued */
+void copy_state_report(struct store *store);
+size_t copy_state_unpulled(const struct store *store); /* the peers that this replica has yet to pull from */
+void copy_state_handle_question(struct store *store, const struct clusterd_rpc_message *message);
+void copy_state_round_begins(struct store *store);
+void copy_state_round_advances(struct store *store); /* while no work item uses the round */
+void copy_state_round_ends(struct store *store, bool complete);
 
 /* handover.c */
 #define FROZEN_TEXT "the store is closed because its node is leaving the cluster; use another node"

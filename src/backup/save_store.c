@@ -1,9 +1,12 @@
 /* Saves one replica of the eventually consistent store. A backup without the store must not replace those that have it. So the
  * cluster remembers which member supplied the store last, and backups are incomplete while that member is gone and no other
- * has a whole replica. */
+ * has a replica with its first copy. */
 #include "backup/backup.h"
 
 #include <stdlib.h>
+
+#define CATCH_UP_POLLS 150
+#define POLL_MS 200
 
 static int call_service(struct backup *backup, const char *node, const char *service, const char *method,
                         struct slice request)
@@ -82,13 +85,45 @@ static bool has_copy(struct slice copies, const char *key, struct slice value, c
 	return false;
 }
 
-/* Saves the first replica that can be read, among those that have their first copy or among the others. Returns its node, or
- * an empty text. */
-static struct slice save_first(struct backup *backup, struct slice nodes, struct slice copies, bool whole, int *code)
+/* When a replica returns, all are behind until they have pulled from each other. The one that has missed the least is whole
+ * first. */
+static int await_whole_copy(struct backup *backup, struct slice *ret_copies)
+{
+	int code = list_copies(backup, ret_copies);
+	for (int polls = 0; code == EXIT_SUCCESS && polls < CATCH_UP_POLLS; polls++) {
+		bool is_behind = false;
+		if (has_copy(*ret_copies, "state", SLICE("\"whole\""), "whole"))
+			break;
+		JSON_EACH (copy, *ret_copies) {
+			if (json_is(json_get(copy, "state"), "behind"))
+				is_behind |= call_service(backup, backup_member(backup, copy, "node"), "store", "sync",
+				                          SLICE("")) == 0;
+		}
+		if (!is_behind)
+			break;
+		backup_sleep(POLL_MS);
+		code = list_copies(backup, ret_copies);
+	}
+	return code;
+}
+
+enum choice { WHOLE, FILLED, INCOMPLETE };
+
+static enum choice choice_of(struct slice copies, struct slice member)
+{
+	struct slice id = json_get(member, "id");
+	return has_copy(copies, "id", id, "whole")     ? WHOLE
+	       : has_copy(copies, "id", id, "copying") ? INCOMPLETE
+	                                               : FILLED;
+}
+
+/* Saves the first replica of this kind that can be read. Returns its node, or an empty text. */
+static struct slice save_first(struct backup *backup, struct slice nodes, struct slice copies, enum choice choice,
+                               int *code)
 {
 	JSON_EACH (member, nodes) {
 		const char *node = backup_member(backup, member, "name");
-		if (has_copy(copies, "id", json_get(member, "id"), "copying") == whole)
+		if (choice_of(copies, member) != choice)
 			continue;
 		if (call_service(backup, node, "clusterd", "extensions", SLICE("")) != 0)
 			*code = backup_fail("cannot look for the store on %s: %s", node, backup->error.text);
@@ -124,32 +159,35 @@ static int check_supplier(struct backup *backup, const char *name, struct slice 
 		if (has_id ? slice_equal(json_get(member, "id"), json_get(supplier, "id"))
 		           : is_named && !has_copy(copies, "node", json_get(member, "name"), "gone"))
 			return EXIT_SUCCESS;
-		why = is_named ? "was replaced, and no running node has a whole replica" : why;
+		why = is_named ? "was replaced, and no running node has a copy" : why;
 	}
 	return backup_fail("cannot save the store: its node %s %s; if the store is permanently lost, run "
 	                   "`clusterctl backup forget-store`",
 	                   name, why);
 }
 
-/* A replica without its first copy has only the writes since it was loaded. They are saved if there is nothing better. */
+/* A replica without its first copy has only the writes since it was loaded. It is saved only if it cannot hide the loss of the
+ * others, because a restore would take it for the whole store. */
 int backup_save_store(struct backup *backup)
 {
 	static const char sql[] =
 		"SELECT json_group_array(json_object('id', id, 'name', name)) FROM node WHERE state = 'alive'";
-	const char *nodes, *last;
+	const char *text, *last;
 	struct slice copies;
 	int code = EXIT_SUCCESS;
-	if (backup_query(backup, sql, NULL, &nodes) || list_copies(backup, &copies))
+	if (await_whole_copy(backup, &copies) || backup_query(backup, sql, NULL, &text))
 		return EXIT_FAILURE;
-	struct slice supplier = save_first(backup, slice_of(nodes), copies, true, &code);
+	const struct slice nodes = slice_of(text);
+	struct slice supplier = save_first(backup, nodes, copies, WHOLE, &code);
+	if (supplier.size == 0)
+		supplier = save_first(backup, nodes, copies, FILLED, &code);
 	if (supplier.size != 0)
 		return note_supplier(backup, supplier);
-	int unreadable = EXIT_SUCCESS;
-	supplier = save_first(backup, slice_of(nodes), copies, false, &unreadable);
-	if (code != EXIT_SUCCESS || (supplier.size == 0 && unreadable != EXIT_SUCCESS) ||
-	    backup_get(backup, BACKUP_KEY_STORE, &last))
+	if (code != EXIT_SUCCESS || backup_get(backup, BACKUP_KEY_STORE, &last) ||
+	    (last[0] != '\0' && check_supplier(backup, last, nodes, copies)))
 		return EXIT_FAILURE;
-	if (last[0] != '\0')
-		return check_supplier(backup, last, slice_of(nodes), copies);
-	return supplier.size != 0 ? note_supplier(backup, supplier) : EXIT_SUCCESS;
+	supplier = save_first(backup, nodes, copies, INCOMPLETE, &code);
+	if (supplier.size == 0)
+		return code;
+	return last[0] == '\0' ? note_supplier(backup, supplier) : EXIT_SUCCESS;
 }

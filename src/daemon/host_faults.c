@@ -10,11 +10,13 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #define FASTEST_BYTES_PER_MS (4 << 20) /* that a step is expected to write */
 #define PROTECT_MIN_MS 10
 #define PROTECT_MAX_MS 5000
 #define POOL_REVIEW_MS 3000
+#define STORE_LOOK_MS 5000
 
 /* An advertised address that the machine has never had belongs to a router, and a name follows the machine. */
 static bool has_lost_address(struct host *host)
@@ -103,14 +105,28 @@ void host_review_faults(struct host *host)
 	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
 }
 
-/* The numbers of the metric copy_state are those of extensions/store/store.h. An older store has no such metric. */
-static enum replica_report store_report(const struct host *host)
+/* A restore leaves a replica that is not loaded, and so does `extension unload`. */
+static bool has_store_file(struct host *host)
 {
-	static const enum replica_report states[] = {REPLICA_WHOLE, REPLICA_COPYING, REPLICA_NEW};
+	if (loop_now(host->loop) >= host->next_store_look) {
+		char *path = mem_format("%s/extensions/store/store.db", host->config->data_dir);
+		host->has_store_file = access(path, F_OK) == 0;
+		host->next_store_look = loop_now(host->loop) + STORE_LOOK_MS;
+		mem_free(path);
+	}
+	return host->has_store_file;
+}
+
+/* The numbers of the metric copy_state are those of extensions/store/copy_state.c. An older store has no such metric. */
+static enum replica_report store_report(struct host *host)
+{
+	static const enum replica_report states[] = {REPLICA_WHOLE, REPLICA_COPYING, REPLICA_NEW, REPLICA_BEHIND,
+	                                             REPLICA_DAMAGED};
 	if (!extensions_is_loaded(host->extensions, "store"))
-		return REPLICA_NONE;
+		return has_store_file(host) ? REPLICA_UNLOADED : REPLICA_NONE;
+	host->next_store_look = 0;
 	if (!extensions_is_running(host->extensions, "store"))
-		return REPLICA_FAILED;
+		return REPLICA_UNLOADED;
 	uint64_t state = (uint64_t)extensions_metric(host->extensions, "store", "copy_state");
 	return state < sizeof states / sizeof *states ? states[state] : REPLICA_COPYING;
 }

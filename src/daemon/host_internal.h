@@ -75,6 +75,8 @@ struct host {
 	struct disks_report disks;
 	msec next_pool_review;
 	bool had_full_pool; /* at the last one */
+	msec next_store_look;
+	bool has_store_file; /* at the last one */
 	struct zones *zones;
 	struct extensions *extensions;
 	struct node *node;

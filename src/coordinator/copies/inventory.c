@@ -91,7 +91,7 @@ static bool is_replica(const struct copy_inventory *inventory, const struct memb
 {
 	if (member->presence != MEMBER_LIVE) {
 		const struct member_facts *successor = inventory_successor(inventory, member);
-		if (successor != NULL && successor->store == REPLICA_WHOLE)
+		if (successor != NULL && replica_is_filled(successor))
 			return false;
 		if (inventory->has_records)
 			return member->record != RECORD_NONE;
@@ -102,8 +102,9 @@ static bool is_replica(const struct copy_inventory *inventory, const struct memb
 static void count_store(struct copy_inventory *inventory)
 {
 	static const enum copy_state states[] = {
-		[REPLICA_NONE] = COPY_UNLOADED,    [REPLICA_FAILED] = COPY_UNLOADED, [REPLICA_NEW] = COPY_ARRIVING,
-		[REPLICA_COPYING] = COPY_ARRIVING, [REPLICA_WHOLE] = COPY_WHOLE,
+		[REPLICA_NONE] = COPY_UNLOADED, [REPLICA_UNLOADED] = COPY_UNLOADED, [REPLICA_DAMAGED] = COPY_DAMAGED,
+		[REPLICA_NEW] = COPY_ARRIVING,  [REPLICA_COPYING] = COPY_ARRIVING,  [REPLICA_BEHIND] = COPY_BEHIND,
+		[REPLICA_WHOLE] = COPY_WHOLE,
 	};
 	struct data_set *store = NULL;
 	for (size_t i = 0; i < inventory->member_count; i++) {

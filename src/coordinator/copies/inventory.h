@@ -18,6 +18,8 @@ enum data_kind { DATA_CATALOG, DATA_STORED_FILES, DATA_STORE, DATA_VOLUME, DATA_
 enum copy_state {
 	COPY_WHOLE,
 	COPY_ARRIVING, /* The member runs, and lacks some of the data. */
+	COPY_BEHIND,   /* The replica has a copy, but may lack writes that another running replica has. */
+	COPY_DAMAGED,
 	COPY_UNLOADED, /* The member runs without the extension that serves its copy. */
 	COPY_DOWN,     /* The member does not respond, and may return with its copy. */
 	COPY_MISSING,  /* The member runs, but its disk does not have the data, and nothing is sending it. */
@@ -29,9 +31,11 @@ enum member_presence { MEMBER_LIVE, MEMBER_DOWN, MEMBER_GONE };
 /* What a member says of its replica of the store. */
 enum replica_report {
 	REPLICA_NONE,
-	REPLICA_FAILED,  /* The extension could not be loaded. */
-	REPLICA_NEW,     /* The replica began empty, and has not learned yet whether the cluster has a whole one. */
-	REPLICA_COPYING, /* The replica has yet to get its first copy from a whole one. */
+	REPLICA_UNLOADED, /* The member has a replica on its disk, or the extension could not be loaded. */
+	REPLICA_DAMAGED,  /* In this state and the following ones, the extension runs. */
+	REPLICA_NEW,     /* The replica began empty, and has not learned yet whether the cluster has another to copy. */
+	REPLICA_COPYING, /* The replica has yet to get its first copy. */
+	REPLICA_BEHIND,
 	REPLICA_WHOLE,
 };
 
@@ -39,8 +43,8 @@ enum replica_report {
 enum replica_record {
 	RECORD_NONE,
 	RECORD_COPYING,
-	RECORD_FIRST, /* No replica had data that this one could copy, so it may call itself whole. */
-	RECORD_WHOLE,
+	RECORD_FIRST,  /* No replica had data that this one could copy, so it needs no first copy. */
+	RECORD_FILLED, /* It has had its first copy. */
 };
 
 struct file_count {
@@ -115,11 +119,13 @@ const struct member_facts *inventory_successor(const struct copy_inventory *inve
 
 /* replicas.c. These need only the members. */
 
+/* Whether the member runs a replica that has had its first copy. */
+bool replica_is_filled(const struct member_facts *member);
 /* What the catalog should record of the member's replica. */
 enum replica_record replicas_decide(const struct copy_inventory *inventory, const struct member_facts *member);
 /* Whether the member's replica lacks its first copy, and can expect to get it. */
 bool replicas_awaits_copy(const struct copy_inventory *inventory, const struct member_facts *member);
-/* Whether an earlier member of its name had a replica, and this member has no whole one. */
+/* Whether an earlier member of its name had a replica, and this member has no filled one. */
 bool replicas_lacks_predecessors(const struct copy_inventory *inventory, const struct member_facts *member);
 
 /* print.c: the response to ListCopies. */

@@ -9,8 +9,9 @@ _Static_assert(sizeof kind_names / sizeof *kind_names == DATA_KIND_COUNT, "each 
 static void write_copy(struct json_writer *json, enum data_kind kind, const struct data_copy *copy)
 {
 	static const char *const states[] = {
-		[COPY_WHOLE] = "whole", [COPY_ARRIVING] = "copying", [COPY_UNLOADED] = "unloaded",
-		[COPY_DOWN] = "down",   [COPY_MISSING] = "missing",  [COPY_GONE] = "gone",
+		[COPY_WHOLE] = "whole",   [COPY_ARRIVING] = "copying", [COPY_UNLOADED] = "unloaded",
+		[COPY_DOWN] = "down",     [COPY_MISSING] = "missing",  [COPY_GONE] = "gone",
+		[COPY_BEHIND] = "behind", [COPY_DAMAGED] = "damaged",
 	};
 	const struct member_facts *member = copy->member;
 	const struct file_count files = member->backlog.files > member->missing.files ? member->backlog

@@ -1,8 +1,8 @@
 /* The inventory's rules for the replicas of the eventually consistent store.
  *
- * A replica that begins empty is whole once it has copied a whole one. The first replica of a cluster has nothing to copy, but
+ * A replica that begins empty is filled once it has copied the others. The first replica of a cluster has nothing to copy, but
  * by itself it cannot tell that from the loss of all others. So the catalog remembers every replica until it is replaced, leaves
- * or is forgotten, and the leader calls a replica the first only if the catalog remembers no whole one. */
+ * or is forgotten, and the leader calls a replica the first only if the catalog remembers no filled one. */
 #include "coordinator/copies/inventory.h"
 
 static bool lacks_first_copy(const struct member_facts *member)
@@ -10,16 +10,16 @@ static bool lacks_first_copy(const struct member_facts *member)
 	return member->presence == MEMBER_LIVE && (member->store == REPLICA_NEW || member->store == REPLICA_COPYING);
 }
 
-static bool is_whole(const struct member_facts *member)
+bool replica_is_filled(const struct member_facts *member)
 {
-	return member->presence == MEMBER_LIVE && member->store == REPLICA_WHOLE;
+	return member->presence == MEMBER_LIVE && member->store >= REPLICA_BEHIND;
 }
 
 /* A running member knows better than the record whether it still has its copy. */
 static bool may_have_store(const struct member_facts *member)
 {
-	return is_whole(member) || member->record == RECORD_FIRST ||
-	       (member->record == RECORD_WHOLE && !lacks_first_copy(member));
+	return replica_is_filled(member) || member->record == RECORD_FIRST ||
+	       (member->record == RECORD_FILLED && !lacks_first_copy(member));
 }
 
 /* Of several empty replicas, the one with the lowest id is the first, and the others copy it. */
@@ -35,13 +35,13 @@ static bool is_first(const struct copy_inventory *inventory, const struct member
 
 enum replica_record replicas_decide(const struct copy_inventory *inventory, const struct member_facts *member)
 {
-	if (is_whole(member))
-		return RECORD_WHOLE;
+	if (replica_is_filled(member))
+		return RECORD_FILLED;
 	if (lacks_first_copy(member))
 		return member->record == RECORD_FIRST || is_first(inventory, member) ? RECORD_FIRST : RECORD_COPYING;
 	const struct member_facts *successor = member->record != RECORD_NONE ? inventory_successor(inventory, member)
 	                                                                     : NULL;
-	return successor != NULL && is_whole(successor) ? RECORD_NONE : member->record;
+	return successor != NULL && replica_is_filled(successor) ? RECORD_NONE : member->record;
 }
 
 /* A new replica may turn out to be the first, and then has the writes that it has accepted meanwhile. */
@@ -49,7 +49,7 @@ bool replicas_awaits_copy(const struct copy_inventory *inventory, const struct m
 {
 	for (size_t i = 0; lacks_first_copy(member) && i < inventory->member_count; i++) {
 		const struct member_facts *other = &inventory->members[i];
-		if (is_whole(other) ||
+		if (replica_is_filled(other) ||
 		    (inventory->has_records && other->presence == MEMBER_LIVE && other->store == REPLICA_NEW))
 			return true;
 	}
@@ -58,7 +58,7 @@ bool replicas_awaits_copy(const struct copy_inventory *inventory, const struct m
 
 bool replicas_lacks_predecessors(const struct copy_inventory *inventory, const struct member_facts *member)
 {
-	for (size_t i = 0; !is_whole(member) && i < inventory->member_count; i++) {
+	for (size_t i = 0; !replica_is_filled(member) && i < inventory->member_count; i++) {
 		const struct member_facts *other = &inventory->members[i];
 		if (other != member && strcmp(other->name, member->name) == 0 &&
 		    (other->record != RECORD_NONE || other->store != REPLICA_NONE))

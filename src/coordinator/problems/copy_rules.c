@@ -37,21 +37,39 @@ static void rule_server_files(struct problem_list *list, const struct data_set *
 	               whole->member->name, server->name);
 }
 
+/* A replica that is behind only needs a moment to catch up. */
+static size_t count_filled(const struct data_set *store)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < store->count; i++)
+		count += replica_is_filled(store->copies[i].member);
+	return count;
+}
+
+/* With another replica, the store would repair it by itself. */
+static void rule_damaged_replica(struct problem_list *list, const struct member_facts *member)
+{
+	problem_remedy(list,
+	               problem_add(list, PROBLEM_REPLICA_LOST, slice_of(member->name),
+	                           "its replica of the store is damaged, and no running node has another"),
+	               "Start a node that has a replica, or restore the store from a backup as the manual's page on "
+	               "the store shows.");
+}
+
 static void rule_lost_replica(struct problem_list *list, const struct copy_inventory *inventory,
                               const struct data_set *store, const struct member_facts *former)
 {
 	const struct member_facts *successor = inventory_successor(inventory, former);
-	bool is_copying = successor != NULL && successor->store >= REPLICA_NEW;
-	size_t whole = data_whole_copies(store);
+	bool is_copying = successor != NULL && successor->store >= REPLICA_DAMAGED;
+	size_t filled = count_filled(store);
 	struct buffer word = BUFFER_EMPTY;
 	shell_word_append(&word, former->name);
 	const char *name = buffer_string(&word);
 	struct problem *problem = problem_add(list, PROBLEM_REPLICA_LOST, slice_of(former->name),
 	                                      "a replica of the store has gone with the former member of this name; "
-	                                      "%zu of %zu replicas are whole and "
-	                                      "running",
-	                                      whole, data_wanted_copies(store));
-	if (whole == 0)
+	                                      "%zu of %zu replicas run and have a copy",
+	                                      filled, data_wanted_copies(store));
+	if (filled == 0)
 		problem_remedy(list, problem,
 		               "Start a node that has a replica, and load the store there, or restore the store from a "
 		               "backup as the manual's page on the store shows. To give up this replica's data, run: "
@@ -78,9 +96,11 @@ void rule_copies(struct problem_list *list, const struct copy_inventory *invento
 		if (files->copies[i].state == COPY_ARRIVING)
 			rule_server_files(list, files, files->copies[i].member);
 	}
-	/* Without records, `store forget` could not end the problem. */
-	for (size_t i = 0; store != NULL && inventory->has_records && i < store->count; i++) {
-		if (store->copies[i].state == COPY_GONE)
+	for (size_t i = 0; store != NULL && i < store->count; i++) {
+		/* Without records, `store forget` could not end the problem. */
+		if (store->copies[i].state == COPY_GONE && inventory->has_records)
 			rule_lost_replica(list, inventory, store, store->copies[i].member);
+		if (store->copies[i].state == COPY_DAMAGED && count_filled(store) == 0)
+			rule_damaged_replica(list, store->copies[i].member);
 	}
 }

@@ -33,7 +33,7 @@ void request_forget_replica(const struct request *request)
 	copies_take_inventory(node, &inventory);
 	for (size_t i = 0; inventory.has_records && i < inventory.member_count && !node->failed; i++) {
 		const struct member_facts *member = &inventory.members[i];
-		bool runs = member->presence == MEMBER_LIVE && member->store >= REPLICA_NEW;
+		bool runs = member->presence == MEMBER_LIVE && member->store >= REPLICA_DAMAGED;
 		if (member->record != RECORD_NONE && !runs &&
 		    (member->id == (uint64_t)id || strcmp(member->name, who) == 0))
 			copies_propose_record(node, member, RECORD_NONE);

@@ -14,8 +14,9 @@
 
 /* The values of KEY_HAS_STORE. A release before 0.10 says "1" of every replica. */
 static const char *const report_texts[] = {
-	[REPLICA_NONE] = "",           [REPLICA_FAILED] = "failed", [REPLICA_NEW] = "new",
-	[REPLICA_COPYING] = "copying", [REPLICA_WHOLE] = "1",
+	[REPLICA_NONE] = "",         [REPLICA_UNLOADED] = "unloaded", [REPLICA_DAMAGED] = "damaged",
+	[REPLICA_BEHIND] = "behind", [REPLICA_NEW] = "new",           [REPLICA_COPYING] = "copying",
+	[REPLICA_WHOLE] = "1",
 };
 
 /* ---- Facts ---- */
@@ -49,7 +50,7 @@ static void add_gossiped(const struct node *node, const struct gossip_member *me
 	/* An older server names a scarce file without counting it. */
 	if (facts->scarce_file.size != 0 && facts->missing.files == 0)
 		facts->missing.files = 1;
-	for (enum replica_report report = REPLICA_FAILED; report <= REPLICA_WHOLE; report++) {
+	for (enum replica_report report = REPLICA_UNLOADED; report <= REPLICA_WHOLE; report++) {
 		if (gossip_value(member, KEY_HAS_STORE, &value) && slice_is(value, report_texts[report]))
 			facts->store = report;
 	}

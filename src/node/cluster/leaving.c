@@ -1,7 +1,5 @@
 #include "node/cluster/internal.h"
 
-#include "base/node_faults.h"
-
 /* A node that is about to go, for good or to be started again, hands over first what it leads.
  *
  * Several that leave for good at once must not take the quorum along (INVARIANTS, 37b): who has a vote says by gossip that it is to leave,
@@ -77,8 +75,7 @@ void leaving_cancel(struct node *node)
 static bool request_has_expired(const struct node *node, msec now)
 {
 	const struct leave *leave = &node->cluster->leave;
-	struct gossip_member self;
-	bool has_store = gossip_find(node->gossip, node->id, &self) && gossip_value(&self, KEY_HAS_STORE, &(struct slice){0});
+	bool has_store = copies_own(node).store > REPLICA_UNLOADED;
 	return now >= leave->expires_at || (has_store && now >= leave->requested_at + LEAVE_STORE_MS);
 }
 

@@ -21,9 +21,29 @@ must of a secret put password <password.txt
 must of a backup configure --repository "$work/repository" --password-secret password --schedule @yearly --keep-last 1 --node a
 agent b --extension store
 must of b store put sensors door open
-agent c --extension store --extension-option store.sync_interval=1d
+rarely=(--extension store --extension-option store.sync_interval=1d)
+agent c "${rarely[@]}"
 same "status --wait brings the first copy, whatever the interval" "$(of c store get sensors door)" open
 until_true "both replicas are whole" store_is "2 2 b, c"
+
+stop_member c
+must of b store put sensors roof dry
+agent c "${rarely[@]}"
+until_true "a replica that has been away is behind" store_is "1 2 b, c (behind)"
+has "so the other may not be lost" "$(of a copies | grep '^b ' | xargs)" "b alive no has the last copy of: store"
+stop_member b
+must of c store put sensors gate shut
+agent b "${rarely[@]}"
+until_true "each lacks a write of the other" store_is "0 2 b (behind), c (behind)"
+agent e "${rarely[@]}"
+same "a first copy has the writes of every replica" "$(of e store get sensors door roof gate -o jsonl | wc -l)" 3
+kill_member e
+until_true "e has failed" has_failed e
+must of a member remove e
+must of a store forget e
+must backup run
+same "a backup lets a replica catch up" "$(restic -r repository -p password.txt dump --tag clusterd latest /cluster/store.db | grep -aoE 'dry|shut' | sort -u | xargs)" "dry shut"
+until_true "both replicas have caught up" eval 'of b rpc call store sync "" && of c rpc call store sync "" && store_is "2 2 b, c"'
 has "either may be lost" "$(of a copies -o json)" '"node":"c","id":'"$(value_of a "SELECT id FROM node WHERE name = 'c'")"',"state":"alive","may_lose":true'
 
 stop_member c
@@ -53,9 +73,13 @@ must of b status --wait
 until_true "an empty successor is not whole" eval 'of a copies | grep -q "^store  *0  *1 .*b (copying)"'
 must of a kv delete cluster_backup/store_id
 fails "nor does it complete a backup, even if only the name is recorded" "its node b was replaced" backup run
+succeeds "a restore takes the store from an earlier backup" "the store is taken from the backup" \
+	of drill backup restore --repository "$work/repository" --password-file password.txt
+must grep -qa open drill/extensions/store/store.db
 
 export CLUSTERD_DATA_DIR=$work/b RESTIC_REPOSITORY=$work/repository RESTIC_PASSWORD_FILE=$work/password.txt
-export DIR=$work/b
+ID=$(backup list -o jsonl | grep -m 1 '"location":"repository","state":"complete"' | sed 's/.*"id":"\([^"]*\)".*/\1/')
+export DIR=$work/b ID
 must eval "$(recipe store)"
 unset CLUSTERD_DATA_DIR RESTIC_REPOSITORY RESTIC_PASSWORD_FILE
 same "the manual's recipe brings the store back" "$(of b store get sensors door)" open
@@ -65,6 +89,9 @@ must saves_key
 
 must of b extension unload store
 until_true "an unloaded replica is not counted" store_is "0 1 b (unloaded)"
+must of a store forget b
+must store_is "0 1 b (unloaded)"
+ok "but it is listed for as long as it is on the disk"
 succeeds "a leave names what it cannot hand over" "b has the last copy of the store" of b member leave
 until_true "a member that has left is no replica" store_is ""
 fails "but backups still miss it" "its node b is not alive" backup run
@@ -73,6 +100,10 @@ must backup run
 
 agent d --extension store
 until_true "a replica with nothing to copy is whole" store_is "1 1 d"
+must of d extension unload store
+head -c 8192 /dev/urandom >d/extensions/store/store.db
+must of d extension load store
+until_true "the damage of the only replica is a problem" has_problem "replica of the store is damaged"
 wipe d
 agent d
 must has_problem "replica_lost d"

@@ -35,7 +35,7 @@ static int begin(void **state)
 	for (uint64_t id = A; id <= C; id++) {
 		struct member_facts *added = add(id, (const char[]){(char)('a' + id - A), '\0'});
 		added->store = REPLICA_WHOLE;
-		added->record = RECORD_WHOLE;
+		added->record = RECORD_FILLED;
 	}
 	return 0;
 }
@@ -110,7 +110,7 @@ static void a_member_that_is_down_is_no_problem_but_the_quorum_needs_the_others(
 	member(A)->presence = MEMBER_DOWN;
 	assert_string_equal(summary(), "2/3 2/3 2/3 keep 2 3");
 	assert_string_equal(found(), "");
-	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_WHOLE);
+	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_FILLED);
 }
 
 static void a_voter_without_the_log_has_no_files_and_no_part_in_the_quorum(void **state)
@@ -144,7 +144,7 @@ static void a_rebuilt_member_is_not_its_predecessor(void **state)
 	assert_non_null(strstr(remedy(), "until a has its first copy"));
 	assert_true(replicas_awaits_copy(&inventory, member(NEW_A)));
 	assert_int_equal(replicas_decide(&inventory, member(NEW_A)), RECORD_COPYING);
-	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_WHOLE);
+	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_FILLED);
 
 	member(NEW_A)->store = REPLICA_WHOLE;
 	assert_string_equal(summary(), "3/3 3/3 3/3 keep");
@@ -174,10 +174,31 @@ static void an_incomplete_or_unloaded_replica_does_not_replace_a_whole_one(void 
 	member(C)->store = REPLICA_NONE;
 	assert_string_equal(summary(), "3/3 3/3 1/3 keep 1");
 	assert_string_equal(found(), "");
-	member(A)->store = REPLICA_FAILED;
+	member(A)->store = REPLICA_UNLOADED;
 	assert_string_equal(summary(), "3/3 3/3 0/3 keep 1 2 3");
 	assert_false(replicas_awaits_copy(&inventory, member(B)));
 	assert_int_equal(replicas_decide(&inventory, member(B)), RECORD_COPYING);
+}
+
+static void a_replica_that_is_behind_can_be_copied_but_replaces_no_other(void **state)
+{
+	(void)state;
+	member(A)->store = member(B)->store = REPLICA_BEHIND;
+	assert_string_equal(summary(), "3/3 3/3 1/3 keep 3");
+	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_FILLED);
+	assert_false(replicas_awaits_copy(&inventory, member(A)));
+	member(C)->store = REPLICA_COPYING;
+	assert_true(replicas_awaits_copy(&inventory, member(C)));
+	assert_string_equal(found(), "");
+}
+
+static void a_damaged_replica_is_a_problem_if_none_can_repair_it(void **state)
+{
+	(void)state;
+	member(A)->store = REPLICA_DAMAGED;
+	assert_string_equal(found(), "");
+	member(B)->presence = member(C)->presence = MEMBER_DOWN;
+	assert_string_equal(found(), "replica_lost a;");
 }
 
 static void an_empty_replica_is_the_first_only_if_no_other_may_have_data(void **state)
@@ -256,6 +277,8 @@ int main(void)
 		TEST(a_rebuilt_member_is_not_its_predecessor),
 		TEST(a_removed_replica_is_a_problem_until_it_is_forgotten),
 		TEST(an_incomplete_or_unloaded_replica_does_not_replace_a_whole_one),
+		TEST(a_replica_that_is_behind_can_be_copied_but_replaces_no_other),
+		TEST(a_damaged_replica_is_a_problem_if_none_can_repair_it),
 		TEST(an_empty_replica_is_the_first_only_if_no_other_may_have_data),
 		TEST(files_are_at_risk_when_one_server_has_them_and_another_lags),
 		TEST(a_server_that_has_not_searched_its_catalog_has_no_whole_files),

@@ -127,6 +127,31 @@ static bool name_host_paths(const struct backup_snapshots *snapshots)
 	return found;
 }
 
+/* An incomplete backup may lack the store although the cluster had one. The search ends at the first complete backup. */
+static void find_earlier_store(struct backup *backup, const struct backup_snapshots *snapshots,
+                               const struct backup_snapshot *last)
+{
+	static const char only_store[] = "--include=/" BACKUP_STORE;
+	const char *path = backup_staged(backup, BACKUP_STORE);
+	for (const struct backup_snapshot *one = last + 1;
+	     one < snapshots->all + snapshots->count && !last->complete && access(path, F_OK) != 0; one++) {
+		if (!one->is_last)
+			continue;
+		last = one;
+		const char *const *words = WORDS("restore", "--no-lock", one->snapshot, "--target", backup->stage,
+		                                 only_store);
+		if (backup_try_restic(backup, (struct restic_call){.words = words, .purpose = "download the store"}) !=
+		    0) {
+			unlink(path);
+			print_error("warning: cannot take the store from the backup %s: %s", one->id,
+			            backup->error.text);
+		} else if (access(path, F_OK) == 0) {
+			fprintf(stderr, "That backup lacks the store, so the store is taken from the backup %s.\n",
+			        one->id);
+		}
+	}
+}
+
 int backup_restore_cluster(struct backup *backup, const char *id, struct file_ids *damaged, struct slice *ret_manifest,
                            bool *ret_may_resume)
 {
@@ -149,7 +174,10 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct file_id
 	fprintf(stderr, "restoring the backup %s%s\n", last->id, last->complete ? "" : ", which is incomplete");
 	if (last->restored[0] != '\0')
 		fprintf(stderr, "It is of a cluster that was itself restored at %s.\n", last->restored);
-	code = backup_download_cluster(backup, last, !flag_given(arguments_of(backup), "--without-store"), damaged);
+	bool with_store = !flag_given(arguments_of(backup), "--without-store");
+	code = backup_download_cluster(backup, last, with_store, damaged);
+	if (code == EXIT_DONE && with_store)
+		find_earlier_store(backup, &snapshots, last);
 	if (code == EXIT_DONE && ret_manifest != NULL)
 		code = backup_read_manifest(backup, last, ret_manifest);
 	if (code != EXIT_DONE) {

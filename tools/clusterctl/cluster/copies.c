@@ -131,7 +131,10 @@ static void write_data_row(struct context *context, struct slice data, struct js
 static void write_node_row(struct context *context, struct slice member, struct json_writer *json, struct buffer *cell)
 {
 	const char *separator = "has the last copy of: ";
-	json_write_raw(json, "node", json_get(member, "node"));
+	buffer_format(cell, "%s%s", json_keep(&context->arena, json_get(member, "node")),
+	              json_is(json_get(member, "state"), "gone") ? " (former)" : "");
+	json_write_slice(json, "node", buffer_slice(cell));
+	buffer_clear(cell);
 	json_write_raw(json, "state", json_get(member, "state"));
 	json_write_string(json, "may_lose", json_get_bool(member, "may_lose") ? "yes" : "no");
 	if (json_get_bool(member, "needed_for_quorum")) {

@@ -53,8 +53,8 @@ static bool show_catalog_progress(struct slice status, struct remaining *least)
 static bool show_store_progress(struct context *context, struct slice status, struct remaining *least)
 {
 	bool answered;
-	/* No copy is under way, and the store's sync_interval may be long. Without the role admin, this has no effect. */
-	if (json_get_number(status, "store_missing_millionths") == WHOLE_STORE)
+	/* The store's sync_interval may be long. Without the role admin, this has no effect. */
+	if (json_is(json_get(status, "waiting_for"), "store"))
 		ask_service(context, NULL, "store", "sync", SLICE(""), &answered);
 	if (!has_fallen(status, "store_missing_millionths", &least->store))
 		return false;

@@ -15,6 +15,7 @@
 
 /* The store has lower limits and checks them. This one only stops an endless input. */
 #define INPUT_MAX 1000000
+#define HANDOVER_MS 600000
 
 static void append_netstring(struct buffer *out, struct slice text)
 {
@@ -178,7 +179,8 @@ int run_store_replicas(struct context *context, const struct arguments *argument
 static const char *running_replica(struct context *context)
 {
 	JSON_EACH (copy, copies_of_kind(copies_of(context), "store")) {
-		if (json_is(json_get(copy, "state"), "whole") || json_is(json_get(copy, "state"), "copying"))
+		struct slice state = json_get(copy, "state");
+		if (json_is(state, "whole") || json_is(state, "behind") || json_is(state, "copying"))
 			return json_keep(&context->arena, json_get(copy, "node"));
 	}
 	return NULL;
@@ -272,7 +274,11 @@ int store_hand_over(struct context *context, const char *name, bool *ret_frozen)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
+	/* The store limits each of its requests to the other replicas, so it fails by itself when nothing arrives. */
+	const msec usual = context->timeout;
+	context->timeout = timeout_or(context, HANDOVER_MS);
 	code = ask_service(context, NULL, "store", "handover", SLICE(""), &answered);
+	client_set_timeout(context->client, context->timeout = usual);
 	*ret_frozen = code == 0;
 	if (!answered) {
 		/* A node that does not know the request has no extensions. */
@@ -281,13 +287,17 @@ int store_hand_over(struct context *context, const char *name, bool *ret_frozen)
 	} else if (code == ERR_INVALID) {
 		print_error("warning: this node's store is too old to hand over its latest writes; keep "
 		            "extensions/store/store.db from its data directory");
+	} else if (code == ERR_TIMEOUT) {
+		return FAIL_WITH(EXIT_TIME,
+		                 "the node stays, because it is still sending the store's records to the other "
+		                 "replicas; repeat the command later, with a longer --timeout");
 	} else if (code != 0 && code != ERR_NOT_FOUND) {
 		print_error(
 			"the node stays, because it may have the only copy of writes to the store: %s\n"
 			"Run `clusterctl extension load store --node OTHER`, and try again. To leave anyway, run "
 			"`clusterctl store backup FILE --node %s` and `clusterctl extension unload store --node %s`.",
 			context->error.text, name, name);
-		return code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
+		return EXIT_FAILED;
 	}
 	return 0;
 }

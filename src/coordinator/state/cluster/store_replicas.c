@@ -8,7 +8,7 @@
 #define KEY "store_replicas"
 
 static const char *const state_names[] = {
-	[RECORD_COPYING] = "copying", [RECORD_FIRST] = "first", [RECORD_WHOLE] = "whole"};
+	[RECORD_COPYING] = "copying", [RECORD_FIRST] = "first", [RECORD_FILLED] = "filled"};
 
 int store_replicas_load(struct machine *machine)
 {
@@ -46,7 +46,7 @@ static int rewrite(struct machine *machine, uint64_t id, struct slice name, enum
 
 int store_replicas_set(struct machine *machine, const struct job_control *control)
 {
-	if (control->task > RECORD_WHOLE)
+	if (control->task > RECORD_FILLED)
 		return 0;
 	return rewrite(machine, control->node, control->node_name, (enum replica_record)control->task, NULL);
 }
@@ -72,7 +72,7 @@ void machine_store_replicas(const struct machine *machine, struct copy_inventory
 			                              slice_of(json_keep(&inventory->arena, json_get(entry, "name"))));
 			member->presence = MEMBER_GONE;
 		}
-		for (enum replica_record state = RECORD_COPYING; state <= RECORD_WHOLE; state++) {
+		for (enum replica_record state = RECORD_COPYING; state <= RECORD_FILLED; state++) {
 			if (json_is(json_get(entry, "state"), state_names[state]))
 				member->record = state;
 		}
