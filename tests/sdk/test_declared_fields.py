@@ -280,6 +280,26 @@ def test_the_other_columns_of_such_a_row_are_sent(session, kind, step):
     assert as_argument(row, dict)[0] == {"id": 7, "due": due, "state": "paid"}
 
 
+if hasattr(orm, "MappedAsDataclass"):
+    class Lazy(Base):
+        __tablename__ = "lazy"
+        id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+        cents: orm.Mapped[int] = orm.mapped_column(default=0, deferred=True)
+        due: orm.Mapped[Optional[datetime.datetime]] = orm.mapped_column(default=None)
+
+    @pytest.mark.parametrize("option, is_sent", [
+        (orm.undefer(Lazy.due), True), (orm.defer(Lazy.due), True),
+        (orm.defer(Lazy.cents), False), (orm.load_only(Lazy.due), False), (orm.Load(Lazy).defer("*"), False),
+    ])
+    def test_a_deferred_column_of_a_dataclass_is_sent_unless_its_query_left_it_out(session, option, is_sent):
+        committed(session, Lazy(id=7, cents=1200))
+        session.expunge_all()
+        row = session.query(Lazy).options(option, orm.undefer(Lazy.id)).one()
+        assert ("cents" in received(row, Any)) == is_sent
+        session.commit()
+        assert ("cents" in received(row, Any)) == is_sent
+
+
 class Pair(NamedTuple):
     id: int
     cents: int = 0

@@ -231,12 +231,24 @@ def _left_out_columns(record: Any) -> Collection[str]:
                 session.flush()
             if not session.dirty:  # A refresh would discard the changes.
                 session.refresh(record)
-    by_class = is_model(type(record))  # The deferred columns of a dataclass are loaded, since it needs all its fields.
+    by_class = is_model(type(record))  # A dataclass needs all its fields, so only a query can leave one out.
     return [
         column.key for column in state.mapper.column_attrs if column.key not in vars(record).keys() and (
-            column.key in state.callables or by_class and column.deferred and column.key not in state.expired_attributes
+            column.key in state.callables or column.deferred and (
+                by_class and column.key not in state.expired_attributes or _query_defers(state, column)
+            )
         )
     ]
+
+
+def _query_defers(state: Any, column: Any) -> bool:
+    """If the class defers a column too, only the options of the query tell. SQLAlchemy 1.4 does not keep those."""
+    for element in (each for option in state.load_options for each in getattr(option, "context", None) or ()):
+        if ("deferred", True) in (getattr(element, "strategy", None) or ()):
+            entity, target = element.path.path[-2:]
+            if target is column or (isinstance(target, str) and state.mapper.isa(entity.mapper)):  # Text is a wildcard.
+                return True
+    return False
 
 
 def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
