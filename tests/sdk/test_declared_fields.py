@@ -356,6 +356,21 @@ def test_both_ends_report_a_signal_that_lacks_a_column_of_its_type(session, kind
     assert as_signal(row, Any)[0] == {"id": 7, "due": None, "state": "open"}
 
 
+def test_a_function_that_has_received_such_a_default_from_an_earlier_release_replays(monkeypatch):
+    async def workflow(ctx) -> int:
+        price = await ctx.signal("price", Price)
+        return price.cents + await ctx.signal("more", int)
+
+    with Simulation() as simulation:
+        with monkeypatch.context() as earlier:
+            earlier.setattr(clusterd.records, "require_readable", lambda *_: None)
+            instance = simulation.start(workflow)
+            instance.signal("price", {"$unreadable": ["cents"]})
+            simulation.advance(1)
+        instance.signal("more", 5)
+        assert instance.result() == 5
+
+
 def test_a_declared_record_is_refused_only_for_an_unreadable_field_of_its_own():
     model = Model(id=7)
     del model.cents

@@ -66,6 +66,14 @@ def _search(value: Any, again: Any, data: Any, path: Path) -> Iterator[tuple[Pat
             yield path, name, part, varies
 
 
+def decode_again(data: Any, decode: Callable[[Any], Any], recorded: list[Any]) -> Any:
+    token = records.recorded_defaults.set({name for _, name, _ in recorded})
+    try:
+        return decode(data)
+    finally:
+        records.recorded_defaults.reset(token)
+
+
 def restore(value: Any, recorded: list[Any], scope: Mapping[str, Any]) -> None:
     for path, name, part in recorded:
         record = records.find(value, tuple(path))

@@ -359,7 +359,7 @@ class Execution:
         if "refused" in record:
             raise TypeError(record["refused"])
         try:
-            value = decode(data)
+            value = defaults.decode_again(data, decode, record["filled"])
         except Exception as error:
             try:
                 return verdicts.rebuild(record.get("accepted", {}), hints, self.definition.scope)

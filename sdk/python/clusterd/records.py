@@ -7,6 +7,7 @@ only then. A column that a query has left out is not read. No other module uses 
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import dataclasses
 import functools
 import itertools
@@ -310,9 +311,13 @@ def listed_fields(kind: Any, data: Mapping[str, Any]) -> list[str]:
     ]
 
 
+# In a replay, the fields whose defaults the journal has recorded. Release 0.9 gave a default to an unreadable field.
+recorded_defaults: contextvars.ContextVar[Collection[str]] = contextvars.ContextVar("recorded_defaults", default=())
+
+
 def require_readable(kind: Any, data: Mapping[str, Any], where: str) -> None:
     """Only a model can exist without a field. Any other class would give the field its default."""
-    if names := listed_fields(kind, data):
+    if names := [name for name in listed_fields(kind, data) if name not in recorded_defaults.get()]:
         raise TypeError(f"{where} lacks the field {names[0]} of {kind.__name__}, because its sender could not read it")
 
 
