@@ -88,6 +88,7 @@ until_true "a damaged attachment is noticed" restarted_after "is damaged in the 
 same "and repaired" "$(ctl workflow wait "$id")" '"attached text"'
 
 stop_node
+sqlite3 "$data/catalog.db" "PRAGMA wal_checkpoint" >/dev/null # A node that stops during a search leaves its WAL.
 rm "$data/witness"
 flip "attached text"
 : >node.log
