@@ -22,7 +22,7 @@ static bool may_have_store(const struct member_facts *member)
 	       (member->record == RECORD_FILLED && !lacks_first_copy(member));
 }
 
-/* Of several empty replicas, the one with the lowest id is the first, and the others copy it. */
+/* If several replicas are empty, the one with the lowest id is the first, and the others copy it. */
 static bool is_first(const struct copy_inventory *inventory, const struct member_facts *member)
 {
 	for (size_t i = 0; i < inventory->member_count; i++) {
