@@ -249,6 +249,34 @@ static bool has_input(pid_t pid, ino_t pipe)
 	return stat(path, &input) == 0 && S_ISFIFO(input.st_mode) && input.st_ino == pipe;
 }
 
+/* Whether the process runs a program that /etc/shells lists. */
+static bool is_shell(pid_t pid)
+{
+	char path[64];
+	struct stat program;
+	struct stat shell;
+	bool found = false;
+	snprintf(path, sizeof path, "/proc/%d/exe", (int)pid);
+	if (stat(path, &program) != 0)
+		return false;
+	for (const char *name; !found && (name = getusershell()) != NULL;)
+		found = stat(name, &shell) == 0 && shell.st_dev == program.st_dev && shell.st_ino == program.st_ino;
+	endusershell();
+	return found;
+}
+
+/* A shell runs no trap while it waits for a command, so it neither exits nor passes the signal on. A server with a
+ * handler would lose its time to clean up. One without a handler loses nothing by waiting, and may end with its input. */
+static bool is_urgent(const struct processes *below, const struct process *server)
+{
+	const struct process *above = server;
+	for (size_t i = 0; i < below->count && (above = processes_find(below, above->parent)) != NULL; i++) {
+		if (!is_shell(above->pid))
+			return false;
+	}
+	return server->handles_sigterm;
+}
+
 void command_processes_find_servers(struct command_processes *command, ino_t requests)
 {
 	struct processes below = {0};
@@ -258,7 +286,8 @@ void command_processes_find_servers(struct command_processes *command, ino_t req
 		if (!is_other_in_session(command, &below.all[i]) || !has_input(below.all[i].pid, requests))
 			continue;
 		mem_grow(command->servers, capacity, command->server_count + 1);
-		command->servers[command->server_count++] = (struct command_server){.pid = below.all[i].pid};
+		command->servers[command->server_count++] = (struct command_server){
+			.pid = below.all[i].pid, .is_urgent = is_urgent(&below, &below.all[i])};
 	}
 	processes_finish(&below);
 }
@@ -277,12 +306,13 @@ bool command_processes_stop_servers(struct command_processes *command)
 {
 	struct processes below = {0};
 	bool found = command->pid > 0;
-	if (!found && command->server_count != 0)
+	if (command->server_count != 0)
 		descendants_list(&below);
 	for (size_t i = 0; i < below.count; i++) {
 		struct command_server *server = find_server(command, below.all[i].pid);
 		found |= server != NULL;
-		if (server == NULL || server->is_signalled || find_server(command, below.all[i].parent) != NULL)
+		bool is_left_to_parent = command->pid > 0 || find_server(command, below.all[i].parent) != NULL;
+		if (server == NULL || server->is_signalled || (is_left_to_parent && !server->is_urgent))
 			continue;
 		server->is_signalled = true;
 		kill(server->pid, SIGTERM);

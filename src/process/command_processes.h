@@ -34,6 +34,7 @@ enum command_recipients {
 /* A process that has inherited the standard input of a service's command, and so can read the requests. */
 struct command_server {
 	pid_t pid;
+	bool is_urgent; /* It handles SIGTERM, and only shells are above it. */
 	bool is_signalled;
 };
 
@@ -82,8 +83,8 @@ bool command_processes_name_outsiders(const struct command_processes *command, c
 /* Notes the other processes of the session whose standard input is the pipe with the inode `requests`. Call it before
  * the command is signalled, so that a process which the command starts for its clean-up does not count. */
 void command_processes_find_servers(struct command_processes *command, ino_t requests);
-/* After the command's exit, sends SIGTERM once to each server that is not the child of another. Returns whether the
- * command or a server is running. */
+/* Sends SIGTERM once to each urgent server, and after the command's exit to each that is not the child of another.
+ * Returns whether the command or a server is running. */
 bool command_processes_stop_servers(struct command_processes *command);
 
 /* Returns whether the signal had a recipient. Any signal ends AWAITS_WRITERS. If that wait was under way, the outputs

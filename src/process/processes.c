@@ -4,6 +4,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +18,7 @@ static void copy_name(struct process *process, const char *name, const char *end
 }
 
 /* "<pid> (<name>) <state> <parent> …"; the name may hold anything, so the last ")" counts. Field 20 is the number of threads,
- * field 24 the number of resident pages. */
+ * field 24 the number of resident pages, and field 34 the signals that have a handler. */
 static bool read_process(pid_t pid, struct process *ret_process)
 {
 	char path[64];
@@ -26,6 +27,7 @@ static bool read_process(pid_t pid, struct process *ret_process)
 	int parent, group, session;
 	long threads;
 	unsigned long pages;
+	unsigned long handled;
 	unsigned long times[4];
 	snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
 	int file = open(path, O_RDONLY | O_CLOEXEC);
@@ -34,15 +36,17 @@ static bool read_process(pid_t pid, struct process *ret_process)
 		close(file);
 	text[size > 0 ? size : 0] = '\0';
 	const char *end = strrchr(text, ')');
-	if (end == NULL || sscanf(end + 1, " %c %d %d %d %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %ld %*d %*u %*u %lu",
+	if (end == NULL || sscanf(end + 1, " %c %d %d %d %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %ld %*d %*u %*u %lu"
+	                          " %*u %*u %*u %*u %*u %*u %*u %*u %*u %lu",
 	                          &state, &parent, &group, &session, &times[0], &times[1], &times[2], &times[3], &threads,
-	                          &pages) != 10)
+	                          &pages, &handled) != 11)
 		return false;
 	*ret_process = (struct process){.pid = pid, .parent = parent, .threads = threads > 0 ? (uint32_t)threads : 1};
 	copy_name(ret_process, text + strcspn(text, "(") + 1, end);
 	ret_process->group = group;
 	ret_process->session = session;
 	ret_process->has_ended = state == 'Z' && threads <= 1;
+	ret_process->handles_sigterm = (handled >> (SIGTERM - 1) & 1) != 0;
 	ret_process->ticks = (uint64_t)times[0] + times[1] + times[2] + times[3];
 	ret_process->resident = (uint64_t)pages * (uint64_t)getpagesize();
 	return true;

@@ -15,6 +15,7 @@ struct process {
 	pid_t session;
 	char name[16];  /* Bytes that are not printable ASCII are replaced. */
 	bool has_ended; /* Its parent has not collected it yet. */
+	bool handles_sigterm;
 	uint32_t threads;
 	uint64_t resident; /* bytes, including the pages of files and pages that other processes share */
 	uint64_t ticks;    /* of CPU time, including that of the children that it has waited for */

@@ -53,7 +53,8 @@ TABLE = {
     "two_shells": Row("({}; true); true", "ends", "ends", "ends", "server", True),
     "background": Row("{} & wait", "ends", "ends", "ends", "ends", True),
     "shell_timeout": Row("timeout 300 {}; true", "killed", "ends", "awaited", "server", True),
-    "shell_trap": Row("trap : TERM; timeout 300 {}; true", "killed", "ends", "awaited", "ends", True),
+    "shell_trap": Row("trap : TERM; timeout 300 {}; true", "killed", "ends", "awaited", "server", True),
+    "two_shells_trap": Row("trap : TERM; ({}; true); true", "ends", "ends", "ends", "server", True),
     "job_control": Row("set -m; {} & wait", "killed", "ends", "awaited", "server", True),
     # The command of a task or a step already leads a session, so setsid forks there.
     "setsid": Row("exec setsid --wait {}", "killed", "ends", "ends", "server", False),
@@ -166,6 +167,15 @@ class CommandProcesses(FileTest):
             self.assertNotIn("other processes", (directory / "errors").read_text(), name)
         for name in ("substitution", "shell_substitution"):
             self.assertEqual(gzip.decompress((directories[name] / "log.gz").read_bytes()), b"last\n")
+
+    def test_announce_lets_a_server_without_a_handler_end_with_its_input(self):
+        row = TABLE["plain"]._replace(command="trap : TERM; {}; true")
+        directory, command = self.command("input", row, 'cd "$1"; touch began; cat; sleep 0.5; touch saved')
+        process = self.clusterctl("service", "announce", "input", "--grace", "1h", "--", *command)
+        until((directory / "began").exists)
+        process.terminate()
+        process.wait(30 * SLOWNESS)
+        self.assertTrue((directory / "saved").exists())
 
     def test_announce_ends_after_a_crash_whatever_remains(self):
         row = TABLE["plain"]._replace(
