@@ -2,7 +2,7 @@
  * requests in every state.
  *
  * A write may be on any one replica, so this replica is whole only if it has pulled from every running peer since either of
- * them started or returned, and if its rounds keep up. Otherwise it is behind.
+ * them started or returned, or since a round between them broke off, and if its rounds keep up. Otherwise it is behind.
  *
  * A replica that begins empty has the file store.db.incomplete beside it until it is filled. It is filled when it has pulled from
  * every running peer, of which one was filled, or when the catalog says that it is the first replica of the cluster. */
@@ -221,7 +221,7 @@ void copy_state_round_advances(struct store *store)
 	copy_state_report(store);
 }
 
-void copy_state_round_ends(struct store *store, bool complete)
+void copy_state_round_ends(struct store *store, bool complete, const struct clusterd_error *error)
 {
 	struct copy_state *copy = &store->copy;
 	struct member *peer = roster_find(&store->roster, store->peer);
@@ -229,6 +229,9 @@ void copy_state_round_ends(struct store *store, bool complete)
 		peer->pulled = peer->pulling;
 		copy->has_source |= copy->peer_is_filled;
 		copy->current_as_of_ms = copy->round_began_ms;
+	} else if (peer != NULL && (error->code == CLUSTERD_ERR_TIMEOUT || store->round.phase > ROUND_COMPARING)) {
+		peer->pulled =
+			false; /* Rounds with the other peers may succeed, although none of them has its writes. */
 	}
 	clusterd_rpc_cancel(store->extension, copy->question);
 	copy->question = 0;

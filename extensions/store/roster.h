@@ -26,7 +26,7 @@ struct member {
 	bool greeted;       /* it has answered since it started */
 	bool greeting;
 	bool pulling; /* A round with it has begun since it started or returned. */
-	bool pulled;  /* Such a round has completed. */
+	bool pulled;  /* Such a round has completed, and no later one has broken off. */
 	bool has_clock;
 	bool tells_clock;        /* in greetings; otherwise the timestamps of its messages stand for its wall clock */
 	int64_t clock_offset_ms; /* its wall clock minus this node's monotonic clock */

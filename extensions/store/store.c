@@ -194,7 +194,7 @@ static void end_round(struct store *store, const struct clusterd_error *error)
 		store->rounds++;
 		store->rebuilding = false;
 	}
-	copy_state_round_ends(store, complete);
+	copy_state_round_ends(store, complete, error);
 	round_finish(&store->round);
 	store->is_pausing = true;
 	store->round_failed = error->code != 0;

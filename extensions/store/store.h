@@ -117,7 +117,7 @@ size_t copy_state_unpulled(const struct store *store); /* the peers that this re
 void copy_state_handle_question(struct store *store, const struct clusterd_rpc_message *message);
 void copy_state_round_begins(struct store *store);
 void copy_state_round_advances(struct store *store); /* while no work item uses the round */
-void copy_state_round_ends(struct store *store, bool complete);
+void copy_state_round_ends(struct store *store, bool complete, const struct clusterd_error *error);
 
 /* handover.c */
 #define FROZEN_TEXT "the store is closed because its node is leaving the cluster; use another node"

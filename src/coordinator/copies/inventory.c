@@ -218,11 +218,16 @@ bool inventory_quorum_needs(const struct copy_inventory *inventory, const struct
 	return others <= voters / 2;
 }
 
+bool inventory_has_unknown_writes(const struct copy_inventory *inventory, const struct member_facts *member)
+{
+	return member->presence == MEMBER_DOWN && is_replica(inventory, member);
+}
+
 bool inventory_may_lose(const struct copy_inventory *inventory, const struct member_facts *member)
 {
 	for (const struct data_set *data = inventory->first; data != NULL; data = data->next) {
 		if (data_depends_on(data, member))
 			return false;
 	}
-	return !inventory_quorum_needs(inventory, member);
+	return !inventory_quorum_needs(inventory, member) && !inventory_has_unknown_writes(inventory, member);
 }

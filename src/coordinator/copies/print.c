@@ -65,6 +65,7 @@ static void write_member(struct json_writer *json, const struct copy_inventory *
 	json_write_string(json, "state", presences[member->presence]);
 	json_write_bool(json, "may_lose", may_lose);
 	json_write_bool(json, "needed_for_quorum", inventory_quorum_needs(inventory, member));
+	json_write_bool(json, "has_unknown_writes", inventory_has_unknown_writes(inventory, member));
 	json_begin_array(json, "last_copy_of");
 	for (const struct data_set *data = inventory->first; data != NULL; data = data->next) {
 		if (!data_depends_on(data, member))

@@ -49,6 +49,7 @@ has "either may be lost" "$(of a copies -o json)" '"node":"c","id":'"$(value_of 
 stop_member c
 until_true "a replica is down" store_is "1 2 b, c (down)"
 has "so the other has the last copy" "$(of a copies | grep '^b ' | xargs)" "b alive no has the last copy of: store"
+has "and its own last writes are unknown" "$(of a copies | grep '^c ' | xargs)" "c down no may have writes to the store"
 must no_problem replica_lost
 must of a member remove c
 until_true "a removed replica is a problem" has_problem "replica_lost c"

@@ -108,9 +108,12 @@ static void a_member_that_is_down_is_no_problem_but_the_quorum_needs_the_others(
 {
 	(void)state;
 	member(A)->presence = MEMBER_DOWN;
-	assert_string_equal(summary(), "2/3 2/3 2/3 keep 2 3");
+	assert_string_equal(summary(), "2/3 2/3 2/3 keep 1 2 3");
 	assert_string_equal(found(), "");
 	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_FILLED);
+	assert_true(inventory_has_unknown_writes(&inventory, member(A)));
+	member(A)->record = RECORD_NONE;
+	assert_string_equal(summary(), "2/3 2/3 2/2 keep 2 3");
 }
 
 static void a_voter_without_the_log_has_no_files_and_no_part_in_the_quorum(void **state)

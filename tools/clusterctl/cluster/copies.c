@@ -141,6 +141,10 @@ static void write_node_row(struct context *context, struct slice member, struct 
 		buffer_append_string(cell, "is needed for a quorum");
 		separator = "; has the last copy of: ";
 	}
+	if (json_get_bool(member, "has_unknown_writes")) { /* It is down, so no quorum needs it. */
+		buffer_append_string(cell, "may have writes to the store that no other node has");
+		separator = "; has the last copy of: ";
+	}
 	JSON_EACH (data, json_get(member, "last_copy_of")) {
 		buffer_append_string(cell, separator);
 		append_name(context, data, cell);

@@ -1,0 +1,39 @@
+#!/bin/bash
+# Two replicas that keep up with each other are not whole while they fail to fetch the writes of a third.
+if [ -z "${IN_OWN_NETWORK:-}" ]; then
+	unshare --net tc qdisc add dev lo root tbf rate 1mbit burst 16k latency 50ms || exit 77
+	IN_OWN_NETWORK=1 exec unshare --net bash "$0" "$@"
+fi
+ip link set lo mtu 1500 up
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=tests/cluster/backup/backup_lib.sh
+. "$(dirname "$0")/backup_lib.sh"
+
+must() { "$@" >said 2>&1 || fail "$*: $(tail -n 20 said)"; }
+store_is() { [ "$(of a copies | sed -n 's/^store  *//p' | xargs)" = "$1" ]; }
+# With this interval, no replica is late, and only the test starts rounds.
+store=(--extension store --extension-option store.sync_interval=1d --extension-option store.timeout=1s)
+pullers=(a b c)
+after_rounds() {
+	for node in "${pullers[@]}"; do of $node rpc call store sync "" >/dev/null; done
+	"$@"
+}
+
+start a "${store[@]}"
+must of a status --wait
+for node in b c; do
+	start $node --role agent --join "$(address_of a)" "${store[@]}"
+	must of $node status --wait
+done
+until_true "all replicas are whole" after_rounds store_is "3 3 a, b, c"
+
+pullers=(a b)
+must tc qdisc add dev lo root tbf rate 1mbit burst 16k latency 50ms
+for key in 1 2 3 4; do must of c store put sensors $key "$(head -c 75000 /dev/urandom | base64 -w 0)"; done
+until_true "a round that times out leaves a replica behind" after_rounds store_is "1 3 a (behind), b (behind), c"
+has "so the writer may not be lost" "$(of a copies | grep '^c ' | xargs)" "c alive no has the last copy of: store"
+
+must tc qdisc del dev lo root
+until_true "the replicas catch up on a fast link" after_rounds store_is "3 3 a, b, c"
+same "and have the writes" "$(of b store get sensors 1 2 3 4 -o jsonl | wc -l)" 4
+finish
