@@ -34,6 +34,9 @@ cp -a "$source" "$tree"
 for exception in "${exceptions[@]}"; do patch --quiet --force --fuzz 0 -d "$tree" -p 1 <"$exception"; done
 (cd "$tree" && rm -r "${product[@]}")
 cp -a --parents "${product[@]}" "$tree"
+# Some tests extract an earlier release from the history.
+git init --quiet "$tree"
+git rev-parse --path-format=absolute --git-path objects >"$tree/.git/objects/info/alternates"
 tools/npm-install
 ! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
 ln -s "$PWD"/{build,node_modules} "$tree"
