@@ -8,6 +8,7 @@ import datetime
 import decimal
 import enum
 import importlib.util
+import json
 import logging
 import os
 import random
@@ -338,6 +339,19 @@ def test_no_receiver_gets_a_default_for_a_column_that_was_left_out(session, kind
         received({"row": row}, Holder)
     assert not hasattr(received(row, Model), "cents") and not hasattr(received(row, Renamed), "price")
     assert received(row, Any) == {"id": 7, "due": None, "state": "open"} and "cents" not in vars(row)
+
+
+class Shelf(pydantic.BaseModel):
+    rows: List[Model]
+
+
+@pytest.mark.parametrize("kind", TABLES)
+def test_the_list_of_unreadable_fields_holds_after_another_language_has_passed_the_row_on(session, kind):
+    data = json.loads(encode(to_checked_json(without_cents(session, kind), Any, "the row")))
+    for got in from_json(data, Model), from_json({"rows": [data]}, Shelf).rows[0]:
+        assert got.id == 7 and not hasattr(got, "cents")
+    with pytest.raises(TypeError, match="lacks the field cents"):
+        from_json({"row": data}, Holder)
 
 
 @pytest.mark.parametrize("kind", [kind for kind in TABLES if dataclasses.is_dataclass(kind)])

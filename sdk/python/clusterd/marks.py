@@ -159,9 +159,12 @@ def mark(value: Any, data: Any, marks_unset: bool = True) -> Any:
     return marked
 
 
-def restore(value: Any, data: Any) -> None:
-    """Changes the models in `value`, which was decoded from `only_fields(data)`, as the marks say."""
-    if not has_marks(data):
+def restore(value: Any, data: Any, has_list: bool) -> None:
+    """Changes the models in `value`, which was decoded from `only_fields(data)`, as the marks say.
+
+    With `has_list`, it also looks for UNREADABLE without a mark, as a program in another language passes it on.
+    """
+    if not (type(data) in (list, dict) if has_list else has_marks(data)):
         return
     fields = {key: item for key, item in data.items() if not _is_unreadable(key)} if type(data) is dict else data
     value, parts = _parts(value, fields)
@@ -171,8 +174,10 @@ def restore(value: Any, data: Any) -> None:
             records.given_fields(value).discard(name)
         if is_model and isinstance(key, Typed) and is_plain(part):
             part = vars(value)[name] = records.as_declared(type(value), name, only_fields(data[key]))
-        restore(part, data[key])
+        restore(part, data[key], has_list)
     if is_model and type(data) is dict and UNREADABLE in data:
-        records.make_unreadable(value, records.listed_fields(type(value), data))
+        replayed = () if any(map(_is_unreadable, data)) else records.recorded_defaults.get()
+        names = records.listed_fields(type(value), data)
+        records.make_unreadable(value, [name for name in names if name not in replayed])
     elif type(data) is dict:
         records.require_readable(type(value), data, "a part of it")

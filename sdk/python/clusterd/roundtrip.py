@@ -90,7 +90,7 @@ def _unreadable(value: Any, path: Path, in_model: bool) -> Iterator[Difference]:
         yield Difference(path, f"{text}: {', '.join(left_out)}; select them, or send the row outside the model", True)
     elif errors and (names := records.unreadable_fields(value)):
         text = f" has fields that cannot be read, so they are not sent: {', '.join(names)}"
-        advice = "load them if the receiver needs them; a worker before release 0.10 may use their defaults"
+        advice = "load them if the receiver stores the row; a copy of it, or an older worker, may get their defaults"
         yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); {advice}", False)
     for name, part in found.items():
         if type(part) not in ATOMS and not is_plain(part) and name not in records.excluded_fields(type(value)):

@@ -313,8 +313,9 @@ def _build(kind: Any, members: dict[str, Any], is_tagged: bool = True) -> Any:
 
 
 def _load_model(kind: Any, data: Any) -> Any:
-    model = (getattr(kind, "model_validate_json", None) or kind.parse_raw)(json.dumps(marks.only_fields(data)))
-    marks.restore(model, data)
+    text = json.dumps(marks.only_fields(data))
+    model = (getattr(kind, "model_validate_json", None) or kind.parse_raw)(text)
+    marks.restore(model, data, has_list=UNREADABLE in text)
     return model
 
 
