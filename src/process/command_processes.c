@@ -241,12 +241,13 @@ bool command_processes_wait(struct command_processes *command, int patience_ms)
 
 /* ---- The servers below the command of a service ---- */
 
-static bool has_input(pid_t pid, ino_t pipe)
+/* Returns the inode of the pipe that a process has open as `file`, or 0. */
+static ino_t pipe_of(pid_t pid, int file)
 {
 	char path[64];
-	struct stat input;
-	snprintf(path, sizeof path, "/proc/%d/fd/0", (int)pid);
-	return stat(path, &input) == 0 && S_ISFIFO(input.st_mode) && input.st_ino == pipe;
+	struct stat status;
+	snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)pid, file);
+	return stat(path, &status) == 0 && S_ISFIFO(status.st_mode) ? status.st_ino : 0;
 }
 
 /* Whether the process runs a program that /etc/shells lists. */
@@ -277,17 +278,24 @@ static bool is_urgent(const struct processes *below, const struct process *serve
 	return server->handles_sigterm;
 }
 
+/* The start of a pipeline may have ended with the requests, so the last member is known by its output. It ends with
+ * its input, unless it waits for the signal. */
 void command_processes_find_servers(struct command_processes *command, ino_t requests)
 {
 	struct processes below = {0};
 	size_t capacity = 0;
+	ino_t replies = command->pid > 0 ? pipe_of(command->pid, STDOUT_FILENO) : 0;
 	descendants_list(&below);
-	for (size_t i = 0; i < below.count; i++) {
-		if (!is_other_in_session(command, &below.all[i]) || !has_input(below.all[i].pid, requests))
+	for (const struct process *process = below.all; process < below.all + below.count; process++) {
+		ino_t input = is_other_in_session(command, process) ? pipe_of(process->pid, STDIN_FILENO) : 0;
+		if (input == 0)
+			continue;
+		struct command_server server = {.pid = process->pid, .is_urgent = is_urgent(&below, process)};
+		bool ends_pipeline = replies != 0 && pipe_of(process->pid, STDOUT_FILENO) == replies;
+		if (input != requests && !(ends_pipeline && server.is_urgent))
 			continue;
 		mem_grow(command->servers, capacity, command->server_count + 1);
-		command->servers[command->server_count++] = (struct command_server){
-			.pid = below.all[i].pid, .is_urgent = is_urgent(&below, &below.all[i])};
+		command->servers[command->server_count++] = server;
 	}
 	processes_finish(&below);
 }

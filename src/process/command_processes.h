@@ -31,7 +31,7 @@ enum command_recipients {
 	TO_REST, /* the processes of AWAITS_SESSION, without the command's own and the servers that have had SIGTERM */
 };
 
-/* A process that has inherited the standard input of a service's command, and so can read the requests. */
+/* A process that can read the requests, from the standard input of a service's command or through a pipeline. */
 struct command_server {
 	pid_t pid;
 	bool is_urgent; /* It handles SIGTERM, and only shells are above it. */
@@ -80,7 +80,8 @@ bool command_processes_groups_remain(const struct command_processes *command);
 /* Lists the processes, of any session, that TO_GROUPS does not reach. Returns false if there are none. */
 bool command_processes_name_outsiders(const struct command_processes *command, char ret_names[COMMAND_NAMES_SIZE]);
 
-/* Notes the other processes of the session whose standard input is the pipe with the inode `requests`. Call it before
+/* Notes the other processes of the session whose standard input is the pipe with the inode `requests`, and the urgent ones
+ * that read another pipe and write the replies. Call it before
  * the command is signalled, so that a process which the command starts for its clean-up does not count. */
 void command_processes_find_servers(struct command_processes *command, ino_t requests);
 /* Sends SIGTERM once to each urgent server, and after the command's exit to each that is not the child of another.

@@ -55,6 +55,7 @@ TABLE = {
     "shell_timeout": Row("timeout 300 {}; true", "killed", "ends", "awaited", "server", True),
     "shell_trap": Row("trap : TERM; timeout 300 {}; true", "killed", "ends", "awaited", "server", True),
     "two_shells_trap": Row("trap : TERM; ({}; true); true", "ends", "ends", "ends", "server", True),
+    "pipeline_trap": Row("trap : TERM; cat | cat | {}", "ends", "ends", "ends", "server", True),
     "job_control": Row("set -m; {} & wait", "killed", "ends", "awaited", "server", True),
     # The command of a task or a step already leads a session, so setsid forks there.
     "setsid": Row("exec setsid --wait {}", "killed", "ends", "ends", "server", False),
