@@ -38,7 +38,7 @@ def left_out_column_was_sent(difference):
         facts = facts - {"read"}
     return leaks(facts, difference.old) and not leaks(facts, difference.new) and (
         only_columns_differ(difference, "secret")
-        or is_refused_for(difference, "secret.*(not be read|is missing)|lacks the field secret")
+        or is_refused_for(difference, "secret.*(not be read|is missing)|lacks the field secret|has left out: secret")
         or is_refused_for(difference, "^SignalTimeout"))  # A wait takes no signal that lacks a field of its type.
 
 

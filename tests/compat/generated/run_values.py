@@ -178,7 +178,7 @@ def observe(name):
         "json": outcome_of(lambda: in_flow("Json", "Json")),
         "flow": outcome_of(lambda: in_flow("Flow", module.FLOW)),
     }
-    outcomes["clusterctl"] = outcome_of(as_json)
+    outcomes["clusterctl"] = outcome_of(as_json) if "result" in outcomes["json"] else outcomes["json"]
     if module.Kind is File:
         outcomes["path"] = outcome_of(lambda: through_clusterctl(name, "--", "value.py", "--output-dir", "out"))
     for route in "result", "call", "run", "signal":
