@@ -220,7 +220,9 @@ bool inventory_quorum_needs(const struct copy_inventory *inventory, const struct
 
 bool inventory_has_unknown_writes(const struct copy_inventory *inventory, const struct member_facts *member)
 {
-	return member->presence == MEMBER_DOWN && is_replica(inventory, member);
+	bool is_stopped = member->presence == MEMBER_LIVE ? member->store < REPLICA_DAMAGED
+	                                                  : member->presence == MEMBER_DOWN;
+	return is_stopped && is_replica(inventory, member);
 }
 
 bool inventory_may_lose(const struct copy_inventory *inventory, const struct member_facts *member)

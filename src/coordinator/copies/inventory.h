@@ -111,7 +111,7 @@ size_t data_wanted_copies(const struct data_set *data);
 bool data_depends_on(const struct data_set *data, const struct member_facts *member);
 /* Whether the other voters that have the log are too few for a quorum. */
 bool inventory_quorum_needs(const struct copy_inventory *inventory, const struct member_facts *member);
-/* Whether the member is down with a replica of the store. Nobody knows which writes it has accepted last. */
+/* Whether the member has a replica of the store that is down or unloaded. Nobody knows which writes it has accepted last. */
 bool inventory_has_unknown_writes(const struct copy_inventory *inventory, const struct member_facts *member);
 bool inventory_may_lose(const struct copy_inventory *inventory, const struct member_facts *member);
 

@@ -26,6 +26,11 @@ agent c "${rarely[@]}"
 same "status --wait brings the first copy, whatever the interval" "$(of c store get sensors door)" open
 until_true "both replicas are whole" store_is "2 2 b, c"
 
+agent f --extension store
+must of f extension unload store
+until_true "an unloaded replica may have writes of its own" eval 'of a copies | grep -q "^f .* no  *may have writes"'
+succeeds "which its leave cannot hand over" "f cannot hand over its writes" of f member leave
+
 stop_member c
 must of b store put sensors roof dry
 agent c "${rarely[@]}"

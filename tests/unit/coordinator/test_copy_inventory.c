@@ -175,7 +175,7 @@ static void an_incomplete_or_unloaded_replica_does_not_replace_a_whole_one(void 
 	(void)state;
 	member(B)->store = REPLICA_COPYING;
 	member(C)->store = REPLICA_NONE;
-	assert_string_equal(summary(), "3/3 3/3 1/3 keep 1");
+	assert_string_equal(summary(), "3/3 3/3 1/3 keep 1 3");
 	assert_string_equal(found(), "");
 	member(A)->store = REPLICA_UNLOADED;
 	assert_string_equal(summary(), "3/3 3/3 0/3 keep 1 2 3");

@@ -57,6 +57,11 @@ void warn_of_last_copies(struct context *context, struct slice inventory, const 
 	JSON_EACH (member, json_get(inventory, "nodes")) {
 		if (!is_member(member, node) || json_is(json_get(member, "state"), "alive") != is_running)
 			continue;
+		if (is_running && json_get_bool(member, "has_unknown_writes"))
+			print_error(
+				"warning: %s cannot hand over its writes to the store, because the store is not loaded "
+				"there; keep extensions/store from its data directory",
+				node);
 		JSON_EACH (data, json_get(member, "last_copy_of")) {
 			struct slice kind = json_get(data, "kind");
 			if (json_is(kind, "store") && (!is_running || has_unloaded_store(inventory, member)))
@@ -141,8 +146,9 @@ static void write_node_row(struct context *context, struct slice member, struct 
 		buffer_append_string(cell, "is needed for a quorum");
 		separator = "; has the last copy of: ";
 	}
-	if (json_get_bool(member, "has_unknown_writes")) { /* It is down, so no quorum needs it. */
-		buffer_append_string(cell, "may have writes to the store that no other node has");
+	if (json_get_bool(member, "has_unknown_writes")) {
+		buffer_format(cell, "%smay have writes to the store that no other node has",
+		              cell->size != 0 ? "; " : "");
 		separator = "; has the last copy of: ";
 	}
 	JSON_EACH (data, json_get(member, "last_copy_of")) {
