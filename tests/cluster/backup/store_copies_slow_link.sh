@@ -15,7 +15,7 @@ store_is() { [ "$(of a copies | sed -n 's/^store  *//p' | xargs)" = "$1" ]; }
 store=(--extension store --extension-option store.sync_interval=1d --extension-option store.timeout=1s)
 pullers=(a b c)
 after_rounds() {
-	for node in "${pullers[@]}"; do of $node rpc call store sync "" >/dev/null; done
+	for node in "${pullers[@]}"; do of "$node" rpc call store sync "" >/dev/null; done
 	"$@"
 }
 
