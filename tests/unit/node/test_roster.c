@@ -353,7 +353,7 @@ static void a_leave_ends_before_the_store_opens_again(void **state)
 	leave->requested_at -= 50000;
 	node_fixture_pass(&world->fixture, 200);
 	assert_true(leave->requested);
-	cluster_set(world->fixture.node, KEY_HAS_STORE, "1");
+	world->fixture.node->cluster->copies.own.store = REPLICA_WHOLE;
 	node_fixture_pass(&world->fixture, 200);
 	assert_false(leave->requested);
 	assert_int_equal(world->fixture.answered.code, ERR_TIMEOUT);
