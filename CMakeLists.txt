@@ -8,8 +8,8 @@ include(extensions)
 include(lto)
 
 add_subdirectory(proto)
-foreach(directory base os lang cron overlay workflow apps election membership catalog store wire queries net process sandbox client discovery
-    coordinator stored_files node executor overlay/router backup ingress http extension daemon)
+foreach(directory base records os lang cron overlay workflow apps election membership catalog store wire queries net process sandbox client
+    discovery coordinator stored_files node executor overlay/router backup ingress http extension daemon)
   add_subdirectory(src/${directory})
 endforeach()
 file(GLOB extension_lists CONFIGURE_DEPENDS extensions/*/CMakeLists.txt)

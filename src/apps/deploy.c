@@ -3,7 +3,7 @@
 
 #include "apps/job_text.h"
 #include "base/json.h"
-#include "base/name_patterns.h"
+#include "records/name_patterns.h"
 
 #include <string.h>
 

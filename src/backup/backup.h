@@ -18,7 +18,7 @@
 #include "process/program.h"
 #include "proto/wire.pb-c.h"
 #include "store/room.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/jobs/backup_jobs.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 
 #include "base/json_writer.h"
 #include "lang/parser.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 #include "backup/backup.h"
 
 #include "base/json_reader.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #define KEYS_OF_JOB \
 	"FROM kv WHERE key >= '" JOB_KEYS_PREFIX "' || ?1 || '/' AND key < '" JOB_KEYS_PREFIX "' || ?1 || '0'"

@@ -3,7 +3,7 @@
 #include "backup/backup.h"
 #include "os/clock.h"
 
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -8,9 +8,9 @@
  * files get batches of their own, which are tried only once. */
 #include "backup/download_files.h"
 
-#include "base/lost_file.h"
 #include "os/file.h"
 #include "queries/files.h"
+#include "records/lost_file.h"
 
 #include <errno.h>
 #include <unistd.h>

@@ -3,7 +3,7 @@
 #include "backup/backup.h"
 
 #include "base/json_reader.h"
-#include "base/root_daemon.h"
+#include "records/root_daemon.h"
 
 #include <time.h>
 

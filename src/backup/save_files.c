@@ -7,11 +7,11 @@
  * So the files that wait for their turn are read regularly. */
 #include "backup/backup.h"
 
-#include "base/lost_file.h"
 #include "catalog/tables/file_references.h"
 #include "daemon/storage/backup_checksum.h"
 #include "executor/files/file_io.h"
 #include "os/clock.h"
+#include "records/lost_file.h"
 #include "store/room.h"
 #include "workflow/types/file_value.h"
 

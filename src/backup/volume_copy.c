@@ -3,8 +3,8 @@
 #include "backup/backup.h"
 
 #include "base/terminal.h"
-#include "base/volume_stamp.h"
 #include "os/clock.h"
+#include "records/volume_stamp.h"
 
 #include <errno.h>
 #include <sys/random.h>

@@ -1,4 +1,4 @@
-clusterd_library(catalog EXCEPT write_schema.c USES clusterd_base PkgConfig::SQLITE PkgConfig::XXHASH)
+clusterd_library(catalog EXCEPT write_schema.c USES clusterd_base clusterd_records PkgConfig::SQLITE PkgConfig::XXHASH)
 
 add_executable(write_schema write_schema.c schema.c)
 target_link_libraries(write_schema PRIVATE clusterd_flags PkgConfig::SQLITE)

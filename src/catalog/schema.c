@@ -463,7 +463,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_7_BUILDS SCHEMA_7_FILES SCHEMA_7_IMAGES SCHEMA_7_LINKS SCHEMA_7_PROJECTS,
 
 	/* 8. Nothing new is written until the cluster uses state machine version 7. */
-	"ALTER TABLE volume ADD COLUMN stamp TEXT;" /* base/volume_stamp.h */
+	"ALTER TABLE volume ADD COLUMN stamp TEXT;" /* records/volume_stamp.h */
 	SCHEMA_8_BUILDS
 	"ALTER TABLE pi_call ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0;"
 	"ALTER TABLE job ADD COLUMN start_version INTEGER;" /* see catalog_job_set_start */

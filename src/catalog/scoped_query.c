@@ -2,7 +2,7 @@
  * only the rows in the scope, so the statement itself stays as it is for every other client. */
 #include "catalog/scoped_query.h"
 
-#include "base/name_patterns.h"
+#include "records/name_patterns.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -1,11 +1,11 @@
 # For the tools, which use more of it than its face.
-clusterd_library(client USES clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_base PkgConfig::XXHASH)
+clusterd_library(client USES clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_records clusterd_base PkgConfig::XXHASH)
 # As others see it: <clusterd.h>.
 target_include_directories(clusterd_client PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_compile_definitions(clusterd_client PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
 
 # What is in the library has to be position independent; nothing of it is ever replaced by symbols of others.
-set(parts clusterd_client clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_base)
+set(parts clusterd_client clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_records clusterd_base)
 foreach(part ${parts})
   set_target_properties(${part} PROPERTIES POSITION_INDEPENDENT_CODE ON)
   target_compile_options(${part} PRIVATE -fno-semantic-interposition)
@@ -13,7 +13,7 @@ endforeach()
 
 # libclusterd.so, which shows what clusterd.h declares and nothing else.
 add_library(libclusterd SHARED $<TARGET_OBJECTS:clusterd_client>)
-target_link_libraries(libclusterd PRIVATE clusterd_flags clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_base)
+target_link_libraries(libclusterd PRIVATE clusterd_flags clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_records clusterd_base)
 target_link_options(libclusterd PRIVATE -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/clusterd.map -Wl,--exclude-libs,ALL
   -Wl,--as-needed)
 set_target_properties(libclusterd PROPERTIES OUTPUT_NAME clusterd LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0
@@ -22,7 +22,7 @@ target_include_directories(libclusterd INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
 
 # libclusterd.a likewise: all that it needs in one object, whose other symbols are its own.
 set(archives)
-foreach(part clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_base)
+foreach(part clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_records clusterd_base)
   list(APPEND archives $<TARGET_FILE:${part}>)
 endforeach()
 set(static ${CMAKE_CURRENT_BINARY_DIR}/libclusterd.a)

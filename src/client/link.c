@@ -1,11 +1,11 @@
 #include "client/link.h"
 
 #include "base/buffer.h"
-#include "base/cluster_id.h"
 #include "base/memory.h"
 #include "client/login.h"
 #include "net/address.h"
 #include "net/outbox.h"
+#include "records/cluster_id.h"
 #include "wire/message.h"
 #include "wire/probe.h"
 

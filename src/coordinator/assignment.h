@@ -3,9 +3,9 @@
 #ifndef CLUSTERD_COORDINATOR_ASSIGNMENT_H
 #define CLUSTERD_COORDINATOR_ASSIGNMENT_H
 
-#include "base/program_usage.h"
-#include "base/volume_stamp.h"
-#include "workflow/job.h"
+#include "records/program_usage.h"
+#include "records/volume_stamp.h"
+#include "workflow/jobs/job.h"
 
 /* Whether what a task has printed on stdout is a result, and how it is read (enum stdout_form + 1). */
 enum task_output { TASK_OUTPUT_NONE, TASK_OUTPUT_JSON, TASK_OUTPUT_TEXT, TASK_OUTPUT_LINES, TASK_OUTPUT_UNIT };

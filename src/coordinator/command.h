@@ -2,14 +2,14 @@
 #ifndef CLUSTERD_COORDINATOR_COMMAND_H
 #define CLUSTERD_COORDINATOR_COMMAND_H
 
-#include "base/problem_row.h"
-#include "base/program_usage.h"
+#include "records/problem_row.h"
+#include "records/program_usage.h"
 #include "base/slice.h"
-#include "base/stored_file_event.h"
+#include "records/stored_file_event.h"
 #include "coordinator/job_control.h"
 #include "coordinator/project_change.h"
 #include "base/time.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -281,7 +281,7 @@ struct command {
 	struct slice started_by; /* the token of a start, a fork or a dispatch; since FEATURE_STARTED_BY */
 	struct command_audit audit;
 	struct command_envelope envelope;
-	const struct part *parts; /* see base/part.h */
+	const struct part *parts; /* see records/part.h */
 	size_t part_count;
 	union {
 		struct {

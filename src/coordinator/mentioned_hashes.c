@@ -2,7 +2,7 @@
 #include "coordinator/mentioned_hashes.h"
 
 #include "base/memory.h"
-#include "base/part.h"
+#include "records/part.h"
 
 #define SLOT_DIGITS 4
 #define SLOTS (1u << (4 * SLOT_DIGITS))

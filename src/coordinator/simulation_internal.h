@@ -3,7 +3,7 @@
 #define CLUSTERD_COORDINATOR_SIMULATION_INTERNAL_H
 
 #include "base/heap.h"
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatcher/dispatch.h"
 #include "coordinator/simulation.h"
 #include "coordinator/state/machine.h"
 

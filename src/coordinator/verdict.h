@@ -9,7 +9,7 @@
 #include "base/buffer.h"
 #include "catalog/tables/jobs/verdicts.h"
 #include "coordinator/rollout_state.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #define VERDICT_RECOVERY_MS 60000 /* A new service may crash for this long, as many do until their database responds. */
 #define VERDICT_STABLE_MS 60000   /* A task that has run for this long shows that its version works. */

@@ -12,7 +12,7 @@
 #include "overlay/map.h"
 #include "node/node.h"
 #include "discovery/discovery.h"
-#include "workflow/node_tags.h"
+#include "records/node_tags.h"
 #include "workflow/types/quantity.h"
 
 #include <ctype.h>

@@ -4,8 +4,8 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
-#include "base/log.h"
 #include "base/time.h"
+#include "os/log.h"
 
 #define CONFIG_JOIN_MAX 64
 #define CONFIG_EXPECT_MAX 9

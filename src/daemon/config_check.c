@@ -5,7 +5,7 @@
 #include "discovery/discovery.h"
 #include "net/address.h"
 
-#include "base/cluster_id.h"
+#include "records/cluster_id.h"
 #include <string.h>
 
 /* Whether it can only be of this machine, as far as can be told without asking a name server. */

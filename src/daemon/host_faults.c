@@ -1,4 +1,4 @@
-/* Finds what only this machine can know to be wrong with its node (base/node_faults.h). */
+/* Finds what only this machine can know to be wrong with its node (records/node_faults.h). */
 #include "daemon/host_internal.h"
 
 #include "base/memory.h"

@@ -1,9 +1,9 @@
 /* Connects the node with its images (executor/images), and finds out whether it can run sandboxes and images. */
 #include "daemon/host_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "daemon/services/node_isolation.h"
+#include "os/log.h"
 
 #include <stdlib.h>
 

@@ -2,9 +2,9 @@
  * each time with a higher generation, until the true member is down for a moment and loses its place. */
 #include "daemon/host_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "discovery/whole_file.h"
+#include "os/log.h"
 
 #define REFUSED_FILE "refused"
 

@@ -2,7 +2,7 @@
 #include "daemon/host_internal.h"
 
 #include "base/memory.h"
-#include "base/node_faults.h"
+#include "records/node_faults.h"
 
 static void on_report(void *context, const char *state, const char *problem, const char *answering)
 {

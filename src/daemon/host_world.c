@@ -1,8 +1,8 @@
 #include "daemon/host_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "daemon/transport/own_address.h"
+#include "os/log.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "base/log.h"
+#include "os/log.h"
 #include "base/memory.h"
 #include "backup/backup.h"
 #include "daemon/config.h"

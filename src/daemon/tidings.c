@@ -1,6 +1,6 @@
 #include "daemon/tidings.h"
 
-#include "base/log.h"
+#include "os/log.h"
 
 #include <inttypes.h>
 #include <string.h>

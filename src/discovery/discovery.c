@@ -1,9 +1,9 @@
 #include "discovery/discovery.h"
 
 #include "base/json.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "discovery/source.h"
+#include "os/log.h"
 
 #include <assert.h>
 #include <inttypes.h>

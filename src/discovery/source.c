@@ -1,8 +1,8 @@
 #include "discovery/source.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "net/jobs_watch.h"
+#include "os/log.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -4,7 +4,6 @@
 
 #include "base/heap.h"
 #include "base/json_writer.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "base/random.h"
 #include "base/word_hash.h"
@@ -12,6 +11,7 @@
 #include "extension/clusterd_extension.h"
 #include "extension/extensions.h"
 #include "node/member_view.h"
+#include "os/log.h"
 
 #include <pthread.h>
 #include <sys/queue.h>

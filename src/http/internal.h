@@ -2,7 +2,7 @@
  *
  *   connection.c  accepts connections and enforces the limits on them, around libevent's evhttp
  *   router.c      finds the route and checks the parameters; auth.c checks the caller
- *   routes_*.c    the route table and the handlers, with events.c, locks.c and workers.c
+ *   routes/       the route table and the handlers, with events.c, locks.c and workers.c
  *   native.c      sends requests to the node; rows.c sends those that are SQL queries
  *   exchange.c    sends the response
  *
@@ -91,7 +91,7 @@ struct exchange {
 		identity[TOKEN_IDENTITY_SIZE]; /* of its token; all zero, which no token has, for a public route */
 	struct link_claims *link_claims;       /* of the link that it was made with, in place of a token; NULL: none */
 	const char *instance_key;              /* the key:KEY that handle_by_key has replaced; NULL: none */
-	bool has_scoped_key;                   /* see base/scoped_key.h */
+	bool has_scoped_key;                   /* see records/scoped_key.h */
 	const char *part;        /* the part of the body that is being read, which reply_error names; NULL: none */
 	struct pool_claim claim; /* of exchange_claim */
 	bool authenticated;

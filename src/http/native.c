@@ -4,8 +4,8 @@
  * A session takes only a limited number of writes after one that is unanswered. Those that may have to wait for the
  * copying of a file therefore share a second session. */
 #include "http/internal.h"
-#include "base/file_mention.h"
-#include "base/scoped_key.h"
+#include "records/file_mention.h"
+#include "records/scoped_key.h"
 #include "base/traceparent.h"
 #include "wire/crypto/digest.h"
 #include "wire/message.h"

@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_HTTP_POOLS_H
 #define CLUSTERD_HTTP_POOLS_H
 
-#include "base/shared_pool.h"
+#include "records/shared_pool.h"
 
 #define SMALL_REQUEST (32u << 10) /* accepted even if the pool is full */
 

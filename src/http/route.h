@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_HTTP_ROUTE_H
 #define CLUSTERD_HTTP_ROUTE_H
 
-#include "http/schemas.h"
+#include "http/routes/schemas.h"
 #include "proto/wire.pb-c.h"
 #include "wire/crypto/credential.h"
 

@@ -1,8 +1,8 @@
 /* Finds a request's route, checks its caller and its parameters against the route table, and runs the handler. */
-#include "base/cluster_id.h"
 #include "base/utf8.h"
 #include "http/internal.h"
 #include "lang/parser.h"
+#include "records/cluster_id.h"
 
 #include <assert.h>
 #include <ctype.h>

@@ -2,8 +2,8 @@
  * when one of its files changes. Open connections keep the one that they started with. */
 #include "http/tls.h"
 
-#include "base/log.h"
 #include "base/memory.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <event2/bufferevent_ssl.h>

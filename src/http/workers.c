@@ -4,9 +4,9 @@
 #include "http/worker_poll.h"
 
 #include "base/utf8.h"
+#include "records/version.h"
 #include "wire/content.h"
 #include "wire/message.h"
-#include "workflow/version.h"
 
 #define WORKERS_MAX 1024
 #define SILENCE_MS 10000   /* without a poll, after which the worker is gone */

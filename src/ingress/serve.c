@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "net/turn.h"
 #include "os/clock.h"
-#include "workflow/route.h"
+#include "workflow/jobs/route.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

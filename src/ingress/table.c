@@ -2,9 +2,9 @@
 #include "ingress/ingress.h"
 
 #include "base/memory.h"
-#include "workflow/route.h"
+#include "workflow/jobs/route.h"
 #include "workflow/secret_use.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "queries/cluster.h"
 #include "queries/ingress.h"
 

@@ -4,9 +4,9 @@
 #define CLUSTERD_NODE_METRICS_H
 
 #include "base/histogram.h"
-#include "base/problem_row.h"
 #include "base/slice.h"
 #include "base/time.h"
+#include "records/problem_row.h"
 
 #include <uthash.h>
 

@@ -3,7 +3,6 @@
 #include "node/apply.h"
 
 #include "base/memory.h"
-#include "base/node_faults.h"
 #include "node/api/api.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
@@ -11,6 +10,7 @@
 #include "node/problems.h"
 #include "node/projects/projects.h"
 #include "node/replication/replication.h"
+#include "records/node_faults.h"
 
 #include <assert.h>
 

@@ -5,15 +5,15 @@
 #define CLUSTERD_NODE_NODE_H
 
 #include "base/arena.h"
-#include "base/program_usage.h"
+#include "records/program_usage.h"
 #include "base/buffer.h"
 #include "base/error.h"
-#include "base/shared_pool.h"
+#include "records/shared_pool.h"
 #include "base/text.h"
 #include "base/time.h"
 #include "catalog/catalog.h"
 #include "coordinator/copies/inventory.h"
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatcher/dispatch.h"
 #include "election/raft.h"
 #include "membership/path.h"
 #include "proto/wire.pb-c.h"
@@ -315,7 +315,7 @@ struct node_config {
 	msec dead_grace;         /* who has failed or left is forgotten after it; 0: an hour */
 	msec election_timeout;   /* from NODE_ELECTION_MIN_MS to NODE_ELECTION_MAX_MS; 0: the minimum */
 	const char
-		*cluster; /* joins only this one or its successor (base/cluster_id.h); outlives the node; NULL: any */
+		*cluster; /* joins only this one or its successor (records/cluster_id.h); outlives the node; NULL: any */
 	uint32_t expect;  /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
 };
 
@@ -434,7 +434,7 @@ bool node_worker_still_runs(struct node *node, uint64_t connection, const struct
 bool node_worker_may_log(struct node *node, uint64_t connection, struct call_id call, uint64_t receipt);
 /* The version of the protocol for workers that the whole cluster supports. */
 uint32_t node_worker_protocol(const struct node *node);
-/* Whether the cluster uses this feature of workflow/version.h. */
+/* Whether the cluster uses this feature of records/version.h. */
 bool node_has_feature(const struct node *node, unsigned feature);
 /* Whether every server honors `retry_after_ms` and `jitter`. */
 bool node_has_retry_times(const struct node *node);
@@ -513,7 +513,7 @@ bool node_return_pages(struct node *node);
 int node_tag(struct node *node, const char *tags, struct error *error);
 void node_set_isolation_level(struct node *node, enum isolation_level level);
 void node_set_faults(struct node *node, unsigned faults);                         /* a sum of enum node_fault */
-void node_set_fault_detail(struct node *node, const char *key, const char *text); /* a key of base/node_faults.h */
+void node_set_fault_detail(struct node *node, const char *key, const char *text); /* a key of records/node_faults.h */
 /* The node has stopped because of this enum node_fault. Tells a few other members so, who pass it on. */
 void node_announce_stop(struct node *node, unsigned fault);
 /* Makes it a problem of `member` that another machine, which `what` describes, has tried to take its place. */

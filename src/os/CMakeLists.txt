@@ -1,1 +1,1 @@
-clusterd_library(os USES clusterd_base)
+clusterd_library(os USES clusterd_base clusterd_records)

@@ -6,9 +6,9 @@
 #define CLUSTERD_PROCESS_CHILD_H
 
 #include "base/error.h"
-#include "base/program_usage.h"
 #include "base/slice.h"
 #include "net/loop.h"
+#include "records/program_usage.h"
 
 #include <stdint.h>
 

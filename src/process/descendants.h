@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_PROCESS_DESCENDANTS_H
 #define CLUSTERD_PROCESS_DESCENDANTS_H
 
-#include "base/program_usage.h"
+#include "records/program_usage.h"
 
 #include <stdbool.h>
 #include <sys/types.h>

@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_PROCESS_OUTPUT_LOG_H
 #define CLUSTERD_PROCESS_OUTPUT_LOG_H
 
-#include "base/link_mask.h"
+#include "records/link_mask.h"
 
 #include <stddef.h>
 #include <stdint.h>

@@ -22,11 +22,11 @@
 #define CLUSTERD_PROCESS_SUPERVISOR_H
 
 #include "base/error.h"
-#include "base/program_usage.h"
 #include "base/slice.h"
 #include "base/time.h"
 #include "net/loop.h"
 #include "process/cgroup.h"
+#include "records/program_usage.h"
 
 #include <stdint.h>
 

@@ -2,9 +2,9 @@
 #include "queries/instance_query.h"
 
 #include "base/json.h"
-#include "base/labels.h"
 #include "catalog/fork_queries.h"
 #include "queries/builds.h"
+#include "records/labels.h"
 
 #include <inttypes.h>
 #include <limits.h>

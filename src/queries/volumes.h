@@ -2,8 +2,8 @@
 #ifndef CLUSTERD_QUERIES_VOLUMES_H
 #define CLUSTERD_QUERIES_VOLUMES_H
 
-#include "base/volume_stamp.h"
 #include "queries/jobs.h"
+#include "records/volume_stamp.h"
 
 /* clang-format off */
 

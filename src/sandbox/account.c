@@ -1,11 +1,11 @@
 /* The user that an isolated command runs as: looking it up, handing over the working directory, and switching. */
 #include "sandbox/internal.h"
 
-#include "base/capabilities.h"
-#include "base/root_daemon.h"
 #include "net/self_contained.h"
 #include "os/file.h"
 #include "process/terminal.h"
+#include "records/capabilities.h"
+#include "records/root_daemon.h"
 
 #include <errno.h>
 #include <fcntl.h>

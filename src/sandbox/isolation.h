@@ -7,8 +7,8 @@
 #define CLUSTERD_SANDBOX_ISOLATION_H
 
 #include "base/buffer.h"
-#include "base/confinement.h"
 #include "process/launch.h"
+#include "records/confinement.h"
 
 #define SANDBOX_MARK "/.clusterd-init" /* exists in every sandbox */
 #define SANDBOX_INIT_DIRECTORY SANDBOX_MARK "/bin"

@@ -1,7 +1,7 @@
 /* Plans the command line, the environment, the directory and the stop signal of an isolated command. See plan.h. */
 #include "sandbox/plan.h"
 
-#include "base/root_daemon.h"
+#include "records/root_daemon.h"
 
 #include <signal.h>
 #include <stdarg.h>

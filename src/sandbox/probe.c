@@ -1,7 +1,7 @@
 /* Finds out whether this node can run sandboxes and images, and what its operator has to change if it cannot. */
 #include "sandbox/internal.h"
 
-#include "base/root_daemon.h"
+#include "records/root_daemon.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -8,8 +8,8 @@
 #include "sandbox/runtime.h"
 
 #include "base/buffer.h"
-#include "base/root_daemon.h"
 #include "process/strays.h"
+#include "records/root_daemon.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,1 +1,1 @@
-clusterd_library(store USES clusterd_base PkgConfig::XXHASH pthread)
+clusterd_library(store USES clusterd_base clusterd_records PkgConfig::XXHASH pthread)

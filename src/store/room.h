@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_STORE_ROOM_H
 #define CLUSTERD_STORE_ROOM_H
 
-#include "base/node_faults.h"
+#include "records/node_faults.h"
 
 #include <stdbool.h>
 #include <stdint.h>

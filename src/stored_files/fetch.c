@@ -5,7 +5,7 @@
  * byte. */
 #include "stored_files/internal.h"
 
-#include "base/lost_file.h"
+#include "records/lost_file.h"
 
 #define ROUNDS 3        /* without a piece, until a fetch fails */
 #define ROUND_MS 500    /* before the second round; each further pause is this much longer */

@@ -2,7 +2,7 @@
  * fetch a file needs the answers of all other servers. */
 #include "stored_files/internal.h"
 
-#include "base/lost_file.h"
+#include "records/lost_file.h"
 
 #define FINDS_MAX 128
 #define LOOKUP_MS 5000

@@ -5,8 +5,8 @@
  *
  * When a fetch fails, the other servers are asked about the file. It leaves the backlog if waiting cannot make it safer:
  * every other server has answered that it lacks the file, or the file does not fit here and a majority has it. */
-#include "base/node_faults.h"
 #include "coordinator/file_inventory.h"
+#include "records/node_faults.h"
 #include "stored_files/internal.h"
 
 #define IN_PROGRESS_MAX 128

@@ -6,8 +6,8 @@
  * node cannot tell a missing quorum from being cut off, where the leader hears nothing, so that response warns. If the
  * leader responds that something may refer to the file already, the upload also waits until a majority has it. */
 #include "base/json.h"
-#include "base/node_faults.h"
-#include "base/stored_file_event.h"
+#include "records/node_faults.h"
+#include "records/stored_file_event.h"
 #include "stored_files/internal.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* See pool_users.h. */
 #include "wire/pool_users.h"
 
-#include "workflow/own_jobs.h"
+#include "workflow/jobs/own_jobs.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 

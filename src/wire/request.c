@@ -1,6 +1,6 @@
 /* The request table. A new type of request needs a row here and one in node/api/handlers.c. */
 #include "wire/request.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/jobs/backup_jobs.h"
 
 #include <assert.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 
 #include "proto/wire.pb-c.h"
 #include "wire/bytes.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 /* `i` is less than JOB_VOLUMES_MAX. */
 static inline struct job_volume task_volume(const Clusterd__Wire__TaskOrder *order, size_t i)

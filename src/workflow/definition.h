@@ -107,7 +107,7 @@ static inline bool process_asks_for_resources(const struct process_settings *set
 	return settings->cpu != 0 || settings->memory_count != 0 || settings->gpus != 0 || settings->resources.count != 0;
 }
 
-/* Whether each attempt runs as a job of one task (workflow/step_job.h). */
+/* Whether each attempt runs as a job of one task (workflow/jobs/step_job.h). */
 static inline bool process_is_scheduled(const struct process_settings *settings)
 {
 	return process_asks_for_resources(settings) && settings->exec_count != 0;
@@ -174,7 +174,7 @@ struct definition {
 	const struct definition **bound; /* the versions that it calls, runs as a job, or is a variant of; one may repeat */
 	uint32_t bound_count;
 	struct process_settings settings; /* processes */
-	struct job_settings *job;         /* jobs: workflow/job.h */
+	struct job_settings *job;         /* jobs: workflow/jobs/job.h */
 	struct program *program;          /* workflows */
 	struct signal_type *signals;      /* workflows */
 	uint32_t signal_count;

@@ -1,7 +1,7 @@
 #include "workflow/fingerprint.h"
 
 #include "base/memory.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <stdlib.h>
 #include <xxhash.h>

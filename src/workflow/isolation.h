@@ -4,8 +4,8 @@
 #define CLUSTERD_WORKFLOW_ISOLATION_H
 
 #include "base/arena.h"
-#include "workflow/container.h"
-#include "workflow/image.h"
+#include "workflow/jobs/container.h"
+#include "workflow/jobs/image.h"
 
 #include <stdint.h>
 

@@ -1,7 +1,7 @@
 /* See owners.h. */
 #include "workflow/owners.h"
 
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 struct slice definition_owner(const struct definition *newest)
 {

@@ -11,14 +11,14 @@
 #include "workflow/code/schedule.h"
 #include "workflow/compile.h"
 #include "workflow/fingerprint.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 #include "workflow/latest.h"
 #include "base/suggest.h"
 #include "workflow/overrides.h"
 #include "workflow/owners.h"
 #include "workflow/registry_declare.h"
 #include "workflow/released.h"
-#include "workflow/step_job.h"
+#include "workflow/jobs/step_job.h"
 #include "workflow/unit.h"
 
 #include <assert.h>

@@ -3,8 +3,8 @@
 #ifndef CLUSTERD_WORKFLOW_REGISTRY_H
 #define CLUSTERD_WORKFLOW_REGISTRY_H
 
+#include "records/version.h"
 #include "workflow/definition.h"
-#include "workflow/version.h"
 
 struct registry;
 

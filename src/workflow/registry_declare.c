@@ -6,7 +6,7 @@
 #include "workflow/code/declaration.h"
 #include "workflow/code/schedule.h"
 #include "workflow/code/signature.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 #include "workflow/owners.h"
 #include "workflow/types/sent_values.h"
 

@@ -1,7 +1,7 @@
 /* See released.h. */
 #include "workflow/released.h"
 
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <inttypes.h>
 

@@ -8,7 +8,7 @@
 #include "base/name_map.h"
 #include "base/utf8.h"
 #include "workflow/command_words.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 #include "workflow/outputs.h"
 #include "workflow/types/file_value.h"
 

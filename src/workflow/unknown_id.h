@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_WORKFLOW_UNKNOWN_ID_H
 #define CLUSTERD_WORKFLOW_UNKNOWN_ID_H
 
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <inttypes.h>
 

@@ -61,7 +61,9 @@ bash list_log.sh "$source_dir" >"$released/log.txt"
 if since 0.5; then
 	library=wire
 	! since 0.6 || library=queries
-	cc -D_GNU_SOURCE -I"$source_dir/src" list_statements.c "$build"/src/{"$library/libclusterd_$library",base/libclusterd_base}.a -lm -o "$work/statements"
+	lower=("$build/src/base/libclusterd_base.a")
+	[ ! -d "$build/src/records" ] || lower=("$build/src/records/libclusterd_records.a" "${lower[@]}")
+	cc -D_GNU_SOURCE -I"$source_dir/src" list_statements.c "$build/src/$library/libclusterd_$library.a" "${lower[@]}" -lm -o "$work/statements"
 	"$work/statements" | sed 's/%llu/7/g' >"$released/statements.txt"
 fi
 stop_node

@@ -8,7 +8,7 @@ program=$(mktemp)
 trap 'rm -f "$program"' EXIT
 {
 	printf '#include <%s>\n' stdio.h coordinator/command.h
-	for header in base/part.h coordinator/verdict.h; do [ ! -f src/$header ] || echo "#include <$header>"; done
+	for header in base/part.h records/part.h coordinator/verdict.h; do [ ! -f src/$header ] || echo "#include <$header>"; done
 	echo 'int main(void) {'
 	grep -rohE --include='command*.c' '\b[A-Z_]+_END\b' src/wire | sed 's/.*/printf("& %d\\n", &);/'
 	[ ! -f src/coordinator/verdict.h ] || printf '%s\n' 'printf("BECAUSE_END %d\n", BECAUSE_END);' # The state machine checks this one.

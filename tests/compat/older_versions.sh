@@ -5,7 +5,7 @@
 CLUSTERD=$1 CLUSTERCTL=$2 release=0.1
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
-newest=$(sed -n 's/^#define MACHINE_VERSION //p' "$compat/../../src/workflow/version.h")
+newest=$(sed -n 's/^#define MACHINE_VERSION //p' "$compat/../../src/records/version.h")
 open_gate
 cd "$work" || exit 1
 for job in service yearly; do grep "^job $job " "$compat/fixture.flow" >$job.flow; done

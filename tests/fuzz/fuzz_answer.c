@@ -2,8 +2,8 @@
  * on which the state machine relies, and each of its commands must give the same when it is read again alone. */
 #include "base/json.h"
 #include "base/utf8.h"
+#include "records/version.h"
 #include "workflow/code/answer.h"
-#include "workflow/version.h"
 
 #include <assert.h>
 

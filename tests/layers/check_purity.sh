@@ -4,9 +4,8 @@
 # Prints one line for each symbol that may not be, and fails when there is one.
 #
 # A symbol may have several lines.
-# A list has one symbol a line, and after it, where only one object file may use it, the name of that file. "without FILE": that
-# object file is not looked at, and what it defines is not for the pure libraries. "hidden SYMBOL": likewise, of a library
-# that others use.
+# A list has one symbol a line, and after it, where only one object file may use it, the name of that file.
+# "hidden SYMBOL" in the list of a library that others use: they may not use that symbol.
 set -eu
 
 lists=$(cd "$(dirname "$0")" && pwd)/purity
@@ -21,7 +20,7 @@ shift 2
 	cat "$lists/libc" "$lists/$name" | sed 's/^/allowed /'
 	for used in "$@"; do
 		if [ -f "$lists/${used%%=*}" ]; then
-			grep -E '^(hidden|without) ' "$lists/${used%%=*}" | sed 's/^/used /' || :
+			grep -E '^hidden ' "$lists/${used%%=*}" | sed 's/^/used /' || :
 		fi
 		"$nm" -g --defined-only "${used#*=}" | sed 's/^/used-defined /'
 	done
@@ -36,20 +35,18 @@ function member() {
 	return substr($2, 1, length($2) - 1)
 }
 
-$1 == "allowed" && $2 == "without" { without[$3] = 1; next }
 $1 == "allowed" && $2 != "hidden" && NF > 1 && $2 !~ /^#/ { allowed[$2] = 1; if (NF > 2) only[$2] = only[$2] " " $3 " "; next }
-$1 == "used" && $2 == "without" { unusable[$3] = 1; next }
 $1 == "used" { hidden[$3] = 1; next }
 
 $1 == "used-defined" && is_member() { file = member(); next }
-$1 == "used-defined" && NF == 4 && !(file in unusable) { defined[$4] = 1; next }
+$1 == "used-defined" && NF == 4 { defined[$4] = 1; next }
 $1 == "defined" && is_member() { file = member(); next }
-$1 == "defined" && NF == 4 && !(file in without) { defined[$4] = 1; own[$4] = 1; next }
+$1 == "defined" && NF == 4 { defined[$4] = 1; own[$4] = 1; next }
 
 $1 == "needed" && is_member() { file = member(); objects++; next }
 $1 == "needed" && NF == 3 {
 	symbol = $3
-	if (file in without || symbol in own)
+	if (symbol in own)
 		next
 	looked_at++
 	if (symbol ~ /^__(start_|stop_)?_*(asan|lsan|msan|tsan|ubsan|sanitizer|sancov|gcov)/)

@@ -87,7 +87,8 @@ is_refused src/store/wal.c '#include <sys/socket.h>' 'store may not include <sys
 is_refused src/daemon/host.c '#include <event2/event.h>' 'daemon may not include <event2/event.h>'
 is_refused src/daemon/host.c '#include <sqlite3.h>' 'daemon may not include <sqlite3.h>'
 is_refused src/net/loop.c '#include <protobuf-c/protobuf-c.h>' 'net may not include <protobuf-c/protobuf-c.h>'
-is_fine src/base/log.c '#include <time.h>'
+is_fine src/base/memory.c '#include <malloc.h>'
+is_refused src/base/error.c '#include "records/part.h"' 'base may not include "records/part.h"'
 is_fine src/daemon/host.c '#include <sys/random.h>'
 
 # Ways around it.

@@ -61,10 +61,10 @@ library coordinator opens
 	fail "what a used library hides was not refused"
 grep -qxF 'coordinator: opens.c.o may not use catalog_open' "$dir/said" || fail "catalog_open was not named"
 grep -q 'may not use catalog_begin' "$dir/said" && fail "catalog_begin was refused"
-# … nor what stands in a file that pure libraries do without.
-printf 'int log_write(void) { return 1; }\n' >"$dir/log.c"
+# … nor the log, which is in os.
+printf 'int slice_of(void) { return 1; }\n' >"$dir/slice.c"
 printf 'int log_write(void);\nint logs(void) { return log_write(); }\n' >"$dir/logs.c"
-library base log
+library base slice
 library lang logs
 "$here/check_purity.sh" "$nm" "lang=$dir/liblang.a" "base=$dir/libbase.a" >"$dir/said" &&
 	fail "the log sink was not refused"

@@ -166,7 +166,7 @@ restart_daemon() { # NAME
 # upgrade a|b|c: from the release on which the plan began. The operator's client follows the last of them.
 upgrade() {
 	local version
-	version=$(awk '$2 == "MACHINE_VERSION" { print $3 }' "$source_tree/src/workflow/version.h")
+	version=$(awk '$2 == "MACHINE_VERSION" { print $3 }' "$source_tree/src/records/version.h")
 	note restarting
 	install_release "$1" current
 	restart_daemon "$1"

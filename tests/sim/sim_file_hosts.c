@@ -6,7 +6,7 @@
 #define SIM_STREAM LOAD_FILES
 #include "sim/sim_files.h"
 
-#include "base/node_faults.h"
+#include "records/node_faults.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "stored_files/replicator.h"

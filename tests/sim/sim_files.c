@@ -9,9 +9,9 @@
 
 #include "base/json_reader.h"
 #include "base/memory.h"
-#include "base/problem_row.h"
 #include "node/api/request.h"
 #include "node/calls/calls.h"
+#include "records/problem_row.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"

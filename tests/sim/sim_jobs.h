@@ -8,10 +8,10 @@
 #ifndef CLUSTERD_SIM_SIM_JOBS_H
 #define CLUSTERD_SIM_SIM_JOBS_H
 
-#include "base/volume_stamp.h"
 #include "executor/tasks/allocations.h"
+#include "records/volume_stamp.h"
 #include "sim/sim_load.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <sqlite3.h>
 #include <uthash.h>

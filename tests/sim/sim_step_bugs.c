@@ -1,6 +1,6 @@
 /* The injected bugs of the load of steps; see sim_steps.h. Each replaces a function of the product through the linker. */
-#include "coordinator/dispatch.h"
-#include "coordinator/fair_queue.h"
+#include "coordinator/dispatcher/dispatch.h"
+#include "coordinator/dispatcher/fair_queue.h"
 #include "coordinator/scheduler/scheduler.h"
 #include "coordinator/state/instances/paused_processes.h"
 #include "coordinator/state/jobs/internal.h"

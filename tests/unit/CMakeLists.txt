@@ -31,7 +31,7 @@ clusterd_fixture(program_random program_builder)
 clusterd_fixture(registry_fixture clusterd_workflow)
 clusterd_fixture(scheduler_fixture clusterd_coordinator)
 
-foreach(directory base os lang cron overlay workflow election membership catalog store wire net process client discovery coordinator node
+foreach(directory base records os lang cron overlay workflow election membership catalog store wire net process client discovery coordinator node
     stored_files executor daemon sim compose clusterctl)
   add_subdirectory(${directory})
 endforeach()

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "queries/jobs.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #include "files.h"
 
 #include "ask.h"
-#include "base/lost_file.h"
+#include "records/lost_file.h"
 #include "transfer_progress.h"
 
 #include "base/json_writer.h"

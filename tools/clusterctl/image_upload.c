@@ -3,7 +3,7 @@
 #include "ask.h"
 #include "files.h"
 
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <errno.h>
 #include <string.h>

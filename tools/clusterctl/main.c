@@ -7,10 +7,10 @@
 #include "typed_command.h"
 
 #include "base/json.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "lang/parser.h"
 #include "net/address.h"
+#include "os/log.h"
 #include "process/child.h"
 #include "store/room.h"
 

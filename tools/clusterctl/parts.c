@@ -4,7 +4,7 @@
 #include "ask.h"
 #include "workflows/registration.h"
 
-#include "workflow/version.h"
+#include "records/version.h"
 
 struct parts {
 	Clusterd__Wire__Part **all;

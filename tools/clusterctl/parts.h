@@ -1,11 +1,11 @@
-/* Collects the writes of a command as parts (base/part.h) of its one request. Until all servers run release 0.7,
+/* Collects the writes of a command as parts (records/part.h) of its one request. Until all servers run release 0.7,
  * `context->parts` stays NULL, and the command sends a request for each write. */
 #ifndef CLUSTERCTL_PARTS_H
 #define CLUSTERCTL_PARTS_H
 
 #include "command.h"
 
-#include "base/part.h"
+#include "records/part.h"
 
 /* Sets `context->parts` if the cluster supports them. Needs a connection, and returns an exit code. */
 int parts_begin(struct context *context);

@@ -17,7 +17,7 @@ ASKED_DIGITS = 3
 ASKED_MAX = 256
 PREFIX_DIGITS = 32
 
-# The rule of src/base/file_mention.h.
+# The rule of src/records/file_mention.h.
 _ESCAPE = re.compile(rb"\\u00([0-7][0-9a-fA-F])|\\[nrt]")
 _MENTION = re.compile(rb"""(?i:sha256["'\\:=> \t\r\n]*([0-9a-f]{64}))(?![0-9a-f])""")
 

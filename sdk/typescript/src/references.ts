@@ -10,7 +10,7 @@ const ASKED_DIGITS = 3;
 const ASKED_MAX = 256;
 const PREFIX_DIGITS = 32;
 
-// The rule of src/base/file_mention.h.
+// The rule of src/records/file_mention.h.
 const ESCAPE = /\\u00([0-7][0-9a-fA-F])|\\[nrt]/g;
 const MENTION = /[sS][hH][aA]256["'\\:=> \t\r\n]*([0-9a-fA-F]{64})(?![0-9a-f])/g;
 

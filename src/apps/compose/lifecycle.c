@@ -1,7 +1,7 @@
 /* Translates the keys that say when and where a service's tasks start, restart and are replaced. */
 #include "apps/compose/internal.h"
 
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #define DOCKER_CHECK_MS 30000 /* the default interval and timeout */
 #define DOCKER_CHECK_RETRIES 3

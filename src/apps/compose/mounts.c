@@ -5,7 +5,7 @@
  * with an absolute path for which the caller has not chosen a node, as in release 0.4. */
 #include "apps/compose/internal.h"
 
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #define ANCHOR_TARGET "/.compose-node"
 #define TMPFS_SIZE "1GiB" /* Docker's default is half of the machine's memory */

@@ -2,7 +2,7 @@
 #include "apps/compose/internal.h"
 
 #include "overlay/ipv4.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <strings.h>
 

@@ -4,7 +4,7 @@
 
 #include "base/json_reader.h"
 #include "base/name_index.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <ctype.h>
 

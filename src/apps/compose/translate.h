@@ -10,7 +10,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/time.h"
-#include "workflow/image.h"
+#include "workflow/jobs/image.h"
 
 #define COMPOSE_SIZE_MAX (4U << 20) /* of the JSON */
 #define COMPOSE_SERVICES_MAX 200U

@@ -3,7 +3,7 @@
 #define CLUSTERD_APPS_INGRESS_CADDY_H
 
 #include "base/buffer.h"
-#include "workflow/job.h" /* INGRESS_JOB */
+#include "workflow/jobs/job.h" /* INGRESS_JOB */
 
 #define ISSUER_JOB "clusterd_issuer"
 #define INGRESS_HEALTH_PATH "/.well-known/clusterd/health" /* for load balancers */

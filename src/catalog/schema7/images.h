@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_CATALOG_SCHEMA7_IMAGES_H
 #define CLUSTERD_CATALOG_SCHEMA7_IMAGES_H
 
-/* The columns are those of struct image_record in workflow/image.h. */
+/* The columns are those of struct image_record in workflow/jobs/image.h. */
 /* clang-format off */
 #define SCHEMA_7_IMAGES \
 	"CREATE TABLE image (" \

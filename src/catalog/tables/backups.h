@@ -4,7 +4,7 @@
 #define CLUSTERD_CATALOG_BACKUPS_H
 
 #include "base/buffer.h"
-#include "base/volume_stamp.h"
+#include "records/volume_stamp.h"
 
 #define BACKUP_KEY_PREFIX "cluster_backup/"
 #define BACKUP_KEY_CLUSTER "cluster_backup/cluster"   /* may take backups; a restored cluster has another id */

@@ -1,8 +1,8 @@
 /* The tables file_owner and file_upload. */
 #include "catalog/tables/file_owners.h"
 
-#include "base/name_patterns.h"
 #include "catalog/statement.h"
+#include "records/name_patterns.h"
 
 int catalog_file_owner_put(struct catalog *catalog, struct slice hash, struct slice name, uint64_t instance)
 {

@@ -5,8 +5,8 @@
 #define CLUSTERD_CATALOG_FILE_REFERENCES_H
 
 #include "base/error.h"
-#include "base/file_mention.h"
 #include "catalog/tables/stored_files.h"
+#include "records/file_mention.h"
 
 struct file_reference {
 	struct slice hash;

@@ -3,7 +3,7 @@
 #define CLUSTERD_CATALOG_PROBLEMS_H
 
 #include "base/buffer.h"
-#include "base/problem_row.h"
+#include "records/problem_row.h"
 
 #define NOTICE_WORKFLOW_SETTING "notice_workflow"
 /* A condition on the table job, for the statements that expire its rows. */

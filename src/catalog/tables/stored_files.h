@@ -1,6 +1,6 @@
 /* The tables stored_file and file_release.
  *
- * stored_file says which hashes are those of files. A mention of such a hash (base/file_mention.h) is a reference, and any
+ * stored_file says which hashes are those of files. A mention of such a hash (records/file_mention.h) is a reference, and any
  * other is text. A row is `referenced`, or `unused` until the nodes delete its file, or `forgotten`. No node deletes a file
  * because of this table, so a stale row cannot lose one. It has only half of each hash, because any reader can see it, and
  * a whole hash would let that reader download somebody's upload.
@@ -10,9 +10,9 @@
 #ifndef CLUSTERD_CATALOG_STORED_FILES_H
 #define CLUSTERD_CATALOG_STORED_FILES_H
 
-#include "base/stored_file_event.h"
 #include "base/time.h"
 #include "catalog/tables/columns.h"
+#include "records/stored_file_event.h"
 
 struct catalog;
 

@@ -7,7 +7,7 @@
 #define CLUSTERD_COORDINATOR_PROBLEMS_LIST_H
 
 #include "base/arena.h"
-#include "base/problem_row.h"
+#include "records/problem_row.h"
 
 #include <uthash.h>
 

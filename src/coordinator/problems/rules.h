@@ -3,9 +3,9 @@
 #ifndef CLUSTERD_COORDINATOR_PROBLEMS_RULES_H
 #define CLUSTERD_COORDINATOR_PROBLEMS_RULES_H
 
-#include "base/node_faults.h"
 #include "catalog/tables/problems.h"
 #include "coordinator/problems/list.h"
+#include "records/node_faults.h"
 
 #define FAILING_ATTEMPTS 3 /* of a step that is still being retried */
 #define CLOCK_TOLERANCE_MS 10000

@@ -30,7 +30,7 @@
 #include "base/error.h"
 #include "base/random.h"
 #include "base/slice.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 struct scheduler;
 

@@ -2,8 +2,8 @@
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
-#include "workflow/image.h"
-#include "workflow/node_tags.h"
+#include "records/node_tags.h"
+#include "workflow/jobs/image.h"
 
 #include <stdlib.h>
 

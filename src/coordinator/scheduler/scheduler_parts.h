@@ -4,7 +4,7 @@
 #define CLUSTERD_COORDINATOR_SCHEDULER_SCHEDULER_PARTS_H
 
 #include "base/heap.h"
-#include "coordinator/fair_queue.h"
+#include "coordinator/dispatcher/fair_queue.h"
 #include "coordinator/scheduler/scheduler.h"
 #include "base/table.h"
 

@@ -1,7 +1,7 @@
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
-#include "workflow/node_tags.h"
+#include "records/node_tags.h"
 
 #include <assert.h>
 #include <stdio.h>

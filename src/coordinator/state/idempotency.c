@@ -1,9 +1,9 @@
 /* Looks up and records idempotency keys, as part of applying a command. */
 #include "coordinator/state/idempotency.h"
 
-#include "base/scoped_key.h"
 #include "catalog/tables/idempotency.h"
 #include "coordinator/state/internal.h"
+#include "records/scoped_key.h"
 
 /* The first request may be from before the upgrade, and lack the mark that its repeat has. */
 static struct slice unmarked(const struct machine *machine, struct slice fingerprint)

@@ -1,16 +1,16 @@
-/* Applies the parts of a command (base/part.h). Whatever could refuse a part is checked before the command itself runs.
+/* Applies the parts of a command (records/part.h). Whatever could refuse a part is checked before the command itself runs.
  * Each part is then applied as the command that a client would otherwise send, with the same row in the audit table. */
 #include "coordinator/state/jobs/internal.h"
 
 #include "base/json_reader.h"
-#include "base/part.h"
 #include "catalog/tables/access.h"
 #include "catalog/tables/jobs/job_volumes.h"
 #include "catalog/tables/jobs/parts.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/keys/audited_keys.h"
-#include "workflow/backup_jobs.h"
+#include "records/part.h"
+#include "workflow/jobs/backup_jobs.h"
 
 #define IDENTITY_SIZE 16 /* The value of a token's part has the envelope of its key after this. */
 #define REGISTRATION_OF(part)               \

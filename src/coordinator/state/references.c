@@ -3,7 +3,7 @@
  * FEATURE_REFERENCES therefore writes those of all earlier definitions, and a reader only has to look at the version. */
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/state/jobs/service_settings.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 struct writer {
 	struct catalog *catalog;

@@ -3,10 +3,10 @@
 #include "daemon/backups/local_backups.h"
 
 #include "base/memory.h"
-#include "base/node_faults.h"
 #include "daemon/backups/directory.h"
 #include "daemon/backups/space.h"
 #include "net/jobs_watch.h"
+#include "records/node_faults.h"
 
 #include <malloc.h>
 #include <string.h>

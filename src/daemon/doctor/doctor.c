@@ -3,11 +3,11 @@
 #include "daemon/doctor/doctor.h"
 
 #include "base/json_reader.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "daemon/doctor/examination.h"
 #include "daemon/services/node_isolation.h"
 #include "net/jobs_watch.h"
+#include "os/log.h"
 
 #include <inttypes.h>
 #include <stdio.h>

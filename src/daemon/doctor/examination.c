@@ -3,9 +3,9 @@
 
 #include "base/arena.h"
 #include "base/memory.h"
-#include "base/root_daemon.h"
 #include "daemon/zones.h"
 #include "process/program.h"
+#include "records/root_daemon.h"
 
 #include <fcntl.h>
 #include <stdio.h>

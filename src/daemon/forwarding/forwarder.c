@@ -3,10 +3,10 @@
 #include "daemon/forwarding/forwarder.h"
 
 #include "base/memory.h"
-#include "base/node_faults.h"
 #include "daemon/forwarding/sources.h"
 #include "net/jobs_watch.h"
 #include "os/clock.h"
+#include "records/node_faults.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>

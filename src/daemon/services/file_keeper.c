@@ -1,11 +1,11 @@
 /* See file_keeper.h. */
 #include "daemon/services/file_keeper.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "coordinator/file_inventory.h"
 #include "net/jobs_watch.h"
 #include "os/clock.h"
+#include "os/log.h"
 
 struct file_keeper {
 	struct loop *loop;

@@ -5,10 +5,10 @@
 #define CLUSTERD_DAEMON_SERVICES_GUESTS_H
 
 #include "base/error.h"
-#include "base/shared_pool.h"
 #include "executor/tasks/allocations.h"
 #include "net/loop.h"
 #include "proto/wire.pb-c.h"
+#include "records/shared_pool.h"
 
 struct guests;
 

@@ -2,9 +2,9 @@
 #include "daemon/services/node_isolation.h"
 
 #include "base/memory.h"
-#include "base/root_daemon.h"
 #include "daemon/services/volume_service.h"
 #include "net/secret_file.h"
+#include "records/root_daemon.h"
 
 #include <limits.h>
 #include <unistd.h>

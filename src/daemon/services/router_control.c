@@ -2,10 +2,10 @@
 #include "daemon/services/router_control.h"
 
 #include "base/json.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "net/jobs_watch.h"
+#include "os/log.h"
 #include "overlay/ipv4.h"
 #include "overlay/protocol.h"
 #include "overlay/router/router.h"

@@ -1,10 +1,10 @@
 /* Where a node keeps its volumes. */
 #include "daemon/services/volume_service.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

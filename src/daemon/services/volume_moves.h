@@ -15,7 +15,7 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
-#include "base/volume_stamp.h"
+#include "records/volume_stamp.h"
 
 struct move_step {
 	const char *path;

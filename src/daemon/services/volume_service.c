@@ -7,7 +7,6 @@
 #include "daemon/services/volume_service.h"
 
 #include "base/json_writer.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "daemon/services/volume_archive.h"
 #include "daemon/services/volume_moves.h"
@@ -17,6 +16,7 @@
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 #include "net/jobs_watch.h"
+#include "os/log.h"
 #include "process/volume_import.h"
 #include "wire/pool_users.h"
 

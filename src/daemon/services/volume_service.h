@@ -3,9 +3,9 @@
 #ifndef CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 #define CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 
-#include "base/shared_pool.h"
 #include "daemon/config.h"
 #include "daemon/services/desk.h"
+#include "records/shared_pool.h"
 
 struct kept_directories;
 struct volume_service;

@@ -1,11 +1,11 @@
 /* Decides what to do about a damaged vote, log or catalog, and does it. damage.h has the rules. */
 #include "daemon/storage/damage.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/file/page_sums.h"
 #include "daemon/storage/remains.h"
 #include "daemon/storage/repair.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,13 +1,13 @@
 #include "daemon/storage/data_dir.h"
 
-#include "base/cluster_id.h"
 #include "base/hex.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
 #include "daemon/storage/damage.h"
 #include "daemon/storage/repair.h"
 #include "daemon/storage/servers.h"
+#include "os/log.h"
+#include "records/cluster_id.h"
 #include "store/lock.h"
 
 #include <assert.h>

@@ -1,6 +1,6 @@
 #include "daemon/storage/disk_internal.h"
 
-#include "base/log.h"
+#include "os/log.h"
 #include "base/memory.h"
 #include "os/clock.h"
 #include "net/jobs_watch.h"

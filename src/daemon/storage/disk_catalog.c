@@ -1,11 +1,11 @@
 /* The disk's jobs for the catalog, on the checkpoint and commit threads, and what follows from them for the log. */
 #include "daemon/storage/disk_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "catalog/file/copy.h"
 #include "daemon/storage/servers.h"
+#include "os/log.h"
 #include "store/write_back.h"
 
 #include <assert.h>

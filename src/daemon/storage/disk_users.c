@@ -5,7 +5,6 @@
 #include "daemon/storage/disk_users.h"
 
 #include "base/json_reader.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/query.h"
 #include "catalog/tables/retention.h"
@@ -15,6 +14,7 @@
 #include "net/jobs.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/log.h"
 #include "store/room.h"
 
 #include <glob.h>

@@ -3,8 +3,8 @@
 #ifndef CLUSTERD_DAEMON_STORAGE_OTHER_DISKS_H
 #define CLUSTERD_DAEMON_STORAGE_OTHER_DISKS_H
 
-#include "base/node_faults.h"
 #include "base/time.h"
+#include "records/node_faults.h"
 
 #include <stdint.h>
 

@@ -1,9 +1,9 @@
 #include "daemon/storage/restore.h"
 
-#include "base/cluster_id.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
+#include "records/cluster_id.h"
 #include "store/fs.h"
 #include "store/lock.h"
 #include "store/vote.h"

@@ -1,12 +1,12 @@
 #include "daemon/storage/salvage.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "catalog/file/copy.h"
 #include "coordinator/state/machine.h"
 #include "daemon/storage/damage.h"
 #include "daemon/storage/remains.h"
+#include "os/log.h"
 #include "store/lock.h"
 #include "wire/commands/command.h"
 

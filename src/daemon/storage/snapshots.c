@@ -1,10 +1,10 @@
 #include "daemon/storage/snapshots.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
 #include "coordinator/state/machine.h"
 #include "net/jobs_watch.h"
+#include "os/log.h"
 #include "store/room.h"
 
 #include <assert.h>

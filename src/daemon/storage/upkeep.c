@@ -1,7 +1,7 @@
 #include "daemon/storage/upkeep.h"
 
-#include "base/log.h"
-#include "base/node_faults.h"
+#include "os/log.h"
+#include "records/node_faults.h"
 #include "store/room.h"
 
 #include <inttypes.h>

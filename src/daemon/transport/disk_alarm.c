@@ -2,9 +2,9 @@
 #include "daemon/transport/disk_alarm.h"
 
 #include "base/memory.h"
-#include "base/node_faults.h"
 #include "daemon/transport/peers_internal.h"
 #include "net/jobs.h"
+#include "records/node_faults.h"
 #include "wire/crypto/sealer.h"
 
 #include <dirent.h>

@@ -1,9 +1,9 @@
 /* One connection with another node: connecting, greeting, frames, the end. */
 #include "daemon/transport/peers_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "net/tls.h"
+#include "os/log.h"
 #include "wire/message.h"
 
 #include <assert.h>

@@ -1,6 +1,5 @@
 #include "daemon/transport/network.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "daemon/transport/disk_alarm.h"
 #include "daemon/transport/own_address.h"
@@ -8,6 +7,7 @@
 #include "net/address.h"
 #include "net/datagram.h"
 #include "os/file.h"
+#include "os/log.h"
 
 #include <assert.h>
 #include <errno.h>

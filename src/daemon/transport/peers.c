@@ -1,7 +1,7 @@
 #include "daemon/transport/peers_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
+#include "os/log.h"
 
 #include <sys/random.h>
 

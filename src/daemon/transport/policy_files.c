@@ -1,8 +1,8 @@
 /* Empty files are created and removed atomically, and need no free disk space. */
 #include "daemon/transport/policy_files.h"
 
-#include "base/log.h"
 #include "base/memory.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /* See reached_names.h. */
 #include "daemon/transport/reached_names.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "discovery/whole_file.h"
 #include "os/file.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
  * ordinary connection. A socket pair joins the two, because a stream has only one layer of TLS. */
 #include "daemon/transport/peers_internal.h"
 
-#include "base/log.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <sys/socket.h>

@@ -3,9 +3,9 @@
 #include "daemon/transport/secret_source.h"
 
 #include "base/json_writer.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "net/secret_file.h"
+#include "os/log.h"
 #include "wire/crypto/keyring.h"
 
 #include <sys/stat.h>

@@ -1,10 +1,10 @@
 #include "daemon/transport/service.h"
 
 #include "base/json.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "daemon/transport/admission.h"
 #include "net/stream.h"
+#include "os/log.h"
 #include "wire/connection.h"
 #include "wire/message.h"
 

@@ -2,13 +2,13 @@
  * jobs, which can take long, or hang with a disk. */
 #include "daemon/usage/usage_service.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "daemon/usage/usage_report.h"
 #include "executor/tasks/task_usage.h"
 #include "executor/tasks/volume_files.h"
 #include "net/jobs_watch.h"
 #include "os/clock.h"
+#include "os/log.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "executor/calls/complaints.h"
 
-#include "base/log.h"
 #include "executor/calls/output.h"
+#include "os/log.h"
 
 #include <string.h>
 

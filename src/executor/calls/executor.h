@@ -4,13 +4,13 @@
 #define CLUSTERD_EXECUTOR_CALLS_EXECUTOR_H
 
 #include "base/error.h"
-#include "base/program_usage.h"
 #include "base/text.h"
 #include "executor/calls/isolation_policy.h"
 #include "executor/files/directory_user.h"
 #include "executor/files/transfer.h"
 #include "executor/tasks/retention.h"
 #include "net/loop.h"
+#include "records/program_usage.h"
 #include "workflow/definition.h"
 
 struct executor;

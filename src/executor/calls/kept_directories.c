@@ -2,11 +2,11 @@
  * deletes the inputs, which the cluster stores anyway and which would often exceed the bound by themselves. */
 #include "executor/calls/kept_directories.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/workdir.h"
 #include "net/jobs_watch.h"
 #include "os/file.h"
+#include "os/log.h"
 #include "workflow/outputs.h"
 
 #include <assert.h>

@@ -1,8 +1,8 @@
 #include "executor/calls/piped.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "net/stream.h"
+#include "os/log.h"
 
 #include <unistd.h>
 

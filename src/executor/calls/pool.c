@@ -1,8 +1,8 @@
 #include "executor/calls/pool.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/output.h"
+#include "os/log.h"
 
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_MAX_MS 5000

@@ -1,12 +1,12 @@
 /* The protocol of one child of a pool: a JSON object a line in both directions. */
 #include "base/json.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "base/text_file.h"
 #include "executor/calls/command_line.h"
 #include "executor/calls/output.h"
 #include "executor/calls/pool.h"
 #include "net/stream.h"
+#include "os/log.h"
 
 #include <assert.h>
 #include <stdio.h>

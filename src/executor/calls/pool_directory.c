@@ -5,8 +5,8 @@
  * follows no link, and collects results only from the child's working directory. */
 #include "executor/calls/pool.h"
 
-#include "base/log.h"
 #include "base/memory.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <fts.h>

@@ -5,11 +5,11 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/kept_directories.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/retention.h"
+#include "os/log.h"
 #include "process/output_log.h"
 
 #include <dirent.h>

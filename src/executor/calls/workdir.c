@@ -1,8 +1,8 @@
 #include "executor/calls/workdir.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "net/jobs_watch.h"
+#include "os/log.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_EXECUTOR_IMAGES_HEALTH_CHECK_H
 #define CLUSTERD_EXECUTOR_IMAGES_HEALTH_CHECK_H
 
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 /* Makes a JOB_CHECK_IMAGE a JOB_CHECK_EXEC, whose words are in the arena. What the job has set is kept. `config` is the
  * text of the image's configuration. ERR_NOT_FOUND: it has no check. */

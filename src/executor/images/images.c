@@ -6,13 +6,13 @@
 #include "executor/images/internal.h"
 
 #include "base/json.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/output.h"
 #include "executor/calls/piped.h"
 #include "executor/images/outline.h"
+#include "os/log.h"
 #include "sandbox/isolation.h"
-#include "workflow/image_name.h"
+#include "workflow/jobs/image_name.h"
 
 #include <assert.h>
 #include <fcntl.h>

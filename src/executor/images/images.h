@@ -5,11 +5,11 @@
 #ifndef CLUSTERD_EXECUTOR_IMAGES_IMAGES_H
 #define CLUSTERD_EXECUTOR_IMAGES_IMAGES_H
 
-#include "base/shared_pool.h"
 #include "executor/calls/secret_values.h"
 #include "executor/files/transfer.h"
 #include "net/loop.h"
-#include "workflow/image.h"
+#include "records/shared_pool.h"
+#include "workflow/jobs/image.h"
 
 struct images;
 

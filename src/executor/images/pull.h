@@ -10,7 +10,7 @@
 #include "sandbox/words.h"
 #include "process/program.h"
 #include "wire/crypto/digest.h"
-#include "workflow/image_name.h"
+#include "workflow/jobs/image_name.h"
 
 #define PULL_LAYOUT "layout" /* an OCI layout, which has the layers as they were downloaded */
 #define PULL_BLOBS PULL_LAYOUT "/blobs/sha256"

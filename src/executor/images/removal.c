@@ -3,8 +3,8 @@
  * A layer is removed with the last image or pull that has a link to it (sandbox/layers.h). */
 #include "executor/images/internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
+#include "os/log.h"
 #include "sandbox/layers.h"
 #include "wire/crypto/digest.h"
 

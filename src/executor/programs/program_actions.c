@@ -1,9 +1,9 @@
 /* Connects the store with its replicator (stored_files/replicator.h): it carries out the replicator's actions, and
  * reports their results. It decides nothing. */
-#include "base/log.h"
-#include "base/lost_file.h"
 #include "base/memory.h"
 #include "executor/programs/programs_internal.h"
+#include "os/log.h"
+#include "records/lost_file.h"
 
 #include <assert.h>
 #include <stdio.h>

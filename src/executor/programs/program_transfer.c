@@ -1,10 +1,10 @@
 /* Moves files between the store and the working directories of steps. The work is done on a pool of threads, in
  * slices, so that a large file does not delay small ones and a cancelled transfer stops soon. */
-#include "base/log.h"
-#include "base/lost_file.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/programs/programs_internal.h"
+#include "os/log.h"
+#include "records/lost_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

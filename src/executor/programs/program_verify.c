@@ -1,10 +1,10 @@
 /* Compares stored files with the hashes that name them. A file is checked before a step or task gets it and before a
  * client is told that it is here, and a scrub reads the whole store slowly in the background. A damaged file is set
  * aside, after which it is simply missing and is fetched from another node like any other. */
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/programs/programs_internal.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

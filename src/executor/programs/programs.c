@@ -1,9 +1,9 @@
 #include "executor/programs/programs_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "net/jobs_pool.h"
 #include "net/jobs_watch.h"
+#include "os/log.h"
 
 #include <dirent.h>
 #include <errno.h>

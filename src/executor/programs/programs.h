@@ -6,14 +6,14 @@
 #define CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_H
 
 #include "base/error.h"
-#include "base/shared_pool.h"
 #include "base/time.h"
 #include "executor/files/transfer.h"
 #include "net/loop.h"
 #include "proto/wire.pb-c.h"
+#include "records/shared_pool.h"
 #include "stored_files/replicator.h"
 #include "wire/crypto/digest.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 struct programs;
 

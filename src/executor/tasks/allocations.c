@@ -1,6 +1,6 @@
 #include "executor/tasks/allocations.h"
 
-#include "base/log.h"
+#include "os/log.h"
 #include "base/memory.h"
 #include "executor/tasks/allocations_internal.h"
 #include "executor/calls/attachments.h"

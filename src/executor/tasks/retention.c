@@ -1,10 +1,10 @@
 /* Directories of tasks that have ended and were acknowledged: kept for their output, for a time, and never more than so much. */
 #include "executor/tasks/allocations_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/workdir.h"
 #include "os/file.h"
+#include "os/log.h"
 
 #include <assert.h>
 #include <dirent.h>

@@ -3,8 +3,8 @@
 #define CLUSTERD_EXECUTOR_TASKS_RETENTION_H
 
 #include "base/error.h"
-#include "base/shared_pool.h"
 #include "base/time.h"
+#include "records/shared_pool.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -2,7 +2,7 @@
 #include "executor/tasks/task_backup.h"
 
 #include "base/memory.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/jobs/backup_jobs.h"
 
 #include <inttypes.h>
 

@@ -1,4 +1,4 @@
-/* The tasks of the backup jobs (workflow/backup_jobs.h) do not run their command. The node starts its own executable
+/* The tasks of the backup jobs (workflow/jobs/backup_jobs.h) do not run their command. The node starts its own executable
  * instead, which needs no clusterctl and no sandbox: that process decides whether it may use the job's variables. */
 #ifndef CLUSTERD_EXECUTOR_TASKS_TASK_BACKUP_H
 #define CLUSTERD_EXECUTOR_TASKS_TASK_BACKUP_H

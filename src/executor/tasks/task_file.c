@@ -1,8 +1,8 @@
 #include "executor/tasks/allocations_internal.h"
 #include "executor/calls/variables.h"
 
-#include "base/log.h"
 #include "os/file.h"
+#include "os/log.h"
 #include "process/launch.h"
 
 #include <errno.h>

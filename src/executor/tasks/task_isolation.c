@@ -3,11 +3,11 @@
  * An isolated task cannot use the node's socket. It gets a token that only this node accepts, and only for that
  * allocation. The token is derived from the allocation's id and a random key in the directory of allocations, so it
  * survives a restart of the daemon and does not depend on the cluster secret. */
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
 #include "executor/tasks/start_check.h"
+#include "os/log.h"
 #include "sandbox/check.h"
 #include "wire/crypto/cipher.h"
 

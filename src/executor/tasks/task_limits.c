@@ -4,9 +4,9 @@
  * by so much that one task may be over its limit, and now and then. */
 #include "executor/tasks/allocations_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "net/jobs_watch.h"
+#include "os/log.h"
 #include "process/processes.h"
 #include "process/resident.h"
 #include "process/strays.h"

@@ -3,8 +3,8 @@
 
 #include "executor/tasks/allocations_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
+#include "os/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

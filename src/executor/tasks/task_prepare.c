@@ -7,11 +7,11 @@
 #include "executor/tasks/allocations_internal.h"
 
 #include "base/json_writer.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/workdir.h"
 #include "executor/tasks/task_usage.h"
 #include "executor/tasks/volume_files.h"
+#include "os/log.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -3,10 +3,10 @@
  * them, and new values of a template's secrets are added to them. For such tasks it keeps them, encrypted, in the file
  * `secrets` of the task's directory, so that it has the same values after a restart. The file is encrypted again
  * whenever the cluster secret changes. */
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
+#include "os/log.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -2,9 +2,9 @@
  * removal. task_launch.c starts it. */
 #include "executor/tasks/allocations_internal.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/workdir.h"
+#include "os/log.h"
 #include "process/launch.h"
 
 #include <stdio.h>

@@ -12,12 +12,12 @@
  * of its own, which ends with the task, and the daemon reaches that through /proc. A new value is only written once the
  * supervisor masks it. */
 #include "base/hex.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "base/path.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
 #include "os/file.h"
+#include "os/log.h"
 #include "wire/crypto/envelope.h"
 
 #include <errno.h>

@@ -1,10 +1,10 @@
 /* A task outlives its daemon, and keeps the directories that it was started with. If the volume-dir is copied meanwhile, the
  * next daemon finds copies with valid stamps that get none of the task's writes. So a task's file `volumes` has the inodes that
  * it really uses, and any other directory in their place is marked as outdated for as long as the task runs. */
-#include "base/log.h"
 #include "base/memory.h"
 #include "executor/tasks/allocations_internal.h"
 #include "executor/tasks/volume_records.h"
+#include "os/log.h"
 #include "process/strays.h"
 
 #include <fcntl.h>

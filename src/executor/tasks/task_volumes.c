@@ -1,12 +1,12 @@
 /* Gives a task its volumes. A sandbox mounts them; without one, they are symbolic links in the working directory.
  * A volume that the cluster knows to exist is never created again: the task waits until a directory with the
- * right stamp is back (base/volume_stamp.h). */
-#include "base/log.h"
+ * right stamp is back (records/volume_stamp.h). */
 #include "base/memory.h"
 #include "executor/tasks/allocations_internal.h"
 #include "executor/tasks/task_pause.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
+#include "os/log.h"
 #include "process/strays.h"
 #include "process/volume_import.h"
 

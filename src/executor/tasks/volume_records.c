@@ -4,13 +4,13 @@
 #include "executor/tasks/volume_records.h"
 
 #include "base/json_writer.h"
-#include "base/log.h"
+#include "os/log.h"
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
 #include "os/clock.h"
 #include "sandbox/isolation.h"
 #include "process/volume_import.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* What a node remembers about a volume outside its data directory, which a rebuild or restore replaces. The record is
- * the hidden file ROOT/JOB/.NAME.TASK beside the volume, and the stamp (base/volume_stamp.h) is .NAME.TASK.stamp.
+ * the hidden file ROOT/JOB/.NAME.TASK beside the volume, and the stamp (records/volume_stamp.h) is .NAME.TASK.stamp.
  * `path` is always that of the volume. These functions block. */
 #ifndef CLUSTERD_EXECUTOR_TASKS_VOLUME_RECORDS_H
 #define CLUSTERD_EXECUTOR_TASKS_VOLUME_RECORDS_H
@@ -7,7 +7,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/table.h"
-#include "base/volume_stamp.h"
+#include "records/volume_stamp.h"
 
 #include <limits.h>
 #include <stdbool.h>

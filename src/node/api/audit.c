@@ -10,7 +10,7 @@
 #include "node/api/handlers.h"
 #include "wire/bytes.h"
 #include "wire/request.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/jobs/backup_jobs.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define RECORD_KEPT_MS (24 * 3600 * 1000)

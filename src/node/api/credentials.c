@@ -7,7 +7,7 @@
 #include "node/api/access.h"
 #include "wire/crypto/secret.h"
 #include "wire/crypto/ticket.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #include "node/api/handlers.h"
 
 #include "coordinator/state/keys/audited_keys.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/jobs/backup_jobs.h"
 #include "node/api/consistency.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name

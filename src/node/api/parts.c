@@ -2,13 +2,13 @@
 #include "node/api/parts.h"
 
 #include "base/json.h"
-#include "base/part.h"
 #include "base/utf8.h"
 #include "catalog/tables/backups.h"
 #include "node/api/access.h"
 #include "node/api/handlers.h"
 #include "node/cluster/cluster.h"
 #include "queries/projects.h"
+#include "records/part.h"
 #include "wire/bytes.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name

@@ -1,4 +1,4 @@
-/* The parts of a request (base/part.h). Private to this directory. */
+/* The parts of a request (records/part.h). Private to this directory. */
 #ifndef CLUSTERD_NODE_API_PARTS_H
 #define CLUSTERD_NODE_API_PARTS_H
 

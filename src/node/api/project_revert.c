@@ -1,6 +1,6 @@
 /* Reverts an applied project. The leader reads the sources of the revision, and handles them as if a client had sent them.
  * So a revert has all checks of `apply`, including that its stored files still exist. Its images keep their digests. */
-#include "node/api/requests_projects.h"
+#include "node/api/requests/requests_projects.h"
 
 #include "base/json_reader.h"
 #include "coordinator/state/projects/projects.h"

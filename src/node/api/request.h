@@ -119,7 +119,7 @@ void request_follow(const struct request *request, bool members, uint64_t seen);
 /* answers.c */
 void request_refuse(const struct request *request, int code, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
-/* Refuses the request if the cluster does not have `feature` (workflow/version.h) yet. `what` names it for the client. */
+/* Refuses the request if the cluster does not have `feature` (records/version.h) yet. `what` names it for the client. */
 bool request_supported(const struct request *request, uint64_t feature, const char *what);
 void respond_text(const struct request *request, struct slice text);
 /* It is answered when what it waits for comes. */

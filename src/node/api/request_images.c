@@ -1,4 +1,4 @@
-/* Pins the images of a registration before it is proposed (workflow/image.h). The request waits while the host asks a
+/* Pins the images of a registration before it is proposed (workflow/jobs/image.h). The request waits while the host asks a
  * registry for one digest, and is then handled again from the start with the pin as a further attachment.
  * A request for the description of an image waits in the same way. The host asks the registry only for what the cluster
  * does not remember (coordinator/state/jobs/images.h), so a known digest needs no registry, and a tag one HEAD request. */
@@ -10,7 +10,7 @@
 #include "node/api/request.h"
 #include "node/calls/calls.h"
 #include "wire/content.h"
-#include "workflow/image_name.h"
+#include "workflow/jobs/image_name.h"
 
 #define PINS_MAX 64  /* each costs a check of the whole registration */
 #define JOBS_MAX 256 /* each may cost a log entry */

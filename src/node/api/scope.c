@@ -5,12 +5,12 @@
 #include "node/api/access.h"
 
 #include "base/arena.h"
-#include "base/name_patterns.h"
 #include "base/utf8.h"
 #include "catalog/tables/access.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/jobs/job_builds.h"
 #include "node/api/scope_rules.h"
+#include "records/name_patterns.h"
 #include "wire/crypto/secret.h"
 #include "workflow/unknown_id.h"
 

@@ -2,13 +2,13 @@
 #include "node/api/scope_rules.h"
 
 #include "base/arena.h"
-#include "base/name_patterns.h"
 #include "base/utf8.h"
 #include "catalog/tables/backups.h"
 #include "coordinator/problems/notice.h"
 #include "queries/instance_statements.h"
+#include "records/name_patterns.h"
+#include "records/version.h"
 #include "workflow/code/declaration.h"
-#include "workflow/version.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define LOCK_DIRECTORY "lock/"

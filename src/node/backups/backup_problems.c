@@ -6,7 +6,7 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "node/backups/plan.h"
 #include "node/node_internal.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/jobs/backup_jobs.h"
 
 static bool is_configured(const struct node *node)
 {

@@ -4,7 +4,7 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <stdio.h>
 #include <stdlib.h>

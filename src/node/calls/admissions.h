@@ -4,7 +4,7 @@
 #ifndef CLUSTERD_NODE_CALLS_ADMISSIONS_H
 #define CLUSTERD_NODE_CALLS_ADMISSIONS_H
 
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatcher/dispatch.h"
 #include "node/calls/sites.h"
 
 struct admissions {

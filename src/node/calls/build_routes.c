@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "coordinator/dispatch_slots.h"
+#include "coordinator/dispatcher/dispatch_slots.h"
 
 /* --- calls --- */
 

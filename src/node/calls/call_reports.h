@@ -3,9 +3,9 @@
 #ifndef CLUSTERD_NODE_CALLS_CALL_REPORTS_H
 #define CLUSTERD_NODE_CALLS_CALL_REPORTS_H
 
-#include "base/program_usage.h"
 #include "base/text.h"
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatcher/dispatch.h"
+#include "records/program_usage.h"
 #include "wire/crypto/secret.h"
 
 /* Leader to runner: run this. */

@@ -3,10 +3,10 @@
  * A node acknowledges an upload only when the table has it, or else after it has told the other members that it has
  * unrecorded files (stored_files/reports.c). As long as no member says so, a hash without a row is text, and
  * its write asks no other node. If the file comes later, its upload waits instead (coordinator/mentioned_hashes.h). */
-#include "base/node_faults.h"
 #include "coordinator/file_inventory.h"
 #include "coordinator/state/cluster/stored_files.h"
 #include "node/calls/internal.h"
+#include "records/node_faults.h"
 
 #define REVIEWED_FILES_MAX 32768 /* of each kind after one search, so that the loop is not blocked */
 

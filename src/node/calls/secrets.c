@@ -4,8 +4,8 @@
 #include "coordinator/state/cluster/secrets.h"
 #include "node/calls/internal.h"
 #include "wire/crypto/user_secret.h"
-#include "workflow/image_name.h"
-#include "workflow/job.h"
+#include "workflow/jobs/image_name.h"
+#include "workflow/jobs/job.h"
 
 struct key_ids secrets_own_keys(const struct node *node)
 {

@@ -1,8 +1,8 @@
 #include "node/cluster/internal.h"
 
-#include "base/cluster_id.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "records/cluster_id.h"
 #include "wire/gossip.h"
 
 #include <assert.h>

@@ -3,9 +3,9 @@
 
 #include "base/hex.h"
 #include "base/memory.h"
-#include "base/node_faults.h"
 #include "coordinator/problems/list.h"
 #include "coordinator/state/jobs/jobs.h"
+#include "records/node_faults.h"
 
 #define RECONNECT_MS 5000 /* one broken connection must not cost a live node its work, even with lost_after = 0s */
 #define RELAYS_CONNECTED 5

@@ -2,10 +2,10 @@
 #include "node/cluster/internal.h"
 
 #include "base/json_reader.h"
-#include "base/node_faults.h"
 #include "coordinator/state/cluster/former_nodes.h"
 #include "coordinator/state/cluster/store_replicas.h"
 #include "coordinator/state/jobs/jobs.h"
+#include "records/node_faults.h"
 
 #include <stdlib.h>
 

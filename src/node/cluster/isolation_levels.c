@@ -7,7 +7,7 @@
 #include "node/cluster/internal.h"
 
 #include "base/memory.h"
-#include "workflow/image.h"
+#include "workflow/jobs/image.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #define CLUSTERD_NODE_CLUSTER_ONLY_SELECTED_H
 
 #include "node/node_internal.h"
-#include "workflow/node_tags.h"
+#include "records/node_tags.h"
 
 #define KEY_AWAITS_UPGRADE "awaits-upgrade" /* gossip: "1" in that state */
 

@@ -3,12 +3,12 @@
  * for a while, and the leader lists it as a problem. */
 #include "node/cluster/internal.h"
 
-#include "base/cluster_id.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "coordinator/problems/list.h"
 #include "coordinator/state/cluster/former_nodes.h"
 #include "coordinator/state/jobs/jobs.h"
+#include "records/cluster_id.h"
 #include "wire/frame.h"
 
 #include <inttypes.h>

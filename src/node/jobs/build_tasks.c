@@ -3,7 +3,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
-#include "coordinator/dispatch_slots.h"
+#include "coordinator/dispatcher/dispatch_slots.h"
 
 #define UNHEALTHY_AFTER_MS 5000 /* Its node has already waited for the next poll, and may only have restarted. */
 #define REPLACED_AFTER_MS 20000

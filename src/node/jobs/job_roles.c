@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "coordinator/limit_value.h"
-#include "workflow/own_jobs.h"
+#include "workflow/jobs/own_jobs.h"
 
 struct job_roles_state {
 	struct table needed; /* hashes of the names in any job's `needs` */

@@ -1,6 +1,6 @@
 #include "node/jobs/placing_internal.h"
 
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 /* The time zones of jobs. Their rules are the host's, and are never asked for by what is applied: the leader alone computes when a
  * job begins next, and proposes it. */

@@ -4,7 +4,7 @@
 #include "catalog/tables/problems.h"
 #include "coordinator/problems/notice.h"
 #include "cron/timetable.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/jobs/backup_jobs.h"
 
 /* Periodic jobs: the leader computes when each is due next, and proposes a run when that time has come. What was missed while nobody led is
  * made up for by one run; a job that starts a workflow gets a run for each missed time (schedule_times.c).

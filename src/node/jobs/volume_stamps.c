@@ -1,4 +1,4 @@
-/* The leader's part in the stamps of volumes (base/volume_stamp.h). It keeps each node's latest list of directories,
+/* The leader's part in the stamps of volumes (records/volume_stamp.h). It keeps each node's latest list of directories,
  * records their newer stamps in one log entry for each node, and reports the volumes whose node has something else,
  * or of which another node may have a newer copy. */
 #include "node/jobs/placing_internal.h"

@@ -3,7 +3,7 @@
 #include "overlay/router/kernel.h"
 #include "overlay/router/router.h"
 
-#include "base/root_daemon.h"
+#include "records/root_daemon.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  * the kernel that services do not need and that have often been exploited. */
 #include "sandbox/init/filter.h"
 
-#include "base/optional_calls.h"
+#include "records/optional_calls.h"
 
 #include <elf.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
 #define CLUSTERD_SANDBOX_INIT_FILTER_H
 
 #include <stdbool.h>
-#include "base/confinement.h"
+#include "records/confinement.h"
 
 /* Refuses the system calls that administer the machine or create namespaces, unless one of `capabilities` (bit N:
  * capability N) is meant for them, or `confinement` allows them. Returns 0, or -1 with

@@ -5,7 +5,7 @@
  *
  * It is a static program of its own, so that it starts quickly and in any root. The daemon contains a copy. */
 #include "base/memory.h"
-#include "base/root_daemon.h"
+#include "records/root_daemon.h"
 #include "process/command_processes.h"
 #include "process/launch.h"
 #include "sandbox/init/filter.h"

@@ -1,6 +1,6 @@
 #include "wire/commands/command.h"
 
-#include "base/part.h"
+#include "records/part.h"
 #include "proto/log.pb-c.h"
 #include "wire/bytes.h"
 #include "wire/commands/command_access.h"

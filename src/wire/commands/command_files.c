@@ -1,7 +1,7 @@
 /* Encodes and decodes the command about stored files. */
 #include "wire/commands/command_files.h"
 
-#include "base/file_mention.h"
+#include "records/file_mention.h"
 #include "wire/bytes.h"
 
 Clusterd__Log__StoredFiles *command_stored_files_encode(const struct command *command, struct arena *arena)

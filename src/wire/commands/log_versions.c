@@ -2,9 +2,9 @@
  * these assertions a new value would need no line in log.proto, and would have no first version. */
 #include "proto/log_versions.h"
 
-#include "base/part.h"
 #include "coordinator/command.h"
 #include "coordinator/verdict.h"
+#include "records/part.h"
 
 #define CHECK_FIELD(message, name, number, since, type) \
 	_Static_assert((since) <= MACHINE_VERSION, #message "." #name " in log.proto is newer than MACHINE_VERSION");

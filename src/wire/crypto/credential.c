@@ -2,8 +2,8 @@
 #include "wire/crypto/credential.h"
 
 #include "base/hex.h"
-#include "base/name_patterns.h"
 #include "base/utf8.h"
+#include "records/name_patterns.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_WIRE_CREDENTIAL_H
 #define CLUSTERD_WIRE_CREDENTIAL_H
 
-#include "base/name_patterns.h"
+#include "records/name_patterns.h"
 #include "base/error.h"
 #include "base/time.h"
 #include "wire/crypto/token.h"
@@ -59,7 +59,7 @@ enum credential_kind {
 
 /* What a credential with a scoped role is limited to. An empty member allows nothing. */
 struct token_scope {
-	char workflows[SCOPE_WORKFLOWS_MAX + 1]; /* base/name_patterns.h */
+	char workflows[SCOPE_WORKFLOWS_MAX + 1]; /* records/name_patterns.h */
 	char keys[SCOPE_KEYS_MAX + 1];           /* the prefix of keys, locks and queues */
 	/* Only for a task of a worker job: JOB_SCOPE_PREFIX and the job's name. It is also a client of that job. */
 	char job[sizeof JOB_SCOPE_PREFIX + JOB_SCOPE_NAME_MAX];

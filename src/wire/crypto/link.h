@@ -25,9 +25,9 @@
 #ifndef CLUSTERD_WIRE_LINK_H
 #define CLUSTERD_WIRE_LINK_H
 
-#include "base/link_mask.h"
 #include "base/text.h"
 #include "base/time.h"
+#include "records/link_mask.h"
 #include "wire/crypto/secret.h"
 
 #define LINK_TEXT_MAX 255 /* bytes of the name, and of the key */

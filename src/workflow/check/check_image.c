@@ -1,4 +1,4 @@
-/* Checks the settings `image`, `image_secret` and `command`, and ports with `to`. See workflow/image.h. */
+/* Checks the settings `image`, `image_secret` and `command`, and ports with `to`. See workflow/jobs/image.h. */
 #include "workflow/check/check_settings.h"
 #include "workflow/types/file_value.h"
 

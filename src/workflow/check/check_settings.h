@@ -13,7 +13,7 @@
 
 #include "lang/parser.h"
 #include "workflow/check/check.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #define SETTING_PATH_SIZE_MAX 1024u
 #define SETTING_RETRIES_MAX 1000000u

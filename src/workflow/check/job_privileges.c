@@ -2,9 +2,9 @@
  * decided by the node. */
 #include "workflow/check/check_settings.h"
 
-#include "base/capabilities.h"
 #include "base/json.h"
-#include "base/optional_calls.h"
+#include "records/capabilities.h"
+#include "records/optional_calls.h"
 
 #define SYSCTL_SIZE_MAX 200
 

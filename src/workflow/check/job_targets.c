@@ -1,8 +1,8 @@
 /* Checks the settings `route` and `metrics`, which tell the ingress, Traefik and Prometheus about a job's tasks
- * (http/routes_discovery.c). Their texts become part of a Traefik rule, so only harmless characters are allowed. */
+ * (http/routes/routes_discovery.c). Their texts become part of a Traefik rule, so only harmless characters are allowed. */
 #include "workflow/check/check_settings.h"
 
-#include "workflow/route.h"
+#include "workflow/jobs/route.h"
 
 #define TEXT_SIZE_MAX 253
 

@@ -2,7 +2,7 @@
  * and are scaled by their backlog (coordinator/state/jobs/job_builds.h). */
 #include "workflow/check/check_settings.h"
 
-#include "base/name_patterns.h"
+#include "records/name_patterns.h"
 
 #define IDLE_DEFAULT_MS 300000
 #define IDLE_MIN_MS 100

@@ -1,6 +1,6 @@
-/* Checks the settings with which a process asks the scheduler for resources (workflow/step_job.h). */
+/* Checks the settings with which a process asks the scheduler for resources (workflow/jobs/step_job.h). */
 #include "workflow/check/check_settings.h"
-#include "workflow/step_job.h"
+#include "workflow/jobs/step_job.h"
 
 void process_memory(struct setting_context *context, const struct syntax_setting *setting)
 {

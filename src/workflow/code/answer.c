@@ -3,8 +3,8 @@
 #include "workflow/code/answer.h"
 
 #include "base/utf8.h"
+#include "records/version.h"
 #include "workflow/code/members.h"
-#include "workflow/version.h"
 
 #define NAME_SIZE_MAX 256
 #define TIME_MAX (INT64_C(1) << 53)

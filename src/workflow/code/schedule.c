@@ -4,10 +4,10 @@
 #include "base/json_writer.h"
 #include "base/utf8.h"
 #include "cron/timetable.h"
+#include "records/version.h"
 #include "workflow/check/check_settings.h"
 #include "workflow/code/members.h"
-#include "workflow/job.h"
-#include "workflow/version.h"
+#include "workflow/jobs/job.h"
 
 #include <xxhash.h>
 

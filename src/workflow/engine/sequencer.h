@@ -8,8 +8,8 @@
 #ifndef CLUSTERD_WORKFLOW_SEQUENCER_H
 #define CLUSTERD_WORKFLOW_SEQUENCER_H
 
-#include "base/program_usage.h"
 #include "base/text.h"
+#include "records/program_usage.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,7 +5,7 @@
 #define CLUSTERD_WORKFLOW_ENCODED_VALUE_H
 
 #include "base/json.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #define ENCODED_FILE "{\"$encoded\":{" /* a File value begins at the last character */
 /* An encrypted argument in place of none, so that a worker without the key cannot run the function. */

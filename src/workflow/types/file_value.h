@@ -9,7 +9,7 @@
 #ifndef CLUSTERD_WORKFLOW_FILE_VALUE_H
 #define CLUSTERD_WORKFLOW_FILE_VALUE_H
 
-#include "base/file_mention.h"
+#include "records/file_mention.h"
 #include "workflow/definition.h"
 
 #define FILE_HASH_SIZE 65 /* 64 lowercase hex digits and a NUL */
@@ -86,7 +86,7 @@ bool file_id_parse(struct slice text, struct file_id *ret_id);
 void file_ids_add(struct file_ids *ids, const struct file_id *id);
 /* Adds the Files that the shape locates in valid JSON, and those that hold encoded values. */
 void file_ids_add_values(struct file_ids *ids, struct slice shape, struct slice json);
-/* Adds the hashes that any text mentions (base/file_mention.h), with FILE_SIZE_UNKNOWN. */
+/* Adds the hashes that any text mentions (records/file_mention.h), with FILE_SIZE_UNKNOWN. */
 void file_ids_add_mentions(struct file_ids *ids, struct slice text);
 void file_ids_add_hash(struct file_ids *ids, struct slice hash, uint64_t size);
 bool file_ids_contain(const struct file_ids *ids, const struct file_id *id); /* after file_ids_unique */

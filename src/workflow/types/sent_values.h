@@ -2,8 +2,8 @@
 #ifndef CLUSTERD_WORKFLOW_SENT_VALUES_H
 #define CLUSTERD_WORKFLOW_SENT_VALUES_H
 
+#include "records/version.h"
 #include "workflow/types/type.h"
-#include "workflow/version.h"
 
 /* The type "file" of a declaration with `loose_files`. It is equal to File, but it accepts any name, size and hash,
  * because only a worker gets the value, and no node turns it into a path. */

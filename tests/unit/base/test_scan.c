@@ -5,10 +5,10 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "base/file_mention.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/scan.h"
+#include "records/file_mention.h"
 
 #include <stdlib.h>
 

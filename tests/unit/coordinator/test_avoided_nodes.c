@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatcher/dispatch.h"
 #include "scheduler_fixture.h"
 
 static struct command_word word;

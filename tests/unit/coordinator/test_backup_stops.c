@@ -9,7 +9,7 @@
 #include "job_fixture.h"
 
 #include "catalog/tables/problems.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 static void add_task(void *context, uint32_t task)
 {

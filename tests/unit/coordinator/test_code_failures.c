@@ -7,7 +7,7 @@
 
 #include "code_fixture.h"
 
-#include "workflow/version.h"
+#include "records/version.h"
 
 #define RUN "{'op':'run','ref':1,'name':'charge'}"
 #define DETAILS "'details':{'code':402},'caused_by':{'type':'OSError','message':'reset'}"

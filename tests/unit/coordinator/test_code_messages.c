@@ -7,7 +7,7 @@
 
 #include "code_fixture.h"
 
-#include "workflow/version.h"
+#include "records/version.h"
 
 static void send(struct machine_fixture *fixture, const char *name, const char *value)
 {

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatcher/dispatch.h"
 
 #include "base/memory.h"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatcher/dispatch.h"
 #include "workflow/code/signature.h"
 
 #define FIRST_ACTIVATION 0x80000001

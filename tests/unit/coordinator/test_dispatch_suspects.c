@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatcher/dispatch.h"
 
 static struct dispatch *dispatch;
 static struct definition step;

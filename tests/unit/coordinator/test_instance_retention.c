@@ -8,7 +8,7 @@
 #include "catalog/tables/retention.h"
 #include "code_fixture.h"
 #include "job_fixture.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <stdio.h>
 

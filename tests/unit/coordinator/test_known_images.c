@@ -10,7 +10,7 @@
 
 #include "base/memory.h"
 #include "coordinator/state/jobs/images.h"
-#include "workflow/image_name.h"
+#include "workflow/jobs/image_name.h"
 
 #include <stdio.h>
 

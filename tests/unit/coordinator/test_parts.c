@@ -1,6 +1,6 @@
 /* The writes that travel with a command. cluster/killed_client tests the commands that send them. */
-#include "base/part.h"
 #include "job_fixture.h"
+#include "records/part.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -9,7 +9,7 @@
 #include "code_fixture.h"
 
 #include "coordinator/state/instances/requests.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <stdio.h>
 

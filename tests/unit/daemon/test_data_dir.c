@@ -5,10 +5,10 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
 #include "daemon/storage/data_dir.h"
+#include "os/log.h"
 #include "wire/commands/command.h"
 
 #include <dirent.h>

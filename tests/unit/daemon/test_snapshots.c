@@ -7,11 +7,11 @@
 
 #include "skipping.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "daemon/storage/snapshots.h"
 #include "few_files.h"
+#include "os/log.h"
 
 #include <assert.h>
 #include <dirent.h>

@@ -1,6 +1,6 @@
 /* Upkeep alone: the disk, the catalog and the node are what is said here, in place of the daemon's. */
-#include "base/node_faults.h"
 #include "daemon/storage/upkeep.h"
+#include "records/node_faults.h"
 
 #include <stdarg.h>
 #include <stddef.h>

@@ -4,11 +4,11 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "discovery/source.h"
 #include "fake_api.h"
 #include "net/https.h"
+#include "os/log.h"
 
 #include <netinet/in.h>
 #include <signal.h>

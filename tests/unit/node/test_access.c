@@ -7,7 +7,7 @@
 
 /* cmocka needs the headers above. */
 #include "base/memory.h"
-#include "base/name_patterns.h"
+#include "records/name_patterns.h"
 #include "catalog/tables/access.h"
 #include "node/api/handlers.h"
 #include "node/api/scope_rules.h"

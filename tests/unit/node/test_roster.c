@@ -6,7 +6,7 @@
 
 #include "placing_world.h"
 
-#include "base/node_faults.h"
+#include "records/node_faults.h"
 #include "node/cluster/cluster.h"
 #include "node/cluster/internal.h"
 #include "node/replication/internal.h"

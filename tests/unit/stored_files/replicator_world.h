@@ -4,8 +4,8 @@
 #define CLUSTERD_TESTS_REPLICATOR_WORLD_H
 
 #include "base/memory.h"
-#include "base/node_faults.h"
 #include "coordinator/file_inventory.h"
+#include "records/node_faults.h"
 #include "stored_files/replicator.h"
 
 #include <setjmp.h>

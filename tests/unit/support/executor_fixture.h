@@ -4,8 +4,8 @@
 
 #include "executor/calls/executor.h"
 
-#include "base/log.h"
 #include "base/memory.h"
+#include "os/log.h"
 #include "process/child.h"
 
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_TESTS_FEW_FILES_H
 #define CLUSTERD_TESTS_FEW_FILES_H
 
-#include "base/log.h"
+#include "os/log.h"
 
 #include <string.h>
 #include <sys/resource.h>

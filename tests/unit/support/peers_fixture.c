@@ -6,9 +6,9 @@
 
 #include "peers_fixture.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "net/stream.h"
+#include "os/log.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
+#include "records/version.h"
 #include "workflow/code/answer.h"
-#include "workflow/version.h"
 
 #define FIRST_REF 5
 #define COMMANDS(list) "{'token':'t','commands':[" list "]}"

@@ -6,12 +6,12 @@
 
 #include <cmocka.h>
 
+#include "records/version.h"
 #include "workflow/code/answer.h"
 #include "workflow/code/declaration.h"
 #include "workflow/code/signature.h"
 #include "workflow/registry.h"
 #include "workflow/types/sent_values.h"
-#include "workflow/version.h"
 
 #include <stdio.h>
 

@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "registry_fixture.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 static struct registry_fixture fixture;
 

@@ -7,7 +7,7 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "registry_fixture.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <signal.h>
 #include <stdio.h>

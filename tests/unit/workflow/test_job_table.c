@@ -8,7 +8,7 @@
 
 #include "base/buffer.h"
 #include "base/duration.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "registry_fixture.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 #include "workflow/released.h"
 
 #define HASH_A SLICE("00112233445566778899aabbccddeeff")

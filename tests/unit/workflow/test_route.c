@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "registry_fixture.h"
-#include "workflow/route.h"
+#include "workflow/jobs/route.h"
 
 static void hosts_lose_case_and_one_final_dot(void **state)
 {

@@ -10,7 +10,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "registry_fixture.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <signal.h>
 

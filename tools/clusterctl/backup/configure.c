@@ -1,4 +1,4 @@
-/* `clusterctl backup configure`, which writes the jobs of workflow/backup_jobs.h. */
+/* `clusterctl backup configure`, which writes the jobs of workflow/jobs/backup_jobs.h. */
 #include "support.h"
 #include "workflows/registration.h"
 #include "dropped_options.h"

@@ -8,7 +8,7 @@
 #include "support.h"
 
 #include "ask.h"
-#include "base/lost_file.h"
+#include "records/lost_file.h"
 #include "base/memory.h"
 #include "dev/local_node.h"
 #include "files.h"

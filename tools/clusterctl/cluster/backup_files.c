@@ -1,10 +1,10 @@
 /* The stored files that belong to a backup. They are kept in the directory BACKUP.files, each named after its SHA-256. */
 #include "backup.h"
-#include "base/lost_file.h"
 #include "base/memory.h"
 #include "catalog/tables/file_references.h"
 #include "executor/files/file_io.h"
 #include "files.h"
+#include "records/lost_file.h"
 #include "wire/crypto/digest.h"
 
 #include <dirent.h>

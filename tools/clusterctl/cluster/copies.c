@@ -6,7 +6,7 @@
 #include "base/json_writer.h"
 #include "base/size_text.h"
 #include "queries/problems.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "workflows/registration.h"
 
 #define POLL_MS 50

@@ -7,7 +7,7 @@
 #include "workflows/registration.h"
 
 #include "queries/references.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <stdlib.h>
 

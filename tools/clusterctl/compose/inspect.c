@@ -5,8 +5,8 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
-#include "workflow/job.h"
-#include "workflow/version.h"
+#include "records/version.h"
+#include "workflow/jobs/job.h"
 
 #include <time.h>
 

@@ -8,7 +8,7 @@
 
 #include "base/json_writer.h"
 #include "coordinator/verdict.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <stdlib.h>
 

@@ -8,7 +8,7 @@
 #include "jobs/logs.h"
 
 #include "net/loop.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 #include "queries/jobs.h"
 #include "queries/volumes.h"
 

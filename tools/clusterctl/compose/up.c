@@ -10,7 +10,7 @@
 #include "catalog/tables/jobs/projects.h"
 #include "client/client.h"
 #include "queries/cluster.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #define SEND_AGAIN (-1) /* in place of an exit code */
 

@@ -1,10 +1,10 @@
 /* The commands for the cluster's logins to registries. A login is an ordinary secret, whose name the leader derives from
- * the registry's host (workflow/image_name.h). */
+ * the registry's host (workflow/jobs/image_name.h). */
 #include "ask.h"
 
 #include "base/memory.h"
-#include "workflow/image_name.h"
-#include "workflow/version.h"
+#include "records/version.h"
+#include "workflow/jobs/image_name.h"
 
 /* Returns the name of the secret, or prints an error and returns NULL. */
 static char *secret_of(const struct arguments *arguments)

@@ -15,7 +15,7 @@
 #include "base/memory.h"
 #include "base/path.h"
 #include "process/program.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "queries/builds.h"
 #include "queries/jobs.h"
 

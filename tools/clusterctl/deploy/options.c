@@ -7,8 +7,8 @@
 #include "apps/deploy.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "base/name_patterns.h"
-#include "workflow/image.h"
+#include "records/name_patterns.h"
+#include "workflow/jobs/image.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -10,7 +10,7 @@
 #include "jobs/job_query.h"
 #include "queries/references.h"
 #include "wire/content.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "queries/builds.h"
 #include "queries/cluster.h"
 #include "queries/steps_token.h"

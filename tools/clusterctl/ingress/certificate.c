@@ -1,7 +1,7 @@
 /* `clusterctl ingress upload` and `forget`, for certificates that the user has obtained elsewhere. */
 #include "support.h"
 
-#include "workflow/route.h"
+#include "workflow/jobs/route.h"
 
 int run_ingress_upload(struct context *context, const struct arguments *arguments)
 {

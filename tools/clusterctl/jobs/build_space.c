@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/size_text.h"
 #include "queries/references.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "queries/builds.h"
 #include "workflows/registration.h"
 

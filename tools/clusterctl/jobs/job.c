@@ -8,7 +8,7 @@
 #include "workflows/registration.h"
 
 #include "base/memory.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "queries/jobs.h"
 #include "queries/cluster.h"
 #include "queries/workload.h"

@@ -6,7 +6,7 @@
 #include "workflows/registration.h"
 
 #include "queries/health.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "queries/jobs.h"
 
 #include <unistd.h>

@@ -6,8 +6,8 @@
 #include "workflows/registration.h"
 
 #include "queries/jobs.h"
-#include "workflow/job.h"
-#include "workflow/version.h"
+#include "records/version.h"
+#include "workflow/jobs/job.h"
 
 #include <time.h>
 

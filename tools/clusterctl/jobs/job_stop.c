@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "coordinator/problems/notice.h"
 #include "queries/jobs.h"
-#include "workflow/backup_jobs.h"
+#include "workflow/jobs/backup_jobs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

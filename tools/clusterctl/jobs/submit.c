@@ -7,7 +7,7 @@
 
 #include "apps/submit.h"
 #include "base/memory.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 #include "queries/jobs.h"
 
 #include <errno.h>

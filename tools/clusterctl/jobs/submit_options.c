@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "lang/parser.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 #include "workflow/types/quantity.h"
 
 #include <inttypes.h>

@@ -10,7 +10,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "base/volume_stamp.h"
+#include "records/volume_stamp.h"
 #include "queries/volumes.h"
 #include "queries/cluster.h"
 

@@ -8,8 +8,8 @@
 
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "base/volume_stamp.h"
 #include "queries/cluster.h"
+#include "records/volume_stamp.h"
 
 #define STEP(name) CLUSTERD__WIRE__MOVE_VOLUMES__STEP__##name
 #define POLL_MS 100

@@ -4,8 +4,8 @@
 #include "ask.h"
 #include "job_query.h"
 
-#include "base/volume_stamp.h"
 #include "queries/volumes.h"
+#include "records/volume_stamp.h"
 
 void volume_name_displaced(struct slice response, const char *volume)
 {

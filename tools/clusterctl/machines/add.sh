@@ -64,7 +64,7 @@ recover() ( # [-- COMMAND...]
 		${paused:+--paused} ${heir:+--node "$heir"} "$@" >&2
 )
 
-# Whether the node's cluster was restored from the context's (base/cluster_id.h).
+# Whether the node's cluster was restored from the context's (records/cluster_id.h).
 is_successor() {
 	[ -n "$member_of" ] && [ "$(echo "$member_of" | cut -c 17-)" = "$(echo "$cluster" | cut -c 17-)" ] &&
 		[ $(((0x$(echo "$member_of" | cut -c 9-16) - 0x$(echo "$cluster" | cut -c 9-16) - 1) & 0x80000000)) = 0 ]

@@ -5,9 +5,9 @@
 #include "saved_context.h"
 #include "typed_command.h"
 
-#include "base/cluster_id.h"
 #include "discovery/whole_file.h"
 #include "net/secret_file.h"
+#include "records/cluster_id.h"
 #include "sandbox/words.h"
 #include "workflow/secret_use.h"
 

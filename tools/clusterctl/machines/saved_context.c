@@ -5,11 +5,11 @@
 #include "files.h"
 #include "input.h"
 
-#include "base/cluster_id.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "discovery/whole_file.h"
 #include "net/secret_file.h"
+#include "records/cluster_id.h"
 #include "sandbox/words.h"
 #include "workflow/secret_use.h"
 

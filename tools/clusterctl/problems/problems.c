@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "lang/parser.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "queries/problem_statements.h"
 
 enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKNOWLEDGED };

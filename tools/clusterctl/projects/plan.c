@@ -5,7 +5,7 @@
 #include "workflows/registration.h"
 
 #include "base/json_reader.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #define CONTEXT_LINES 2
 #define ATTACHMENTS_SHOWN 50

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "lang/hidden_lines.h"
 #include "workflow/arguments.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 static int compile(struct dry_run *run, const struct local_unit *unit, bool only_checks,
                    struct registration *ret_registration)
@@ -24,7 +24,7 @@ static int compile(struct dry_run *run, const struct local_unit *unit, bool only
 	return code;
 }
 
-/* Adds the attachments with which the leader would pin the images (workflow/image.h). */
+/* Adds the attachments with which the leader would pin the images (workflow/jobs/image.h). */
 static int pin_images(struct dry_run *run, struct local_unit *unit)
 {
 	struct registration checked;

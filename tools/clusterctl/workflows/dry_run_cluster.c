@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "catalog/tables/secrets.h"
 #include "queries/reuse.h"
-#include "workflow/image_name.h"
+#include "workflow/jobs/image_name.h"
 
 #define KEYS_AT_ONCE 500
 #define HASHES_AT_ONCE 4000

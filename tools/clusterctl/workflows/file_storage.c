@@ -5,8 +5,8 @@
 
 #include "base/json_writer.h"
 #include "queries/files.h"
+#include "records/version.h"
 #include "wire/crypto/digest.h"
-#include "workflow/version.h"
 
 #define NAMED_FILES_MAX 20
 

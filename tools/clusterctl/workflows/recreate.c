@@ -11,7 +11,7 @@
 #include "executor/calls/attachments.h"
 #include "os/file.h"
 #include "queries/workflows.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <dirent.h>
 #include <errno.h>

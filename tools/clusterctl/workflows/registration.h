@@ -35,7 +35,7 @@ int local_unit_read(struct context *context, const char *path, struct local_unit
 uint32_t registered_version(struct slice json, const char *name);
 /* The workflow that `run` means in such a response, with its @VERSION. Free it. NULL after printing an error. */
 char *choose_workflow(struct slice json, const struct arguments *arguments);
-/* Whether all servers are new enough for a feature of workflow/version.h. Returns 1, 0, or an ERR_ code. */
+/* Whether all servers are new enough for a feature of records/version.h. Returns 1, 0, or an ERR_ code. */
 int cluster_has_feature(struct context *context, int feature);
 
 #endif

@@ -6,8 +6,8 @@
 #include "workflow_filter.h"
 
 #include "base/json_reader.h"
-#include "base/labels.h"
 #include "queries/instance_statements.h"
+#include "records/labels.h"
 
 #include <inttypes.h>
 

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "queries/usage.h"
-#include "workflow/version.h"
+#include "records/version.h"
 
 #include <stdlib.h>
 

@@ -12,7 +12,7 @@
 #include "base/utf8.h"
 #include "lang/parser.h"
 #include "wire/start.h"
-#include "workflow/version.h"
+#include "records/version.h"
 #include "registration.h"
 
 #include <inttypes.h>

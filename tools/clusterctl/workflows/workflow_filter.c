@@ -5,10 +5,10 @@
 #include "parse_time.h"
 
 #include "base/json_writer.h"
-#include "base/labels.h"
 #include "base/utf8.h"
 #include "os/clock.h"
 #include "queries/instance_statements.h"
+#include "records/labels.h"
 
 #include <stddef.h>
 #include <time.h>

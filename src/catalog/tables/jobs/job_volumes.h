@@ -4,8 +4,8 @@
 
 #include "base/arena.h"
 #include "base/json_writer.h"
-#include "base/volume_stamp.h"
 #include "catalog/catalog.h"
+#include "records/volume_stamp.h"
 
 struct catalog_volume {
 	struct slice job;

@@ -1,4 +1,4 @@
-/* The table waiting_part has the parts of commands (base/part.h) that wait for the outcome of a job's version. */
+/* The table waiting_part has the parts of commands (records/part.h) that wait for the outcome of a job's version. */
 #ifndef CLUSTERD_CATALOG_PARTS_H
 #define CLUSTERD_CATALOG_PARTS_H
 

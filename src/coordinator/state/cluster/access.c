@@ -2,7 +2,6 @@
  * machine cannot read the keys of tokens; node/api/tokens.c decrypts them. */
 #include "coordinator/state/cluster/access.h"
 
-#include "base/name_patterns.h"
 #include "base/utf8.h"
 #include "catalog/tables/access.h"
 #include "catalog/tables/link_revocations.h"
@@ -11,6 +10,7 @@
 #include "coordinator/state/internal.h"
 #include "coordinator/state/jobs/job_builds.h"
 #include "coordinator/state/keys/audited_keys.h"
+#include "records/name_patterns.h"
 
 #define CLUSTER_ISSUER "cluster" /* the name of DIR/token, which has no row */
 

@@ -7,7 +7,7 @@
 
 #include "base/json.h"
 #include "base/scan.h"
-#include "base/name_patterns.h"
+#include "records/name_patterns.h"
 #include "catalog/tables/file_owners.h"
 #include "catalog/tables/jobs/uploads.h"
 #include "coordinator/state/functions/code_internal.h"

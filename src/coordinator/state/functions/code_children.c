@@ -7,7 +7,7 @@
 #include "coordinator/state/instances/keeping.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
-#include "base/labels.h"
+#include "records/labels.h"
 #include "base/memory.h"
 #include "catalog/tables/code.h"
 #include "catalog/tables/forks.h"

@@ -6,11 +6,11 @@
 #include "coordinator/state/functions/code_internal.h"
 
 #include "base/json.h"
-#include "base/name_patterns.h"
 #include "base/utf8.h"
 #include "catalog/tables/code.h"
 #include "catalog/tables/control.h"
 #include "coordinator/state/cluster/access.h"
+#include "records/name_patterns.h"
 
 #include <inttypes.h>
 

@@ -4,8 +4,8 @@
 #include "coordinator/state/instances/fork.h"
 
 #include "base/hex.h"
-#include "base/link_mask.h"
 #include "base/utf8.h"
+#include "records/link_mask.h"
 
 #include <inttypes.h>
 

@@ -4,8 +4,8 @@
 
 #include "base/json.h"
 #include "base/json_writer.h"
-#include "base/labels.h"
 #include "catalog/tables/instance_options.h"
+#include "records/labels.h"
 
 struct labelled {
 	struct catalog *catalog;

@@ -1,6 +1,6 @@
 #include "coordinator/state/instances/control.h"
 
-#include "base/node_faults.h"
+#include "records/node_faults.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/reuse.h"

@@ -14,7 +14,7 @@
 #include "coordinator/state/jobs/internal.h"
 #include "base/json_reader.h"
 #include "base/json_writer.h"
-#include "base/scoped_key.h"
+#include "records/scoped_key.h"
 #include "catalog/tables/control.h"
 #include "catalog/tables/retention.h"
 #include "catalog/tables/stored_files.h"

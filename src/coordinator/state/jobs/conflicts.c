@@ -4,7 +4,7 @@
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/state/internal.h"
 #include "overlay/names.h"
-#include "workflow/route.h"
+#include "workflow/jobs/route.h"
 
 #define NEW_JOB UINT64_MAX /* in place of an id */
 

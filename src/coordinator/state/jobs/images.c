@@ -11,8 +11,8 @@
 #include "catalog/tables/images.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/jobs.h"
-#include "workflow/image_name.h"
-#include "workflow/job.h"
+#include "workflow/jobs/image_name.h"
+#include "workflow/jobs/job.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #define CLUSTERD_COORDINATOR_STATE_IMAGES_H
 
 #include "coordinator/state/machine.h"
-#include "workflow/image.h"
+#include "workflow/jobs/image.h"
 
 #define KNOWN_IMAGES_MAX 1000
 

@@ -6,10 +6,10 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "base/name_patterns.h"
 #include "base/utf8.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/state/owners.h"
+#include "records/name_patterns.h"
 #include "workflow/code/declaration.h"
 
 #include <assert.h>

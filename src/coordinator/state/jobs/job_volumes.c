@@ -6,7 +6,7 @@
  * A shared volume is bound in the same way, by the first task of any job. It has many writers, all on its node.
  *
  * A volume counts as created once a task has run with it. After that, its node does not create it again, and
- * uses only a directory whose stamp agrees with the catalog's (base/volume_stamp.h). */
+ * uses only a directory whose stamp agrees with the catalog's (records/volume_stamp.h). */
 #include "coordinator/state/jobs/internal.h"
 
 #include "coordinator/state/cluster/former_nodes.h"

@@ -15,7 +15,7 @@
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/state/jobs/images.h"
 #include "workflow/owners.h"
-#include "workflow/step_job.h"
+#include "workflow/jobs/step_job.h"
 #include "workflow/types/file_value.h"
 #include "coordinator/state/keys/internal.h"
 #include "catalog/tables/jobs/job_history.h"

@@ -17,11 +17,11 @@
 #ifndef CLUSTERD_COORDINATOR_STATE_JOBS_H
 #define CLUSTERD_COORDINATOR_STATE_JOBS_H
 
-#include "base/volume_stamp.h"
+#include "records/volume_stamp.h"
 #include "base/text.h"
 #include "coordinator/rollout_state.h"
 #include "coordinator/state/machine.h"
-#include "workflow/job.h"
+#include "workflow/jobs/job.h"
 
 #include <sys/queue.h>
 #include <uthash.h>

@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "catalog/tables/jobs/services.h"
 #include "overlay/ipv4.h"
-#include "workflow/job.h"
-#include "workflow/version.h"
+#include "workflow/jobs/job.h"
+#include "records/version.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* Runs the calls of processes with resources as jobs (workflow/step_job.h). Private to the state machine.
+/* Runs the calls of processes with resources as jobs (workflow/jobs/step_job.h). Private to the state machine.
  *
  * Such a call waits in its queue like any other, so a backlog costs no job. The leader admits a few calls of each queue
  * (node/calls/admissions.h), and each gets a job. The call stays ready until that job is placed, which is recorded like the

@@ -5,7 +5,7 @@
 #include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/owners.h"
-#include "workflow/route.h"
+#include "workflow/jobs/route.h"
 
 #define REFUSALS_SHOWN 50
 #define EACH_CHANGE(one, list) \

@@ -1,0 +1,12 @@
+/* What the handling of registrations needs for projects. */
+#ifndef CLUSTERD_NODE_API_REQUESTS_REQUESTS_PROJECTS_H
+#define CLUSTERD_NODE_API_REQUESTS_REQUESTS_PROJECTS_H
+
+#include "node/api/handlers.h"
+
+void respond_project_plan(const struct request *request, const struct command *command,
+                          const struct registration *trial, struct buffer *diagnostics);
+/* project_revert.c: handles the request again as an `apply` of the files of an earlier revision. */
+void request_revert_applied(const struct request *request);
+
+#endif

@@ -1,0 +1,1 @@
+clusterd_library(records USES clusterd_base)

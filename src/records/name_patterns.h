@@ -1,0 +1,20 @@
+/* Lists of patterns for the names of workflows and steps, such as "Checkout,Cart*". A `*` matches any characters. */
+#ifndef CLUSTERD_RECORDS_NAME_PATTERNS_H
+#define CLUSTERD_RECORDS_NAME_PATTERNS_H
+
+#include "base/slice.h"
+
+/* Precedes the name of a worker job, in place of patterns. No pattern and no name of a token has a colon. */
+#define JOB_SCOPE_PREFIX "job:"
+
+/* A valid list has one or more patterns of letters, digits, `_` and `*`, so it needs no escaping in JSON or SQL. */
+bool name_patterns_valid(struct slice patterns);
+/* An empty list matches nothing. */
+bool name_patterns_match(struct slice patterns, struct slice name);
+/* Removes the first pattern from the list. Returns false if the list is empty. */
+bool name_patterns_next(struct slice *patterns, struct slice *ret_pattern);
+bool name_patterns_match_all(struct slice patterns); /* one of them is a lone asterisk */
+/* Whether the text is the name in any case, or starts with it and goes on with neither a letter nor a digit. */
+bool name_begins(struct slice name, struct slice text);
+
+#endif

@@ -1,0 +1,8 @@
+/* The tag by which the scheduler and the dispatcher recognize an agent with the option only-selected. */
+#ifndef CLUSTERD_RECORDS_NODE_TAGS_H
+#define CLUSTERD_RECORDS_NODE_TAGS_H
+
+/* A node with this tag gets only work that names it in `nodes`, or requires one of its tags in `on`. */
+#define TAG_ONLY_SELECTED "clusterd.only-selected"
+
+#endif

@@ -1,0 +1,213 @@
+/* What depends on the version of the state machine that a cluster runs. Servers compare hashes of their tables, so a
+ * log entry of an older version must be applied exactly as the older release applied it. That includes the messages
+ * that end up in the catalog: stored responses, errors of instances and jobs, and warnings about source files. */
+#ifndef CLUSTERD_RECORDS_VERSION_H
+#define CLUSTERD_RECORDS_VERSION_H
+
+/* The newest version that this build supports. It supports all earlier ones, too. */
+#define MACHINE_VERSION 11
+
+/* The table of features. The value of each is the first version that has it, so a test reads
+ * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
+enum {
+	/* Release 0.1 */
+	FEATURE_COMPARE = 2,         /* servers compare hashes of their tables */
+	FEATURE_GONE = 2,            /* the row of a dead node can be deleted */
+	FEATURE_RENEW = 2,           /* a retry takes up new versions of processes */
+	FEATURE_RETENTION_COUNT = 2, /* the number of finished instances is limited */
+
+	/* Release 0.2 */
+	FEATURE_ACCESS = 3,            /* named tokens and the audit table */
+	FEATURE_ARGUMENT_WARNINGS = 3, /* a repeated start with other arguments warns */
+	FEATURE_CALLER = 3,            /* nodes do not pass on a `caller` that their client has made up */
+	FEATURE_CALL_LIMITS = 3,       /* `concurrency` and `rate`; lost attempts are counted */
+	FEATURE_CHECKPOINTS = 3,
+	FEATURE_COMMON_SPELLINGS = 3, /* more ways to write declarations, durations, sizes and schedules */
+	FEATURE_EACH_ALLOWANCE = 3,
+	FEATURE_ENCRYPTION = 3, /* of connections and gossip */
+	FEATURE_ENDPOINTS = 3,
+	FEATURE_EXPRESSIONS = 3, /* `if`, `case` on literals, operators and functions */
+	FEATURE_EXTENSION_RPC = 3,
+	FEATURE_FILES = 3, /* stored files, and large files and directories in `files` */
+	FEATURE_IDEMPOTENCY_KEYS = 3,
+	FEATURE_IMPORTS = 3,
+	FEATURE_INSTANCE_CONTROL = 3, /* pause, resume, terminate and priorities */
+	FEATURE_ISOLATION = 3,
+	FEATURE_LATEST = 3,     /* `@latest` */
+	FEATURE_LOST_TASKS = 3, /* `lost_after`, `on_lost` and `fence` */
+	FEATURE_OVERRIDES = 3,  /* `with` */
+	FEATURE_PLAIN_MESSAGES = 3,
+	FEATURE_ROLLOUTS = 3,
+	FEATURE_SCHEDULE_STATUS = 3, /* a periodic job records its runs' outcomes and its problems */
+	FEATURE_SCOPES = 3,          /* `try`, `race`, `undo` and `fail` */
+	FEATURE_SECRETS = 3,
+	FEATURE_SOURCE_HINTS = 3, /* warnings and hints about likely mistakes in a file */
+	FEATURE_STEP_RESULTS = 3, /* `result` and `fatal_exit_codes` */
+
+	/* Release 0.3 */
+	FEATURE_ATTEMPT_NUMBERS = 4, /* they continue after a retry, in the history as in the step */
+	FEATURE_CALL_PURPOSE = 4,    /* the event of a call says whether it is an undo or a cleanup */
+	FEATURE_CLOCK_CORRECTION = 4,
+	FEATURE_CLUSTER_PAUSE = 4,
+	FEATURE_CODE_WORKFLOWS = 4,
+	FEATURE_DIRECTORIES = 4, /* as values */
+	FEATURE_IMAGES = 4,
+	FEATURE_LIMIT_BY = 4, /* and the limits of the newest version apply to all calls */
+	FEATURE_LATEST_WORKFLOWS = 4,
+	FEATURE_MORE_EXPRESSIONS = 4, /* `now`, `number`, slices, conversions, exit codes and spread words */
+	FEATURE_NORMAL_TEXT = 4,      /* `text` does not depend on the layout of its operand */
+	FEATURE_OPTIONAL_TYPES = 4,
+	FEATURE_PAUSED_JOB_STEPS = 4,
+	FEATURE_PLANNED_RESTARTS = 4, /* the tasks of a daemon that stops on purpose remain endpoints */
+	FEATURE_QUEUES = 4,
+	FEATURE_SCHEDULE_CONTROL = 4, /* pause, backfill and skipped times */
+	FEATURE_SEQUENCES = 4,        /* `do` and `finally` */
+	FEATURE_SETTING_HINTS = 4,    /* for a mistyped name of a cluster setting */
+	FEATURE_SETTING_WARNINGS = 4, /* about `heartbeat` with `exec` */
+	FEATURE_SIGNAL_KEY_VALUES = 4,
+	FEATURE_STOP_FIRST = 4, /* also `needs`, `drain`, `restart: false` and the replacement of canaries */
+	FEATURE_TEMPLATES = 4,
+	FEATURE_UNLIMITED_RETRIES = 4, /* of a process */
+	FEATURE_VOLUMES = 4,
+
+	/* Release 0.4 */
+	FEATURE_ACTIVITY = 5,      /* the table workflow_activity */
+	FEATURE_AWAITED_NODES = 5, /* a restored cluster waits for the volumes of its former nodes */
+	FEATURE_BUILDS = 5,        /* worker jobs */
+	FEATURE_CLEANUP_WAITS = 5, /* until the attempts that it cleans up after have ended */
+	FEATURE_CODE_SCHEDULES = 5,
+	FEATURE_CONTAINERS = 5, /* an entry point is process 1; `init`, `mounts`, `ulimits` and similar settings */
+	FEATURE_DEADLINES = 5,
+	FEATURE_DECLARE_NEWEST = 5,
+	FEATURE_ERROR_DETAILS = 5,
+	FEATURE_EXPIRED_JOBS = 5, /* the table expired_job */
+	FEATURE_FORKS = 5,
+	FEATURE_GIVEN_DATES = 5, /* a correction of the clock does not move them */
+	FEATURE_LABELS = 5,
+	FEATURE_LINKS = 5,
+	FEATURE_MESSAGE_ORDER = 5, /* a function gets signals, timers and its cancellation in the order of arrival */
+	FEATURE_NETWORKS = 5,
+	FEATURE_ORDERED_RETRIES = 5, /* retries and starts respect keys, queues and schedules */
+	FEATURE_PROBLEMS = 5,        /* the list of problems, and notices */
+	FEATURE_QUEUE_LIMITS = 5,
+	FEATURE_RENAMED_NODES = 5, /* volumes follow the name of their node */
+	FEATURE_REQUESTS = 5,
+	FEATURE_ROUTES = 5,     /* routes() in a template */
+	FEATURE_RUN_LIMITS = 5, /* `rate`, `concurrency` and `limit_by` of ctx.run */
+	FEATURE_SCOPED_TOKENS = 5,
+	FEATURE_STREAMS = 5,
+	FEATURE_STRUCTURED_KEYS = 5, /* an object or a list as the key of a signal is compared by its value */
+
+	/* Release 0.5 */
+	FEATURE_ALLOW_CALLS = 6,
+	FEATURE_ATTACHED_JOBS = 6, /* also the settings `cpu_limit`, `outbound` and `end_alone` */
+	FEATURE_BACKUP_APPROVAL = 6,
+	FEATURE_BUILD_REPAIRS = 6, /* a build's origin, the correction of its environment, and reverts to five builds */
+	FEATURE_EARLY_CANCEL = 6,  /* a cancellation does not wait for a function or a run that no worker was given */
+	FEATURE_FILE_LINKS = 6,    /* symbolic links among the attachments */
+	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */
+	FEATURE_INGRESS = 6,       /* on several nodes; also lists of routes, wildcard hosts and redirects */
+	FEATURE_KNOWN_IMAGES = 6,  /* the cluster remembers the configuration of each digest */
+	FEATURE_LASTING_PROBLEMS = 6, /* they outlast `retention`, are repeated, and can be acknowledged */
+	FEATURE_LINK_OWNERS = 6,      /* a link belongs to one cluster, and records its issuer */
+	FEATURE_PRIVATE_FILES = 6,    /* uploads that are not in the table `file`, and that `read` cannot download */
+	FEATURE_PLAIN_TASKS = 6,      /* steps that can be started, many starts in one command, and debouncing */
+	FEATURE_PROJECTS = 6,         /* a project is one object, with revisions and an order */
+	FEATURE_QUEUE_WARNINGS = 6,   /* when a queue goes on while steps or children are still stopping */
+	FEATURE_REGISTRY_LOGINS = 6,
+	FEATURE_ENCODED_VALUES = 6, /* values that an SDK has encrypted or moved to a file have no type */
+	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */
+	FEATURE_REPLICAS = 6,       /* `max_per_node`, `serves`, `keys`, and `any_replica` of a backup */
+	FEATURE_SCHEDULE_STOPS = 6, /* stopping a worker job stops the schedules that its workflows declare */
+	FEATURE_SEVERAL_NAMES = 6,  /* one wait for signals of several names */
+	FEATURE_CLOSED_STREAMS = 6, /* also reading only the chunks of successful attempts */
+	FEATURE_VOLUME_IMPORTS = 6, /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
+
+	/* Release 0.6 */
+	/* A worker's planned exit, and the retries of the calls of a crashed one. */
+	FEATURE_DISPOSABLE_WORKERS = 7,
+	FEATURE_GOOD_VERSIONS = 7,  /* a revert skips versions that keep crashing */
+	FEATURE_JOB_CLIENTS = 7,    /* the tasks of a worker job can start its workflows */
+	FEATURE_PASSED_NAMES = 7,   /* another job can take over a name that only old builds declare */
+	FEATURE_PORT_ADDRESSES = 7, /* job_setting has the address on which a port is published */
+	FEATURE_REFERENCES = 7,     /* the table definition_reference has the rows of every definition */
+	FEATURE_REFUSED_BUILDS = 7, /* a build whose names belong to others is not tried again */
+	FEATURE_TASK_BUILDS = 7,    /* plain tasks count for a build, and can move */
+	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */
+	FEATURE_RETRY_TIMES = 7,    /* `retry_after_ms` of a failure, and the setting `jitter` */
+	FEATURE_RENAMED_FILES = 7,  /* a version that only renames a file replaces the tasks */
+	FEATURE_SCHEMA_8 = 7,       /* for a column of that migration which needs no feature of its own */
+	FEATURE_VOLUME_STAMPS = 7,
+	FEATURE_JOB_START = 7,
+	FEATURE_LARGE_PROJECTS = 7,  /* `job run` warns of them */
+	FEATURE_OPTION_KEYS = 7,     /* stopping a job deletes its JOB_OPTIONS_KEY */
+	FEATURE_PROBLEM_ALIAS = 7,   /* acknowledging job_failed also finds service_failed */
+	FEATURE_CANCEL_WARNINGS = 7, /* also for an instance that the cancellation ends at once */
+	FEATURE_DROPPED_SIGNALS = 7, /* a cancellation drops a signal at which its function is blocked */
+
+	/* Release 0.7 */
+	FEATURE_APPLY = 8,      /* projects of .flow files, and plans */
+	FEATURE_CALL_INDEX = 8, /* every server has the table call_entry */
+	FEATURE_PARTS = 8,      /* writes that travel with another command; see records/part.h */
+	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */
+	FEATURE_VERDICTS = 8,   /* the table verdict; a revert names what it skips */
+	FEATURE_VOLUME_MOVES = 8,
+
+	/* Release 0.8 */
+	FEATURE_ARRAYS = 9,    /* `max_failures`, and `job retry` */
+	FEATURE_DIAL_BACK = 9, /* agents that accept no connections, and FRAME_GOSSIP */
+	FEATURE_RESOURCES = 9, /* `gpus` and other counted resources */
+	FEATURE_USAGE = 9,     /* the CPU time and peak memory of attempts */
+	FEATURE_PAUSED_PROCESSES = 9,
+	FEATURE_STARTUP_TIME = 9, /* job_setting has how long a project's service needed to become healthy */
+	/* `cpu` and `memory` of a process, the setting hold_jobs, and the timeout of a job step */
+	FEATURE_STEP_RESOURCES = 9,
+	FEATURE_RATE_WARNINGS = 9,
+	FEATURE_OLD_FORK_WARNINGS = 9, /* a fork warns if it does not get the newest version */
+	FEATURE_REUSE = 9,             /* `cache`, and starts that resume */
+	FEATURE_UNDO_CAUSES = 9,       /* rollout.was_unhealthy */
+	FEATURE_APPLY_SKIPS = 9,       /* also resuming, the messages of revisions, and local attachments */
+	FEATURE_FINAL_DOWN = 9,        /* `start` and `restart` ignore a removed service that is still stopping */
+	FEATURE_STEP_NEEDS = 9,        /* the result of a change of a project has the `needs` of each job */
+	FEATURE_CLIENT_ORIGINS = 9,    /* sessions and leases have their node, job and allocation */
+	FEATURE_SCALED_GROUPS = 9,     /* `job scale` accepts a group, and warns of partitions otherwise */
+	FEATURE_STORED_FILES = 9,      /* the table stored_file, and the release of intermediate files */
+	FEATURE_CR_LINES = 9,          /* the stored warnings of a registration count a lone CR as the end of a line */
+	FEATURE_FAILOVER_DRAINS = 9,   /* a drain or a move is also refused for a replica that is unhealthy for now */
+
+	/* Release 0.9 */
+	FEATURE_SHARED_CPU = 10,        /* a replacement may share the CPU of its predecessor */
+	FEATURE_TASK_VERSIONS = 10,     /* a placement can name a version, and only canaries get a new one */
+	FEATURE_KEPT_INSTANCES = 10,    /* `workflow keep`; retention_count counts instances with a key separately */
+	FEATURE_FILLED_DISKS = 10,      /* the retry of a step that has filled a disk can fail without starting */
+	FEATURE_REVERTED_VERSIONS = 10, /* a version that a user has reverted is not good */
+	FEATURE_FINAL_OUTCOMES = 10,    /* a revision that has succeeded stays so, as does its migration */
+	FEATURE_SKIP_ANYWHERE = 10,     /* --skip of `apply` and `compose revert` */
+	FEATURE_STEERING = 10,          /* the pause and the priority of a batch job, and `job retry --latest` */
+	FEATURE_ONLY_SELECTED = 10,     /* agents that get only the work that selects them */
+	FEATURE_CUDA_WARNING = 10,      /* about CUDA_VISIBLE_DEVICES in `env` beside `gpus` */
+	FEATURE_STARTED_BY = 10,        /* jobs and instances record the token that started them */
+	FEATURE_POOLS = 10,             /* the problem pool_full */
+	FEATURE_OUTPUTS = 10,           /* `output`, and `stdout = file` */
+	FEATURE_KEEP_FAILED = 10,       /* a start can keep the directories of failed steps */
+	FEATURE_REPLACED_RESULTS = 10,  /* the table outdated_result; a rerun also outdates running attempts */
+	FEATURE_NORMAL_KEYS = 10,       /* the key of a call ignores the layout of its arguments */
+	FEATURE_REUSE_WARNINGS = 10,    /* the event `reused` names a host path in the command */
+	FEATURE_RETRY_CHANGES = 10,     /* a retry records which processes get another version */
+	FEATURE_LIST_FUNCTIONS = 10,    /* `unique`, `min`, `max` and `sum` */
+	FEATURE_AUDITED_TRANSACTIONS = 10,
+	FEATURE_KEPT_OUTPUTS = 10,   /* `kept` in the command of a run */
+	FEATURE_DECLARED_FILES = 10, /* the types "file" and "directory" in a declaration */
+
+	/* Release 0.10 */
+	FEATURE_NEWEST_KEPT = 11,       /* retention_count deletes none of the newest finished instances */
+	FEATURE_UNREADABLE_FIELDS = 11, /* a declared record ignores the member "$unreadable" */
+	FEATURE_KEPT_FILES = 11,        /* a kept instance releases no files, and `workflow keep` is audited */
+	FEATURE_LOOSE_FILES = 11,       /* `loose_files` in a declaration */
+	FEATURE_COPIES = 11,            /* the cluster counts the copies of its data */
+};
+
+/* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */
+#define WORDING(version, old, plain) ((version) < FEATURE_PLAIN_MESSAGES ? (old) : (plain))
+
+#endif

@@ -1,0 +1,3 @@
+clusterd_unit_test(cluster_id clusterd_records)
+clusterd_unit_test(shared_pool clusterd_records)
+clusterd_unit_test(volume_stamp clusterd_records)
