@@ -23,7 +23,7 @@ has "two statements are refused" "$(piped 'SELECT 1; SELECT 2')" "more than one 
 
 has "tables are listed with their columns" "$(ctl sql --tables | tr -s ' ')" "timer table due_ms, instance, ref"
 has "views are listed" "$(ctl sql --tables -o jsonl)" '{"name":"pi_event","type":"view"'
-same "each has a description in queries/tables.c" "$(ctl sql --tables -o jsonl | grep -v '"description":"')" ""
+same "each has a description in catalog/table_list.h" "$(ctl sql --tables -o jsonl | grep -v '"description":"')" ""
 names=$(ctl sql --tables | sed '1d; s/ .*//')
 same "a pipe gets them by name" "$names" "$(LC_ALL=C sort <<<"$names")"
 same "a terminal gets the common ones first" \

@@ -1,0 +1,123 @@
+/* Lists every table and view of the catalog, for the hash that servers compare (hash.c) and for `clusterctl sql`
+ * (queries/tables.c). The test cluster/sql fails if one is missing.
+ *
+ *   HASHED(name, primary key, description, synonym...)   is a table that is equal on all servers.
+ *   OTHER(name, description, synonym...)                 is a view, or a table in which each server has its own rows.
+ *
+ * The hash depends on the order of the HASHED rows, so that order changes only together with the schema version. A synonym
+ * is a name that a user may try instead. */
+#ifndef CLUSTERD_CATALOG_TABLE_LIST_H
+#define CLUSTERD_CATALOG_TABLE_LIST_H
+
+/* clang-format off */
+#define CATALOG_TABLES(HASHED, OTHER) \
+	HASHED("meta", "key", "Cluster id, schema version and log position") \
+	HASHED("setting", "name", "Cluster settings that were changed") \
+	HASHED("unit", "id", "Sets of source files registered together") \
+	HASHED("file", "hash", "Registered source files") \
+	HASHED("private_file", "hash", "Files of deploy and Compose") \
+	HASHED("process", "name, version", "Versions of definitions", "definition") \
+	HASHED("pi_instance", "id", "Workflow instances", "workflow", "run", "execution") \
+	HASHED("pi_call", "instance, ref", "Steps, sleeps and signal waits of instances", "step") \
+	HASHED("pi_usage", "instance, ref, attempt, allocation", "CPU and memory used by attempts of steps") \
+	HASHED("step_result", "instance, ref", "Results that can be reused") \
+	HASHED("outdated_result", "key", "Keys whose earlier results --no-cache has replaced") \
+	HASHED("rerun", "workflow, process", "Processes whose earlier results are outdated") \
+	HASHED("pi_history", "instance, seq", "History of instances, without the values") \
+	HASHED("pi_checkpoint", "instance", "Last checkpoints of instances") \
+	HASHED("instance_parent", "instance, parent, ref", "Children that workflow functions await") \
+	HASHED("published", "instance, name", "Values that instances have published") \
+	HASHED("timer", "due_ms, instance, ref", "Sleeps, pending retries and delayed starts") \
+	HASHED("signal", "instance, name, key, seq", "Signals that no wait has consumed") \
+	HASHED("request", "id", "Requests to instances, and their replies") \
+	HASHED("queue_entry", "instance", "Unfinished instances in queues", "queue") \
+	HASHED("queue_limit", "is_prefix, name", "Concurrency limits of queues") \
+	HASHED("paused_process", "name", "Paused processes") \
+	HASHED("instance_label", "instance, name", "Labels of instances", "label") \
+	HASHED("instance_deadline", "instance", "Deadlines of instances", "deadline") \
+	HASHED("instance_date", "instance, due_ms, ref", "Starts and sleeps that were given a date") \
+	HASHED("instance_fork", "instance", "Forks and their origins", "fork") \
+	HASHED("workflow_activity", "minute_ms, process", "Instance counts by workflow and minute") \
+	HASHED("problem_record", "kind, subject", "Problems, and whether they were announced") \
+	HASHED("rate_window", "process, time_ms", "Recent starts of processes with a rate") \
+	HASHED("rate_value_window", "process, time_ms, value", "Recent starts of processes with limit_by") \
+	HASHED("secret", "name", "Secrets, encrypted") \
+	HASHED("image", "name", "Digests of images in registries") \
+	HASHED("session", "id", "Sessions of clients") \
+	HASHED("idempotency_key", "id", "Keys that deduplicate requests") \
+	HASHED("token", "name", "Named tokens") \
+	HASHED("audit", "id", "Administrative changes and their authors", "audit_log") \
+	HASHED("link_revocation", "target", "Revoked links") \
+	HASHED("file_owner", "hash, name, instance", "Workflows and steps that were given a file") \
+	HASHED("file_upload", "hash, owner", "Files uploaded by tokens with a scope") \
+	HASHED("stored_file", "hash_prefix", "Stored files") \
+	HASHED("file_release", "instance", "Instances that release their intermediate files") \
+	HASHED("stream", "instance, name", "Output streams of instances") \
+	HASHED("stream_chunk", "instance, stream, position", "Chunks of output streams") \
+	HASHED("stream_writer", "instance, ref", "Attempts that have written to output streams") \
+	HASHED("node", "id", "Members of the cluster", "member", "machine", "server") \
+	HASHED("kv", "key", "Keys and their values", "key") \
+	HASHED("kv_change", "seq", "Changes of keys, retained for watches") \
+	HASHED("lease", "id", "Leases and their owners") \
+	HASHED("lease_key", "lease, key", "Keys attached to leases") \
+	HASHED("job", "id", "Jobs and periodic runs", "service") \
+	HASHED("allocation", "id", "Attempts of tasks on nodes", "task", "container") \
+	HASHED("job_task", "job, task", "Tasks waiting to be placed again") \
+	HASHED("incomplete_task", "job, first_task", "Tasks that batch jobs have not completed") \
+	HASHED("rollout", "job", "Latest rollouts of active jobs", "deployment") \
+	HASHED("verdict", "job", "Verdicts on the latest rollouts") \
+	HASHED("waiting_part", "seq", "Writes that wait for a rollout") \
+	HASHED("awaited_service", "job_name", "Services whose last command has no outcome yet") \
+	HASHED("build", "job, build", "Builds of worker jobs") \
+	HASHED("task_build", "process, version", "Builds that run plain tasks") \
+	HASHED("released_version", "name, version", "Versions of jobs whose files were deleted") \
+	HASHED("reverted_version", "name, version", "Versions of jobs that were reverted") \
+	HASHED("early_expiry", "process", "Workflows whose keys retention_count has deleted") \
+	HASHED("expired_job", "name", "Outcomes of jobs that retention has deleted") \
+	HASHED("node_restart", "node", "Nodes whose daemon has stopped on purpose") \
+	HASHED("volume", "job, name, task", "Volumes and their nodes") \
+	HASHED("schedule", "job", "Paused, backfilled or waiting periodic jobs") \
+	HASHED("schedule_queue", "job, backfill, due_ms", "Scheduled times that wait for their run") \
+	HASHED("schedule_skip", "job, seq", "Scheduled times that got no run") \
+	HASHED("route_order", "job_name", "Age of the routes of restarted services") \
+	HASHED("job_port", "job, version, position", "Ports of active jobs", "port") \
+	HASHED("job_setting", "name, version, setting", "Settings of the versions of jobs") \
+	HASHED("definition_reference", "name, version, kind, target, target_version", "Secrets, files and names that definitions use") \
+	HASHED("project", "name", "Compose and applied projects") \
+	HASHED("project_revision", "project, revision", "Last ten revisions of each project", "revision") \
+	HASHED("project_service", "job_name", "Services of projects") \
+	HASHED("project_source", "project, revision", "Files of the revisions of applied projects") \
+	HASHED("project_definition", "name", "Names that applied projects own") \
+	HASHED("network_address", "address", "Addresses in use in cluster networks") \
+	HASHED("network_tunnel", "node", "WireGuard ports and keys of nodes") \
+	HASHED("topic", "id", "Topics and their schemas") \
+	HASHED("publication", "id", "Published topics and partitions", "publisher") \
+	HASHED("subscription", "id", "Subscriptions to topics", "subscriber") \
+	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \
+	OTHER("attempt_usage", "CPU and memory used by attempts", "attempt") \
+	OTHER("call_entry", "Internal: the index of open steps") \
+	OTHER("call_indexing", "Internal: the state of the index of open steps") \
+	OTHER("call_lane", "Internal: the groups in the index of open steps") \
+	OTHER("call_queue", "Numbers of open steps by process and state") \
+	OTHER("call_share", "Internal: the waiting steps of each token") \
+	OTHER("encrypted_value", "Which cluster secret encrypts each value") \
+	OTHER("endpoint", "Addresses and ports of healthy tasks") \
+	OTHER("executor", "Nodes as places to run tasks") \
+	OTHER("file_reference", "References to stored files") \
+	OTHER("guard_change", "Internal: detects rows changed by other programs") \
+	OTHER("guard_schema", "Internal: detects a changed schema") \
+	OTHER("lock_queue", "Holders and waiters of locks and elections", "lock", "election") \
+	OTHER("network_service", "Active jobs in cluster networks", "network") \
+	OTHER("network_task", "Tasks in cluster networks") \
+	OTHER("node_room", "What is reserved and free on each node") \
+	OTHER("pi_event", "History of instances, with the values") \
+	OTHER("problem", "Current problems", "alert") \
+	OTHER("reused_call", "Calls that have reused a result") \
+	OTHER("route", "Ingress routes of active jobs") \
+	OTHER("task_request", "Internal: what the tasks of a definition ask for") \
+	OTHER("topic_client", "Publishers and subscribers, with their jobs") \
+	OTHER("worker_build", "Builds with their numbers of tasks and instances") \
+	OTHER("workload", "Tasks and steps that run or wait")
+/* clang-format on */
+
+#endif
