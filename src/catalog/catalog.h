@@ -93,39 +93,36 @@ int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *r
 int catalog_file_insert(struct catalog *catalog, struct slice hash, bool executable, struct slice content);
 int catalog_file_read(struct catalog *catalog, struct slice hash, bool *ret_executable, struct buffer *ret_content);
 
-struct catalog_process {
-	struct slice name;
-	uint32_t version;
-	struct slice kind; /* process, workflow */
-	struct slice signature;
-	struct slice source;
-	msec registered_ms;
-	uint64_t unit;
-};
-int catalog_process_insert(struct catalog *catalog, const struct catalog_process *process);
+#define PROCESS_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) NEXT(uint32_t, version, number) \
+	NEXT(struct slice, kind, name) /* process, workflow */ \
+	NEXT(struct slice, signature, name) NEXT(struct slice, source, text) NEXT(msec, registered_ms, number) \
+	NEXT(uint64_t, unit, number)
+struct catalog_process { ROW_MEMBERS(PROCESS_COLUMNS) };
+int catalog_process_insert(struct catalog *catalog, const struct catalog_process *row);
 
 /* --- instances ---------------------------------------------------------------------------------------------------- */
 
-struct catalog_instance {
-	uint64_t id;
-	struct slice key; /* NULL: none */
-	struct slice process;
-	uint32_t version;
-	struct slice state; /* running, completed, failed, cancelled, stuck */
-	struct slice args;
-	struct slice result; /* NULL: none */
-	struct slice error;  /* NULL: none */
-	msec started_ms;
-	msec finished_ms; /* 0: not yet (SQL NULL) */
-	uint32_t step;    /* reductions made so far */
-	uint32_t failing; /* not 0: a call has failed for good, or it went beyond its limits, and others are awaited */
-	struct slice limits; /* what bounds its reduction: the state machine's own text */
-	int32_t priority;
-	struct slice queue; /* NULL: none */
-	struct slice phase; /* delayed, queued, cancelling; NULL: none */
-	msec due_ms;        /* until when its start is or was delayed; 0: NULL */
-	struct slice started_by; /* NULL: unknown */
-};
+#define INSTANCE_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) \
+	NEXT(struct slice, key, text) /* NULL: none */ \
+	NEXT(struct slice, process, name) \
+	NEXT(uint32_t, version, number) \
+	NEXT(struct slice, state, name) /* running, completed, failed, cancelled, stuck */ \
+	NEXT(struct slice, args, text) \
+	NEXT(struct slice, result, text) /* NULL: none */ \
+	NEXT(struct slice, error, text)  /* NULL: none */ \
+	NEXT(msec, started_ms, number) \
+	NEXT(msec, finished_ms, optional) /* 0: not yet (SQL NULL) */ \
+	NEXT(uint32_t, step, number)      /* reductions made so far */ \
+	NEXT(uint32_t, failing, number)   /* not 0: a call has failed for good, or it went beyond its limits, and others are awaited */ \
+	NEXT(struct slice, limits, text)  /* what bounds its reduction: the state machine's own text */ \
+	NEXT(int32_t, priority, number) \
+	NEXT(struct slice, queue, text) /* NULL: none */ \
+	NEXT(struct slice, phase, text) /* delayed, queued, cancelling; NULL: none */ \
+	NEXT(msec, due_ms, optional)    /* until when its start is or was delayed */ \
+	NEXT(struct slice, started_by, text) /* NULL: unknown */
+struct catalog_instance { ROW_MEMBERS(INSTANCE_COLUMNS) };
 int catalog_instance_insert(struct catalog *catalog, const struct catalog_instance *instance);
 /* state, result, error, finished_ms, step, failing, phase; limits, if they are given, when it had finished and goes on. */
 int catalog_instance_update(struct catalog *catalog, const struct catalog_instance *instance);
@@ -149,28 +146,28 @@ struct catalog_space {
 };
 int catalog_space(struct catalog *catalog, struct catalog_space *ret_space);
 
-struct catalog_call {
-	uint64_t instance;
-	uint32_t ref;
-	struct slice kind;    /* process, sleep, signal */
-	struct slice process; /* its name; for a signal the signal's name */
-	uint32_t version;
-	struct slice state; /* ready, running, backoff, done, failed, cancelled */
-	struct slice args;
-	struct slice result; /* NULL: none */
-	struct slice error;  /* NULL: none */
-	uint32_t attempts;   /* begun so far */
-	uint32_t lost;       /* of those, the ones that ended without an outcome */
-	uint32_t earlier;    /* of the others, the ones made before the instance was last retried */
-	uint32_t crashes;    /* its latest attempts, as far as they were lost with their workers */
-	uint64_t attempt;    /* number of the current one, 0: none */
-	struct slice node;   /* where it runs; NULL */
-	uint32_t step;       /* which reduction took its result; 0: none */
-	msec called_ms;
-	msec started_ms;  /* of the current attempt; 0: NULL */
-	msec returned_ms; /* 0: NULL */
-	msec due_ms;      /* sleep, backoff: when it goes on; 0: NULL */
-};
+#define CALL_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, instance, number) \
+	NEXT(uint32_t, ref, number) \
+	NEXT(struct slice, kind, name)    /* process, sleep, signal */ \
+	NEXT(struct slice, process, name) /* its name; for a signal the signal's name */ \
+	NEXT(uint32_t, version, number) \
+	NEXT(struct slice, state, name) /* ready, running, backoff, done, failed, cancelled */ \
+	NEXT(struct slice, args, text) \
+	NEXT(struct slice, result, text) /* NULL: none */ \
+	NEXT(struct slice, error, text)  /* NULL: none */ \
+	NEXT(uint32_t, attempts, number) /* begun so far */ \
+	NEXT(uint32_t, lost, number)     /* of those, the ones that ended without an outcome */ \
+	NEXT(uint32_t, earlier, number)  /* of the others, the ones made before the instance was last retried */ \
+	NEXT(uint32_t, crashes, number)  /* its latest attempts, as far as they were lost with their workers */ \
+	NEXT(uint64_t, attempt, number)  /* number of the current one, 0: none */ \
+	NEXT(struct slice, node, text)   /* where it runs; NULL */ \
+	NEXT(uint32_t, step, number)     /* which reduction took its result; 0: none */ \
+	NEXT(msec, called_ms, number) \
+	NEXT(msec, started_ms, optional) /* of the current attempt */ \
+	NEXT(msec, returned_ms, optional) \
+	NEXT(msec, due_ms, optional) /* sleep, backoff: when it goes on */
+struct catalog_call { ROW_MEMBERS(CALL_COLUMNS) };
 /* Inserts or replaces the whole row. */
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call);
 /* Calls `found` if there is such a row. */
@@ -238,24 +235,23 @@ int catalog_sessions(struct catalog *catalog, int (*each)(void *context, const s
 
 /* --- nodes -------------------------------------------------------------------------------------------------------- */
 
-struct catalog_node {
-	uint64_t id;
-	struct slice name;
-	struct slice role;
-	struct slice address;
-	struct slice datacenter;
-	struct slice state;
-	uint64_t generation;
-	struct slice tags; /* JSON object */
-	uint32_t cpu;      /* thousandths of a processor; 0: NULL */
-	uint64_t memory;   /* bytes; 0: NULL */
-	uint32_t port_low, port_high; /* 0: NULL */
-	bool eligible;     /* only read: catalog_node_put leaves it alone, new ones are */
-	struct slice drain; /* only read: draining, drained; NULL: neither */
-	msec drain_until_ms;
-	struct slice resources; /* only read: a JSON object; NULL: none */
-};
-int catalog_node_put(struct catalog *catalog, const struct catalog_node *node);
+/* catalog_node_put writes these columns. */
+#define NODE_PUT_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) NEXT(struct slice, role, name) NEXT(struct slice, address, text) \
+	NEXT(struct slice, datacenter, text) NEXT(struct slice, state, name) NEXT(uint64_t, generation, number) \
+	NEXT(struct slice, tags, text)   /* JSON object */ \
+	NEXT(uint32_t, cpu, optional)    /* thousandths of a processor */ \
+	NEXT(uint64_t, memory, optional) /* bytes */ \
+	NEXT(uint32_t, port_low, optional) NEXT(uint32_t, port_high, optional)
+#define NODE_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) \
+	NODE_PUT_COLUMNS(NEXT, NEXT) \
+	NEXT(bool, eligible, number)    /* only read: catalog_node_put leaves it alone, new ones are */ \
+	NEXT(struct slice, drain, text) /* only read: draining, drained; NULL: neither */ \
+	NEXT(msec, drain_until_ms, optional) \
+	NEXT(struct slice, resources, filled) /* only read: a JSON object; NULL: none */
+struct catalog_node { ROW_MEMBERS(NODE_COLUMNS) };
+int catalog_node_put(struct catalog *catalog, const struct catalog_node *row);
 int catalog_node_delete(struct catalog *catalog, uint64_t id);
 int catalog_node_eligible(struct catalog *catalog, uint64_t id, bool eligible);
 int catalog_node_drain(struct catalog *catalog, uint64_t id, struct slice drain, msec until); /* NULL: none */
@@ -323,30 +319,32 @@ int catalog_lease_key_first(struct catalog *catalog, uint64_t lease, struct buff
 
 /* --- jobs (jobs.c) ---------------------------------------------------------------------------------------------------- */
 
-struct catalog_job {
-	uint64_t id;
-	uint64_t parent;  /* the periodic job that it is a run of; 0: NULL */
-	uint64_t instance; /* of the call that it was begun by; 0: NULL, and so the next two */
-	uint32_t ref;
-	uint64_t attempt;
-	struct slice output; /* json, text, lines, none; NULL: it returns nothing to a call */
-	struct slice key; /* NULL: none */
-	struct slice name;
-	uint32_t version;
-	struct slice started_by; /* NULL: unknown */
-	struct slice type;  /* batch, service, system, periodic */
-	struct slice state; /* pending, running, stopping, completed, failed, stopped */
-	struct slice args;  /* NULL: none */
-	struct slice error; /* NULL: none */
-	uint32_t count, running, completed, failed, lost, next_task, priority;
-	msec next_ms; /* 0: NULL */
-	msec submitted_ms;
-	msec started_ms;  /* 0: NULL */
-	msec finished_ms; /* 0: NULL */
-};
-int catalog_job_insert(struct catalog *catalog, const struct catalog_job *job);
-/* All but id, key, name, type, args, submitted_ms and the call. */
-int catalog_job_update(struct catalog *catalog, const struct catalog_job *job);
+/* catalog_job_update writes these columns. The others of JOB_COLUMNS keep the values that the job was inserted with. */
+#define JOB_UPDATE_COLUMNS(FIRST, NEXT) \
+	FIRST(uint32_t, version, number) \
+	NEXT(struct slice, state, name) /* pending, running, stopping, completed, failed, stopped */ \
+	NEXT(struct slice, error, text) /* NULL: none */ \
+	NEXT(uint32_t, count, number) NEXT(uint32_t, running, number) NEXT(uint32_t, completed, number) \
+	NEXT(uint32_t, failed, number) NEXT(uint32_t, lost, number) NEXT(uint32_t, next_task, number) \
+	NEXT(uint32_t, priority, number) \
+	NEXT(msec, next_ms, optional) NEXT(msec, started_ms, optional) NEXT(msec, finished_ms, optional)
+#define JOB_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) \
+	NEXT(uint64_t, parent, optional)   /* the periodic job that it is a run of */ \
+	NEXT(uint64_t, instance, optional) /* of the call that it was begun by, and so the next two */ \
+	NEXT(uint32_t, ref, optional) \
+	NEXT(uint64_t, attempt, optional) \
+	NEXT(struct slice, output, text) /* json, text, lines, none; NULL: it returns nothing to a call */ \
+	NEXT(struct slice, key, text)    /* NULL: none */ \
+	NEXT(struct slice, name, name) \
+	NEXT(struct slice, started_by, text) /* NULL: unknown */ \
+	NEXT(struct slice, type, name)       /* batch, service, system, periodic */ \
+	NEXT(struct slice, args, text)       /* NULL: none */ \
+	NEXT(msec, submitted_ms, optional) \
+	JOB_UPDATE_COLUMNS(NEXT, NEXT)
+struct catalog_job { ROW_MEMBERS(JOB_COLUMNS) };
+int catalog_job_insert(struct catalog *catalog, const struct catalog_job *row);
+int catalog_job_update(struct catalog *catalog, const struct catalog_job *row);
 /* ERR_NOT_FOUND; ERR_CONFLICT, with its id: it has another name. */
 int catalog_job_by_key(struct catalog *catalog, struct slice key, struct slice name, uint64_t *ret_id);
 /* Of one that there is, whatever its state; both are replaced. 1: found; 0: none; or an ERR_. */
@@ -354,42 +352,36 @@ int catalog_job_state(struct catalog *catalog, uint64_t id, struct buffer *ret_s
 /* Those that have not finished, by id. */
 int catalog_jobs_open(struct catalog *catalog, int (*each)(void *context, const struct catalog_job *job), void *context);
 
-struct catalog_allocation {
-	uint64_t id;
-	uint64_t job;
-	uint32_t task;
-	uint32_t version;
-	uint64_t node;
-	struct slice state; /* placed, running, completed, failed, stopped, lost */
-	uint32_t attempt;
-	struct slice ports; /* a JSON array; NULL: none */
-	bool checked, healthy;
-	bool has_serves, serving;
-	bool ended;         /* exit_code and exit_signal count */
-	int exit_code, exit_signal;
-	struct slice error; /* NULL: none */
-	msec placed_ms, started_ms, finished_ms;
-	bool registered, stopping;
-	uint32_t failures;
-	msec window_ms;
-	bool backup_stop; /* it has ended because a backup stopped it */
-	struct slice resources; /* a JSON object; NULL: none */
-	uint32_t cpu;           /* these two as it asked for them; 0: NULL */
-	uint64_t memory;
-	uint64_t cpu_ms, peak_memory; /* NULL if the second is 0 */
-};
-int catalog_allocation_put(struct catalog *catalog, const struct catalog_allocation *allocation);
+#define ALLOCATION_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) NEXT(uint64_t, job, number) NEXT(uint32_t, task, number) \
+	NEXT(uint32_t, version, number) NEXT(uint64_t, node, number) \
+	NEXT(struct slice, state, name) /* placed, running, completed, failed, stopped, lost */ \
+	NEXT(uint32_t, attempt, number) \
+	NEXT(struct slice, ports, text) /* a JSON array; NULL: none */ \
+	NEXT(struct maybe_number, healthy, maybe) /* It is known once the task has been checked. */ \
+	NEXT(struct maybe_number, serving, maybe) /* It is known if the job has the setting `serves`. */ \
+	NEXT(struct maybe_number, exit_code, maybe) NEXT(struct maybe_number, exit_signal, maybe) \
+	NEXT(struct slice, error, text) /* NULL: none */ \
+	NEXT(msec, placed_ms, optional) NEXT(msec, started_ms, optional) NEXT(msec, finished_ms, optional) \
+	NEXT(bool, registered, number) NEXT(bool, stopping, number) \
+	NEXT(uint32_t, failures, number) NEXT(msec, window_ms, optional) \
+	NEXT(bool, backup_stop, number)     /* it has ended because a backup stopped it */ \
+	NEXT(struct slice, resources, text) /* a JSON object; NULL: none */ \
+	NEXT(uint32_t, cpu, optional)       /* these two as it asked for them */ \
+	NEXT(uint64_t, memory, optional) \
+	NEXT(struct maybe_number, cpu_ms, maybe) NEXT(uint64_t, peak_memory, optional)
+struct catalog_allocation { ROW_MEMBERS(ALLOCATION_COLUMNS) };
+int catalog_allocation_put(struct catalog *catalog, const struct catalog_allocation *row);
 /* Those that have not finished, by id. */
 int catalog_allocations_open(struct catalog *catalog,
                              int (*each)(void *context, const struct catalog_allocation *allocation), void *context);
 
 /* Tasks that wait to be placed again. */
-struct catalog_task {
-	uint64_t job;
-	uint32_t task, attempts, failures;
-	msec window_ms, due_ms;
-};
-int catalog_task_put(struct catalog *catalog, const struct catalog_task *task);
+#define JOB_TASK_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, job, number) NEXT(uint32_t, task, number) NEXT(uint32_t, attempts, number) \
+	NEXT(uint32_t, failures, number) NEXT(msec, window_ms, optional) NEXT(msec, due_ms, optional)
+struct catalog_task { ROW_MEMBERS(JOB_TASK_COLUMNS) };
+int catalog_task_put(struct catalog *catalog, const struct catalog_task *row);
 int catalog_task_delete(struct catalog *catalog, uint64_t job, uint32_t task);
 int catalog_tasks_delete(struct catalog *catalog, uint64_t job, uint32_t from); /* those from `from` on */
 int catalog_tasks(struct catalog *catalog, int (*each)(void *context, const struct catalog_task *task), void *context);
@@ -401,45 +393,35 @@ int catalog_jobs_finished_before(struct catalog *catalog, msec before);
 
 /* --- topics (topics.c) ------------------------------------------------------------------------------------------------ */
 
-struct catalog_topic {
-	uint64_t id;
-	struct slice name;
-	struct slice kind; /* stream, collection, service, keeper */
-	struct slice schema;
-	uint32_t partitions;
-	uint64_t version; /* log index of its last change */
-	msec created_ms;
-};
-int catalog_topic_put(struct catalog *catalog, const struct catalog_topic *topic); /* a new one */
+#define TOPIC_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) NEXT(struct slice, name, name) \
+	NEXT(struct slice, kind, name) /* stream, collection, service, keeper */ \
+	NEXT(struct slice, schema, name) NEXT(uint32_t, partitions, number) \
+	NEXT(uint64_t, version, number) /* log index of its last change */ \
+	NEXT(msec, created_ms, optional)
+struct catalog_topic { ROW_MEMBERS(TOPIC_COLUMNS) };
+int catalog_topic_put(struct catalog *catalog, const struct catalog_topic *row); /* a new one */
 int catalog_topic_version(struct catalog *catalog, uint64_t id, uint64_t version);
 int catalog_topic_delete(struct catalog *catalog, uint64_t id);
 /* All of these by id. */
 int catalog_topics(struct catalog *catalog, int (*each)(void *context, const struct catalog_topic *topic), void *context);
 
-struct catalog_publication {
-	uint64_t id;
-	uint64_t topic;
-	uint32_t part;
-	uint64_t session;
-	struct slice address;
-	uint64_t job;        /* 0: NULL */
-	uint64_t allocation; /* 0: NULL */
-	msec published_ms;
-};
-int catalog_publication_put(struct catalog *catalog, const struct catalog_publication *publication); /* a new one */
+#define PUBLICATION_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) NEXT(uint64_t, topic, number) NEXT(uint32_t, part, number) \
+	NEXT(uint64_t, session, number) NEXT(struct slice, address, name) NEXT(uint64_t, job, optional) \
+	NEXT(uint64_t, allocation, optional) NEXT(msec, published_ms, optional)
+struct catalog_publication { ROW_MEMBERS(PUBLICATION_COLUMNS) };
+int catalog_publication_put(struct catalog *catalog, const struct catalog_publication *row); /* a new one */
 int catalog_publication_delete(struct catalog *catalog, uint64_t id);
 int catalog_publications(struct catalog *catalog,
                          int (*each)(void *context, const struct catalog_publication *publication), void *context);
 
-struct catalog_subscription {
-	uint64_t id;
-	uint64_t topic;
-	bool all;      /* of its parts */
-	uint32_t part; /* else */
-	uint64_t session;
-	msec subscribed_ms;
-};
-int catalog_subscription_put(struct catalog *catalog, const struct catalog_subscription *subscription); /* a new one */
+#define SUBSCRIPTION_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) NEXT(uint64_t, topic, number) \
+	NEXT(struct maybe_number, part, maybe) /* A subscription to all parts has none. */ \
+	NEXT(uint64_t, session, number) NEXT(msec, subscribed_ms, optional)
+struct catalog_subscription { ROW_MEMBERS(SUBSCRIPTION_COLUMNS) };
+int catalog_subscription_put(struct catalog *catalog, const struct catalog_subscription *row); /* a new one */
 int catalog_subscription_delete(struct catalog *catalog, uint64_t id);
 int catalog_subscriptions(struct catalog *catalog,
                           int (*each)(void *context, const struct catalog_subscription *subscription), void *context);

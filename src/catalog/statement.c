@@ -3,41 +3,32 @@
 #include "base/memory.h"
 #include "catalog/file/guard.h"
 #include "catalog/tables/access.h"
+#include "catalog/tables/chunks.h"
+#include "catalog/tables/code.h"
+#include "catalog/tables/idempotency.h"
+#include "catalog/tables/images.h"
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_rollouts.h"
 #include "catalog/tables/jobs/job_schedules.h"
 #include "catalog/tables/pending.h"
+#include "catalog/tables/requests.h"
 #include "catalog/tables/secrets.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
 
-#define INSTANCE_COLUMNS \
-	"id, key, process, version, state, args, result, error, started_ms, finished_ms, step, failing, limits, priority, " \
-	"queue, phase, due_ms, started_by"
-#define CALL_COLUMNS \
-	"instance, ref, process, state, args, result, error, attempts, node, called_ms, returned_ms, kind, version, " \
-	"attempt, step, started_ms, due_ms, lost, earlier, crashes"
 #define CHECKPOINT(column) "(SELECT " column " FROM pi_checkpoint WHERE instance = ?1)"
 #define OPEN_AT_CHECKPOINT "(SELECT value FROM json_each(" CHECKPOINT("open_refs") "))"
 #define CALLS_SINCE_CHECKPOINT \
-	"SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref IN " OPEN_AT_CHECKPOINT " UNION ALL " \
-	"SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref > coalesce(" CHECKPOINT("last_ref") ", 0)"
+	"SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 AND ref IN " OPEN_AT_CHECKPOINT " UNION ALL " \
+	"SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 AND ref > coalesce(" CHECKPOINT("last_ref") ", 0)"
 #define HISTORY_UP_TO(seq) " FROM pi_history WHERE instance = ?1 AND seq <= " seq " AND kind <> 'start'"
 #define IN_RANGE(table) " FROM " table " WHERE instance BETWEEN ?1 AND ?2"
 #define COUNT_IN_RANGE(table) "(SELECT count(*) FROM (SELECT 1" IN_RANGE(table) " LIMIT ?3))"
 #define KEY_COLUMNS "key, value, version, lease, created"
 #define CHANGE_ROW "(?, ?, ?, ?, ?, ?, ?)"
 #define TWICE(rows) rows ", " rows
-#define NODE_COLUMNS \
-	"id, name, role, address, datacenter, state, generation, tags, cpu, memory, port_low, port_high"
-#define JOB_COLUMNS \
-	"id, key, name, version, type, state, args, error, count, running, completed, failed, lost, submitted_ms, started_ms, " \
-	"finished_ms, next_task, parent, instance, ref, attempt, output, priority, next_ms, started_by"
-#define ALLOCATION_COLUMNS \
-	"id, job, task, version, node, state, attempt, ports, healthy, exit_code, exit_signal, error, placed_ms, started_ms, " \
-	"finished_ms, registered, stopping, failures, window_ms, backup_stop, serving, resources, cpu, memory, cpu_ms, peak_memory"
 
 /* Whatever gives several rows has a total order. */
 static const char *const texts[STATEMENT_COUNT] = {
@@ -55,19 +46,16 @@ static const char *const texts[STATEMENT_COUNT] = {
 				  " ON CONFLICT (hash) DO NOTHING",
 	[STATEMENT_FILE_READ] = "SELECT executable, content FROM file WHERE hash = ?1"
 				" UNION ALL SELECT 0, content FROM private_file WHERE hash = ?1",
-	[STATEMENT_PROCESS_INSERT] = "INSERT INTO process (name, version, kind, signature, source, registered_ms, unit)"
-				     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+	[STATEMENT_PROCESS_INSERT] = "INSERT INTO process" ROW_INSERT(PROCESS_COLUMNS),
 	/* OR FAIL spares SQLite the journal with which it could undo a part of the statement. */
-	[STATEMENT_INSTANCES_INSERT] = "INSERT OR FAIL INTO pi_instance (" INSTANCE_COLUMNS ")"
-				       " SELECT c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12, c13, c14, c15, c16, c17, c18"
-				       " FROM " PENDING_ROWS,
+	[STATEMENT_INSTANCES_INSERT] = "INSERT OR FAIL" INTO_FROM_PENDING("pi_instance", INSTANCE_COLUMNS),
 	/* The usual case, which leaves the index on finished_ms alone. */
 	[STATEMENT_INSTANCE_SAVE] = "UPDATE pi_instance SET state = iif(state = 'paused', state, ?2), result = ?3, error = ?4,"
 				    " step = ?5, failing = ?6, phase = ?9 WHERE id = ?1 AND finished_ms IS NULL",
 	[STATEMENT_INSTANCE_PAUSE] = "UPDATE pi_instance SET state = iif(?2, 'paused', 'running') WHERE id = ?1",
 	[STATEMENT_INSTANCE_UPDATE] = "UPDATE OR FAIL pi_instance SET state = ?2, result = ?3, error = ?4, step = ?5, failing = ?6,"
 				      " finished_ms = ?7, limits = coalesce(?8, limits), phase = ?9 WHERE id = ?1",
-	[STATEMENT_INSTANCE_READ] = "SELECT " INSTANCE_COLUMNS " FROM pi_instance WHERE id = ?1",
+	[STATEMENT_INSTANCE_READ] = "SELECT " ROW_NAMES(INSTANCE_COLUMNS) " FROM pi_instance WHERE id = ?1",
 	[STATEMENT_INSTANCE_BY_KEY] = "SELECT id, process = ?2 FROM pi_instance WHERE key = ?1",
 	[STATEMENT_INSTANCES_OPEN] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
 				     " WHERE finished_ms IS NULL AND id > ?1 ORDER BY id LIMIT ?2",
@@ -105,18 +93,17 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_RANGE_CHECKPOINTS] = "DELETE" IN_RANGE("pi_checkpoint"),
 	[STATEMENT_RANGE_INSTANCES] = "DELETE FROM pi_instance WHERE id BETWEEN ?1 AND ?2",
 	/* Without a second index, REPLACE overwrites in place: one search, no delete. */
-	[STATEMENT_CALLS_PUT] = "INSERT OR REPLACE INTO pi_call (" CALL_COLUMNS ") SELECT * FROM " PENDING_ROWS,
+	[STATEMENT_CALLS_PUT] = "INSERT OR REPLACE" INTO_FROM_PENDING("pi_call", CALL_COLUMNS),
 	[STATEMENT_CALL_USED] = "UPDATE pi_call SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
 				" AND state IN ('failed', 'cancelled')",
 	[STATEMENT_CALLS_BY_REF] = CALLS_SINCE_CHECKPOINT " ORDER BY ref",
 	[STATEMENT_CALLS_BY_STEP] = "SELECT * FROM (" CALLS_SINCE_CHECKPOINT ") WHERE step > 0 ORDER BY step, ref",
-	[STATEMENT_CALLS_ALL_BY_STEP] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND step > 0 ORDER BY step, ref",
-	[STATEMENT_CALLS_ALL_BY_REF] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 ORDER BY ref",
+	[STATEMENT_CALLS_ALL_BY_STEP] = "SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 AND step > 0 ORDER BY step, ref",
+	[STATEMENT_CALLS_ALL_BY_REF] = "SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 ORDER BY ref",
 	[STATEMENT_CHECKPOINT_OMITS] = "SELECT 1 FROM pi_checkpoint WHERE instance = ?1 AND last_ref > json_array_length(open_refs)",
 	[STATEMENT_CALLS_DELETE] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= (SELECT max(ref) FROM"
 				   " (SELECT ref FROM pi_call WHERE instance = ?1 ORDER BY ref LIMIT ?2))",
-	[STATEMENT_HISTORY_APPEND] = "INSERT OR FAIL INTO pi_history (seq, instance, time_ms, kind, ref, detail)"
-				     " SELECT c1, c2, c3, c4, c5, c6 FROM " PENDING_ROWS,
+	[STATEMENT_HISTORY_APPEND] = "INSERT OR FAIL" INTO_FROM_PENDING("pi_history", HISTORY_COLUMNS),
 	[STATEMENT_ENDED_BY_LIMITS] = "SELECT kind IN ('runaway', 'overflow') FROM pi_history WHERE instance = ?1"
 				      " ORDER BY seq DESC LIMIT 1",
 	[STATEMENT_HISTORY_DELETE] = "DELETE FROM pi_history WHERE instance = ?1 AND seq <= (SELECT max(seq) FROM"
@@ -157,9 +144,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 					" ORDER BY time_ms, value LIMIT 2)",
 	[STATEMENT_VALUE_RATE_STARTS] = "SELECT time_ms, starts, value FROM rate_value_window WHERE process = ?1 AND time_ms > ?2"
 					" ORDER BY time_ms, value",
-	[STATEMENT_IMAGE_PUT] = "INSERT OR REPLACE INTO image (name, manifests, description, stored_ms) VALUES (?1, ?2, ?3, ?4)",
+	[STATEMENT_IMAGE_PUT] = "INSERT OR REPLACE INTO image" ROW_INSERT(IMAGE_COLUMNS),
 	[STATEMENT_IMAGE_DELETE] = "DELETE FROM image WHERE name = ?1",
-	[STATEMENT_IMAGES] = "SELECT name, manifests, description, stored_ms FROM image ORDER BY name",
+	[STATEMENT_IMAGES] = "SELECT " ROW_NAMES(IMAGE_COLUMNS) " FROM image ORDER BY name",
 	[STATEMENT_SECRET_PUT] = "INSERT OR REPLACE INTO secret" ROW_INSERT(SECRET_COLUMNS),
 	[STATEMENT_SECRET_ORIGIN] = "SELECT version, created_ms FROM secret WHERE name = ?1",
 	[STATEMENT_SECRET_DELETE] = "DELETE FROM secret WHERE name = ?1",
@@ -173,9 +160,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_SESSION_PUT] = "INSERT OR REPLACE INTO session" ROW_INSERT(SESSION_COLUMNS),
 	[STATEMENT_SESSION_DELETE] = "DELETE FROM session WHERE id = ?1",
 	[STATEMENT_SESSIONS] = "SELECT " ROW_NAMES(SESSION_COLUMNS) " FROM session ORDER BY id",
-	[STATEMENT_IDEMPOTENCY_READ] = "SELECT fingerprint, created_ms, number, existed, text FROM idempotency_key WHERE key = ?1",
-	[STATEMENT_IDEMPOTENCY_INSERT] = "INSERT INTO idempotency_key (key, fingerprint, created_ms, number, existed, text)"
-					 " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+	[STATEMENT_IDEMPOTENCY_READ] = "SELECT " ROW_NAMES(IDEMPOTENCY_COLUMNS) " FROM idempotency_key WHERE key = ?1",
+	[STATEMENT_IDEMPOTENCY_INSERT] = "INSERT INTO idempotency_key" ROW_INSERT(IDEMPOTENCY_COLUMNS),
 	[STATEMENT_IDEMPOTENCY_EXPIRE] = "DELETE FROM idempotency_key WHERE id <= (SELECT min(id) + 1 FROM idempotency_key)"
 					 " AND (created_ms < ?1 OR id <= (SELECT max(id) FROM idempotency_key) - ?2)",
 	[STATEMENT_TOKENS] = "SELECT " ROW_NAMES(TOKEN_COLUMNS) " FROM token ORDER BY name",
@@ -189,9 +175,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 					" AND (time_ms < ?1 OR id <= (SELECT max(id) FROM audit) - ?2)",
 	[STATEMENT_AUDIT_EXPIRE] = "DELETE FROM audit WHERE id < (SELECT min(id) + 1000 FROM audit)"
 				   " AND (time_ms < ?1 OR id <= (SELECT max(id) FROM audit) - ?2)",
-	[STATEMENT_NODE_PUT] = "INSERT INTO node (" NODE_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)"
-			       " ON CONFLICT (id) DO UPDATE SET name = ?2, role = ?3, address = ?4, datacenter = ?5, state = ?6,"
-			       " generation = ?7, tags = ?8, cpu = ?9, memory = ?10, port_low = ?11, port_high = ?12",
+	[STATEMENT_NODE_PUT] = "INSERT INTO node (id, " ROW_NAMES(NODE_PUT_COLUMNS) ") VALUES (?, " ROW_MARKS(NODE_PUT_COLUMNS) ")"
+			       ROW_UPSERT(NODE_PUT_COLUMNS),
 	[STATEMENT_NODE_DELETE] = "DELETE FROM node WHERE id = ?1",
 	[STATEMENT_NODE_ELIGIBLE] = "UPDATE node SET eligible = ?2 WHERE id = ?1",
 	[STATEMENT_NODE_DRAIN] = "UPDATE node SET drain = ?2, drain_until_ms = ?3 WHERE id = ?1",
@@ -222,27 +207,22 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_LEASE_KEY_INSERT] = "INSERT OR REPLACE INTO lease_key (lease, key) VALUES (?1, ?2)",
 	[STATEMENT_LEASE_KEY_DELETE] = "DELETE FROM lease_key WHERE lease = ?1 AND key = ?2",
 	[STATEMENT_LEASE_KEY_FIRST] = "SELECT key FROM lease_key WHERE lease = ?1 ORDER BY key LIMIT 1",
-	[STATEMENT_NODES] = "SELECT " NODE_COLUMNS ", eligible, drain, drain_until_ms, resources FROM node ORDER BY id",
-	[STATEMENT_JOB_INSERT] = "INSERT INTO job (" JOB_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"
-				 " ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, ?24, ?25)",
-	[STATEMENT_JOB_UPDATE] = "UPDATE job SET version = ?2, state = ?3, error = ?4, count = ?5, running = ?6, completed = ?7,"
-				 " failed = ?8, lost = ?9, started_ms = ?10, finished_ms = ?11, next_task = ?12, priority = ?13,"
-				 " next_ms = ?14 WHERE id = ?1",
+	[STATEMENT_NODES] = "SELECT " ROW_NAMES(NODE_COLUMNS) " FROM node ORDER BY id",
+	[STATEMENT_JOB_INSERT] = "INSERT INTO job" ROW_INSERT(JOB_COLUMNS),
+	[STATEMENT_JOB_UPDATE] = "UPDATE job" ROW_SET(JOB_UPDATE_COLUMNS) " WHERE id = ?",
 	[STATEMENT_JOB_BY_KEY] = "SELECT id, name = ?2 FROM job WHERE key = ?1",
 	[STATEMENT_JOB_ARGS] = "SELECT args FROM job WHERE id = ?1 AND args IS NOT NULL",
 	[STATEMENT_JOB_VERSION] = "SELECT version, name = ?2 FROM job WHERE key = ?1",
 	[STATEMENT_JOB_STATE] = "SELECT state, coalesce(error, '') FROM job WHERE id = ?1",
-	[STATEMENT_JOBS_OPEN] = "SELECT " JOB_COLUMNS " FROM job WHERE finished_ms IS NULL ORDER BY id",
+	[STATEMENT_JOBS_OPEN] = "SELECT " ROW_NAMES(JOB_COLUMNS) " FROM job WHERE finished_ms IS NULL ORDER BY id",
 	[STATEMENT_JOBS_EXPIRE] = "DELETE FROM job WHERE id IN (" EXPIRED_JOBS ")",
 	[STATEMENT_JOB_EXPIRED] = "SELECT 1 FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT " LIMIT 1",
-	[STATEMENT_ALLOCATION_PUT] = "INSERT OR REPLACE INTO allocation (" ALLOCATION_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6,"
-				     " ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, ?24, ?25, ?26)",
-	[STATEMENT_ALLOCATIONS_OPEN] = "SELECT " ALLOCATION_COLUMNS " FROM allocation WHERE finished_ms IS NULL ORDER BY id",
+	[STATEMENT_ALLOCATION_PUT] = "INSERT OR REPLACE INTO allocation" ROW_INSERT(ALLOCATION_COLUMNS),
+	[STATEMENT_ALLOCATIONS_OPEN] = "SELECT " ROW_NAMES(ALLOCATION_COLUMNS) " FROM allocation WHERE finished_ms IS NULL ORDER BY id",
 	[STATEMENT_ALLOCATIONS_EXPIRE] = "DELETE FROM allocation WHERE id IN (SELECT id FROM allocation"
 					 " INDEXED BY allocation_finished WHERE finished_ms < ?1 ORDER BY finished_ms, id LIMIT ?2)",
 	[STATEMENT_ALLOCATION_EXPIRED] = "SELECT 1 FROM allocation INDEXED BY allocation_finished WHERE finished_ms < ?1 LIMIT 1",
-	[STATEMENT_TASK_PUT] = "INSERT OR REPLACE INTO job_task (job, task, attempts, failures, window_ms, due_ms)"
-			       " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+	[STATEMENT_TASK_PUT] = "INSERT OR REPLACE INTO job_task" ROW_INSERT(JOB_TASK_COLUMNS),
 	[STATEMENT_TASK_DELETE] = "DELETE FROM job_task WHERE job = ?1 AND task = ?2",
 	[STATEMENT_TASKS_DELETE] = "DELETE FROM job_task WHERE job = ?1 AND task >= ?2",
 	[STATEMENT_ROLLOUT_PUT] = "INSERT OR REPLACE INTO rollout" ROW_INSERT(ROLLOUT_COLUMNS),
@@ -253,21 +233,17 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_ROLLOUTS] = "SELECT " ROW_NAMES(ROLLOUT_COLUMNS) " FROM rollout ORDER BY job",
 	[STATEMENT_JOB_PORT_PUT] = "INSERT OR REPLACE INTO job_port" ROW_INSERT(JOB_PORT_COLUMNS),
 	[STATEMENT_JOB_PORTS_DELETE] = "DELETE FROM job_port WHERE job = ?1",
-	[STATEMENT_TASKS] = "SELECT job, task, attempts, failures, window_ms, due_ms FROM job_task ORDER BY job, task",
-	[STATEMENT_TOPIC_PUT] = "INSERT INTO topic (id, name, kind, schema, partitions, version, created_ms)"
-				" VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+	[STATEMENT_TASKS] = "SELECT " ROW_NAMES(JOB_TASK_COLUMNS) " FROM job_task ORDER BY job, task",
+	[STATEMENT_TOPIC_PUT] = "INSERT INTO topic" ROW_INSERT(TOPIC_COLUMNS),
 	[STATEMENT_TOPIC_VERSION] = "UPDATE topic SET version = ?2 WHERE id = ?1",
 	[STATEMENT_TOPIC_DELETE] = "DELETE FROM topic WHERE id = ?1",
-	[STATEMENT_TOPICS] = "SELECT id, name, kind, schema, partitions, version, created_ms FROM topic ORDER BY id",
-	[STATEMENT_PUBLICATION_PUT] = "INSERT INTO publication (id, topic, part, session, address, job, allocation, published_ms)"
-				      " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+	[STATEMENT_TOPICS] = "SELECT " ROW_NAMES(TOPIC_COLUMNS) " FROM topic ORDER BY id",
+	[STATEMENT_PUBLICATION_PUT] = "INSERT INTO publication" ROW_INSERT(PUBLICATION_COLUMNS),
 	[STATEMENT_PUBLICATION_DELETE] = "DELETE FROM publication WHERE id = ?1",
-	[STATEMENT_PUBLICATIONS] = "SELECT id, topic, part, session, address, job, allocation, published_ms FROM publication"
-				   " ORDER BY id",
-	[STATEMENT_SUBSCRIPTION_PUT] = "INSERT INTO subscription (id, topic, part, session, subscribed_ms)"
-				       " VALUES (?1, ?2, ?3, ?4, ?5)",
+	[STATEMENT_PUBLICATIONS] = "SELECT " ROW_NAMES(PUBLICATION_COLUMNS) " FROM publication ORDER BY id",
+	[STATEMENT_SUBSCRIPTION_PUT] = "INSERT INTO subscription" ROW_INSERT(SUBSCRIPTION_COLUMNS),
 	[STATEMENT_SUBSCRIPTION_DELETE] = "DELETE FROM subscription WHERE id = ?1",
-	[STATEMENT_SUBSCRIPTIONS] = "SELECT id, topic, part, session, subscribed_ms FROM subscription ORDER BY id",
+	[STATEMENT_SUBSCRIPTIONS] = "SELECT " ROW_NAMES(SUBSCRIPTION_COLUMNS) " FROM subscription ORDER BY id",
 	[STATEMENT_ROWS_FIRST + CATALOG_EXECUTOR] = "SELECT * FROM executor WHERE id BETWEEN ?1 AND ?2 ORDER BY id",
 	[STATEMENT_ROWS_FIRST + CATALOG_JOB] = "SELECT * FROM job WHERE id BETWEEN ?1 AND ?2 ORDER BY id",
 	[STATEMENT_ROWS_FIRST + CATALOG_ALLOCATION] = "SELECT * FROM allocation WHERE id BETWEEN ?1 AND ?2 ORDER BY id",
@@ -437,6 +413,7 @@ int statement_prepare(struct catalog *catalog, enum statement_id id, sqlite3_stm
 
 int statement_get(struct catalog *catalog, enum statement_id id, sqlite3_stmt **ret_statement)
 {
+	*ret_statement = NULL; /* statement_next reads it even after a failure. */
 	int result = catalog->lent ? catalog_commit_wait(catalog) : 0;
 	if (result == 0)
 		result = statement_prepare(catalog, id, ret_statement);

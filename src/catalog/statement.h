@@ -285,6 +285,9 @@ int statement_run(struct catalog *catalog, sqlite3_stmt *statement);
 /* 1: a row, 0: no more, or an ERR_. */
 int statement_row(struct catalog *catalog, sqlite3_stmt *statement);
 void statement_end(sqlite3_stmt *statement);
+/* The condition of a loop over rows. `*result` begins as the result of statement_get or STATEMENT_BIND, and the body can
+ * set it to stop the loop. Returns false, with the statement ended, after the last row or once `*result` is not 0. */
+bool statement_next(struct catalog *catalog, sqlite3_stmt *statement, int *result);
 /* These take the values of the statement's parameters, as in `sql_name(job), sql_number(task)`. STATEMENT_BIND is followed by
  * statement_row and statement_end, unless it fails. STATEMENT_HAS_ROW returns 1, 0 or an ERR_. STATEMENT_NUMBER reads
  * the first column of the first row, or 0 if there is none. */
@@ -309,6 +312,7 @@ void bind_text(sqlite3_stmt *statement, int index, struct slice text); /* data N
 void bind_name(sqlite3_stmt *statement, int index, struct slice text); /* data NULL: '' */
 void bind_bytes(sqlite3_stmt *statement, int index, struct slice bytes);
 uint64_t column_number(sqlite3_stmt *statement, int index);
+struct maybe_number column_maybe(sqlite3_stmt *statement, int index);
 struct slice column_bytes(sqlite3_stmt *statement, int index); /* text or blob; NULL: data NULL. Until the next step */
 struct slice column_text(sqlite3_stmt *statement, int index); /* NULL: data NULL. Until the next step */
 

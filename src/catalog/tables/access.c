@@ -8,13 +8,10 @@ int catalog_tokens(struct catalog *catalog, void (*each)(void *context, const st
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_TOKENS, &statement);
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1) {
+	while (statement_next(catalog, statement, &result)) {
 		ROW_READ(struct catalog_token, TOKEN_COLUMNS);
 		each(context, &row);
 	}
-	statement_end(statement);
 	return result;
 }
 

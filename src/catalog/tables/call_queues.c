@@ -8,13 +8,10 @@ int catalog_call_queues(struct catalog *catalog, void (*each)(void *context, con
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_CALL_QUEUES, &statement);
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1) {
+	while (statement_next(catalog, statement, &result)) {
 		ROW_READ(struct catalog_call_queue, CALL_QUEUE_COLUMNS);
 		each(context, &row);
 	}
-	statement_end(statement);
 	return result;
 }
 
@@ -29,13 +26,10 @@ int catalog_call_shares(struct catalog *catalog, void (*each)(void *context, con
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_CALL_SHARES, &statement);
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1) {
+	while (statement_next(catalog, statement, &result)) {
 		ROW_READ(struct catalog_call_share, CALL_SHARE_COLUMNS);
 		each(context, &row);
 	}
-	statement_end(statement);
 	return result;
 }
 

@@ -3,22 +3,18 @@
 #ifndef CLUSTERD_CATALOG_CALL_USAGE_H
 #define CLUSTERD_CATALOG_CALL_USAGE_H
 
-#include <stdint.h>
-
-struct catalog_call_usage {
-	uint64_t instance;
-	uint32_t ref;
-	uint64_t attempt;
-	uint64_t allocation; /* 0: it was no job */
-	uint32_t cpu;        /* these two as it asked for them, or 0 */
-	uint64_t memory;
-	uint64_t cpu_ms;
-	uint64_t peak_memory;
-};
+#include "catalog/tables/columns.h"
 
 /* clang-format off */
+#define CALL_USAGE_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, instance, number) NEXT(uint32_t, ref, number) NEXT(uint64_t, attempt, number) \
+	NEXT(uint64_t, allocation, number) /* It is 0 if the step was no job. */ \
+	NEXT(uint32_t, cpu, optional) NEXT(uint64_t, memory, optional) /* The step has asked for these amounts. */ \
+	NEXT(uint64_t, cpu_ms, number) NEXT(uint64_t, peak_memory, number)
+struct catalog_call_usage { ROW_MEMBERS(CALL_USAGE_COLUMNS) };
+
 #define CALL_USAGE_STATEMENTS(X) \
-	X(STATEMENT_USAGE_PUT, "INSERT OR IGNORE INTO pi_usage SELECT c1, c2, c3, c4, c5, c6, c7, c8 FROM " PENDING_ROWS) \
+	X(STATEMENT_USAGE_PUT, "INSERT OR IGNORE" INTO_FROM_PENDING("pi_usage", CALL_USAGE_COLUMNS)) \
 	X(STATEMENT_USAGE_DELETE, "DELETE FROM pi_usage WHERE instance = ?1 AND (ref, attempt, allocation) IN" \
 	  " (SELECT ref, attempt, allocation FROM pi_usage WHERE instance = ?1 ORDER BY 1, 2, 3 LIMIT ?2)") \
 	X(STATEMENT_RANGE_USAGE, "DELETE FROM pi_usage WHERE instance BETWEEN ?1 AND ?2")

@@ -10,40 +10,13 @@ int catalog_call_put(struct catalog *catalog, const struct catalog_call *call)
 
 int catalog_call_used(struct catalog *catalog, uint64_t instance, uint32_t ref, uint64_t attempt)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_CALL_USED, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	bind_number(statement, 2, ref);
-	bind_number(statement, 3, attempt);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_CALL_USED, sql_number(instance), sql_number(ref), sql_number(attempt));
 }
 
 static struct catalog_call call_of(sqlite3_stmt *statement)
 {
-	return (struct catalog_call){
-		.instance = column_number(statement, 0),
-		.ref = (uint32_t)column_number(statement, 1),
-		.process = column_text(statement, 2),
-		.state = column_text(statement, 3),
-		.args = column_text(statement, 4),
-		.result = column_text(statement, 5),
-		.error = column_text(statement, 6),
-		.attempts = (uint32_t)column_number(statement, 7),
-		.node = column_text(statement, 8),
-		.called_ms = (msec)column_number(statement, 9),
-		.returned_ms = (msec)column_number(statement, 10),
-		.kind = column_text(statement, 11),
-		.version = (uint32_t)column_number(statement, 12),
-		.attempt = column_number(statement, 13),
-		.step = (uint32_t)column_number(statement, 14),
-		.started_ms = (msec)column_number(statement, 15),
-		.due_ms = (msec)column_number(statement, 16),
-		.lost = (uint32_t)column_number(statement, 17),
-		.earlier = (uint32_t)column_number(statement, 18),
-		.crashes = (uint32_t)column_number(statement, 19),
-	};
+	ROW_READ(struct catalog_call, CALL_COLUMNS);
+	return row;
 }
 
 int catalog_calls(struct catalog *catalog, uint64_t instance, enum catalog_call_order order,

@@ -4,14 +4,11 @@
 
 /* clang-format off */
 #define CHUNK_STATEMENTS(X) \
-	X(STATEMENT_STREAM_READ, \
-	  "SELECT number, chunks, bytes, repeat_from, closed_seq FROM stream WHERE instance = ?1 AND name = ?2") \
+	X(STATEMENT_STREAM_READ, "SELECT " ROW_NAMES(STREAM_COLUMNS) ", closed_seq FROM stream WHERE instance = ?1 AND name = ?2") \
 	X(STATEMENT_STREAM_COUNT, "SELECT (SELECT count(*) FROM stream INDEXED BY stream_open" \
 	  " WHERE instance = ?1 AND closed_seq = 0), (SELECT max(stream) FROM stream_chunk WHERE instance = ?1)") \
-	X(STATEMENT_STREAM_PUT, \
-	  "INSERT INTO stream (instance, number, chunks, bytes, repeat_from, name)" \
-	  " VALUES (?1, ?2, ?3, ?4, ?5, ?6)" \
-	  " ON CONFLICT DO UPDATE SET number = ?2, chunks = ?3, bytes = ?4, repeat_from = ?5") \
+	X(STATEMENT_STREAM_PUT, "INSERT INTO stream (instance, name, " ROW_NAMES(STREAM_COLUMNS) ")" \
+	  " VALUES (?, ?, " ROW_MARKS(STREAM_COLUMNS) ")" ROW_UPSERT(STREAM_COLUMNS)) \
 	X(STATEMENT_STREAM_CLOSE, "INSERT INTO stream VALUES (?1, ?3, 0, 0, 0, 0, ?2)" \
 	  " ON CONFLICT DO UPDATE SET closed_seq = ?2 WHERE closed_seq = 0") \
 	X(STATEMENT_STREAMS_REOPEN, "UPDATE stream SET closed_seq = 0 WHERE instance = ?1 AND closed_seq > ?2") \
@@ -21,21 +18,21 @@
 	  " WHERE instance = ?1 AND stream = number AND ref = 0 AND turn = ?2), 0) WHERE instance = ?1") \
 	X(STATEMENT_STREAMS_DELETE, "DELETE FROM stream WHERE instance = ?1 AND ?2 > 0") \
 	X(STATEMENT_RANGE_STREAMS, "DELETE FROM stream WHERE instance BETWEEN ?1 AND ?2") \
-	X(STATEMENT_CHUNKS_PUT, "INSERT OR REPLACE INTO stream_chunk (instance, stream, position, ref, attempt, turn, chunks)" \
-	  " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)") \
-	X(STATEMENT_CHUNKS_FROM, "SELECT position, ref, attempt, turn, chunks FROM stream_chunk" \
+	X(STATEMENT_CHUNKS_PUT, "INSERT OR REPLACE INTO stream_chunk (instance, stream, chunks, " ROW_NAMES(CHUNKS_COLUMNS) ")" \
+	  " VALUES (?, ?, ?, " ROW_MARKS(CHUNKS_COLUMNS) ")") \
+	X(STATEMENT_CHUNKS_FROM, "SELECT " ROW_NAMES(CHUNKS_COLUMNS) ", chunks FROM stream_chunk" \
 	  " WHERE instance = ?1 AND stream = ?2 AND position >=" \
 	  " (SELECT max(position) FROM stream_chunk WHERE instance = ?1 AND stream = ?2 AND position <= ?3)" \
 	  " ORDER BY position") \
-	X(STATEMENT_CHUNKS_OF_INSTANCE, "SELECT position, ref, attempt, turn, c.chunks, name FROM stream AS s" \
+	X(STATEMENT_CHUNKS_OF_INSTANCE, "SELECT " ROW_NAMES(CHUNKS_COLUMNS) ", c.chunks, name FROM stream AS s" \
 	  " CROSS JOIN stream_chunk AS c ON c.instance = ?1 AND stream = number WHERE s.instance = ?1" \
 	  " ORDER BY name, position") \
 	X(STATEMENT_CHUNKS_DELETE, "DELETE FROM stream_chunk WHERE instance = ?1 AND (stream, position) IN" \
 	  " (SELECT stream, position FROM stream_chunk WHERE instance = ?1 ORDER BY stream, position LIMIT ?2)") \
 	X(STATEMENT_RANGE_CHUNKS, "DELETE FROM stream_chunk WHERE instance BETWEEN ?1 AND ?2") \
-	X(STATEMENT_WRITER_READ, "SELECT turn, attempt, chunks FROM stream_writer WHERE instance = ?1 AND ref = ?2") \
-	X(STATEMENT_WRITER_PUT, \
-	  "INSERT OR REPLACE INTO stream_writer (instance, ref, turn, attempt, chunks) VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_WRITER_READ, "SELECT " ROW_NAMES(WRITER_COLUMNS) " FROM stream_writer WHERE instance = ?1 AND ref = ?2") \
+	X(STATEMENT_WRITER_PUT, "INSERT OR REPLACE INTO stream_writer (instance, ref, " ROW_NAMES(WRITER_COLUMNS) ")" \
+	  " VALUES (?, ?, " ROW_MARKS(WRITER_COLUMNS) ")") \
 	X(STATEMENT_WRITERS_RAISE, "UPDATE stream_writer SET attempt = attempt + 1 WHERE instance = ?1 AND ref IN" \
 	  " (SELECT ref FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state <> 'done')") \
 	X(STATEMENT_WRITERS_DELETE, "DELETE FROM stream_writer WHERE instance = ?1 AND ref IN" \

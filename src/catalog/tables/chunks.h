@@ -4,28 +4,27 @@
 
 #include "catalog/catalog.h"
 
+/* clang-format off */
+#define STREAM_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, number, number) /* It counts from 1 within the instance. A stream without chunks has 0. */ \
+	NEXT(uint64_t, chunks, number) NEXT(uint64_t, bytes, number) \
+	NEXT(uint64_t, repeat_from, number) /* Unless it is 0, the function may write its chunks again from this position. */
 struct catalog_stream {
-	uint64_t number; /* within its instance, from 1; 0: it has no chunks */
-	uint64_t chunks;
-	uint64_t bytes;
-	uint64_t repeat_from; /* the position from which the function may write its chunks again; 0: none */
-	uint64_t closed_seq;  /* 0: it is open. catalog_stream_put does not change it. */
+	ROW_MEMBERS(STREAM_COLUMNS)
+	uint64_t closed_seq; /* 0: it is open. catalog_stream_put does not change it. */
 };
 
-/* Consecutive chunks of one attempt. */
+/* A row has consecutive chunks of one attempt, from `position` on. `turn` is that of the function, or 0 for a call. */
+#define CHUNKS_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, position, number) NEXT(uint32_t, ref, number) NEXT(uint64_t, attempt, number) NEXT(uint64_t, turn, number)
 struct catalog_chunks {
-	uint64_t position; /* of the first */
-	uint32_t ref;
-	uint64_t attempt;
-	uint64_t turn;       /* of the function; 0 for a call */
-	struct slice values; /* a JSON array */
+	ROW_MEMBERS(CHUNKS_COLUMNS)
+	struct slice values; /* The column `chunks` has this JSON array. */
 };
 
-struct catalog_writer {
-	uint64_t turn;
-	uint64_t attempt;
-	uint64_t chunks;
-};
+#define WRITER_COLUMNS(FIRST, NEXT) FIRST(uint64_t, turn, number) NEXT(uint64_t, attempt, number) NEXT(uint64_t, chunks, number)
+struct catalog_writer { ROW_MEMBERS(WRITER_COLUMNS) };
+/* clang-format on */
 
 int catalog_stream_read(struct catalog *catalog, uint64_t instance, struct slice name, struct catalog_stream *ret_row);
 /* Gives the number of open streams, and the highest `number` of all. */

@@ -32,15 +32,16 @@ int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t
 int catalog_signal_forget(struct catalog *catalog, uint64_t instance, uint64_t seq);
 int catalog_saved_state_delete(struct catalog *catalog, uint64_t instance);
 
+/* clang-format off */
+#define LINK_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, parent, number) NEXT(uint32_t, ref, number) NEXT(bool, started, number) NEXT(bool, detached, number)
 struct catalog_link {
-	uint64_t child;
-	uint64_t parent;
-	uint32_t ref;
-	bool started;
-	bool detached;
+	uint64_t child; /* Its column is named `instance`. */
+	ROW_MEMBERS(LINK_COLUMNS)
 };
+/* clang-format on */
 
-int catalog_link_put(struct catalog *catalog, const struct catalog_link *link);
+int catalog_link_put(struct catalog *catalog, const struct catalog_link *row);
 /* Returns 1 if there is any link, 0 if not, or an ERR_. */
 int catalog_has_links(struct catalog *catalog);
 int catalog_links_of_child(struct catalog *catalog, uint64_t child,

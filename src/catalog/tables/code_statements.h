@@ -3,9 +3,6 @@
 #define CLUSTERD_CATALOG_CODE_STATEMENTS_H
 
 /* clang-format off */
-#define REQUEST_COLUMNS \
-	"id, state, received, finished_ms, reply, instance, seq, name, key, wants_reply, created_ms, asker, asker_ref," \
-	" traceparent, start"
 #define OPEN_REQUESTS " FROM request INDEXED BY request_open WHERE instance = ?1 AND finished_ms IS NULL"
 #define CODE_STATEMENTS(X) \
 	X(STATEMENT_JOURNAL, \
@@ -15,7 +12,7 @@
 	  " FROM pi_history AS h LEFT JOIN pi_call AS c ON c.instance = h.instance AND c.ref = h.ref" \
 	  " WHERE h.instance = ?1 AND h.seq > ?2" \
 	  " AND h.kind IN ('call', 'return', 'call_failed', 'cancel_raised', 'restarted') ORDER BY h.seq") \
-	X(STATEMENT_CALL_READ, "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref = ?2") \
+	X(STATEMENT_CALL_READ, "SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 AND ref = ?2") \
 	X(STATEMENT_CALLS_UNSETTLED, \
 	  "SELECT ref FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state = 'cancelled' AND step = 0" \
 	  " UNION SELECT ref FROM pi_history WHERE instance = ?1 AND seq > ?3 AND kind = 'call_failed' ORDER BY ref") \
@@ -24,21 +21,19 @@
 	X(STATEMENT_SIGNAL_FORGET, \
 	  "UPDATE pi_history SET kind = 'signal_warning', detail = '{\"message\":\"the cancellation dropped a signal," \
 	  " because the function was blocked before it received it\"}' WHERE instance = ?1 AND seq = ?2") \
-	X(STATEMENT_LINK_PUT, "INSERT OR REPLACE INTO instance_parent (instance, parent, ref, started, detached)" \
-	  " VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_LINK_PUT, "INSERT OR REPLACE INTO instance_parent (instance, " ROW_NAMES(LINK_COLUMNS) ")" \
+	  " VALUES (?, " ROW_MARKS(LINK_COLUMNS) ")") \
 	X(STATEMENT_LINKS_ANY, "SELECT 1 FROM instance_parent LIMIT 1") \
-	X(STATEMENT_LINKS_OF_CHILD, "SELECT instance, parent, ref, started, detached FROM instance_parent" \
+	X(STATEMENT_LINKS_OF_CHILD, "SELECT " ROW_NAMES(LINK_COLUMNS) ", instance FROM instance_parent" \
 	  " WHERE instance = ?1 ORDER BY parent, ref") \
-	X(STATEMENT_LINK_OF_PARENT, "SELECT instance, parent, ref, started, detached FROM instance_parent" \
+	X(STATEMENT_LINK_OF_PARENT, "SELECT " ROW_NAMES(LINK_COLUMNS) ", instance FROM instance_parent" \
 	  " WHERE parent = ?1 AND ref = ?2 ORDER BY instance DESC LIMIT 1") \
 	X(STATEMENT_LINKS_DELETE, "DELETE FROM instance_parent WHERE instance = ?1 AND ?2 > 0") \
 	X(STATEMENT_RANGE_LINKS, "DELETE FROM instance_parent WHERE instance BETWEEN ?1 AND ?2") \
-	X(STATEMENT_REQUEST_PUT, "INSERT OR REPLACE INTO request (" REQUEST_COLUMNS ")" \
-	  " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15)") \
-	X(STATEMENT_REQUEST_UPDATE, "UPDATE request SET state = ?2, received = ?3, finished_ms = ?4, reply = ?5," \
-	  " start = iif(?2 = 'pending', start, NULL) WHERE id = ?1") \
-	X(STATEMENT_REQUEST_READ, "SELECT " REQUEST_COLUMNS " FROM request WHERE id = ?1") \
-	X(STATEMENT_REQUEST_OF_SIGNAL, "SELECT " REQUEST_COLUMNS " FROM request WHERE instance = ?1 AND seq = ?2") \
+	X(STATEMENT_REQUEST_PUT, "INSERT OR REPLACE INTO request" ROW_INSERT(REQUEST_COLUMNS)) \
+	X(STATEMENT_REQUEST_UPDATE, "UPDATE request" ROW_SET(REQUEST_UPDATE_COLUMNS) ", start = iif(?, start, NULL) WHERE id = ?") \
+	X(STATEMENT_REQUEST_READ, "SELECT " ROW_NAMES(REQUEST_COLUMNS) " FROM request WHERE id = ?1") \
+	X(STATEMENT_REQUEST_OF_SIGNAL, "SELECT " ROW_NAMES(REQUEST_COLUMNS) " FROM request WHERE instance = ?1 AND seq = ?2") \
 	X(STATEMENT_REQUESTS_OPEN, "SELECT id" OPEN_REQUESTS " AND received = ?2 ORDER BY seq") \
 	X(STATEMENT_REQUESTS_COUNT_OPEN, "SELECT count(*)" OPEN_REQUESTS) \
 	X(STATEMENT_REQUESTS_TRIM, "DELETE FROM request WHERE instance = ?1 AND seq <= ?2 AND finished_ms < ?3") \

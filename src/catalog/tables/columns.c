@@ -1,5 +1,7 @@
-/* Binds lists of values to statements. See columns.h and statement.h. */
+/* Binds lists of values to statements, and reads their rows. See columns.h and statement.h. */
 #include "catalog/statement.h"
+
+#include "base/arena.h"
 
 #include <assert.h>
 
@@ -55,4 +57,29 @@ int statement_number(struct catalog *catalog, enum statement_id id, const struct
 		*ret_number = result == 1 ? column_number(statement, 0) : 0;
 	statement_end(statement);
 	return result < 0 ? result : 0;
+}
+
+bool statement_next(struct catalog *catalog, sqlite3_stmt *statement, int *result)
+{
+	if (*result == 0 && (*result = statement_row(catalog, statement)) == 1) {
+		*result = 0;
+		return true;
+	}
+	if (statement != NULL)
+		statement_end(statement);
+	return false;
+}
+
+struct maybe_number column_maybe(sqlite3_stmt *statement, int index)
+{
+	bool known = sqlite3_column_type(statement, index) != SQLITE_NULL;
+	return (struct maybe_number){known, sqlite3_column_int64(statement, index)};
+}
+
+void row_keep(struct arena *arena, struct slice *const *slices, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (slices[i] != NULL && slices[i]->data != NULL)
+			slices[i]->data = arena_string(arena, *slices[i]);
+	}
 }

@@ -87,18 +87,7 @@ int catalog_file_read(struct catalog *catalog, struct slice hash, bool *ret_exec
 	return result < 0 ? result : 0;
 }
 
-int catalog_process_insert(struct catalog *catalog, const struct catalog_process *process)
+int catalog_process_insert(struct catalog *catalog, const struct catalog_process *row)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_PROCESS_INSERT, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, process->name);
-	bind_number(statement, 2, process->version);
-	bind_name(statement, 3, process->kind);
-	bind_name(statement, 4, process->signature);
-	bind_text(statement, 5, process->source);
-	bind_number(statement, 6, (uint64_t)process->registered_ms);
-	bind_number(statement, 7, process->unit);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_PROCESS_INSERT, ROW_VALUES(PROCESS_COLUMNS));
 }

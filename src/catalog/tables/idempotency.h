@@ -4,14 +4,13 @@
 
 #include "catalog/catalog.h"
 
-struct catalog_idempotency {
-	struct slice key;
-	struct slice fingerprint;
-	msec created_ms;
-	uint64_t number; /* This and the next two members are those of struct answer. */
-	bool existed;
-	struct slice text; /* data is NULL if there is none */
-};
+/* clang-format off */
+#define IDEMPOTENCY_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, key, name) NEXT(struct slice, fingerprint, name) NEXT(msec, created_ms, number) \
+	NEXT(uint64_t, number, number) /* This and the next two members are those of struct answer. */ \
+	NEXT(bool, existed, number) NEXT(struct slice, text, text)
+struct catalog_idempotency { ROW_MEMBERS(IDEMPOTENCY_COLUMNS) };
+/* clang-format on */
 
 /* Returns 1 if the key is known, 0 if not, or an ERR_ code. The slices of the row point into `storage`. */
 int catalog_idempotency_read(struct catalog *catalog, struct slice key, struct buffer *storage,

@@ -5,8 +5,7 @@
 
 int catalog_image_put(struct catalog *catalog, const struct catalog_image *row)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_IMAGE_PUT, sql_name(row->name), sql_name(row->manifests),
-	                     sql_name(row->description), sql_number(row->stored_ms));
+	return STATEMENT_RUN(catalog, STATEMENT_IMAGE_PUT, ROW_VALUES(IMAGE_COLUMNS));
 }
 
 int catalog_image_delete(struct catalog *catalog, struct slice name)
@@ -18,11 +17,9 @@ int catalog_images(struct catalog *catalog, void (*each)(void *context, const st
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_IMAGES, &statement);
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1)
-		each(context, &(struct catalog_image){column_text(statement, 0), column_text(statement, 1),
-		                                      column_text(statement, 2), (msec)column_number(statement, 3)});
-	statement_end(statement);
+	while (statement_next(catalog, statement, &result)) {
+		ROW_READ(struct catalog_image, IMAGE_COLUMNS);
+		each(context, &row);
+	}
 	return result;
 }

@@ -4,12 +4,12 @@
 
 #include "catalog/catalog.h"
 
-struct catalog_image {
-	struct slice name;
-	struct slice manifests;
-	struct slice description;
-	msec stored_ms;
-};
+/* clang-format off */
+#define IMAGE_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) NEXT(struct slice, manifests, name) NEXT(struct slice, description, name) \
+	NEXT(msec, stored_ms, number)
+struct catalog_image { ROW_MEMBERS(IMAGE_COLUMNS) };
+/* clang-format on */
 
 int catalog_image_put(struct catalog *catalog, const struct catalog_image *row);
 int catalog_image_delete(struct catalog *catalog, struct slice name);

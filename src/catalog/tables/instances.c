@@ -29,22 +29,9 @@ int catalog_instance_insert(struct catalog *catalog, const struct catalog_instan
 /* Returns how many rows it changed, or an ERR_. */
 static int update(struct catalog *catalog, enum statement_id id, const struct catalog_instance *instance)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance->id);
-	bind_name(statement, 2, instance->state);
-	bind_text(statement, 3, instance->result);
-	bind_text(statement, 4, instance->error);
-	bind_number(statement, 5, instance->step);
-	bind_number(statement, 6, instance->failing);
-	bind_text(statement, 9, instance->phase);
-	if (id == STATEMENT_INSTANCE_UPDATE) {
-		bind_time(statement, 7, instance->finished_ms);
-		bind_text(statement, 8, instance->limits);
-	}
-	result = statement_run(catalog, statement);
+	int result = STATEMENT_RUN(catalog, id, sql_number(instance->id), sql_name(instance->state), sql_text(instance->result),
+	                           sql_text(instance->error), sql_number(instance->step), sql_number(instance->failing),
+	                           sql_optional(instance->finished_ms), sql_text(instance->limits), sql_text(instance->phase));
 	return result != 0 ? result : sqlite3_changes(catalog->database);
 }
 
@@ -73,14 +60,13 @@ int catalog_instance_update(struct catalog *catalog, const struct catalog_instan
 /* Copies the texts to the row buffer, each with a NUL, so that no statement, and no read transaction, has to stay open. */
 static struct catalog_instance keep(struct catalog *catalog, struct catalog_instance row)
 {
-	struct slice *texts[] = {&row.key, &row.process, &row.state, &row.args, &row.result, &row.error, &row.limits,
-	                         &row.queue, &row.phase, &row.started_by};
+	struct slice *texts[] = {ROW_SLICES(INSTANCE_COLUMNS)};
 	size_t size = 0;
 	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-		size += texts[i]->size + 1;
+		size += texts[i] != NULL ? texts[i]->size + 1 : 0;
 	char *at = buffer_reserve(&catalog->row, size);
 	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-		if (texts[i]->data == NULL)
+		if (texts[i] == NULL || texts[i]->data == NULL)
 			continue;
 		texts[i]->data = memcpy(at, texts[i]->data, texts[i]->size);
 		at += texts[i]->size;
@@ -91,26 +77,8 @@ static struct catalog_instance keep(struct catalog *catalog, struct catalog_inst
 
 static struct catalog_instance instance_of(sqlite3_stmt *statement)
 {
-	return (struct catalog_instance){
-		.id = column_number(statement, 0),
-		.key = column_text(statement, 1),
-		.process = column_text(statement, 2),
-		.version = (uint32_t)column_number(statement, 3),
-		.state = column_text(statement, 4),
-		.args = column_text(statement, 5),
-		.result = column_text(statement, 6),
-		.error = column_text(statement, 7),
-		.started_ms = (msec)column_number(statement, 8),
-		.finished_ms = (msec)column_number(statement, 9),
-		.step = (uint32_t)column_number(statement, 10),
-		.failing = (uint32_t)column_number(statement, 11),
-		.limits = column_text(statement, 12),
-		.priority = sqlite3_column_int(statement, 13),
-		.queue = column_text(statement, 14),
-		.phase = column_text(statement, 15),
-		.due_ms = (msec)column_number(statement, 16),
-		.started_by = column_text(statement, 17),
-	};
+	ROW_READ(struct catalog_instance, INSTANCE_COLUMNS);
+	return row;
 }
 
 int catalog_instance_read(struct catalog *catalog, uint64_t id, struct catalog_instance *ret_instance)

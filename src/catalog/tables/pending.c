@@ -1,4 +1,4 @@
-/* Collects the rows of workflow instances, and feeds them to SQLite through a virtual table. pending.h describes the
+/* Collects the rows of workflow instances, and feeds them to SQLite through virtual tables. pending.h describes the
  * design. */
 #include "catalog/tables/pending.h"
 
@@ -17,7 +17,7 @@
 #define COLUMNS_MAX 32
 #define GROUP_BYTES 2048 /* counted for each instance in addition to its rows, for its arena */
 
-/* --- the columns, in the order of the INSERT statements ----------------------------------------------------------- */
+/* --- the columns, from the tables' lists -------------------------------------------------------------------------- */
 
 enum column_type {
 	COLUMN_U64,
@@ -35,44 +35,31 @@ struct column {
 };
 
 /* clang-format off */
-#define OF(type, field) {COLUMN_##type, offsetof(struct catalog_instance, field)}
-static const struct column instance_columns[] = {
-	OF(U64, id), OF(TEXT, key), OF(NAME, process), OF(U32, version), OF(NAME, state), OF(TEXT, args),
-	OF(TEXT, result), OF(TEXT, error), OF(U64, started_ms), OF(TIME, finished_ms), OF(U32, step), OF(U32, failing),
-	OF(TEXT, limits), OF(I32, priority), OF(TEXT, queue), OF(TEXT, phase), OF(TIME, due_ms), OF(TEXT, started_by),
-};
-#undef OF
-#define OF(type, field) {COLUMN_##type, offsetof(struct catalog_call, field)}
-static const struct column call_columns[] = {
-	OF(U64, instance), OF(U32, ref), OF(NAME, process), OF(NAME, state), OF(TEXT, args), OF(TEXT, result),
-	OF(TEXT, error), OF(U32, attempts), OF(TEXT, node), OF(U64, called_ms), OF(TIME, returned_ms), OF(NAME, kind),
-	OF(U32, version), OF(U64, attempt), OF(U32, step), OF(TIME, started_ms), OF(TIME, due_ms), OF(U32, lost),
-	OF(U32, earlier), OF(U32, crashes),
-};
-#undef OF
-#define OF(type, field) {COLUMN_##type, offsetof(struct pending_event, field)}
-static const struct column event_columns[] = {
-	OF(U64, seq), OF(U64, instance), OF(U64, time), OF(NAME, kind), OF(REF, ref), OF(TEXT, detail),
-};
-#undef OF
-#define OF(type, field) {COLUMN_##type, offsetof(struct catalog_call_usage, field)}
-static const struct column usage_columns[] = {
-	OF(U64, instance), OF(U32, ref), OF(U64, attempt), OF(U64, allocation), OF(REF, cpu), OF(TIME, memory),
-	OF(U64, cpu_ms), OF(U64, peak_memory),
-};
-#undef OF
+/* A list whose form or type is missing here does not compile. */
+#define TYPE_OF_number(type) \
+	_Generic((type)0, uint64_t: COLUMN_U64, int64_t: COLUMN_U64, uint32_t: COLUMN_U32, int32_t: COLUMN_I32)
+#define TYPE_OF_optional(type) _Generic((type)0, uint64_t: COLUMN_TIME, int64_t: COLUMN_TIME, uint32_t: COLUMN_REF)
+#define TYPE_OF_text(type) COLUMN_TEXT
+#define TYPE_OF_name(type) COLUMN_NAME
+#define OF_INSTANCE(type, name, form) {TYPE_OF_##form(type), offsetof(struct catalog_instance, name)},
+#define OF_CALL(type, name, form) {TYPE_OF_##form(type), offsetof(struct catalog_call, name)},
+#define OF_EVENT(type, name, form) {TYPE_OF_##form(type), offsetof(struct pending_event, name)},
+#define OF_USAGE(type, name, form) {TYPE_OF_##form(type), offsetof(struct catalog_call_usage, name)},
+#define LAYOUT(table, insert, type, list, OF) \
+	{PENDING_ROWS table, "CREATE TABLE x (" ROW_NAMES(list) ")", insert, sizeof(type), (const struct column[]){list(OF, OF)}, \
+	 sizeof((const struct column[]){list(OF, OF)}) / sizeof(struct column)}
 
-#define COLUMNS(array) array, sizeof(array) / sizeof *(array)
 static const struct layout {
+	const char *name, *declaration; /* These two describe the virtual table. */
 	enum statement_id insert;
 	size_t size;
 	const struct column *columns;
 	size_t column_count;
 } layouts[PENDING_TABLE_COUNT] = {
-	[PENDING_INSTANCE] = {STATEMENT_INSTANCES_INSERT, sizeof(struct catalog_instance), COLUMNS(instance_columns)},
-	[PENDING_CALL] = {STATEMENT_CALLS_PUT, sizeof(struct catalog_call), COLUMNS(call_columns)},
-	[PENDING_HISTORY] = {STATEMENT_HISTORY_APPEND, sizeof(struct pending_event), COLUMNS(event_columns)},
-	[PENDING_USAGE] = {STATEMENT_USAGE_PUT, sizeof(struct catalog_call_usage), COLUMNS(usage_columns)},
+	[PENDING_INSTANCE] = LAYOUT("pi_instance", STATEMENT_INSTANCES_INSERT, struct catalog_instance, INSTANCE_COLUMNS, OF_INSTANCE),
+	[PENDING_CALL] = LAYOUT("pi_call", STATEMENT_CALLS_PUT, struct catalog_call, CALL_COLUMNS, OF_CALL),
+	[PENDING_HISTORY] = LAYOUT("pi_history", STATEMENT_HISTORY_APPEND, struct pending_event, HISTORY_COLUMNS, OF_EVENT),
+	[PENDING_USAGE] = LAYOUT("pi_usage", STATEMENT_USAGE_PUT, struct catalog_call_usage, CALL_USAGE_COLUMNS, OF_USAGE),
 };
 /* clang-format on */
 
@@ -115,7 +102,6 @@ struct pending {
 	/* What is being written. */
 	struct queue batch;
 	struct row_list rows[PENDING_TABLE_COUNT];
-	enum pending_table table;
 };
 
 static void list_append(struct row_list *list, struct row_list more)
@@ -254,7 +240,6 @@ static int write_batch(struct catalog *catalog)
 		sqlite3_stmt *statement;
 		if (pending->rows[table].first == NULL)
 			continue;
-		pending->table = (enum pending_table)table;
 		result = statement_get(catalog, layouts[table].insert, &statement);
 		if (result == 0)
 			result = statement_run(catalog, statement);
@@ -371,11 +356,12 @@ bool pending_update_instance(struct pending *pending, const struct catalog_insta
 	return true;
 }
 
-/* --- the virtual table -------------------------------------------------------------------------------------------- */
+/* --- the virtual tables ------------------------------------------------------------------------------------------- */
 
 struct source {
 	sqlite3_vtab base;
-	const struct pending *pending;
+	const struct column *columns;
+	const struct row_list *rows;
 };
 
 struct cursor {
@@ -388,14 +374,16 @@ static int source_connect(sqlite3 *database, void *pending, int count, const cha
                           sqlite3_vtab **ret_table, char **ret_error)
 {
 	(void)count;
-	(void)arguments;
 	(void)ret_error;
-	int code = sqlite3_declare_vtab(database, "CREATE TABLE x (c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12,"
-	                                          " c13, c14, c15, c16, c17, c18, c19, c20)");
+	size_t table = 0;
+	while (strcmp(layouts[table].name, arguments[0]) != 0) /* The first argument is the module's name. */
+		table++;
+	int code = sqlite3_declare_vtab(database, layouts[table].declaration);
 	if (code != SQLITE_OK)
 		return code;
 	struct source *source = mem_zero(sizeof *source);
-	source->pending = pending;
+	source->columns = layouts[table].columns;
+	source->rows = &((const struct pending *)pending)->rows[table];
 	*ret_table = &source->base;
 	return SQLITE_OK;
 }
@@ -433,9 +421,9 @@ static int cursor_start(sqlite3_vtab_cursor *base, int plan, const char *plan_te
 	(void)count;
 	(void)values;
 	struct cursor *cursor = (struct cursor *)base;
-	const struct pending *pending = ((const struct source *)base->pVtab)->pending;
-	cursor->columns = layouts[pending->table].columns;
-	cursor->row = pending->rows[pending->table].first;
+	const struct source *source = (const struct source *)base->pVtab;
+	cursor->columns = source->columns;
+	cursor->row = source->rows->first;
 	return SQLITE_OK;
 }
 
@@ -511,8 +499,10 @@ struct pending *pending_create(sqlite3 *database)
 	TAILQ_INIT(&pending->ready.groups);
 	TAILQ_INIT(&pending->written.groups);
 	TAILQ_INIT(&pending->batch.groups);
-	int code = sqlite3_create_module(database, PENDING_ROWS, &module, pending);
-	assert(code == SQLITE_OK);
+	for (size_t table = 0; table < PENDING_TABLE_COUNT; table++) {
+		int code = sqlite3_create_module(database, layouts[table].name, &module, pending);
+		assert(code == SQLITE_OK);
+	}
 	return pending;
 }
 

@@ -13,21 +13,20 @@
 
 #include <sqlite3.h>
 
-/* The virtual table from which the INSERT statements select. Its columns are c1 to c19. */
-#define PENDING_ROWS "clusterd_pending_rows"
+/* Each table has a virtual table, whose name has this prefix and whose columns are those of the table's list. */
+#define PENDING_ROWS "clusterd_pending_"
+#define INTO_FROM_PENDING(table, columns) " INTO " table " (" ROW_NAMES(columns) ") SELECT * FROM " PENDING_ROWS table
 
 enum pending_table { PENDING_INSTANCE, PENDING_CALL, PENDING_HISTORY, PENDING_USAGE, PENDING_TABLE_COUNT };
 
-struct pending_event {
-	uint64_t seq;
-	uint64_t instance;
-	msec time;
-	struct slice kind;
-	uint32_t ref;
-	struct slice detail;
-};
+/* clang-format off */
+#define HISTORY_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, seq, number) NEXT(uint64_t, instance, number) NEXT(msec, time_ms, number) \
+	NEXT(struct slice, kind, name) NEXT(uint32_t, ref, optional) NEXT(struct slice, detail, text)
+struct pending_event { ROW_MEMBERS(HISTORY_COLUMNS) };
+/* clang-format on */
 
-/* Registers the virtual table with the connection, which must be closed before pending_destroy. */
+/* Registers the virtual tables with the connection, which must be closed before pending_destroy. */
 struct pending *pending_create(sqlite3 *database);
 void pending_destroy(struct pending *pending);
 /* Frees the memory that was kept for further rows. */

@@ -5,26 +5,11 @@
 
 int catalog_problem_change(struct catalog *catalog, const struct problem_row *row, bool keeps_job)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, row->deleted ? STATEMENT_PROBLEM_DELETE : STATEMENT_PROBLEM_PUT,
-	                           &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, row->kind);
-	bind_name(statement, 2, row->subject);
-	if (!row->deleted) {
-		bind_name(statement, 3, row->severity);
-		bind_name(statement, 4, row->cause);
-		bind_name(statement, 5, row->remedy);
-		bind_number(statement, 6, (uint64_t)row->since_ms);
-		bind_id(statement, 7, row->instance);
-		bind_id(statement, 8, row->job);
-		bind_time(statement, 9, row->ended_ms);
-		bind_number(statement, 10, row->announced);
-		bind_time(statement, 11, row->announced_ms);
-		bind_id(statement, 12, keeps_job ? row->job : 0);
-	}
-	return statement_run(catalog, statement);
+	if (row->deleted)
+		return STATEMENT_RUN(catalog, STATEMENT_PROBLEM_DELETE, sql_name(row->kind), sql_name(row->subject));
+	return STATEMENT_RUN(catalog, STATEMENT_PROBLEM_PUT, sql_name(row->kind), sql_name(row->subject),
+	                     sql_optional(row->announced_ms), sql_optional(keeps_job ? row->job : 0),
+	                     ROW_VALUES(PROBLEM_CHANGE_COLUMNS));
 }
 
 int catalog_problem_acknowledge(struct catalog *catalog, struct slice kind, struct slice subject, msec until)
@@ -38,26 +23,10 @@ int catalog_problems(struct catalog *catalog, void (*each)(void *context, const 
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_PROBLEMS, &statement);
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1) {
-		const struct problem_row row = {
-			.kind = column_text(statement, 0),
-			.subject = column_text(statement, 1),
-			.severity = column_text(statement, 2),
-			.cause = column_text(statement, 3),
-			.remedy = column_text(statement, 4),
-			.since_ms = (msec)column_number(statement, 5),
-			.instance = column_number(statement, 6),
-			.job = column_number(statement, 7),
-			.ended_ms = (msec)column_number(statement, 8),
-			.announced = column_number(statement, 9) != 0,
-			.announced_ms = (msec)column_number(statement, 10),
-			.acknowledged_until_ms = (msec)column_number(statement, 11),
-		};
+	while (statement_next(catalog, statement, &result)) {
+		ROW_READ(struct problem_row, PROBLEM_COLUMNS);
 		each(context, &row);
 	}
-	statement_end(statement);
 	return result;
 }
 

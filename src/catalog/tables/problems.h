@@ -16,15 +16,24 @@
 	" AS rest FROM process WHERE name = j.name AND version = j.version AND instr(source, 'program = {path: '))), '')" \
 	" || coalesce(j.args, '')"
 
+/* The log shares struct problem_row, so these lists do not define it. A change of a problem replaces the first list. */
+#define PROBLEM_CHANGE_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, severity, name) NEXT(struct slice, cause, name) NEXT(struct slice, remedy, name) \
+	NEXT(msec, since_ms, number) NEXT(uint64_t, instance, optional) NEXT(uint64_t, job, optional) \
+	NEXT(msec, ended_ms, optional) NEXT(bool, announced, number)
+#define PROBLEM_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, kind, name) NEXT(struct slice, subject, name) PROBLEM_CHANGE_COLUMNS(NEXT, NEXT) \
+	NEXT(msec, announced_ms, optional) NEXT(msec, acknowledged_until_ms, optional)
+
 #define EXITED_WITH_0 "(exit_code IS 0 AND exit_signal IS 0 AND coalesce(error, '') = '')"
 #define PROBLEM_STATEMENTS(X) \
-	X(STATEMENT_PROBLEM_PUT, "INSERT INTO problem_record VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, NULL, ?12)" \
-	  " ON CONFLICT DO UPDATE SET severity = ?3, cause = ?4, remedy = ?5, since_ms = ?6, instance = ?7, job = ?8," \
-	  " ended_ms = ?9, announced = ?10, announced_ms = coalesce(?11, announced_ms), kept_job = ?12") \
+	X(STATEMENT_PROBLEM_PUT, "INSERT INTO problem_record (kind, subject, announced_ms, kept_job, " \
+	  ROW_NAMES(PROBLEM_CHANGE_COLUMNS) ") VALUES (?1, ?2, ?3, ?4, " ROW_MARKS(PROBLEM_CHANGE_COLUMNS) ")" \
+	  ROW_UPSERT(PROBLEM_CHANGE_COLUMNS) ", announced_ms = coalesce(?3, announced_ms), kept_job = ?4") \
 	X(STATEMENT_PROBLEM_ACKNOWLEDGE, "UPDATE problem_record SET acknowledged_until_ms = ?3" \
 	  " WHERE kind = ?1 AND subject = ?2 AND ended_ms IS NULL") \
 	X(STATEMENT_PROBLEM_DELETE, "DELETE FROM problem_record WHERE kind = ?1 AND subject = ?2") \
-	X(STATEMENT_PROBLEMS, "SELECT * FROM problem_record ORDER BY kind, subject") \
+	X(STATEMENT_PROBLEMS, "SELECT " ROW_NAMES(PROBLEM_COLUMNS) " FROM problem_record ORDER BY kind, subject") \
 	X(STATEMENT_PROBLEMS_UNANNOUNCE, "UPDATE problem_record SET announced = 0 WHERE ended_ms IS NULL") \
 	X(STATEMENT_NOTICE_WORKFLOW, "SELECT value FROM setting WHERE name = '" NOTICE_WORKFLOW_SETTING "'") \
 	X(STATEMENT_FAILED_WORKFLOWS, "SELECT a.process, 0, NULL, sum(failed), sum(retried), sum(completed)" \

@@ -10,25 +10,28 @@ enum request_state { REQUEST_PENDING, REQUEST_REPLIED, REQUEST_REFUSED, REQUEST_
 
 extern const char *const request_state_names[REQUEST_STATE_COUNT];
 
-/* A text without data is NULL. */
-struct catalog_request {
-	uint64_t id;            /* the `seq` that it had in its first instance */
-	uint64_t instance, seq; /* of its signal */
-	struct slice name, key;
-	bool wants_reply;
-	bool received;
-	enum request_state state;
-	msec created_ms;
-	msec finished_ms; /* 0: the row is open */
-	uint64_t asker;   /* the instance whose operation waits for the reply; 0: none */
-	uint32_t asker_ref;
-	struct slice traceparent;
-	struct slice start; /* JSON: how to start the instance for a redelivery */
-	struct slice reply; /* JSON: the value, or else {message, type?, details?} */
-};
+/* clang-format off */
+#define REQUEST_UPDATE_COLUMNS(FIRST, NEXT) \
+	FIRST(enum request_state, state, request_state) \
+	NEXT(bool, received, number) \
+	NEXT(msec, finished_ms, optional) /* It is 0 while the row is open. */ \
+	NEXT(struct slice, reply, text)   /* This JSON is the value, or else {message, type?, details?}. */
+#define REQUEST_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) /* It is the `seq` that the request had in its first instance. */ \
+	NEXT(uint64_t, instance, number) NEXT(uint64_t, seq, number) /* These two identify its signal. */ \
+	NEXT(struct slice, name, name) NEXT(struct slice, key, name) \
+	NEXT(bool, wants_reply, number) \
+	NEXT(msec, created_ms, number) \
+	NEXT(uint64_t, asker, optional) /* An operation of this instance waits for the reply. */ \
+	NEXT(uint32_t, asker_ref, optional) \
+	NEXT(struct slice, traceparent, text) \
+	NEXT(struct slice, start, text) /* This JSON says how to start the instance for a redelivery. */ \
+	REQUEST_UPDATE_COLUMNS(NEXT, NEXT)
+struct catalog_request { ROW_MEMBERS(REQUEST_COLUMNS) };
+/* clang-format on */
 
 int catalog_request_put(struct catalog *catalog, const struct catalog_request *row);
-/* Writes `state`, `received`, `finished_ms` and `reply`. A row that is no longer pending loses its `start`. */
+/* Writes REQUEST_UPDATE_COLUMNS. A row that is no longer pending loses its `start`. */
 int catalog_request_update(struct catalog *catalog, const struct catalog_request *row);
 /* These two copy the texts into the arena. The `id` of the result is 0 if there is no such row. */
 int catalog_request_read(struct catalog *catalog, uint64_t id, struct arena *arena, struct catalog_request *ret_row);

@@ -33,13 +33,10 @@ int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const s
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_SECRETS, &statement);
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1) {
+	while (statement_next(catalog, statement, &result)) {
 		ROW_READ(struct catalog_secret, SECRET_COLUMNS);
 		each(context, &row);
 	}
-	statement_end(statement);
 	return result;
 }
 

@@ -260,7 +260,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO rate_window VALUES ('p', 1, 1)",
 		"INSERT INTO pi_checkpoint VALUES (1, 1, 1, '[]', 1, NULL, x'00')",
 		"INSERT INTO idempotency_key VALUES (1, 'k', 'f', 1, 0, 0, NULL)",
-		"INSERT INTO token VALUES ('t', 'read', 1, NULL, x'00', x'00', NULL, NULL)",
+		"INSERT INTO token (name, role, created_ms, identity, envelope) VALUES ('t', 'read', 1, x'00', x'00')",
 		"UPDATE token SET workflows = 'W'",
 		"UPDATE token SET keys = 'k'",
 		"INSERT INTO audit VALUES (1, 1, 't', 'a', 'o')",

@@ -13,15 +13,10 @@ int catalog_builds(struct catalog *catalog, int (*each)(void *context, const str
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_BUILDS, &statement);
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1) {
+	while (statement_next(catalog, statement, &result)) {
 		ROW_READ(struct catalog_build, BUILD_COLUMNS);
 		result = each(context, &row);
-		if (result != 0)
-			break;
 	}
-	statement_end(statement);
 	return result;
 }
 

@@ -18,13 +18,10 @@ int catalog_incomplete_tasks(struct catalog *catalog, uint64_t job,
 {
 	sqlite3_stmt *statement;
 	int result = STATEMENT_BIND(catalog, STATEMENT_INCOMPLETE_LIST, &statement, sql_number(job));
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1) {
+	while (statement_next(catalog, statement, &result)) {
 		ROW_READ(struct catalog_incomplete_task, INCOMPLETE_TASK_COLUMNS);
 		each(context, &row);
 	}
-	statement_end(statement);
 	return result;
 }
 

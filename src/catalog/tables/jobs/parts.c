@@ -16,9 +16,7 @@ int catalog_part_next(struct catalog *catalog, struct arena *arena, struct catal
 		return result;
 	if ((result = statement_row(catalog, statement)) == 1) {
 		ROW_READ(struct catalog_part, PART_COLUMNS);
-		row.name.data = arena_string(arena, row.name);
-		row.value.data = arena_string(arena, row.value);
-		row.author.data = arena_string(arena, row.author);
+		ROW_KEEP(arena, PART_COLUMNS);
 		*cursor = row;
 	}
 	statement_end(statement);

@@ -15,6 +15,13 @@ static unsigned index_of(const char *const *names, struct slice name)
 	return index;
 }
 
+#define sql_step(step) sql_name(slice_of(steps[step]))
+#define sql_step_state(state) sql_name(slice_of(states[state]))
+#define COLUMN_READ_step(type) (type) COLUMN_STEP
+#define COLUMN_READ_step_state(type) (type) COLUMN_STEP_STATE
+#define COLUMN_STEP(statement, column) index_of(steps, column_text(statement, column))
+#define COLUMN_STEP_STATE(statement, column) index_of(states, column_text(statement, column))
+
 static struct slice keep(struct arena *arena, sqlite3_stmt *statement, int column)
 {
 	struct slice text = column_text(statement, column);
@@ -25,6 +32,14 @@ static int end(sqlite3_stmt *statement, int result)
 {
 	statement_end(statement);
 	return result < 0 ? result : 0;
+}
+
+static struct project_service read_service(struct arena *arena, sqlite3_stmt *statement)
+{
+	ROW_READ(struct project_service, PROJECT_SERVICE_COLUMNS);
+	ROW_KEEP(arena, PROJECT_SERVICE_COLUMNS);
+	row.name = keep(arena, statement, column);
+	return row;
 }
 
 int catalog_project_read(struct catalog *catalog, struct slice name, struct project *ret_project)
@@ -47,20 +62,7 @@ int catalog_project_read(struct catalog *catalog, struct slice name, struct proj
 		return result;
 	while ((result = statement_row(catalog, row)) == 1) {
 		mem_grow(project->services, project->capacity, project->count + 1);
-		project->services[project->count++] = (struct project_service){
-			.job_name = keep(&project->arena, row, 0),
-			.name = keep(&project->arena, row, 2),
-			.target = (uint32_t)column_number(row, 3),
-			.version = (uint32_t)column_number(row, 4),
-			.count = (uint32_t)column_number(row, 5),
-			.job = column_number(row, 6),
-			.entry = column_number(row, 7),
-			.step = (enum project_step)index_of(steps, column_text(row, 8)),
-			.state = (enum step_state)index_of(states, column_text(row, 9)),
-			.reason = keep(&project->arena, row, 10),
-			.workflow_version = (uint32_t)column_number(row, 11),
-			.exited_job = column_number(row, 12),
-		};
+		project->services[project->count++] = read_service(&project->arena, row);
 	}
 	return end(row, result);
 }
@@ -81,14 +83,10 @@ int catalog_project_put(struct catalog *catalog, const struct project *project)
 	return result;
 }
 
-int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *service)
+int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *row)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_PUT, sql_name(service->job_name), sql_name(project),
-	                     sql_name(service->name), sql_number(service->target), sql_number(service->version),
-	                     sql_number(service->count), sql_optional(service->job), sql_number(service->entry),
-	                     sql_name(slice_of(steps[service->step])), sql_name(slice_of(states[service->state])),
-	                     sql_filled(service->reason), sql_optional(service->workflow_version),
-	                     sql_optional(service->exited_job));
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_PUT, sql_name(project), sql_name(row->name),
+	                     ROW_VALUES(PROJECT_SERVICE_COLUMNS));
 }
 
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service)
@@ -234,23 +232,19 @@ int catalog_project_definition_put(struct catalog *catalog, const struct project
 {
 	if (row->project.size == 0)
 		return STATEMENT_RUN(catalog, STATEMENT_PROJECT_DEFINITION_DELETE, sql_name(row->name));
-	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_DEFINITION_PUT, sql_name(row->name), sql_name(row->project),
-	                     sql_number(row->version), sql_number(row->pruned));
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_DEFINITION_PUT, ROW_VALUES(PROJECT_DEFINITION_COLUMNS));
 }
 
 int catalog_project_definitions(struct catalog *catalog,
                                 int (*each)(void *context, const struct project_definition *row), void *context)
 {
-	sqlite3_stmt *row;
-	int result = statement_get(catalog, STATEMENT_PROJECT_DEFINITIONS, &row);
-	if (result != 0)
-		return result;
-	while (result == 0 && (result = statement_row(catalog, row)) == 1) {
-		const struct project_definition read = {column_text(row, 0), column_text(row, 1),
-		                                        (uint32_t)column_number(row, 2), column_number(row, 3) != 0};
-		result = each(context, &read);
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_PROJECT_DEFINITIONS, &statement);
+	while (statement_next(catalog, statement, &result)) {
+		ROW_READ(struct project_definition, PROJECT_DEFINITION_COLUMNS);
+		result = each(context, &row);
 	}
-	return end(row, result);
+	return result < 0 ? result : 0;
 }
 
 int catalog_instances_to_continue(struct catalog *catalog, struct slice workflow, uint32_t limit, struct arena *arena,

@@ -5,6 +5,7 @@
 
 #include "base/arena.h"
 #include "base/time.h"
+#include "catalog/tables/columns.h"
 
 #include <stdint.h>
 
@@ -39,17 +40,18 @@
 	  " (SELECT state FROM job WHERE id = s.job) = 'completed' THEN 2 END FROM project_service AS s" \
 	  " WHERE job_name = ?1 AND target > 0), 0)") \
 	X(STATEMENT_PROJECT_SOURCES_PRUNE, "DELETE FROM project_source" OF_PRUNED_REVISIONS) \
-	X(STATEMENT_PROJECT_DEFINITIONS, "SELECT * FROM project_definition") \
-	X(STATEMENT_PROJECT_DEFINITION_PUT, "INSERT OR REPLACE INTO project_definition VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_PROJECT_DEFINITIONS, "SELECT " ROW_NAMES(PROJECT_DEFINITION_COLUMNS) " FROM project_definition") \
+	X(STATEMENT_PROJECT_DEFINITION_PUT, "INSERT OR REPLACE INTO project_definition" ROW_INSERT(PROJECT_DEFINITION_COLUMNS)) \
 	X(STATEMENT_PROJECT_DEFINITION_DELETE, "DELETE FROM project_definition WHERE name = ?1") \
 	X(STATEMENT_INSTANCES_TO_CONTINUE, "SELECT group_concat(id, ', ') FROM (" \
 	  "SELECT id" OPEN_WHERE_GROUP " BETWEEN ?1 || ' ' AND ?1 || '!' UNION ALL SELECT id FROM pi_instance" \
 	  " INDEXED BY pi_instance_failed WHERE process = ?1 AND (state = 'failed' OR state = 'stuck')" \
 	  " AND finished_ms IS NOT NULL LIMIT ?2)") \
 	X(STATEMENT_PROJECT_PUT, "INSERT OR REPLACE INTO project VALUES (?1, ?2, ?3, ?4, ?5)") \
-	X(STATEMENT_PROJECT_SERVICES, "SELECT * FROM project_service WHERE project = ?1 ORDER BY job_name") \
-	X(STATEMENT_PROJECT_SERVICE_PUT, \
-	  "INSERT OR REPLACE INTO project_service VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)") \
+	X(STATEMENT_PROJECT_SERVICES, "SELECT " ROW_NAMES(PROJECT_SERVICE_COLUMNS) ", service FROM project_service" \
+	  " WHERE project = ?1 ORDER BY job_name") \
+	X(STATEMENT_PROJECT_SERVICE_PUT, "INSERT OR REPLACE INTO project_service (project, service, " \
+	  ROW_NAMES(PROJECT_SERVICE_COLUMNS) ") VALUES (?, ?, " ROW_MARKS(PROJECT_SERVICE_COLUMNS) ")") \
 	X(STATEMENT_PROJECT_SERVICE_EXITED, "UPDATE project_service SET exited_job = ?2 WHERE job_name = ?1") \
 	X(STATEMENT_PROJECT_SERVICE_READ, "SELECT job, version, state = 'waiting', workflow_version" \
 	  " FROM project_service WHERE job_name = ?1") \
@@ -88,22 +90,26 @@ enum step_state {
 	STEP_CANCELLED, /* its job was run or stopped outside the project */
 };
 
+/* clang-format off */
+#define PROJECT_SERVICE_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, job_name, name) \
+	NEXT(uint32_t, target, number)  /* its version in the newest revision; 0: it is not in that */ \
+	NEXT(uint32_t, version, number) /* the last one that was allowed to start; 0: none */ \
+	NEXT(uint32_t, count, number)   /* that it had when it was stopped */ \
+	NEXT(uint64_t, job, optional)   /* its latest job; 0: none */ \
+	NEXT(uint64_t, entry, number)   /* the log index of the command that gave it its step */ \
+	NEXT(enum project_step, step, step) \
+	NEXT(enum step_state, state, step_state) \
+	/* Why it is blocked. Otherwise the warnings of a step that updates, or why an earlier such step is unfinished. */ \
+	NEXT(struct slice, reason, filled) \
+	/* The version of its workflow that `version` of a schedule starts until its step is taken; 0: the newest. */ \
+	NEXT(uint32_t, workflow_version, optional) \
+	NEXT(uint64_t, exited_job, optional) /* its last job that has ended because its tasks succeeded; 0: none */
 struct project_service {
-	struct slice job_name;
-	struct slice name;
-	uint32_t target;  /* its version in the newest revision; 0: it is not in that */
-	uint32_t version; /* the last one that was allowed to start; 0: none */
-	uint32_t count;   /* that it had when it was stopped */
-	uint64_t job;     /* its latest job; 0: none */
-	uint64_t entry;   /* the log index of the command that gave it its step */
-	enum project_step step;
-	enum step_state state;
-	/* Why it is blocked. Otherwise the warnings of a step that updates, or why an earlier such step is unfinished. */
-	struct slice reason;
-	/* The version of its workflow that `version` of a schedule starts until its step is taken; 0: the newest. */
-	uint32_t workflow_version;
-	uint64_t exited_job; /* its last job that has ended because its tasks succeeded; 0: none */
+	ROW_MEMBERS(PROJECT_SERVICE_COLUMNS)
+	struct slice name; /* Its column is named `service`. */
 };
+/* clang-format on */
 
 struct project {
 	struct arena arena; /* has everything that is read */
@@ -123,7 +129,7 @@ int catalog_project_read(struct catalog *catalog, struct slice name, struct proj
 void project_finish(struct project *project);
 /* Writes its own row, and those of all its services. */
 int catalog_project_put(struct catalog *catalog, const struct project *project);
-int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *service);
+int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *row);
 /* Reads only `job`, `version`, `workflow_version`, and whether `state` is STEP_WAITING. All are 0 without a row. */
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service);
 /* What has become of the run that a project wants of a batch job. Returns one of these, or an error. It reads
@@ -170,11 +176,11 @@ int catalog_project_is_revert(struct catalog *catalog, const struct project *pro
 /* 1 if its newest revision is a revert that has not succeeded. */
 int catalog_project_revert_failed(struct catalog *catalog, const struct project *project);
 
-struct project_definition {
-	struct slice name, project;
-	uint32_t version;
-	bool pruned;
-};
+/* clang-format off */
+#define PROJECT_DEFINITION_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) NEXT(struct slice, project, name) NEXT(uint32_t, version, number) NEXT(bool, pruned, number)
+struct project_definition { ROW_MEMBERS(PROJECT_DEFINITION_COLUMNS) };
+/* clang-format on */
 
 /* An empty `project` deletes the row. */
 int catalog_project_definition_put(struct catalog *catalog, const struct project_definition *row);

@@ -216,13 +216,10 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 		.node = allocation->node,
 		.state = slice_of(allocation_phase_names[allocation->phase]),
 		.attempt = allocation->attempt,
-		.checked = allocation->checked,
-		.healthy = allocation->healthy,
-		.has_serves = allocation->definition->job->serves.kind != JOB_CHECK_NONE,
-		.serving = allocation->serving && !allocation->exit.known,
-		.ended = allocation->exit.known,
-		.exit_code = allocation->exit.code,
-		.exit_signal = allocation->exit.signal,
+		.healthy = {allocation->checked, allocation->healthy},
+		.serving = {allocation->definition->job->serves.kind != JOB_CHECK_NONE, allocation->serving && !allocation->exit.known},
+		.exit_code = {allocation->exit.known, allocation->exit.code},
+		.exit_signal = {allocation->exit.known, allocation->exit.signal},
 		.error = text_or_none(allocation->exit.error),
 		.placed_ms = allocation->placed_ms,
 		.started_ms = allocation->started_ms,
@@ -234,7 +231,7 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 		.backup_stop = allocation->exit.backup_stop,
 		.cpu = allocation->exit.cpu,
 		.memory = allocation->exit.memory,
-		.cpu_ms = allocation->exit.usage.cpu_ms,
+		.cpu_ms = {allocation->exit.usage.peak_memory != 0, (int64_t)allocation->exit.usage.cpu_ms},
 		.peak_memory = allocation->exit.usage.peak_memory,
 	};
 	struct buffer resources = BUFFER_EMPTY;
@@ -364,9 +361,9 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 	allocation->task = row->task;
 	allocation->phase = (enum allocation_phase)phase;
 	allocation->attempt = row->attempt;
-	allocation->checked = row->checked;
-	allocation->healthy = row->healthy;
-	allocation->serving = row->serving;
+	allocation->checked = row->healthy.known;
+	allocation->healthy = row->healthy.value != 0;
+	allocation->serving = row->serving.value != 0;
 	allocation->registered = row->registered;
 	allocation->stopping = row->stopping;
 	allocation->exit.error = row->error.data != NULL ? text_create(row->error) : NULL;

@@ -131,8 +131,8 @@ static int subscription_loaded(void *context, const struct catalog_subscription 
 	}
 	struct subscription *subscription = mem_zero(sizeof *subscription);
 	subscription->id = row->id;
-	subscription->all = row->all;
-	subscription->part = row->part;
+	subscription->all = !row->part.known;
+	subscription->part = (uint32_t)row->part.value;
 	subscription->owner = owner_get(loading->machine, row->session);
 	subscription->owner->count++;
 	TAILQ_INSERT_TAIL(&subscription->owner->subscriptions, subscription, in_owner);

@@ -381,8 +381,7 @@ static int apply_subscribe(struct machine *machine, const struct command *comman
 	struct catalog_subscription row = {
 		.id = subscription->id,
 		.topic = topic->id,
-		.all = subscription->all,
-		.part = subscription->part,
+		.part = {!subscription->all, subscription->part},
 		.session = command->session,
 		.subscribed_ms = machine->now,
 	};
