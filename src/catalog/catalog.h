@@ -146,27 +146,28 @@ struct catalog_space {
 };
 int catalog_space(struct catalog *catalog, struct catalog_space *ret_space);
 
+/* The list has the order of the table, because SQLite otherwise copies each value of a batch once more. */
 #define CALL_COLUMNS(FIRST, NEXT) \
 	FIRST(uint64_t, instance, number) \
 	NEXT(uint32_t, ref, number) \
-	NEXT(struct slice, kind, name)    /* process, sleep, signal */ \
 	NEXT(struct slice, process, name) /* its name; for a signal the signal's name */ \
-	NEXT(uint32_t, version, number) \
-	NEXT(struct slice, state, name) /* ready, running, backoff, done, failed, cancelled */ \
+	NEXT(struct slice, state, name)   /* ready, running, backoff, done, failed, cancelled */ \
 	NEXT(struct slice, args, text) \
 	NEXT(struct slice, result, text) /* NULL: none */ \
 	NEXT(struct slice, error, text)  /* NULL: none */ \
 	NEXT(uint32_t, attempts, number) /* begun so far */ \
-	NEXT(uint32_t, lost, number)     /* of those, the ones that ended without an outcome */ \
-	NEXT(uint32_t, earlier, number)  /* of the others, the ones made before the instance was last retried */ \
-	NEXT(uint32_t, crashes, number)  /* its latest attempts, as far as they were lost with their workers */ \
-	NEXT(uint64_t, attempt, number)  /* number of the current one, 0: none */ \
 	NEXT(struct slice, node, text)   /* where it runs; NULL */ \
-	NEXT(uint32_t, step, number)     /* which reduction took its result; 0: none */ \
 	NEXT(msec, called_ms, number) \
-	NEXT(msec, started_ms, optional) /* of the current attempt */ \
 	NEXT(msec, returned_ms, optional) \
-	NEXT(msec, due_ms, optional) /* sleep, backoff: when it goes on */
+	NEXT(struct slice, kind, name) /* process, sleep, signal */ \
+	NEXT(uint32_t, version, number) \
+	NEXT(uint64_t, attempt, number)  /* number of the current one, 0: none */ \
+	NEXT(uint32_t, step, number)     /* which reduction took its result; 0: none */ \
+	NEXT(msec, started_ms, optional) /* of the current attempt */ \
+	NEXT(msec, due_ms, optional)     /* sleep, backoff: when it goes on */ \
+	NEXT(uint32_t, lost, number)     /* of its attempts, the ones that ended without an outcome */ \
+	NEXT(uint32_t, earlier, number)  /* of the others, the ones made before the instance was last retried */ \
+	NEXT(uint32_t, crashes, number)  /* its latest attempts, as far as they were lost with their workers */
 struct catalog_call { ROW_MEMBERS(CALL_COLUMNS) };
 /* Inserts or replaces the whole row. */
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call);

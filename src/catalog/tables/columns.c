@@ -9,23 +9,25 @@ int statement_bind(struct catalog *catalog, enum statement_id id, const struct s
                    sqlite3_stmt **ret_statement)
 {
 	int result = statement_get(catalog, id, ret_statement);
-	assert(result != 0 || (size_t)sqlite3_bind_parameter_count(*ret_statement) >= count);
-	for (int i = 0; result == 0 && (size_t)i < count; i++) {
-		const struct sql_value *value = &values[i];
-		if (value->form == SQL_IS_NUMBER)
-			bind_number(*ret_statement, i + 1, value->number);
-		else if (value->form == SQL_IS_OPTIONAL)
-			bind_id(*ret_statement, i + 1, value->number);
-		else if (value->form == SQL_IS_NAME)
-			bind_name(*ret_statement, i + 1, value->slice);
-		else if (value->form == SQL_IS_BYTES)
-			bind_bytes(*ret_statement, i + 1, value->slice);
+	if (result != 0)
+		return result;
+	sqlite3_stmt *statement = *ret_statement;
+	assert((size_t)sqlite3_bind_parameter_count(statement) >= count);
+	for (int index = 1; (size_t)index <= count; index++, values++) {
+		int code = SQLITE_OK;
+		if (values->form == SQL_IS_NUMBER || (values->form == SQL_IS_OPTIONAL && values->number != 0))
+			code = sqlite3_bind_int64(statement, index, (sqlite3_int64)values->number);
+		else if (values->form == SQL_IS_OPTIONAL || (values->form == SQL_IS_FILLED && values->slice.size == 0))
+			code = sqlite3_bind_null(statement, index);
+		else if (values->form == SQL_IS_NAME)
+			bind_name(statement, index, values->slice);
+		else if (values->form == SQL_IS_BYTES)
+			bind_bytes(statement, index, values->slice);
 		else
-			bind_text(*ret_statement, i + 1,
-			          value->form == SQL_IS_TEXT || value->slice.size != 0 ? value->slice
-			                                                               : (struct slice){0});
+			bind_text(statement, index, values->slice);
+		assert(code == SQLITE_OK);
 	}
-	return result;
+	return 0;
 }
 
 int statement_run_with(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count)
