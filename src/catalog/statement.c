@@ -98,7 +98,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 				" AND state IN ('failed', 'cancelled')",
 	[STATEMENT_CALLS_BY_REF] = CALLS_SINCE_CHECKPOINT " ORDER BY ref",
 	[STATEMENT_CALLS_BY_STEP] = "SELECT * FROM (" CALLS_SINCE_CHECKPOINT ") WHERE step > 0 ORDER BY step, ref",
-	[STATEMENT_CALLS_ALL_BY_STEP] = "SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 AND step > 0 ORDER BY step, ref",
+	[STATEMENT_CALLS_ALL_BY_STEP] = "SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call"
+					" WHERE instance = ?1 AND step > 0 ORDER BY step, ref",
 	[STATEMENT_CALLS_ALL_BY_REF] = "SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 ORDER BY ref",
 	[STATEMENT_CHECKPOINT_OMITS] = "SELECT 1 FROM pi_checkpoint WHERE instance = ?1 AND last_ref > json_array_length(open_refs)",
 	[STATEMENT_CALLS_DELETE] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= (SELECT max(ref) FROM"
