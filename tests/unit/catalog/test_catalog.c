@@ -143,7 +143,9 @@ static void file_of_a_newer_program_is_refused_with_both_versions(void **state)
 {
 	struct fixture *fixture = *state;
 	outside_run(fixture, "UPDATE meta SET value = 12345 WHERE key = 'schema_version'");
-	refused(fixture, ERR_VERSION, "version 12345 is too new; this clusterd supports up to version 11");
+	char *words = mem_format("version 12345 is too new; this clusterd supports up to version %d", CATALOG_SCHEMA_VERSION);
+	refused(fixture, ERR_VERSION, words);
+	mem_free(words);
 }
 
 static void database_of_somebody_else_is_refused_and_left_alone(void **state)
