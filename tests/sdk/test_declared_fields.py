@@ -3,6 +3,7 @@
 It uses the libraries that are installed. `tools/check values` adds the newest pydantic, SQLModel, attrs and msgspec.
 """
 
+import copy
 import dataclasses
 import datetime
 import decimal
@@ -11,6 +12,7 @@ import importlib.util
 import json
 import logging
 import os
+import pickle
 import random
 import uuid
 from typing import Any, Dict, List, NamedTuple, Optional
@@ -20,6 +22,8 @@ import numpy
 import pydantic
 import pytest
 import sqlalchemy
+from clusterd.calls import encode_process_result
+from clusterd.comparison import Comparison
 from clusterd.json_text import encode
 from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
 from clusterd.testing import Simulation
@@ -339,6 +343,51 @@ def test_no_receiver_gets_a_default_for_a_column_that_was_left_out(session, kind
         received({"row": row}, Holder)
     assert not hasattr(received(row, Model), "cents") and not hasattr(received(row, Renamed), "price")
     assert received(row, Any) == {"id": 7, "due": None, "state": "open"} and "cents" not in vars(row)
+
+
+COPIES = [
+    lambda row: row, dict, copy.deepcopy, lambda row: pickle.loads(pickle.dumps(row)),
+    lambda row: {**row, "state": "open"}, lambda row: {"id": 7, **{name: row[name] for name in row if name != "id"}},
+    lambda row: from_tagged(parse_json(encode(to_checked_tags(row, {}, "the result"))), {}),
+]
+
+
+@pytest.mark.parametrize("kind", TABLES)
+@pytest.mark.parametrize("hint", [Any, dict, Dict[str, Any], Dict[str, object], Optional[dict], Bag])
+def test_a_row_without_its_type_keeps_its_list_when_it_is_copied_and_passed_on(session, kind, hint):
+    row = without_cents(session, kind)
+    plain = received({"row": row}, Bag).row if hint is Bag else received(row, hint)
+    expected = {"id": 7, "due": None, "state": "open"}
+    assert type(plain) is dict and plain == expected and json.loads(json.dumps(plain)) == expected
+    assert "cents" not in repr(plain)
+    for make_copy in COPIES:
+        assert not hasattr(received(make_copy(plain), Model), "cents")
+    assert not hasattr(from_json(parse_json(encode_process_result(plain)), Model), "cents")
+    assert not hasattr(from_json(parse_json(encode(to_checked_json(Bag(row=plain), Bag, "it")))["row"], Model), "cents")
+    with pytest.raises(TypeError, match="lacks the field cents"):
+        received([plain], List[Price])
+    assert b"unreadable" not in encode(to_checked_json({**plain, "cents": 5}, Any, "the row"))
+
+
+def test_a_workflow_without_annotations_passes_the_list_on():
+    def store(row: Model) -> bool:
+        return hasattr(row, "cents")
+
+    async def workflow(ctx, row):
+        names = await ctx.run("names", lambda: list(row))
+        changed = await ctx.run("change", lambda: {**row, "id": 8})
+        got.append((names, await ctx.call(store, row), await ctx.call(store, changed)))
+
+    got, model = [], Model(id=7)
+    del model.cents
+    result, said = simulate(workflow, got, model)
+    assert result == (["id", "due", "state"], False, False)
+    assert said.count("would arrive") == said.count("would arrive as dict instead of Model")
+
+
+def test_a_trial_accepts_a_call_that_an_earlier_release_recorded_without_the_list():
+    recorded = {"op": "call", "ref": 1, "given": {"args": {"row": {"id": 7}}}}
+    assert Comparison([], False).difference(recorded, b'{"args":{"row":{"id":7,"$unreadable":["cents"]}}}', 0) == ""
 
 
 class Shelf(pydantic.BaseModel):

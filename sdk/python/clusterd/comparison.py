@@ -40,7 +40,7 @@ class Comparison:
     def _find(self, old: Any, new: Any, may_gain: bool) -> str | None:
         """Returns the path of a difference. A member that only `old` has may be a default of the cluster."""
         if isinstance(old, dict) and isinstance(new, dict):
-            gained = [key for key in new if key not in old]
+            gained = [key for key in new if key not in old and key != UNREADABLE]
             if gained and (not may_gain or any(key not in new for key in old)):
                 return f".{gained[0]}"
             pairs = [(f".{key}", old[key], new[key]) for key in old if key in new]

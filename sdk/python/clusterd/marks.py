@@ -7,6 +7,9 @@ member is a subclass of str.
 - Before the colon, the mark says that the field was not set. The JSON has it all the same.
 - After the colon, it says that the sender had the field in its declared type, which a model that skips validation would
   not restore. It also marks the member UNREADABLE, so that this is never confused with the program's data.
+
+A program that receives a record as a dictionary does not see the member UNREADABLE. The keys of that dictionary carry
+the list instead, so that it survives a copy such as `{**row}`, and is sent again with the dictionary.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from __future__ import annotations
 import contextlib
 import json
 import re
-from typing import Any, Callable
+from typing import Any, Callable, Mapping
 
 from . import records
 from .converters import converter_for
@@ -43,6 +46,12 @@ class UnsetTyped(Unset, Typed):
     """Both."""
 
 
+class PartialKey(str):
+    """A key of a dictionary that lacks the fields which its first sender could not read."""
+
+    _unreadable: list[str]
+
+
 KINDS: list[type[str]] = [str, Unset, Typed, UnsetTyped]  # A mark before the colon counts 1, and one after it 2.
 _MARKED = frozenset(KINDS[1:])
 
@@ -69,9 +78,38 @@ def _is_unreadable(key: str) -> bool:
     return isinstance(key, Typed) and key == UNREADABLE
 
 
+def with_unreadable(members: dict[Any, Any], names: list[str]) -> dict[Any, Any]:
+    """Changes the keys of `members` so that they carry `names`, and returns `members`."""
+    for key in list(members) if names else ():
+        item = members.pop(key)
+        if isinstance(key, str):
+            key = PartialKey(key)
+            key._unreadable = names
+        members[key] = item
+    return members
+
+
+def unreadable_members(value: Any) -> list[str]:
+    """Returns the names that the keys of a dictionary carry, except for those that the program has added since."""
+    keys = [key for key in value if type(key) is PartialKey] if isinstance(value, Mapping) else []
+    return list(dict.fromkeys(name for key in keys for name in key._unreadable if name not in value))
+
+
+def split_list(data: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
+    """Separates the members of an object from its marked list of unreadable fields."""
+    members = {key: item for key, item in data.items() if not _is_unreadable(key)}
+    names = data[UNREADABLE] if len(members) < len(data) else None
+    return members, [name for name in names if type(name) is str] if type(names) is list else []
+
+
 def without_marks(data: Any) -> Any:
-    """The program must get ordinary strings, and only the members that are data."""
-    return _rename(data, lambda key: None if _is_unreadable(key) else str(key)) if Marked.exists else data
+    """Returns data for the program, which must get only the members that are data."""
+    if not has_marks(data):
+        return data
+    if type(data) is list:
+        return [without_marks(item) for item in data]
+    members, names = split_list(data)
+    return with_unreadable({str(key): without_marks(item) for key, item in members.items()}, names)
 
 
 def all_set(data: Any) -> Any:
@@ -156,6 +194,8 @@ def mark(value: Any, data: Any, marks_unset: bool = True) -> Any:
             # The cluster knows a field by its name in the JSON, which may be an alias.
             aliases = [alias for name in names for alias in records.names_in_json(kind)[name][1:]]
             marked[Typed(UNREADABLE)] = list(dict.fromkeys([*names, *aliases]))
+    elif names := unreadable_members(value):
+        marked[Typed(UNREADABLE)] = names
     return marked
 
 
@@ -166,7 +206,7 @@ def restore(value: Any, data: Any, has_list: bool) -> None:
     """
     if not (type(data) in (list, dict) if has_list else has_marks(data)):
         return
-    fields = {key: item for key, item in data.items() if not _is_unreadable(key)} if type(data) is dict else data
+    fields, listed = split_list(data) if type(data) is dict else (data, [])
     value, parts = _parts(value, fields)
     is_model = records.is_model(type(value))
     for key, (part, name) in parts.items():
@@ -176,8 +216,10 @@ def restore(value: Any, data: Any, has_list: bool) -> None:
             part = vars(value)[name] = records.as_declared(type(value), name, only_fields(data[key]))
         restore(part, data[key], has_list)
     if is_model and type(data) is dict and UNREADABLE in data:
-        replayed = () if any(map(_is_unreadable, data)) else records.recorded_defaults.get()
+        replayed = () if listed else records.recorded_defaults.get()
         names = records.listed_fields(type(value), data)
         records.make_unreadable(value, [name for name in names if name not in replayed])
+    elif type(value) is dict:
+        with_unreadable(value, listed)
     elif type(data) is dict:
         records.require_readable(type(value), data, "a part of it")

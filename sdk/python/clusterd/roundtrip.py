@@ -27,6 +27,7 @@ SAME: Any = object()  # In place of an annotation: the value is recorded with it
 UNCHANGING = (str, int, float, bool, Any)  # Plain JSON with such an annotation arrives as it is, or is refused.
 EXACT_ATOMS = ATOMS - {float}  # Each of their values has a JSON form.
 WARNINGS_PER_MESSAGE = 5
+ADVICE = "load them if the receiver stores the row; Model(**fields), or an older worker, gives them their defaults"
 CONTAINERS = (list, tuple, set, frozenset, collections.abc.Mapping)
 
 _severity = operator.attrgetter("loses_data", "loses_precision")
@@ -78,6 +79,8 @@ def _unreadable(value: Any, path: Path, in_model: bool) -> Iterator[Difference]:
     if converter_for(type(value)):
         return
     if not is_record(value):
+        if names := marks.unreadable_members(value):
+            yield Difference(path, f" lacks fields that its sender could not read: {', '.join(names)}; {ADVICE}", False)
         for position, part in records.parts_of(value).items():
             if type(part) not in ATOMS and not is_plain(part):
                 yield from _unreadable(part, (*path, [position]), in_model)
@@ -90,8 +93,7 @@ def _unreadable(value: Any, path: Path, in_model: bool) -> Iterator[Difference]:
         yield Difference(path, f"{text}: {', '.join(left_out)}; select them, or send the row outside the model", True)
     elif errors and (names := records.unreadable_fields(value)):
         text = f" has fields that cannot be read, so they are not sent: {', '.join(names)}"
-        advice = "load them if the receiver stores the row; a copy of it, or an older worker, may get their defaults"
-        yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); {advice}", False)
+        yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); {ADVICE}", False)
     for name, part in found.items():
         if type(part) not in ATOMS and not is_plain(part) and name not in records.excluded_fields(type(value)):
             yield from _unreadable(part, (*path, name), in_model or is_model)
@@ -268,7 +270,7 @@ def is_same(one: Any, other: Any) -> bool:
 def _compare(sent: Any, got: Any, hint: Any, path: Path, strict: bool) -> Iterator[Difference]:
     """Without `strict`, the receiver is known to get plain JSON, so only secrets matter."""
     kind = type(sent)
-    if kind in ATOMS and type(got) in ATOMS and sent == got:
+    if (kind in ATOMS or kind is marks.PartialKey) and type(got) in ATOMS and sent == got:
         return
     if not strict:
         yield from _masked(sent, got, path)
@@ -356,7 +358,8 @@ def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Differe
     else:
         yield from _masked(sent, got, path)
         is_field = any(isinstance(key, str) for key in path)
-        if hint is SAME or got is None or is_field or not is_plain(sent):  # Otherwise the annotation asks for this.
+        is_json = is_plain(sent) or marks.unreadable_members(sent)
+        if hint is SAME or got is None or is_field or not is_json:  # Otherwise the annotation asks for this.
             yield Difference(path, text, got is None or hint is SAME)
 
 

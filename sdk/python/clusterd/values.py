@@ -134,6 +134,8 @@ def to_json(value: Any, tagged: int = 0) -> Any:
         data["unset"] = absent
     if name == "attributes" and UNREADABLE in content[1]:  # Release 0.8 would take it for one of them.
         data[UNREADABLE] = content[1].pop(UNREADABLE)
+    if name in DICTIONARIES and (names := marks.unreadable_members(value)):
+        data[UNREADABLE] = names
     return data
 
 
@@ -331,7 +333,7 @@ def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
     if name == "text":
         return "".join(part if isinstance(part, str) else chr(part) for part in content)
     if name in DICTIONARIES:
-        return DICTIONARIES[name](dict(from_tagged(content, scope)))
+        return DICTIONARIES[name](marks.with_unreadable(dict(from_tagged(content, scope)), data.get(UNREADABLE, [])))
     if name == "defaultdict":
         return collections.defaultdict(FACTORIES[content[0]], from_tagged(content[1], scope))
     if name == "zoned":
@@ -436,7 +438,9 @@ def from_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
         if type(data) is dict and item is Any and (key is Any or key is str):
             return dict(marks.without_marks(data))
         if isinstance(data, dict):
-            return {_from_key(str(k), key, where): from_json(v, item, f"{where}[{k!r}]") for k, v in data.items()}
+            given, names = marks.split_list(data)
+            members = {_from_key(str(k), key, where): from_json(v, item, f"{where}[{k!r}]") for k, v in given.items()}
+            return marks.with_unreadable(members, names)
     elif kind in SEQUENCES or kind in COLLECTIONS.values():
         fixed = kind is tuple and bool(parts) and parts[-1] is not Ellipsis
         if kind is list and type(data) is list and (not parts or parts[0] is Any):
