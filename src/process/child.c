@@ -7,6 +7,7 @@
 #include "process/cgroup.h"
 #include "sandbox/isolation.h"
 #include "process/launch.h"
+#include "process/open_outputs.h"
 #include "process/order_file.h"
 #include "process/rights.h"
 #include "process/shim.h"
@@ -349,8 +350,9 @@ static bool open_descriptors(const struct child_options *options, int ret_ours[3
 	if (!child_open_streams(options->terminal, ret_ours, ret_theirs))
 		return false;
 	if (options->stdout_path != NULL) {
+		int flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC | OPEN_OUTPUTS_STDOUT_FLAG;
 		close(ret_theirs[SHIM_STDOUT]);
-		if ((ret_theirs[SHIM_STDOUT] = open(options->stdout_path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC)) < 0)
+		if ((ret_theirs[SHIM_STDOUT] = open(options->stdout_path, flags)) < 0)
 			return false;
 	}
 	memset(&settings, 0, sizeof settings);

@@ -60,11 +60,29 @@ static bool is_other_in_session(const struct command_processes *command, const s
 	return is_in_session(command, process) && process->pid != command->pid;
 }
 
+static enum open_output output_of(const struct command_processes *command, const struct process *process)
+{
+	struct slice outputs = {command->outputs, command->outputs_size};
+	return is_in_session(command, process) ? open_outputs_find(process->pid, command->directory, outputs)
+	                                       : OUTPUT_NOT_OPEN;
+}
+
+/* Every background job inherits standard output, and a job such as `timeout 600 monitor &` is not meant to finish. So
+ * an inherited output counts only for a process that the leader of its group has left behind. */
 static bool is_writer(const struct command_processes *command, const struct process *process)
 {
-	return is_in_session(command, process) &&
-	       open_outputs_has_any(process->pid, command->directory,
-	                            (struct slice){command->outputs, command->outputs_size});
+	enum open_output output = output_of(command, process);
+	return output == OUTPUT_OPENED || (output == OUTPUT_INHERITED && !processes_is_running(process->group));
+}
+
+static bool has_output_open(const struct command_processes *command, const struct process *process)
+{
+	return output_of(command, process) != OUTPUT_NOT_OPEN;
+}
+
+static bool has_no_output_open(const struct command_processes *command, const struct process *process)
+{
+	return is_in_session(command, process) && !has_output_open(command, process);
 }
 
 static bool is_in_own_group(const struct command_processes *command, const struct process *process)
@@ -201,13 +219,18 @@ static const char *describe_wait(struct command_processes *command)
 static const char *describe_kill(struct command_processes *command)
 {
 	char names[COMMAND_NAMES_SIZE];
-	if (!name_descendants(command, is_in_session, names))
-		return NULL;
-	snprintf(command->notice, sizeof command->notice,
-	         "clusterd: killing background processes that have no output open, so their work may be incomplete: "
-	         "%s\n",
-	         names);
-	return command->notice;
+	size_t size = 0;
+	if (name_descendants(command, has_output_open, names))
+		size += (size_t)snprintf(command->notice, sizeof command->notice,
+		                         "clusterd: killing background processes that have the output open; if they "
+		                         "write to it, it is incomplete, so let the script wait for them: %s\n",
+		                         names);
+	if (name_descendants(command, has_no_output_open, names))
+		size += (size_t)snprintf(command->notice + size, sizeof command->notice - size,
+		                         "clusterd: killing background processes that have no output open, so their "
+		                         "work may be incomplete: %s\n",
+		                         names);
+	return size != 0 ? command->notice : NULL;
 }
 
 const char *command_processes_update(struct command_processes *command)
@@ -250,53 +273,31 @@ static ino_t pipe_of(pid_t pid, int file)
 	return stat(path, &status) == 0 && S_ISFIFO(status.st_mode) ? status.st_ino : 0;
 }
 
-/* Whether the process runs a program that /etc/shells lists. */
-static bool is_shell(pid_t pid)
+/* Notes the processes that read the pipe `input`, and follows their standard output through a pipeline. A later member
+ * of a pipeline ends with its input, so it counts as a server only if it handles SIGTERM. */
+static void add_servers(struct command_processes *command, struct processes *below, ino_t input, bool is_first)
 {
-	char path[64];
-	struct stat program;
-	struct stat shell;
-	bool found = false;
-	snprintf(path, sizeof path, "/proc/%d/exe", (int)pid);
-	if (stat(path, &program) != 0)
-		return false;
-	for (const char *name; !found && (name = getusershell()) != NULL;)
-		found = stat(name, &shell) == 0 && shell.st_dev == program.st_dev && shell.st_ino == program.st_ino;
-	endusershell();
-	return found;
-}
-
-/* A shell runs no trap while it waits for a command, so it neither exits nor passes the signal on. A server with a
- * handler would lose its time to clean up. One without a handler loses nothing by waiting, and may end with its input. */
-static bool is_urgent(const struct processes *below, const struct process *server)
-{
-	const struct process *above = server;
-	for (size_t i = 0; i < below->count && (above = processes_find(below, above->parent)) != NULL; i++) {
-		if (!is_shell(above->pid))
-			return false;
+	for (struct process *process = below->all; input != 0 && process < below->all + below->count; process++) {
+		if (process->mark != 0 || !is_in_session(command, process) ||
+		    pipe_of(process->pid, STDIN_FILENO) != input)
+			continue;
+		process->mark = 1;
+		if (process->pid != command->pid && (is_first || process->handles_sigterm)) {
+			mem_grow(command->servers, command->server_capacity, command->server_count + 1);
+			command->servers[command->server_count++] = (struct command_server){
+				.pid = process->pid, .is_urgent = process->handles_sigterm};
+		}
+		add_servers(command, below, pipe_of(process->pid, STDOUT_FILENO), false);
 	}
-	return server->handles_sigterm;
 }
 
-/* The start of a pipeline may have ended with the requests, so the last member is known by its output. It ends with
- * its input, unless it waits for the signal. */
-void command_processes_find_servers(struct command_processes *command, ino_t requests)
+void command_processes_find_servers(struct command_processes *command, int requests)
 {
 	struct processes below = {0};
-	size_t capacity = 0;
-	ino_t replies = command->pid > 0 ? pipe_of(command->pid, STDOUT_FILENO) : 0;
 	descendants_list(&below);
-	for (const struct process *process = below.all; process < below.all + below.count; process++) {
-		ino_t input = is_other_in_session(command, process) ? pipe_of(process->pid, STDIN_FILENO) : 0;
-		if (input == 0)
-			continue;
-		struct command_server server = {.pid = process->pid, .is_urgent = is_urgent(&below, process)};
-		bool ends_pipeline = replies != 0 && pipe_of(process->pid, STDOUT_FILENO) == replies;
-		if (input != requests && !(ends_pipeline && server.is_urgent))
-			continue;
-		mem_grow(command->servers, capacity, command->server_count + 1);
-		command->servers[command->server_count++] = server;
-	}
+	for (size_t i = 0; i < below.count; i++)
+		below.all[i].mark = 0;
+	add_servers(command, &below, pipe_of(getpid(), requests), true);
 	processes_finish(&below);
 }
 
@@ -309,7 +310,8 @@ static struct command_server *find_server(const struct command_processes *comman
 	return NULL;
 }
 
-/* A server's children are left to it, as the command's are left to the command. */
+/* A server with a handler needs its time to clean up, and its parent may never pass the signal on. A server without one
+ * may still finish at the end of its input, so it is not signalled while the command or a server above it runs. */
 bool command_processes_stop_servers(struct command_processes *command)
 {
 	struct processes below = {0};

@@ -34,7 +34,7 @@ enum command_recipients {
 /* A process that can read the requests, from the standard input of a service's command or through a pipeline. */
 struct command_server {
 	pid_t pid;
-	bool is_urgent; /* It handles SIGTERM, and only shells are above it. */
+	bool is_urgent; /* It handles SIGTERM, so it gets that signal right after the command. */
 	bool is_signalled;
 };
 
@@ -57,7 +57,8 @@ struct command_processes {
 	size_t outputs_size;
 	struct command_server *servers;
 	size_t server_count;
-	char notice[COMMAND_NAMES_SIZE + 128];
+	size_t server_capacity;
+	char notice[2 * (COMMAND_NAMES_SIZE + 160)];
 };
 
 /* `group` and `session` are those in which the command starts. Each is `pid` if the command is its leader. */
@@ -68,8 +69,8 @@ void command_processes_await_writers(struct command_processes *command, const ch
 void command_processes_await(struct command_processes *command, enum command_awaited awaited);
 
 /* Collects the children that have ended, and looks for awaited processes. Call it after SIGCHLD, and whenever the
- * timeout is not -1. Returns a line for the step's log, or NULL. Under AWAITS_WRITERS, one line names the processes for
- * which the wait begins, and one names those of the session that are not awaited, which the caller then kills. */
+ * timeout is not -1. Returns text for the step's log, or NULL. Under AWAITS_WRITERS, that text names the processes for
+ * which the wait begins, or the processes of the session that are not awaited, which the caller then kills. */
 const char *command_processes_update(struct command_processes *command);
 /* Milliseconds until the next update, or -1. No signal reports that a process has left a group or closed a file. */
 int command_processes_timeout(const struct command_processes *command);
@@ -80,10 +81,10 @@ bool command_processes_groups_remain(const struct command_processes *command);
 /* Lists the processes, of any session, that TO_GROUPS does not reach. Returns false if there are none. */
 bool command_processes_name_outsiders(const struct command_processes *command, char ret_names[COMMAND_NAMES_SIZE]);
 
-/* Notes the other processes of the session whose standard input is the pipe with the inode `requests`, and the urgent ones
- * that read another pipe and write the replies. Call it before
- * the command is signalled, so that a process which the command starts for its clean-up does not count. */
-void command_processes_find_servers(struct command_processes *command, ino_t requests);
+/* Notes the servers below the command. `requests` is the caller's descriptor of the pipe that carries the requests. Call
+ * this before that pipe is closed, while a pipeline is still whole, and before the command is signalled, so that a
+ * process which the command starts for its clean-up does not count. */
+void command_processes_find_servers(struct command_processes *command, int requests);
 /* Sends SIGTERM once to each urgent server, and after the command's exit to each that is not the child of another.
  * Returns whether the command or a server is running. */
 bool command_processes_stop_servers(struct command_processes *command);

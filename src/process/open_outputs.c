@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <limits.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,35 +44,56 @@ static bool is_output(const char *file, const char *directory, struct slice outp
 	return false;
 }
 
-/* In a container, root usually lacks CAP_SYS_PTRACE, and may read the links of another user only as that user. */
-static void read_link(int directory, const char *name, const struct stat *link, char ret_file[PATH_MAX])
+/* Returns the flags with which a descriptor was opened, or 0 if Linux does not show them. */
+static unsigned long flags_of(int directory, const char *name)
+{
+	char path[NAME_MAX + 16];
+	char text[128] = "";
+	snprintf(path, sizeof path, "../fdinfo/%s", name);
+	int file = openat(directory, path, O_RDONLY | O_CLOEXEC);
+	if (file < 0)
+		return 0;
+	const char *flags = read(file, text, sizeof text - 1) > 0 ? strstr(text, "flags:") : NULL;
+	close(file);
+	return flags != NULL ? strtoul(flags + strlen("flags:"), NULL, 8) : 0;
+}
+
+/* Reads the path of a descriptor's file, and returns the descriptor's flags. In a container, root usually lacks
+ * CAP_SYS_PTRACE, and may read the descriptors of another user only as that user. */
+static unsigned long read_descriptor(int directory, const char *name, const struct stat *link, char ret_file[PATH_MAX])
 {
 	ssize_t size = readlinkat(directory, name, ret_file, PATH_MAX - 1);
-	if (size < 0 && errno == EACCES && geteuid() == 0 && link->st_uid != 0) {
+	bool changes_user = size < 0 && errno == EACCES && geteuid() == 0 && link->st_uid != 0;
+	if (changes_user) {
 		setfsgid(link->st_gid);
 		setfsuid(link->st_uid);
 		size = readlinkat(directory, name, ret_file, PATH_MAX - 1);
+	}
+	unsigned long flags = flags_of(directory, name);
+	if (changes_user) {
 		setfsuid(0);
 		setfsgid(getegid());
 	}
 	ret_file[size > 0 ? size : 0] = '\0';
+	return flags;
 }
 
-bool open_outputs_has_any(pid_t pid, const char *directory, struct slice outputs)
+enum open_output open_outputs_find(pid_t pid, const char *directory, struct slice outputs)
 {
 	char file[PATH_MAX];
 	struct stat link;
-	bool found = false;
+	enum open_output found = OUTPUT_NOT_OPEN;
 	snprintf(file, sizeof file, "/proc/%d/fd", (int)pid);
 	DIR *list = opendir(file);
 	if (list == NULL)
-		return false;
-	for (struct dirent *entry; !found && (entry = readdir(list)) != NULL;) {
+		return found;
+	for (struct dirent *entry; found != OUTPUT_OPENED && (entry = readdir(list)) != NULL;) {
 		if (fstatat(dirfd(list), entry->d_name, &link, AT_SYMLINK_NOFOLLOW) != 0 ||
 		    (link.st_mode & S_IWUSR) == 0)
 			continue;
-		read_link(dirfd(list), entry->d_name, &link, file);
-		found = file[0] == '/' && is_output(file, directory, outputs) && access(file, F_OK) == 0;
+		unsigned long flags = read_descriptor(dirfd(list), entry->d_name, &link, file);
+		if (file[0] == '/' && is_output(file, directory, outputs) && access(file, F_OK) == 0)
+			found = (flags & OPEN_OUTPUTS_STDOUT_FLAG) != 0 ? OUTPUT_INHERITED : OUTPUT_OPENED;
 	}
 	closedir(list);
 	return found;

@@ -52,6 +52,12 @@ static bool read_process(pid_t pid, struct process *ret_process)
 	return true;
 }
 
+bool processes_is_running(pid_t pid)
+{
+	struct process process;
+	return read_process(pid, &process) && !process.has_ended;
+}
+
 static int order_by_pid(const void *left, const void *right)
 {
 	pid_t a = ((const struct process *)left)->pid;

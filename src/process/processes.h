@@ -31,6 +31,8 @@ struct processes {
 
 /* Lists them anew; none when /proc cannot be read. */
 void processes_list(struct processes *processes);
+/* Reads the current state of one process, without a list. */
+bool processes_is_running(pid_t pid);
 /* NULL: it is not in the list. */
 struct process *processes_find(const struct processes *processes, pid_t pid);
 void processes_finish(struct processes *processes);

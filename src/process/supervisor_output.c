@@ -5,6 +5,7 @@
 #include "base/mask.h"
 #include "base/memory.h"
 #include "os/clock.h"
+#include "process/open_outputs.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -114,7 +115,7 @@ int output_redirect(int take_end, const char *path)
 	if (path == NULL || take_end < 0)
 		return take_end;
 	close(take_end);
-	return open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+	return open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | OPEN_OUTPUTS_STDOUT_FLAG);
 }
 
 bool output_take(struct output *output)

@@ -8,6 +8,7 @@ import os
 import re
 import shlex
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -27,6 +28,9 @@ trap 'echo >>signals; [ -n "$STUBBORN" ] || { echo last >&3; exit 0; }' TERM
 touch began
 while [ -e began ] && [ ! -e release ]; do sleep 0.1 9>&- 3>&- & wait $!; done
 """
+# This wrapper is no shell, and neither exits nor passes SIGTERM on.
+WRAPPER = shlex.join([sys.executable, "-c", "import signal, subprocess, sys; signal.signal(15, lambda *_: None); "
+                      "sys.exit(subprocess.call(sys.argv[1:], close_fds=False))"])
 # This program exits while a background process still has to write the output.
 WRITER = """exec 4>made; { sleep "$1"; echo late >&4; } & """
 
@@ -56,6 +60,7 @@ TABLE = {
     "shell_trap": Row("trap : TERM; timeout 300 {}; true", "killed", "ends", "awaited", "server", True),
     "two_shells_trap": Row("trap : TERM; ({}; true); true", "ends", "ends", "ends", "server", True),
     "pipeline_trap": Row("trap : TERM; cat | cat | {}", "ends", "ends", "ends", "server", True),
+    "wrapper": Row(f"exec {WRAPPER} {{}}", "ends", "ends", "ends", "server", True),
     "job_control": Row("set -m; {} & wait", "killed", "ends", "awaited", "server", True),
     # The command of a task or a step already leads a session, so setsid forks there.
     "setsid": Row("exec setsid --wait {}", "killed", "ends", "ends", "server", False),
@@ -178,6 +183,16 @@ class CommandProcesses(FileTest):
         process.wait(30 * SLOWNESS)
         self.assertTrue((directory / "saved").exists())
 
+    def test_announce_lets_a_helper_with_a_handler_finish(self):
+        helper = "trap 'exit 1' TERM; touch $0/ready; cat >$0/part; sleep 0.5; mv $0/part $0/log"
+        row = TABLE["plain"]._replace(command=f"exec {{}} 3> >({helper})")
+        directory, command = self.command("helper", row, SERVER)
+        process = self.clusterctl("service", "announce", "helper", "--grace", "1h", "--", *command)
+        until(lambda: (directory / "began").exists() and (directory / "ready").exists())
+        process.terminate()
+        process.wait(30 * SLOWNESS)
+        self.assertEqual((directory / "log").read_text(), "last\n")
+
     def test_announce_ends_after_a_crash_whatever_remains(self):
         row = TABLE["plain"]._replace(
             command="STUBBORN=1 {} >/dev/null & until [ -e $0/began ]; do sleep 0.1; done; exit 3")
@@ -226,6 +241,24 @@ class CommandProcesses(FileTest):
             self.assertRegex(log, r"killing background processes.*timeout \(\d+\)", name)
             if row.step_waits:
                 self.assertRegex(log, r"waiting for its background processes: .*bash \(\d+\)", name)
+        self.run_steps_with_standard_output(settings)
+
+    def run_steps_with_standard_output(self, settings):
+        """The monitor only inherits the output. One writer is left behind by `timeout`, and one opens the output."""
+        monitor = "timeout 300 sh -c 'touch began; sleep 300' & until [ -e began ]; do sleep 0.1; done; "
+        writers = {"Orphan": "timeout 300 sh -c '(sleep 0.8; echo late) &'; true",
+                   "Named": "timeout 300 sh -c 'exec >>made; touch open; sleep 0.8; echo late' & "
+                            "until [ -e open ]; do sleep 0.1; done"}
+        (self.root / "stdout.flow").write_text("import File" + "".join(f"""
+            process {name}() -> File {{ exec = {json.dumps(["sh", "-c", monitor + writer])}  stdout = file
+              output = "made"  retries = 0  timeout = {10 * SLOWNESS}s  {settings} }}
+            workflow Run{name}() -> File {{ {name}() }}""" for name, writer in writers.items()))
+        self.run_ok("process", "register", "stdout.flow")
+        for instance in [self.node.post(f"/v1/workflows/Run{name}/start", {})["id"] for name in writers]:
+            self.assertEqual(self.node.get(f"/v1/instances/{instance}?wait=50s")["result"]["size"], len("late\n"))
+            log = self.run_ok("workflow", "logs", instance)
+            self.assertRegex(log, r"killing background processes that have the output open.*timeout \(\d+\)")
+            self.assertNotIn("no output open", log)
 
     def test_step(self):
         self.run_steps("")

@@ -87,11 +87,12 @@ static bool send_stop(struct command_processes *command, int number, enum comman
 	return sent;
 }
 
-static void stop_service(struct command_processes *command, struct stop *stop, ino_t requests, msec left)
+static void stop_service(struct command_processes *command, struct stop *stop, int requests, msec left)
 {
 	stop->ends_at = monotonic_ms() + left;
 	stop->rest_at = stop->ends_at - left / 5;
 	command_processes_find_servers(command, requests);
+	close(requests);
 	command_processes_await(command, AWAITS_SESSION);
 	send_stop(command, SIGTERM, TO_COMMAND);
 }
@@ -201,7 +202,10 @@ static void be_guard(pid_t parent, guard_become *become, const void *context, st
 	pid_t pid = start_command(become, context);
 	if (pid < 0)
 		_exit(126); /* as shells say that something cannot be executed */
-	close_range(STDERR_FILENO + 1, ~0u, 0); /* connections are the parent's */
+	int last_kept = STDERR_FILENO;
+	if (options.requests > last_kept)
+		options.requests = dup2(options.requests, ++last_kept);
+	close_range((unsigned)last_kept + 1, ~0u, 0); /* connections are the parent's */
 	command_processes_init(&command, pid, getpid(), getsid(0));
 	watch_over(&command, &options);
 	if (command.pid != 0)

@@ -17,9 +17,9 @@ typedef void guard_become(const void *context);
 struct guard_options {
 	bool in_front;   /* of the terminal, at once; otherwise when the command asks for it */
 	int killed_code; /* the exit code if a signal ends the command; 0: 128 and that signal */
-	/* The inode of the pipe that carries a service's requests to the command, or 0. With one, the guard outlives the
-	 * command while that has left processes, until guard_stop_service. */
-	ino_t requests;
+	/* The writing end of the pipe that carries a service's requests to the command, or 0. The guard keeps a copy open
+	 * until guard_stop_service, and until then outlives the command while that has left processes. */
+	int requests;
 	/* A signal to the guard's group misses the processes in other groups. The guard names those on standard error when
 	 * the signal's recipients have ended, or after this time. */
 	msec outsiders_after;

@@ -10,7 +10,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/ioctl.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -55,13 +54,11 @@ static void close_if_open(int descriptor)
 	errno = failure;
 }
 
-static struct guard_options options_of(const struct producer *producer, int input)
+static struct guard_options options_of(const struct producer *producer, int requests)
 {
-	struct stat requests = {0};
 	if (!producer->takes_requests)
 		return (struct guard_options){.outsiders_after = producer->grace / 2, .stops_outsiders = true};
-	fstat(input, &requests);
-	return (struct guard_options){.killed_code = EXIT_FAILED, .requests = requests.st_ino};
+	return (struct guard_options){.killed_code = EXIT_FAILED, .requests = requests};
 }
 
 bool producer_start(struct producer *producer)
@@ -72,7 +69,7 @@ bool producer_start(struct producer *producer)
 	signal(SIGTTOU, SIG_IGN); /* The command gets the terminal if it reads from it. */
 	if (pipe2(out, O_CLOEXEC) == 0 && (!producer->takes_requests || pipe2(in, O_CLOEXEC) == 0))
 		guard = guard_start(become, &(struct launch){producer->command, in[0], out[1]},
-		                    options_of(producer, in[0]));
+		                    options_of(producer, in[1]));
 	producer->watch = guard > 0 ? (int)syscall(SYS_pidfd_open, guard, 0) : -1;
 	close_if_open(in[0]);
 	close_if_open(out[1]);
