@@ -85,11 +85,12 @@ static void stepped(struct work *work)
 {
 	struct handover *handover = work->context;
 	struct store *store = work->store;
+	/* A peer that has answered the comparison is alive, so its pages get the time that a slow link needs. */
+	int timeout_ms = handover->offer.phase == OFFER_PUSHING ? store_slow_timeout(store) : (int)store->timeout_ms;
 	if (work->error.code != 0 || work->output.size == 0) {
 		end_peer(handover, &work->error);
 	} else if (clusterd_rpc_call(store->extension, current_peer(handover), REPLICA_SERVICE, REPLICA_METHOD,
-	                             work->output.data, work->output.size, (int)store->timeout_ms, replied,
-	                             handover) == 0) {
+	                             work->output.data, work->output.size, timeout_ms, replied, handover) == 0) {
 		clusterd_error_set(&work->error, CLUSTERD_ERR_CLOSED, "the store is stopping");
 		end_peer(handover, &work->error);
 	}

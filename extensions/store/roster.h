@@ -27,6 +27,7 @@ struct member {
 	bool greeting;
 	bool pulling; /* A round with it has begun since it started or returned. */
 	bool pulled;  /* Such a round has completed, and no later one has broken off. */
+	bool is_slow; /* The last round with it ended because a page did not arrive in time. */
 	bool has_clock;
 	bool tells_clock;        /* in greetings; otherwise the timestamps of its messages stand for its wall clock */
 	int64_t clock_offset_ms; /* its wall clock minus this node's monotonic clock */

@@ -2,11 +2,13 @@
  * quorum. This file starts and stops it, moves disk work to the worker thread, and runs anti-entropy on a timer. */
 #include "store.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
+#define SLOW_FACTOR 16 /* With the default timeout, a page of 1 MB then needs 100 kbit/s. */
 #define REQUESTS_MAX 1024
 #define REQUEST_BYTES_MAX (64u << 20)
 #define LOG_INTERVAL_MS 60000
@@ -186,8 +188,24 @@ static void handle_peer(void *context, const struct clusterd_rpc_message *messag
 
 /* Anti-entropy: after each interval, purge tombstones and pull from a live node. */
 
+int store_slow_timeout(const struct store *store)
+{
+	return store->timeout_ms < INT_MAX / SLOW_FACTOR ? (int)store->timeout_ms * SLOW_FACTOR : INT_MAX;
+}
+
+/* Smaller pages would not help on a slow link, because one value can be half a page. The longer wait is only for a peer
+ * that answered in its last round, since no other peer is pulled meanwhile. */
+static int round_timeout(struct store *store)
+{
+	const struct member *peer = roster_find(&store->roster, store->peer);
+	return peer != NULL && peer->is_slow ? store_slow_timeout(store) : (int)store->timeout_ms;
+}
+
 static void end_round(struct store *store, const struct clusterd_error *error)
 {
+	struct member *peer = roster_find(&store->roster, store->peer);
+	if (peer != NULL)
+		peer->is_slow = error->code == CLUSTERD_ERR_TIMEOUT && store->round.phase > ROUND_COMPARING;
 	store_warn(store, "anti-entropy", error);
 	bool complete = error->code == 0 && store->round.phase == ROUND_COMPLETE;
 	if (complete) {
@@ -232,7 +250,7 @@ static void round_stepped(struct work *work)
 		end_round(store, &work->error);
 	else
 		clusterd_rpc_call(store->extension, store->peer, REPLICA_SERVICE, REPLICA_METHOD, work->output.data,
-		                  work->output.size, (int)store->timeout_ms, peer_replied, store);
+		                  work->output.size, round_timeout(store), peer_replied, store);
 	work_destroy(work);
 }
 

@@ -93,6 +93,8 @@ void store_serve(struct store *store, const struct clusterd_rpc_message *message
 
 char *store_path(const struct store *store, const char *name); /* of a file in the store's directory, for free */
 uint32_t store_random(const struct store *store);
+/* Returns the time that a full page may take on a slow link, in milliseconds. */
+int store_slow_timeout(const struct store *store);
 /* Logs a failure of a background activity, unless it was logged recently. */
 void store_warn(struct store *store, const char *activity, const struct clusterd_error *error);
 /* Whether this error of a call to another node shows that it does not run the store. */

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Two replicas that keep up with each other are not whole while they fail to fetch the writes of a third.
+# Rounds and handovers still succeed on a link on which a page takes longer than the timeout.
 if [ -z "${IN_OWN_NETWORK:-}" ]; then
 	unshare --net tc qdisc add dev lo root tbf rate 1mbit burst 16k latency 50ms || exit 77
 	IN_OWN_NETWORK=1 exec unshare --net bash "$0" "$@"
@@ -33,7 +34,15 @@ for key in 1 2 3 4; do must of c store put sensors $key "$(head -c 75000 /dev/ur
 until_true "a round that times out leaves a replica behind" after_rounds store_is "1 3 a (behind), b (behind), c"
 has "so the writer may not be lost" "$(of a copies | grep '^c ' | xargs)" "c alive no has the last copy of: store"
 
+pullers=(a)
+until_true "a replica catches up on the slow link" after_rounds of a store get sensors 4
+pullers=(a b)
 must tc qdisc del dev lo root
 until_true "the replicas catch up on a fast link" after_rounds store_is "3 3 a, b, c"
 same "and have the writes" "$(of b store get sensors 1 2 3 4 -o jsonl | wc -l)" 4
+
+for key in 5 6; do must of c store put sensors $key "$(head -c 75000 /dev/urandom | base64 -w 0)"; done
+must tc qdisc add dev lo root tbf rate 1mbit burst 16k latency 50ms
+must of c rpc call store handover "" --timeout 60s
+same "a handover crosses the slow link" "$(of b store get sensors 5 6 -o jsonl | wc -l)" 2
 finish
