@@ -1,5 +1,5 @@
-/* Knows how complete this replica is, which the node reads from the metrics `copy_state` and `copy_missing`. The replica serves
- * requests in every state.
+/* This file finds out how complete this replica is. The node reads that from the metrics `copy_state` and
+ * `copy_missing`. The replica serves requests in every state.
  *
  * A write may be on any one replica, so this replica is whole only if it has pulled from every running peer since either of
  * them started or returned, or since a round between them broke off, and if its rounds keep up. Otherwise it is behind.
@@ -98,7 +98,7 @@ static int state_of(const struct store *store)
 	return lags || copy_state_unpulled(store) > 0 || !knows_members(store) ? STATE_BEHIND : STATE_WHOLE;
 }
 
-/* Each peer has an equal share. */
+/* Estimates how much of the first copy is missing, in millionths. Each peer counts for an equal share. */
 static int64_t millionths_missing(const struct store *store)
 {
 	const struct member *peer = roster_find(&store->roster, store->peer);
@@ -127,7 +127,7 @@ void copy_state_report(struct store *store)
 
 /* ---- The catalog's record ---- */
 
-/* The record can change later, when an operator forgets the last whole replica. */
+/* The catalog's record of this replica can change later, when an operator forgets the last whole replica. */
 static void record_read(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct store *store = context;
@@ -192,7 +192,7 @@ void copy_state_handle_question(struct store *store, const struct clusterd_rpc_m
 	clusterd_rpc_reply(store->extension, message->call, store->copy.fill == FILL_DONE ? "1" : "0", 1);
 }
 
-/* A replica of a release before 0.10 does not know the question, and counts as filled. */
+/* A peer of a release before 0.10 cannot say whether it is filled, so it counts as filled. */
 static void peer_answered(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error)
 {
 	struct copy_state *copy = &((struct store *)context)->copy;
@@ -201,7 +201,7 @@ static void peer_answered(void *context, const struct clusterd_rpc_message *repl
 	                                     : error->code == CLUSTERD_ERR_VERSION;
 }
 
-/* The question precedes the round's first request, so the peer was filled for all of the round. */
+/* The peer is asked whether it is filled before the round's first request, so a yes holds for the whole round. */
 void copy_state_round_begins(struct store *store)
 {
 	roster_find(&store->roster, store->peer)->pulling = true;
@@ -230,8 +230,8 @@ void copy_state_round_ends(struct store *store, bool complete, const struct clus
 		copy->has_source |= copy->peer_is_filled;
 		copy->current_as_of_ms = copy->round_began_ms;
 	} else if (peer != NULL && (error->code == CLUSTERD_ERR_TIMEOUT || store->round.phase > ROUND_COMPARING)) {
-		peer->pulled =
-			false; /* Rounds with the other peers may succeed, although none of them has its writes. */
+		/* Rounds with the other peers may succeed, although none of them has this peer's writes. */
+		peer->pulled = false;
 	}
 	clusterd_rpc_cancel(store->extension, copy->question);
 	copy->question = 0;

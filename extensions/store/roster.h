@@ -25,9 +25,9 @@ struct member {
 	bool without_store; /* according to its last answer */
 	bool greeted;       /* it has answered since it started */
 	bool greeting;
-	bool pulling; /* A round with it has begun since it started or returned. */
+	bool pulling; /* A round with this member has begun since the member started or returned. */
 	bool pulled;  /* Such a round has completed, and no later one has broken off. */
-	bool is_slow; /* The last round with it ended because a page did not arrive in time. */
+	bool is_slow; /* The last round with this member ended because a page did not arrive in time. */
 	bool has_clock;
 	bool tells_clock;        /* in greetings; otherwise the timestamps of its messages stand for its wall clock */
 	int64_t clock_offset_ms; /* its wall clock minus this node's monotonic clock */
@@ -50,14 +50,14 @@ struct member *roster_find(const struct roster *roster, uint64_t id);
 bool member_is_replica(const struct member *member);
 /* Whether levels count the member: it is a replica, or it may be one and has not been asked yet. */
 bool roster_counts(const struct roster *roster, const struct member *member);
-/* Whether it is another replica that can be asked now, as far as this one knows. */
+/* Returns whether the member is another replica that can be asked now, as far as this replica knows. */
 bool roster_is_peer(const struct roster *roster, const struct member *member);
 /* Whether a majority of the replicas, and at least one other, have about the same time as this node. */
 bool roster_confirms_clock(const struct roster *roster);
 
 /* Takes over what gossip knows. */
 void roster_refresh(struct roster *roster);
-/* Takes the arguments of a callback of clusterd_member_watch_create. */
+/* Updates the roster after a change of membership. The arguments are those of a member watch's callback. */
 void roster_member_changed(struct roster *roster, const struct clusterd_member *member,
                            const struct clusterd_error *error);
 /* Notes whether a member runs the store. A replica that does not is still a replica, because it keeps its file. */

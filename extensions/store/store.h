@@ -18,17 +18,17 @@ struct backup {
 	int64_t used_ms;
 };
 
-/* See copy_state.c. */
+/* This tracks how complete the replica is; see copy_state.c. */
 struct copy_state {
 	enum { FILL_DONE, FILL_COPYING, FILL_UNDECIDED } fill;
 	struct clusterd_timer *timer;
 	int64_t pause_ms;
-	struct clusterd_request *query; /* It reads the catalog's record. */
+	struct clusterd_request *query; /* This query reads the catalog's record of the replica. */
 	uint64_t question;              /* This call asks the round's peer whether it is filled. */
 	bool peer_is_filled;
 	bool has_source;        /* A round with a filled peer has completed. */
-	uint32_t buckets_left;  /* The current round has yet to go through this many. */
-	int64_t round_began_ms; /* These two are on the monotonic clock. */
+	uint32_t buckets_left;  /* The current round has yet to go through this many buckets. */
+	int64_t round_began_ms; /* This time and the next are on the monotonic clock. */
 	int64_t current_as_of_ms;
 };
 
@@ -46,8 +46,8 @@ struct store {
 	struct clusterd_timer *timer;
 	struct round round;
 	bool round_failed;
-	bool is_pausing; /* between two rounds */
-	uint64_t peer;   /* of the current or last round */
+	bool is_pausing; /* One round has ended, and the next has not begun. */
+	uint64_t peer;   /* The current or last round pulls from this node. */
 	int64_t rounds;
 	int64_t sync_bytes;
 	int logged_code; /* of the last failure in the log */
@@ -112,13 +112,14 @@ void store_save_roster(struct store *store);
 void store_check_clock(struct store *store);
 
 /* copy_state.c */
-void copy_state_start(struct store *store); /* before any other work is queued */
-void copy_state_begin(struct store *store); /* before the work that empties the replica is queued */
+void copy_state_start(struct store *store); /* Call it before any other work is queued. */
+void copy_state_begin(struct store *store); /* Call it before the work that empties the replica is queued. */
 void copy_state_report(struct store *store);
-size_t copy_state_unpulled(const struct store *store); /* the peers that this replica has yet to pull from */
+/* Returns the number of peers that this replica has yet to pull from. */
+size_t copy_state_unpulled(const struct store *store);
 void copy_state_handle_question(struct store *store, const struct clusterd_rpc_message *message);
 void copy_state_round_begins(struct store *store);
-void copy_state_round_advances(struct store *store); /* while no work item uses the round */
+void copy_state_round_advances(struct store *store); /* Call it only while no work item uses the round. */
 void copy_state_round_ends(struct store *store, bool complete, const struct clusterd_error *error);
 
 /* handover.c */

@@ -217,7 +217,7 @@ struct backup_snapshots backup_select(struct backup *backup, const struct backup
 /* Leaves only the backup `last`, and the earlier ones in its history. */
 void backup_narrow(struct backup *backup, struct backup_snapshots *snapshots, const struct backup_snapshot **last);
 void backup_warn_of_others(const struct backup_snapshots *snapshots, const char *origin, const char *history);
-/* Warns once if the newest backup of `origin` is dated in the future, and names the newest that is not. */
+/* Warns once if the newest backup of `origin` is dated in the future, and names the newest backup with a past date. */
 void backup_warn_of_future(const struct backup_snapshots *snapshots, const char *origin);
 bool backup_is_in_history(const struct backup_snapshot *one, const char *history);
 
@@ -263,7 +263,8 @@ int backup_save_files(struct backup *backup); /* fills BACKUP_FILES_DIRECTORY fo
 
 /* ---- save_store.c ---- */
 
-int backup_save_store(struct backup *backup); /* as BACKUP_STORE in the stage, if the cluster has a store */
+/* Saves a replica as BACKUP_STORE in the staging directory, if the cluster has a store. */
+int backup_save_store(struct backup *backup);
 
 /* ---- cluster_download.c ---- */
 

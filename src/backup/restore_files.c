@@ -20,8 +20,8 @@
 enum progress { LOST, STOPS_RESTIC, BACK };
 
 struct restoring {
-	struct file_ids lost;    /* by hash */
-	enum progress *progress; /* of each of them */
+	struct file_ids lost;    /* The lost files are sorted by hash. */
+	enum progress *progress; /* This array has one entry for each lost file. */
 	size_t left;
 	char *piece;
 	const struct backup_snapshot *source;

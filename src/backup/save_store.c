@@ -22,7 +22,7 @@ static int call_service(struct backup *backup, const char *node, const char *ser
 	return code;
 }
 
-/* A reply is terminated, so the number ends within it. */
+/* A reply ends with a NUL, so reading the netstring's length cannot run past the reply. */
 static bool take_netstring(struct slice *rest, struct slice *ret_text)
 {
 	char *colon;
@@ -61,7 +61,8 @@ static bool lists_store(struct backup *backup, struct slice extensions)
 	return found;
 }
 
-/* The copies of the store in the inventory. A leader before release 0.10 has no inventory, so the list is then empty. */
+/* Lists the store's copies from the inventory. A leader before release 0.10 has no inventory, so the list is then
+ * empty. */
 static int list_copies(struct backup *backup, struct slice *ret_copies)
 {
 	Clusterd__Wire__ListCopies body = CLUSTERD__WIRE__LIST_COPIES__INIT;

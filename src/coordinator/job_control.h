@@ -51,7 +51,9 @@ enum job_action {
 	JOB_ACTION_RETRY_LATEST, /* as JOB_ACTION_RETRY */
 	JOB_ACTION_SET_PRIORITY, /* `job`; `task` is the priority */
 	/* Since version 11. */
-	JOB_ACTION_SET_REPLICA, /* of the store: `node`, `node_name`, and as `task` its enum replica_record */
+	/* This records the state of a replica of the store. `node` and `node_name` identify its member, and `task`
+	 * holds an enum replica_record. */
+	JOB_ACTION_SET_REPLICA,
 	JOB_ACTION_END,
 };
 

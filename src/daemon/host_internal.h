@@ -76,7 +76,7 @@ struct host {
 	msec next_pool_review;
 	bool had_full_pool; /* at the last one */
 	msec next_store_look;
-	bool has_store_file; /* at the last one */
+	bool has_store_file; /* The file of a store replica was on the disk when the host last looked. */
 	struct zones *zones;
 	struct extensions *extensions;
 	struct node *node;
@@ -177,7 +177,8 @@ enum isolation_level host_isolation_level(const struct host *host); /* tries the
 
 /* host_faults.c */
 void host_review_faults(struct host *host);
-void host_report_copies(struct host *host); /* before each turn of the node */
+/* Tells the node the state of its own copies. Call it before each turn of the node. */
+void host_report_copies(struct host *host);
 void host_protect_disk(void *context); /* the callback of protect_timer */
 void host_faults_status(const struct host *host, struct buffer *out);
 void host_announce_damage(struct host *host); /* after the loop has stopped, if that was the reason */

@@ -18,7 +18,7 @@ static const int fatal_signals[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SI
 #define FATAL_COUNT (sizeof fatal_signals / sizeof fatal_signals[0])
 
 static struct sigaction earlier_actions[NSIG];
-static pid_t node_pid; /* 0: the handler is not installed */
+static pid_t node_pid; /* This is 0 until the signal handler is installed. */
 static _Thread_local const struct clusterd_extension *running;
 
 static void report(const struct clusterd_extension *extension, int number)

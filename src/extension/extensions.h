@@ -45,7 +45,7 @@ void extensions_request(struct extensions *extensions, uint64_t connection, uint
 bool extensions_have_failed(const struct extensions *extensions);
 bool extensions_is_loaded(const struct extensions *extensions, const char *name); /* or has failed to load */
 bool extensions_is_running(const struct extensions *extensions, const char *name);
-/* The value that a running extension has set with clusterd_extension_metric, or 0. */
+/* Returns the value that a running extension has set with clusterd_extension_metric, or 0. */
 int64_t extensions_metric(const struct extensions *extensions, const char *name, const char *metric);
 /* Appends the RPC counters and the extensions' metrics to the JSON object of `status`. */
 void extensions_status(struct extensions *extensions, struct buffer *out);

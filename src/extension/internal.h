@@ -48,10 +48,10 @@ struct clusterd_extension {
 	char *directory;
 	struct buffer options; /* key, NUL, value, NUL, … */
 	uint32_t open_calls;
-	char *crash_record; /* its path; NULL for the node's own service */
-	int early_crashes;  /* the consecutive ones before this start */
+	char *crash_record; /* This is the path of the crash record, or NULL for the node's own service. */
+	int early_crashes;  /* The extension had this many consecutive early crashes before this start. */
 	msec started_at;
-	void *worker_stack; /* for the signal handler on its worker thread */
+	void *worker_stack; /* The signal handler runs on this stack in the extension's worker thread. */
 
 	LIST_HEAD(, clusterd_timer) timers;
 	LIST_HEAD(, clusterd_io) watches;
@@ -120,8 +120,10 @@ struct extensions {
 		statement;                                                          \
 		crashes_leave(outer_);                                              \
 	} while (0)
-void crashes_watch(struct clusterd_extension *extension);        /* on the loop, before its library is opened */
-void crashes_watch_worker(struct clusterd_extension *extension); /* on its worker thread, before each job */
+/* Call it on the event loop, before the extension's library is opened. */
+void crashes_watch(struct clusterd_extension *extension);
+/* Call it on the extension's worker thread, before each job. */
+void crashes_watch_worker(struct clusterd_extension *extension);
 const struct clusterd_extension *crashes_enter(const struct clusterd_extension *extension);
 void crashes_leave(const struct clusterd_extension *outer);
 int crashes_read(const char *record); /* Returns the number in a crash record, or -1 if there is no record. */

@@ -567,15 +567,15 @@ struct log_position node_log_position(const struct node *node);
 void node_set_input_room(struct node *node, uint64_t bytes);
 /* Every second while a call waits for a file from another node. */
 void node_fetches_inputs(struct node *node, uint64_t instance, uint32_t ref);
-/* What only the host knows of this node's copies of the cluster's data. It reports them before each turn. */
+/* Only the host knows these facts about this node's copies of the cluster's data. It reports them before each turn. */
 struct own_copies {
 	enum replica_report store;
-	uint64_t store_missing; /* The millionths of the store that its first copy still lacks. */
+	uint64_t store_missing; /* The replica's first copy still lacks this many millionths of the store. */
 	bool has_files;
 };
 void node_set_own_copies(struct node *node, struct own_copies own);
-/* A server has the vote that it is due and its stored files, and a new replica of the store has its first copy. `status --wait`
- * waits for this. */
+/* Returns whether a server has its vote and its stored files, and a new replica of the store has its first copy.
+ * `status --wait` waits for this. */
 bool node_has_joined(const struct node *node);
 size_t node_voters(const struct node *node, bool with_self, uint64_t ret_ids[RAFT_MEMBERS_MAX]); /* their number */
 /* Calls `each` for every member that has not left, this node included. */

@@ -36,8 +36,9 @@ struct child_options {
 	struct child_limits limits;
 	bool no_core_dumps;             /* of the shim and all below it, because `env` has secrets */
 	bool expendable;                /* as in struct launch */
-	bool awaits_group;              /* see AWAITS_WRITERS */
-	struct slice outputs;           /* for that, a list of open_outputs.h */
+	/* The command's group and the writers of its outputs are awaited; see AWAITS_WRITERS. */
+	bool awaits_group;
+	struct slice outputs;           /* These are the declared outputs, in the format of open_outputs.h. */
 	bool terminal;                  /* the first descriptor is the socket of process/terminal.h */
 	bool without_group;             /* no control group, even where one is allowed: the tree of processes must do */
 };

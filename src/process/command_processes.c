@@ -17,7 +17,7 @@
 #define LOOK_MS 100
 /* The list of processes is not taken in one moment, so one look can miss a writer that has just been forked. */
 #define EMPTY_LOOKS 2
-#define NAMES_MAX 6 /* So many fit in COMMAND_NAMES_SIZE. */
+#define NAMES_MAX 6 /* This many names of processes fit in COMMAND_NAMES_SIZE. */
 
 void command_processes_init(struct command_processes *command, pid_t pid, pid_t group, pid_t session)
 {

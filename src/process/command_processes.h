@@ -14,24 +14,27 @@
 
 #define COMMAND_NAMES_SIZE 256
 
-/* The processes that must end besides the command's own. */
+/* This selects the processes that must end besides the command's own. */
 enum command_awaited {
 	AWAITS_NOTHING,
-	AWAITS_WRITERS, /* after a success: its group, and those in its session that write a declared output */
-	AWAITS_GROUP,   /* the group in which it was started */
-	AWAITS_SESSION, /* all that it has started, except those that have a session of their own */
+	/* After a success, the command's group must end, and so must the writers of declared outputs in its session. */
+	AWAITS_WRITERS,
+	AWAITS_GROUP,   /* The group in which the command was started must end. */
+	AWAITS_SESSION, /* All descendants must end, except those that have a session of their own. */
 	AWAITS_ALL,
 };
 
 enum command_recipients {
-	TO_COMMAND,      /* its own process */
-	TO_GROUPS,       /* the group in which it was started, and the group that it has joined */
-	TO_JOINED_GROUP, /* only the latter, because the former has had the signal */
-	TO_OUTSIDERS,    /* the processes of AWAITS_SESSION that TO_GROUPS does not reach */
-	TO_REST, /* the processes of AWAITS_SESSION, without the command's own and the servers that have had SIGTERM */
+	TO_COMMAND, /* Only the command's own process gets the signal. */
+	/* The signal goes to the group in which the command was started, and to the group that it has joined. */
+	TO_GROUPS,
+	TO_JOINED_GROUP, /* The signal goes only to the joined group, because the first group has had it. */
+	TO_OUTSIDERS,    /* The signal goes to the processes of the session that TO_GROUPS does not reach. */
+	TO_REST, /* The signal goes to the session, except for the command and the servers that have had SIGTERM. */
 };
 
-/* A process that can read the requests, from the standard input of a service's command or through a pipeline. */
+/* A server is a process that can read the requests, from the standard input of a service's command or through a
+ * pipeline. */
 struct command_server {
 	pid_t pid;
 	bool is_urgent; /* It handles SIGTERM, so it gets that signal right after the command. */
@@ -41,16 +44,16 @@ struct command_server {
 /* A zeroed structure has no processes. The caller may read `pid`, `first_pid`, `status`, `has_children` and
  * `awaited`. */
 struct command_processes {
-	pid_t pid; /* 0: it has been collected */
+	pid_t pid; /* This is 0 once the command's process has been collected. */
 	pid_t first_pid;
-	int status;        /* of waitpid, once it has been collected */
-	bool has_children; /* this process had some at the last update */
+	int status;        /* This is the status from waitpid, once the command has been collected. */
+	bool has_children; /* The calling process had children at the last update. */
 	pid_t group;
 	pid_t session;
 	enum command_awaited awaited;
 	bool others_remain;
 	bool is_waiting; /* An update has reported the wait for writers. */
-	int empty_looks; /* the consecutive looks that have found no writer */
+	int empty_looks; /* This many consecutive looks have found no writer. */
 	msec next_look;
 	char *directory;
 	char *outputs;
@@ -64,7 +67,7 @@ struct command_processes {
 /* `group` and `session` are those in which the command starts. Each is `pid` if the command is its leader. */
 void command_processes_init(struct command_processes *command, pid_t pid, pid_t group, pid_t session);
 void command_processes_finish(struct command_processes *command);
-/* Sets AWAITS_WRITERS. `outputs` is a list of open_outputs.h, relative to `directory`. Both are copied. */
+/* Sets AWAITS_WRITERS. `outputs` has the format of open_outputs.h, and is relative to `directory`. Both are copied. */
 void command_processes_await_writers(struct command_processes *command, const char *directory, struct slice outputs);
 void command_processes_await(struct command_processes *command, enum command_awaited awaited);
 
@@ -72,11 +75,12 @@ void command_processes_await(struct command_processes *command, enum command_awa
  * timeout is not -1. Returns text for the step's log, or NULL. Under AWAITS_WRITERS, that text names the processes for
  * which the wait begins, or the processes of the session that are not awaited, which the caller then kills. */
 const char *command_processes_update(struct command_processes *command);
-/* Milliseconds until the next update, or -1. No signal reports that a process has left a group or closed a file. */
+/* Returns the milliseconds until the next update, or -1. No signal reports that a process has left a group or closed a
+ * file. */
 int command_processes_timeout(const struct command_processes *command);
-/* Whether the command or an awaited process was running at the last update. */
+/* Returns whether the command or an awaited process was running at the last update. */
 bool command_processes_remain(const struct command_processes *command);
-/* Whether a process that TO_GROUPS reaches is running. */
+/* Returns whether a process that TO_GROUPS reaches is running. */
 bool command_processes_groups_remain(const struct command_processes *command);
 /* Lists the processes, of any session, that TO_GROUPS does not reach. Returns false if there are none. */
 bool command_processes_name_outsiders(const struct command_processes *command, char ret_names[COMMAND_NAMES_SIZE]);

@@ -10,9 +10,9 @@
 #include <fcntl.h>
 #include <sys/types.h>
 
-#define OPEN_OUTPUTS_PATH 'p'        /* a file, or a directory with all that is in it */
-#define OPEN_OUTPUTS_FILES 'f'       /* a pattern for files */
-#define OPEN_OUTPUTS_DIRECTORIES 'd' /* a pattern for directories */
+#define OPEN_OUTPUTS_PATH 'p'        /* The entry is a file, or a directory with all that is in it. */
+#define OPEN_OUTPUTS_FILES 'f'       /* The entry is a pattern for files. */
+#define OPEN_OUTPUTS_DIRECTORIES 'd' /* The entry is a pattern for directories. */
 
 /* The file of `stdout = file` is opened with this flag, which every inherited descriptor then shows. The flag has no
  * effect on a regular file, so no program that opens the file by name has a reason to give it. */

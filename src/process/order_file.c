@@ -16,7 +16,7 @@ struct head {
 	uint64_t isolation;     /* the offset of the request; 0: there is none */
 	uint64_t stdout_path;   /* likewise */
 	uint64_t input_size;
-	uint64_t outputs_size; /* They follow the input. */
+	uint64_t outputs_size; /* The list of outputs follows the input in the file. */
 	uint32_t argc;
 	uint32_t envc;
 };

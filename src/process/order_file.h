@@ -21,7 +21,7 @@ struct order_contents {
 	const struct isolation_request *isolation; /* NULL: none */
 	struct slice input;
 	const char *stdout_path; /* NULL: none */
-	struct slice outputs;    /* a list of open_outputs.h */
+	struct slice outputs;    /* These are the declared outputs, in the format of open_outputs.h. */
 };
 
 /* An order as its reader sees it. Everything points into one mapping. */

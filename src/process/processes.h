@@ -14,7 +14,7 @@ struct process {
 	pid_t group;
 	pid_t session;
 	char name[16];  /* Bytes that are not printable ASCII are replaced. */
-	bool has_ended; /* Its parent has not collected it yet. */
+	bool has_ended; /* The process has ended, but its parent has not collected it yet. */
 	bool handles_sigterm;
 	uint32_t threads;
 	uint64_t resident; /* bytes, including the pages of files and pages that other processes share */

@@ -64,8 +64,8 @@ struct supervised_options {
 	int stop_signal;
 	bool stop_alone; /* it goes to the command, not to its process group */
 	bool expendable; /* as in struct launch */
-	bool awaits_group; /* see AWAITS_WRITERS */
-	struct slice outputs; /* for that, a list of open_outputs.h */
+	bool awaits_group; /* The command's group and the writers of its outputs are awaited; see AWAITS_WRITERS. */
+	struct slice outputs; /* These are the declared outputs, in the format of open_outputs.h. */
 	msec stop_grace;
 	struct cgroup_limits limits; /* they apply only where cgroup_enable_limits has succeeded */
 	/* On loop_now's clock; 0: none. At that time the supervisor kills the task, with or without a daemon, and the task is lost. */

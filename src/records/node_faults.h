@@ -34,14 +34,17 @@ enum node_fault {
 #define KEY_FAULT_POOL "pool-fault"
 #define KEY_DISK_USER "disk-user" /* what has filled a disk */
 #define KEY_FAULT_NETWORK "net-fault"
-#define KEY_FAULT_FILE "file-fault"     /* the hash of a stored file that is not on a majority of the voters */
-#define KEY_FILE_BACKLOG "file-backlog" /* [files, bytes] of a server's backlog, and then of all that it lacks */
-#define FAULT_DETAIL_MAX 130            /* bytes, since all that a node says of itself must fit in a datagram */
+#define KEY_FAULT_FILE "file-fault" /* the hash of a stored file that is not on a majority of the voters */
+/* The value is a JSON array. It has the number of files and bytes in a server's backlog, and then the same two numbers
+ * for all files that the server lacks. */
+#define KEY_FILE_BACKLOG "file-backlog"
+#define FAULT_DETAIL_MAX 130 /* bytes, since all that a node says of itself must fit in a datagram */
 
 /* These are no faults, but only the node knows them too. Each is "1" or absent. */
 #define KEY_HAS_FILES "files"
 #define KEY_HAS_UNRECORDED_FILES "new-files" /* which the table stored_file may lack */
-#define KEY_HAS_STORE "store" /* or another word, unless the replica is whole; see node/cluster/copies.c */
+/* If the replica is not whole, the value is a word that names its state instead; see node/cluster/copies.c. */
+#define KEY_HAS_STORE "store"
 
 /* A node with a hung disk cannot gossip. It sends this datagram instead, with its id in hex after the prefix. No protobuf
  * message begins with "w", whose wire type is 7. */

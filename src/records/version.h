@@ -200,11 +200,11 @@ enum {
 	FEATURE_DECLARED_FILES = 10, /* the types "file" and "directory" in a declaration */
 
 	/* Release 0.10 */
-	FEATURE_NEWEST_KEPT = 11,       /* retention_count deletes none of the newest finished instances */
-	FEATURE_UNREADABLE_FIELDS = 11, /* a declared record ignores the member "$unreadable" */
-	FEATURE_KEPT_FILES = 11,        /* a kept instance releases no files, and `workflow keep` is audited */
-	FEATURE_LOOSE_FILES = 11,       /* `loose_files` in a declaration */
-	FEATURE_COPIES = 11,            /* the cluster counts the copies of its data */
+	FEATURE_NEWEST_KEPT = 11,       /* retention_count deletes none of the newest finished instances. */
+	FEATURE_UNREADABLE_FIELDS = 11, /* A declared record ignores the member "$unreadable". */
+	FEATURE_KEPT_FILES = 11,        /* A kept instance releases no files, and `workflow keep` is audited. */
+	FEATURE_LOOSE_FILES = 11,       /* A declaration may have the member `loose_files`. */
+	FEATURE_COPIES = 11,            /* The cluster counts the copies of its data. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -87,10 +87,11 @@ struct isolation_request {
 	uint32_t new_volumes;                   /* bit N: no task has used volume N yet */
 	uint32_t shared_volumes;                /* other tasks may be using it */
 	uint32_t read_only_volumes;
-	uint32_t copied_volumes;       /* while it is empty, it is filled from the image */
-	bool signal_alone;             /* signals go to the command, not to its process group */
-	bool awaits_group;             /* see AWAITS_WRITERS */
-	struct slice outputs;          /* for that, a list of process/open_outputs.h */
+	uint32_t copied_volumes; /* while it is empty, it is filled from the image */
+	bool signal_alone;       /* signals go to the command, not to its process group */
+	/* The command's group and the writers of its outputs are awaited; see AWAITS_WRITERS. */
+	bool awaits_group;
+	struct slice outputs;          /* These are the declared outputs, in the format of process/open_outputs.h. */
 	bool is_task;                  /* its parent is a supervisor, which signals it only to stop it */
 	struct isolation_paths hidden; /* absolute paths of files and directories that the sandbox must not see */
 	bool restricted;               /* `read_only` and `writable` must lie within the next two */

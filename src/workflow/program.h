@@ -149,7 +149,7 @@ struct program {
 	bool is_timer;              /* an arm of a race that is only a sleep */
 	bool is_cleanup;            /* what follows `finally`, unless that is a constant, which need not run */
 	bool reads_only_params;     /* a body that captures nothing but parameters of its workflow */
-	uint8_t version;            /* OPERATION_CONVERT follows the rules of this state machine version */
+	uint8_t version;            /* OPERATION_CONVERT follows the rules of this state machine version. */
 	const struct type **types;  /* that OPERATION_CONVERT checks, and that OPERATION_FORMAT follows */
 	struct slice *channel_names; /* what the source calls channel i; empty where it has no name; may be NULL */
 };

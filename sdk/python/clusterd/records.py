@@ -221,7 +221,7 @@ class LeftOutError(Error):
 
 
 def _left_out_columns(record: Any) -> Collection[str]:
-    """The columns that the query of a row of SQLAlchemy has left out. Reading one would load it."""
+    """Returns the columns that the query of a SQLAlchemy row has left out. Reading one would load it."""
     state = getattr(record, "__dict__", {}).get("_sa_instance_state")
     if state is None or state.key is None:
         return ()
@@ -247,7 +247,7 @@ def _query_defers(state: Any, column: Any) -> bool:
     for element in (each for option in state.load_options for each in getattr(option, "context", None) or ()):
         if ("deferred", True) in (getattr(element, "strategy", None) or ()):
             entity, target = element.path.path[-2:]
-            if target is column or (isinstance(target, str) and state.mapper.isa(entity.mapper)):  # Text is a wildcard.
+            if target is column or (isinstance(target, str) and state.mapper.isa(entity.mapper)):  # A str is "*".
                 return True
     return False
 
@@ -300,7 +300,7 @@ class _Incomplete(dict[str, Any]):
 
 
 def listed_fields(kind: Any, data: Mapping[str, Any]) -> list[str]:
-    """The fields of a record or named tuple that the JSON of a value lacks, and lists as unreadable."""
+    """Returns the fields of a record or named tuple that the JSON of a value lacks, and lists as unreadable."""
     listed = data.get(UNREADABLE)
     if type(listed) is not list:
         return []
@@ -311,7 +311,8 @@ def listed_fields(kind: Any, data: Mapping[str, Any]) -> list[str]:
     ]
 
 
-# In a replay, the fields whose defaults the journal has recorded. Release 0.9 gave a default to an unreadable field.
+# In a replay, this names the fields whose defaults the journal has recorded. Release 0.9 gave a default to an
+# unreadable field, and such a journal must still replay.
 recorded_defaults: contextvars.ContextVar[Collection[str]] = contextvars.ContextVar("recorded_defaults", default=())
 
 

@@ -497,7 +497,7 @@ async def _serve_all(pollers: Sequence[Poller]) -> None:
 
 
 def _send_declarations(client: Client, body: dict[str, Any]) -> Any:
-    """An older cluster refuses loose files, or all types of files. That was the reason if it accepts an older form."""
+    """Sends the declarations. If an older cluster refuses loose files, or all types of files, tries an older form."""
     lists = body.keys() & {"steps", "workflows", "tasks"}
     loose, plain = (
         {**body, **{name: [convert(each) for each in body[name]] for name in lists}}

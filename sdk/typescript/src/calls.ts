@@ -68,7 +68,7 @@ export interface Call {
   inputFile(argument: FileValue | string): Promise<string>;
   /** Returns the value that stands for a local file in a result, after uploading it if necessary. */
   outputFile(path: string): Promise<FileValue | string>;
-  /** The same with options. It is a second signature, so that `paths.map(call.outputFile)` compiles. */
+  /** This form takes options. It is a second signature, so that `paths.map(call.outputFile)` compiles. */
   outputFile(path: string, options?: FileOptions): Promise<FileValue | string>;
   /** The same as `inputFile` for a Directory. */
   inputDirectory(argument: DirectoryValue | string): Promise<string>;

@@ -81,7 +81,8 @@ int expiry_count(struct catalog *catalog, uint64_t first, uint64_t last, int sig
 	return result != 0 ? result : resize_by_rows(catalog, statement, sign);
 }
 
-/* It starts from its last result, so it passes only as many rows as have finished or gone since then. */
+/* The search starts from its last result, so it visits only as many rows as have finished or been deleted since
+ * then. */
 int catalog_oldest_of_newest(struct catalog *catalog, uint64_t count, struct expiry_place *ret_place)
 {
 	struct expiry_mark *mark = &catalog->expiry_mark;

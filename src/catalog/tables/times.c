@@ -94,7 +94,7 @@ static int run(struct catalog *catalog, const char *sql, struct time_shift *shif
 int catalog_shift_times(struct catalog *catalog, struct time_shift *shift)
 {
 	int result = catalog_resume(catalog);
-	catalog_forget_expiry_groups(catalog); /* Instances change their places in the order of age. */
+	catalog_forget_expiry_groups(catalog); /* The new times can change which instances are the oldest. */
 	if (result == 0)
 		result = pending_write_all(catalog);
 	if (result == 0)

@@ -60,7 +60,7 @@ void backlog_advance(struct backlog *backlog, uint64_t frontier);
 void backlog_seal(struct backlog *backlog);
 /* So many bytes of a last frame are not sealed. */
 size_t backlog_unsealed(const struct backlog *backlog);
-/* The bytes that were added so far. */
+/* Returns the number of bytes that have been added so far. */
 uint64_t backlog_size(const struct backlog *backlog);
 /* The first epoch of which nothing was said. */
 uint64_t backlog_next_epoch(const struct backlog *backlog);

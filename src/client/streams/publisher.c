@@ -22,7 +22,8 @@ struct feed {
 	struct liveness *liveness; /* NULL: only TCP gives the connection up */
 	uint64_t subscriber;       /* 0: unknown */
 	struct backlog_cursor cursor;
-	uint64_t burst_begin, burst_end; /* in the backlog; see note_burst */
+	/* These positions in the backlog enclose the feed's largest burst; see note_burst. */
+	uint64_t burst_begin, burst_end;
 	bool waits;      /* its socket takes no more now */
 	bool no_changes; /* it ends when it has the state */
 };
@@ -253,7 +254,7 @@ static void send_what_is_there(void *context)
 	look(publisher);
 }
 
-/* Returns the bytes of its burst that the feed has not got. */
+/* Returns how many bytes of its largest burst the feed has yet to receive. */
 static size_t burst_left(const struct feed *feed)
 {
 	const struct backlog *backlog = &feed->publisher->backlog;

@@ -32,9 +32,10 @@ struct clusterd_publisher {
 	uint64_t frontier;  /* that was said; the backlog's follows when there is room */
 	size_t room;        /* so many bytes may be added before it is looked at how the feeds are */
 	struct timer timer; /* to send what was added */
-	/* Its owner adds each epoch at once, and limits the size. A subscriber cannot fall behind in the middle of one. */
+	/* The publisher's owner adds each epoch at once, and limits its size. So a subscriber cannot fall behind in the
+	 * middle of an epoch. */
 	bool whole_epochs;
-	uint64_t epoch_begin; /* the backlog's size at the last advance */
+	uint64_t epoch_begin; /* The backlog had this size when the frontier last advanced. */
 	bool blocked;       /* something was refused */
 	bool can_send;      /* again */
 	bool drained;       /* each feed has all */

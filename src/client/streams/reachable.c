@@ -86,7 +86,7 @@ static int ask_node(struct clusterd_client *client, int timeout_ms, struct arena
 	return code == 0 ? 0 : client_say(error, &failure);
 }
 
-/* A client of its own leaves the connection of `client` as it is. */
+/* The other node is asked through a new client, so that the connection of `client` stays as it is. */
 static bool ask_other(const struct clusterd_client *client, const char *address, msec deadline, struct arena *arena,
                       struct reachable *ret_reachable)
 {

@@ -7,7 +7,8 @@
 
 struct member_facts *inventory_add_member(struct copy_inventory *inventory, uint64_t id, struct slice name)
 {
-	assert(inventory->first == NULL); /* Copies point to their members. */
+	/* Copies point into the array of members, so that array must not move once they exist. */
+	assert(inventory->first == NULL);
 	mem_grow(inventory->members, inventory->member_capacity, inventory->member_count + 1);
 	struct member_facts *member = &inventory->members[inventory->member_count++];
 	*member = (struct member_facts){.id = id, .name = arena_string(&inventory->arena, name)};
@@ -86,7 +87,7 @@ static bool has_all_files(const struct member_facts *member)
 	return member->has_log && !member->is_joining && member->missing.files == 0 && member->backlog.files == 0;
 }
 
-/* Without a record, gossip tells of a replica for as long as it remembers the member. */
+/* If the catalog has no record of a replica, the replica counts for as long as gossip remembers its member. */
 static bool is_replica(const struct copy_inventory *inventory, const struct member_facts *member)
 {
 	if (member->presence != MEMBER_LIVE) {

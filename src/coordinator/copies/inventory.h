@@ -44,7 +44,7 @@ enum replica_record {
 	RECORD_NONE,
 	RECORD_COPYING,
 	RECORD_FIRST,  /* No replica had data that this one could copy, so it needs no first copy. */
-	RECORD_FILLED, /* It has had its first copy. */
+	RECORD_FILLED, /* The replica has had its first copy. */
 };
 
 struct file_count {
@@ -60,11 +60,11 @@ struct member_facts {
 	bool has_log; /* The server keeps up with the leader's log. */
 	uint64_t entries_missing;
 
-	bool has_files;            /* It has at least one stored file. */
-	bool is_joining;           /* It does not know yet which stored files it lacks. */
-	struct file_count missing; /* The referenced files that it lacks. */
-	struct file_count backlog; /* The files that `status --wait` waits for on it. */
-	struct slice scarce_file;  /* The hash of a file that it lacks, and that no majority has. */
+	bool has_files;            /* The server has at least one stored file. */
+	bool is_joining;           /* The server does not know yet which stored files it lacks. */
+	struct file_count missing; /* The server lacks these referenced files. */
+	struct file_count backlog; /* On this server, `status --wait` waits for these files. */
+	struct slice scarce_file;  /* The server lacks the file with this hash, and no majority has that file. */
 
 	enum replica_report store;
 	enum replica_record record;
@@ -76,7 +76,7 @@ struct data_copy {
 	bool has_data; /* The member has some of the data, or had some when it last ran. */
 };
 
-/* The catalog, all stored files, the store, or one volume. */
+/* A data set is the catalog, all stored files, the store, or one volume. */
 struct data_set {
 	enum data_kind kind;
 	const char *name;
@@ -85,7 +85,7 @@ struct data_set {
 	struct data_set *next;
 };
 
-/* All zero is empty. Add the members, and then call inventory_count. */
+/* A zeroed inventory is empty. Add the members, and then call inventory_count. */
 struct copy_inventory {
 	struct arena arena;
 	struct member_facts *members;
@@ -96,7 +96,8 @@ struct copy_inventory {
 
 /* Returns the facts to fill in, which are valid until the next call. The name is copied. */
 struct member_facts *inventory_add_member(struct copy_inventory *inventory, uint64_t id, struct slice name);
-struct member_facts *inventory_find_member(const struct copy_inventory *inventory, uint64_t id); /* or NULL */
+/* Returns NULL if there is none. */
+struct member_facts *inventory_find_member(const struct copy_inventory *inventory, uint64_t id);
 /* Lists the catalog, and the stored files and the store if the cluster has any. No member can be added afterwards. */
 void inventory_count(struct copy_inventory *inventory);
 /* A volume belongs to the member that has the name `node` now. `target` is the node to which it is moving, or "". */
@@ -104,33 +105,35 @@ void inventory_add_volume(struct copy_inventory *inventory, struct slice name, c
                           const char *target);
 void inventory_finish(struct copy_inventory *inventory);
 
-const struct data_set *inventory_find(const struct copy_inventory *inventory, enum data_kind kind); /* or NULL */
+/* Returns NULL if there is none. */
+const struct data_set *inventory_find(const struct copy_inventory *inventory, enum data_kind kind);
 size_t data_whole_copies(const struct data_set *data);
 size_t data_wanted_copies(const struct data_set *data);
-/* Whether the member may have some of this data, while no other running member has all of it. */
+/* Returns whether the member may have some of this data, while no other running member has all of it. */
 bool data_depends_on(const struct data_set *data, const struct member_facts *member);
-/* Whether the other voters that have the log are too few for a quorum. */
+/* Returns whether the voters that have the log are too few for a quorum without this member. */
 bool inventory_quorum_needs(const struct copy_inventory *inventory, const struct member_facts *member);
-/* Whether the member has a replica of the store that is down or unloaded. Nobody knows which writes it has accepted last. */
+/* Returns whether the member has a replica of the store that is down or unloaded. Nobody knows which writes such a
+ * replica has accepted last. */
 bool inventory_has_unknown_writes(const struct copy_inventory *inventory, const struct member_facts *member);
 bool inventory_may_lose(const struct copy_inventory *inventory, const struct member_facts *member);
 
-/* The running member that has taken the name of this one, or NULL. */
+/* Returns the running member that has taken this member's name, or NULL. */
 const struct member_facts *inventory_successor(const struct copy_inventory *inventory,
                                                const struct member_facts *member);
 
-/* replicas.c. These need only the members. */
+/* The functions of replicas.c need only the members, so they work before inventory_count. */
 
-/* Whether the member runs a replica that has had its first copy. */
+/* Returns whether the member runs a replica that has had its first copy. */
 bool replica_is_filled(const struct member_facts *member);
-/* What the catalog should record of the member's replica. */
+/* Returns what the catalog should record of the member's replica. */
 enum replica_record replicas_decide(const struct copy_inventory *inventory, const struct member_facts *member);
-/* Whether the member's replica lacks its first copy, and can expect to get it. */
+/* Returns whether the member's replica lacks its first copy, and can expect to get it. */
 bool replicas_awaits_copy(const struct copy_inventory *inventory, const struct member_facts *member);
-/* Whether an earlier member of its name had a replica, and this member has no filled one. */
+/* Returns whether an earlier member with the same name had a replica, while this member has no filled replica. */
 bool replicas_lacks_predecessors(const struct copy_inventory *inventory, const struct member_facts *member);
 
-/* print.c: the response to ListCopies. */
+/* Writes the response to ListCopies. It is defined in print.c. */
 void inventory_print(const struct copy_inventory *inventory, struct buffer *out);
 
 #endif

@@ -46,7 +46,7 @@ static size_t count_filled(const struct data_set *store)
 	return count;
 }
 
-/* With another replica, the store would repair it by itself. */
+/* A damaged replica is a problem only if there is no other, because the store would otherwise repair it by itself. */
 static void rule_damaged_replica(struct problem_list *list, const struct member_facts *member)
 {
 	problem_remedy(list,
@@ -97,7 +97,7 @@ void rule_copies(struct problem_list *list, const struct copy_inventory *invento
 			rule_server_files(list, files, files->copies[i].member);
 	}
 	for (size_t i = 0; store != NULL && i < store->count; i++) {
-		/* Without records, `store forget` could not end the problem. */
+		/* If the catalog does not record replicas yet, `store forget` could not end this problem. */
 		if (store->copies[i].state == COPY_GONE && inventory->has_records)
 			rule_lost_replica(list, inventory, store, store->copies[i].member);
 		if (store->copies[i].state == COPY_DAMAGED && count_filled(store) == 0)

@@ -200,8 +200,8 @@ bool machine_unit_is_new(const struct machine *machine, uint64_t unit)
 	return machine->version >= FEATURE_CONTAINERS && unit > machine->last_old_unit;
 }
 
-/* The version at which a stored unit is registered again, so that its instances replay as they ran. An agent has no
- * version, and replays nothing. */
+/* Returns the machine version at which a stored unit is registered again, so that its instances replay as they ran. An
+ * agent has no version, and replays nothing. */
 static int version_of_unit(const struct machine *machine, uint64_t unit, uint64_t *ret_version)
 {
 	uint64_t last_lenient = 0;

@@ -134,7 +134,7 @@ struct machine {
 	struct session *dirty_sessions;
 	bool services_dirty; /* a dirty job or allocation may show in the views `endpoint` and `route` */
 	uint64_t services_version;
-	struct buffer store_replicas; /* see cluster/store_replicas.h */
+	struct buffer store_replicas; /* This is the record that cluster/store_replicas.h describes. */
 	struct job *dirty_jobs;              /* those that are over are released when they are written */
 	struct allocation *dirty_allocations; /* these too */
 	struct job_news *job_news, *job_news_last; /* of jobs, for the calls that have begun them; empty between commands */
@@ -174,7 +174,8 @@ bool answer_known(const struct machine *machine, int code, struct slice key, uin
 
 /* definitions.c */
 int definitions_load(struct machine *machine, struct error *error);
-/* The key in `meta` of the last unit from before FEATURE_UNREADABLE_FIELDS, whose `as` gives such a field its default. */
+/* This key in `meta` holds the id of the last unit that was registered before FEATURE_UNREADABLE_FIELDS. Up to that
+ * unit, `as` gives an unreadable field its default. */
 #define META_LAST_LENIENT_UNIT "last_lenient_unit"
 int apply_register(struct machine *machine, const struct command *command, struct answer *ret_answer);
 

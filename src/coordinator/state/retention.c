@@ -25,7 +25,7 @@ static int at_once(uint64_t present, uint64_t allowed)
 	return beyond < EXPIRE_AT_ONCE ? (int)beyond : EXPIRE_AT_ONCE;
 }
 
-/* The instances with a key of one workflow. */
+/* A share counts the finished instances of one workflow that have a key. */
 struct share {
 	struct slice workflow;
 	uint64_t size;
@@ -35,8 +35,9 @@ struct share {
 /* How many instances the next command deletes because there are too many. */
 struct excess {
 	int without_key, with_key;
-	struct share
-		*shares; /* in the order of their names, so that all servers choose the same; the caller frees it */
+	/* The shares are sorted by workflow, so that all servers choose the same instances. The caller frees the
+	 * array. */
+	struct share *shares;
 	size_t share_count;
 };
 
@@ -59,7 +60,7 @@ static void take_from_largest(struct excess *excess, int count)
 	}
 }
 
-/* How many instances remain if no workflow has more than `level`. */
+/* Returns how many instances remain if no workflow keeps more than `level`. */
 static uint64_t size_at_level(const struct excess *excess, uint64_t level)
 {
 	uint64_t size = 0;
@@ -68,7 +69,7 @@ static uint64_t size_at_level(const struct excess *excess, uint64_t level)
 	return size;
 }
 
-/* The highest level at which at most `allowed` instances remain. */
+/* Returns the highest limit for each workflow under which at most `allowed` instances remain. */
 static uint64_t find_level(const struct excess *excess, uint64_t allowed)
 {
 	uint64_t low = 0, high = allowed;
@@ -88,7 +89,8 @@ static int take_all_but_newest(const struct machine *machine, struct excess *exc
 {
 	struct expiry_place newest;
 	uint64_t level = find_level(excess, allowed);
-	uint64_t spare = allowed - size_at_level(excess, level); /* The last names keep one more than the level. */
+	/* This many workflows, the last by name, keep one instance more than the level. */
+	uint64_t spare = allowed - size_at_level(excess, level);
 	int code = catalog_oldest_of_newest(machine->catalog, allowed, &newest);
 	for (size_t i = excess->share_count; i-- > 0 && code == 0;) {
 		struct share *one = &excess->shares[i];
@@ -105,7 +107,8 @@ static int take_all_but_newest(const struct machine *machine, struct excess *exc
 	return code;
 }
 
-/* The instances without a key lose only those beyond their own newest, which are never among the newest of all. */
+/* An instance without a key is deleted only if `allowed` newer ones without a key exist, so it is never among the
+ * newest of all. */
 static int find_excess(const struct machine *machine, uint64_t allowed, struct excess *excess)
 {
 	const struct expiry_group *groups = NULL;

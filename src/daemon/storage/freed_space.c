@@ -15,7 +15,7 @@
 
 #define EXTENTS_PER_CALL 256
 
-/* One name of a file that has several. */
+/* This is one name of a file that has several hard links. */
 struct hard_link {
 	ino_t inode;
 	nlink_t names;

@@ -32,7 +32,8 @@ static int rank(const struct own_address *one, const struct own_address *routed)
 {
 	if (one->former)
 		return 7;
-	/* Only the machines on its link can reach such an address, even if it is the source of the default route. */
+	/* Only machines on the same link can reach a link-local address, even if it is the source of the default
+	 * route. */
 	if (is_link_local(&one->address) && !(one->routed && one->on_link))
 		return -1;
 	if (routed != NULL && one->lasting && one->address.any.sa_family == routed->address.any.sa_family &&

@@ -18,7 +18,7 @@ struct own_address {
 	bool lasting;   /* not a temporary or deprecated IPv6 address, nor a self-assigned IPv4 address */
 	bool connected; /* its interface has a carrier */
 	bool routed;    /* the source of the route to --join, or of a first server's default route */
-	bool on_link;   /* that route leads to a link-local address */
+	bool on_link;   /* The route of `routed` leads to a link-local address. */
 	bool former;    /* the node has been a member with it */
 };
 

@@ -50,7 +50,7 @@ static const char *action_of(const struct request *request)
 	const Clusterd__Wire__Request *message = request->message;
 	const char *action = request_handler_of(message)->audit.action;
 	switch (message->body_case) {
-	case BODY(DISPATCH_JOB): /* Only a restore of files needs that role. */
+	case BODY(DISPATCH_JOB): /* Of the dispatches, only a restore of files needs the admin role. */
 		return request_permission(message) == PERMISSION_ADMIN ? action : NULL;
 	case BODY(PUT):
 		if (strcmp(message->put->key, RESTORE_FILES_KEY) == 0)

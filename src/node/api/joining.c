@@ -5,7 +5,7 @@
 #include "node/cluster/cluster.h"
 #include "node/replication/replication.h"
 
-/* No other server can have a file that it lacks, so its start need not wait for a search. */
+/* The only server of a cluster cannot fetch a missing file from another, so its start need not wait for a search. */
 static bool is_only_server(const struct node *node)
 {
 	struct file_peer servers[FILE_PEERS_MAX];
@@ -22,7 +22,7 @@ static struct file_backlog file_backlog(const struct node *node)
 	return backlog;
 }
 
-/* What a ready node waits for, or "". */
+/* Returns what a ready node still waits for, or "". */
 static const char *waiting_for(const struct node *node, struct file_backlog backlog)
 {
 	if (backlog.files > 0)

@@ -56,7 +56,8 @@ void cluster_vote_saved(struct node *node);
 bool cluster_entered(const struct node *node); /* this node takes part in its cluster */
 
 /* cluster_status.c */
-void cluster_status_catalog(const struct node *node, struct buffer *out); /* what a server has yet to receive */
+/* Writes how much of the catalog a server has yet to receive. */
+void cluster_status_catalog(const struct node *node, struct buffer *out);
 void cluster_status_comparison(const struct node *node, struct buffer *out);
 void cluster_status_disks(const struct node *node, struct buffer *out);
 void cluster_status_members(const struct node *node, struct buffer *out);

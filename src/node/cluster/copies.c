@@ -82,7 +82,7 @@ static void add_silent_members(const struct node *node, struct copy_inventory *i
 	}
 	for (uint32_t i = 0; i < configuration->count; i++) {
 		struct member_facts *member = inventory_find_member(inventory, configuration->members[i].id);
-		if (member == NULL) { /* It still counts towards the quorum. */
+		if (member == NULL) { /* A voter that gossip does not know still counts towards the quorum. */
 			member = inventory_add_member(inventory, configuration->members[i].id, SLICE(""));
 			member->presence = MEMBER_GONE;
 		}
@@ -232,7 +232,8 @@ static bool ask_about_self(const struct node *node,
 	struct copy_inventory inventory = {0};
 	copies_list_members(node, &inventory);
 	struct member_facts *self = inventory_find_member(&inventory, node->id);
-	/* The leader never decides on a new replica that has no room to gossip of itself. */
+	/* If this replica's state does not fit into gossip, the leader never decides whether it is the first. So a new
+	 * replica then counts as copying. */
 	if (self != NULL && self->store == REPLICA_NONE)
 		self->store = copies_own(node).store == REPLICA_NEW ? REPLICA_COPYING : copies_own(node).store;
 	bool answer = self != NULL && rule(&inventory, self);

@@ -73,7 +73,8 @@ msec replica_election_timeout(const struct node *node);
 bool replica_saving_vote(const struct node *node);
 /* Whether this follower has applied all that was committed when it first heard from its leader. */
 bool replica_caught_up(const struct node *node);
-uint64_t replica_entries_missing(const struct node *node); /* until then; 0 if it has not heard from a leader */
+/* Returns how many entries this follower must still apply to catch up, or 0 if it has not heard from a leader. */
+uint64_t replica_entries_missing(const struct node *node);
 bool node_settled(const struct node *node);   /* other connections to the catalog see all that was applied */
 void node_request_commit(struct node *node);  /* nothing more is applied until that is so */
 bool replica_await_commit(struct node *node); /* blocks until a running commit ends; false: the node has failed */

@@ -178,7 +178,7 @@ bool declaration_has_loose_files(const struct definition *definition)
 	return found;
 }
 
-/* The shapes of the plain form have only the Directories. */
+/* In the plain form of a declaration, the shapes list only the Directories, and no Files. */
 struct slice required_argument_files(const struct definition *definition)
 {
 	return (declaration_has_loose_files(definition) ? plain_form(definition) : definition)->argument_files;

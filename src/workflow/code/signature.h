@@ -13,7 +13,7 @@
 enum file_types {
 	FILE_TYPES_UNKNOWN, /* in an offer, and before FEATURE_DECLARED_FILES */
 	FILE_TYPES_KNOWN,
-	FILE_TYPES_LOOSE, /* "file" is loose_file_type */
+	FILE_TYPES_LOOSE, /* The type "file" stands for loose_file_type. */
 	FILE_TYPES_PLAIN, /* "file" is the record {name, size, sha256}; see `plain` in struct definition */
 };
 
@@ -46,8 +46,8 @@ bool declarations_share_signature(const struct definition *one, const struct def
 bool declarations_share_result(const struct definition *one, const struct definition *other);
 
 bool declaration_has_loose_files(const struct definition *definition);
-/* The shapes of the Files that the cluster must have before it accepts the arguments, or the result. A loose File is
- * not among them. Like any other mention, it counts only if the cluster has stored its content. */
+/* These return the shapes of the Files that the cluster must have before it accepts the arguments, or the result. A
+ * loose File is not among them. Like any other mention, it counts only if the cluster has stored its content. */
 struct slice required_argument_files(const struct definition *definition);
 struct slice required_result_files(const struct definition *definition);
 

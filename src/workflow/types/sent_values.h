@@ -1,4 +1,4 @@
-/* Two things that SDKs send, and that a .flow file has no syntax for: loose files, and records with unreadable fields. */
+/* SDKs send two things that a .flow file has no syntax for: loose files, and records with unreadable fields. */
 #ifndef CLUSTERD_WORKFLOW_SENT_VALUES_H
 #define CLUSTERD_WORKFLOW_SENT_VALUES_H
 
@@ -9,15 +9,16 @@
  * because only a worker gets the value, and no node turns it into a path. */
 extern const struct type loose_file_type;
 
-/* The member in which a sender lists the fields of a record that it could not read, and has left out. */
+/* In this member, a sender lists the fields of a record that it could not read, and has left out. */
 #define UNREADABLE_MEMBER "$unreadable"
 
-/* Whether a member of an object, with the key as it stands between its quotes, is such a list in this version. */
+/* Returns whether a member of an object is a list of unreadable fields in this machine version. `key` is the raw text
+ * between the quotes. */
 bool member_lists_unreadable(uint64_t version, struct slice key, struct slice value);
 bool unreadable_list_has(struct slice list, struct slice name);
 
-/* As type_accept. From FEATURE_UNREADABLE_FIELDS on, a record drops the list of unreadable fields, and is refused if
- * it has one of these fields, even with a default. */
+/* This works like type_accept. From FEATURE_UNREADABLE_FIELDS on, a record drops the list of unreadable fields, and is
+ * refused if it has one of these fields, even with a default. */
 int type_accept_sent(uint64_t version, const struct type *type, struct slice json, enum type_strictness strictness,
                      struct buffer *out, struct error *error);
 

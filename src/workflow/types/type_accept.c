@@ -35,7 +35,7 @@ struct acceptance {
 	const char *end;
 	const char *copied; /* the text up to here is in `out`, changes made */
 	enum type_strictness strictness;
-	uint64_t version; /* of the state machine; 0 for a value that no SDK has sent */
+	uint64_t version; /* This is the state machine's version, or 0 for a value that no SDK has sent. */
 	struct buffer *out;
 	size_t filled; /* bytes of defaults in the value so far */
 	struct member_index *indexes;
@@ -420,7 +420,8 @@ struct reading {
 	uint32_t seen_count;
 	const char *kept_end; /* behind the last member that was kept, or the opening brace */
 	bool dropped;         /* something stands behind kept_end that is not kept */
-	struct slice unreadable; /* the list of fields that the sender has left out, or empty */
+	/* This JSON array lists the fields that the sender has left out. It may be an empty slice. */
+	struct slice unreadable;
 };
 
 static int fill_default(struct acceptance *acceptance, const struct type_member *member);
@@ -518,7 +519,7 @@ static int accept_file(struct acceptance *acceptance, const struct type *type, c
 	return 0;
 }
 
-/* It is written like a File. A value that lacks a member gets the error of a record. */
+/* A loose file is written like a File. A value that lacks a member gets the same error as an incomplete record. */
 static int accept_loose_file(struct acceptance *acceptance, const struct type *type, const struct place *place)
 {
 	struct slice value = value_here(acceptance);

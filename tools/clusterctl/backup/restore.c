@@ -257,7 +257,7 @@ static int restore(struct backup *backup)
 	int code = backup_use_repository(backup);
 	if (code != EXIT_DONE)
 		return code;
-	if (files) /* This is audited. A failure is printed, but must not keep the files back. */
+	if (files) /* The restore is audited. If that fails, the error is printed, and the files are still restored. */
 		backup_put(backup, RESTORE_FILES_KEY, backup_time_name(backup));
 	if (!whole)
 		return files ? backup_restore_files(backup) : backup_restore_volumes(backup, &selection);

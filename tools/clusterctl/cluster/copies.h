@@ -6,9 +6,10 @@
 
 #define LEADER_RESPONSE_MS 5000 /* A command that can do without the leader waits no longer for it. */
 
-/* Empty if the leader does not respond, or has a release before 0.10. */
+/* Returns the inventory. It is empty if the leader does not respond, or has a release before 0.10. */
 struct slice copies_of(struct context *context);
-struct slice copies_of_kind(struct slice inventory, const char *kind); /* an array, or empty */
+/* Returns a JSON array of the copies of that kind, or an empty slice. */
+struct slice copies_of_kind(struct slice inventory, const char *kind);
 /* Names the data of which the member with this name or id has the last copy. holdings.h names its volumes. */
 void warn_of_last_copies(struct context *context, struct slice inventory, const char *node, bool is_running);
 /* Warns if a former member of this name had a replica of the store. Returns when `problems` lists that too. */

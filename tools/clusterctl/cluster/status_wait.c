@@ -32,7 +32,7 @@ static bool has_fallen(struct slice status, const char *field, long long *least)
 	return true;
 }
 
-/* Each of these three returns whether there was any progress. */
+/* Each of the next three functions prints progress, and returns whether there was any. */
 static bool show_catalog_progress(struct slice status, struct remaining *least)
 {
 	struct slice bytes = json_get(status, "catalog_missing_bytes");
@@ -53,7 +53,8 @@ static bool show_catalog_progress(struct slice status, struct remaining *least)
 static bool show_store_progress(struct context *context, struct slice status, struct remaining *least)
 {
 	bool answered;
-	/* The store's sync_interval may be long. Without the role admin, this has no effect. */
+	/* The store is asked for a round now, because its sync_interval may be long. The request has no effect without
+	 * the admin role. */
 	if (json_is(json_get(status, "waiting_for"), "store"))
 		ask_service(context, NULL, "store", "sync", SLICE(""), &answered);
 	if (!has_fallen(status, "store_missing_millionths", &least->store))

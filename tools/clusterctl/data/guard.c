@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define END_ALL SIGRTMAX /* none that a command sends to its group */
-/* The signals of guard_stop_service. Their value is the time that is left. */
+/* guard_stop_service sends these signals. Their value is the rest of the grace, in milliseconds. */
 #define STOP_AND_AWAIT (SIGRTMAX - 1)
 #define STOP_AND_LEAVE (SIGRTMAX - 2)
 #define ORPHANS_MS 10000 /* Nobody but the guard waits for what a stopped command has left, so a long grace does not apply. */
@@ -20,8 +20,8 @@
 
 /* A stop has two stages. The second is for the processes that the first signal has not reached. */
 struct stop {
-	msec rest_at; /* when the second stage is due; MSEC_NEVER: none is pending */
-	msec ends_at; /* the end of a service's grace */
+	msec rest_at; /* The second stage is due at this time, which is MSEC_NEVER if none is pending. */
+	msec ends_at; /* A service's grace ends at this time. */
 	bool leaves_rest;
 	bool signals_outsiders;
 };
@@ -205,7 +205,7 @@ static void be_guard(pid_t parent, guard_become *become, const void *context, st
 	int last_kept = STDERR_FILENO;
 	if (options.requests > last_kept)
 		options.requests = dup2(options.requests, ++last_kept);
-	close_range((unsigned)last_kept + 1, ~0u, 0); /* connections are the parent's */
+	close_range((unsigned)last_kept + 1, ~0u, 0); /* The guard must not keep its parent's connections open. */
 	command_processes_init(&command, pid, getpid(), getsid(0));
 	watch_over(&command, &options);
 	if (command.pid != 0)

@@ -15,15 +15,19 @@
 typedef void guard_become(const void *context);
 
 struct guard_options {
-	bool in_front;   /* of the terminal, at once; otherwise when the command asks for it */
-	int killed_code; /* the exit code if a signal ends the command; 0: 128 and that signal */
+	bool in_front;   /* The command gets the terminal at once, instead of when it asks for it. */
+	/* The guard exits with this code if a signal ends the command. With 0, it exits with 128 plus the signal's
+	 * number. */
+	int killed_code;
 	/* The writing end of the pipe that carries a service's requests to the command, or 0. The guard keeps a copy open
 	 * until guard_stop_service, and until then outlives the command while that has left processes. */
 	int requests;
 	/* A signal to the guard's group misses the processes in other groups. The guard names those on standard error when
 	 * the signal's recipients have ended, or after this time. */
 	msec outsiders_after;
-	bool stops_outsiders; /* After guard_signal, it sends SIGTERM to those in the command's session instead. */
+	/* After guard_signal, the guard sends SIGTERM to such processes in the command's session, instead of naming
+	 * them. */
+	bool stops_outsiders;
 };
 
 /* Starts a guard, and the command under it, both in a process group that has the guard's pid. Signals to the group are the command's,

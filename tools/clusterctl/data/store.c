@@ -175,7 +175,7 @@ int run_store_replicas(struct context *context, const struct arguments *argument
 	return EXIT_DONE;
 }
 
-/* The name of a node that runs the store, or NULL. */
+/* Returns the name of a node that runs the store, or NULL. */
 static const char *running_replica(struct context *context)
 {
 	JSON_EACH (copy, copies_of_kind(copies_of(context), "store")) {

@@ -28,7 +28,7 @@ int instance_options_load(struct context *context, uint64_t id, struct instance_
 	if (build[0] != '\0' && try_row(context, SQL(SQL_MOVES, DECIMAL(id)), &moves) != 0 &&
 	    context->error.code != ERR_UNSUPPORTED)
 		code = report(context);
-	/* A server before release 0.10 does the same with this one. */
+	/* A server before release 0.10 does not know SQL_KEEP_ID, and refuses it to an `app` token. */
 	if (code == 0 && try_row(context, SQL(SQL_KEEP_ID, DECIMAL(id)), &kept) != 0 &&
 	    context->error.code != ERR_UNSUPPORTED)
 		code = report(context);

@@ -13,7 +13,9 @@ struct instance_options {
 	const char *refusal;                /* why it did not move to a newer build */
 	const char *moves, *moves_text;     /* its last moves, as a JSON array and for a table */
 	long long deadline_ms, forked_from; /* 0: none */
-	long long keep_id; /* the id that was given to `workflow keep`; 0: it is not kept; -1: the node does not tell */
+	/* This is the id that was given to `workflow keep`. It is 0 if the instance is not kept, and -1 if the node
+	 * does not tell. */
+	long long keep_id;
 	bool is_kept_itself;
 };
 

@@ -11,7 +11,8 @@ struct catalog_node;
 /* These three return 0, or the catalog's error. */
 int store_replicas_load(struct machine *machine);
 int store_replicas_set(struct machine *machine, const struct job_control *control);
-int store_replicas_note_node(struct machine *machine, const struct catalog_node *row); /* before the row is applied */
+/* Call it before the node's row is applied to the catalog. */
+int store_replicas_note_node(struct machine *machine, const struct catalog_node *row);
 /* Sets the record of each member of the inventory, and adds the others as gone. It does not read the catalog. */
 void machine_store_replicas(const struct machine *machine, struct copy_inventory *inventory);
 

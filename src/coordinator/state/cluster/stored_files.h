@@ -12,10 +12,11 @@ bool stored_file_change(struct stored_file *row, enum stored_file_event event, m
 
 /* These return the catalog's code. */
 int apply_stored_files(struct machine *machine, const struct command *command);
-/* Only these three release the files of an instance, so only they need to know whether it is kept. */
+/* Only the next three functions release an instance's files, so only they need to know whether the instance is kept. */
 int release_files(struct machine *machine, uint64_t instance, struct answer *ret_answer);
-int release_files_on_completion(struct machine *machine, uint64_t instance); /* if its start has asked for that */
-/* Makes up for the releases that `workflow keep` has prevented. Call it just before that is undone. */
+/* Releases the files of a completed instance if its start asked for that. */
+int release_files_on_completion(struct machine *machine, uint64_t instance);
+/* Makes up for the releases that `workflow keep` has prevented. Call it just before the keep is undone. */
 int release_files_of_unkept(struct machine *machine, uint64_t keep_id);
 
 #endif

@@ -197,7 +197,7 @@ static int compare_stored_options(struct machine *machine, const struct command 
 	if (code != 0 || answer->text != NULL || !command->start.release_files)
 		return code;
 	int releases = catalog_has_file_release(machine->catalog, answer->number);
-	if (releases == 0 && machine->version >= FEATURE_KEPT_FILES) /* A kept instance has lost its row. */
+	if (releases == 0 && machine->version >= FEATURE_KEPT_FILES) /* A kept instance has no row in file_release. */
 		releases = catalog_started_with_release(machine->catalog, answer->number);
 	if (releases == 0)
 		warn_of_other_option(machine, command->start.key, "choice about releasing its files", answer);

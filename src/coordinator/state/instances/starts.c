@@ -191,7 +191,8 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	running->due_ms = origin->due_ms;
 	running->reuse = origin->reuse.size != 0 ? text_create(origin->reuse) : NULL;
 	running->knows_reuse = true;
-	running->has_no_keys = !origin->releases_files; /* Its completion must then check whether it is kept. */
+	/* An instance that releases files must check on completion whether it is kept. */
+	running->has_no_keys = !origin->releases_files;
 	buffer_clear(&machine->scratch);
 	limits_print(&running->limits, running->renewed, &machine->scratch);
 	const struct catalog_instance row = {

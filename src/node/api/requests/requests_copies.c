@@ -21,7 +21,8 @@ void request_list_copies(const struct request *request)
 	inventory_finish(&inventory);
 }
 
-/* A running replica would be recorded again at once, so a name means its predecessors. */
+/* A name selects the former members that had it. A running replica is not forgotten, because it would be recorded again
+ * at once. */
 void request_forget_replica(const struct request *request)
 {
 	struct node *node = request->node;
