@@ -22,6 +22,7 @@ import numpy
 import pydantic
 import pytest
 import sqlalchemy
+from clusterd.agent_context import AgentContext
 from clusterd.calls import encode_process_result
 from clusterd.comparison import Comparison
 from clusterd.json_text import encode
@@ -388,6 +389,15 @@ def test_a_workflow_without_annotations_passes_the_list_on():
 def test_a_trial_accepts_a_call_that_an_earlier_release_recorded_without_the_list():
     recorded = {"op": "call", "ref": 1, "given": {"args": {"row": {"id": 7}}}}
     assert Comparison([], False).difference(recorded, b'{"args":{"row":{"id":7,"$unreadable":["cents"]}}}', 0) == ""
+
+
+def test_the_list_does_not_change_the_digest_that_a_journal_has_for_the_context_of_an_agent():
+    model = Model(id=7)
+    del model.cents
+    row = received(model, Any)
+    plain = json.loads(json.dumps(row))
+    now, earlier = (AgentContext({}, print).read({"rows": [each]})["rows"] for each in (row, plain))
+    assert now.digest == earlier.digest and "cents" in now.text and "cents" not in earlier.text
 
 
 class Shelf(pydantic.BaseModel):

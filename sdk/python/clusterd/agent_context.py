@@ -11,6 +11,7 @@ from typing import Any, Callable, Mapping, NamedTuple
 
 from . import records
 from .json_text import encode, parse_json
+from .records import TAG, UNREADABLE
 from .roundtrip import try_tags
 from .values import EXACT, from_tagged
 
@@ -36,6 +37,16 @@ def _fields(context: Any) -> Mapping[str, Any]:
     return {WHOLE: context} if is_container else {**getattr(context, "__dict__", {}), **declared}
 
 
+def _without_lists(data: Any) -> Any:
+    """Gives a dictionary that lists unreadable fields the plain form, whose digest older journals have recorded."""
+    if type(data) is list:
+        return [_without_lists(item) for item in data]
+    if type(data) is not dict:
+        return data
+    members = data["value"] if data.get(TAG) == "dict" and UNREADABLE in data else data.items()
+    return {key if isinstance(key, str) else str(key): _without_lists(item) for key, item in members}
+
+
 class AgentContext:
     def __init__(self, scope: Mapping[str, Any], warn: Callable[[str], None]) -> None:
         self.applied = 0  # The number of tools whose changes the function has got.
@@ -56,6 +67,8 @@ class AgentContext:
             public = {name: part for name, part in getattr(value, "__dict__", {}).items() if name[:1] != "_"}
             parts = (records.parts_of(value) or public).values()
             content = repr([id(value), *(self._text(part) or id(part) for part in parts)])
+        elif UNREADABLE in content:
+            content = encode(_without_lists(parse_json(content))).decode()
         return Field(value, text, hashlib.sha256(content.encode()).hexdigest()[:16])
 
     def read(self, context: Any) -> Snapshot:
