@@ -30,7 +30,14 @@ if(CLUSTERD_CHECK_LOG)
   target_link_options(clusterd PRIVATE -Wl,--wrap=command_encode,--wrap=node_create)
   add_test(NAME compat/older_versions
     COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/older_versions.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
+  add_test(NAME compat/routes
+    COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/routes.py $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
 endif()
+add_executable(compat_requests requests.c older_machine.c)
+target_link_libraries(compat_requests PRIVATE node_fixture)
+target_link_options(compat_requests PRIVATE -Wl,--wrap=node_create)
+add_test(NAME compat/requests COMMAND bash -o pipefail -c [["$0" "$1" | diff -u "$1" -]] $<TARGET_FILE:compat_requests>
+  ${CMAKE_CURRENT_SOURCE_DIR}/requests.txt)
 add_test(NAME compat/log_versions COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/log_versions.sh ${CMAKE_COMMAND} ${CMAKE_C_COMPILER})
 
 set(programs $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
