@@ -8,11 +8,14 @@ foreach(file wire log gossip stream)
     DEPENDS ${file}.proto VERBATIM)
   list(APPEND sources ${output}.c ${output}.h)
 endforeach()
-set(versions ${CMAKE_CURRENT_BINARY_DIR}/proto/log_versions.h)
-add_custom_command(OUTPUT ${versions}
-  COMMAND ${CMAKE_COMMAND} -DINPUT=log.proto -DOUTPUT=${versions} -P log_versions.cmake
-  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS log.proto log_versions.cmake VERBATIM)
-add_library(clusterd_proto STATIC ${sources} ${versions})
+foreach(file wire log)
+  set(versions ${CMAKE_CURRENT_BINARY_DIR}/proto/${file}_versions.h)
+  add_custom_command(OUTPUT ${versions}
+    COMMAND ${CMAKE_COMMAND} -DINPUT=${file}.proto -DOUTPUT=${versions} -P ${file}_versions.cmake
+    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS ${file}.proto ${file}_versions.cmake VERBATIM)
+  list(APPEND sources ${versions})
+endforeach()
+add_library(clusterd_proto STATIC ${sources})
 target_include_directories(clusterd_proto PUBLIC ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(clusterd_proto PUBLIC PkgConfig::PROTOBUF_C)
 if(CLUSTERD_SANITIZE)

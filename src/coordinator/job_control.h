@@ -12,7 +12,7 @@
 
 enum job_action {
 	JOB_ACTION_NODE_RESTARTS, /* `node`, `generation` */
-	/* These take `job`. The first five have the numbers of ScheduleAction in wire.proto. */
+	/* These take `job`. */
 	JOB_ACTION_PAUSE,
 	JOB_ACTION_RESUME,
 	JOB_ACTION_BACKFILL, /* `times` */
@@ -25,22 +25,22 @@ enum job_action {
 	JOB_ACTION_ASSIGN_VOLUME, /* `node_name`; since version 7, `text` may be its stamp */
 	/* Since version 5. These take `job_name` and `build`. */
 	JOB_ACTION_DECLARE_BUILD, /* `text` */
-	JOB_ACTION_SCALE_BUILD,   /* `task` is the number of tasks */
+	JOB_ACTION_SCALE_BUILD,   /* `task_count` */
 	JOB_ACTION_RELEASE_BUILD,
 	JOB_ACTION_END_CHECK,  /* `position` is the log index at which the check began, and `text` its report */
 	JOB_ACTION_FAIL_CHECK, /* the same, with the reason as `text` */
-	/* `instance`; `position` and `task` are its last outcome and its step then; `text` is the refusal, or empty */
+	/* `instance`; `position` and `step` are its last outcome and its step then; `text` is the refusal, or empty */
 	JOB_ACTION_END_TRIAL,
-	JOB_ACTION_MOVE_INSTANCE, /* `instance`; `task` is 1 if its queued signals must not prevent the move */
+	JOB_ACTION_MOVE_INSTANCE, /* `instance`; with `is_forced`, its queued signals do not prevent the move */
 	JOB_ACTION_SET_TUNNEL,    /* since version 5: `node`, `tunnel_port` and `tunnel_key` */
-	JOB_ACTION_PRUNE,         /* `job_name`; `task` is the number of versions to keep */
+	JOB_ACTION_PRUNE,         /* `job_name`, `kept_versions` */
 	JOB_ACTION_END_AWAITING,  /* `node_name`: see state/jobs/awaited_nodes.h */
 	JOB_ACTION_CORRECT_BUILD, /* since version 6: `job`, `build`, and as `text` the `env` of RolloutJob */
 	JOB_ACTION_CREATE_VOLUME, /* since version 6: as JOB_ACTION_ASSIGN_VOLUME */
 	JOB_ACTION_STAMP_VOLUMES, /* since version 7: `node_name`, and as `text` a part of its list of directories */
 	JOB_ACTION_START,         /* since version 7: `job` or `job_name`; `build` is the version, or 0 */
-	/* Since version 8, in the order of the steps of MoveVolumes. `text` lists the volumes, `node_name` is their target,
-	 * `position` is the id of the move, and `task` is 1 if it is forced. */
+	/* Since version 8. `text` lists the volumes, `node_name` is their target, and `position` is the id of the move.
+	 * They also take `is_forced`. */
 	JOB_ACTION_BEGIN_MOVE,
 	JOB_ACTION_FINISH_MOVE,
 	JOB_ACTION_CANCEL_MOVE,
@@ -49,10 +49,9 @@ enum job_action {
 	JOB_ACTION_RETRY,         /* `job` or `job_name` */
 	/* Since version 10. */
 	JOB_ACTION_RETRY_LATEST, /* as JOB_ACTION_RETRY */
-	JOB_ACTION_SET_PRIORITY, /* `job`; `task` is the priority */
+	JOB_ACTION_SET_PRIORITY, /* `job`, `priority` */
 	/* Since version 11. */
-	/* This records the state of a replica of the store. `node` and `node_name` identify its member, and `task`
-	 * holds an enum replica_record. */
+	/* This records the state of a replica of the store in `replica_record`. `node` and `node_name` identify its member. */
 	JOB_ACTION_SET_REPLICA,
 	JOB_ACTION_END,
 };
@@ -66,7 +65,16 @@ struct job_control {
 	size_t time_count;
 	struct slice job_name;
 	struct slice volume;
-	uint32_t task;
+	/* The log stores all of these in its field `task`, and the action says which one that is. */
+	union {
+		uint32_t task; /* This is the index of the task that a volume belongs to. */
+		uint32_t task_count;
+		uint32_t step;
+		uint32_t is_forced;
+		uint32_t kept_versions;
+		uint32_t priority;
+		uint32_t replica_record; /* This is an enum replica_record. */
+	};
 	struct slice node_name;
 	uint32_t build;
 	uint64_t instance;

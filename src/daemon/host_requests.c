@@ -1,4 +1,4 @@
-/* The parts of the daemon that serve requests themselves, by enum host_service. node/api/handlers.c says which request
+/* The parts of the daemon that serve requests themselves, by enum host_service. wire/request_table.h says which request
  * goes to which. */
 #include "daemon/host_internal.h"
 #include "executor/calls/kept_directories.h"

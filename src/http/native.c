@@ -7,9 +7,11 @@
 #include "records/file_mention.h"
 #include "records/scoped_key.h"
 #include "base/traceparent.h"
+#include "records/version.h"
 #include "wire/crypto/digest.h"
 #include "wire/message.h"
 #include "wire/request.h"
+#include "wire/request_needs.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -152,7 +154,8 @@ void native_set_field(ProtobufCMessage *body, const char *name, const struct par
 	uint32_t narrow = value->number < UINT32_MAX ? (uint32_t)value->number : UINT32_MAX;
 	if (field->type == PROTOBUF_C_TYPE_STRING)
 		memcpy(place, &value->text.data, sizeof value->text.data);
-	else if (field->type == PROTOBUF_C_TYPE_UINT32 || field->type == PROTOBUF_C_TYPE_BOOL)
+	else if (field->type == PROTOBUF_C_TYPE_UINT32 || field->type == PROTOBUF_C_TYPE_BOOL ||
+	         field->type == PROTOBUF_C_TYPE_ENUM)
 		memcpy(place, &narrow, sizeof narrow);
 	else if (field->type == PROTOBUF_C_TYPE_SINT32)
 		memcpy(place, &(int32_t){value->number < INT32_MAX ? (int32_t)value->number : INT32_MAX},
@@ -167,11 +170,39 @@ void *native_bind(struct exchange *exchange)
 {
 	const struct parameter *parameters = exchange->route->parameters;
 	ProtobufCMessage *body = native_prepare(exchange, &exchange->native, exchange->route->request);
+	if (exchange->route->action != 0)
+		native_set_field(body, "action", &(struct parameter_value){.number = exchange->route->action});
 	for (size_t i = 0; parameters != NULL && parameters[i].name != NULL; i++) {
 		if (parameters[i].field != NULL && exchange->values[i].given)
 			native_set_field(body, parameters[i].field, &exchange->values[i]);
 	}
 	return body;
+}
+
+/* The node refuses whatever the cluster is too old for. These refusals come first, because they name the parameters. */
+static void check_needs(const struct native *native, struct error *error)
+{
+	static const char reuse[] = "reusing results needs release 0.8 on all servers; upgrade them first";
+	static const char applied[] = "message and skip need release 0.8 on all servers; upgrade them first";
+	static const struct need_wording wordings[] = {
+		{"Start.release_files", "release_files needs release 0.8 on all servers; upgrade them first"},
+		{"Start.keep_failed", "keep_failed needs release 0.9 on all servers; upgrade them first"},
+		{"Start.resume", reuse},
+		{"Start.no_cache", reuse},
+		{"Start.rerun", reuse},
+		{"apply with a message", applied},
+		{"skip in an applied revert", applied},
+		{"skip", "skip needs release 0.9 on all servers; upgrade them first"},
+		{.name = NULL},
+	};
+	const struct request_need *need = NULL;
+	unsigned version = MACHINE_VERSION;
+	while (version > 0 && !node_has_feature(native->exchange->http->node, version))
+		version--;
+	while (error->code == 0 && (need = request_next_need(&native->message, version, need)) != NULL) {
+		if (request_need_wording(need, wordings) != NULL)
+			request_need_error(need, wordings, error);
+	}
 }
 
 /* The node relies on the checks that a message gets when it arrives over the wire. */
@@ -200,6 +231,8 @@ static bool check(struct native *native)
 	const char *traceparent = exchange_header(exchange, "traceparent");
 	if (traceparent != NULL && request_type_of(&native->message)->kind == REQUEST_WRITE)
 		native->message.traceparent = arena_string(&exchange->arena, traceparent_accept(slice_of(traceparent)));
+	if (request_type_of(&native->message)->kind == REQUEST_WRITE)
+		check_needs(native, &error);
 	/* Leave room for the session and the timeout. */
 	if (!message_fits(FRAME_REQUEST, &native->message.base, (struct slice){NULL, native->payload.size + 64}))
 		error_set(&error, ERR_LIMIT, "the request is too large to be passed between nodes");

@@ -59,7 +59,11 @@ static void write_parameter(struct shape_writer *shapes, const struct parameter 
 	json_begin_object(json, NULL);
 	json_write_string(json, "name", parameter->name);
 	json_write_string(json, "in", places[parameter->place]);
-	json_write_string(json, "description", parameter->help);
+	struct buffer help = BUFFER_EMPTY;
+	if (parameter->help == NULL)
+		parameter->write_help(&help);
+	json_write_string(json, "description", parameter->help != NULL ? parameter->help : buffer_string(&help));
+	buffer_finish(&help);
 	json_write_bool(json, "required", parameter->required);
 	write_schema(shapes, shape_of(parameter));
 	json_end_object(json);

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_HTTP_ROUTE_H
 #define CLUSTERD_HTTP_ROUTE_H
 
+#include "base/buffer.h"
 #include "http/routes/schemas.h"
 #include "proto/wire.pb-c.h"
 #include "wire/crypto/credential.h"
@@ -39,6 +40,7 @@ struct parameter {
 	const char *field; /* optional: the field of the native request that gets the value */
 	bool required;
 	const char *shape; /* optional: a more precise type for the OpenAPI document; see shapes.h */
+	void (*write_help)(struct buffer *out); /* It writes the description if `help` is NULL. */
 };
 
 struct route {
@@ -47,8 +49,9 @@ struct route {
 	const char *name; /* the OpenAPI operation id */
 	const char *summary;
 	void (*handle)(struct exchange *exchange);
-	/* The row of wire/request.c that the route stands for, which gives its kind and permission. 0: it has none. */
+	/* The row of wire/request_table.h that the route stands for, which gives its kind and permission. 0: it has none. */
 	uint32_t request;
+	uint32_t action; /* The field `action` of the request gets this value; see wire/actions.h. */
 	const struct parameter *parameters;
 	const char *body;       /* a shape or media type, if the handler reads the body itself */
 	const char *response;   /* a shape or media type; NULL: an empty object */

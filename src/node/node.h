@@ -74,7 +74,7 @@ static inline bool node_tag_is_member(uint64_t tag)
 	return tag != NODE_READ_APPLY && tag != NODE_READ_LAST;
 }
 
-/* The parts of the host that serve requests themselves. A request's row in api/handlers.c names one of them. */
+/* The parts of the host that serve requests themselves. A request's row in wire/request_table.h names one of them. */
 enum host_service {
 	HOST_NONE,
 	HOST_OUTPUT,

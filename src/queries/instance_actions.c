@@ -1,13 +1,13 @@
-/* The table of actions on instances. */
+/* The bulk forms of the actions in wire/instance_action_table.h. */
 #include "queries/instance_actions.h"
 
 #include "base/json.h"
 #include "wire/content.h"
+#include "wire/instance_action_table.h"
 
 #include <inttypes.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
-#define CONTROL(name) CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_##name
 
 static void fill_retry(void *body, const struct action_options *options)
 {
@@ -34,39 +34,10 @@ static void fill_signal(void *body, const struct action_options *options)
 	signal->key = (char *)(uintptr_t)(options->signal_key != NULL ? options->signal_key : "");
 }
 
-#define FILL_CONTROL(function, name)                                           \
-	static void function(void *body, const struct action_options *options) \
-	{                                                                      \
-		(void)options;                                                 \
-		((Clusterd__Wire__Control *)body)->action = CONTROL(name);     \
-	}
-
-FILL_CONTROL(fill_pause, PAUSE)
-FILL_CONTROL(fill_resume, RESUME)
-FILL_CONTROL(fill_terminate, TERMINATE)
-FILL_CONTROL(fill_delete, DELETE)
-FILL_CONTROL(fill_release, RELEASE_FILES)
-FILL_CONTROL(fill_keep, KEEP)
-FILL_CONTROL(fill_unkeep, UNKEEP)
-
-/* clang-format off */
-static const struct instance_action actions[] = {
-	{"retry", "retried", .state = "failed", .reaches_children = true, .request = BODY(RETRY), .fill = fill_retry},
-	{"fork", "forked", .state = "failed", .takes_other_state = true, .only = ONLY_UNFORKED, .request = BODY(FORK),
-	 .fill = fill_fork},
-	{"cancel", "cancelled", .only = ONLY_UNFINISHED | ONLY_UNCANCELLED, .ends = true, .request = BODY(CANCEL)},
-	{"terminate", "terminated", .only = ONLY_UNFINISHED, .ends = true, .request = BODY(CONTROL), .fill = fill_terminate},
-	{"pause", "paused", .state = "running", .is_independent = true, .request = BODY(CONTROL), .fill = fill_pause},
-	{"resume", "resumed", .state = "paused", .is_independent = true, .request = BODY(CONTROL), .fill = fill_resume},
-	{"move", "asked to move", .only = ONLY_UNFINISHED | ONLY_OLD_BUILDS_OR_TASKS, .request = BODY(MOVE_INSTANCE),
-	 .fill = fill_move},
-	{"signal", "signalled", .only = ONLY_UNFINISHED, .request = BODY(SIGNAL), .fill = fill_signal},
-	{"delete", "deleted", .only = ONLY_FINISHED, .request = BODY(CONTROL), .fill = fill_delete},
-	{"release", "released", .state = "completed", .request = BODY(CONTROL), .fill = fill_release},
-	{"keep", "kept", .request = BODY(CONTROL), .fill = fill_keep},
-	{"unkeep", "left to retention", .request = BODY(CONTROL), .fill = fill_unkeep},
-};
-/* clang-format on */
+#define CONTROL(action, label, past, node, route, bulk) \
+	{.name = label, past, .request = BODY(CONTROL), .control = CONTROL_ON_WIRE(action), MEMBERS_OF bulk},
+#define OTHER(...) {__VA_ARGS__},
+static const struct instance_action actions[] = {INSTANCE_ACTIONS(CONTROL, OTHER)};
 
 int action_find(const char *name, const struct instance_action **ret_action, struct error *error)
 {
@@ -156,6 +127,8 @@ void action_prepare(const struct instance_action *action, const struct action_op
 	char *body = arena_alloc(arena, type->sizeof_message);
 	type->message_init((ProtobufCMessage *)(void *)body);
 	memcpy(body + protobuf_c_message_descriptor_get_field_by_name(type, "instance")->offset, &id, sizeof id);
+	if (action->control != 0)
+		((Clusterd__Wire__Control *)(void *)body)->action = action->control;
 	if (action->fill != NULL)
 		action->fill(body, options);
 	request->body_case = action->request;

@@ -1,6 +1,6 @@
 /* The actions that can be applied to one instance, or to all that match a filter. clusterctl and the HTTP API share this
  * table, and both send one ordinary request for each instance, oldest first. A new action needs a row in
- * instance_actions.c, and its options here.
+ * wire/instance_action_table.h, and its options here.
  *
  * An action narrows the filter to the instances that still need it, so repeating an interrupted run does only the rest.
  * A signal leaves no such mark, and relies on an idempotency key. */
@@ -34,6 +34,7 @@ struct instance_action {
 	bool ends;              /* the instance, so that the next one in its queue begins */
 	bool is_independent;    /* it affects no other instance, so its requests can be in progress together */
 	uint32_t request;       /* the type of its request, whose body has a field `instance` */
+	uint32_t control;       /* the action of a Control request */
 	void (*fill)(void *body, const struct action_options *options); /* sets the other fields; may be NULL */
 };
 

@@ -25,6 +25,7 @@ enum request_route {
 
 struct request_type {
 	const char *name; /* of its field in Request.body */
+	unsigned since;   /* the version of the state machine whose release added it */
 	enum request_kind kind;
 	enum request_route route;
 	/* Whether the response waits for an event, which may never happen. */

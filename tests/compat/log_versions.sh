@@ -1,5 +1,5 @@
 #!/bin/bash
-# The versions that log.proto declares are those of the releases, and the build fails if one is missing.
+# The versions that log.proto declares are those of the releases. The build fails if it or wire.proto lacks one.
 #   log_versions.sh CMAKE CC
 cmake=$1 cc=$2 root=$(realpath "$(dirname "$0")/../..")
 . "$(dirname "$0")/../cluster/lib/node.sh"
@@ -23,6 +23,15 @@ refused "a value with another number" 's/DRAIN_DONE = 2/DRAIN_DONE = 3/' 'DRAIN_
 refused "an unknown enum" 's/; enum DrainState/&s/' 'DrainStates, which is not declared'
 refused "a future version" '/ stamp = /s/since 1/since 999/' 'Entry.stamp in log.proto is newer'
 build '' || fail "the build refuses log.proto"
+
+wire_needs() { # SED_SCRIPT: prints what the build makes of a changed wire.proto
+	sed "$1" "$root/proto/wire.proto" >wire.proto
+	"$cmake" -DINPUT=wire.proto -DOUTPUT=wire_versions.h -P "$root/proto/wire_versions.cmake" 2>&1 && cat wire_versions.h
+}
+has "the build refuses a request without a version" "$(wire_needs '0,/oneof body {/s//&\n    Leave extra = 999;/')" 'since N'
+has "or a field inside one" "$(wire_needs '/^message Attachment /a\  bool extra = 999;  // new')" 'since N'
+has "or an action" "$(wire_needs '/^enum ScheduleAction /a\  SCHEDULE_EXTRA = 999;')" 'since N'
+has "a newer field is gated by default" "$(wire_needs '/^message Cancel /a\  bool extra = 999;  // since 9')" 'X("Cancel.extra", 9,'
 
 declared_for() { # VERSION: in the format of list_log.sh
 	VERSION=$1 perl -ne '

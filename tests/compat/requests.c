@@ -112,6 +112,8 @@ static void describe_error(const struct answered *answered, struct buffer *out)
 	int size = (int)strcspn(answered->text, "\n");
 	if (at != NULL)
 		size = (int)(at - answered->text + (int)strlen(running));
+	while (at == NULL && size > 0 && answered->text[size - 1] == ' ')
+		size--;
 	buffer_format(out, "error %d: %.*s", answered->code, size, answered->text);
 	if (at != NULL)
 		buffer_format(out, "V%s", answered->text + size + strspn(answered->text + size, "0123456789"));

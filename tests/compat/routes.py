@@ -3,8 +3,8 @@
 
     routes.py CLUSTERD CLUSTERCTL [--rewrite]
 
-A line of the record that begins with ">" is an HTTP request or a clusterctl command. The indented lines below it have its
-results, which --rewrite replaces. The lines run in order on one node, so a new line belongs at the end.
+A line of the record that begins with ">" is an HTTP request or a clusterctl command. The indented lines below it have
+its results, which --rewrite replaces. The lines run in order on one node, so a new line belongs at the end.
 A line "> operation NAME" records the route, the native request and the roles that the OpenAPI document gives.
 """
 from __future__ import annotations
@@ -61,7 +61,8 @@ class Node:
         return [row[0] for row in answer["rows"]]
 
     def run(self, words: str) -> str:
-        done = subprocess.run(self.command + words.split(), cwd=self.directory, capture_output=True, text=True, check=False)
+        command = self.command + words.split()
+        done = subprocess.run(command, cwd=self.directory, capture_output=True, text=True, check=False)
         return f"exit {done.returncode}" + (": " + done.stderr.splitlines()[0] if done.returncode else "")
 
     def result(self, line: str) -> str:

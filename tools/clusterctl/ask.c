@@ -5,6 +5,9 @@
 
 #include "os/clock.h"
 #include "queries/instance_statements.h"
+#include "records/version.h"
+#include "wire/request_needs.h"
+#include "workflows/registration.h"
 
 #include <inttypes.h>
 #include <unistd.h>
@@ -18,9 +21,43 @@ static bool is_too_new(struct context *context, const Clusterd__Wire__Query *que
 	       client_ask(context->client, SQL(SQL_HAS_LABELS), SLICE(""), NULL, &ignored) == 0;
 }
 
+int check_needs(struct context *context, const Clusterd__Wire__Request *request)
+{
+	static const char reuse[] = "reusing results needs release 0.8 on all servers; upgrade them first";
+	static const char applied[] = "--message and --skip need release 0.8 on every server; upgrade them first";
+	static const struct need_wording wordings[] = {
+		{"Start.release_files", "--release-files needs release 0.8 on all servers; upgrade them first"},
+		{"Start.keep_failed", "--keep-failed needs release 0.9 on all servers; upgrade them first"},
+		{"Start.resume", reuse},
+		{"Start.no_cache", reuse},
+		{"Start.rerun", reuse},
+		{"apply with a message", applied},
+		{"skip in an applied revert", applied},
+		{"skip", "--skip needs release 0.9 on every server; upgrade them first"},
+		{"StartJob.retry", "job retry needs release 0.8 on every server"},
+		{"StartJob.latest", "job retry --latest needs release 0.9 on every server"},
+		{"SCHEDULE_SET_PRIORITY", "job priority needs release 0.9 on every server"},
+		{.name = NULL},
+	};
+	/* A node before release 0.8 does not tell every token its version, so the needs up to then are left to the node. */
+	unsigned known = context->machine_version != 0 ? context->machine_version : FEATURE_APPLY;
+	for (const struct request_need *need = NULL; (need = request_next_need(request, known, need)) != NULL;) {
+		bool is_ignored = need->value == 0 && request_need_is_misread(need, request);
+		if (!is_ignored && request_need_wording(need, wordings) == NULL)
+			continue;
+		int has = cluster_has_feature(context, (int)need->since);
+		if (has != 1)
+			return has < 0 ? has : request_need_error(need, wordings, &context->error);
+		known = context->machine_version = need->since;
+	}
+	return 0;
+}
+
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
 {
-	int code = client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
+	int code = check_needs(context, request);
+	if (code == 0)
+		code = client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
 	if (code == ERR_DENIED && request->body_case == CLUSTERD__WIRE__REQUEST__BODY_QUERY &&
 	    is_too_new(context, request->query))
 		return error_set(&context->error, ERR_UNSUPPORTED,
@@ -46,7 +83,9 @@ int ask(struct context *context, Clusterd__Wire__Request *request, struct reply 
 int try_send(struct context *context, Clusterd__Wire__Request *request, struct slice payload)
 {
 	struct reply reply = {.payload = SLICE("")};
-	int code = client_ask(context->client, request, payload, &reply, &context->error);
+	int code = check_needs(context, request);
+	if (code == 0)
+		code = client_ask(context->client, request, payload, &reply, &context->error);
 	reply_finish(&context->last_reply); /* only now, because the request may point into it */
 	context->last_reply = reply;
 	return code;

@@ -25,6 +25,10 @@ int ask(struct context *context, Clusterd__Wire__Request *request, struct reply 
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply);
 int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Request *request, struct reply *ret_reply);
 
+/* Fails with ERR_UNSUPPORTED if the request has a field that an older server would ignore. The functions of this file call it.
+ * A command calls it too if it sends the request in another way, or does work that a later refusal would waste. */
+int check_needs(struct context *context, const Clusterd__Wire__Request *request);
+
 /* As try_ask with a payload. The response is `last_reply` of the context, until the next call. */
 int try_send(struct context *context, Clusterd__Wire__Request *request, struct slice payload);
 /* As ask and try_ask, for a response whose payload is JSON, and for the first row of a query. The result lasts as long as the

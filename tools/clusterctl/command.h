@@ -56,6 +56,7 @@ struct context {
 	msec timeout;
 	bool timeout_given;
 	enum clusterd_consistency consistency;
+	unsigned machine_version;     /* the cluster has at least this one; see check_needs */
 	struct error error;
 	struct slice last_json;       /* of try_json */
 	struct reply last_reply;      /* of try_send */

@@ -5,6 +5,7 @@
 #include "queries/jobs.h"
 #include "queries/builds.h"
 #include "records/version.h"
+#include "wire/actions.h"
 
 #define JOB_SHAPE                                                                                                    \
 	"Job{id:integer,key:string?,name:string,version:integer,type:" JOB_TYPE_SHAPE ",state:" JOB_STATE_SHAPE      \
@@ -23,7 +24,6 @@
 	"integer,"                                                                                                    \
 	"failures:integer,window_ms:integer?,backup_stop:integer,serving?:integer?,"                                  \
 	"resources?:{*:[string]}?,cpu?:integer?,memory?:integer?,cpu_ms?:integer?,peak_memory?:integer?}"
-#define ROLLOUT_ACTION_CORRECT 4 /* as RolloutJob numbers it */
 #define LOG_BYTES_DEFAULT (256u << 10)
 
 /* --- finding a job ------------------------------------------------------------------------------------------------ */
@@ -180,11 +180,8 @@ static void reply_warning(struct exchange *exchange, const Clusterd__Wire__Respo
 
 static void send_rollout(struct exchange *exchange)
 {
-	static const char *const actions[] = {"/promote", "/revert", "/restart"}; /* as RolloutJob numbers them */
 	Clusterd__Wire__RolloutJob *body = native_bind(exchange);
 	body->job = exchange->id;
-	while (strcmp(strrchr(exchange->route->path, '/'), actions[body->action]) != 0)
-		body->action++;
 	native_send(&exchange->native, SLICE(""), reply_warning);
 }
 
@@ -227,7 +224,6 @@ static void send_correction(struct exchange *exchange)
 {
 	Clusterd__Wire__RolloutJob *body = native_bind(exchange);
 	body->job = exchange->id;
-	body->action = ROLLOUT_ACTION_CORRECT;
 	body->env = arena_string(&exchange->arena, parameter_find(exchange, "env")->text);
 	native_send(&exchange->native, SLICE(""), reply_payload);
 }
@@ -241,12 +237,8 @@ static void correct_build(struct exchange *exchange)
 
 static void send_schedule(struct exchange *exchange)
 {
-	static const char *const actions[] = {"",        "/pause", "/resume",  "/backfill",
-	                                      "/cancel", "/run",   "/priority"}; /* by ScheduleAction */
 	Clusterd__Wire__ControlSchedule *body = native_bind(exchange);
 	body->job = exchange->id;
-	while (strcmp(strrchr(exchange->route->path, '/'), actions[body->action]) != 0)
-		body->action++;
 	native_send(&exchange->native, SLICE(""), reply_payload);
 }
 
@@ -444,7 +436,7 @@ const struct route job_routes[] = {
 	                     "activity:(running|waking|sleeping|crashing|stopped)?,commit_id:string?,author:string?,"
 	                     "move:(automatic|never)?,env:string?,reverted:integer?}")},
 	{"POST", "/v1/jobs/{job}/builds/{build}/env", "correctBuild", "Correct the environment of a build, and replace its tasks",
-	 correct_build, .request = BODY(ROLLOUT_JOB),
+	 correct_build, .request = BODY(ROLLOUT_JOB), .action = ROLLOUT_ON_WIRE(CORRECT),
 	 .parameters = PARAMETERS(JOB, PATH("build", AS_NUMBER, "The number of the build", .field = "version"),
 		MEMBER("env", AS_JSON, "A value for each variable, or null for the one that was deployed", .shape = "object",
 		       .required = true))},
@@ -453,12 +445,12 @@ const struct route job_routes[] = {
 	 .response = LIST_OF("{allocation:integer,task:integer,node:string?,cpu:number?,cpu_ms:integer?,memory:integer?,"
 	                     "image:string?,volumes:{*:string}?}")},
 	{"POST", "/v1/jobs/{job}/promote", "promoteJob", "Promote the canaries of a rollout", change_rollout,
-	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
+	 .request = BODY(ROLLOUT_JOB), .action = ROLLOUT_ON_WIRE(PROMOTE), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/revert", "revertJob", "Return to an earlier version", change_rollout,
-	 .request = BODY(ROLLOUT_JOB), .response = "{warning?:string}",
+	 .request = BODY(ROLLOUT_JOB), .action = ROLLOUT_ON_WIRE(REVERT), .response = "{warning?:string}",
 	 .parameters = PARAMETERS(JOB, MEMBER("version", AS_NUMBER, "Default: the last good one", .field = "version"))},
 	{"POST", "/v1/jobs/{job}/restart", "restartJob", "Replace all tasks in a rollout", change_rollout,
-	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
+	 .request = BODY(ROLLOUT_JOB), .action = ROLLOUT_ON_WIRE(RESTART), .parameters = PARAMETERS(JOB)},
 	{"GET", "/v1/jobs/{job}/schedule", "getSchedule", "Show the schedule of an active periodic job", get_schedule,
 	 .request = BODY(QUERY), .parameters = PARAMETERS(JOB, CONSISTENCY),
 	 .response = "Schedule{job:integer,name:string,paused:integer,next_ms:integer?,queued:integer}"},
@@ -466,22 +458,24 @@ const struct route job_routes[] = {
 	 list_skipped, .request = BODY(QUERY), .parameters = PARAMETERS(JOB, PAGE(AS_NUMBER)),
 	 .response = LIST_OF("{seq:integer,first_ms:integer,last_ms:integer,count:integer?,reason:string}")},
 	{"POST", "/v1/jobs/{job}/pause", "pauseJob", "Pause a schedule or a batch job", change_schedule,
-	 .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
+	 .request = BODY(CONTROL_SCHEDULE), .action = SCHEDULE_ON_WIRE(PAUSE), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/resume", "resumeJob", "Resume a schedule or a batch job", change_schedule,
-	 .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
+	 .request = BODY(CONTROL_SCHEDULE), .action = SCHEDULE_ON_WIRE(RESUME), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/priority", "setJobPriority", "Change the priority of an active batch job",
-	 change_schedule, .request = BODY(CONTROL_SCHEDULE),
+	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .action = SCHEDULE_ON_WIRE(SET_PRIORITY),
 	 .parameters = PARAMETERS(JOB,
 		MEMBER("priority", AS_NUMBER, "From 1 to 100", .field = "priority", .required = true))},
 	{"POST", "/v1/jobs/{job}/run", "runJobNow", "Start a run of a periodic job now, unless it would overlap",
-	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .response = "{id:integer}", .parameters = PARAMETERS(JOB)},
+	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .action = SCHEDULE_ON_WIRE(RUN_NOW), .response = "{id:integer}",
+	 .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/backfill", "backfillJob", "Run the scheduled times of a past period", change_schedule,
-	 .request = BODY(CONTROL_SCHEDULE), .response = "{queued:integer}",
+	 .request = BODY(CONTROL_SCHEDULE), .action = SCHEDULE_ON_WIRE(BACKFILL), .response = "{queued:integer}",
 	 .parameters = PARAMETERS(JOB,
 		MEMBER("from_ms", AS_NUMBER, "The start of the period", .field = "from_ms", .required = true),
 		MEMBER("to_ms", AS_NUMBER, "Its end, which is included", .field = "to_ms", .required = true))},
 	{"POST", "/v1/jobs/{job}/backfill/cancel", "cancelBackfill", "Skip the times that a backfill has not started",
-	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
+	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .action = SCHEDULE_ON_WIRE(CANCEL_BACKFILL),
+	 .parameters = PARAMETERS(JOB)},
 	{"GET", "/v1/endpoints/{job}", "listEndpoints", "List the addresses of a job's healthy tasks", list_endpoints,
 	 .request = BODY(QUERY), .parameters = PARAMETERS(PATH("job", AS_TEXT, "The name or id of the job"), PAGE(AS_NUMBER)),
 	 .response = LIST_OF("Endpoint{position:integer,job:string,node:string,address:string,"

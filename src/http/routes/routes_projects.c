@@ -94,15 +94,6 @@ static char **split_names(struct exchange *exchange, const char *parameter, size
 	return names;
 }
 
-/* A leader of release 0.8 would ignore `skip`, except in the revert of an applied project. */
-static bool check_skip(struct exchange *exchange, const Clusterd__Wire__ProjectChange *change)
-{
-	if (change->n_services == 0 || node_has_feature(exchange->http->node, FEATURE_SKIP_ANYWHERE))
-		return true;
-	reply_error(exchange, ERR_UNSUPPORTED, "skip needs release 0.9 on all servers; upgrade them first");
-	return false;
-}
-
 static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum project_action action)
 {
 	Clusterd__Wire__Register *body = native_bind(exchange);
@@ -126,24 +117,13 @@ static void *read_skipped(struct exchange *exchange, struct slice element)
 	return NULL;
 }
 
-/* A leader of release 0.7 would ignore these options. */
-static void send_applied(struct exchange *exchange, const Clusterd__Wire__Register *body)
-{
-	if ((body->commit[0] != '\0' || body->project->n_services > 0) &&
-	    !node_has_feature(exchange->http->node, FEATURE_APPLY_SKIPS))
-		reply_error(exchange, ERR_UNSUPPORTED,
-		            "message and skip need release 0.8 on all servers; upgrade them first");
-	else
-		sources_send(exchange);
-}
-
 static void apply(struct exchange *exchange)
 {
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_APPLY);
 	body->project->remove_orphans = parameter_number(exchange, "prune") != 0;
 	body->project->services = split_names(exchange, "skip", &body->project->n_services);
-	if (check_skip(exchange, body->project) && sources_read(exchange, body, NULL))
-		send_applied(exchange, body);
+	if (sources_read(exchange, body, NULL))
+		sources_send(exchange);
 }
 
 static void revert_applied(struct exchange *exchange)
@@ -152,7 +132,7 @@ static void revert_applied(struct exchange *exchange)
 	body->project->revert_to = (uint64_t)parameter_number(exchange, "revision");
 	body->project->services = parameter_array(exchange, "skip", read_skipped, &body->project->n_services);
 	if (exchange->request != NULL)
-		send_applied(exchange, body);
+		sources_send(exchange);
 }
 
 static void up(struct exchange *exchange)
@@ -166,14 +146,10 @@ static void up(struct exchange *exchange)
 		(body->project->strict ? sources_send_strict : sources_send)(exchange);
 }
 
-/* The action is the last segment of the route's path. */
 static void control(struct exchange *exchange)
 {
-	static const char *const actions[] = {"/up", "/down", "/stop", "/start", "/restart"};
 	Clusterd__Wire__ProjectChange *body = native_bind(exchange);
-	enum project_action action = PROJECT_DOWN;
-	while (action < PROJECT_RESTART && strcmp(actions[action], strrchr(exchange->route->path, '/')) != 0)
-		action++;
+	enum project_action action = exchange->route->action;
 	fill_change(exchange, body, action);
 	if (action != PROJECT_DOWN)
 		body->services = parameter_array(exchange, "services", read_service, &body->n_services);
@@ -189,7 +165,7 @@ static void revert(struct exchange *exchange)
 	Clusterd__Wire__ProjectChange *body = native_bind(exchange);
 	fill_change(exchange, body, PROJECT_REVERT);
 	body->services = parameter_array(exchange, "skip", read_skipped, &body->n_services);
-	if (exchange->request != NULL && check_skip(exchange, body))
+	if (exchange->request != NULL)
 		sources_send(exchange);
 }
 
@@ -232,13 +208,17 @@ const struct route project_routes[] = {
 		MEMBER("skip", AS_ARRAY, "The batch jobs that count as completed in this revision", .shape = "[string]"),
 		MEMBER("revision", AS_NUMBER, "The revision; default: the last good one"))},
 	{"POST", "/v1/projects/{name}/down", "downProject", "Stop and remove all services; volumes are kept", control,
-	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED)},
+	 .request = BODY(CHANGE_PROJECT), .action = PROJECT_DOWN, .response = CHANGE_SHAPE,
+	 .parameters = PARAMETERS(NAME, EXPECTED)},
 	{"POST", "/v1/projects/{name}/stop", "stopProject", "Stop services", control,
-	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
+	 .request = BODY(CHANGE_PROJECT), .action = PROJECT_STOP, .response = CHANGE_SHAPE,
+	 .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
 	{"POST", "/v1/projects/{name}/start", "startProject", "Start stopped services", control,
-	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
+	 .request = BODY(CHANGE_PROJECT), .action = PROJECT_START, .response = CHANGE_SHAPE,
+	 .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
 	{"POST", "/v1/projects/{name}/restart", "restartProject", "Replace the tasks of services", control,
-	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
+	 .request = BODY(CHANGE_PROJECT), .action = PROJECT_RESTART, .response = CHANGE_SHAPE,
+	 .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
 	{"POST", "/v1/projects/{name}/revert", "revertProject", "Return to an earlier revision", revert,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE,
 	 .parameters = PARAMETERS(NAME, EXPECTED,

@@ -5,6 +5,7 @@
  * the last id that matched at the beginning, so that a run ends even though new instances match. */
 #include "http/routes/instance_filter.h"
 #include "queries/instance_actions.h"
+#include "wire/actions.h"
 
 #define PAGE_SIZE_MAX 1000
 #define TOGETHER_MAX 128 /* native requests in progress */
@@ -404,8 +405,6 @@ static void bulk_action(struct exchange *exchange)
 		filter_resolve(exchange, bulk->filter.before_id != 0 ? read_page : find_end);
 }
 
-#define ACTIONS "retry, fork, cancel, terminate, pause, resume, move, signal, delete, release, keep or unkeep"
-
 /* clang-format off */
 const struct route selection_routes[] = {
 	{"GET", "/v1/instance-counts", "countInstances", "Count the instances that match a filter", count_instances,
@@ -418,7 +417,7 @@ const struct route selection_routes[] = {
 	 .body = "{same_versions?:boolean,from?:integer,force?:boolean,name?:string,key?:any,value?:any}",
 	 .response = "BulkPage{done:[{id:integer,fork?:integer,warning?:string}],skipped:[integer],"
 	             "refused:[{id:integer,error:string}],next:string?}",
-	 .parameters = PARAMETERS(PATH("action", AS_TEXT, ACTIONS), FILTER_PARAMETERS, LIMIT,
+	 .parameters = PARAMETERS(PATH("action", AS_TEXT, NULL, .write_help = list_instance_actions), FILTER_PARAMETERS, LIMIT,
 		QUERY("after", AS_TEXT, "The `next` of the previous page, or the `cursor` of a count"))},
 	{.method = NULL},
 };

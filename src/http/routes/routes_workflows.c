@@ -2,6 +2,7 @@
 #include "http/routes/instance_filter.h"
 #include "queries/workflows.h"
 #include "records/version.h"
+#include "wire/instance_action_table.h"
 #include "wire/start.h"
 
 /* The columns of a list with the parameter `brief`, which leaves out large values. */
@@ -159,19 +160,6 @@ static bool check_start_options(struct exchange *exchange)
 		reply_invalid(exchange, "deadline must be longer than 0; omit it to set no deadline");
 	else if (parameter_find(exchange, "debounce") != NULL && parameter_number(exchange, "debounce") == 0)
 		reply_invalid(exchange, "debounce must be longer than 0; omit it to start at once");
-	else if (parameter_number(exchange, "release_files") != 0 &&
-	         !node_has_feature(exchange->http->node, FEATURE_STORED_FILES))
-		reply_error(exchange, ERR_UNSUPPORTED,
-		            "release_files needs release 0.8 on all servers; upgrade them first");
-	else if (parameter_number(exchange, "keep_failed") != 0 &&
-	         !node_has_feature(exchange->http->node, FEATURE_KEEP_FAILED))
-		reply_error(exchange, ERR_UNSUPPORTED,
-		            "keep_failed needs release 0.9 on all servers; upgrade them first");
-	else if (!node_has_feature(exchange->http->node, FEATURE_REUSE) &&
-	         (parameter_number(exchange, "resume") != 0 || parameter_number(exchange, "no_cache") != 0 ||
-	          parameter_find(exchange, "rerun") != NULL))
-		reply_error(exchange, ERR_UNSUPPORTED,
-		            "reusing results needs release 0.8 on all servers; upgrade them first");
 	return exchange->request != NULL;
 }
 
@@ -394,27 +382,6 @@ static void get_logs(struct exchange *exchange)
 	query_require(exchange, "pi_instance", "workflow", handle_native);
 }
 
-static void control(struct exchange *exchange)
-{
-	const char *action = strrchr(exchange->route->path, '/');
-	Clusterd__Wire__Control *body = native_bind(exchange);
-	if (strcmp(exchange->route->method, "DELETE") == 0)
-		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_DELETE;
-	else if (strcmp(action, "/pause") == 0)
-		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_PAUSE;
-	else if (strcmp(action, "/release") == 0)
-		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RELEASE_FILES;
-	else if (strcmp(action, "/keep") == 0)
-		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_KEEP;
-	else if (strcmp(action, "/unkeep") == 0)
-		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_UNKEEP;
-	else if (strcmp(action, "/resume") == 0)
-		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RESUME;
-	else
-		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE;
-	native_send(&exchange->native, SLICE(""), reply_payload);
-}
-
 static void forked(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)payload;
@@ -456,6 +423,10 @@ static void fork_instance(struct exchange *exchange)
 	      .field = "debounce_ms"), \
 	QUERY("debounce_max", AS_DURATION, "But at most this long after the first; default: ten times `debounce`", \
 	      .field = "debounce_max_ms")
+#define INSTANCE_ROUTE(method, suffix, ...) method, "/v1/instances/{id}" suffix, __VA_ARGS__
+#define CONTROL_ROUTE(value, name, past, node, route, bulk) \
+	{INSTANCE_ROUTE route, .handle = handle_native, .request = BODY(CONTROL), .action = CONTROL_ON_WIRE(value), \
+	 .parameters = PARAMETERS(INSTANCE)},
 
 const struct route workflow_routes[] = {
 	{"POST", "/v1/workflows/{name}/start", "startWorkflow", "Start a workflow, and optionally wait for its result", start,
@@ -495,8 +466,6 @@ const struct route workflow_routes[] = {
 	 .parameters = PARAMETERS(FILTER_PARAMETERS, BRIEF, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}", "getInstance", "Show an instance, optionally after waiting for it to finish", get_instance,
 	 .request = BODY(QUERY), .response = INSTANCE_SHAPE, .parameters = PARAMETERS(INSTANCE, WAIT, BRIEF, CONSISTENCY)},
-	{"DELETE", "/v1/instances/{id}", "deleteInstance", "Delete a finished instance", control,
-	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"GET", "/v1/instances/{id}/signals", "listSignals", "List the signals that no wait has consumed", get_signals,
 	 .request = BODY(QUERY), .response = LIST_OF("Signal{seq:integer,name:string,key:any,value:any}"),
 	 .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
@@ -524,18 +493,7 @@ const struct route workflow_routes[] = {
 		QUERY("key", AS_TEXT, "The signal's key, as JSON", .field = "key"))},
 	{"POST", "/v1/instances/{id}/cancel", "cancelInstance", "Cancel an instance", handle_native,
 	 .request = BODY(CANCEL), .response = "{warning?:string}", .parameters = PARAMETERS(INSTANCE)},
-	{"POST", "/v1/instances/{id}/terminate", "terminateInstance", "Cancel an instance without running its undo steps", control,
-	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
-	{"POST", "/v1/instances/{id}/pause", "pauseInstance", "Start no more steps of an instance", control,
-	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
-	{"POST", "/v1/instances/{id}/resume", "resumeInstance", "Resume a paused instance", control,
-	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
-	{"POST", "/v1/instances/{id}/release", "releaseFiles", "Release the intermediate files of a completed instance", control,
-	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
-	{"POST", "/v1/instances/{id}/keep", "keepInstance", "Exempt an instance and its children from retention", control,
-	 .request = BODY(CONTROL), .response = "{warning?:string}", .parameters = PARAMETERS(INSTANCE)},
-	{"POST", "/v1/instances/{id}/unkeep", "unkeepInstance", "Let retention delete a kept instance again", control,
-	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	INSTANCE_ACTIONS(CONTROL_ROUTE, SKIP_ROW)
 	{"GET", "/v1/instances/{id}/waiting", "explainInstance", "Explain why the calls of an instance wait", handle_native,
 	 .request = BODY(EXPLAIN_INSTANCE),
 	 .response = "{calls:[{ref:integer,reason:string,cause?:string,message:string}],no_retry?:string}",

@@ -261,13 +261,3 @@ void deliver_growth(struct node *node, const struct effect *effect)
 	waiters_each(node->waiters, WAIT_GROWN, effect->instance, 0, tell_growth, &growth);
 	waiters_each(node->waiters, WAIT_GROWN, 0, 0, tell_growth, &growth);
 }
-
-bool request_supported(const struct request *request, uint64_t feature, const char *what)
-{
-	uint64_t version = versions_current(request->node);
-	if (version < feature)
-		request_refuse(request, ERR_UNSUPPORTED,
-		               "%s needs state machine version %u, but the cluster runs version %u; upgrade all servers first", what,
-		               (unsigned)feature, (unsigned)version);
-	return version >= feature;
-}

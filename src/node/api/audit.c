@@ -1,5 +1,5 @@
-/* Makes the records of the audit table, for the request types that have `.audit` in handlers.c. The record of a write
- * is part of its log entry, so it exists exactly if the write took effect. Other requests must work without a leader.
+/* Makes the records of the audit table, for the request types that have `.audit` in wire/request_table.h. The record of
+ * a write is part of its log entry, so it exists exactly if the write took effect. Other requests must work without a leader.
  * The node that accepts one sends the record to the leader afterwards, and keeps it in memory while there is none. */
 #include "node/api/access.h"
 
@@ -8,6 +8,7 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "coordinator/state/keys/audited_keys.h"
 #include "node/api/handlers.h"
+#include "wire/actions.h"
 #include "wire/bytes.h"
 #include "wire/request.h"
 #include "workflow/jobs/backup_jobs.h"
@@ -40,15 +41,11 @@ static const char *audited_key(const Clusterd__Wire__Transact *body)
 /* Some request types stand for several actions. NULL: this request is not audited. */
 static const char *action_of(const struct request *request)
 {
-	static const char *const rollouts[] = {"job promote", "job revert", "job restart", "job rebalance", "job env"};
-	static const char *const schedules[] = {"job pause",           "job resume",  "job backfill",
-	                                        "job backfill cancel", "job run now", "job priority"};
-	static const char *const volumes[] = {"volume measure", "volume export", "volume import", "volume delete",
-	                                      "volume adopt"};
-	static const char *const projects[] = {"compose up",    "compose down",    "compose stop",
-	                                       "compose start", "compose restart", "compose revert"};
 	const Clusterd__Wire__Request *message = request->message;
 	const char *action = request_handler_of(message)->audit.action;
+	const struct request_action *row = request_action_of(message);
+	if (row != NULL)
+		return row->audit;
 	switch (message->body_case) {
 	case BODY(DISPATCH_JOB): /* Of the dispatches, only a restore of files needs the admin role. */
 		return request_permission(message) == PERMISSION_ADMIN ? action : NULL;
@@ -58,42 +55,18 @@ static const char *action_of(const struct request *request)
 		return put_is_take_over(slice_of(message->put->key), request->payload) ? action : NULL;
 	case BODY(TRANSACT):
 		return audited_key(message->transact) != NULL ? action : NULL;
-	case BODY(CONTROL):
-		if (message->control->action == CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_UNKEEP)
-			return "workflow keep --undo";
-		return message->control->action == CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_KEEP ? action : NULL;
+	case BODY(CONTROL): /* The action is unknown. */
+		return NULL;
 	case BODY(REGISTER):
 		return message->register_->run_jobs ? "job run" : action;
 	case BODY(APPLY_PROJECT):
 		if (message->apply_project->project == NULL || message->apply_project->project->action == PROJECT_UP)
 			return action;
 		return message->apply_project->project->revert_to != 0 ? "project revert" : "apply";
-	case BODY(CHANGE_PROJECT):
-		return message->change_project->action <= PROJECT_REVERT ? projects[message->change_project->action]
-		                                                         : action;
-	case BODY(ROLLOUT_JOB):
-		return message->rollout_job->action < sizeof rollouts / sizeof *rollouts
-		               ? rollouts[message->rollout_job->action]
-		               : action;
-	case BODY(CONTROL_SCHEDULE):
-		return message->control_schedule->action - JOB_ACTION_PAUSE < sizeof schedules / sizeof *schedules
-		               ? schedules[message->control_schedule->action - JOB_ACTION_PAUSE]
-		               : action;
-	case BODY(BEGIN_VOLUME):
-		if (message->begin_volume->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_VACATE ||
-		    message->begin_volume->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_ACCEPT)
-			return "volume move";
-		return message->begin_volume->action < sizeof volumes / sizeof *volumes
-		               ? volumes[message->begin_volume->action]
-		               : action;
-	case BODY(CHANGE_VOLUME):
-		return message->change_volume->move_to[0] != '\0' ? "volume move" : action;
 	case BODY(HAND_OVER_FILES):
 		return message->hand_over_files->begin ? action : NULL;
 	case BODY(PAUSE_PROCESS):
 		return message->pause_process->paused ? action : "process resume";
-	case BODY(START_JOB):
-		return message->start_job->retry || message->start_job->latest ? "job retry" : action;
 	case BODY(DRAIN_NODE):
 		return message->drain_node->cancel ? "node drain cancel" : action;
 	case BODY(SET_ELIGIBLE):
@@ -186,7 +159,7 @@ void audit_handle(const struct request *request)
 	const char *action = handler->audit.action != NULL ? action_of(request) : NULL;
 	struct buffer object = BUFFER_EMPTY;
 	uint64_t refused = node->counts.refused;
-	if (scope_admits(request))
+	if (scope_admits(request) && request_needs_are_met(request))
 		handler->handle(request);
 	if (action == NULL || node->counts.refused != refused || node->failed ||
 	    (!node->agent && versions_current(node) < FEATURE_ACCESS))

@@ -5,13 +5,6 @@
 
 #include "node/api/request.h"
 
-void refuse_key_during_upgrade(const struct request *request)
-{
-	request_refuse(request, ERR_VERSION,
-	               "idempotency keys need state machine version %d; finish upgrading the servers, or omit the key",
-	               FEATURE_IDEMPOTENCY_KEYS);
-}
-
 bool request_is_repeat(const struct request *request, enum answer_form form)
 {
 	const Clusterd__Wire__Request *message = request->message;

@@ -117,7 +117,7 @@ bool parts_add(const struct request *request, struct arena *arena, struct comman
 	const Clusterd__Wire__Request *message = request->message;
 	struct part *parts = arena_alloc(arena, message->n_parts * sizeof *parts);
 	size_t waiting = 0;
-	bool valid = request_supported(request, FEATURE_PARTS, "a request with parts");
+	bool valid = true;
 	command->parts = parts;
 	for (size_t i = 0; i < message->n_parts && valid; i++) {
 		const Clusterd__Wire__Part *part = message->parts[i];

@@ -78,11 +78,15 @@ struct text *request_pack(const Clusterd__Wire__Request *message);
 /* request_images.c: the same for the digests of a registration's images. */
 bool request_images_ready(const struct request *request, const struct registration *registration);
 
-/* idempotency.c. The first has responded to the request if it returns true. */
+/* idempotency.c. It has responded to the request if it returns true. */
 bool request_is_repeat(const struct request *request, enum answer_form form); /* or its idempotency key is refused */
-void refuse_key_during_upgrade(const struct request *request);
 
-/* older_leader.c. False if the member runs a version that would misread the request, instead of refusing it. */
+/* request_versions.c. The first refuses the request, and returns false, if the cluster lacks a version that wire.proto declares
+ * for it. The second does that for a `feature` (records/version.h) that depends on state. `what` names it for the client. */
+bool request_needs_are_met(const struct request *request);
+bool request_supported(const struct request *request, uint64_t feature, const char *what);
+void refuse_key_during_upgrade(const struct request *request);
+/* False if the member runs a version that would misread the request, instead of refusing it. */
 bool request_understood(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member);
 /* Refuses the request, and returns true, if the leader would misread it. */
 bool request_refused_for_leader(const struct request *request, uint64_t leader);
@@ -119,8 +123,6 @@ void request_follow(const struct request *request, bool members, uint64_t seen);
 /* answers.c */
 void request_refuse(const struct request *request, int code, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
-/* Refuses the request if the cluster does not have `feature` (records/version.h) yet. `what` names it for the client. */
-bool request_supported(const struct request *request, uint64_t feature, const char *what);
 void respond_text(const struct request *request, struct slice text);
 /* It is answered when what it waits for comes. */
 void request_wait(const struct request *request, enum wait_kind kind, uint64_t first, uint64_t second, uint64_t more);

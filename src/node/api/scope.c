@@ -11,6 +11,7 @@
 #include "coordinator/state/jobs/job_builds.h"
 #include "node/api/scope_rules.h"
 #include "records/name_patterns.h"
+#include "wire/actions.h"
 #include "wire/crypto/secret.h"
 #include "workflow/unknown_id.h"
 
@@ -190,6 +191,17 @@ static bool job_may_start(const struct request *request, const struct credential
 	return false;
 }
 
+static bool may_control(const struct request *request)
+{
+	const struct request_action *action = request_action_of(request->message);
+	if (action == NULL || action->scopes_cannot == NULL)
+		return true;
+	request_refuse(request, ERR_DENIED,
+	               "permission denied: a scoped token cannot %s; use a token with the role write",
+	               action->scopes_cannot);
+	return false;
+}
+
 bool scope_admits(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
@@ -214,6 +226,8 @@ bool scope_admits(const struct request *request)
 	case BODY(RETRY):
 		return !credential_is_of_job(credential) ||
 		       request_supported(request, FEATURE_JOB_CLIENTS, "a retry with the token of a worker job");
+	case BODY(CONTROL):
+		return may_control(request);
 	case BODY(EXPLAIN_INSTANCE):
 		return may_explain(request, id, workflows);
 	case BODY(FORK):

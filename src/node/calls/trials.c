@@ -165,7 +165,7 @@ static void decide(struct node *node, struct trial *trial, struct slice reason, 
 		.build = trial->build->version,
 		.instance = instance,
 		.position = trial->until,
-		.task = trial->step,
+		.step = trial->step,
 		.text = slice_of(buffer_string(&refusal)),
 	};
 	node_calls_propose_assigned(node); /* A run that has begun meanwhile must prevent the move. */

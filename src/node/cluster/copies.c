@@ -149,7 +149,7 @@ void copies_propose_record(struct node *node, const struct member_facts *member,
 	command.job_control = (struct job_control){.action = JOB_ACTION_SET_REPLICA,
 	                                           .node = member->id,
 	                                           .node_name = slice_of(member->name),
-	                                           .task = record};
+	                                           .replica_record = record};
 	node_propose(node, &command, true);
 	node->cluster->copies.proposed_index = raft_last_index(node->raft);
 }

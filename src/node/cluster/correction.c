@@ -19,8 +19,6 @@ bool correction_pending(const struct node *node)
 
 int correction_prepare(struct node *node, struct command *ret_command, struct error *error)
 {
-	if (versions_current(node) < FEATURE_CLOCK_CORRECTION)
-		return error_set(error, ERR_UNSUPPORTED, "the time cannot be corrected until all servers are upgraded");
 	if (!clocks_agree(node, WRONG_MS))
 		return error_set(error, ERR_CONFLICT,
 		                 "the clock of the leader, %s, disagrees with the majority of servers; synchronize the "

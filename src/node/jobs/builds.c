@@ -100,7 +100,7 @@ static void scale(const struct review *review, bool on_trial)
 		calls_relieve_task(review->node, one, scaling_has_successors(&policy, &review->load));
 	if (count != before)
 		control(review->node, review->build,
-		        (struct job_control){.action = JOB_ACTION_SCALE_BUILD, .task = count});
+		        (struct job_control){.action = JOB_ACTION_SCALE_BUILD, .task_count = count});
 }
 
 /* --- rollouts and checks --- */

@@ -1,5 +1,5 @@
 /* What a client has authenticated as, and what each role may do. The node keeps the table of credentials
- * (node/api/credentials.c), and wire/request.c gives the permission that each request needs. */
+ * (node/api/credentials.c), and wire/request_table.h gives the permission that each request needs. */
 #ifndef CLUSTERD_WIRE_CREDENTIAL_H
 #define CLUSTERD_WIRE_CREDENTIAL_H
 

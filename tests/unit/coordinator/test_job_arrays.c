@@ -157,7 +157,7 @@ static void other_jobs_are_refused(void **state)
 static int controls(struct machine_fixture *fixture, enum job_action action, uint64_t job, uint32_t priority)
 {
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = action, .job = job, .task = priority};
+	command.job_control = (struct job_control){.action = action, .job = job, .priority = priority};
 	asks(fixture, &command);
 	return fixture->answer.code;
 }

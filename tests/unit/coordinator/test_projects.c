@@ -301,8 +301,9 @@ static void ten_revisions_are_kept(void **state)
 	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 2}),
 	                 ERR_NOT_FOUND);
 	asks(fixture,
-	     &(struct command){.kind = COMMAND_JOB_CONTROL,
-	                       .job_control = {.action = JOB_ACTION_PRUNE, .job_name = SLICE("shop_web"), .task = 9}});
+	     &(struct command){
+		     .kind = COMMAND_JOB_CONTROL,
+		     .job_control = {.action = JOB_ACTION_PRUNE, .job_name = SLICE("shop_web"), .kept_versions = 9}});
 	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 3}),
 	                 ERR_CONFLICT);
 	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 4}), 0);

@@ -17,7 +17,7 @@ static int step(struct machine_fixture *fixture, enum job_action action, uint64_
 	command.job_control = (struct job_control){
 		.action = action,
 		.position = id,
-		.task = force,
+		.is_forced = force,
 		.node_name = SLICE("b"),
 		.text = SLICE("[{\"job\":\"db\",\"name\":\"data\",\"task\":0,\"node\":\"a\",\"stamp\":\"1 7:0\"}]")};
 	asks(fixture, &command);

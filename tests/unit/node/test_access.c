@@ -222,7 +222,7 @@ static void every_request_with_every_credential(void **state)
 	for (uint32_t number = 0; number < 1000; number++) {
 		const struct request_type *type = request_type_find(number);
 		if (type != NULL && type->permission == PERMISSION_NONE)
-			fail_msg("request %s has no permission in src/wire/request.c", type->name);
+			fail_msg("request %s has no permission in src/wire/request_table.h", type->name);
 		for (uint64_t connection = READ; type != NULL && connection <= LOCAL; connection++) {
 			Clusterd__Wire__Request *request = request_of(world, number);
 			bool allowed = is_allowed(connection, type);
@@ -542,7 +542,7 @@ static void administrative_requests_are_audited(void **state)
 		if (type->permission == PERMISSION_ADMIN && handler->audit.action == NULL &&
 		    number != BODY(CONTINUE_EXEC) && number != BODY(CONTINUE_VOLUME) &&
 		    number != BODY(OPEN_INGRESS_SECRET))
-			fail_msg("request %s needs .audit in src/node/api/handlers.c", type->name);
+			fail_msg("request %s needs .audit in src/wire/request_table.h", type->name);
 		if (handler->audit.object == NULL)
 			continue;
 		request_body_field(request_of(world, number), handler->audit.object, &field);

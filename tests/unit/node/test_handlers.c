@@ -26,11 +26,11 @@ static void every_type_has_a_row_in_both_tables(void **state)
 			continue;
 		const struct request_type *type = request_type_find(field->id);
 		if (type == NULL) {
-			fail_msg("request %s has no row in src/wire/request.c", field->name);
+			fail_msg("request %s has no row in src/wire/request_table.h", field->name);
 			return;
 		}
 		if (request_handler_find(field->id) == NULL)
-			fail_msg("request %s has no row in src/node/api/handlers.c", field->name);
+			fail_msg("request %s has no row in src/wire/request_table.h", field->name);
 		assert_string_equal(type->name, field->name);
 		assert_non_null(type->blocks);
 		count++;

@@ -106,15 +106,6 @@ struct compose_words compose_flag_words(struct context *context, const char *fla
 	return words;
 }
 
-/* A server of release 0.8 would ignore the option, and run the job. */
-int compose_check_skip(struct context *context)
-{
-	int supported = cluster_has_feature(context, FEATURE_SKIP_ANYWHERE);
-	if (supported == 0)
-		return FAIL_WITH(EXIT_FAILED, "--skip needs release 0.9 on every server; upgrade them first");
-	return supported < 0 ? report(context) : EXIT_DONE;
-}
-
 int compose_change(struct compose *compose, enum project_action action, struct compose_words services,
                    uint64_t revert_to)
 {
@@ -129,8 +120,8 @@ int compose_change(struct compose *compose, enum project_action action, struct c
 	change.revert_to = revert_to;
 	change.services = compose_names(services, &change.n_services);
 	int code = compose_read_revision(compose);
-	if (code == EXIT_DONE && action == PROJECT_REVERT && services.count > 0)
-		code = compose_check_skip(compose->context);
+	if (code == EXIT_DONE && check_needs(compose->context, REQUEST_WITH(change_project, &change)) != 0)
+		code = report(compose->context);
 	/* The default revision must be the same to the user and to the cluster. */
 	change.conditional = action == PROJECT_REVERT;
 	change.expected = compose->revision;

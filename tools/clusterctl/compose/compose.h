@@ -120,7 +120,6 @@ int compose_read_revision(struct compose *compose);
 char **compose_names(struct compose_words words, size_t *ret_count); /* for a list in a request */
 struct compose_words compose_flag_words(struct context *context,
                                         const char *flag); /* all values of a repeated option */
-int compose_check_skip(struct context *context);           /* for `apply` and `compose revert`; returns an exit code */
 /* Sends a change without definitions. The project's name is filled in. */
 int compose_send(struct compose *compose, Clusterd__Wire__ProjectChange *change, struct buffer *ret_json);
 /* Prints the response to a change, and with `waits` follows the services that it lists. */

@@ -217,11 +217,7 @@ int run_job_retry(struct context *context, const struct arguments *arguments)
 	int code = check_text(arguments->values[0], "the job name") ? need_client(context) : EXIT_USAGE;
 	if (code != 0)
 		return code;
-	int known = cluster_has_feature(context, latest ? FEATURE_STEERING : FEATURE_ARRAYS);
-	code = known < 0    ? report(context)
-	       : known == 0 ? FAIL_WITH(EXIT_FAILED, "job retry %s on every server",
-	                                latest ? "--latest needs release 0.9" : "needs release 0.8")
-	                    : ask_json(context, request, &started);
+	code = ask_json(context, request, &started);
 	if (code != 0)
 		return code;
 	print_warnings(started);

@@ -8,13 +8,12 @@
 #include "coordinator/verdict.h"
 #include "queries/jobs.h"
 #include "queries/builds.h"
+#include "wire/actions.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #define POLL_MS 200
-
-enum action { ACTION_PROMOTE, ACTION_REVERT, ACTION_RESTART, ACTION_REBALANCE, ACTION_CORRECT }; /* of RolloutJob */
 
 enum column {
 	ID,
@@ -277,7 +276,7 @@ int run_job_rollout(struct context *context, const struct arguments *arguments)
 	return code != 0 ? code : show_rollout(context, &job, flag_given(arguments, "--wait"));
 }
 
-static int ask_rollout(struct context *context, uint64_t job, enum action action, uint32_t version, const char *env)
+static int ask_rollout(struct context *context, uint64_t job, uint32_t action, uint32_t version, const char *env)
 {
 	Clusterd__Wire__Request *request = REQUEST(rollout_job, RolloutJob, .job = job, .action = action,
 	                                           .version = version, .env = unconst(env));
@@ -294,11 +293,11 @@ static int ask_rollout(struct context *context, uint64_t job, enum action action
 
 int restart_job(struct context *context, const struct job_ref *job)
 {
-	return ask_rollout(context, job->id, ACTION_RESTART, 0, "") != 0 ? report(context)
-	                                                                 : show_rollout(context, job, true);
+	return ask_rollout(context, job->id, ROLLOUT_ON_WIRE(RESTART), 0, "") != 0 ? report(context)
+	                                                                           : show_rollout(context, job, true);
 }
 
-static int control(struct context *context, const struct arguments *arguments, enum action action, uint32_t version,
+static int control(struct context *context, const struct arguments *arguments, uint32_t action, uint32_t version,
                    const char *env)
 {
 	struct job_ref job;
@@ -307,21 +306,21 @@ static int control(struct context *context, const struct arguments *arguments, e
 		code = find_job(context, arguments->values[0], &job);
 	if (code != 0)
 		return code;
-	long long left = action == ACTION_REVERT ? current_build(context, &job) : 0;
+	long long left = action == ROLLOUT_ON_WIRE(REVERT) ? current_build(context, &job) : 0;
 	code = ask_rollout(context, job.id, action, version, env);
-	if (code == ERR_EXISTS && action == ACTION_REBALANCE) {
+	if (code == ERR_EXISTS && action == ROLLOUT_ON_WIRE(REBALANCE)) {
 		fprintf(stderr, "Nothing to do: %s.\n", context->error.text);
 		return EXIT_DONE;
 	}
-	if (code == ERR_INVALID && action == ACTION_CORRECT &&
+	if (code == ERR_INVALID && action == ROLLOUT_ON_WIRE(CORRECT) &&
 	    strcmp(context->error.text, "unknown rollout action 4") == 0)
 		error_set(&context->error, ERR_UNSUPPORTED,
 		          "`job env` needs release 0.5 on every server; upgrade all servers first");
 	if (code != 0)
 		return report(context);
-	if (action != ACTION_CORRECT && flag_given(arguments, "--wait"))
+	if (action != ROLLOUT_ON_WIRE(CORRECT) && flag_given(arguments, "--wait"))
 		code = show_rollout(context, &job, true);
-	else if (action == ACTION_REVERT)
+	else if (action == ROLLOUT_ON_WIRE(REVERT))
 		fprintf(stderr, "The revert has started. Wait for it with: clusterctl job rollout %s --wait\n",
 		        arguments->values[0]);
 	if (code == EXIT_DONE && left != 0)
@@ -331,17 +330,17 @@ static int control(struct context *context, const struct arguments *arguments, e
 
 int run_job_promote(struct context *context, const struct arguments *arguments)
 {
-	return control(context, arguments, ACTION_PROMOTE, 0, "");
+	return control(context, arguments, ROLLOUT_ON_WIRE(PROMOTE), 0, "");
 }
 
 int run_job_restart(struct context *context, const struct arguments *arguments)
 {
-	return control(context, arguments, ACTION_RESTART, 0, "");
+	return control(context, arguments, ROLLOUT_ON_WIRE(RESTART), 0, "");
 }
 
 int run_job_rebalance(struct context *context, const struct arguments *arguments)
 {
-	return control(context, arguments, ACTION_REBALANCE, 0, "");
+	return control(context, arguments, ROLLOUT_ON_WIRE(REBALANCE), 0, "");
 }
 
 int run_job_revert(struct context *context, const struct arguments *arguments)
@@ -351,7 +350,7 @@ int run_job_revert(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	if (arguments->value_count > 1 && (version == 0 || version > UINT32_MAX))
 		return FAIL_WITH(EXIT_USAGE, "the version must be between 1 and %" PRIu32, UINT32_MAX);
-	return control(context, arguments, ACTION_REVERT, (uint32_t)version, "");
+	return control(context, arguments, ROLLOUT_ON_WIRE(REVERT), (uint32_t)version, "");
 }
 
 static bool write_corrections(const struct arguments *arguments, struct buffer *out)
@@ -390,7 +389,7 @@ int run_job_env(struct context *context, const struct arguments *arguments)
 		return FAIL_WITH(EXIT_USAGE,
 		                 "give VARIABLE=VALUE or --reset VARIABLE; `job status` shows the corrections");
 	int code = write_corrections(arguments, &env)
-	                   ? control(context, arguments, ACTION_CORRECT, (uint32_t)build, buffer_string(&env))
+	                   ? control(context, arguments, ROLLOUT_ON_WIRE(CORRECT), (uint32_t)build, buffer_string(&env))
 	                   : EXIT_USAGE;
 	buffer_finish(&env);
 	return code;

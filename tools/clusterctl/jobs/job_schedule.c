@@ -6,13 +6,12 @@
 #include "workflows/registration.h"
 
 #include "queries/jobs.h"
-#include "records/version.h"
 #include "workflow/jobs/job.h"
+#include "wire/actions.h"
 
 #include <time.h>
 
 #define DAY_MS 86400000
-#define ACTION(name) CLUSTERD__WIRE__SCHEDULE_ACTION__SCHEDULE_##name
 
 static int control(struct context *context, const char *word, Clusterd__Wire__ControlSchedule *body)
 {
@@ -36,12 +35,14 @@ static int control(struct context *context, const char *word, Clusterd__Wire__Co
 
 int run_job_pause(struct context *context, const struct arguments *arguments)
 {
-	return control(context, arguments->values[0], &(Clusterd__Wire__ControlSchedule){.action = ACTION(PAUSE)});
+	return control(context, arguments->values[0],
+	               &(Clusterd__Wire__ControlSchedule){.action = SCHEDULE_ON_WIRE(PAUSE)});
 }
 
 int run_job_resume(struct context *context, const struct arguments *arguments)
 {
-	return control(context, arguments->values[0], &(Clusterd__Wire__ControlSchedule){.action = ACTION(RESUME)});
+	return control(context, arguments->values[0],
+	               &(Clusterd__Wire__ControlSchedule){.action = SCHEDULE_ON_WIRE(RESUME)});
 }
 
 int run_job_priority(struct context *context, const struct arguments *arguments)
@@ -51,14 +52,8 @@ int run_job_priority(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	if (priority < 1 || priority > JOB_PRIORITY_MAX)
 		return FAIL_WITH(EXIT_USAGE, "the priority must be from 1 to %u", JOB_PRIORITY_MAX);
-	int code = need_client(context);
-	if (code != 0)
-		return code;
-	int known = cluster_has_feature(context, FEATURE_STEERING);
-	if (known <= 0)
-		return known < 0 ? report(context)
-		                 : FAIL_WITH(EXIT_FAILED, "job priority needs release 0.9 on every server");
-	Clusterd__Wire__ControlSchedule body = {.action = ACTION(SET_PRIORITY), .priority = (uint32_t)priority};
+	Clusterd__Wire__ControlSchedule body = {.action = SCHEDULE_ON_WIRE(SET_PRIORITY),
+	                                        .priority = (uint32_t)priority};
 	return control(context, arguments->values[0], &body);
 }
 
@@ -101,7 +96,7 @@ int run_job_backfill(struct context *context, const struct arguments *arguments)
 		return FAIL_WITH(EXIT_USAGE, "specify either --from and --to, or --cancel");
 	if (!cancel && (!take_time(from, "--from", &body.from_ms) || !take_time(to, "--to", &body.to_ms)))
 		return EXIT_USAGE;
-	body.action = cancel ? ACTION(CANCEL_BACKFILL) : ACTION(BACKFILL);
+	body.action = cancel ? SCHEDULE_ON_WIRE(CANCEL_BACKFILL) : SCHEDULE_ON_WIRE(BACKFILL);
 	int code = control(context, arguments->values[0], &body);
 	bool is_date = !cancel && strlen(to) == strlen("2026-03-01") && to[4] == '-';
 	/* Also after a refusal, because the period may be empty for this reason. */

@@ -119,22 +119,17 @@ static void suggest_skip(struct context *context, const char *name, struct slice
 	}
 }
 
-/* A server of release 0.7 would ignore these. */
-static int check_options(struct context *context, const Clusterd__Wire__ProjectChange *change)
+/* It runs before any file is uploaded. */
+static int check_options(struct context *context, Clusterd__Wire__ProjectChange *change)
 {
+	const char *message = flag_value(context->arguments, "--message");
+	Clusterd__Wire__Request *request = REQUEST(apply_project, Register, .project = change,
+	                                           .commit = unconst(message != NULL ? message : ""));
 	for (size_t i = 0; i < change->n_services; i++) {
 		if (!check_text(change->services[i], "the job"))
 			return EXIT_USAGE;
 	}
-	if (change->n_services > 0 && change->action == PROJECT_APPLY)
-		return compose_check_skip(context);
-	if (change->n_services == 0 && !flag_given(context->arguments, "--message"))
-		return EXIT_DONE;
-	int supported = cluster_has_feature(context, FEATURE_APPLY_SKIPS);
-	if (supported == 0)
-		return FAIL_WITH(EXIT_FAILED,
-		                 "--message and --skip need release 0.8 on every server; upgrade them first");
-	return supported < 0 ? report(context) : EXIT_DONE;
+	return check_needs(context, request) != 0 ? report(context) : EXIT_DONE;
 }
 
 static int show(struct context *context, const Clusterd__Wire__ProjectChange *change, struct slice json)

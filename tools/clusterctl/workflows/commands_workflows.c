@@ -331,7 +331,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl workflow cancel 12",
 		.values_max = 1,
 		.flags = {BULK_FLAGS},
-		.run = run_cancel,
+		.run = run_plain_action,
 	},
 	{
 		.words = "workflow terminate",
@@ -340,7 +340,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl workflow terminate 12",
 		.values_max = 1,
 		.flags = {BULK_FLAGS},
-		.run = run_terminate,
+		.run = run_plain_action,
 	},
 	{
 		.words = "workflow delete",
@@ -349,7 +349,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl workflow delete 12",
 		.values_max = 1,
 		.flags = {BULK_FLAGS},
-		.run = run_workflow_delete,
+		.run = run_plain_action,
 	},
 	{
 		.words = "workflow keep",
@@ -367,7 +367,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl workflow pause 12",
 		.values_max = 1,
 		.flags = {BULK_FLAGS},
-		.run = run_pause,
+		.run = run_plain_action,
 	},
 	{
 		.words = "workflow resume",
@@ -376,7 +376,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl workflow resume 12",
 		.values_max = 1,
 		.flags = {BULK_FLAGS},
-		.run = run_resume,
+		.run = run_plain_action,
 	},
 	{
 		.words = "workflow move",

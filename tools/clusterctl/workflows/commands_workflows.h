@@ -32,13 +32,10 @@ bool warn_of_lost_files(struct context *context, const char *removed);
 int run_file_put(struct context *context, const struct arguments *arguments);
 int run_file_get(struct context *context, const struct arguments *arguments);
 int run_wait(struct context *context, const struct arguments *arguments);
-int run_cancel(struct context *context, const struct arguments *arguments);
-int run_pause(struct context *context, const struct arguments *arguments);
+/* Runs the action that is named like the last word of the command, and has no options of its own. */
+int run_plain_action(struct context *context, const struct arguments *arguments);
 int run_keep(struct context *context, const struct arguments *arguments);
 int run_move(struct context *context, const struct arguments *arguments);
-int run_resume(struct context *context, const struct arguments *arguments);
-int run_terminate(struct context *context, const struct arguments *arguments);
-int run_workflow_delete(struct context *context, const struct arguments *arguments);
 int run_workflow_graph(struct context *context, const struct arguments *arguments);
 int run_workflow_metrics(struct context *context, const struct arguments *arguments);
 int run_workflow_simulate(struct context *context, const struct arguments *arguments);

@@ -142,14 +142,9 @@ static int read_result_options(struct context *context, const struct arguments *
 	body->no_cache = flag_given(arguments, "--no-cache");
 	body->release_files = flag_given(arguments, "--release-files");
 	body->keep_failed = flag_given(arguments, "--keep-failed");
-	if (body->keep_failed && cluster_has_feature(context, FEATURE_KEEP_FAILED) == 0)
-		return error_set(&context->error, ERR_UNSUPPORTED,
-		                 "--keep-failed needs release 0.9 on all servers; upgrade them first");
 	if (!utf8_is_text(slice_of(body->rerun)))
 		return error_set(&context->error, ERR_INVALID, "--rerun is not UTF-8 text");
-	if (body->release_files)
-		return check_file_records(context, "--release-files");
-	return start_has_reuse_options(body) ? check_file_records(context, "reusing results") : 0;
+	return check_needs(context, REQUEST_WITH(start, body));
 }
 
 int prepare_start(struct context *context, const char *name, const struct arguments *arguments,
@@ -234,14 +229,9 @@ int run_wait(struct context *context, const struct arguments *arguments)
 	return code != 0 ? code : await_end_with_files(context, id, arguments);
 }
 
-int run_cancel(struct context *context, const struct arguments *arguments)
+int run_plain_action(struct context *context, const struct arguments *arguments)
 {
-	return run_action(context, arguments, "cancel", &(struct action_options){0});
-}
-
-int run_pause(struct context *context, const struct arguments *arguments)
-{
-	return run_action(context, arguments, "pause", &(struct action_options){0});
+	return run_action(context, arguments, strrchr(arguments->command->words, ' ') + 1, &(struct action_options){0});
 }
 
 int run_keep(struct context *context, const struct arguments *arguments)
@@ -250,25 +240,10 @@ int run_keep(struct context *context, const struct arguments *arguments)
 	return run_action(context, arguments, action, &(struct action_options){0});
 }
 
-int run_resume(struct context *context, const struct arguments *arguments)
-{
-	return run_action(context, arguments, "resume", &(struct action_options){0});
-}
-
 int run_move(struct context *context, const struct arguments *arguments)
 {
 	const struct action_options options = {.force = flag_given(arguments, "--force")};
 	return run_action(context, arguments, "move", &options);
-}
-
-int run_terminate(struct context *context, const struct arguments *arguments)
-{
-	return run_action(context, arguments, "terminate", &(struct action_options){0});
-}
-
-int run_workflow_delete(struct context *context, const struct arguments *arguments)
-{
-	return run_action(context, arguments, "delete", &(struct action_options){0});
 }
 
 int run_retry(struct context *context, const struct arguments *arguments)

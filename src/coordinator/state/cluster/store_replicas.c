@@ -46,9 +46,9 @@ static int rewrite(struct machine *machine, uint64_t id, struct slice name, enum
 
 int store_replicas_set(struct machine *machine, const struct job_control *control)
 {
-	if (control->task > RECORD_FILLED)
+	if (control->replica_record > RECORD_FILLED)
 		return 0;
-	return rewrite(machine, control->node, control->node_name, (enum replica_record)control->task, NULL);
+	return rewrite(machine, control->node, control->node_name, (enum replica_record)control->replica_record, NULL);
 }
 
 /* A member that leaves also gives up the replicas of its predecessors. A new leader repeats its row, when the name may have a

@@ -96,20 +96,10 @@ static int delete_finished(struct machine *machine, uint64_t id, struct answer *
 	return code < 0 ? code : 0;
 }
 
-int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                  struct error *error)
+static int control_unfinished(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                              struct error *error)
 {
 	struct running *running;
-	if (command->kind == COMMAND_CANCEL)
-		return cancel(machine, command, ret_answer, error);
-	if (command->control.action == CONTROL_DELETE)
-		return catalog_failed(machine, delete_finished(machine, command->control.instance, ret_answer), error);
-	if (command->control.action == CONTROL_RELEASE_FILES)
-		return catalog_failed(machine, release_files(machine, command->control.instance, ret_answer), error);
-	bool keeps = command->control.action == CONTROL_KEEP;
-	if (keeps || command->control.action == CONTROL_UNKEEP)
-		return catalog_failed(machine, keeping_apply(machine, command->control.instance, keeps, ret_answer),
-		                      error);
 	int code = machine_load(machine, command->control.instance, &running, error);
 	if (code != 0)
 		return code;
@@ -123,6 +113,33 @@ int apply_control(struct machine *machine, const struct command *command, struct
 	else
 		code = set_paused(machine, running, command->control.action == CONTROL_PAUSE);
 	return catalog_failed(machine, code, error);
+}
+
+/* The switch has no default, so the compiler refuses a new action that has no case. */
+int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                  struct error *error)
+{
+	if (command->kind == COMMAND_CANCEL)
+		return cancel(machine, command, ret_answer, error);
+	uint64_t id = command->control.instance;
+	enum control_action action = command->control.action;
+	switch (action) {
+	case CONTROL_PAUSE:
+	case CONTROL_RESUME:
+	case CONTROL_TERMINATE:
+	case CONTROL_CANCEL_UNSEEN:
+		return control_unfinished(machine, command, ret_answer, error);
+	case CONTROL_DELETE:
+		return catalog_failed(machine, delete_finished(machine, id, ret_answer), error);
+	case CONTROL_RELEASE_FILES:
+		return catalog_failed(machine, release_files(machine, id, ret_answer), error);
+	case CONTROL_KEEP:
+	case CONTROL_UNKEEP:
+		return catalog_failed(machine, keeping_apply(machine, id, action == CONTROL_KEEP, ret_answer), error);
+	case CONTROL_END:
+		break;
+	}
+	abort(); /* The decoder refuses any other action. */
 }
 
 bool same_value(struct slice left, struct slice right)

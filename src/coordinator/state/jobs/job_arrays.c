@@ -97,10 +97,8 @@ int job_note_completed(struct machine *machine, const struct allocation *ended)
 
 /* --- job pause, resume and priority --- */
 
-bool job_control_steers(struct machine *machine, const struct job_control *control)
+bool job_pauses_as_batch(struct machine *machine, const struct job_control *control)
 {
-	if (control->action != JOB_ACTION_PAUSE && control->action != JOB_ACTION_RESUME)
-		return control->action == JOB_ACTION_SET_PRIORITY;
 	const struct job *job = job_find(machine, control->job);
 	return machine->version >= FEATURE_STEERING && job != NULL && job_kind(job) == JOB_BATCH;
 }
@@ -123,13 +121,13 @@ int job_steer(struct machine *machine, const struct job_control *control, struct
 		                                         : "so use `clusterctl workflow pause` or `resume`");
 	else if (job->state == JOB_STOPPING)
 		*ret_answer = answer_error(ERR_CONFLICT, "job %" PRIu64 " is stopping", job->id);
-	else if (sets_priority && (control->task < 1 || control->task > JOB_PRIORITY_MAX))
+	else if (sets_priority && (control->priority < 1 || control->priority > JOB_PRIORITY_MAX))
 		*ret_answer = answer_error(ERR_INVALID, "the priority must be from 1 to %u", JOB_PRIORITY_MAX);
 	if (ret_answer->code != 0)
 		return 0;
 	job_changed(machine, job);
 	if (sets_priority) {
-		job->priority = control->task;
+		job->priority = control->priority;
 		return 0;
 	}
 	job->schedule.paused = control->action == JOB_ACTION_PAUSE;

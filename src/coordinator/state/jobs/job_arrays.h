@@ -14,8 +14,8 @@ int job_record_incomplete(struct machine *machine, const struct job *job);
 /* A task may still complete while its job stops. */
 int job_note_completed(struct machine *machine, const struct allocation *ended);
 int job_retry(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
-/* Whether the command sets a priority, or pauses or resumes a job that has no schedule. job_steer applies those. */
-bool job_control_steers(struct machine *machine, const struct job_control *control);
+/* Whether the job to pause or resume is a batch job. job_steer applies those actions, and priorities. */
+bool job_pauses_as_batch(struct machine *machine, const struct job_control *control);
 int job_steer(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
 
 #endif

@@ -419,8 +419,6 @@ static int release(struct machine *machine, struct build *build)
 
 int build_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
 {
-	if (control->action == JOB_ACTION_MOVE_INSTANCE || control->action == JOB_ACTION_END_TRIAL)
-		return instance_build_control(machine, control, ret_answer);
 	struct build *build = build_find(machine, registry_find(machine->registry, control->job_name, control->build));
 	if (build == NULL) {
 		*ret_answer = answer_error(ERR_NOT_FOUND, "build %u of job %.*s has been released", control->build,
@@ -432,7 +430,7 @@ int build_control(struct machine *machine, const struct job_control *control, st
 	case JOB_ACTION_DECLARE_BUILD:
 		return build_declare(machine, build, control->text, ret_answer);
 	case JOB_ACTION_SCALE_BUILD:
-		return scale(machine, build, control->task);
+		return scale(machine, build, control->task_count);
 	case JOB_ACTION_END_CHECK:
 		return is_of_check ? end_check(machine, build, BUILD_CHECK_DONE, control->text) : 0;
 	case JOB_ACTION_FAIL_CHECK:

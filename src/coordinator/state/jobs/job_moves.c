@@ -325,7 +325,7 @@ static int end_trial(struct machine *machine, struct running *running, const str
 		instance_set_build(machine, running, running->build, control->build, control->text);
 		return 0;
 	}
-	if (running->code->is.latest != control->position || running->step != control->task)
+	if (running->code->is.latest != control->position || running->step != control->step)
 		return 0;
 	return record_move(machine, running, to);
 }
@@ -392,6 +392,6 @@ int instance_build_control(struct machine *machine, const struct job_control *co
 		return end_trial(machine, running, control);
 	if (running != NULL && is_movable_task(machine, running))
 		return move_plain_task(machine, running, ret_answer);
-	return running != NULL ? request_move(machine, running, control->task != 0, ret_answer)
+	return running != NULL ? request_move(machine, running, control->is_forced != 0, ret_answer)
 	                       : refuse_finished(machine, control->instance, ret_answer);
 }

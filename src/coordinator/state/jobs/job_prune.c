@@ -72,7 +72,7 @@ static int release_unused(struct machine *machine, const struct usage *usage, ui
 int job_prune(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
 {
 	struct usage usage = {machine->registry, registry_find(machine->registry, control->job_name, 0), NULL};
-	uint32_t keep = control->task > 0 ? control->task : 1;
+	uint32_t keep = control->kept_versions > 0 ? control->kept_versions : 1;
 	if (usage.newest == NULL || usage.newest->kind != DEFINITION_JOB) {
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no job %.*s", SLICE_ARGS(control->job_name));
 		return 0;

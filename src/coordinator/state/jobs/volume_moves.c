@@ -102,7 +102,7 @@ static int apply_step(struct machine *machine, const struct move *move, struct a
 	int code = 0;
 	if (conflict != NULL)
 		*ret_answer = answer_error(ERR_CONFLICT, "%s", conflict);
-	if (conflict != NULL || (begins && control->task == 0 && !keeps_replicas(machine, move, ret_answer)))
+	if (conflict != NULL || (begins && !control->is_forced && !keeps_replicas(machine, move, ret_answer)))
 		return 0;
 	for (struct allocation *one = machine->allocations; begins && one != NULL; one = one->hh.next) {
 		if (is_writer(move, one))

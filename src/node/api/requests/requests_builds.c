@@ -62,11 +62,9 @@ void request_move_instance(const struct request *request)
 {
 	uint64_t instance = request->message->move_instance->instance;
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	if (!request_supported(request, FEATURE_BUILDS, "moving a workflow to another build"))
-		return;
 	command.job_control = (struct job_control){.action = JOB_ACTION_MOVE_INSTANCE,
 	                                           .instance = instance,
-	                                           .task = request->message->move_instance->force != 0};
+	                                           .is_forced = request->message->move_instance->force != 0};
 	request_propose(request, &command);
 	calls_request_move(request->node, instance, command.stamp);
 }

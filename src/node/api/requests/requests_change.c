@@ -276,7 +276,6 @@ void request_register_as(const struct request *request, struct command command)
 	command.registering.private_files = body->private_files && versions_current(request->node) >= FEATURE_PRIVATE_FILES;
 	struct buffer names = BUFFER_EMPTY;
 	if ((command_is_apply(&command) || check_commit(request)) && check_contents(request) &&
-	    (!command.registering.check_build || request_supported(request, FEATURE_BUILDS, "checking a build")) &&
 	    check_line_ends(request, files, body->n_files) && check_registration(request, &command, &names) &&
 	    !body->check_only && !body->plan && request_attachments_ready(request)) {
 		if (command.audit.object.data == NULL)
@@ -497,6 +496,7 @@ static bool admit(const struct request *request)
 
 void request_change(const struct request *request)
 {
-	if (admit(request) && !request_is_repeat(request, form_of(request->message)) && scope_admits(request))
+	if (admit(request) && !request_is_repeat(request, form_of(request->message)) && scope_admits(request) &&
+	    request_needs_are_met(request))
 		request_handler_of(request->message)->handle(request);
 }

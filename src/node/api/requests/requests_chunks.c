@@ -44,8 +44,6 @@ void request_append_chunks(const struct request *request)
 	const Clusterd__Wire__AppendChunks *body = request->message->append_chunks;
 	struct command command = {.kind = COMMAND_CHUNKS};
 	struct error error;
-	if (!request_supported(request, FEATURE_STREAMS, "writing to a stream"))
-		return;
 	if (check_batches(body, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 		return;

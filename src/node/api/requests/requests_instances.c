@@ -13,6 +13,7 @@
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/signals.h"
 #include "records/labels.h"
+#include "wire/actions.h"
 #include "wire/start.h"
 #include "workflow/code/members.h"
 #include "workflow/code/signature.h"
@@ -259,8 +260,7 @@ static bool check_debounce_and_many(const struct request *request)
 	else if (body->key[0] == '\0' && !is_many(request))
 		request_refuse(request, ERR_INVALID, "a debounced start needs a key");
 	else
-		return request_supported(request, FEATURE_PLAIN_TASKS,
-		                         is_many(request) ? "starting many" : "a debounce");
+		return true;
 	return false;
 }
 
@@ -286,11 +286,8 @@ static bool check_start_options(const struct request *request)
 		               body->reuse_key ? "reuses its key" : "sends a signal");
 	else if (body->signal[0] == '\0' && (body->signal_key[0] != '\0' || body->signal_value.len != 0))
 		request_refuse(request, ERR_INVALID, "the start has the key or value of a signal, but not its name");
-	else if (start_has_options(body))
-		return request_supported(request, FEATURE_QUEUES,
-		                         "a start with a queue, a delay, a signal or a reused key");
 	else
-		return body->priority == 0 || request_supported(request, FEATURE_INSTANCE_CONTROL, "a priority");
+		return true;
 	return false;
 }
 
@@ -303,13 +300,7 @@ static bool check_stored_options(const struct request *request)
 	else if (body->deadline_ms > DEADLINE_MAX_MS)
 		request_refuse(request, ERR_INVALID, "a deadline can be at most 100 years");
 	else
-		return (body->labels[0] == '\0' || request_supported(request, FEATURE_LABELS, "a label")) &&
-		       (!body->release_files || request_supported(request, FEATURE_STORED_FILES, "releasing files")) &&
-		       (!body->keep_failed ||
-		        request_supported(request, FEATURE_KEEP_FAILED, "keeping failed steps")) &&
-		       (!start_has_reuse_options(body) ||
-		        request_supported(request, FEATURE_REUSE, "reusing results")) &&
-		       (body->deadline_ms == 0 || request_supported(request, FEATURE_DEADLINES, "a deadline"));
+		return true;
 	return false;
 }
 
@@ -379,55 +370,19 @@ void request_cancel(const struct request *request)
 	buffer_finish(&warning);
 }
 
-/* A scoped token could otherwise fill the disk with instances that no setting deletes. */
-static void request_keep(const struct request *request, enum control_action action)
-{
-	struct command command = {.kind = COMMAND_CONTROL, .control = {request->message->control->instance, action}};
-	if (request_is_scoped(request))
-		request_refuse(request, ERR_DENIED,
-		               "permission denied: a scoped token cannot change which workflows are kept; use a token "
-		               "with the role write");
-	else if (request_supported(request, FEATURE_KEPT_INSTANCES, "keeping a workflow"))
-		request_propose(request, &command);
-}
-
 void request_control(const struct request *request)
 {
-	const Clusterd__Wire__Control *body = request->message->control;
-	struct command command = {.kind = COMMAND_CONTROL};
-	command.control.instance = body->instance;
-	switch (body->action) {
-	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_PAUSE:
-		command.control.action = CONTROL_PAUSE;
-		break;
-	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RESUME:
-		command.control.action = CONTROL_RESUME;
-		break;
-	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE:
-		command.control.action = CONTROL_TERMINATE;
-		break;
-	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_DELETE:
-		command.control.action = CONTROL_DELETE;
-		if (request_supported(request, FEATURE_QUEUES, "deleting a workflow"))
-			request_propose(request, &command);
-		return;
-	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RELEASE_FILES:
-		command.control.action = CONTROL_RELEASE_FILES;
-		if (request_supported(request, FEATURE_STORED_FILES, "releasing files"))
-			request_propose(request, &command);
-		return;
-	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_KEEP:
-		request_keep(request, CONTROL_KEEP);
-		return;
-	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_UNKEEP:
-		request_keep(request, CONTROL_UNKEEP);
-		return;
-	default:
-		request_refuse(request, ERR_INVALID, "the action must be pause, resume, terminate or delete");
+	const struct request_action *action = request_action_of(request->message);
+	struct command command = {.kind = COMMAND_CONTROL, .control.instance = request->message->control->instance};
+	struct buffer names = BUFFER_EMPTY;
+	if (action != NULL) {
+		command.control.action = (enum control_action)action->logged;
+		request_propose(request, &command);
 		return;
 	}
-	if (request_supported(request, FEATURE_INSTANCE_CONTROL, "pausing, resuming or terminating a workflow"))
-		request_propose(request, &command);
+	list_control_actions(&names);
+	request_refuse(request, ERR_INVALID, "the action must be %s", buffer_string(&names));
+	buffer_finish(&names);
 }
 
 void request_retry(const struct request *request)
@@ -447,8 +402,7 @@ void request_fork(const struct request *request)
 	const Clusterd__Wire__Fork *body = request->message->fork;
 	struct command command = {.kind = COMMAND_FORK,
 	                          .fork = {body->instance, body->from_ref, body->force != 0, body->once != 0}};
-	if (request_supported(request, FEATURE_FORKS, "forking a workflow"))
-		request_propose(request, &command);
+	request_propose(request, &command);
 }
 
 void request_set_queue_limit(const struct request *request)
@@ -467,7 +421,7 @@ void request_set_queue_limit(const struct request *request)
 	else if (body->concurrency > QUEUE_CONCURRENCY_MAX)
 		request_refuse(request, ERR_INVALID, "a queue can run from 1 to %d instances at a time",
 		               QUEUE_CONCURRENCY_MAX);
-	else if (request_supported(request, FEATURE_QUEUE_LIMITS, "the limit of a queue"))
+	else
 		request_propose(request, &command);
 }
 
@@ -479,7 +433,7 @@ void request_pause_process(const struct request *request)
 	if (registry_find(machine_registry(request->node->machine), name, 0) == NULL)
 		request_refuse(request, ERR_NOT_FOUND, "there is no process \"%.*s\"; see `clusterctl process list`",
 		               SLICE_ARGS(utf8_cut(name, 100)));
-	else if (request_supported(request, FEATURE_PAUSED_PROCESSES, "pausing a process"))
+	else
 		request_propose(request, &command);
 }
 
@@ -523,8 +477,6 @@ void request_find_waiting(const struct request *request)
 void request_explain_workload(const struct request *request)
 {
 	struct buffer answer = BUFFER_EMPTY;
-	if (!request_supported(request, FEATURE_STARTED_BY, "listing the workload"))
-		return;
 	node_explain_workload(request->node, job_explain_wait, &answer);
 	if (!request->node->failed)
 		respond_text(request, buffer_slice(&answer));

@@ -6,6 +6,7 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "coordinator/state/projects/projects.h"
 #include "node/jobs/jobs.h"
+#include "wire/actions.h"
 #include "workflow/owners.h"
 
 #include <inttypes.h>
@@ -127,25 +128,15 @@ void request_scale_job(const struct request *request)
 		request_propose(request, &command);
 }
 
-static void rebalance(const struct request *request, struct command *command)
-{
-	struct error error;
-	command->rollout.action = ROLLOUT_RESTART;
-	if (placing_check_rebalance(request->node, command->rollout.job, &error) != 0)
-		request_refuse(request, error.code, "%s", error.text);
-	else
-		request_propose(request, command);
-}
-
-static void correct_build(const struct request *request)
+static void correct_build(const struct request *request, enum job_action action)
 {
 	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
 	command.job_control = (struct job_control){
-		.action = JOB_ACTION_CORRECT_BUILD, .job = body->job, .build = body->version, .text = slice_of(body->env)};
+		.action = action, .job = body->job, .build = body->version, .text = slice_of(body->env)};
 	if (command.job_control.text.size > BUILD_ENV_MAX)
 		request_refuse(request, ERR_LIMIT, "the corrections of a build can have at most %d bytes", BUILD_ENV_MAX);
-	else if (request_supported(request, FEATURE_BUILD_REPAIRS, "correcting the environment of a build"))
+	else
 		request_propose(request, &command);
 }
 
@@ -153,17 +144,16 @@ void request_rollout_job(const struct request *request)
 {
 	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
 	struct command command = {.kind = COMMAND_ROLLOUT, .rollout = {.job = body->job, .version = body->version}};
-	if (versions_current(request->node) < FEATURE_ROLLOUTS) {
-		request_refuse(request, ERR_UNSUPPORTED, "rollouts need state machine version %d; upgrade all servers first",
-		               FEATURE_ROLLOUTS);
-	} else if (body->action == ROLLOUT_REQUEST_REBALANCE) {
-		rebalance(request, &command);
-	} else if (body->action == ROLLOUT_REQUEST_CORRECT) {
-		correct_build(request);
-	} else if (body->action > ROLLOUT_RESTART) {
+	const struct request_action *action = request_action_of(request->message);
+	struct error error;
+	if (action == NULL) {
 		request_refuse(request, ERR_INVALID, "unknown rollout action %u", body->action);
+	} else if (body->action == ROLLOUT_ON_WIRE(CORRECT)) {
+		correct_build(request, (enum job_action)action->logged);
+	} else if (body->action == ROLLOUT_ON_WIRE(REBALANCE) && placing_check_rebalance(request->node, body->job, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
 	} else {
-		command.rollout.action = (enum rollout_action)body->action;
+		command.rollout.action = (enum rollout_action)action->logged;
 		request_propose(request, &command);
 	}
 }
@@ -195,16 +185,11 @@ void request_start_job(const struct request *request)
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
 	struct slice name = slice_of(body->job);
 	long long id = 0;
-	if (!request_supported(request, body->retry ? FEATURE_ARRAYS : FEATURE_JOB_START, body->retry ? "job retry" : "job start"))
-		return;
-	if (body->latest && !request_supported(request, FEATURE_STEERING, "job retry --latest"))
-		return;
 	if (json_integer(name, 1, INT64_MAX, &id) == 0)
 		name = SLICE("");
 	command.job_control = (struct job_control){
-		.action = body->retry ? JOB_ACTION_RETRY : JOB_ACTION_START, .job = (uint64_t)id, .job_name = name, .build = body->version};
-	if (body->latest)
-		command.job_control.action = JOB_ACTION_RETRY_LATEST;
+		.action = request_action_of(request->message)->logged,
+		.job = (uint64_t)id, .job_name = name, .build = body->version};
 	if (id == 0 && registry_find(machine_registry(request->node->machine), name, 0) == NULL)
 		request_unknown(request, "job", name, 0);
 	else
@@ -215,9 +200,8 @@ void request_prune_job(const struct request *request)
 {
 	const Clusterd__Wire__PruneJob *body = request->message->prune_job;
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	if (!request_supported(request, FEATURE_BUILDS, "job prune"))
-		return;
-	command.job_control = (struct job_control){.action = JOB_ACTION_PRUNE, .job_name = slice_of(body->name), .task = body->keep};
+	command.job_control = (struct job_control){.action = JOB_ACTION_PRUNE,
+	                                           .job_name = slice_of(body->name), .kept_versions = body->keep};
 	if (body->keep == 0)
 		request_refuse(request, ERR_INVALID, "at least one version must be kept");
 	else if (registry_find(machine_registry(request->node->machine), slice_of(body->name), 0) == NULL)

@@ -141,10 +141,6 @@ void request_revoke_links(const struct request *request)
 	struct command command = {.kind = COMMAND_REVOKE_LINKS};
 	char target[TARGET_SIZE];
 	struct error error;
-	if (!request_supported(request, FEATURE_LINKS, "revoking links") ||
-	    (request->message->revoke_links->issuer[0] != '\0' &&
-	     !request_supported(request, FEATURE_LINK_OWNERS, "revoking the links of a token")))
-		return;
 	if (read_target(request->node, request->message->revoke_links, target, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 		return;
@@ -359,8 +355,7 @@ void request_create_link(const struct request *request)
 	struct link_claims link;
 	struct error error;
 	char id[LINK_ID_DIGITS + 1];
-	if (!request_supported(request, FEATURE_LINKS, "a link") ||
-	    (request->message->body_case == BODY(CREATE_CALL_LINK) && !check_receipt(request, body)))
+	if (request->message->body_case == BODY(CREATE_CALL_LINK) && !check_receipt(request, body))
 		return;
 	int code = request->node->secret != NULL ? make_claims(request, &link, &error)
 	                                         : error_set(&error, ERR_UNSUPPORTED, "links need a cluster secret");

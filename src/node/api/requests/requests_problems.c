@@ -16,7 +16,7 @@ void request_acknowledge_problem(const struct request *request)
 	           !utf8_is_text(row.kind) || !utf8_is_text(row.subject)) {
 		request_refuse(request, ERR_INVALID,
 		               "give the kind and the subject as `clusterctl problems` shows them");
-	} else if (request_supported(request, FEATURE_LASTING_PROBLEMS, "acknowledging a problem")) {
+	} else {
 		command.problems.acknowledged_until_ms = node_time(request->node) + (msec)body->duration_ms;
 		request_propose(request, &command);
 	}

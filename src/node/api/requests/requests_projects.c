@@ -125,8 +125,7 @@ static bool check_message(const struct request *request)
 {
 	struct slice message = slice_of(request->message->apply_project->commit);
 	if (message.size <= PROJECT_MESSAGE_SIZE_MAX && utf8_is_text(message))
-		return message.size == 0 ||
-		       request_supported(request, FEATURE_APPLY_SKIPS, "the message of a revision");
+		return true;
 	request_refuse(request, ERR_INVALID, "the message must be UTF-8 text of at most %u bytes",
 	               PROJECT_MESSAGE_SIZE_MAX);
 	return false;
@@ -140,8 +139,6 @@ void request_project(const struct request *request)
 	struct arena arena = {0};
 	struct buffer volumes = BUFFER_EMPTY;
 	struct json_writer json = {.out = &volumes};
-	if (!request_supported(request, FEATURE_PROJECTS, "a project"))
-		return;
 	bool has_sources = applies && body != NULL && (body->action == PROJECT_APPLY || body->action == PROJECT_REVERT);
 	if (body == NULL || body->name[0] == '\0' || strlen(body->name) > PROJECT_TEXT_SIZE_MAX ||
 	    (!has_sources && body->action > (applies ? PROJECT_UP : PROJECT_REVERT))) {
@@ -149,9 +146,6 @@ void request_project(const struct request *request)
 		               PROJECT_TEXT_SIZE_MAX);
 		return;
 	}
-	if ((has_sources || body->dry_run || body->strict) &&
-	    !request_supported(request, FEATURE_APPLY, has_sources ? "`apply`" : "this option of a project"))
-		return;
 	const char *fault = find_fault(body, applies ? request->message->apply_project : NULL);
 	if (fault != NULL) {
 		request_refuse(request, ERR_INVALID, "%s", fault);
@@ -160,13 +154,9 @@ void request_project(const struct request *request)
 	if (has_sources && !check_message(request))
 		return;
 	if (has_sources && body->action == PROJECT_REVERT) {
-		if (body->n_services == 0 || request_supported(request, FEATURE_APPLY_SKIPS, "skipping a job"))
-			request_revert_applied(request);
+		request_revert_applied(request);
 		return;
 	}
-	bool may_skip = body->action == PROJECT_REVERT || (body->action == PROJECT_APPLY && body->revert_to == 0);
-	if (may_skip && body->n_services > 0 && !request_supported(request, FEATURE_SKIP_ANYWHERE, "skipping a job"))
-		return;
 	struct slice awaited = slice_of(versions_current(request->node) >= FEATURE_VERDICTS ? body->awaited : "");
 	if (awaited.size > AWAITED_SIZE_MAX ||
 	    (awaited.size != 0 && (json_check(awaited, &(struct error){0}) != 0 || awaited.data[0] != '{'))) {

@@ -60,8 +60,6 @@ void request_ask_instance(const struct request *request)
 {
 	const Clusterd__Wire__Signal *body = request->message->ask;
 	uint64_t id = body->instance;
-	if (!request_supported(request, FEATURE_REQUESTS, "a request to a workflow"))
-		return;
 	if ((body->instance != 0) == (body->instance_key[0] != '\0'))
 		request_refuse(request, ERR_INVALID, "a request needs either the id or the key of an instance");
 	else if (id != 0 || (id = find_by_key(request, body->instance_key)) != 0)
@@ -73,8 +71,7 @@ void request_start_extended(const struct request *request)
 	const Clusterd__Wire__Start *body = request->message->start_extended;
 	if ((body->redeliver || body->ask) && body->signal[0] == '\0')
 		request_refuse(request, ERR_INVALID, "only a start with a signal can redeliver it");
-	else if (request_supported(request, FEATURE_REQUESTS,
-	                           body->ask ? "a request to a workflow" : "this kind of start"))
+	else
 		request_start(request);
 }
 

@@ -2,6 +2,7 @@
 #include "node/api/handlers.h"
 
 #include "coordinator/state/jobs/jobs.h"
+#include "wire/actions.h"
 
 static msec bounded_time(uint64_t time)
 {
@@ -11,28 +12,21 @@ static msec bounded_time(uint64_t time)
 void request_control_schedule(const struct request *request)
 {
 	const Clusterd__Wire__ControlSchedule *body = request->message->control_schedule;
+	const struct request_action *action = request_action_of(request->message);
 	const struct job *job = machine_job(request->node->machine, body->job);
 	struct command command = {.kind = COMMAND_JOB_CONTROL, .job_control.job = body->job};
 	struct job_control *control = &command.job_control;
 	uint64_t times[BACKFILL_TIMES_MAX];
 	struct error error = {0};
-	if (!request_supported(request, FEATURE_SCHEDULE_CONTROL, "controlling a schedule"))
-		return;
-	if (body->action == CLUSTERD__WIRE__SCHEDULE_ACTION__SCHEDULE_SET_PRIORITY) {
-		control->action = JOB_ACTION_SET_PRIORITY;
-		control->task = body->priority;
-		if (request_supported(request, FEATURE_STEERING, "job priority"))
-			request_propose(request, &command);
-		return;
-	}
-	if (body->action == JOB_ACTION_PAUSE && job != NULL && job_kind(job) == JOB_BATCH &&
-	    !request_supported(request, FEATURE_STEERING, "pausing a batch job"))
-		return;
-	if (body->action < JOB_ACTION_PAUSE || body->action > JOB_ACTION_RUN_NOW) {
+	if (action == NULL) {
 		request_refuse(request, ERR_INVALID, "unknown schedule action %u", body->action);
 		return;
 	}
-	control->action = (enum job_action)body->action;
+	control->action = (enum job_action)action->logged;
+	if (control->action == JOB_ACTION_PAUSE && job != NULL && job_kind(job) == JOB_BATCH &&
+	    !request_supported(request, FEATURE_STEERING, "pausing a batch job"))
+		return;
+	control->priority = control->action == JOB_ACTION_SET_PRIORITY ? body->priority : 0;
 	control->times = times;
 	/* The state machine refuses any other job. */
 	if (control->action == JOB_ACTION_BACKFILL && job != NULL && job_kind(job) == JOB_PERIODIC &&

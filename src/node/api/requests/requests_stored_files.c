@@ -109,8 +109,6 @@ void request_record_files(const struct request *request)
 	const Clusterd__Wire__RecordFiles *body = request->message->record_files;
 	struct node *node = request->node;
 	struct file_ids files = {0};
-	if (!request_supported(request, FEATURE_STORED_FILES, "recording files"))
-		return;
 	bool valid = body->n_hashes == body->n_sizes && body->n_hashes <= STORED_FILES_MAX &&
 	             body->kept_ms <= INT64_MAX;
 	for (size_t i = 0; i < body->n_hashes && valid; i++) {
@@ -201,6 +199,6 @@ void request_forget_file(const struct request *request)
 	                                           .count = 1}};
 	if (!digest_is_hex(hash))
 		request_refuse(request, ERR_INVALID, "a file is identified by its SHA-256 (64 hex digits)");
-	else if (request_supported(request, FEATURE_STORED_FILES, "giving up a file"))
+	else
 		request_propose(request, &command);
 }

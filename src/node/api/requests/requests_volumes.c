@@ -5,6 +5,7 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
+#include "wire/actions.h"
 
 #define MOVE_SIZE_MAX (1U << 20)
 
@@ -14,19 +15,13 @@ void request_change_volume(const struct request *request)
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
 	struct gossip_member member;
 	command.job_control = (struct job_control){
-		.action = JOB_ACTION_FORGET_VOLUME,
+		.action = request_action_of(request->message)->logged,
 		.job_name = slice_of(body->job),
 		.volume = slice_of(body->name),
 		.task = body->task,
 		.node_name = slice_of(body->move_to),
 		.text = slice_of(body->stamp),
 	};
-	if (body->move_to[0] != '\0')
-		command.job_control.action = JOB_ACTION_ASSIGN_VOLUME;
-	else if (body->only_unused)
-		command.job_control.action = JOB_ACTION_DELETE_VOLUME;
-	if (!request_supported(request, FEATURE_VOLUMES, "a volume"))
-		return;
 	if (!volume_name_is_valid(slice_of(body->job)) || !volume_name_is_valid(slice_of(body->name)))
 		request_refuse(request, ERR_INVALID, "invalid job or volume name; see `clusterctl volume list`");
 	else if (body->move_to[0] != '\0' &&
@@ -41,8 +36,6 @@ void request_create_volume(const struct request *request)
 	const Clusterd__Wire__ChangeVolume *body = request->message->create_volume;
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
 	struct gossip_member member;
-	if (!request_supported(request, FEATURE_VOLUME_IMPORTS, "creating a volume"))
-		return;
 	if (!volume_name_is_valid(slice_of(body->name))) {
 		request_refuse(request, ERR_INVALID, "the name of a volume has up to %u letters, digits, _ and -",
 		               VOLUME_NAME_SIZE_MAX);
@@ -61,7 +54,7 @@ void request_plan_move(const struct request *request)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct error error;
-	if (!request_supported(request, FEATURE_VOLUME_MOVES, "volume move") || !request_catalog_free(request))
+	if (!request_catalog_free(request))
 		return;
 	if (move_plan_print(request->node, request->message->plan_move, slice_is(request->payload, "restore"), &text,
 	                    &error) != 0)
@@ -74,19 +67,18 @@ void request_plan_move(const struct request *request)
 void request_move_volumes(const struct request *request)
 {
 	const Clusterd__Wire__MoveVolumes *body = request->message->move_volumes;
+	const struct request_action *step = request_action_of(request->message);
 	const uint32_t cancel = CLUSTERD__WIRE__MOVE_VOLUMES__STEP__CANCEL;
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	if (!request_supported(request, FEATURE_VOLUME_MOVES, "volume move"))
-		return;
-	if (body->step > cancel || (body->id == 0 && body->step != cancel) || body->id > INT64_MAX ||
+	if (step == NULL || (body->id == 0 && body->step != cancel) || body->id > INT64_MAX ||
 	    strlen(body->to) > GOSSIP_NAME_MAX || request->payload.size > MOVE_SIZE_MAX) {
 		request_refuse(request, ERR_INVALID, "the move has an invalid step, id or node, or too many volumes");
 		return;
 	}
-	command.job_control = (struct job_control){.action = (enum job_action)(JOB_ACTION_BEGIN_MOVE + body->step),
+	command.job_control = (struct job_control){.action = step->logged,
 	                                           .node_name = slice_of(body->to),
 	                                           .position = body->id,
-	                                           .task = body->force != 0,
+	                                           .is_forced = body->force != 0,
 	                                           .text = request->payload};
 	request_propose(request, &command);
 }
