@@ -106,7 +106,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     request_mentions_ready file_records_propose file_mention_next catalog_file_release_put step_key_compute
     action_respond replicator_written missing_fetch_failed
     dispatch_next apply_control scheduler_job_role fair_queue_remove dispatch_admitted dispatch_note_start process_is_paused
-    reservations_note_end reservations_derive replacement_decide scheduler_replace restraint_quota
+    job_room_derive replacement_decide scheduler_replace restraint_quota
     step_job_assign node_use_choose_ids send_window_size backpressure_admits_bulk
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn

@@ -114,25 +114,27 @@ void room_check_proposal(const struct node *leader, const struct command *comman
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-__typeof__(reservations_note_end) __real_reservations_note_end, __wrap_reservations_note_end;
-__typeof__(reservations_derive) __real_reservations_derive, __wrap_reservations_derive;
+__typeof__(job_room_derive) __real_job_room_derive, __wrap_job_room_derive;
 __typeof__(replacement_decide) __real_replacement_decide, __wrap_replacement_decide;
 __typeof__(scheduler_replace) __real_scheduler_replace, __wrap_scheduler_replace;
 
-void __wrap_reservations_note_end(struct node *node, const struct effect *effect)
+/* One bug keeps no room in a backoff. The other keeps none for a task that has ended before this leader's term. */
+void __wrap_job_room_derive(const struct node *node, const struct job *job, const struct room_decisions *decisions,
+                            struct table *crashes, struct job_claims *claims)
 {
-	__real_reservations_note_end(node, effect);
-	if (sim_planted == PLANT_BACKOFF_UNRESERVED)
-		scheduler_unreserve(node->placing->scheduler, effect->job, effect->task, false);
+	size_t kept = 0;
+	__real_job_room_derive(node, job, decisions, crashes, claims);
+	bool is_new_leader = node->host->clock.now(node->context) - node->placing->leading_since < 1000;
+	bool forgets = sim_planted == PLANT_BACKOFF_UNRESERVED ||
+	               (sim_planted == PLANT_RESERVATION_FORGOTTEN && is_new_leader);
+	for (size_t i = 0; i < claims->count; i++) {
+		if (!forgets || claims->all[i].stopping != 0)
+			claims->all[kept++] = claims->all[i];
+	}
+	claims->count = kept;
 }
 
-void __wrap_reservations_derive(struct node *node, const struct job *job)
-{
-	if (sim_planted != PLANT_RESERVATION_FORGOTTEN)
-		__real_reservations_derive(node, job);
-}
-
-enum replacement_step __wrap_replacement_decide(const struct node *node, const struct replacement_facts *facts,
+enum replacement_step __wrap_replacement_decide(struct node *node, const struct replacement_facts *facts,
                                                 struct replacement_wait *wait)
 {
 	struct replacement_facts told = *facts;

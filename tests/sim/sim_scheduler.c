@@ -129,20 +129,26 @@ static bool claims_from(struct room *room, const struct request *needed, const s
 /* Whether a hold or a reservation may keep a task of the job off the node, because it would take something that they need. */
 static bool is_restrained(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
 {
-	const struct job *holder = scheduler->nodes[slot]->holder;
+	const struct node *node = scheduler->nodes[slot];
 	const struct reservation *one;
 	struct room room = scheduler->rooms[slot];
-	if (job_least(job) > 1 && (holder != NULL || !LIST_EMPTY(&scheduler->nodes[slot]->reservations)))
+	if (job_least(job) > 1 && (node->holders[0].job != NULL || node->holders[1].job != NULL || !LIST_EMPTY(&node->reservations)))
 		return true; /* Only some of its tasks may be allowed. */
-	LIST_FOREACH (one, &scheduler->nodes[slot]->reservations, of_node) {
+	LIST_FOREACH (one, &node->reservations, of_node) {
 		if ((job->priority <= one->priority || job->replacement != NULL) && claims_from(&room, &one->request, job_request(job)))
 			return true;
 	}
-	if (holder == NULL || holder == job || holder->hold.lapsed || outranks(job, holder))
-		return false;
-	bool restrains_jobs = scheduler->holds.restrain_jobs || settings_last(holder->settings);
-	return (job->settings->step_of != NULL || (restrains_jobs && job->role.yields)) &&
-	       claims_from(&room, job_request(holder), job_request(job));
+	for (enum hold_kind kind = 0; kind < HOLD_KINDS; kind++) {
+		const struct job *holder = node->holders[kind].job;
+		if (holder == NULL || holder == job || holder->hold.lapsed || outranks(job, holder))
+			continue;
+		const struct request needed = job_demand_on(scheduler, holder, slot, node->holders[kind].tasks);
+		bool restrains_jobs = scheduler->holds.restrain_jobs || job_lasts(holder);
+		if ((job->settings->step_of != NULL || (restrains_jobs && job->role.yields)) &&
+		    claims_from(&room, &needed, job_request(job)))
+			return true;
+	}
+	return false;
 }
 
 /* What waits of the job has room as things are, without anybody going for it. The simulation has no jobs that name their nodes. */
@@ -205,10 +211,10 @@ static bool comes_before(const struct scheduler *scheduler, const struct taken *
 	const double least = 1e-9; /* by which shares differ */
 	double share = share_of(scheduler, &taken[one->slot]);
 	double than = share_of(scheduler, &taken[other->slot]);
-	bool passes = one->settings->type == JOB_BATCH || one->settings->type == JOB_PERIODIC;
-	bool other_passes = other->settings->type == JOB_BATCH || other->settings->type == JOB_PERIODIC;
-	if (one->priority != other->priority)
-		return one->priority > other->priority;
+	bool passes = (one->settings->type == JOB_BATCH || one->settings->type == JOB_PERIODIC) && one->role.needed_at == 0;
+	bool other_passes = (other->settings->type == JOB_BATCH || other->settings->type == JOB_PERIODIC) && other->role.needed_at == 0;
+	if (job_rank(one) != job_rank(other))
+		return job_rank(one) > job_rank(other);
 	if (passes != other_passes)
 		return other_passes;
 	if ((one->replacement == NULL) != (other->replacement == NULL))
@@ -240,7 +246,7 @@ static struct claim passed_over(const struct scheduler *scheduler, const struct 
 	add_up(scheduler, &taken, &nodes);
 	for (uint32_t i = 0; i < scheduler->job_count; i++) {
 		const struct job *job = scheduler->jobs[i];
-		if (job == NULL || job == chosen || !job_wants(job) || job->priority < chosen->priority || !has_room(scheduler, job))
+		if (job == NULL || job == chosen || !job_wants(job) || job_rank(job) < job_rank(chosen) || !has_room(scheduler, job))
 			continue;
 		contested = contested || job->priority == chosen->priority;
 		if (comes_before(scheduler, taken, job, chosen))
@@ -353,12 +359,16 @@ __typeof__(restraint_quota) __real_restraint_quota, __wrap_restraint_quota;
 uint32_t __wrap_restraint_quota(const struct scheduler *scheduler, const struct job *job, const struct request *each, uint32_t slot)
 {
 	struct node *node = scheduler->nodes[slot];
-	struct job *holder = node != NULL ? node->holder : NULL;
-	if (sim_planted != PLANT_SERVICE_HOLDS_NOTHING || holder == NULL || !settings_last(holder->settings))
+	if (sim_planted != PLANT_SERVICE_HOLDS_NOTHING || node == NULL)
 		return __real_restraint_quota(scheduler, job, each, slot);
-	node->holder = NULL;
+	struct holding holders[HOLD_KINDS];
+	memcpy(holders, node->holders, sizeof holders);
+	for (enum hold_kind kind = 0; kind < HOLD_KINDS; kind++) {
+		if (holders[kind].job != NULL && settings_last(holders[kind].job->settings))
+			node->holders[kind].job = NULL;
+	}
 	uint32_t allowed = __real_restraint_quota(scheduler, job, each, slot);
-	node->holder = holder;
+	memcpy(node->holders, holders, sizeof holders);
 	return allowed;
 }
 

@@ -11,7 +11,7 @@ struct scheduler *scheduler_create(uint64_t seed)
 	scheduler->free_allocation = NO_SLOT;
 	LIST_INIT(&scheduler->systems);
 	TAILQ_INIT(&scheduler->evictions);
-	scheduler->holds.review_at = scheduler->reservations_due = MSEC_NEVER;
+	scheduler->holds.review_at = MSEC_NEVER;
 	queue_init(scheduler);
 	delays_init(scheduler);
 	return scheduler;
@@ -33,6 +33,7 @@ struct job *job_open(struct scheduler *scheduler, uint64_t id)
 	job = mem_zero(sizeof *job);
 	job->id = id;
 	job->heap_index = job->delay_index = HEAP_OUT;
+	job->placing = NO_TASK;
 	if (scheduler->free_job_count > 0) {
 		job->slot = scheduler->free_jobs[--scheduler->free_job_count];
 	} else {
@@ -110,7 +111,8 @@ void scheduler_job_role(struct scheduler *scheduler, uint64_t id, struct schedul
 	struct job *job = job_open(scheduler, id);
 	uint32_t whole = job->whole;
 	job->role.owner = role.owner;
-	if (job->role.instance == role.instance && job->role.priority == role.priority && job->role.yields == role.yields)
+	if (job->role.instance == role.instance && job->role.priority == role.priority && job->role.yields == role.yields &&
+	    job->role.needed_at == role.needed_at)
 		return;
 	queue_leave(scheduler, job);
 	job->role = role;
@@ -172,7 +174,6 @@ void scheduler_task_waits(struct scheduler *scheduler, uint64_t id, uint32_t tas
 	uint32_t placed = table_get(&scheduler->singles, pair_key(job->slot, task), NO_SLOT);
 	if (placed != NO_SLOT && placed != SINGLE_DELAYED)
 		placement_take_back(scheduler, placed);
-	reservation_set_turn(scheduler, id, task, not_before);
 	if (job_is_system(job)) {
 		system_wait(scheduler, job, task, not_before);
 		return;
@@ -232,7 +233,7 @@ void scheduler_destroy(struct scheduler *scheduler)
 {
 	if (scheduler == NULL)
 		return;
-	reservations_expire(scheduler, MSEC_NEVER);
+	reservations_finish(scheduler);
 	for (uint32_t i = 0; i < scheduler->job_count; i++) {
 		struct job *job = scheduler->jobs[i];
 		if (job == NULL)
@@ -281,7 +282,7 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 		}
 		hold_review(scheduler);
 		struct job *first = queue_first(scheduler), *job = hold_choose(scheduler, first);
-		if (job == NULL && reservations_expire(scheduler, now))
+		if (job == NULL && reservations_expire(scheduler))
 			continue;
 		if (job == NULL)
 			return false;
@@ -309,10 +310,9 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 msec scheduler_deadline(const struct scheduler *scheduler)
 {
 	const struct job *job = heap_top(&scheduler->delays);
-	if (queue_first(scheduler) != NULL || scheduler->outbox_head < scheduler->outbox_count)
+	if (queue_first(scheduler) != NULL || scheduler->outbox_head < scheduler->outbox_count || scheduler->reservations.are_due)
 		return 0;
-	msec due = msec_earlier(scheduler->holds.review_at, scheduler->reservations_due);
-	return msec_earlier(due, job != NULL ? job_first_delay(job) : MSEC_NEVER);
+	return msec_earlier(scheduler->holds.review_at, job != NULL ? job_first_delay(job) : MSEC_NEVER);
 }
 
 uint32_t scheduler_waiting(const struct scheduler *scheduler, uint64_t id)

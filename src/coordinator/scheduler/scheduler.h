@@ -73,12 +73,13 @@ struct scheduler_role {
 	int32_t priority;  /* of that instance */
 	bool yields; /* a hold may restrain it, if it is a step with resources or scheduler_restrain_jobs says so */
 	uint64_t owner; /* the worker job whose build it is; 0: none */
+	uint32_t needed_at; /* It waits as lasting work of this priority does, because such work needs it. 0: none does. */
 };
 void scheduler_job_role(struct scheduler *scheduler, uint64_t job, struct scheduler_role role);
 /* Overrides the priority in the settings of a known job, also for its allocations. */
 void scheduler_job_priority(struct scheduler *scheduler, uint64_t job, uint32_t priority);
 void scheduler_restrain_jobs(struct scheduler *scheduler, bool restrain);
-/* The node that a job or its replacement holds. */
+/* The node that a job or its replacement holds, or the first of several. */
 struct scheduler_hold {
 	uint64_t node; /* 0: there is no hold */
 	bool stalled; /* no awaited task has ended for SCHEDULER_STALL_MS or more, so it restrains nothing */
@@ -179,7 +180,8 @@ void scheduler_explain_move(struct scheduler *scheduler, uint64_t job, const str
 /* The request for the replacement of an allocation. A job has one at a time. */
 struct scheduler_replacement {
 	uint64_t old;
-	const struct job_settings *settings; /* not those of a group */
+	const struct job_settings *settings;
+	uint32_t group_tasks;                /* All tasks of the job stop, and so many start. 0: it is no group. */
 	bool stops_first;                    /* It must not run beside `old`. */
 	bool stays;                          /* It must run on the node of `old`. */
 	bool may_share_cpu;                  /* If nothing else fits, the pair reserves only the larger `cpu`. */
@@ -198,20 +200,28 @@ enum replacement_state scheduler_replace(struct scheduler *scheduler, const stru
 void scheduler_withdraw_replacement(struct scheduler *scheduler, uint64_t job);
 void scheduler_explain_replacement(const struct scheduler *scheduler, uint64_t job, struct buffer *out);
 
-/* Keeps room for the next attempt of a lasting task, until the task has had its turn. Call it before scheduler_task_waits,
- * which says when that turn is. A second call for the task changes everything but the node. */
-struct scheduler_reservation {
-	uint64_t job;
-	uint64_t owner; /* as in scheduler_role */
+/* Room that a lasting task keeps for its next attempt. The claim stops restraining others once the task is due and has had its
+ * turn in the queue, or its replacement has. */
+struct scheduler_claim {
 	uint32_t task;
-	uint64_t node;      /* of its last allocation */
-	uint64_t stopping;  /* That allocation, if it has not ended. The room may then be kept on another node. */
-	bool awaits_group;  /* Other tasks of its group have not ended. */
-	bool is_fallback;   /* A second reservation of the task. It restrains only batch work, and lasts until it is removed. */
+	uint32_t attempt;                    /* The task has made this many attempts. A new number renews the claim. */
+	const struct job_settings *settings; /* These are the settings of the next attempt. */
+	const struct job_settings *less;     /* If not NULL, the claim is only for what `settings` need beyond these. */
+	uint64_t node;                       /* The room is kept on this node if possible. */
+	uint64_t stopping;                   /* This allocation ends first, and its room counts. 0: none does. */
+	bool may_move;                       /* If `node` lacks the room, another node may keep it. */
+	bool awaits_event;                   /* The task cannot have its turn before the claim changes. */
+	bool is_fallback;                    /* This second claim of the task restrains only batch work, and has no turn. */
 };
-void scheduler_reserve(struct scheduler *scheduler, const struct scheduler_reservation *asked, const struct job_settings *settings);
-void scheduler_unreserve(struct scheduler *scheduler, uint64_t job, uint32_t task, bool fallback);
-void scheduler_unreserve_job(struct scheduler *scheduler, uint64_t job, bool only_fallbacks);
+/* Replaces all claims of the job. Claims that are unchanged keep their nodes. `owner` is as in scheduler_role. */
+void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owner, const struct scheduler_claim *claims,
+                        size_t count);
+/* Whether the job has exactly these claims. */
+bool scheduler_has_room(const struct scheduler *scheduler, uint64_t job, const struct scheduler_claim *claims, size_t count);
+
+/* Visits the job of each batch task that has what the job or its replacement waits for. A job may be visited repeatedly. */
+typedef void scheduler_job_visitor(void *context, uint64_t job);
+void scheduler_each_in_the_way(const struct scheduler *scheduler, uint64_t job, scheduler_job_visitor *visit, void *context);
 
 /* The node to which a task returns, if job_has_homes. A required home without a node keeps the task waiting. */
 struct scheduler_home {
@@ -234,8 +244,10 @@ void scheduler_set_failures(struct scheduler *scheduler, scheduler_failure_finde
 void scheduler_job_wake(struct scheduler *scheduler, uint64_t job);
 /* Whether a node with room for a task of the job has at least two fewer of its tasks than another node. */
 bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t job);
-/* Whether the node suits this task, and has room for it now. max_per_node is not considered. */
-bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings, uint32_t task);
+/* Whether the node suits this task, and now has room for `count` such tasks beside the reservations of other jobs. max_per_node is not
+ * considered. */
+bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, uint64_t job, const struct job_settings *settings,
+                        uint32_t task, uint32_t count);
 /* Whether the settings allow a task on this node, and on no other that is up and eligible, if all were empty. */
 bool scheduler_needs_node(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings);
 /* Whether the node meets the constraints of these settings, whatever its state and its free capacity. */

@@ -205,6 +205,8 @@ uint32_t placement_make(struct scheduler *scheduler, struct job *job, uint32_t t
 	count(scheduler, slot, 1);
 	table_put(&scheduler->singles, key, slot);
 	scheduler->placements++;
+	if (allocation->lasts)
+		reservation_note_placement(scheduler, job, task, true);
 	return slot;
 }
 
@@ -238,6 +240,8 @@ void placement_unmake(struct scheduler *scheduler, uint32_t slot)
 		scheduler->outbox[allocation->outbox_index] = NO_SLOT;
 	table_remove(&scheduler->singles, pair_key(allocation->job, allocation->task));
 	count(scheduler, slot, -1);
+	if (allocation->lasts)
+		reservation_note_placement(scheduler, scheduler->jobs[allocation->job], allocation->task, false);
 	slot_free(scheduler, slot);
 }
 
@@ -400,7 +404,6 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 	if (settings->type == JOB_SYSTEM)
 		system_settle(scheduler, job, facts);
 	queue_update(scheduler, job);
-	scheduler_unreserve(scheduler, facts->job, facts->task, false);
 	queue_node_preemptible(scheduler, scheduler->allocations[slot].node);
 	if (left != NO_SLOT) {
 		node_gained(scheduler, left);
@@ -418,6 +421,16 @@ void allocation_put_back(struct scheduler *scheduler, uint32_t slot)
 {
 	count(scheduler, slot, 1);
 	level_enter(scheduler, slot);
+}
+
+void job_each_allocation(struct scheduler *scheduler, uint64_t id, void (*act)(struct scheduler *, uint32_t slot))
+{
+	uint32_t job = table_get(&scheduler->job_slots, id, NO_SLOT);
+	for (uint32_t slot = 0; job != NO_SLOT && slot < scheduler->allocation_count; slot++) {
+		const struct allocation *allocation = &scheduler->allocations[slot];
+		if (allocation->job == job && allocation->id != 0 && !allocation->leaving)
+			act(scheduler, slot);
+	}
 }
 
 /* A victim is gone: who waits for it may come when it was the last. */

@@ -166,6 +166,40 @@ struct request request_after(const struct scheduler *scheduler, const struct req
 			rest.ports[rest.port_count++] = request->ports[i];
 	}
 	rest.free_ports = request->free_ports > held.free_ports ? request->free_ports - held.free_ports : 0;
-	rest.port_count += rest.free_ports;
+	rest.port_count = rest.port_count + rest.free_ports < JOB_PORTS_MAX ? rest.port_count + rest.free_ports
+	                                                                    : JOB_PORTS_MAX;
 	return rest;
+}
+
+static void raise_to(int64_t *most, int64_t value)
+{
+	*most = value > *most ? value : *most;
+}
+
+struct request request_before_next_end(const struct scheduler *scheduler, const struct request *request, uint32_t slot)
+{
+	const struct node *node = scheduler->nodes[slot];
+	const struct shortfall now = shortfall_of(node, request);
+	struct request most = *request;
+	if (size_of(&now, request) <= 0 || node->batch.count == 0)
+		return *request;
+	most.cpu = most.memory = 0;
+	for (uint32_t k = 0; k < most.resources.count; k++)
+		most.resources.items[k].number = 0;
+	for (uint32_t i = 0; i < node->batch.count; i++) {
+		const struct allocation *ending = &scheduler->allocations[node->batch.slots[i]];
+		struct shortfall then = now;
+		struct amounts rest = request->resources;
+		suppose_ended(&then, node, request, ending);
+		if (size_of(&then, request) > 0)
+			return *request;
+		supply_add(&rest, ending, -1);
+		raise_to(&most.cpu, request->cpu - ending->cpu);
+		raise_to(&most.memory, request->memory - ending->memory);
+		for (uint32_t k = 0; k < rest.count; k++) {
+			if (rest.items[k].number > most.resources.items[k].number)
+				most.resources.items[k].number = rest.items[k].number;
+		}
+	}
+	return most;
 }

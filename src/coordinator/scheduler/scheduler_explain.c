@@ -112,10 +112,10 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 	else if (!ports_fit(node, request))
 		group.reason = REASON_FREE_PORTS;
 	if (group.reason == REASON_ROOM && quota(scheduler, job, slot) == 0) {
-		bool lasts;
-		group.most = (int64_t)restraint_cause(scheduler, job, slot, &lasts);
-		group.reason = lasts ? REASON_RESERVED : REASON_HELD;
-		group.is_outranked = !lasts && job_outranks(node->holder, job);
+		const struct restraint restraint = restraint_cause(scheduler, job, slot);
+		group.most = (int64_t)restraint.job;
+		group.reason = restraint.lasts ? REASON_RESERVED : REASON_HELD;
+		group.is_outranked = !restraint.lasts && restraint.outranks;
 	}
 	group.is_small = node->cpu < request->cpu || node->memory < request->memory;
 	if (group.reason == REASON_CPU)
@@ -338,7 +338,9 @@ static bool write_whole(struct buffer *out, const struct job *job, uint32_t room
 		              job->ready);
 		return false;
 	}
-	if (settings->placement == JOB_RANDOM && room > 0)
+	if (job->replacement != NULL && job->replacement->asked.group_tasks > 0)
+		buffer_format(out, "The group is stopped only when all of its %u new tasks have room.\n", job_demand(job));
+	else if (settings->placement == JOB_RANDOM && room > 0)
 		buffer_format(out, "%u %s need a different node each; %u nodes have capacity.\n", job->ready,
 		              tasks(job->ready), room);
 	else if (settings->group && room > 0)
@@ -410,7 +412,7 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 			first = &groups.items[i];
 	}
 	bool takes_any_room = job->settings->placement != JOB_RANDOM && job->settings->placement != JOB_PINNED;
-	if (room > 0 && groups.count > 0 && takes_any_room && !job->settings->group)
+	if (room > 0 && groups.count > 0 && takes_any_room && !job->settings->group && job_demand(job) <= 1)
 		buffer_format(out, "%u of %u nodes: enough capacity; it will be placed next\n", room, groups.nodes);
 	else if (first != NULL)
 		write_help(out, first);

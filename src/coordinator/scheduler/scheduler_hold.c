@@ -2,7 +2,8 @@
  * which it would fit without batch work, and scheduler_restraint.c then keeps new batch work out of the room that it needs.
  *
  * Lasting work holds a node as soon as it waits. Batch work must first be overtaken on that node, and wait for
- * SCHEDULER_OVERTAKEN_MS. A hold moves to a node with a better forecast. A node has one holder.
+ * SCHEDULER_OVERTAKEN_MS. A hold for one task moves to a node with a better forecast. A job whose tasks start together
+ * holds nodes for all of them or for none, so two such jobs cannot block each other. A node has one holder of each kind.
  *
  * A task that the holder awaits may itself wait for restrained work. So a hold lapses after SCHEDULER_STALL_MS in which no
  * such task has ended. That time doubles with each lapse, so it eventually exceeds the longest task. */
@@ -23,73 +24,44 @@ static bool goes_before(const struct job *job, const struct job *other)
 {
 	if (job_outranks(job, other) || job_outranks(other, job))
 		return job_outranks(job, other);
-	if (settings_last(job->settings) != settings_last(other->settings))
-		return settings_last(job->settings);
+	if (job_lasts(job) != job_lasts(other))
+		return job_lasts(job);
 	return job->hold.overtaken_at != other->hold.overtaken_at ? job->hold.overtaken_at < other->hold.overtaken_at
 	                                                          : job->id < other->id;
 }
 
-static bool takes_over(const struct job *job, const struct job *holder)
+static uint32_t held_tasks(const struct scheduler *scheduler, struct held_node held)
 {
-	return job_outranks(job, holder) ||
-	       (job->priority == holder->priority && settings_last(job->settings) && !settings_last(holder->settings));
+	return scheduler->nodes[held.slot]->holders[held.kind].tasks;
+}
+
+static bool held_nodes_have_room(const struct scheduler *scheduler, const struct job *job)
+{
+	for (uint32_t i = 0; i < job->hold.held_count; i++) {
+		uint32_t slot = job->hold.held[i].slot, tasks = held_tasks(scheduler, job->hold.held[i]);
+		if (node_capacity(scheduler, job_request(job), slot) < tasks || quota(scheduler, job, slot) < tasks)
+			return false;
+	}
+	return true;
 }
 
 struct job *hold_choose(const struct scheduler *scheduler, struct job *first)
 {
 	struct job *job = NULL, *one;
 	LIST_FOREACH (one, &scheduler->holds.holders, hold.link) {
-		if (!settings_last(one->settings) && job_fits(scheduler, one, one->hold.node) &&
-		    (job == NULL || goes_before(one, job)))
+		if (!job_lasts(one) && held_nodes_have_room(scheduler, one) && (job == NULL || goes_before(one, job)))
 			job = one;
 	}
 	if (job == NULL || first == NULL)
 		return job != NULL ? job : first;
 	const struct shape *steps = heap_top(&scheduler->queues[true]); /* They may be behind a plain job. */
-	return takes_over(first, job) || (steps != NULL && job_outranks(heap_top(&steps->jobs), job)) ? first : job;
+	return job_takes_over(first, job) || (steps != NULL && job_outranks(heap_top(&steps->jobs), job)) ? first : job;
 }
 
-/* --- where a request could go --- */
-
-static bool task_may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t task, uint32_t slot)
+enum hold_kind hold_kind_for(const struct node *node, const struct request *request)
 {
-	bool required = false;
-	if (job->settings->volume_count > 0)
-		return home_slot(scheduler, job, task, &required) == slot || !required;
-	return job->settings->placement != JOB_PINNED ||
-	       (task < job->settings->node_count && job_pins(scheduler, job)[task] == slot);
-}
-
-static bool may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t slot)
-{
-	if (job->replacement != NULL)
-		return replacement_may_go_to(scheduler, job, slot);
-	if (job_is_system(job))
-		return system_lacks(scheduler, job, slot);
-	if (own_quota(scheduler, job, slot) == 0 ||
-	    (job->settings->placement == JOB_RANDOM && tally(scheduler, job, slot) > 0))
-		return false;
-	for (size_t i = 0; i < job->range_count; i++) {
-		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
-			if (task_may_go_to(scheduler, job, task, slot))
-				return true;
-		}
-	}
-	return false;
-}
-
-static bool would_fit(const struct scheduler *scheduler, struct job *job, uint32_t slot)
-{
-	if (!bit_get(job->shape->class->bits, slot) || (job_is_system(job) && tally(scheduler, job, slot) > 0))
-		return false;
-	const struct request request = job_request_on(scheduler, job, slot);
-	return fits_without_batch(scheduler, &request, slot) && may_go_to(scheduler, job, slot);
-}
-
-static struct forecast forecast_on(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
-{
-	const struct request request = job_request_on(scheduler, job, slot);
-	return batch_forecast(scheduler, &request, slot);
+	bool lacks_resources = request->resources.count > 0 && resources_capacity(node, request, SUPPLY_FREE) == 0;
+	return lacks_resources ? HOLD_FOR_RESOURCES : HOLD_FOR_ROOM;
 }
 
 /* --- events --- */
@@ -104,10 +76,15 @@ static void let_go(struct scheduler *scheduler, struct job *job)
 {
 	if (!job->hold.has_node)
 		return;
-	struct node *node = scheduler->nodes[job->hold.node];
-	assert(node->holder == job);
-	node->holder = NULL;
-	node->was_held = true;
+	for (uint32_t i = 0; i < job->hold.held_count; i++) {
+		struct node *node = scheduler->nodes[job->hold.held[i].slot];
+		assert(node->holders[job->hold.held[i].kind].job == job);
+		node->holders[job->hold.held[i].kind] = (struct holding){0};
+		node->was_held = true;
+	}
+	mem_free(job->hold.held);
+	job->hold.held = NULL;
+	job->hold.held_count = 0;
 	job->hold.has_node = job->hold.lapsed = false;
 	LIST_REMOVE(job, hold.link);
 	review_by(scheduler, 0);
@@ -123,9 +100,9 @@ void hold_forget(struct scheduler *scheduler, struct job *job)
 /* When the job may hold a node, if its shape is blocked. */
 static msec hold_due(const struct scheduler *scheduler, const struct job *job)
 {
-	if (job_least(job) > 1 || scheduler->batch_tasks == 0)
+	if (scheduler->batch_tasks == 0)
 		return MSEC_NEVER;
-	if (settings_last(job->settings))
+	if (job_lasts(job))
 		return 0;
 	return job->hold.overtaken_at != 0 ? job->hold.overtaken_at + SCHEDULER_OVERTAKEN_MS : MSEC_NEVER;
 }
@@ -139,8 +116,10 @@ void hold_note_block(struct scheduler *scheduler, const struct job *job)
 void hold_note_node(struct scheduler *scheduler, uint32_t slot)
 {
 	struct node *node = scheduler->nodes[slot];
-	if (node->holder != NULL && !node_is_usable(node))
-		let_go(scheduler, node->holder);
+	for (enum hold_kind kind = 0; kind < HOLD_KINDS && !node_is_usable(node); kind++) {
+		if (node->holders[kind].job != NULL)
+			let_go(scheduler, node->holders[kind].job);
+	}
 	node->has_changed = true;
 	if (scheduler->batch_tasks > 0 || !LIST_EMPTY(&scheduler->holds.holders))
 		review_by(scheduler, 0);
@@ -153,8 +132,11 @@ static void note_overtaking(struct scheduler *scheduler, struct job *passed, con
 	bool restrains = hold_would_restrain(scheduler, passed, scheduler->jobs[placed->job]);
 	if (restrains ? table_get(&hold->nodes, node->id, NOT_OVERTAKEN) == OVERTAKEN : hold->starving_at != 0)
 		return;
-	const struct request request = job_request_on(scheduler, passed, placed->node);
-	if (!would_fit(scheduler, passed, placed->node) || !batch_takes_from(scheduler, placed, &request))
+	uint32_t tasks = job_idle_capacity(scheduler, passed, placed->node);
+	if (tasks == 0)
+		return;
+	const struct request request = job_demand_on(scheduler, passed, placed->node, tasks);
+	if (!batch_takes_from(scheduler, placed, &request))
 		return;
 	msec *since = restrains ? &hold->overtaken_at : &hold->starving_at;
 	if (*since == 0)
@@ -175,16 +157,18 @@ void hold_note_placement(struct scheduler *scheduler, uint32_t placement)
 		hold_note_node(scheduler, placed->node);
 	for (size_t i = 0; job->shape->key.yields && allocation_is_batch(placed) && i < scheduler->blocked_count; i++) {
 		struct job *passed = heap_top(&scheduler->blocked[i]->jobs);
-		if (passed != job && !job_outranks(job, passed) && job_least(passed) <= 1)
+		if (passed != job && !job_outranks(job, passed))
 			note_overtaking(scheduler, passed, placed);
 	}
 }
 
 void hold_note_end(struct scheduler *scheduler, const struct allocation *allocation)
 {
-	struct job *holder = scheduler->nodes[allocation->node]->holder;
-	if (holder != NULL && allocation_is_batch(allocation) && allocation->awaited)
-		holder->hold.has_progressed = true;
+	for (enum hold_kind kind = 0; kind < HOLD_KINDS && allocation->awaited; kind++) {
+		struct job *holder = scheduler->nodes[allocation->node]->holders[kind].job;
+		if (holder != NULL && allocation_is_batch(allocation))
+			holder->hold.has_progressed = true;
+	}
 	if (allocation->lasts || !LIST_EMPTY(&scheduler->holds.holders))
 		hold_note_node(scheduler, allocation->node);
 }
@@ -195,8 +179,10 @@ void scheduler_restrain_jobs(struct scheduler *scheduler, bool restrain)
 	if (scheduler->holds.restrain_jobs == restrain)
 		return;
 	scheduler->holds.restrain_jobs = restrain;
-	LIST_FOREACH (job, &scheduler->holds.holders, hold.link)
-		node_gained(scheduler, job->hold.node);
+	LIST_FOREACH (job, &scheduler->holds.holders, hold.link) {
+		for (uint32_t i = 0; i < job->hold.held_count; i++)
+			node_gained(scheduler, job->hold.held[i].slot);
+	}
 }
 
 /* --- reviews --- */
@@ -207,15 +193,38 @@ static void await_present_tasks(struct scheduler *scheduler, const struct node *
 		scheduler->allocations[node->batch.slots[i]].awaited = true;
 }
 
+static void forecast_add(struct forecast *all, struct forecast one)
+{
+	all->fits_at = one.fits_at > all->fits_at ? one.fits_at : all->fits_at;
+	all->lack += one.lack;
+}
+
+/* Returns false if the held nodes could no longer take the job. */
+static bool renew_forecast(const struct scheduler *scheduler, struct job *job)
+{
+	uint64_t all = 0;
+	job->hold.forecast = (struct forecast){0};
+	for (uint32_t i = 0; i < job->hold.held_count; i++) {
+		const struct held_node held = job->hold.held[i];
+		uint32_t tasks = held_tasks(scheduler, held);
+		if (job_idle_capacity(scheduler, job, held.slot) < tasks)
+			return false;
+		const struct request request = job_demand_on(scheduler, job, held.slot, tasks);
+		if (held.kind < hold_kind_for(scheduler->nodes[held.slot], &request))
+			return false;
+		forecast_add(&job->hold.forecast, batch_forecast(scheduler, &request, held.slot));
+		all += tasks;
+	}
+	return all == job_demand(job);
+}
+
 static void review_holder(struct scheduler *scheduler, struct job *job)
 {
 	struct hold *hold = &job->hold;
-	struct node *node = scheduler->nodes[hold->node];
-	if (job_least(job) > 1 || !would_fit(scheduler, job, hold->node)) {
+	if (!renew_forecast(scheduler, job)) {
 		let_go(scheduler, job);
 		return;
 	}
-	hold->forecast = forecast_on(scheduler, job, hold->node);
 	msec lapses_at = hold->progress_at + ((msec)SCHEDULER_STALL_MS << hold->lapses);
 	bool lapsed = !hold->has_progressed && (hold->lapsed || scheduler->now >= lapses_at);
 	hold->progress_at = hold->has_progressed ? scheduler->now : hold->progress_at;
@@ -224,18 +233,21 @@ static void review_holder(struct scheduler *scheduler, struct job *job)
 		return;
 	hold->lapsed = lapsed;
 	hold->lapses += lapsed && hold->lapses < LAPSES_MAX;
-	node->was_held = true;
-	table_put(&hold->nodes, node->id, lapsed ? LAPSED : OVERTAKEN);
-	await_present_tasks(scheduler, node);
+	for (uint32_t i = 0; i < hold->held_count; i++) {
+		struct node *node = scheduler->nodes[hold->held[i].slot];
+		node->was_held = true;
+		table_put(&hold->nodes, node->id, lapsed ? LAPSED : OVERTAKEN);
+		await_present_tasks(scheduler, node);
+	}
 }
 
-static bool is_open_to(const struct node *node, const struct job *job)
+/* Work that needs several nodes may also hold those on which nothing has overtaken it. */
+static bool may_hold(const struct job *job, const struct node *node)
 {
-	if (node->holder != NULL &&
-	    (node->holder == job || !(node->holder->hold.lapsed || takes_over(job, node->holder))))
-		return false;
 	uint32_t state = table_get(&job->hold.nodes, node->id, NOT_OVERTAKEN);
-	return settings_last(job->settings) ? state != LAPSED : state == OVERTAKEN;
+	if (node->holders[HOLD_FOR_ROOM].job == job || node->holders[HOLD_FOR_RESOURCES].job == job)
+		return false;
+	return job_lasts(job) || job_demand(job) > 1 ? state != LAPSED : state == OVERTAKEN;
 }
 
 static bool is_better(struct forecast one, struct forecast other)
@@ -243,36 +255,98 @@ static bool is_better(struct forecast one, struct forecast other)
 	return one.fits_at != other.fits_at ? one.fits_at < other.fits_at : one.lack < other.lack;
 }
 
-static void choose_node(struct scheduler *scheduler, struct job *job)
+/* What one node contributes to a new hold. */
+struct offer {
+	uint32_t slot, capacity;
+	uint32_t tasks; /* So many have been chosen to go there. */
+	enum hold_kind kind;
+	bool is_open; /* The node can be held for one more task, with the following kind and forecast. */
+	enum hold_kind next_kind;
+	struct forecast next;
+};
+
+static void offer_next_task(const struct scheduler *scheduler, const struct job *job, struct offer *offer)
+{
+	const struct node *node = scheduler->nodes[offer->slot];
+	offer->is_open = offer->tasks < offer->capacity;
+	if (!offer->is_open)
+		return;
+	const struct request request = job_demand_on(scheduler, job, offer->slot, offer->tasks + 1);
+	offer->next_kind = hold_kind_for(node, &request);
+	const struct job *holder = node->holders[offer->next_kind].job;
+	offer->is_open = holder == NULL || holder->hold.lapsed || job_takes_over(job, holder);
+	if (offer->is_open)
+		offer->next = batch_forecast(scheduler, &request, offer->slot);
+}
+
+/* Gives each task of the demand to the node that will have room for it soonest. Returns false if a task finds no
+ * node. `ret_last` is the forecast for the last task. */
+static bool distribute(const struct scheduler *scheduler, const struct job *job, struct offer *offers, uint32_t count,
+                       struct forecast *ret_last)
+{
+	for (uint32_t task = 0; task < job_demand(job); task++) {
+		struct offer *best = NULL;
+		for (struct offer *offer = offers; offer < offers + count; offer++) {
+			if (offer->is_open && (best == NULL || is_better(offer->next, best->next)))
+				best = offer;
+		}
+		if (best == NULL)
+			return false;
+		*ret_last = best->next;
+		best->kind = best->next_kind;
+		best->tasks++;
+		offer_next_task(scheduler, job, best);
+	}
+	return true;
+}
+
+static void take_nodes(struct scheduler *scheduler, struct job *job, const struct offer *offers, uint32_t count)
 {
 	struct hold *hold = &job->hold;
-	bool is_settled = hold->has_node && !hold->lapsed;
-	struct forecast forecast = hold->forecast;
-	uint32_t best = NO_SLOT;
-	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
-		const struct node *node = scheduler->nodes[slot];
-		if (node == NULL || (is_settled && !node->has_changed) || !is_open_to(node, job) ||
-		    !would_fit(scheduler, job, slot))
-			continue;
-		const struct forecast there = forecast_on(scheduler, job, slot);
-		if ((best == NO_SLOT && !is_settled) || is_better(there, forecast)) {
-			best = slot;
-			forecast = there;
-		}
-	}
-	if (best == NO_SLOT)
-		return;
-	struct node *node = scheduler->nodes[best];
 	let_go(scheduler, job);
-	if (node->holder != NULL)
-		let_go(scheduler, node->holder);
-	node->holder = job;
+	hold->held = mem_array(count, sizeof *hold->held);
+	for (const struct offer *offer = offers; offer < offers + count; offer++) {
+		struct node *node = scheduler->nodes[offer->slot];
+		if (offer->tasks == 0)
+			continue;
+		if (node->holders[offer->kind].job != NULL)
+			let_go(scheduler, node->holders[offer->kind].job);
+		node->holders[offer->kind] = (struct holding){job, offer->tasks};
+		hold->held[hold->held_count++] = (struct held_node){offer->slot, offer->kind};
+		await_present_tasks(scheduler, node);
+		node->was_held |= node->holders[!offer->kind].job !=
+		                  NULL; /* The other holder may restrain it less now. */
+	}
 	hold->has_node = true;
-	hold->node = best;
-	hold->forecast = forecast;
 	hold->progress_at = scheduler->now;
 	LIST_INSERT_HEAD(&scheduler->holds.holders, job, hold.link);
-	await_present_tasks(scheduler, node);
+	bool is_valid = renew_forecast(scheduler, job);
+	assert(is_valid && "a job holds all the nodes that it needs, or none");
+	(void)is_valid;
+}
+
+static void choose_nodes_for(struct scheduler *scheduler, struct job *job)
+{
+	bool is_settled = job->hold.has_node && !job->hold.lapsed;
+	if (is_settled && job_demand(job) > 1)
+		return;
+	struct offer *offers = mem_array(scheduler->slot_count + 1, sizeof *offers);
+	struct forecast last = {0};
+	uint32_t count = 0;
+	uint64_t capacity = 0;
+	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
+		const struct node *node = scheduler->nodes[slot];
+		if (node == NULL || (is_settled && !node->has_changed) || !may_hold(job, node))
+			continue;
+		offers[count] = (struct offer){slot, .capacity = job_idle_capacity(scheduler, job, slot)};
+		offer_next_task(scheduler, job, &offers[count]);
+		capacity += offers[count].is_open ? offers[count].capacity : 0;
+		count += offers[count].is_open;
+	}
+	if (capacity >= job_demand(job) && distribute(scheduler, job, offers, count, &last) &&
+	    (!is_settled || is_better(last, job->hold.forecast)))
+		take_nodes(scheduler, job, offers, count);
+	mem_free(offers);
 }
 
 static bool is_first(const void *left, const void *right)
@@ -302,7 +376,7 @@ static void choose_nodes(struct scheduler *scheduler)
 		review_by(scheduler, scheduler->now + REVIEW_MS);
 	while ((job = heap_top(&requests)) != NULL) {
 		heap_remove(&requests, 0);
-		choose_node(scheduler, job);
+		choose_nodes_for(scheduler, job);
 	}
 	heap_finish(&requests);
 }
@@ -335,7 +409,7 @@ struct scheduler_hold scheduler_hold_of(const struct scheduler *scheduler, uint6
 		job = scheduler_job_find(scheduler, id | REPLACEMENT_JOB);
 	if (job == NULL || !job->hold.has_node)
 		return (struct scheduler_hold){0};
-	return (struct scheduler_hold){scheduler->nodes[job->hold.node]->id, job->hold.lapsed};
+	return (struct scheduler_hold){scheduler->nodes[job->hold.held[0].slot]->id, job->hold.lapsed};
 }
 
 bool scheduler_is_starving(const struct scheduler *scheduler, uint64_t id)
@@ -346,24 +420,45 @@ bool scheduler_is_starving(const struct scheduler *scheduler, uint64_t id)
 	       !scheduler_is_stuck(scheduler, id);
 }
 
+/* Returns a node that another job holds, and on which this job was overtaken. */
+static const struct node *find_rival(const struct scheduler *scheduler, const struct job *job,
+                                     const struct job **ret_holder)
+{
+	const struct job *other;
+	LIST_FOREACH (other, &scheduler->holds.holders, hold.link) {
+		for (uint32_t i = 0; i < other->hold.held_count; i++) {
+			const struct node *node = scheduler->nodes[other->hold.held[i].slot];
+			*ret_holder = other;
+			if (table_get(&job->hold.nodes, node->id, NOT_OVERTAKEN) == OVERTAKEN)
+				return node;
+		}
+	}
+	return NULL;
+}
+
+static void explain_own_hold(const struct scheduler *scheduler, const struct hold *hold, struct buffer *out)
+{
+	buffer_append_string(out, hold->held_count == 1 ? "It holds node " : "It holds nodes ");
+	for (uint32_t i = 0; i < hold->held_count; i++)
+		buffer_format(out, "%.*s, ", SLICE_ARGS(scheduler->nodes[hold->held[i].slot]->name));
+	buffer_format(out,
+	              "and starts when enough batch tasks have ended there.%s"
+	              " Work of a higher priority can take %s first.\n",
+	              hold->lapsed ? " None has for ten minutes, so other work may start there again." : "",
+	              hold->held_count == 1 ? "the node" : "a node");
+}
+
 void hold_explain(const struct scheduler *scheduler, const struct job *job, struct buffer *out)
 {
-	const struct job *other = LIST_FIRST(&scheduler->holds.holders);
-	while (other != NULL &&
-	       table_get(&job->hold.nodes, scheduler->nodes[other->hold.node]->id, NOT_OVERTAKEN) != OVERTAKEN)
-		other = LIST_NEXT(other, hold.link);
-	bool is_behind = other != NULL && hold_due(scheduler, job) <= scheduler->now &&
+	const struct job *other = NULL;
+	const struct node *node = find_rival(scheduler, job, &other);
+	bool is_behind = node != NULL && hold_due(scheduler, job) <= scheduler->now &&
 	                 !scheduler_is_stuck(scheduler, job->id);
 	if (job->hold.has_node)
-		buffer_format(out,
-		              "It holds node %.*s, and starts when enough batch tasks have ended there.%s"
-		              " Work of a higher priority can take the node first.\n",
-		              SLICE_ARGS(scheduler->nodes[job->hold.node]->name),
-		              job->hold.lapsed ? " None has for ten minutes, so other work may start there again."
-		                               : "");
+		explain_own_hold(scheduler, &job->hold, out);
 	else if (is_behind && job_outranks(other, job))
 		buffer_format(out, "It can hold node %.*s only after job %" PRIu64 ", which has a higher priority.\n",
-		              SLICE_ARGS(scheduler->nodes[other->hold.node]->name), job_public_id(other));
+		              SLICE_ARGS(node->name), job_public_id(other));
 	else if (is_behind)
 		buffer_format(out, "Smaller work overtakes it, and it can hold a node only after job %" PRIu64 ".\n",
 		              job_public_id(other));

@@ -57,7 +57,8 @@ void homes_reserve(struct scheduler *scheduler, const struct job *job, int sign)
 	}
 }
 
-bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings, uint32_t task)
+bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, uint64_t job, const struct job_settings *settings,
+                        uint32_t task, uint32_t count)
 {
 	uint32_t slot = table_get(&scheduler->node_slots, node, NO_SLOT);
 	if (slot == NO_SLOT ||
@@ -65,7 +66,9 @@ bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct
 	     (task >= settings->node_count || !node_is_named(scheduler->nodes[slot], settings->nodes[task]))))
 		return false;
 	struct shape *shape = shape_hold(scheduler, settings);
-	bool fits = bit_get(shape->class->bits, slot) && node_fits(scheduler, &shape->key.request, slot);
+	const struct claimant claimant = {job, job, ALL_TASKS, settings->priority};
+	bool fits = bit_get(shape->class->bits, slot) && node_capacity(scheduler, &shape->key.request, slot) >= count &&
+	            (job == 0 || reservations_quota(scheduler, &claimant, &shape->key.request, slot) >= count);
 	shape_release(scheduler, shape);
 	return fits;
 }
@@ -104,10 +107,12 @@ bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const 
 	    (task >= settings->node_count || !node_is_named(scheduler->nodes[node], settings->nodes[task])))
 		return false;
 	struct shape *shape = shape_hold(scheduler, settings);
+	const struct job *job = scheduler->jobs[scheduler->allocations[slot].job];
+	const struct claimant claimant = {job->id, job->id, task, settings->priority};
 	allocation_set_aside(scheduler, slot);
 	bool fits = bit_get(shape->class->bits, node) && node_fits(scheduler, &shape->key.request, node) &&
-	            (settings->max_per_node == 0 || tally(scheduler, scheduler->jobs[scheduler->allocations[slot].job],
-	                                                  node) < settings->max_per_node);
+	            reservations_quota(scheduler, &claimant, &shape->key.request, node) > 0 &&
+	            (settings->max_per_node == 0 || tally(scheduler, job, node) < settings->max_per_node);
 	allocation_put_back(scheduler, slot);
 	shape_release(scheduler, shape);
 	return fits;

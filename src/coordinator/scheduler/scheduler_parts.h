@@ -12,6 +12,8 @@
 #include <uthash.h>
 
 #define NO_SLOT UINT32_MAX
+#define NO_TASK UINT32_MAX
+#define ALL_TASKS (UINT32_MAX - 1)
 #define PLANNED_JOB UINT64_MAX              /* no job has this id */
 #define REPLACEMENT_JOB (UINT64_C(1) << 62) /* see scheduler_replace.c */
 #define BLOCK 64u /* nodes that share one word of bits, and one bound of what they have left */
@@ -67,6 +69,9 @@ struct level {
 	uint32_t first; /* the list of them */
 };
 
+/* Work that lacks a counted resource on a node holds it beside work that lacks only other room. */
+enum hold_kind { HOLD_FOR_ROOM, HOLD_FOR_RESOURCES, HOLD_KINDS };
+
 struct node {
 	uint64_t id;
 	bool known; /* else it stands only for what is still allocated on it */
@@ -98,7 +103,10 @@ struct node {
 		int64_t cpu, memory;
 	} batch;
 	LIST_HEAD(, reservation) reservations;
-	struct job *holder;
+	struct holding {
+		struct job *job;
+		uint32_t tasks;
+	} holders[HOLD_KINDS];
 	bool was_held;    /* The work that a hold has restrained here has yet to be woken. */
 	bool has_changed; /* Holders of other nodes have yet to compare their forecasts with it. */
 };
@@ -186,8 +194,12 @@ struct hold {
 	bool has_node; /* The remaining members are valid only then. */
 	bool lapsed;
 	bool has_progressed; /* An awaited task has ended since the last review. */
-	uint32_t node;
-	struct forecast forecast;
+	struct held_node {
+		uint32_t slot;
+		enum hold_kind kind;
+	} *held;
+	uint32_t held_count;
+	struct forecast forecast; /* of all those nodes together */
 	msec progress_at;
 	LIST_ENTRY(job) link;
 };
@@ -195,6 +207,7 @@ struct hold {
 struct replacement {
 	struct scheduler_replacement asked;
 	struct job_settings settings;
+	uint32_t task, tasks; /* It replaces this task, and needs room for so many. */
 	bool stops_first; /* as asked, or for lack of room even without batch work */
 	bool was_tried;
 };
@@ -214,6 +227,7 @@ struct job {
 	struct shape *shape;
 	uint32_t given_priority; /* by scheduler_job_priority; 0: none */
 	uint32_t priority;
+	uint32_t placing; /* The task for which a node is being sought may use its own reservation. Otherwise NO_TASK. */
 	bool held;
 	struct range *ranges; /* tasks that wait and are due, rising, none touching the next */
 	size_t range_count;
@@ -278,20 +292,6 @@ struct allocation {
 	size_t outbox_index;
 };
 
-struct reservation {
-	struct reservation_key {
-		uint64_t job;
-		uint32_t task, is_fallback;
-	} key;
-	uint64_t owner; /* that job, or the worker job whose build it is */
-	uint32_t node;
-	uint32_t priority;
-	msec due;
-	struct request request;
-	LIST_ENTRY(reservation) of_node;
-	UT_hash_handle hh;
-};
-
 struct scheduler {
 	struct random random;
 	msec now; /* of the last scheduler_next */
@@ -341,8 +341,12 @@ struct scheduler {
 		bool restrain_jobs;
 		msec review_at;
 	} holds;
-	struct reservation *reservations;
-	msec reservations_due;
+	struct {
+		struct reservation *all;
+		struct job_room *jobs;
+		uint32_t kept;
+		bool are_due; /* The task of a reservation may have become due. */
+	} reservations;
 	uint32_t batch_tasks; /* in the lists of all nodes */
 	struct {
 		int64_t cpu, memory;
@@ -404,6 +408,18 @@ static inline uint32_t job_least(const struct job *job)
 static inline bool settings_last(const struct job_settings *settings)
 {
 	return settings->type == JOB_SERVICE || settings->type == JOB_SYSTEM;
+}
+
+/* It waits as lasting work does. Were that to wait behind what only passes, it would lose its room with each new version. */
+static inline bool job_lasts(const struct job *job)
+{
+	return settings_last(job->settings) || job->role.needed_at != 0;
+}
+
+/* The priority with which the job waits. It preempts only with its own. */
+static inline uint32_t job_rank(const struct job *job)
+{
+	return job->priority > job->role.needed_at ? job->priority : job->role.needed_at;
 }
 
 static inline const struct request *job_request(const struct job *job)
@@ -480,6 +496,7 @@ bool node_is_named(const struct node *node, struct slice name);
 enum mismatch class_match(const struct class *class, const struct node *node, struct slice *ret_tag);
 void classes_node_changed(struct scheduler *scheduler, uint32_t slot);
 void classes_grow(struct scheduler *scheduler, uint32_t from, uint32_t to);
+struct request request_make(struct scheduler *scheduler, const struct job_settings *settings);
 struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings *settings);
 struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_settings *settings,
                              struct scheduler_role role, struct slice avoided);
@@ -517,52 +534,7 @@ void step_queue_detach(struct scheduler *scheduler, struct job *job); /* it does
 void step_queue_update(struct scheduler *scheduler, struct job *job, bool waits);
 const struct job *step_queue_first(const struct job *job); /* the one that stands for it; itself, if it is no step */
 
-/* --- scheduler_hold.c ----------------------------------------------------------------------------------------------- */
-
-/* Begins, moves or ends holds, if that is due. */
-void hold_review(struct scheduler *scheduler);
-/* The job to place next: `first`, which may be NULL, or the one that holds a node which has room now. */
-struct job *hold_choose(const struct scheduler *scheduler, struct job *first);
-void hold_note_placement(struct scheduler *scheduler, uint32_t placement);
-void hold_note_end(struct scheduler *scheduler, const struct allocation *allocation);
-void hold_forget(struct scheduler *scheduler, struct job *job); /* it has had its turn, or no longer waits */
-void hold_note_block(struct scheduler *scheduler, const struct job *job);
-void hold_note_node(struct scheduler *scheduler, uint32_t slot); /* Its state or its lasting work has changed. */
-void hold_explain(const struct scheduler *scheduler, const struct job *job, struct buffer *out);
-
-/* --- scheduler_batch.c ---------------------------------------------------------------------------------------------- */
-
-bool allocation_is_batch(const struct allocation *allocation); /* and takes something */
-void batch_count(struct scheduler *scheduler, uint32_t slot, int32_t sign);
-bool fits_without_batch(const struct scheduler *scheduler, const struct request *request, uint32_t slot);
-struct forecast batch_forecast(const struct scheduler *scheduler, const struct request *request, uint32_t slot);
-/* Whether the placement takes a resource of which its node now has too little for the request. */
-bool batch_takes_from(const struct scheduler *scheduler, const struct allocation *placed, const struct request *request);
-bool request_has_port(const struct request *request, uint16_t port); /* as a fixed one */
-/* What the request needs beyond the resources of an allocation that ends first. */
-struct request request_after(const struct scheduler *scheduler, const struct request *request, const struct allocation *ending);
-
-/* --- scheduler_reservation.c and scheduler_restraint.c -------------------------------------------------------------- */
-
-bool reservations_expire(struct scheduler *scheduler, msec now); /* false: none has ended */
-void reservation_set_turn(struct scheduler *scheduler, uint64_t job, uint32_t task, msec due);
-void reservations_leave_node(struct scheduler *scheduler, uint32_t slot);
-bool job_outranks(const struct job *job, const struct job *other);
-bool hold_would_restrain(const struct scheduler *scheduler, const struct job *holder, const struct job *job);
-/* How many tasks of the job the node's holder and reservations allow. */
-uint32_t restraint_quota(const struct scheduler *scheduler, const struct job *job, const struct request *each, uint32_t slot);
-/* If they allow none: the id of a job for which the room is kept. */
-uint64_t restraint_cause(const struct scheduler *scheduler, const struct job *job, uint32_t slot, bool *ret_lasts);
-
-/* --- scheduler_replace.c -------------------------------------------------------------------------------------------- */
-
-/* What must be free on the node for one task. A replacement needs less on the node of its predecessor. */
-struct request job_request_on(const struct scheduler *scheduler, const struct job *job, uint32_t slot);
-bool replacement_may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t slot); /* if it has room */
-bool place_replacement(struct scheduler *scheduler, struct job *job);
-/* Ends the request that has led to this allocation. Returns whether the pair shares its CPU, if it is on one node. */
-bool replacement_confirm(struct scheduler *scheduler, const struct scheduler_allocation *facts);
-void replacement_note_end(struct scheduler *scheduler, const struct allocation *ended);
+#include "coordinator/scheduler/scheduler_room.h"
 
 /* --- scheduler.c ---------------------------------------------------------------------------------------------------- */
 
@@ -605,6 +577,8 @@ void level_enter(struct scheduler *scheduler, uint32_t slot);
 /* It is as if it had ended, until it is put back: nothing but plans may be made meanwhile. */
 void allocation_set_aside(struct scheduler *scheduler, uint32_t slot);
 void allocation_put_back(struct scheduler *scheduler, uint32_t slot);
+/* Acts on each confirmed allocation of the job that is no victim. */
+void job_each_allocation(struct scheduler *scheduler, uint64_t job, void (*act)(struct scheduler *, uint32_t slot));
 /* From now on, up to `most` of its CPU is counted only for the allocation that it replaces. */
 void allocation_borrow_cpu(struct scheduler *scheduler, uint32_t slot, uint32_t most);
 void eviction_destroy(struct scheduler *scheduler, struct eviction *eviction);
@@ -633,7 +607,7 @@ static inline uint32_t own_quota(const struct scheduler *scheduler, const struct
 static inline uint32_t quota(const struct scheduler *scheduler, const struct job *job, uint32_t node)
 {
 	uint32_t own = own_quota(scheduler, job, node);
-	if (LIST_EMPTY(&scheduler->holds.holders) && scheduler->reservations == NULL)
+	if (LIST_EMPTY(&scheduler->holds.holders) && scheduler->reservations.kept == 0)
 		return own;
 	uint32_t allowed = restraint_quota(scheduler, job, job_request(job), node);
 	return own < allowed ? own : allowed;
@@ -687,6 +661,7 @@ bool place_job(struct scheduler *scheduler, struct job *job, uint32_t *ret_notic
 uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, const struct allocation *old);
 /* The next bit that is set from `from` on; `end` when there is none before it. */
 uint32_t bits_next(const uint64_t *bits, uint32_t from, uint32_t end);
+uint32_t pin_find(const struct scheduler *scheduler, const uint64_t *bits, struct slice name);
 /* The slots of the nodes that a pinned job names, for each entry of `nodes`; NO_SLOT: none. */
 const uint32_t *job_pins(const struct scheduler *scheduler, struct job *job);
 

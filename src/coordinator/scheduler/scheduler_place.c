@@ -185,6 +185,7 @@ static uint32_t place(struct scheduler *scheduler, struct job *job, uint32_t tas
 
 static bool place_one(struct scheduler *scheduler, struct job *job, const struct scheduler_failures *failures)
 {
+	job->placing = tasks_first(job);
 	uint32_t slot = find(scheduler, job, failures);
 	if (slot == NO_SLOT)
 		return false;
@@ -221,7 +222,7 @@ static uint32_t pin_rank(const struct node *node, struct slice name)
 }
 
 /* The one with the lowest id among equals. */
-static uint32_t pin_find(const struct scheduler *scheduler, const uint64_t *bits, struct slice name)
+uint32_t pin_find(const struct scheduler *scheduler, const uint64_t *bits, struct slice name)
 {
 	uint32_t best = NO_SLOT, best_rank = 0, end = scheduler->slot_count;
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
@@ -254,6 +255,7 @@ static bool place_pinned(struct scheduler *scheduler, struct job *job)
 	for (size_t i = 0; i < job->range_count; i++) {
 		uint32_t task = job->ranges[i].from;
 		for (; task < job->ranges[i].to && task < job->settings->node_count; task++) {
+			job->placing = task;
 			if (pins[task] == NO_SLOT || !job_fits(scheduler, job, pins[task]))
 				continue;
 			outbox_add(scheduler, place(scheduler, job, task, pins[task]));
@@ -270,6 +272,7 @@ static bool place_at_home(struct scheduler *scheduler, struct job *job)
 	for (size_t i = 0; i < job->range_count; i++) {
 		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
 			bool required;
+			job->placing = task;
 			uint32_t slot = home_slot(scheduler, job, task, &required);
 			if (slot != NO_SLOT && !job_fits(scheduler, job, slot))
 				slot = NO_SLOT;
@@ -302,7 +305,7 @@ uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, cons
 	struct look look = {job, &failures, .slot = NO_SLOT, .spread = job->settings->placement != JOB_PACK};
 	uint32_t end = scheduler->slot_count;
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
-		if (!replacement_may_go_to(scheduler, job, slot) || !job_fits(scheduler, job, slot))
+		if (replacement_quota(scheduler, job, slot) == 0 || !job_fits(scheduler, job, slot))
 			continue;
 		/* The tasks should be spread evenly once the old allocation is gone, so it is not counted. */
 		if (slot == old->node)
@@ -432,12 +435,32 @@ static bool place_where_room_is(struct scheduler *scheduler, struct job *job, ui
 	return place_one(scheduler, job, &failures);
 }
 
+/* A task that fits nowhere must not keep a later task of its job from the room that the later task owns. */
+static bool place_in_reservation(struct scheduler *scheduler, struct job *job)
+{
+	const struct job_room *room = job_room_find(scheduler, job->id);
+	const struct reservation *one;
+	if (room == NULL || job_is_system(job) || job->settings->group || job_reserves_homes(job))
+		return false;
+	LIST_FOREACH (one, &room->reservations, of_job) {
+		job->placing = one->key.task;
+		if (one->state != RESERVATION_KEPT || one->key.is_fallback || !task_is_ready(job, job->placing) ||
+		    !bit_get(job->shape->class->bits, one->node) || !job_fits(scheduler, job, one->node) ||
+		    !task_may_go_to(scheduler, job, job->placing, one->node) ||
+		    (job->settings->placement == JOB_RANDOM && tally(scheduler, job, one->node) > 0))
+			continue;
+		outbox_add(scheduler, place(scheduler, job, job->placing, one->node));
+		return true;
+	}
+	return false;
+}
+
 bool place_job(struct scheduler *scheduler, struct job *job, uint32_t *ret_notice, uint64_t *ret_missing)
 {
 	*ret_missing = 1;
-	*ret_notice = NO_SLOT;
-	if (place_where_room_is(scheduler, job, ret_missing))
-		return true;
-	*ret_notice = preempt(scheduler, job);
-	return *ret_notice != NO_SLOT;
+	bool has_room = place_where_room_is(scheduler, job, ret_missing) || place_in_reservation(scheduler, job);
+	job->placing = job->ready > 0 ? tasks_first(job) : NO_TASK;
+	*ret_notice = has_room ? NO_SLOT : preempt(scheduler, job);
+	job->placing = NO_TASK;
+	return has_room || *ret_notice != NO_SLOT;
 }

@@ -75,8 +75,10 @@ static uint32_t nodes_without(struct scheduler *scheduler, uint64_t id, const st
 	struct shape *shape = shape_hold(scheduler, settings);
 	uint32_t count = 0, end = scheduler->slot_count;
 	const uint64_t *bits = shape->class->bits;
+	const struct claimant claimant = {id, id, NO_TASK, settings->priority};
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end))
-		count += node_fits(scheduler, &shape->key.request, slot) && (job == NULL || tally(scheduler, job, slot) == 0);
+		count += node_fits(scheduler, &shape->key.request, slot) && (job == NULL || tally(scheduler, job, slot) == 0) &&
+		         reservations_quota(scheduler, &claimant, &shape->key.request, slot) > 0;
 	shape_release(scheduler, shape);
 	return count;
 }
@@ -113,7 +115,7 @@ static uint32_t nodes_that_suit(const struct scheduler *scheduler, const struct 
 }
 
 /* On the node that has it; one that the new version is not for loses it, when there are others. */
-static bool system_finds_place(struct scheduler *scheduler, const struct job_settings *settings, uint32_t slot)
+static bool system_finds_place(struct scheduler *scheduler, const struct job *job, const struct job_settings *settings, uint32_t slot)
 {
 	struct scheduler_placement place;
 	struct job_settings here = *settings;
@@ -123,7 +125,7 @@ static bool system_finds_place(struct scheduler *scheduler, const struct job_set
 	shape_release(scheduler, shape);
 	here.nodes = &scheduler->nodes[slot]->name;
 	here.node_count = 1;
-	return suits ? scheduler_plan(scheduler, &here, 1, &place, 1, NULL) == 1 : others;
+	return suits ? plan_beside(scheduler, job, &here, 1, &place) : others;
 }
 
 /* Once what has this slot is gone. */
@@ -133,7 +135,7 @@ static bool finds_place(struct scheduler *scheduler, uint32_t slot, const struct
 	struct scheduler_placement place;
 	struct job_settings asked = *settings;
 	if (settings->type == JOB_SYSTEM)
-		return system_finds_place(scheduler, settings, gone->node);
+		return system_finds_place(scheduler, scheduler->jobs[gone->job], settings, gone->node);
 	if (settings->placement == JOB_RANDOM)
 		return nodes_without(scheduler, scheduler->jobs[gone->job]->id, settings) >= tasks;
 	if (settings->placement == JOB_PINNED && !settings->group) {
@@ -145,25 +147,22 @@ static bool finds_place(struct scheduler *scheduler, uint32_t slot, const struct
 	return plan_beside(scheduler, scheduler->jobs[gone->job], &asked, tasks, &place);
 }
 
-/* Of the job, that go: those from `slot` on, and before `end`. */
-static void each_that_goes(struct scheduler *scheduler, uint32_t job, uint32_t slot, uint32_t end,
-                           void (*act)(struct scheduler *, uint32_t))
-{
-	for (; slot < end; slot++) {
-		const struct allocation *allocation = &scheduler->allocations[slot];
-		if (allocation->job == job && allocation->id != 0 && !allocation->leaving)
-			act(scheduler, slot);
-	}
-}
-
 size_t scheduler_plan_update(struct scheduler *scheduler, uint64_t id, const struct job_settings *settings, uint32_t tasks,
                              struct scheduler_placement *ret_placements, size_t count, struct buffer *ret_why)
 {
-	uint32_t job = table_get(&scheduler->job_slots, id, NO_SLOT), end = job != NO_SLOT ? scheduler->allocation_count : 0;
-	each_that_goes(scheduler, job, 0, end, allocation_set_aside);
+	job_each_allocation(scheduler, id, allocation_set_aside);
 	size_t written = scheduler_plan(scheduler, settings, tasks, ret_placements, count, ret_why);
-	each_that_goes(scheduler, job, 0, end, allocation_put_back);
+	job_each_allocation(scheduler, id, allocation_put_back);
 	return written;
+}
+
+/* Acts on the allocation, or on all of its group. */
+static void each_that_goes(struct scheduler *scheduler, uint32_t slot, bool is_group, void (*act)(struct scheduler *, uint32_t))
+{
+	if (is_group)
+		job_each_allocation(scheduler, scheduler->jobs[scheduler->allocations[slot].job]->id, act);
+	else if (!scheduler->allocations[slot].leaving)
+		act(scheduler, slot);
 }
 
 bool scheduler_can_replace(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings, uint32_t tasks)
@@ -171,11 +170,9 @@ bool scheduler_can_replace(struct scheduler *scheduler, uint64_t allocation, con
 	uint32_t slot = table_get(&scheduler->allocation_slots, allocation, NO_SLOT);
 	if (slot == NO_SLOT)
 		return false;
-	uint32_t job = scheduler->allocations[slot].job; /* of a group all go */
-	uint32_t first = settings->group ? 0 : slot, end = settings->group ? scheduler->allocation_count : slot + 1;
-	each_that_goes(scheduler, job, first, end, allocation_set_aside);
+	each_that_goes(scheduler, slot, settings->group, allocation_set_aside);
 	bool can = finds_place(scheduler, slot, settings, tasks);
-	each_that_goes(scheduler, job, first, end, allocation_put_back);
+	each_that_goes(scheduler, slot, settings->group, allocation_put_back);
 	return can;
 }
 

@@ -267,6 +267,7 @@ uint32_t preempt(struct scheduler *scheduler, struct job *job)
 	for (size_t i = 0; job->settings->volume_count > 0 && i < job->range_count; i++) {
 		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
 			bool required;
+			job->placing = task;
 			uint32_t home = home_slot(scheduler, job, task, &required);
 			homes_reserve(scheduler, job, !required);
 			for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
@@ -285,6 +286,7 @@ uint32_t preempt(struct scheduler *scheduler, struct job *job)
 		for (uint32_t task = 0; task < job->settings->node_count; task++) {
 			if (pins[task] == NO_SLOT || !task_is_ready(job, task))
 				continue;
+			job->placing = task;
 			bargain_look(&bargain, pins[task], price(scheduler, job, pins[task]));
 			if (bargain.price != 0)
 				return strike(scheduler, job, task, &bargain);

@@ -6,17 +6,11 @@
 
 #include <assert.h>
 
-/* It runs all the time. Were it to wait behind what only passes, it would lose its room with each new version. */
-static bool job_lasts(const struct job *job)
-{
-	return settings_last(job->settings);
-}
-
 static bool job_before(const void *left, const void *right)
 {
 	const struct job *one = left, *other = right;
-	if (one->priority != other->priority)
-		return one->priority > other->priority;
+	if (job_rank(one) != job_rank(other))
+		return job_rank(one) > job_rank(other);
 	if (job_lasts(one) != job_lasts(other))
 		return job_lasts(one);
 	if ((one->replacement == NULL) != (other->replacement == NULL))
@@ -139,7 +133,7 @@ static uint64_t dominant_share(const struct scheduler *scheduler, int64_t cpu, i
  * with resources therefore count as one job. */
 static bool step_before(const struct scheduler *scheduler, const struct job *step, const struct job *job)
 {
-	if (step->settings->step_of == NULL || step->priority != job->priority || job_lasts(job) || job->live == 0)
+	if (step->settings->step_of == NULL || job_rank(step) != job_rank(job) || job_lasts(job) || job->live == 0)
 		return job_before(step, job);
 	return dominant_share(scheduler, scheduler->steps.cpu, scheduler->steps.memory) <= job->share;
 }

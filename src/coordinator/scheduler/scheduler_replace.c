@@ -1,6 +1,7 @@
 /* The replacement of a running task waits in the queue like any other lasting work, and so it can hold a node or preempt.
  * It is a job of one task, with its own settings. Its id is that of the real job with REPLACEMENT_JOB set, and it counts
- * the real job's tasks on each node as its own. */
+ * the real job's tasks on each node as its own. The replacement of a group is never placed. It only holds the nodes for
+ * all the new tasks, until the caller stops the old ones. */
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
@@ -19,37 +20,65 @@ static uint32_t placement_of(const struct scheduler *scheduler, const struct job
 	return table_get(&scheduler->singles, pair_key(job->slot, old_of(scheduler, job)->task), NO_SLOT);
 }
 
-bool replacement_may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t slot)
+static uint32_t count_pinned(const struct scheduler *scheduler, struct job *job, uint32_t slot)
 {
-	const struct scheduler_replacement *asked = &job->replacement->asked;
+	const struct replacement *replacement = job->replacement;
+	uint32_t first = replacement->asked.group_tasks > 0 ? 0 : replacement->task, count = 0;
+	for (uint32_t task = first; task < first + replacement->tasks && task < job->settings->node_count; task++)
+		count += job_pins(scheduler, job)[task] == slot;
+	return count;
+}
+
+uint32_t replacement_quota(const struct scheduler *scheduler, struct job *job, uint32_t slot)
+{
+	const struct replacement *replacement = job->replacement;
 	const struct job_settings *settings = job->settings;
 	const struct allocation *old = old_of(scheduler, job);
 	uint32_t most = settings->placement == JOB_RANDOM ? 1 : settings->max_per_node;
-	if (!bit_get(job->shape->class->bits, slot) || (asked->stays && slot != old->node))
-		return false;
-	if (settings->placement == JOB_PINNED &&
-	    (old->task >= settings->node_count || job_pins(scheduler, job)[old->task] != slot))
-		return false;
-	return most == 0 || tally(scheduler, job, slot) - (job->replacement->stops_first && slot == old->node) < most;
+	if (!bit_get(job->shape->class->bits, slot) || (replacement->asked.stays && slot != old->node))
+		return 0;
+	uint32_t count = settings->placement == JOB_PINNED ? count_pinned(scheduler, job, slot) : replacement->tasks;
+	uint32_t staying = tally(scheduler, job, slot) - (replacement->stops_first && slot == old->node);
+	uint32_t taken = replacement->asked.group_tasks > 0 ? 0 : staying;
+	if (most == 0 || taken + count <= most)
+		return count;
+	return taken < most ? most - taken : 0;
 }
 
-struct request job_request_on(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
+static struct request request_after_group(const struct scheduler *scheduler, const struct job *job,
+                                          const struct node *node, struct request request)
 {
-	struct request request = *job_request(job);
-	if (job->replacement == NULL || old_of(scheduler, job)->node != slot)
-		return request;
-	const struct request rest = request_after(scheduler, &request, old_of(scheduler, job));
-	request.cpu = job->replacement->asked.may_share_cpu ? rest.cpu : request.cpu;
-	return job->replacement->stops_first ? rest : request;
+	for (const struct level *level = node->levels; level < node->levels + node->level_count; level++) {
+		for (uint32_t slot = level->first; slot != NO_SLOT; slot = scheduler->allocations[slot].next) {
+			if (scheduler->allocations[slot].job == job->tally_slot)
+				request = request_after(scheduler, &request, &scheduler->allocations[slot]);
+		}
+	}
+	return request;
+}
+
+struct request replacement_needs(const struct scheduler *scheduler, const struct job *job, uint32_t slot,
+                                 const struct request *request)
+{
+	struct request shared = *request;
+	if (job->replacement->asked.group_tasks > 0)
+		return request_after_group(scheduler, job, scheduler->nodes[slot], shared);
+	if (old_of(scheduler, job)->node != slot)
+		return shared;
+	const struct request rest = request_after(scheduler, request, old_of(scheduler, job));
+	shared.cpu = job->replacement->asked.may_share_cpu ? rest.cpu : shared.cpu;
+	return job->replacement->stops_first ? rest : shared;
 }
 
 /* Without batch work, no CPU would be shared. */
 static bool fits_when_idle(const struct scheduler *scheduler, struct job *job, bool stops_first)
 {
 	job->replacement->stops_first = stops_first;
+	if (stops_first)
+		return job_could_start_when_idle(scheduler, job);
 	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
-		const struct request request = stops_first ? job_request_on(scheduler, job, slot) : *job_request(job);
-		if (replacement_may_go_to(scheduler, job, slot) && fits_without_batch(scheduler, &request, slot))
+		if (replacement_quota(scheduler, job, slot) > 0 &&
+		    fits_without_batch(scheduler, job_request(job), slot))
 			return true;
 	}
 	return false;
@@ -62,9 +91,9 @@ bool place_replacement(struct scheduler *scheduler, struct job *job)
 	if (job->replacement->stops_first)
 		return false;
 	uint32_t slot = find_for_replacement(scheduler, job, &old);
-	const struct request shared = job_request_on(scheduler, job, old.node);
+	const struct request shared = job_demand_on(scheduler, job, old.node, 1);
 	if (slot == NO_SLOT &&
-	    (!replacement_may_go_to(scheduler, job, old.node) || old.leaving ||
+	    (replacement_quota(scheduler, job, old.node) == 0 || old.leaving ||
 	     !node_fits(scheduler, &shared, old.node) || restraint_quota(scheduler, job, &shared, old.node) == 0))
 		return false;
 	tasks_remove(scheduler, job, old.task);
@@ -92,7 +121,8 @@ static struct job *open_request(struct scheduler *scheduler, const struct schedu
 	uint64_t id = scheduler->jobs[old->job]->id | REPLACEMENT_JOB;
 	struct job *job = scheduler_job_find(scheduler, id);
 	if (job != NULL && job->replacement->asked.old == asked->old &&
-	    job->replacement->asked.settings == asked->settings)
+	    job->replacement->asked.settings == asked->settings &&
+	    job->replacement->asked.group_tasks == asked->group_tasks)
 		return job;
 	scheduler_withdraw_replacement(scheduler, id);
 	job = job_open(scheduler, id);
@@ -101,16 +131,16 @@ static struct job *open_request(struct scheduler *scheduler, const struct schedu
 	job->replacement->asked = *asked;
 	job->replacement->settings = *asked->settings;
 	job->replacement->settings.type = JOB_SERVICE; /* A system job, too, asks for only one task. */
+	job->replacement->settings.group = false;
+	job->replacement->task = old->task;
+	job->replacement->tasks = asked->group_tasks > 0 ? asked->group_tasks : 1;
 	scheduler_job_add(scheduler, id, &job->replacement->settings, old->task, old->task + 1);
 	return job;
 }
 
-enum replacement_state scheduler_replace(struct scheduler *scheduler, const struct scheduler_replacement *asked)
+static enum replacement_state update_request(struct scheduler *scheduler, struct job *job,
+                                             const struct scheduler_replacement *asked)
 {
-	assert(!asked->settings->group);
-	if (allocation_with_id(scheduler, asked->old) == NULL)
-		return REPLACEMENT_NEVER_FITS;
-	struct job *job = open_request(scheduler, asked);
 	struct replacement *replacement = job->replacement;
 	uint32_t slot = placement_of(scheduler, job);
 	if (slot != NO_SLOT && scheduler->allocations[slot].eviction != NULL)
@@ -130,6 +160,18 @@ enum replacement_state scheduler_replace(struct scheduler *scheduler, const stru
 		queue_wake(scheduler, job);
 	}
 	return replacement->was_tried ? REPLACEMENT_KEPT_OUT : REPLACEMENT_QUEUED;
+}
+
+enum replacement_state scheduler_replace(struct scheduler *scheduler, const struct scheduler_replacement *asked)
+{
+	assert((asked->group_tasks == 0 || asked->stops_first) && "two versions of a group never run together");
+	if (allocation_with_id(scheduler, asked->old) == NULL)
+		return REPLACEMENT_NEVER_FITS;
+	struct job *job = open_request(scheduler, asked);
+	enum replacement_state state = update_request(scheduler, job, asked);
+	if (state != REPLACEMENT_QUEUED && state != REPLACEMENT_PREEMPTS)
+		reservation_give_up(scheduler, job_public_id(job), job->replacement->task);
+	return state;
 }
 
 /* A new leader cannot know whether a pair on one node shares its CPU. It assumes so, because the sum might not fit. */

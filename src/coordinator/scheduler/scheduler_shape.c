@@ -167,7 +167,7 @@ static void class_release(struct scheduler *scheduler, struct class *class)
 
 /* --- shapes --------------------------------------------------------------------------------------------------------- */
 
-static void request_make(struct request *request, const struct job_settings *settings)
+static void request_fill(struct scheduler *scheduler, struct request *request, const struct job_settings *settings)
 {
 	assert(settings->port_count <= JOB_PORTS_MAX);
 	request->cpu = settings->cpu;
@@ -177,6 +177,14 @@ static void request_make(struct request *request, const struct job_settings *set
 		request->ports[i] = settings->ports[i].number;
 		request->free_ports += settings->ports[i].number == 0;
 	}
+	request->resources = resources_asked(scheduler, settings);
+}
+
+struct request request_make(struct scheduler *scheduler, const struct job_settings *settings)
+{
+	struct request request = {0};
+	request_fill(scheduler, &request, settings);
+	return request;
 }
 
 struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings *settings)
@@ -188,7 +196,8 @@ struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_setti
                              struct scheduler_role role, struct slice avoided)
 {
 	bool own = settings_last(settings) || settings->group || settings->placement == JOB_RANDOM ||
-	           settings->placement == JOB_PINNED || job_has_homes(settings) || settings->max_per_node != 0;
+	           settings->placement == JOB_PINNED || job_has_homes(settings) || settings->max_per_node != 0 ||
+	           role.needed_at != 0;
 	struct shape_key key;
 	struct shape *shape = NULL;
 	memset(&key, 0, sizeof key);
@@ -198,8 +207,7 @@ struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_setti
 	key.yields = role.yields && !settings_last(settings);
 	key.has_resources = settings->step_of != NULL;
 	key.timeout = key.yields ? settings->timeout : 0;
-	request_make(&key.request, settings);
-	key.request.resources = resources_asked(scheduler, settings);
+	request_fill(scheduler, &key.request, settings);
 	if (!own)
 		HASH_FIND(hh, scheduler->shapes, &key, sizeof key, shape);
 	if (shape != NULL) {

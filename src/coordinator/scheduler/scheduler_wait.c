@@ -181,6 +181,7 @@ void tasks_due(struct scheduler *scheduler, msec now)
 	while ((job = heap_top(&scheduler->delays)) != NULL && job_first_delay(job) <= now) {
 		uint32_t task = delay_at(job, 0)->task;
 		delay_drop(scheduler, job, 0);
+		scheduler->reservations.are_due |= scheduler->reservations.kept > 0 && settings_last(job->settings);
 		if (!job_is_system(job))
 			tasks_add(scheduler, job, task, task + 1);
 		queue_update(scheduler, job);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -18,6 +19,7 @@ struct decisions_state {
 	bool full_pending; /* the last command with placements was full, and has not been applied */
 	msec full_at;      /* when it was proposed */
 	msec rest_until;   /* no placement is made before this time */
+	uint64_t awaited;  /* No placement is made before the command with this stamp is applied. */
 };
 
 static inline struct decisions_state *state_of(const struct placing *placing)
@@ -100,7 +102,7 @@ void decisions_turn(struct node *node)
 	size_t count = 0, passed = 0;
 	msec now = node->host->clock.now(node->context);
 	scheduler_restrain_jobs(placing->scheduler, machine_settings(node->machine)->hold_jobs);
-	if (is_resting(state_of(placing), now))
+	if (is_resting(state_of(placing), now) || machine_last_stamp(node->machine) < state_of(placing)->awaited)
 		return;
 	while (count < PLACEMENTS_MAX && passed < PASSED_AT_ONCE && state_of(placing)->placed < PLACED_AT_ONCE &&
 	       scheduler_next(placing->scheduler, now, &found)) {
@@ -119,6 +121,7 @@ void decisions_turn(struct node *node)
 			passed++;
 			continue;
 		}
+		assert(job_known(placing, job->id) != NULL && "the scheduler has only the jobs that it was told");
 		const struct definition *definition =
 			found.replaces != 0 ? job_known(placing, job->id)->replacement.version : job_next_definition(node, job);
 		placements[count] = placement_of(job, definition, &found, ports[count]);
@@ -141,9 +144,16 @@ void decisions_applied(struct placing *placing)
 	state_of(placing)->placed -= state_of(placing)->placed > 0;
 }
 
+void decisions_await(struct placing *placing, uint64_t stamp)
+{
+	state_of(placing)->awaited = stamp > state_of(placing)->awaited ? stamp : state_of(placing)->awaited;
+}
+
 msec decisions_deadline(const struct node *node)
 {
 	const struct placing *placing = node->placing;
+	if (machine_last_stamp(node->machine) < state_of(placing)->awaited)
+		return MSEC_NEVER;
 	msec due = state_of(placing)->placed < PLACED_AT_ONCE ? scheduler_deadline(placing->scheduler) : MSEC_NEVER;
 	return due > state_of(placing)->rest_until ? due : state_of(placing)->rest_until;
 }

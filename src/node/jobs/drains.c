@@ -16,26 +16,6 @@ static inline struct drains_state *state_of(const struct placing *placing)
 	return placing->states[PART_DRAINS];
 }
 
-static bool gets_tasks(const struct node_use *use)
-{
-	return use->alive && use->eligible && use->drain == DRAIN_NONE;
-}
-
-/* A group is moved as a whole, when all of it is healthy and there is capacity: its tasks on other nodes fit there again. */
-static bool may_move(const struct node *node, const struct job *job)
-{
-	const struct allocation *allocation;
-	uint32_t homeless = 0;
-	if (job->waiting != NULL || job->next_task < job->count)
-		return false;
-	for (allocation = job->allocations; allocation != NULL; allocation = allocation->by_task.next) {
-		if (task_health(node, allocation) != HEALTH_GOOD)
-			return false;
-		homeless += !gets_tasks(allocation->use);
-	}
-	return scheduler_can_move(node->placing->scheduler, job->id, job->definition->job, homeless);
-}
-
 static void stop_group(struct ids *stopping, const struct job *job)
 {
 	for (const struct allocation *other = job->allocations; other != NULL; other = other->by_task.next) {
@@ -86,7 +66,7 @@ static bool is_moved(const struct node *node, const struct allocation *allocatio
 		if (allocation->definition->job->volume_count > 0)
 			return others_have_moved(allocation->use) && !waits_for_standby(allocation);
 		updates_wake(node->placing, job->id); /* which moves the tasks of other services */
-		return job->definition->job->group && may_move(node, job);
+		return false;
 	default:
 		return false;
 	}

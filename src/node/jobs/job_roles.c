@@ -7,8 +7,11 @@
 #include "workflow/jobs/own_jobs.h"
 
 struct job_roles_state {
-	struct table needed; /* hashes of the names in any job's `needs` */
+	/* The keys are hashes of the names in any job's `needs`. A value is 1 plus the highest priority of the lasting work
+	 * that needs that job, directly or through other jobs. */
+	struct table needed;
 	bool knows_needed;
+	uint64_t changes; /* This counts the changes of `needed`. */
 };
 
 static inline struct job_roles_state *state_of(const struct placing *placing)
@@ -16,24 +19,50 @@ static inline struct job_roles_state *state_of(const struct placing *placing)
 	return placing->states[PART_JOB_ROLES];
 }
 
-static void note_needs(void *needed, const struct definition *definition)
+static uint64_t key_of(struct slice name)
 {
-	for (uint32_t i = 0; definition->kind == DEFINITION_JOB && i < definition->job->need_count; i++)
-		table_put(needed, limit_hash(0, definition->job->needs[i]) >> 1, 1);
+	return limit_hash(0, name) >> 1;
 }
 
-static bool yields(struct node *node, const struct job *job)
+static void note_needs(void *context, const struct definition *definition)
 {
-	struct placing *placing = node->placing;
-	if (job_is_step(job))
-		return true;
-	if (job_kind(job) != JOB_BATCH || job_name_is_own(job->definition->name))
-		return false;
-	if (!state_of(placing)->knows_needed) {
-		registry_each_newest(machine_registry(node->machine), note_needs, &state_of(placing)->needed);
-		state_of(placing)->knows_needed = true;
+	struct job_roles_state *state = context;
+	const struct job_settings *settings = definition->kind == DEFINITION_JOB ? definition->job : NULL;
+	if (settings == NULL || settings->need_count == 0)
+		return;
+	bool lasts = settings->type != JOB_BATCH && settings->type != JOB_PERIODIC;
+	uint32_t value = lasts ? 1 + settings->priority : table_get(&state->needed, key_of(definition->name), 1);
+	for (uint32_t i = 0; i < settings->need_count; i++) {
+		if (table_get(&state->needed, key_of(settings->needs[i]), 0) >= value)
+			continue;
+		table_put(&state->needed, key_of(settings->needs[i]), value);
+		state->changes++;
 	}
-	return table_get(&state_of(placing)->needed, limit_hash(0, job->definition->name) >> 1, 0) == 0;
+}
+
+/* Returns whether anything has changed. */
+static bool read_needs(const struct node *node)
+{
+	struct job_roles_state *state = state_of(node->placing);
+	uint64_t first = state->changes, before;
+	do {
+		before = state->changes;
+		registry_each_newest(machine_registry(node->machine), note_needs, state);
+	} while (state->changes != before);
+	state->knows_needed = true;
+	return state->changes != first;
+}
+
+static void set_restraints(const struct node *node, const struct job *job, struct scheduler_role *role)
+{
+	role->yields = job_is_step(job);
+	if (role->yields || job_kind(job) != JOB_BATCH || job_name_is_own(job->definition->name))
+		return;
+	if (!state_of(node->placing)->knows_needed)
+		read_needs(node);
+	uint32_t needed = table_get(&state_of(node->placing)->needed, key_of(job->definition->name), 0);
+	role->yields = needed == 0;
+	role->needed_at = needed > 0 ? needed - 1 : 0;
 }
 
 static int32_t instance_priority(const struct node *node, uint64_t instance)
@@ -47,7 +76,8 @@ static int32_t instance_priority(const struct node *node, uint64_t instance)
 
 void job_role_tell(struct node *node, const struct job *job)
 {
-	struct scheduler_role role = {.owner = job_is_build(job) ? job->parent : 0, .yields = yields(node, job)};
+	struct scheduler_role role = {.owner = job_is_build(job) ? job->parent : 0};
+	set_restraints(node, job, &role);
 	if (job->call.of.ref != 0) {
 		role.instance = job->call.of.instance;
 		role.priority = instance_priority(node, role.instance);
@@ -63,12 +93,9 @@ void job_roles_clear(struct placing *placing)
 void placing_registered(struct node *node)
 {
 	struct placing *placing = node->placing;
-	size_t before = state_of(placing)->needed.count;
-	if (!placing->leading || !state_of(placing)->knows_needed)
+	if (!placing->leading || !state_of(placing)->knows_needed || !read_needs(node))
 		return;
-	registry_each_newest(machine_registry(node->machine), note_needs, &state_of(placing)->needed);
-	for (const struct known_job *known = placing->jobs; known != NULL && state_of(placing)->needed.count != before;
-	     known = known->hh.next) {
+	for (const struct known_job *known = placing->jobs; known != NULL; known = known->hh.next) {
 		const struct job *job = machine_job(node->machine, known->id);
 		if (job != NULL && !(job->definition->job->group && job->live > 0))
 			job_role_tell(node, job);

@@ -63,6 +63,10 @@ bool job_awaits_absent_nodes(const struct node *node, const struct job *job, str
 /* move_plan.c: prints the response to PlanMove. The volume of a restore need not be in the catalog. */
 int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, bool restores, struct buffer *out,
                     struct error *error);
+/* Returns an error if the services that have these volumes could not start on the node `to` now. */
+int move_check_room(struct node *node, struct slice volumes, const char *to, struct error *error);
+/* The start of a move has been proposed. No task is placed until it is applied, and the move has reserved its room. */
+void move_note_proposal(struct node *node, uint64_t stamp);
 /* Decodes the "order" of a job in that response. False: it is not valid. */
 bool task_order_read_trial(struct slice hex, struct buffer *packed);
 

@@ -1,11 +1,13 @@
 /* The leader's plan for `volume move`. A task needs all its volumes on one node, so the plan has every volume that is
  * connected to the named one through a task. It says whether the target could run those tasks, and how many of them are
- * still to stop or to start. Nothing is reserved; coordinator/state/jobs/volume_moves.c keeps the data safe.
+ * still to stop or to start. The room is reserved when the move begins (job_room.c), and
+ * coordinator/state/jobs/volume_moves.c keeps the data safe.
  *
  * The plan also has "jobs": [{"name", "active", "refusal", "order", "host_paths"}], with each job that would use the
  * volumes. The client has the target judge the "order". A restore asks with the payload "restore", and reads only that list. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/json_reader.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_volumes.h"
 
@@ -87,10 +89,11 @@ static void write_job(struct plan *plan, const struct definition *definition, bo
 }
 
 /* A job that is not active refuses nothing, because it may be changed before it runs again. */
-static void look_at_tasks(struct plan *plan, const struct definition *definition, uint32_t tasks, bool active)
+static void look_at_tasks(struct plan *plan, const struct definition *definition, uint32_t tasks, uint64_t job)
 {
 	const struct job_settings *settings = definition->job;
 	const struct node_use *target = plan->target;
+	bool active = job != 0;
 	bool is_service = settings->type == JOB_SERVICE, fits = true, concerned = false;
 	uint32_t moving = 0, there = 0;
 	struct error refusal = {0};
@@ -103,7 +106,8 @@ static void look_at_tasks(struct plan *plan, const struct definition *definition
 			there++;
 		} else if (concerns(plan, definition, task)) {
 			moving++;
-			fits = fits && scheduler_can_take(plan->node->placing->scheduler, target->id, settings, task);
+			fits = fits && scheduler_can_take(plan->node->placing->scheduler, target->id, job, settings,
+			                                  task, active && is_service ? moving : 1);
 		}
 	}
 	if (!concerned)
@@ -136,7 +140,7 @@ static void look_at_stopped(void *context, const struct definition *definition)
 		if (job->state != JOB_STOPPING && slice_equal(job->definition->name, definition->name))
 			return;
 	}
-	look_at_tasks(plan, definition, definition->job->count, false);
+	look_at_tasks(plan, definition, definition->job->count, 0);
 }
 
 static void look_at_job(struct plan *plan, const struct job *job)
@@ -154,7 +158,7 @@ static void look_at_job(struct plan *plan, const struct job *job)
 	for (const struct job_task *task = job->waiting; is_service && task != NULL; task = task->hh.next)
 		plan->tasks_down += concerns(plan, definition, task->task);
 	if (job->state != JOB_STOPPING)
-		look_at_tasks(plan, definition, tasks, true);
+		look_at_tasks(plan, definition, tasks, job->id);
 }
 
 static void look_at_release(struct plan *plan, const struct node_use *use)
@@ -202,6 +206,32 @@ static void write_plan(const struct plan *plan, struct json_writer *json)
 	}
 	json_end_array(json);
 	json_end_object(json);
+}
+
+int move_check_room(struct node *node, struct slice volumes, const char *to, struct error *error)
+{
+	struct buffer jobs = BUFFER_EMPTY;
+	struct plan plan = {.node = node, .target = homes_live_node(node, to), .jobs = {.out = &jobs}};
+	if (!node->placing->leading || plan.target == NULL || json_check(volumes, NULL) != 0)
+		return 0; /* The state machine refuses what is malformed or impossible. */
+	rooms_settle(node);
+	JSON_EACH (entry, volumes)
+		add(&plan, catalog_volume_of_entry(&plan.arena, entry));
+	json_begin_array(&plan.jobs, NULL);
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		if (job_kind(job) == JOB_SERVICE)
+			look_at_job(&plan, job);
+	}
+	buffer_finish(&jobs);
+	mem_free(plan.all);
+	arena_finish(&plan.arena);
+	return plan.refusal.code != 0 ? error_set(error, plan.refusal.code, "%s", plan.refusal.text) : 0;
+}
+
+void move_note_proposal(struct node *node, uint64_t stamp)
+{
+	if (node->placing->leading)
+		decisions_await(node->placing, stamp);
 }
 
 int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, bool restores, struct buffer *out,

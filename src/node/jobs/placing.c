@@ -29,6 +29,7 @@ static void clear(struct placing *placing)
 	}
 	HASH_ITER (hh, placing->jobs, job, next_job) {
 		HASH_DELETE(hh, placing->jobs, job);
+		table_finish(&job->crashes);
 		mem_free(job);
 	}
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
@@ -42,6 +43,7 @@ static void clear(struct placing *placing)
 	placing->change_count = placing->stopping.count = 0;
 	arena_reset(&placing->texts);
 	table_finish(&placing->serving);
+	table_finish(&placing->stops);
 	placing_clear_check_causes(placing);
 	parts_destroy(placing);
 	parts_create(placing);
@@ -136,7 +138,9 @@ static void regroup(struct placing *placing, const struct job *job)
 static bool waits_for_itself(const struct job *job)
 {
 	const struct allocation *allocation = job->definition->job->group ? job->allocations : NULL;
-	if (allocation == NULL || !group_is_placed(job))
+	/* An update that adds tasks stops the old ones only when all new ones have room. */
+	bool grows = allocation != NULL && job->waiting == NULL && allocation_is_outdated(allocation);
+	if (allocation == NULL || (!group_is_placed(job) && !grows))
 		return allocation != NULL;
 	while (allocation != NULL &&
 	       (allocation->phase != ALLOCATION_PLACED || allocation->definition == job->definition))
@@ -201,6 +205,12 @@ const struct definition *job_next_definition(const struct node *node, const stru
 	return known != NULL ? known->definition : job_placed_definition(job);
 }
 
+static void mark_room(struct placing *placing, const struct known_job *known)
+{
+	if (known != NULL && known->definition->job->type != JOB_BATCH && known->definition->job->type != JOB_PERIODIC)
+		rooms_mark(placing, known->id);
+}
+
 /* `anew`: it has another version now, which is not to wait for what the last one has failed at. */
 static void tell_job(struct node *node, const struct job *job, bool anew)
 {
@@ -216,7 +226,7 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	known->rollout = job->rollout.revision;
 	updates_add(placing, known);
 	HASH_ADD(hh, placing->jobs, id, sizeof known->id, known);
-	reservations_derive(node, job);
+	mark_room(placing, known);
 	if (job->definition->job->group && job->live > 0)
 		return; /* the scheduler gets it once all of it waits */
 	job_role_tell(node, job);
@@ -237,8 +247,8 @@ struct known_job *job_known(const struct placing *placing, uint64_t id)
 
 static void forget_job(struct placing *placing, struct known_job *known)
 {
-	if (known->definition->job->type == JOB_SERVICE || known->definition->job->type == JOB_SYSTEM)
-		scheduler_unreserve_job(placing->scheduler, known->id, false);
+	mark_room(placing, known);
+	table_finish(&known->crashes);
 	scheduler_job_remove(placing->scheduler, known->id);
 	HASH_DELETE(hh, placing->jobs, known);
 	mem_free(known);
@@ -394,7 +404,6 @@ static void job_effect(struct node *node, uint64_t id)
 		known->priority = job->priority;
 		job_review_hold(node, job);
 	}
-	reservations_note_rollout(node, job);
 	if (job_placed_definition(job)->job->volume_count > 0)
 		scheduler_job_wake(placing->scheduler, id);
 	if (job_kind(job) != JOB_BATCH)
@@ -419,9 +428,9 @@ static void task_effect(struct node *node, const struct effect *effect)
 	}
 	if (!is_wanted(job) || known == NULL)
 		return;
-	if (slice_is(slice_of(effect->state), allocation_phase_names[ALLOCATION_FAILED]))
-		known->retry_at = node->host->clock.now(node->context) + job->definition->job->backoff;
 	HASH_FIND(by_task, job->allocations, &task, sizeof task, other);
+	if (slice_is(slice_of(effect->state), allocation_phase_names[ALLOCATION_FAILED]))
+		updates_note_failure(node, known, job, other);
 	if (other != NULL)
 		return;
 	if (known->definition->job->need_count > 0)
@@ -478,6 +487,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 	worker_jobs_effect(node, effect);
 	networks_effect(node, effect);
 	verdicts_effect(node, effect);
+	mark_room(placing, job_known(placing, effect->job));
 	switch (effect->kind) {
 	case EFFECT_JOB_CHANGED:
 		job_effect(node, effect->job);
@@ -490,7 +500,6 @@ void placing_effect(struct node *node, const struct effect *effect)
 			break; /* it has ended in the same transaction */
 		tell_allocation(node, allocation);
 		groups_note(placing, allocation->job);
-		reservations_keep_fallback(node, allocation->job, allocation->task, allocation->node);
 		fences_placed(node, allocation);
 		if (!contact_has(node, allocation->node))
 			losses_wake(placing);
@@ -505,8 +514,6 @@ void placing_effect(struct node *node, const struct effect *effect)
 		allocation = machine_allocation(node->machine, effect->allocation);
 		if (allocation != NULL)
 			stop_if_unwanted(placing, allocation);
-		if (allocation != NULL && allocation->stopping)
-			reservations_note_stop(node, allocation);
 		if (allocation != NULL && !allocation->use->alive)
 			losses_wake(placing);
 		break;
@@ -519,7 +526,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		placing_set_check_cause(placing, effect->allocation, SLICE(""));
 		job_order_wake(placing); /* a job may have waited for this */
 		allocation_effect(node, effect);
-		reservations_note_end(node, effect);
+		table_remove(&placing->stops, effect->allocation);
 		task_effect(node, effect);
 		break;
 	case EFFECT_PLACEMENT_REFUSED:
@@ -540,6 +547,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 	case EFFECT_NODE_CHANGED:
 		volume_stamps_wake(placing, false); /* a new node may have sent its list already */
 		placing_member_changed(node, effect->node);
+		rooms_mark_volumes(node);
 		drains_wake(placing);
 		losses_wake(placing);
 		break;
@@ -550,8 +558,16 @@ void placing_effect(struct node *node, const struct effect *effect)
 
 /* --- turns --------------------------------------------------------------------------------------------------------- */
 
-void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason)
+uint64_t placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason)
 {
+	uint64_t stamp = 0;
+	for (size_t i = 0; i < ids->count; i++) {
+		const struct allocation *one = machine_allocation(node->machine, ids->list[i]);
+		if (one == NULL)
+			continue;
+		table_put(&node->placing->stops, one->id, 1);
+		mark_room(node->placing, job_known(node->placing, one->job->id));
+	}
 	for (size_t i = 0; i < ids->count; i += PLACEMENTS_MAX) {
 		struct command command = {.kind = COMMAND_STOP_ALLOCATIONS};
 		size_t left = ids->count - i;
@@ -559,7 +575,9 @@ void placing_propose_stop(struct node *node, const struct ids *ids, struct slice
 		command.stop_allocations.count = left < PLACEMENTS_MAX ? left : PLACEMENTS_MAX;
 		command.stop_allocations.reason = reason;
 		node_propose(node, &command, true);
+		stamp = command.stamp;
 	}
+	return stamp;
 }
 
 static void propose_changes(struct node *node)
@@ -580,6 +598,7 @@ void placing_turn(struct node *node)
 		tenant_serve(node, tenant);
 	if (!node->failed)
 		propose_changes(node);
+	rooms_settle(node);
 }
 
 msec placing_deadline(const struct node *node)

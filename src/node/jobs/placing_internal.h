@@ -28,6 +28,7 @@
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/builds.h"
+#include "node/jobs/job_room.h"
 #include "node/jobs/jobs.h"
 #include "node/jobs/networks.h"
 #include "node/jobs/placing_parts.h"
@@ -121,7 +122,9 @@ struct known_job {
 	bool updating;      /* it may have a rollout, or tasks to replace */
 	msec update_at;     /* when to examine it next */
 	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
-	const struct definition *fallback; /* the version for which its tasks keep room (reservations.c) */
+	struct table crashes; /* This is the cache of job_room_derive. */
+	uint32_t old_task_failures; /* So many tasks have failed beside its canaries. */
+	msec old_task_at;           /* No such task starts again before this time. */
 	struct replacement_wait replacement;
 	enum replacement_step step; /* as last decided for that replacement */
 	bool lacks_room;    /* the last replacement that was tried could not start */
@@ -143,6 +146,7 @@ struct placing {
 	size_t change_capacity;
 	struct arena texts;               /* of the changes */
 	struct ids stopping;              /* to be proposed */
+	struct table stops;               /* This leader has proposed to stop these allocations, which have not ended. */
 	msec follower_probes_at;          /* restarts.c */
 	struct table serving;             /* by allocation: what was last proposed about its check `serves` */
 	struct check_cause *check_causes; /* by allocation (reports.c) */
@@ -175,6 +179,8 @@ void changes_release_early(struct node *node);
 /* decisions.c */
 void decisions_applied(struct placing *placing); /* A placement was applied or refused. */
 
+void decisions_await(struct placing *placing, uint64_t stamp); /* Nothing is placed until that command is applied. */
+
 /* drains.c */
 void drains_wake(struct placing *placing);
 
@@ -182,6 +188,8 @@ void drains_wake(struct placing *placing);
 void updates_add(struct placing *placing, struct known_job *known);
 /* The job is not examined until the command with this stamp has been applied. */
 void updates_await(struct placing *placing, struct known_job *known, uint64_t stamp);
+/* A task has failed. `partner` is its other allocation, or NULL. */
+void updates_note_failure(const struct node *node, struct known_job *known, const struct job *job, const struct allocation *partner);
 void updates_wake(struct placing *placing, uint64_t job); /* examines the job in the next turn */
 #define STOPPED_BY_DRAIN "its node is drained"
 #define STOPPED_BY_TEMPLATE "its templates have changed"
@@ -232,6 +240,9 @@ void job_count_tasks(const struct node *node, const struct job *job, struct job_
 
 /* plan.c: appends why tasks of the job wait. Returns the code of the reason, or NULL if they wait for room. */
 const char *plan_why(const struct node *node, const struct job *job, struct buffer *why);
+
+/* batch_work.c: appends a line that names the batch work which has the room that the job waits for, if any has. */
+void batch_work_name(const struct node *node, const struct job *job, struct buffer *why);
 
 /* job_order.c */
 void job_order_wake(struct placing *placing);
@@ -286,19 +297,12 @@ void fences_renew(struct node *node, struct tenant *tenant);
 /* Adds a renewal to a message, without ids: the granted one, or else a demand to ask for one. In the node's arena. */
 void fences_attach(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message);
 
-/* reservations.c */
-void reservations_derive(struct node *node, const struct job *job);
-void reservations_note_rollout(struct node *node, const struct job *job); /* It may have changed. */
-void reservations_keep_fallback(struct node *node, const struct job *job, uint32_t task, uint64_t last_node);
-void reservations_note_stop(struct node *node, const struct allocation *one);
-void reservations_note_end(struct node *node, const struct effect *effect);
-
 /* placing.c */
 /* The version with which the job's waiting tasks start. */
 const struct definition *job_next_definition(const struct node *node, const struct job *job);
 struct known_job *job_known(const struct placing *placing, uint64_t id); /* NULL: the scheduler does not have it */
 uint32_t job_missing(const struct job *job);                             /* so many of its tasks no node has */
-void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason);
+uint64_t placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason); /* Returns the last stamp. */
 
 /* reports.c */
 bool placing_note_stop(struct placing *placing, uint64_t id); /* false: it is proposed already that it ends */

@@ -23,6 +23,7 @@ static const struct part {
 	[PART_DRAINS] = {drains_create, NULL, drains_turn, drains_deadline, true},
 	[PART_WORKER_JOBS] = {NULL, worker_jobs_clear, worker_jobs_turn, worker_jobs_deadline, true},
 	[PART_AVOIDED_NODES] = {avoided_nodes_create, NULL, avoided_nodes_turn, avoided_nodes_deadline, true},
+	[PART_ROOMS] = {rooms_create, rooms_clear, rooms_settle, NULL, false},
 	[PART_DECISIONS] = {decisions_create, NULL, decisions_turn, decisions_deadline, true},
 	[PART_UPDATES] = {updates_create, NULL, updates_turn, updates_deadline, true},
 	[PART_VERDICTS] = {verdicts_create, verdicts_clear, verdicts_turn, verdicts_deadline, false},
@@ -65,7 +66,7 @@ msec parts_deadline(const struct node *node)
 	bool paused = machine_settings(node->machine)->paused;
 	msec due = MSEC_NEVER;
 	for (const struct part *part = parts; part < parts + PARTS; part++) {
-		if (runs(part, paused))
+		if (runs(part, paused) && part->deadline != NULL)
 			due = msec_earlier(due, part->deadline(node));
 	}
 	return due;

@@ -18,6 +18,7 @@ enum placing_part {
 	PART_DRAINS,
 	PART_WORKER_JOBS,
 	PART_AVOIDED_NODES,
+	PART_ROOMS,
 	PART_DECISIONS,
 	PART_UPDATES, /* It follows the decisions, so a task that still waits has no room. */
 	PART_VERDICTS,
@@ -81,6 +82,9 @@ msec drains_deadline(const struct node *node);
 void *avoided_nodes_create(void);
 void avoided_nodes_turn(struct node *node);
 msec avoided_nodes_deadline(const struct node *node);
+
+void *rooms_create(void);
+void rooms_clear(struct placing *placing);
 
 void *decisions_create(void);
 void decisions_turn(struct node *node);

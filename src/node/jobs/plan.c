@@ -283,20 +283,28 @@ static bool explain_batch_work(const struct node *node, const struct job *job, s
 /* A drain keeps a service's task until another node has room for it. One that is being replaced has found room. */
 static bool explain_drain(const struct node *node, const struct job *job, struct buffer *why)
 {
-	const struct job_settings *settings = job->definition->job;
+	struct scheduler *scheduler = node->placing->scheduler;
+	const struct job_settings *settings = job_placed_definition(job)->job;
 	const struct allocation *held = NULL;
-	uint32_t count = 0;
-	if (job_kind(job) != JOB_SERVICE || settings->volume_count != 0 || settings->group)
+	bool is_moving = false;
+	if (job_kind(job) != JOB_SERVICE || settings->volume_count != 0)
 		return false;
-	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one), count++)
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		held = !one->stopping && one->use->drain == DRAIN_UNDER_WAY ? one : held;
-	if (held == NULL || count > job->count || scheduler_can_move(node->placing->scheduler, job->id, settings, 1))
+		is_moving |= settings->group ? one->stopping
+		                             : one->replaces != NULL && !canary_keeps_old_task(node, one) &&
+		                                       !canary_keeps_old_task(node, one->replaces);
+	}
+	if (held == NULL || is_moving ||
+	    (settings->group ? scheduler_can_replace(scheduler, held->id, settings, job->count)
+	                     : scheduler_can_move(scheduler, job->id, settings, 1)))
 		return false;
 	if (explain_batch_work(node, job, why))
 		return true;
-	buffer_format(why, "task %u cannot leave %s before the drain's deadline, because no other node can take it\n",
-	              held->task, held->use->name);
-	scheduler_explain_move(node->placing->scheduler, job->id, settings, why);
+	buffer_format(why, "task %u cannot leave %s before the drain's deadline, because %s\n", held->task, held->use->name,
+	              settings->group ? "the other nodes cannot take the whole group" : "no other node can take it");
+	if (!settings->group)
+		scheduler_explain_move(scheduler, job->id, settings, why);
 	why->size -= why->data[why->size - 1] == '\n';
 	return true;
 }
@@ -349,6 +357,8 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		scheduler_explain(node->placing->scheduler, job->id, why);
 	if (why->size != 0 && (reason == NULL || strcmp(reason, "volume") == 0))
 		ports_name_holders(node, job, why);
+	if (why->size != 0 && (reason == NULL || strcmp(reason, "volume") == 0 || strcmp(reason, "drain") == 0))
+		batch_work_name(node, job, why);
 	return reason == NULL && waiting == 0 && why->size != 0 ? "no_node" : reason; /* a system job */
 }
 

@@ -8,6 +8,8 @@
 
 #include "node/jobs/placing_internal.h"
 
+#include <assert.h>
+
 #define BATCH_PATIENCE_MS 30000
 
 static bool fits_afterwards(const struct node *node, const struct replacement_facts *facts)
@@ -17,7 +19,7 @@ static bool fits_afterwards(const struct node *node, const struct replacement_fa
 	const struct allocation *old = facts->old;
 	if (homes_hold(node, old))
 		return scheduler_can_stay(scheduler, old->id, settings);
-	if (facts->is_draining)
+	if (facts->is_draining && !settings->group)
 		return scheduler_can_move(scheduler, old->job->id, settings, 1);
 	return scheduler_can_replace(scheduler, old->id, settings, settings->group ? old->job->count : 1);
 }
@@ -28,20 +30,24 @@ static enum replacement_state ask(const struct node *node, const struct replacem
 	const struct scheduler_replacement asked = {
 		.old = old->id,
 		.settings = facts->version->job,
+		.group_tasks = facts->version->job->group ? old->job->count : 0,
 		.stops_first = versions_current(node) < FEATURE_ROLLOUTS || !allocation_may_overlap(old) ||
-	                       allocation_stops_first(old) || job_stops_first(facts->version->job),
+	                       allocation_stops_first(old) || job_stops_first(facts->version->job) ||
+	                       facts->version->job->group || allocation_partner(old) != NULL,
 		.stays = job_kind(old->job) == JOB_SYSTEM || homes_hold(node, old),
 		.may_share_cpu = versions_current(node) >= FEATURE_SHARED_CPU,
-		.may_preempt = facts->is_canary || facts->is_last_healthy,
+		.may_preempt = facts->is_canary || facts->is_last_healthy || facts->adds_old_task,
 	};
-	return asked.settings->group ? REPLACEMENT_NEVER_FITS : scheduler_replace(node->placing->scheduler, &asked);
+	return scheduler_replace(node->placing->scheduler, &asked);
 }
 
-enum replacement_step replacement_decide(const struct node *node, const struct replacement_facts *facts,
+enum replacement_step replacement_decide(struct node *node, const struct replacement_facts *facts,
                                          struct replacement_wait *wait)
 {
 	msec now = node->host->clock.now(node->context);
 	uint64_t revision = facts->old->job->rollout.revision;
+	assert(!facts->old->stopping && "a task that stops has its room reserved already");
+	rooms_settle(node);
 	enum replacement_state state = ask(node, facts);
 	if (wait->old != facts->old->id || wait->revision != revision)
 		*wait = (struct replacement_wait){facts->old->id, revision, .since = MSEC_NEVER};
@@ -55,7 +61,7 @@ enum replacement_step replacement_decide(const struct node *node, const struct r
 		return REPLACE_IS_PATIENT;
 	if (is_careful && facts->is_canary && facts->is_last_old)
 		return REPLACE_AWAITS_BATCH;
-	if (fits_afterwards(node, facts))
+	if (!facts->adds_old_task && fits_afterwards(node, facts))
 		return is_careful ? REPLACE_WITH_WARNING : REPLACE_AFTER_STOP;
 	return state == REPLACEMENT_NEVER_FITS ? REPLACE_LACKS_ROOM : REPLACE_AWAITS_BATCH;
 }

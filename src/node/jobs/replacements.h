@@ -9,6 +9,7 @@ struct replacement_facts {
 	const struct definition *version; /* of the replacement */
 	bool is_draining;
 	bool is_canary;
+	bool adds_old_task;   /* `old` is a canary, and stays when a task of the previous version starts beside it. */
 	bool is_last_healthy; /* Without `old`, the job would not serve. */
 	bool is_last_old;     /* No other outdated task is healthy. */
 };
@@ -31,7 +32,7 @@ enum replacement_step {
 	REPLACE_LACKS_ROOM, /* It would not fit even without batch work. */
 };
 
-enum replacement_step replacement_decide(const struct node *node, const struct replacement_facts *facts,
+enum replacement_step replacement_decide(struct node *node, const struct replacement_facts *facts,
                                          struct replacement_wait *wait);
 
 #endif

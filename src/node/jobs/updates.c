@@ -5,6 +5,8 @@
  * healthy for `min_healthy` ("proven"). Otherwise, and for groups, system jobs, fenced jobs and jobs with `stop_first`,
  * the old one is stopped first, but only if its replacement will then fit (replacements.c).
  *
+ * Until the promotion, an old task that ends beside a canary starts again beside it, in the previous version.
+ *
  * While an update is paused or has failed, a task whose templates have changed ("stale") is replaced in its own version.
  *
  * Each decision is derived from the catalog, so a new leader simply continues. A job is not examined again until the
@@ -13,6 +15,7 @@
 
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #define POLL_MS 100       /* for capacity, health and time */
@@ -71,13 +74,13 @@ static bool is_draining(const struct allocation *allocation)
 {
 	const struct job *job = allocation->job;
 	return allocation->use->drain == DRAIN_UNDER_WAY && job_kind(job) == JOB_SERVICE &&
-	       !job->definition->job->group && allocation->definition->job->volume_count == 0;
+	       allocation->definition->job->volume_count == 0;
 }
 
 /* A task has at most two allocations, so a canary and the old allocation beside it wait for the promotion or revert. */
 static bool is_stale(const struct review *review, const struct allocation *allocation)
 {
-	const struct allocation *other = allocation->replaces != NULL ? allocation->replaces : allocation->replacement;
+	const struct allocation *other = allocation_partner(allocation);
 	return !review->rolling && (other == NULL || other->definition == allocation->definition) &&
 	       templates_need_restart(review->placing, allocation);
 }
@@ -89,20 +92,20 @@ static bool is_earlier_canary(const struct review *review, const struct allocati
 	return review->progress.canaries > 0 && previous != NULL && own->version > previous->version && own->job->update.canary > 0;
 }
 
-static void propose(const struct review *review, struct command *command)
-{
-	node_propose(review->node, command, true);
-	updates_await(review->placing, review->known, command->stamp);
-}
-
+/* A drain stops all tasks of a group at once. Otherwise the end of the first one stops the others. */
 static void stop(const struct review *review, const struct allocation *allocation, const char *reason)
 {
-	struct command command = {.kind = COMMAND_STOP_ALLOCATIONS};
-	command.stop_allocations.ids = &allocation->id;
-	command.stop_allocations.count = 1;
-	command.stop_allocations.reason = slice_of(reason);
+	bool stops_group = review->job->definition->job->group && is_draining(allocation);
+	struct ids ids = {0};
+	assert(!allocation->stopping);
+	for (const struct allocation *one = review->job->allocations; stops_group && one != NULL; one = allocation_next(one)) {
+		if (one != allocation && !one->stopping)
+			ids_add(&ids, one->id);
+	}
+	ids_add(&ids, allocation->id);
 	placing_note_stop(review->placing, allocation->id);
-	propose(review, &command);
+	updates_await(review->placing, review->known, placing_propose_stop(review->node, &ids, slice_of(reason)));
+	ids_finish(&ids);
 }
 
 static void stop_old(const struct review *review, const struct allocation *old)
@@ -123,26 +126,6 @@ static bool is_needed(const struct review *review, const struct allocation *old,
 	return allocation_is_outdated(old) && !allocation_is_outdated(new) && job->rollout.state != ROLLOUT_FAILED;
 }
 
-/* A task with two allocations: stops one of them when it is time. A proven canary stays next to the old allocation. */
-static void review_pair(struct review *review, const struct allocation *old, const struct allocation *new)
-{
-	bool fresh = !allocation_is_outdated(new) && !new->stopping;
-	bool proven = is_proven(review->node, review, new);
-	review->in_flux = true;
-	review->progress.fresh += fresh;
-	review->progress.proven += fresh && proven;
-	review->busy++;
-	if (old->stopping || new->stopping)
-		return;
-	if (!is_needed(review, old, new))
-		stop(review, new, "this replacement is no longer needed");
-	else if (proven && review->progress.canaries > 0 && !is_draining(old) && !is_stale(review, old) &&
-	         !is_earlier_canary(review, old))
-		review->busy--;
-	else if (proven)
-		stop_old(review, old);
-}
-
 static void note_candidate(struct review *review, const struct allocation *allocation, bool healthy)
 {
 	bool is_unstable = verdict_is_unstable(allocation->failures, review->time - allocation->started_ms) ||
@@ -151,6 +134,42 @@ static void note_candidate(struct review *review, const struct allocation *alloc
 	review->any_candidate[turn] = true;
 	if (review->candidate[turn] == NULL && allocation->id > review->known->passed)
 		review->candidate[turn] = allocation;
+}
+
+/* A task with two allocations: stops one of them when it is time. A proven canary stays next to the old allocation.
+ * `old` is the later of the two if it has started again beside its canary. */
+static void review_pair(struct review *review, const struct allocation *old, const struct allocation *new)
+{
+	bool fresh = !allocation_is_outdated(new) && !new->stopping;
+	bool proven = is_proven(review->node, review, new);
+	bool is_canary = review->progress.canaries > 0 && !is_stale(review, old) && !is_earlier_canary(review, old);
+	assert(old->task == new->task && allocation_partner(old) == new);
+	review->in_flux = true;
+	review->progress.fresh += fresh;
+	review->progress.proven += fresh && proven;
+	review->busy++;
+	if (old->stopping || new->stopping)
+		return;
+	if (!is_needed(review, old, new)) {
+		if (old->id < new->id)
+			stop(review, new, "this replacement is no longer needed");
+		else if (is_proven(review->node, review, old))
+			stop_old(review, new);
+	} else if (proven && is_canary && (!is_draining(old) || canary_keeps_old_task(review->node, new))) {
+		review->busy--;
+		if (is_draining(old) && placing_stays(review->placing, old))
+			note_candidate(review, old, task_health(review->node, old) == HEALTH_GOOD);
+	} else if (proven) {
+		stop_old(review, old);
+	}
+}
+
+/* Whether the allocation's replacement goes back to the version that served before the update. */
+static bool has_older_replacement(const struct allocation *one)
+{
+	const struct job *job = one->job;
+	return job_mixes_versions(job) && one->replacement->definition == job->rollout.previous &&
+	       one->definition->version > job->rollout.previous->version;
 }
 
 static void review_single(struct review *review, const struct allocation *allocation)
@@ -217,11 +236,12 @@ static enum replacement_step replace(const struct review *review, const struct a
 {
 	const struct job *job = review->job;
 	bool keeps_version = is_stale(review, old) && !is_draining(old);
+	bool has_canary = allocation_partner(old) != NULL;
 	struct replacement_facts facts = {
 		.old = old,
-		.version = keeps_version ? old->definition : job_placed_definition(job),
+		.version = keeps_version || has_canary ? old->definition : job_placed_definition(job),
 		.is_draining = is_draining(old),
-		.is_canary = review->rolling && review->progress.canaries > 0 && allocation_is_outdated(old),
+		.is_canary = review->rolling && !has_canary && review->progress.canaries > 0 && allocation_is_outdated(old),
 		.is_last_healthy = task_health(review->node, old) >= HEALTH_UNCONFIRMED,
 		.is_last_old = true,
 	};
@@ -242,7 +262,6 @@ static enum replacement_step replace(const struct review *review, const struct a
 		stop(review, old, STOPPED_FOR_ROOM);
 	else
 		stop_old(review, old);
-	reservations_note_stop(review->node, old);
 	return step;
 }
 
@@ -272,6 +291,20 @@ static void replace_next(const struct review *review)
 	/* A request that is in the queue stays with its task. */
 	if (next == NULL || known->lacks_room)
 		known->passed = next != NULL ? next->id : 0;
+}
+
+/* Returns whether a task of the previous version is missing beside a canary, and could start. */
+static bool restart_old_task(const struct review *review)
+{
+	const struct job *job = review->job;
+	struct known_job *known = review->known;
+	const struct allocation *canary = job_lone_canary(review->node, job, &review->placing->stops);
+	if (canary == NULL || canary->use->drain != DRAIN_NONE || review->now < known->old_task_at ||
+	    job_lacks_secrets(review->node, job))
+		return false;
+	const struct replacement_facts facts = {.old = canary, .version = job->rollout.previous, .adds_old_task = true};
+	known->step = replacement_decide(review->node, &facts, &known->replacement);
+	return known->step != REPLACE_LACKS_ROOM;
 }
 
 bool job_awaits_absent_nodes(const struct node *node, const struct job *job, struct buffer *left)
@@ -390,19 +423,22 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 	if (undecided && rollout->kind == ROLLOUT_KIND_UPDATE && !rollout->promoted && needs_promotion(&review))
 		review.progress.canaries = policy->canary;
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
-		if (one->replacement != NULL)
-			review_pair(&review, one, one->replacement);
-		else
+		if (one->replacement == NULL)
 			review_single(&review, one);
+		else if (has_older_replacement(one))
+			review_pair(&review, one->replacement, one);
+		else
+			review_pair(&review, one, one->replacement);
 	}
 	known->lacks_room = known->lacks_room && review.progress.outdated > 0;
 	bool watched = judge(&review);
 	known->step = REPLACE_NOTHING;
-	if (known->awaited == awaited && !review.progress.lacks_tasks)
+	if (known->awaited == awaited && !restart_old_task(&review) && !review.progress.lacks_tasks)
 		replace_next(&review);
 	if (known->step == REPLACE_NOTHING || known->step == REPLACE_LACKS_ROOM || known->awaited != awaited)
 		scheduler_withdraw_replacement(node->placing->scheduler, job->id);
-	known->updating = watched || review.in_flux || review.any_stale || (review.rolling && review.progress.outdated > 0);
+	known->updating = watched || review.in_flux || job_awaits_promotion(job) || review.any_stale ||
+	                  (review.rolling && review.progress.outdated > 0);
 	known->update_at = known->awaited != awaited ? 0 : now + (review.rolling ? POLL_MS : SLOW_POLL_MS);
 }
 
@@ -415,6 +451,15 @@ void updates_add(struct placing *placing, struct known_job *known)
 {
 	known->awaited = state_of(placing)->last_update;
 	known->updating = state_of(placing)->updating = true;
+}
+
+void updates_note_failure(const struct node *node, struct known_job *known, const struct job *job,
+                          const struct allocation *partner)
+{
+	msec now = node->host->clock.now(node->context);
+	known->retry_at = now + job->definition->job->backoff;
+	if (partner != NULL && canary_keeps_old_task(node, partner))
+		known->old_task_at = now + job_backoff(job->rollout.previous->job, ++known->old_task_failures);
 }
 
 void updates_wake(struct placing *placing, uint64_t job)

@@ -6,61 +6,7 @@
 
 #include <cmocka.h>
 
-#include "scheduler_fixture.h"
-
-#include <stdio.h>
-
-enum { LARGE = 1000, JOBS_MAX = 2000 };
-
-static const struct definition any_process;
-static const struct job_settings *settings_of[JOBS_MAX];
-static uint64_t allocation_of[JOBS_MAX];
-
-static struct job_settings *batch(struct fixture *fixture, uint32_t cpus)
-{
-	struct job_settings *settings = settings_make(fixture, JOB_BATCH, JOB_PACK, 1);
-	settings->cpu = cpus * 1000;
-	return settings;
-}
-
-static struct job_settings *step(struct fixture *fixture, uint32_t cpus)
-{
-	struct job_settings *settings = batch(fixture, cpus);
-	settings->step_of = &any_process;
-	return settings;
-}
-
-static void add(struct fixture *fixture, uint64_t job, const struct job_settings *settings, uint64_t instance,
-                int32_t priority)
-{
-	settings_of[job] = settings;
-	scheduler_job_role(fixture->scheduler, job,
-	                   (struct scheduler_role){.instance = instance, .priority = priority, .yields = true});
-	job_add(fixture, job, settings);
-}
-
-/* The job that is placed next, or 0. */
-static uint64_t next(struct fixture *fixture)
-{
-	struct scheduler_placement found;
-	if (!scheduler_next(fixture->scheduler, fixture->now, &found))
-		return 0;
-	msec timeout = settings_of[found.job]->timeout;
-	allocation_of[found.job] = ++fixture->last_allocation;
-	const struct scheduler_allocation allocation = {.id = allocation_of[found.job],
-	                                                .job = found.job,
-	                                                .task = found.task,
-	                                                .node = found.node,
-	                                                .timeout_at = timeout != 0 ? fixture->now + timeout : 0};
-	scheduler_allocated(fixture->scheduler, &allocation, settings_of[found.job]);
-	return found.job;
-}
-
-static void end(struct fixture *fixture, uint64_t job)
-{
-	scheduler_released(fixture->scheduler, allocation_of[job]);
-	scheduler_job_remove(fixture->scheduler, job);
-}
+#include "scheduler_order.h"
 
 /* Runs the jobs one after another. The list ends with 0. */
 static void assert_order(struct fixture *fixture, const uint64_t *jobs)
@@ -71,25 +17,6 @@ static void assert_order(struct fixture *fixture, const uint64_t *jobs)
 		end(fixture, *jobs);
 	}
 	assert_int_equal(next(fixture), 0);
-}
-
-static const char *explained(struct fixture *fixture, uint64_t job)
-{
-	static char text[1000];
-	struct buffer out = BUFFER_EMPTY;
-	scheduler_explain(fixture->scheduler, job, &out);
-	snprintf(text, sizeof text, "%s", buffer_string(&out));
-	buffer_finish(&out);
-	return text;
-}
-
-/* The job that holds node 1, or 0. */
-static uint64_t holder(struct fixture *fixture)
-{
-	uint64_t job = JOBS_MAX;
-	while (job > 0 && scheduler_hold_of(fixture->scheduler, job).node != 1)
-		job--;
-	return job;
 }
 
 static void instances_take_turns_after_their_priorities(void **state)
@@ -362,12 +289,6 @@ static void steps_share_a_node_with_an_array(void **state)
 	assert_int_equal(tasks, 2);
 }
 
-static void pass(struct fixture *fixture, msec time)
-{
-	fixture->now += time;
-	assert_int_equal(next(fixture), 0);
-}
-
 /* Node 2 joins. Job 6, whose priority is higher, takes 3 of its CPUs, and job 7 overtakes the requests on the last. */
 static void overtake_on_second_node(struct fixture *fixture, msec timeout)
 {
@@ -467,14 +388,6 @@ static void a_hold_moves_after_a_lapse(void **state)
 	assert_int_equal(scheduler_hold_of(fixture->scheduler, LARGE).node, 2);
 }
 
-static void add_service(struct fixture *fixture, uint64_t job)
-{
-	struct job_settings *service = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1);
-	service->cpu = 3000;
-	add(fixture, job, service, 0, 0);
-	assert_int_equal(next(fixture), 0);
-}
-
 static void a_service_holds_at_once_against_jobs(void **state)
 {
 	struct fixture *fixture = *state;
@@ -482,7 +395,7 @@ static void a_service_holds_at_once_against_jobs(void **state)
 	add(fixture, 1, batch(fixture, 2), 0, 0);
 	assert_int_equal(next(fixture), 1);
 	add_service(fixture, LARGE);
-	add(fixture, 2, batch(fixture, 1), 0, 0);
+	add(fixture, 2, batch(fixture, 2), 0, 0);
 	assert_int_equal(next(fixture), 0);
 	assert_non_null(strstr(explained(fixture, 2), "kept for the next task of job 1000"));
 	scheduler_job_hold(fixture->scheduler, LARGE, true); /* It waits for a secret. */
@@ -497,7 +410,7 @@ static void a_reservation_lasts_until_the_turn_of_its_task(void **state)
 	node_add(fixture, 1);
 	add(fixture, 1, service, 0, 0);
 	add(fixture, 2, batch(fixture, 1), 0, 0);
-	scheduler_reserve(fixture->scheduler, &(struct scheduler_reservation){.job = 1, .node = 1}, service);
+	scheduler_set_room(fixture->scheduler, 1, 0, &(struct scheduler_claim){.settings = service, .node = 1}, 1);
 	scheduler_task_waits(fixture->scheduler, 1, 0, fixture->now + 1000);
 	pass(fixture, 999);
 	fixture->now++;

@@ -85,6 +85,13 @@ static void elect_again(struct placing_world *world)
 	node_fixture_settle(&world->fixture);
 }
 
+static void drain(struct placing_world *world, uint64_t member)
+{
+	struct command command = {.kind = COMMAND_DRAIN,
+	                          .drain = {.node = member, .state = DRAIN_UNDER_WAY, .within = 600000}};
+	node_propose(world->fixture.node, &command, true);
+}
+
 static void expect_restart(struct placing_world *world, const char *source, uint32_t tasks)
 {
 	serve(world, source);
@@ -188,9 +195,7 @@ static void a_drain_waits_for_room_elsewhere(void **state)
 	serve(world, WEB("old", "cpu = 40" QUICK("")));
 	node_comes(world, BOB, "bob", "{}");
 	fill(world);
-	struct command drain = {.kind = COMMAND_DRAIN,
-	                        .drain = {.node = ALICE, .state = DRAIN_UNDER_WAY, .within = 600000}};
-	node_propose(world->fixture.node, &drain, true);
+	drain(world, ALICE);
 	assert_int_equal(pass(world, 35000).fewest, 1);
 	assert_int_equal(web(world)->live, 1);
 	for (int i = 0; i < 16; i++)
@@ -351,6 +356,192 @@ static void an_old_task_that_crashes_beside_a_starting_canary_stays_old(void **s
 	assert_int_equal(running(world, 1), 2);
 }
 
+static void serve_on_two_nodes(struct placing_world *world, const char *source)
+{
+	node_comes(world, BOB, "bob", "{}");
+	serve(world, source);
+}
+
+static void end_batch_task_on(struct placing_world *world, uint64_t member)
+{
+	const struct allocation *one = array(world)->allocations;
+	while (one->node != member)
+		one = one->by_task.next;
+	world->exit_code = 0;
+	report(world, one, TASK_ENDED);
+	node_fixture_settle(&world->fixture);
+}
+
+static const char *why(struct placing_world *world)
+{
+	static char text[1000];
+	struct buffer out = BUFFER_EMPTY;
+	plan_why(world->fixture.node, web(world), &out);
+	snprintf(text, sizeof text, "%s", buffer_string(&out));
+	buffer_finish(&out);
+	return text;
+}
+
+static void replicas_that_crash_together_each_keep_their_room(void **state)
+{
+	struct placing_world *world = *state;
+	serve_on_two_nodes(world, WEB("old", "count = 2 cpu = 40" QUICK("")));
+	fill(world);
+	end(world, web(world), 1);
+	pass(world, 500);
+	end(world, web(world), 1);
+	assert_true(rooms_are_derived(world->fixture.node, web(world)->id));
+	pass(world, 2000);
+	assert_int_equal(running(world, 1), 2);
+	assert_int_equal(array(world)->live, 12);
+}
+
+static void another_service_does_not_take_the_room_on_an_idle_cluster(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 60" QUICK("")));
+	run_job(world, "job other { type = service cpu = 60 exec = [\"other\"] }");
+	end(world, web(world), 1);
+	pass(world, 2000);
+	assert_int_equal(running(world, 1), 1);
+}
+
+#define GROUP(program, more) WEB(program, "group = restart register_timeout = 1h " more " update = {deadline: 10m}")
+
+static void expect_group_update(struct placing_world *world, const char *source, uint32_t tasks)
+{
+	serve_on_two_nodes(world, GROUP("old", "count = 2 cpu = 60"));
+	fill(world);
+	run_job(world, source);
+	for (int i = 0; i < 4; i++) {
+		assert_int_equal(pass(world, 1000).fewest, 2);
+		assert_non_null(strstr(why(world), "Batch work in the way: array (job "));
+		end_batch_task_on(world, i < 2 ? ALICE : BOB);
+	}
+	pass(world, 250);
+	elect_again(world);
+	pass(world, 2000);
+	assert_int_equal(running(world, 2), tasks);
+}
+
+static void a_group_stops_only_when_all_its_successors_have_room(void **state)
+{
+	expect_group_update(*state, GROUP("new", "count = 2 cpu = 80"), 2);
+}
+
+static void a_group_that_grows_waits_for_that_room_too(void **state)
+{
+	expect_group_update(*state, GROUP("new", "count = 4 cpu = 40"), 4);
+}
+
+static void a_group_that_only_gets_more_tasks_waits_too(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, GROUP("old", "count = 2 cpu = 20"));
+	fill(world);
+	run_job(world, GROUP("old", "count = 3 cpu = 20"));
+	assert_int_equal(pass(world, 2000).fewest, 2);
+	end_batch_task_on(world, ALICE);
+	end_batch_task_on(world, ALICE);
+	pass(world, 2000);
+	assert_int_equal(running(world, 2), 3);
+}
+
+static void the_room_of_a_group_survives_its_drain(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, GROUP("old", "count = 2 cpu = 10"));
+	node_comes(world, BOB, "bob", "{}");
+	for (const struct allocation *one = web(world)->allocations; one != NULL; one = one->by_task.next) {
+		struct command_allocation change = {.id = one->id, .event = ALLOCATION_EVENT_REGISTERED};
+		struct command command = {.kind = COMMAND_ALLOCATIONS, .allocations = {&change, 1}};
+		node_propose(world->fixture.node, &command, true);
+	}
+	fill(world);
+	drain(world, ALICE);
+	for (int i = 0; i < 2; i++) {
+		assert_int_equal(pass(world, 12000).fewest, 2);
+		end_batch_task_on(world, BOB);
+	}
+	pass(world, 2000);
+	assert_int_equal(running(world, 1), 2);
+	assert_int_equal(web(world)->allocations->node, BOB);
+}
+
+static void what_a_service_needs_holds_a_node(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", ""));
+	fill(world);
+	run_job(world, "job migrate { cpu = 30 exec = [\"migrate\"] }\n" WEB("new", "needs = \"migrate\""));
+	for (int i = 0; i < 3; i++)
+		end_batch_task_on(world, ALICE);
+	assert_int_equal(array(world)->live, 7);
+	assert_int_equal(((const struct job *)array(world)->hh.next)->live, 1);
+}
+
+static const struct allocation *of_version(const struct placing_world *world, uint32_t version)
+{
+	const struct allocation *one = web(world)->allocations;
+	while (one->definition->version != version)
+		one = allocation_next(one);
+	return one;
+}
+
+static void pause_with_canary(struct placing_world *world)
+{
+	serve_on_two_nodes(world, WEB("old", "memory = 300M" QUICK("")));
+	run_job(world, WEB("new", "memory = 300M" QUICK(", canary: 1")));
+	pass(world, 3000);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_PAUSED);
+}
+
+static void crash_old_task(struct placing_world *world)
+{
+	world->exit_code = 1;
+	report(world, of_version(world, 1), TASK_ENDED);
+	node_fixture_settle(&world->fixture);
+}
+
+static void an_old_task_that_crashes_beside_its_canary_returns(void **state)
+{
+	struct placing_world *world = *state;
+	pause_with_canary(world);
+	fill(world);
+	for (int i = 0; i < 2; i++) {
+		crash_old_task(world);
+		pass(world, 500);
+		assert_int_equal(running(world, 1), 0);
+		elect_again(world);
+		pass(world, 4000);
+		assert_int_equal(running(world, 1), 1);
+		assert_int_equal(running(world, 2), 1);
+	}
+	struct command promote = {.kind = COMMAND_ROLLOUT,
+	                          .rollout = {.job = web(world)->id, .action = ROLLOUT_PROMOTE}};
+	node_propose(world->fixture.node, &promote, true);
+	pass(world, 3000);
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_COMPLETED);
+	assert_int_equal(web(world)->live, 1);
+}
+
+static void a_drain_moves_the_old_task_beside_a_canary(void **state)
+{
+	struct placing_world *world = *state;
+	pause_with_canary(world);
+	uint64_t drained = of_version(world, 1)->node;
+	assert_int_not_equal(of_version(world, 2)->node, drained);
+	fill(world);
+	drain(world, drained);
+	for (int i = 0; i < 3; i++) {
+		assert_int_equal(pass(world, 2000).fewest, 2);
+		end_batch_task_on(world, ALICE + BOB - drained);
+	}
+	pass(world, 4000);
+	assert_int_equal(running(world, 1), 1);
+	assert_int_equal(of_version(world, 1)->node, of_version(world, 2)->node);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup_upgraded, placing_world_teardown)
 
 int main(void)
@@ -377,6 +568,15 @@ int main(void)
 		TEST(a_corrected_canary_gets_the_room_of_the_last),
 		TEST(only_canaries_get_the_new_version_when_count_rises),
 		TEST(an_old_task_that_crashes_beside_a_starting_canary_stays_old),
+		TEST(replicas_that_crash_together_each_keep_their_room),
+		TEST(another_service_does_not_take_the_room_on_an_idle_cluster),
+		TEST(a_group_stops_only_when_all_its_successors_have_room),
+		TEST(a_group_that_grows_waits_for_that_room_too),
+		TEST(a_group_that_only_gets_more_tasks_waits_too),
+		TEST(the_room_of_a_group_survives_its_drain),
+		TEST(what_a_service_needs_holds_a_node),
+		TEST(an_old_task_that_crashes_beside_its_canary_returns),
+		TEST(a_drain_moves_the_old_task_beside_a_canary),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,13 @@ int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task,
 	return STATEMENT_NUMBER(catalog, STATEMENT_TASK_LAST_NODE, ret_node, sql_number(job), sql_number(task));
 }
 
+int catalog_task_partner_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t allocation, msec placed_ms,
+                              uint64_t *ret_node)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_TASK_PARTNER_NODE, ret_node, sql_number(job), sql_number(task),
+	                        sql_number(allocation), sql_number(placed_ms));
+}
+
 int catalog_task_crashes_since(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t version, msec since,
                                msec stable)
 {

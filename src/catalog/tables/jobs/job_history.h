@@ -6,6 +6,9 @@
 
 /* The node of the task's newest allocation; 0 if there is none. */
 int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t *ret_node);
+/* Finds the node of the task's latest ended allocation that has overlapped with this one. ERR_NOT_FOUND: none has. */
+int catalog_task_partner_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t allocation, msec placed_ms,
+                              uint64_t *ret_node);
 /* Whether this version of the task crashed at or before `since`, and every later attempt has crashed within `stable`.
  * Returns 1, 0 or an error. ERR_NOT_FOUND: all attempts that the catalog has are such later crashes. */
 int catalog_task_crashes_since(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t version, msec since,

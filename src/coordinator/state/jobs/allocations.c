@@ -276,7 +276,7 @@ int apply_place(struct machine *machine, const struct command *command)
 
 /* --- what becomes of a task ---------------------------------------------------------------------------------------- */
 
-static msec backoff(const struct job_settings *settings, uint32_t failures)
+msec job_backoff(const struct job_settings *settings, uint32_t failures)
 {
 	msec delay = settings->backoff;
 	for (uint32_t i = 1; i < failures && delay < settings->backoff_max; i++)
@@ -290,6 +290,7 @@ static int task_again(struct machine *machine, struct job *job, const struct all
 		return 0; /* the job was made smaller meanwhile: it counts as never placed */
 	struct job_task *waiting = task_wait(job, ended->task);
 	waiting->attempts = ended->attempt;
+	waiting->last_node = ended->node;
 	waiting->failures = ended->failures;
 	waiting->window_ms = ended->window_ms;
 	waiting->due_ms = delay > 0 ? machine->now + delay : 0;
@@ -397,7 +398,7 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 	if (!again || (newest->group && newest->group_policy == JOB_GROUP_STOP))
 		return job_give_up_task(machine, job, ended->task, failure_text(machine->version, ended, node));
 	int code = newest->group ? group_ends(machine, job, ended->task) : 0;
-	return code == 0 ? task_again(machine, job, ended, backoff(settings, ended->failures)) : code;
+	return code == 0 ? task_again(machine, job, ended, job_backoff(settings, ended->failures)) : code;
 }
 
 static int fail_as_lost(struct machine *machine, const struct allocation *ended, const char *node)
@@ -483,12 +484,14 @@ static void leave_task(struct job *job, struct allocation *ended)
 	struct allocation *replacement = ended->replacement;
 	if (ended->replaces != NULL) {
 		ended->replaces->replacement = NULL;
+		ended->replaces->partner_node = ended->node;
 		return;
 	}
 	HASH_DELETE(by_task, job->allocations, ended);
 	if (replacement == NULL)
 		return;
 	replacement->replaces = NULL;
+	replacement->partner_node = ended->node;
 	HASH_ADD_INORDER(by_task, job->allocations, task, sizeof replacement->task, replacement, by_id);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/workload.h"
 
 #include <assert.h>
@@ -411,6 +412,22 @@ static void node_loaded(void *context, const struct catalog_node *row)
 	use->resources = parse_resources(row->resources);
 }
 
+/* Reads the nodes that a lasting job remembers of its ended allocations. `retention` may have deleted those. */
+static int load_earlier_nodes(struct machine *machine, struct job *job)
+{
+	int code = 0;
+	if (job_kind(job) != JOB_SERVICE && job_kind(job) != JOB_SYSTEM)
+		return 0;
+	for (struct job_task *task = job->waiting; task != NULL && (code == 0 || code == ERR_NOT_FOUND); task = task->hh.next)
+		code = task->attempts > 0 ? catalog_task_last_node(machine->catalog, job->id, task->task, &task->last_node) : 0;
+	struct allocation *one = job_mixes_versions(job) ? job->allocations : NULL;
+	for (; one != NULL && (code == 0 || code == ERR_NOT_FOUND); one = one->by_task.next) {
+		if (job->definition->job->update.canary > 0)
+			code = catalog_task_partner_node(machine->catalog, job->id, one->task, one->id, one->placed_ms, &one->partner_node);
+	}
+	return code == ERR_NOT_FOUND ? 0 : code;
+}
+
 int jobs_load(struct machine *machine, struct error *error)
 {
 	int code = catalog_nodes(machine->catalog, node_loaded, machine);
@@ -426,6 +443,8 @@ int jobs_load(struct machine *machine, struct error *error)
 		code = schedules_load(machine);
 	if (code == 0)
 		code = builds_load(machine);
+	for (struct job *job = machine->jobs; job != NULL && code == 0; job = job->hh.next)
+		code = load_earlier_nodes(machine, job);
 	if (code == ERR_CORRUPT)
 		return error_set(error, code,
 		                 "the jobs and allocations in the catalog are inconsistent; restore from a snapshot");

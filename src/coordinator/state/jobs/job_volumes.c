@@ -37,6 +37,8 @@ int machine_volume_home(const struct machine *machine, const struct definition *
 		ret_home->split = ret_home->split || (ret_home->bound != 0 && strcmp(row.node, ret_home->node) != 0);
 		ret_home->bound |= 1U << i;
 		ret_home->moving |= (uint32_t)(row.move_id != 0) << i;
+		if (row.move_id != 0)
+			snprintf(ret_home->moving_to, sizeof ret_home->moving_to, "%s", row.moving_to);
 		ret_home->created |= (uint32_t)row.created << i;
 		ret_home->versions[i] = row.stamp.versions[0];
 		snprintf(ret_home->node, sizeof ret_home->node, "%s", row.node);

@@ -46,6 +46,7 @@ struct job_task {
 	uint32_t failures; /* of those that count against `retries` */
 	msec window_ms;    /* when the first of them was */
 	msec due_ms;       /* not before */
+	uint64_t last_node; /* Its last attempt ran there. Not stored, so apply must not read it. */
 	UT_hash_handle hh; /* by task, in its job */
 };
 
@@ -73,6 +74,7 @@ struct allocation {
 	msec checked_ms; /* when `healthy` last changed, or when the row was loaded. Not stored, so apply must not read it */
 	struct allocation *replacement; /* the newer allocation of the same task; NULL: none */
 	struct allocation *replaces;    /* the reverse link; an allocation that has it is not in `job->allocations` */
+	uint64_t partner_node; /* The other allocation of its task has ended there, or 0. Not stored, so apply must not read it. */
 	bool dirty;
 	struct allocation *next_dirty;
 	struct node_use *use;
@@ -223,6 +225,7 @@ struct volume_home {
 	uint32_t created;
 	bool split; /* they are on different nodes */
 	uint32_t moving;
+	char moving_to[256];
 	struct volume_version versions[JOB_VOLUMES_MAX];
 };
 /* Fails only if the catalog does. */
@@ -234,6 +237,7 @@ struct allocation *machine_volume_writer(const struct machine *machine, struct s
 struct catalog_volume;
 struct catalog_volume definition_volume(const struct definition *definition, uint32_t index, uint32_t task);
 bool task_has_volume(const struct definition *definition, uint32_t task, const struct catalog_volume *volume);
+msec job_backoff(const struct job_settings *settings, uint32_t failures);
 bool allocation_is_up(const struct allocation *allocation); /* it runs, is wanted, and is healthy if it has a check */
 /* Whether running the same version again is an update. */
 bool job_retries_build(const struct job *job);
@@ -316,6 +320,19 @@ bool job_has_all_canaries(const struct machine *machine, const struct job *job);
 static inline bool job_is_rolling_out(const struct job *job)
 {
 	return job->rollout.state == ROLLOUT_RUNNING;
+}
+
+/* Whether an update with canaries is under way or paused, and has not been promoted. */
+static inline bool job_awaits_promotion(const struct job *job)
+{
+	return job_mixes_versions(job) && job->definition->job->update.canary > 0 && !job->rollout.promoted &&
+	       job->rollout.state != ROLLOUT_FAILED;
+}
+
+/* Returns the other allocation of its task, or NULL. */
+static inline const struct allocation *allocation_partner(const struct allocation *allocation)
+{
+	return allocation->replaces != NULL ? allocation->replaces : allocation->replacement;
 }
 
 /* Iterates from `job->allocations` over all unfinished allocations of a job, including replacements. */

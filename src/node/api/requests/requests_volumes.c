@@ -75,12 +75,22 @@ void request_move_volumes(const struct request *request)
 		request_refuse(request, ERR_INVALID, "the move has an invalid step, id or node, or too many volumes");
 		return;
 	}
+	bool begins = step->logged == JOB_ACTION_BEGIN_MOVE;
+	struct error error;
+	if (begins && !request_catalog_free(request))
+		return;
+	if (begins && move_check_room(request->node, request->payload, body->to, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+		return;
+	}
 	command.job_control = (struct job_control){.action = step->logged,
 	                                           .node_name = slice_of(body->to),
 	                                           .position = body->id,
 	                                           .is_forced = body->force != 0,
 	                                           .text = request->payload};
 	request_propose(request, &command);
+	if (begins)
+		move_note_proposal(request->node, command.stamp);
 }
 
 void request_begin_volume(const struct request *request)
