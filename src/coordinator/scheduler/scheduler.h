@@ -211,11 +211,15 @@ struct scheduler_claim {
 	uint64_t stopping;                   /* This allocation ends first, and its room counts. 0: none does. */
 	bool may_move;                       /* If `node` lacks the room, another node may keep it. */
 	bool awaits_event;                   /* The task cannot have its turn before the claim changes. */
-	bool is_fallback;                    /* This second claim of the task restrains only batch work, and has no turn. */
+	bool is_fallback;                    /* This second claim of the task has no turn. */
+	bool restrains_only_batch;           /* Other lasting work may take the room of this fallback. */
 };
 /* Replaces all claims of the job. Claims that are unchanged keep their nodes. `owner` is as in scheduler_role. */
 void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owner, const struct scheduler_claim *claims,
                         size_t count);
+/* Looks on other nodes for the new claims that have found no room on their own. Call it after scheduler_set_room for all
+ * jobs that have changed, so that no claim takes the room that another task has just left. */
+void scheduler_search_room(struct scheduler *scheduler, uint64_t job);
 /* Whether the job has exactly these claims. */
 bool scheduler_has_room(const struct scheduler *scheduler, uint64_t job, const struct scheduler_claim *claims, size_t count);
 

@@ -192,6 +192,7 @@ void scheduler_node_set(struct scheduler *scheduler, const struct scheduler_node
 	uint32_t slot = node_slot_of(scheduler, facts->id);
 	struct node *node = scheduler->nodes[slot];
 	int64_t cpu = 0, memory = 0;
+	bool was_usable = node_is_usable(node);
 	if (node->known) {
 		cpu = node->cpu;
 		memory = node->memory;
@@ -207,6 +208,8 @@ void scheduler_node_set(struct scheduler *scheduler, const struct scheduler_node
 		evictions_cancel(scheduler, slot);
 	hold_note_node(scheduler, slot);
 	node_gained(scheduler, slot);
+	if (!was_usable && node_is_usable(node))
+		reservations_note_usable(scheduler, slot);
 }
 
 void scheduler_node_remove(struct scheduler *scheduler, uint64_t id)

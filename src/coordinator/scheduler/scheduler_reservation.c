@@ -58,8 +58,11 @@ static void destroy(struct scheduler *scheduler, struct reservation *one)
 void reservation_note_placement(struct scheduler *scheduler, const struct job *job, uint32_t task, bool is_placed)
 {
 	struct reservation *one = find(scheduler, job_public_id(job), task, false);
-	if (one != NULL && one->state != RESERVATION_ENDED && (job->replacement == NULL || one->claim.stopping == 0))
-		set_state(scheduler, one, is_placed ? RESERVATION_PLACED : RESERVATION_KEPT);
+	if (one == NULL || one->state == RESERVATION_ENDED || (job->replacement != NULL && one->claim.stopping != 0))
+		return;
+	set_state(scheduler, one, is_placed ? RESERVATION_PLACED : RESERVATION_KEPT);
+	if (is_placed)
+		node_gained(scheduler, one->node); /* The task may have gone to another node. */
 }
 
 void reservation_give_up(struct scheduler *scheduler, uint64_t job, uint32_t task)
@@ -141,7 +144,7 @@ static void choose_node(const struct scheduler *scheduler, struct reservation *o
 		found = one->node;
 	else if (has_room(scheduler, one, shape, own))
 		found = own;
-	else if (may_move)
+	else if (may_move && one->may_search)
 		found = find_room(scheduler, one, shape);
 	one->has_room = found != NO_SLOT;
 	one->node = one->has_room ? found : own;
@@ -175,7 +178,7 @@ static void reserve(struct scheduler *scheduler, struct reservation *one)
 	if (one->request.cpu == 0 && one->request.memory == 0 && one->request.port_count == 0 &&
 	    one->request.resources.count == 0)
 		return;
-	if (one->claim.is_fallback) {
+	if (one->claim.restrains_only_batch) {
 		one->node = known_slot(scheduler, one->claim.node);
 	} else {
 		struct shape *shape = shape_hold(scheduler, one->claim.settings);
@@ -210,18 +213,88 @@ static void reserve_task(struct scheduler *scheduler, struct reservation *one)
 	count_stopping(scheduler, one);
 }
 
+/* Spreads the room of a group's allocation over the reservations of the group on its node. */
+static void count_for_group(struct scheduler *scheduler, uint32_t slot)
+{
+	struct allocation rest = scheduler->allocations[slot];
+	struct reservation *one;
+	bool has_given_ids = false;
+	LIST_FOREACH (one, &scheduler->nodes[rest.node]->reservations, of_node) {
+		if (one->key.job != scheduler->jobs[rest.job]->id)
+			continue;
+		const struct request before = one->request;
+		const struct allocation amounts = {.cpu = rest.cpu, .memory = rest.memory};
+		bool gets_ids = !has_given_ids && !one->has_ids;
+		one->request = request_after(scheduler, &before, gets_ids ? &rest : &amounts);
+		one->has_ids |= gets_ids;
+		has_given_ids |= gets_ids;
+		rest.cpu -= (uint32_t)(before.cpu - one->request.cpu);
+		rest.memory -= before.memory - one->request.memory;
+	}
+}
+
+/* If one task of a group stops, all of them do. */
+static void count_stopping_group(struct scheduler *scheduler, const struct job_room *room)
+{
+	struct reservation *one;
+	bool stops = false;
+	LIST_FOREACH (one, &room->reservations, of_job) {
+		one->request = request_of(scheduler, &one->claim);
+		one->has_ids = false;
+		stops |= one->claim.stopping != 0;
+	}
+	if (stops)
+		job_each_allocation(scheduler, room->job, count_for_group);
+	LIST_FOREACH (one, &room->reservations, of_job) {
+		if (one->state == RESERVATION_KEPT)
+			node_gained(scheduler, one->node); /* The request may have become smaller. */
+	}
+}
+
 /* Any task of a group can use the room that any other task of it frees, so all of them are reserved together. */
 static void reserve_group(struct scheduler *scheduler, const struct job_room *room)
 {
 	struct reservation *one;
-	LIST_FOREACH (one, &room->reservations, of_job)
+	LIST_FOREACH (one, &room->reservations, of_job) {
+		one->needs_node = true;
 		end(scheduler, one);
+	}
 	job_each_allocation(scheduler, room->job, allocation_set_aside);
 	LIST_FOREACH (one, &room->reservations, of_job)
 		reserve(scheduler, one);
 	job_each_allocation(scheduler, room->job, allocation_put_back);
-	LIST_FOREACH (one, &room->reservations, of_job)
-		count_stopping(scheduler, one);
+	count_stopping_group(scheduler, room);
+}
+
+static void reserve_new(struct scheduler *scheduler, const struct job_room *room)
+{
+	struct reservation *one;
+	if (LIST_FIRST(&room->reservations)->claim.settings->group) {
+		reserve_group(scheduler, room);
+		return;
+	}
+	LIST_FOREACH (one, &room->reservations, of_job) {
+		if (!one->needs_node)
+			continue;
+		end(scheduler, one);
+		reserve_task(scheduler, one);
+	}
+}
+
+void reservations_note_usable(struct scheduler *scheduler, uint32_t slot)
+{
+	const struct job_room *room = LIST_EMPTY(&scheduler->nodes[slot]->reservations) ? NULL
+	                                                                                : scheduler->reservations.jobs;
+	for (; room != NULL; room = room->hh.next) {
+		struct reservation *one;
+		bool any_lacks_room = false;
+		LIST_FOREACH (one, &room->reservations, of_job) {
+			one->needs_node = one->state == RESERVATION_KEPT && one->node == slot && !one->has_room;
+			any_lacks_room |= one->needs_node;
+		}
+		if (any_lacks_room)
+			reserve_new(scheduler, room);
+	}
 }
 
 /* --- applying the claims of a job --- */
@@ -229,7 +302,7 @@ static void reserve_group(struct scheduler *scheduler, const struct job_room *ro
 static bool is_same_room(const struct scheduler_claim *one, const struct scheduler_claim *other)
 {
 	return one->settings == other->settings && one->less == other->less && one->node == other->node &&
-	       one->may_move == other->may_move;
+	       one->may_move == other->may_move && one->restrains_only_batch == other->restrains_only_batch;
 }
 
 static bool is_same_claim(const struct scheduler_claim *one, const struct scheduler_claim *other)
@@ -291,6 +364,7 @@ void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owne
 		one->revision = room->revision;
 		one->owner = owner != 0 ? owner : job;
 		any_is_new |= one->needs_node = take_claim(scheduler, one, &claims[i]);
+		one->may_search = false;
 	}
 	for (one = LIST_FIRST(&room->reservations); one != NULL; one = next) {
 		next = LIST_NEXT(one, of_job);
@@ -300,14 +374,27 @@ void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owne
 	if (count == 0) {
 		HASH_DELETE(hh, scheduler->reservations.jobs, room);
 		mem_free(room);
-	} else if (any_is_new && claims[0].settings->group) {
-		reserve_group(scheduler, room);
 	} else if (any_is_new) {
-		LIST_FOREACH (one, &room->reservations, of_job) {
-			if (one->needs_node)
-				reserve_task(scheduler, one);
-		}
+		reserve_new(scheduler, room);
+	} else if (claims[0].settings->group) {
+		count_stopping_group(scheduler, room);
 	}
+}
+
+void scheduler_search_room(struct scheduler *scheduler, uint64_t job)
+{
+	const struct job_room *room = job_room_find(scheduler, job);
+	struct reservation *one;
+	bool any_lacks_room = false;
+	if (room == NULL)
+		return;
+	LIST_FOREACH (one, &room->reservations, of_job) {
+		one->needs_node = one->needs_node && !one->has_room && one->claim.may_move;
+		one->may_search = true;
+		any_lacks_room |= one->needs_node;
+	}
+	if (any_lacks_room)
+		reserve_new(scheduler, room);
 }
 
 bool scheduler_has_room(const struct scheduler *scheduler, uint64_t job, const struct scheduler_claim *claims,

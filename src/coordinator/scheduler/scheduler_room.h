@@ -68,7 +68,9 @@ struct reservation {
 	uint32_t node;
 	uint32_t priority;
 	bool has_room; /* The node had the room when it was chosen. Only then does lasting work respect it. */
+	bool has_ids;  /* The ports and counted resources of a stopping task of its group count for it. */
 	bool needs_node;
+	bool may_search; /* All other claims have had their own nodes, so this one may look at every node. */
 	uint64_t revision;
 	struct request request;
 	LIST_ENTRY(reservation) of_node, of_job;
@@ -87,6 +89,8 @@ bool reservations_expire(struct scheduler *scheduler); /* Returns whether any ha
 void reservation_note_placement(struct scheduler *scheduler, const struct job *job, uint32_t task, bool is_placed);
 void reservation_give_up(struct scheduler *scheduler, uint64_t job,
                          uint32_t task); /* Its replacement has had its turn. */
+/* The reservations that were made on the node while it could not be used may have their room now. */
+void reservations_note_usable(struct scheduler *scheduler, uint32_t slot);
 void reservations_leave_node(struct scheduler *scheduler, uint32_t slot);
 void reservations_finish(struct scheduler *scheduler);
 

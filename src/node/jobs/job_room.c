@@ -147,8 +147,8 @@ static bool needs_more(const struct job_settings *settings, const struct job_set
 static void add_fallback(const struct derivation *derivation, uint32_t task, uint64_t node,
                          const struct job_settings *settings, const struct job_settings *less)
 {
-	add(derivation,
-	    (struct scheduler_claim){task, .settings = settings, .less = less, .node = node, .is_fallback = true});
+	add(derivation, (struct scheduler_claim){task, .settings = settings, .less = less, .node = node,
+	                                         .is_fallback = true, .restrains_only_batch = true});
 }
 
 static void claim_way_back(const struct derivation *derivation, uint32_t task, uint64_t node,
@@ -187,8 +187,11 @@ static void claim_next_attempt(const struct derivation *derivation, struct sched
 		claim.node = node_named(machine, moves ? home.moving_to : home.node);
 	add(derivation, claim);
 	if (moves)
-		add_fallback(derivation, claim.task, node_named(machine, home.node), next->job,
-		             claim.stopping != 0 ? has->job : NULL);
+		add(derivation, (struct scheduler_claim){.task = claim.task,
+		                                         .settings = next->job,
+		                                         .less = claim.stopping != 0 ? has->job : NULL,
+		                                         .node = node_named(machine, home.node),
+		                                         .is_fallback = true});
 	else if (!next->job->group)
 		claim_way_back(derivation, claim.task, last_node, has);
 }

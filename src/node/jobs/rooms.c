@@ -10,6 +10,7 @@
 struct rooms_state {
 	struct ids marked;
 	struct table is_marked;
+	uint64_t version;         /* The claims were derived for this version of the state machine. */
 	struct job_claims claims; /* The memory is used again for each job. */
 };
 
@@ -30,6 +31,16 @@ void rooms_mark_volumes(struct node *node)
 		if (job_next_definition(node, job)->job->volume_count > 0)
 			rooms_mark(node->placing, job->id);
 	}
+}
+
+static void note_version(struct node *node)
+{
+	struct rooms_state *state = state_of(node->placing);
+	if (state->version == machine_version(node->machine))
+		return;
+	state->version = machine_version(node->machine);
+	for (const struct job *job = machine_jobs_named(node->machine); job != NULL; job = job->by_name.next)
+		rooms_mark(node->placing, job->id);
 }
 
 /* Returns the worker job whose build the job is, or 0. */
@@ -59,6 +70,7 @@ void rooms_settle(struct node *node)
 {
 	struct rooms_state *state = state_of(node->placing);
 	assert(node->placing->leading);
+	note_version(node);
 	for (size_t i = 0, count = state->marked.count; i < state->marked.count; i++) {
 		uint64_t id = state->marked.list[i], owner = derive(node, id, true, &state->claims);
 		if (i + 1 < count && any_may_move_away(&state->claims)) {
@@ -68,6 +80,8 @@ void rooms_settle(struct node *node)
 		scheduler_set_room(node->placing->scheduler, id, owner, state->claims.all, state->claims.count);
 		table_remove(&state->is_marked, id);
 	}
+	for (size_t i = 0; i < state->marked.count; i++)
+		scheduler_search_room(node->placing->scheduler, state->marked.list[i]);
 	state->marked.count = 0;
 	assert(state->is_marked.count == 0);
 }

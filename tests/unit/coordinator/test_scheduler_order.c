@@ -417,6 +417,28 @@ static void a_reservation_lasts_until_the_turn_of_its_task(void **state)
 	assert_int_equal(next(fixture), 1);
 }
 
+static void a_task_that_starts_elsewhere_frees_its_reservation(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *service = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1);
+	service->cpu = 3000;
+	node_add(fixture, 1);
+	add(fixture, 2, batch(fixture, 1), 0, 0);
+	assert_int_equal(next(fixture), 2);
+	scheduler_set_room(fixture->scheduler, 1, 0,
+	                   &(struct scheduler_claim){.settings = service, .node = 1, .awaits_event = true}, 1);
+	node_add(fixture, 2);
+	struct job_settings *tied = batch(fixture, 3);
+	struct slice first = SLICE("n1");
+	tied->nodes = &first;
+	tied->node_count = 1;
+	add(fixture, 3, tied, 0, 0);
+	assert_int_equal(next(fixture), 0);
+	add(fixture, 1, service, 0, 0);
+	assert_int_equal(next(fixture), 1);
+	assert_int_equal(next(fixture), 3);
+}
+
 static void a_service_takes_over_a_hold(void **state)
 {
 	struct fixture *fixture = *state;
@@ -490,6 +512,7 @@ int main(void)
 		TEST(other_resources_do_not_overtake),
 		TEST(a_service_holds_at_once_against_jobs),
 		TEST(a_reservation_lasts_until_the_turn_of_its_task),
+		TEST(a_task_that_starts_elsewhere_frees_its_reservation),
 		TEST(a_service_takes_over_a_hold),
 		TEST(what_the_request_does_not_need_is_used),
 		TEST(work_that_ends_in_time_may_start),

@@ -542,6 +542,86 @@ static void a_drain_moves_the_old_task_beside_a_canary(void **state)
 	assert_int_equal(of_version(world, 1)->node, of_version(world, 2)->node);
 }
 
+static void a_task_of_a_drained_node_does_not_take_the_room_of_another(void **state)
+{
+	struct placing_world *world = *state;
+	serve_on_two_nodes(world, WEB("old", "count = 2 cpu = 60 backoff = 3s" QUICK("")));
+	const struct allocation *first = web(world)->allocations, *second = first->by_task.next;
+	uint32_t owner = first->task;
+	drain(world, second->node);
+	pass(world, 500);
+	world->exit_code = 1;
+	report(world, first, TASK_ENDED);
+	report(world, second, TASK_ENDED);
+	pass(world, 4000);
+	assert_int_equal(web(world)->live, 1);
+	assert_int_equal(web(world)->allocations->task, owner);
+}
+
+static void a_task_keeps_its_room_on_a_node_that_reaches_a_new_leader_late(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 60 backoff = 3s" QUICK("")));
+	run_job(world, "job other { type = service cpu = 60 exec = [\"other\"] }");
+	end(world, web(world), 1);
+	node_peer_down(world->fixture.node, ALICE);
+	elect_again(world);
+	node_peer_up(world->fixture.node, ALICE);
+	pass(world, 4000);
+	assert_int_equal(running(world, 1), 1);
+}
+
+static void a_group_does_not_reserve_again_what_its_stopping_tasks_have(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 40 backoff = 1s" QUICK("")));
+	run_job(world, "job grid { type = service count = 1 cpu = 60 group = restart exec = [\"old\"] }");
+	pass(world, 500);
+	run_job(world, "job grid { type = service count = 2 cpu = 30 group = restart exec = [\"new\"] }");
+	node_fixture_pass(&world->fixture, 500);
+	assert_true(machine_job(world->fixture.node->machine, world->job)->allocations->stopping);
+	end(world, web(world), 1);
+	node_fixture_pass(&world->fixture, 2000);
+	assert_int_equal(web(world)->live, 1);
+}
+
+static void move_volume(struct placing_world *world, enum job_action action)
+{
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	command.job_control = (struct job_control){
+		.action = action,
+		.node_name = SLICE("bob"),
+		.position = 1,
+		.text = SLICE("[{\"job\":\"web\",\"name\":\"data\",\"task\":0,\"node\":\"alice\",\"stamp\":\"\"}]")};
+	node_propose(world->fixture.node, &command, true);
+	pass(world, 2000);
+}
+
+static void another_service_does_not_take_the_room_that_a_cancelled_move_needs(void **state)
+{
+	struct placing_world *world = *state;
+	serve(world, WEB("old", "cpu = 60 volumes = {data: \"data\"}" QUICK("")));
+	node_comes(world, BOB, "bob", "{}");
+	move_volume(world, JOB_ACTION_BEGIN_MOVE);
+	assert_int_equal(web(world)->live, 0);
+	run_job(world, "job other { type = service cpu = 60 exec = [\"other\"] }");
+	move_volume(world, JOB_ACTION_CANCEL_MOVE);
+	assert_int_equal(running(world, 1), 1);
+}
+
+static void an_upgrade_derives_the_room_again(void **state)
+{
+	struct placing_world *world = *state;
+	replica_raise_version(world->fixture.node, FEATURE_TASK_VERSIONS - 1);
+	pause_with_canary(world);
+	crash_old_task(world);
+	pass(world, 250);
+	replica_raise_version(world->fixture.node, MACHINE_VERSION);
+	run_job(world, "job other { exec = [\"work\"] }");
+	assert_int_equal(machine_version(world->fixture.node->machine), MACHINE_VERSION);
+	assert_true(rooms_are_derived(world->fixture.node, web(world)->id));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup_upgraded, placing_world_teardown)
 
 int main(void)
@@ -577,6 +657,12 @@ int main(void)
 		TEST(what_a_service_needs_holds_a_node),
 		TEST(an_old_task_that_crashes_beside_its_canary_returns),
 		TEST(a_drain_moves_the_old_task_beside_a_canary),
+		TEST(a_task_of_a_drained_node_does_not_take_the_room_of_another),
+		TEST(a_task_keeps_its_room_on_a_node_that_reaches_a_new_leader_late),
+		TEST(a_group_does_not_reserve_again_what_its_stopping_tasks_have),
+		TEST(another_service_does_not_take_the_room_that_a_cancelled_move_needs),
+		cmocka_unit_test_setup_teardown(an_upgrade_derives_the_room_again, placing_world_setup,
+	                                        placing_world_teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
