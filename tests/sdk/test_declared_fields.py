@@ -14,6 +14,8 @@ import logging
 import os
 import pickle
 import random
+import subprocess
+import sys
 import uuid
 from typing import Any, Dict, List, NamedTuple, Optional
 
@@ -368,6 +370,14 @@ def test_a_row_without_its_type_keeps_its_list_when_it_is_copied_and_passed_on(s
     with pytest.raises(TypeError, match="lacks the field cents"):
         received([plain], List[Price])
     assert b"unreadable" not in encode(to_checked_json({**plain, "cents": 5}, Any, "the row"))
+
+
+def test_a_child_process_sees_the_marks_of_its_input():
+    received_here = parse_json('{"id":7,"$unreadable": \t ["cents"]}')
+    script = "import pickle, sys; from clusterd import marks; print(marks.without_marks(pickle.load(sys.stdin.buffer)))"
+    child = subprocess.run([sys.executable, "-c", script], input=pickle.dumps(received_here), capture_output=True,
+                           env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}, check=True)
+    assert child.stdout == b"{'id': 7}\n"
 
 
 def test_a_workflow_without_annotations_passes_the_list_on():

@@ -30,8 +30,9 @@ _STRING = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*)(?:"( \t )?(:)( \t )?|"?)')
 class Marked(str):
     exists = False  # Until the first one is made, no data needs to be searched.
 
-    def __init__(self, _: str) -> None:
+    def __new__(cls, name: str) -> Marked:  # Unpickling, as in a child process, does not call __init__.
         Marked.exists = True
+        return super().__new__(cls, name)
 
 
 class Unset(Marked):
