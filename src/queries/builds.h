@@ -104,12 +104,61 @@
 	" UNION ALL SELECT 4, build, printf('%d unfinished instance%s not begun, and will move from build %d if possible'," \
 	"  unbegun, iif(unbegun = 1, ' has', 's have'), build) FROM behind WHERE unbegun > 0" \
 	" UNION ALL SELECT 6, name, printf('warning: the `limit_by` of %s has changed, so its rate is counted afresh', name)" \
-	"  FROM (" BUILD_RATES "), json_each(?2, '$.rates') WHERE key = name AND value <> limit_by" \
-	" UNION ALL SELECT 5, key, printf('warning: it takes over %s from the stopped job %s, whose unfinished instances" \
-	" may now move to this code', key, job) FROM (SELECT DISTINCT new.key, b.job" \
-	"  FROM new, build AS b, json_each(b.declaration, '$.workflows') AS w" \
-	"  WHERE new.key NOT IN (SELECT key FROM old) AND b.job <> ?1 AND json_extract(w.value, '$.name') = new.key" \
-	"  AND EXISTS (SELECT 1 FROM pi_instance WHERE finished_ms IS NULL AND process = new.key))) ORDER BY rank, key)"
+	"  FROM (" BUILD_RATES "), json_each(?2, '$.rates') WHERE key = name AND value <> limit_by) ORDER BY rank, key)"
+
+/* Joins `d`, the steps, workflows and tasks that the build `b` declares. */
+#define DECLARED_BY_BUILD \
+	"json_each(b.declaration) AS list," \
+	" json_each(iif(list.key IN ('steps', 'workflows', 'tasks') AND list.type = 'array', list.value, '[]')) AS d"
+#define WORKER_NOT_STOPPED(name) \
+	"EXISTS (SELECT 1 FROM job WHERE finished_ms IS NULL AND name = " name " AND type = 'worker'" \
+	"  AND state <> 'stopping')"
+
+/* A JSON array with an object for each name whose last owner is a stopped worker job. `waiting` has the ids of up to 11
+ * instances that wait for the name. `in_project` says whether a project still has the job. */
+#define FREE_NAMES_WITH(waiting, in_project) \
+	"WITH owner AS MATERIALIZED (SELECT d.value ->> '$.name' AS name, b.job, max(b.promoted)" \
+	"  FROM build AS b, " DECLARED_BY_BUILD " WHERE b.state IN ('current', 'old')" \
+	"  AND EXISTS (SELECT 1 FROM build AS s WHERE s.state = 'current' AND NOT " WORKER_NOT_STOPPED("s.job") ")" \
+	"  GROUP BY 1 HAVING sum(" WORKER_NOT_STOPPED("b.job") ") = 0)" \
+	" SELECT json_group_array(json_object('name', name, 'job', job, 'in_project', " in_project "," \
+	"  'waiting', json((SELECT json_group_array(id) FROM (" waiting " LIMIT 11))))) FROM owner"
+#define FREE_NAMES \
+	FREE_NAMES_WITH("SELECT id FROM pi_instance INDEXED BY pi_instance_open WHERE finished_ms IS NULL" \
+	                " AND process || ' ' || version || ' ' || ifnull(worker_job, '') BETWEEN owner.name || ' '" \
+	                " AND owner.name || '!' UNION ALL SELECT e.instance FROM call_queue AS q" \
+	                " CROSS JOIN call_entry AS e ON e.queue = q.id WHERE q.process = owner.name", \
+	                "EXISTS (SELECT 1 FROM project_service WHERE job_name = owner.job AND target > 0)")
+#define FREE_NAMES_OF_0_6 \
+	FREE_NAMES_WITH("SELECT id FROM pi_instance WHERE finished_ms IS NULL AND process = owner.name", "0")
+
+/* ?1 is an earlier result of FREE_NAMES, and ?2 is a JSON array with the `name` or `job` of each job that has been
+ * started since. For each of these and each stopped job, a row has: the two jobs, whether the names have passed
+ * already, the names, ten of the instances, and whether there are more. A build that has not declared yet might take
+ * any name. Such a row is limited to the names that instances wait for, or that a project still has. */
+#define TAKEN_NAMES \
+	"WITH started AS MATERIALIZED (SELECT coalesce(value ->> '$.job', value ->> '$.name') AS job," \
+	"  value ->> '$.type' AS type FROM json_each(?2))," \
+	" free AS MATERIALIZED (SELECT value ->> '$.name' AS name, value ->> '$.job' AS owner," \
+	"  value -> '$.waiting' AS waiting, value ->> '$.in_project' AS in_project FROM json_each(?1))," \
+	" newest AS MATERIALIZED (SELECT s.job, b.state, b.declaration FROM started AS s" \
+	"  LEFT JOIN build AS b ON b.job = s.job AND b.build = (SELECT max(version) FROM process WHERE name = s.job)" \
+	"  WHERE s.type = 'worker' OR b.job IS NOT NULL)," \
+	" taken AS MATERIALIZED (SELECT job, owner, name, waiting, max(has_passed) AS has_passed FROM" \
+	"  (SELECT b.job, free.*, 1 AS has_passed FROM build AS b, " DECLARED_BY_BUILD ", free" \
+	"   WHERE b.state = 'current' AND b.job IN (SELECT job FROM started) AND " WORKER_NOT_STOPPED("b.job") \
+	"   AND free.name = d.value ->> '$.name'" \
+	"  UNION ALL SELECT b.job, free.*, 0 FROM newest AS b, free" \
+	"   WHERE coalesce(b.state, '') NOT IN ('current', 'old', 'released')" \
+	"   AND iif(b.declaration IS NULL, waiting <> '[]' OR in_project," \
+	"    free.name IN (SELECT d.value ->> '$.name' FROM " DECLARED_BY_BUILD ")))" \
+	"  WHERE job <> owner GROUP BY job, name ORDER BY job, name)," \
+	" instance AS MATERIALIZED (SELECT DISTINCT job, owner, has_passed, w.value AS id" \
+	"  FROM taken, json_each(waiting) AS w)" \
+	" SELECT job, owner, has_passed, group_concat(name, ', ')," \
+	"  (SELECT group_concat(id, ', ') FROM (SELECT id" INSTANCES_OF_TAKEN " ORDER BY id LIMIT 10))," \
+	"  (SELECT count(*) > 10" INSTANCES_OF_TAKEN ") FROM taken AS t GROUP BY job, owner, has_passed"
+#define INSTANCES_OF_TAKEN " FROM instance AS i WHERE (i.job, i.owner, i.has_passed) = (t.job, t.owner, t.has_passed)"
 
 /* First the allocation, with its node, whose output best explains the failure of build ?2 of the job named ?1. */
 #define BUILD_FAILED_TASK \

@@ -116,6 +116,40 @@ class Deployments(NodeTest):
         done = self.deploy("latter", waiting("taken"))
         self.assertIn("warning: it takes over Taken from the stopped job former", done.stderr)
 
+    def worker_file(self, job: str, code: str) -> str:
+        self.addCleanup(self.node.ctl, "job", "stop", job)
+        settings = f'files = ["w.py"]  exec = ["{sys.executable}", "-B", "w.py"]  env = {{PYTHONPATH: "{SDK}"}}'
+        write(self.root / job, {"w.py": START + code + "worker.run()\n",
+                                "w.flow": f"job {job} {{ type = worker  {settings} }}"})
+        return str(self.root / job / "w.flow")
+
+    def test_apply_and_job_run_warn_of_the_names_and_instances_that_they_take(self) -> None:
+        code = "@worker.task\ndef receipt() -> int:\n    return 1\n"
+        done = self.node.ctl("apply", "--project", "production", self.worker_file("production", code))
+        self.assertEqual((done.returncode, "takes over" in done.stderr), (0, False), done.stderr)
+        self.stop("production")
+        instance = self.node.post("/v1/workflows/Receipt/start")["id"]
+        taken = "takes over Receipt from the stopped job production, whose unfinished instances may"
+        advance = f"warning: if its code has these names, it {taken} then move to this code: {instance}\n"
+        self.assertIn("other: " + advance, self.node.ctl("job", "run", self.worker_file("other", waiting("x"))).stderr)
+        done = self.node.ctl("apply", "--project", "early", "--no-wait", self.worker_file("early", waiting("y")))
+        self.assertIn("early: " + advance, done.stderr)
+        done = self.node.ctl("apply", "--project", "unrelated", self.worker_file("unrelated", waiting("z")))
+        self.assertEqual((done.returncode, "takes over" in done.stderr), (0, False), done.stderr)
+        done = self.node.ctl("apply", "--project", "staging", self.worker_file("staging", code))
+        self.assertIn(f"staging: warning: it {taken} now move to this code: {instance}\n", done.stderr)
+        self.assertEqual(self.node.ctl("workflow", "wait", str(instance)).stdout, "1\n")
+        self.stop("staging")
+        self.assertIn("it takes over Receipt from the stopped job staging\n", self.deploy("third", code).stderr)
+
+    def test_taking_over_a_step_names_the_instances_that_call_it(self) -> None:
+        code = "@worker.step\ndef post() -> int:\n    return 1\n"
+        self.changes("sender", code)
+        self.stop("sender")
+        self.node.post("/v1/definitions", "workflow Mailing() -> Number { Post() }")
+        ids = ", ".join([str(self.node.post("/v1/workflows/Mailing/start")["id"]) for _ in range(11)][:10])
+        self.assertRegex(self.deploy("successor", code).stderr, f"takes over Post from .*: {ids} and more\n")
+
     def test_the_build_of_a_stopped_job_must_start_again(self) -> None:
         moved = self.root / "moved"
         code = f"assert not os.path.exists('{moved}'), 'the database has moved'\n" + waiting("again")

@@ -85,6 +85,7 @@ void translate_type(struct service *service)
 		service->count = 1;
 	}
 	service->job->batch = is(service->type, "batch");
+	service->job->is_worker = is(service->type, "worker");
 	service->is_placed = is(service->type, "system") || value_peek(service->extension, "nodes")->kind != JSON_NULL;
 	/* x-clusterd replaces this, with a value that is checked. */
 	setting_set(service, "type", "%s", declared[0] == '\0' || service->one_off != NULL ? service->type : "service");

@@ -161,6 +161,7 @@ struct compose_job {
 	bool restarts_on_change;      /* of those secrets */
 	bool is_awaited;              /* another service needs it to be healthy, or to complete */
 	bool batch;
+	bool is_worker;
 	bool has_fixed_port;
 	bool has_new_keys; /* the text differs from the one that release 0.4 gave */
 };

@@ -223,7 +223,14 @@ END
 }
 kind=worker
 has "a worker fails" "$(compose up)" "worker: the update has failed"
-has "and is tried again, too" "$(compose up --no-wait)" "worker: updating"
+printf '%s\n' 'import clusterd' 'worker = clusterd.Worker()' '@worker.task' 'def mail() -> None: pass' 'worker.run()' >"$work/w.py"
+echo "job old { type = worker  exec = [\"$(command -v python3)\", \"-B\", \"$work/w.py\"]
+	env = {PYTHONPATH: \"$compose_here/../../../sdk/python\"} }" >"$work/old.flow"
+"$CLUSTERCTL" apply --project old "$work/old.flow" >"$work/up" 2>&1 || fail "$(cat "$work/up")"
+"$CLUSTERCTL" job stop old
+said=$(compose up --no-wait)
+has "and is tried again, too" "$said" "worker: updating"
+has "it may take the names of a stopped worker" "$said" "takes over Mail from the stopped job old"
 echo '{"name": "small", "services": {"crash": {"image": "box", "command": ["sh", "-c", "until [ -e /tmp/end ]; do sleep 0.05; done; exit 3"],
  "deploy": {"restart_policy": {"delay": "10m"}}}}}' >"$work/project.json"
 "$CLUSTERCTL" compose --json "$work/project.json" up 2>/dev/null

@@ -3,10 +3,12 @@
 #include "storage.h"
 
 #include "ask.h"
+#include "jobs/takeovers.h"
 #include "parts.h"
 #include "projects/plan.h"
 #include "workflows/registration.h"
 
+#include "base/json_writer.h"
 #include "catalog/tables/jobs/projects.h"
 #include "client/client.h"
 #include "queries/cluster.h"
@@ -304,6 +306,28 @@ static void delete_old_variables(struct compose *compose)
 		try_ask(compose->context, REQUEST(delete_secret, DeleteSecret, .name = unconst(names.all[i])), NULL);
 }
 
+/* The response does not have the types of the services, and a new worker job may not have been started yet. */
+static struct slice list_workers(struct compose *compose, struct slice response)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_array(&json, NULL);
+	JSON_EACH (item, json_get(response, "services")) {
+		const char *service = json_keep(&compose->arena, json_get(item, "service"));
+		const struct compose_job *job = compose_job_of(&compose->project, service);
+		if (job == NULL || !job->is_worker || json_is(json_get(item, "change"), "stopped"))
+			continue;
+		json_begin_object(&json, NULL);
+		json_write_string(&json, "job", job->name);
+		json_write_string(&json, "type", "worker");
+		json_end_object(&json);
+	}
+	json_end_array(&json);
+	struct slice kept = slice_of(arena_string(&compose->arena, buffer_slice(&text)));
+	buffer_finish(&text);
+	return kept;
+}
+
 int compose_apply(struct compose *compose, bool waits)
 {
 	struct buffer json = BUFFER_EMPTY;
@@ -312,6 +336,7 @@ int compose_apply(struct compose *compose, bool waits)
 		code = compose_prepare_storage(compose);
 	if (code != EXIT_DONE || compose->selected.count == 0)
 		return code;
+	const char *free_names = compose->dry_run ? "[]" : takeovers_read_free_names(compose->context);
 	while ((code = send_project(compose, &json)) == SEND_AGAIN &&
 	       (code = compose_retranslate(compose)) == EXIT_DONE && (code = compose_stage(compose, NULL)) == EXIT_DONE)
 		continue;
@@ -321,6 +346,7 @@ int compose_apply(struct compose *compose, bool waits)
 		code = compose_print_plan(compose, buffer_slice(&json));
 	} else if (code == EXIT_DONE) {
 		code = compose_show(compose, buffer_slice(&json), waits);
+		takeovers_warn(compose->context, free_names, list_workers(compose, buffer_slice(&json)));
 		delete_old_variables(compose);
 		if (waits && compose_report_storage(compose, code != EXIT_DONE) != EXIT_DONE)
 			code = EXIT_FAILED;

@@ -7,6 +7,7 @@
 #include "steps_token.h"
 
 #include "interrupt.h"
+#include "jobs/takeovers.h"
 #include "jobs/job_query.h"
 #include "jobs/waiter.h"
 #include "projects/plan.h"
@@ -210,6 +211,7 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	if (code == EXIT_DONE && flag_given(arguments, "--token-env"))
 		code = steps_token_provide(context, name, flag_value(arguments, "--workflows"), !check, &creates_token);
 	const char *before = code == EXIT_DONE && !check ? outcome_read_workflows(context, name) : "";
+	const char *free_names = code == EXIT_DONE && !check ? takeovers_read_free_names(context) : "[]";
 	if (code == EXIT_DONE && register_project(context, SOURCE_PATH, text, files,
 	                                          check ? REGISTRATION_CHECK_BUILD : REGISTRATION_RUN, &json) != 0)
 		code = report(context);
@@ -219,6 +221,7 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 		print_warnings(buffer_slice(&json));
 		struct slice job = json_at(json_get(buffer_slice(&json), "jobs"), 0);
 		code = check ? follow_check(context, name, job) : follow_build(context, name, job, before);
+		takeovers_warn(context, free_names, json_get(buffer_slice(&json), "jobs"));
 	}
 	if (code == EXIT_DONE && !check)
 		remember_options(context, name, PASSING_OPTIONS);

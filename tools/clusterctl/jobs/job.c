@@ -1,4 +1,5 @@
 #include "ask.h"
+#include "takeovers.h"
 #include "files.h"
 #include "safe_streams.h"
 #include "memory_limits.h"
@@ -109,6 +110,7 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
+	const char *free_names = takeovers_read_free_names(context);
 	if (register_files(context, arguments->values, arguments->value_count, REGISTRATION_RUN, &json) != 0) {
 		buffer_finish(&json);
 		code = report(context);
@@ -118,6 +120,7 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 	}
 	print_warnings(buffer_slice(&json));
 	if (json_member(buffer_slice(&json), SLICE("jobs"), &rows)) {
+		takeovers_warn(context, free_names, rows);
 		if (context->form != OUTPUT_TABLE)
 			output_array(context->form, rows, stdout);
 		JSON_EACH (row, rows) {

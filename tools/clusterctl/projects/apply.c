@@ -2,6 +2,7 @@
 #include "commands_projects.h"
 
 #include "compose/compose.h"
+#include "jobs/takeovers.h"
 #include "pack/exclude.h"
 #include "plan.h"
 #include "workflows/registration.h"
@@ -173,11 +174,14 @@ static int send_change(struct context *context, Clusterd__Wire__ProjectChange *c
 	code = code != EXIT_DONE ? code : check_options(context, change);
 	if (code == EXIT_DONE && !flag_number(context->arguments, "--expected", &change->expected))
 		code = EXIT_USAGE;
+	const char *free_names = code == EXIT_DONE && !change->dry_run ? takeovers_read_free_names(context) : "[]";
 	if (code == EXIT_DONE && register_applied(context, sources.paths.all, sources.paths.count, change, &json) != 0)
 		code = report(context);
 	code = code == EXIT_DONE ? show(context, change, buffer_slice(&json))
 	       : change->dry_run ? plan_exit(code)
 	                         : code;
+	if (json.size != 0)
+		takeovers_warn(context, free_names, json_get(json_get(buffer_slice(&json), "plan"), "jobs"));
 	buffer_finish(&json);
 	name_map_finish(&sources.seen);
 	return code;
