@@ -519,7 +519,12 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  name TEXT NOT NULL, version INTEGER NOT NULL, PRIMARY KEY (name, version)"
 	") STRICT, WITHOUT ROWID;"
 	SCHEMA_11_WORKLOAD
-	SCHEMA_11_EVENTS
+	SCHEMA_11_EVENTS,
+
+	/* 12. This changes only a view: a step has waited since it last became ready. */
+	"DROP VIEW workload;"
+	WORKLOAD_VIEW("coalesce((SELECT nullif(ready_ms, 0) FROM call_entry"
+	              " WHERE instance = c.instance AND ref = c.ref), c.called_ms)")
 };
 
 const char *schema_migration(int version)

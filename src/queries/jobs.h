@@ -30,10 +30,14 @@
 #define JOB_AND_BUILDS \
 	"(SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER) AND type = 'build')"
 
-/* The job whose logs the job `id` means: the last run of a periodic job, the build of a worker job's version, or itself. */
+/* The job whose logs the job `id` means: the last run of a periodic job that has logs, the build of a worker job's
+ * version, or itself. */
 #define RUN_OF(id) \
 	"coalesce((SELECT c.id FROM job AS c JOIN job AS p ON p.id = c.parent WHERE p.id = " id \
-	" ORDER BY c.type = 'build' AND c.version = p.version DESC, c.id DESC LIMIT 1), " id ")"
+	" ORDER BY c.type = 'build' AND c.version = p.version DESC," \
+	" p.type = 'periodic' AND EXISTS (SELECT 1 FROM allocation WHERE job = c.id" \
+	"  AND (finished_ms IS NULL OR started_ms IS NOT NULL OR exit_code >= 0 OR exit_signal > 0)) DESC," \
+	" c.id DESC LIMIT 1), " id ")"
 
 /* For log_merge.c: the allocations of all jobs with a name or id in the JSON array ?1, or of those services of the project
  * ?2, with their runs and builds. If ?3 is not empty, only the unfinished ones and the newest attempts. Their ids are
@@ -42,16 +46,25 @@
  * 0, when the first of these jobs was submitted (0 if one has expired), a name that nothing has, and the setting `retention`.
  * With ?3, that time considers only the newest jobs that lack an allocation of some task.
  * A task counts as started if it has ended on its node, because the start of a short one is not reported. */
-#define LOG_TASKS \
+#define LOG_TASKS LOG_TASKS_OF(COMPOSE_SERVICES)
+#define LOG_TASKS_OF_APPLIED LOG_TASKS_OF(APPLIED_JOBS) /* It needs release 0.7. */
+/* These give the name, version and service of each job definition that the project ?2 has had. */
+#define COMPOSE_SERVICES \
+	"SELECT p.name, p.version, s.value AS service FROM job_setting AS p" \
+	" CROSS JOIN job_setting AS s ON s.name = p.name AND s.version = p.version AND s.setting = 'project.service'" \
+	" WHERE ?2 <> '' AND p.setting = 'project.name' AND p.value = ?2"
+#define APPLIED_JOBS \
+	"SELECT name, p.version, name AS service FROM project_definition JOIN process AS p USING (name)" \
+	"  WHERE project = ?2"
+#define LOG_TASKS_OF(services) \
 	"WITH word AS (SELECT value FROM json_each(?1))," \
 	" chosen AS (SELECT id, name AS label, name AS word, finished_ms FROM job" \
 	"  WHERE ?2 = '' AND parent IS NULL AND name IN word" \
 	"  UNION ALL SELECT id, name, w.value, finished_ms FROM word AS w JOIN job ON id = CAST(w.value AS INTEGER)" \
 	"  WHERE ?2 = '' AND w.value NOT GLOB '*[^0-9]*'" \
-	"  UNION ALL SELECT j.id, s.value, s.value, j.finished_ms FROM job_setting AS p" \
-	"  CROSS JOIN job_setting AS s ON s.name = p.name AND s.version = p.version AND s.setting = 'project.service'" \
-	"  CROSS JOIN job AS j ON j.name = p.name AND j.version = p.version AND j.parent IS NULL" \
-	"  WHERE ?2 <> '' AND p.setting = 'project.name' AND p.value = ?2 AND (?1 = '[]' OR s.value IN word))," \
+	"  UNION ALL SELECT j.id, service, service, j.finished_ms FROM (" services ") AS s" \
+	"  CROSS JOIN job AS j ON j.name = s.name AND j.version = s.version AND j.parent IS NULL" \
+	"  WHERE ?1 = '[]' OR service IN word)," \
 	" family AS (SELECT id, label FROM chosen UNION SELECT r.id, label FROM chosen JOIN job AS r ON r.parent = chosen.id)," \
 	" newest AS (SELECT " RUN_OF("last") " FROM (SELECT max(id) AS last FROM chosen GROUP BY word))" \
 	" SELECT 0, (SELECT max(id) FROM allocation), (SELECT count(*) FROM chosen)," \
@@ -59,8 +72,7 @@
 	"  iif(?3 <> '', (SELECT coalesce(min(submitted_ms), 1 << 53) FROM job AS j WHERE id IN newest" \
 	"   AND max(j.count, j.type = 'periodic') > (SELECT count(DISTINCT task) FROM allocation WHERE job = j.id))," \
 	"  (SELECT min(submitted_ms) FROM job WHERE id IN (SELECT id FROM chosen)) * (NOT EXISTS (SELECT 1 FROM expired_job" \
-	"   WHERE ?2 = '' AND name IN word OR ?2 <> '' AND name IN (SELECT name FROM job_setting" \
-	"    WHERE setting = 'project.name' AND value = ?2))))," \
+	"   WHERE ?2 = '' AND name IN word OR ?2 <> '' AND name IN (SELECT name FROM (" services ")))))," \
 	"  (SELECT min(value) FROM word WHERE value NOT IN (SELECT word FROM chosen))," \
 	"  (SELECT value || iif(value GLOB '*[0-9]', 'ms', '') FROM setting WHERE name = 'retention'), '' WHERE ?4 = '0'" \
 	" UNION ALL SELECT a.id, a.node, a.task, a.finished_ms IS NULL," \
@@ -119,6 +131,12 @@
 	" WHERE j.id = CAST(?1 AS INTEGER) AND j.type = 'periodic' AND j.finished_ms IS NULL"
 
 #define RUN_OF_JOB RUN_OF("CAST(?1 AS INTEGER)")
+
+/* If ?1 is a periodic job: that run, when it was submitted, and the number of later runs. */
+#define SHOWN_RUN \
+	"SELECT id, datetime(submitted_ms / 1000, 'unixepoch')," \
+	" (SELECT count(*) FROM job WHERE parent = r.parent AND id > r.id)" \
+	" FROM job AS r WHERE id = " RUN_OF_JOB " AND parent = CAST(?1 AS INTEGER) AND type <> 'build'"
 
 /* The newest allocation, and its node, of the task ?2 of that job, or of its first task if ?2 is empty. */
 #define NEWEST_ATTEMPT \

@@ -55,7 +55,9 @@ struct log_merge {
 	struct log_query query;
 	struct buffer names; /* as JSON */
 	enum { LISTING, MERGING, ENDED } phase;
-	bool following;                             /* another round comes after this one */
+	bool following;  /* another round comes after this one */
+	bool is_applied; /* Compose has no such project, so the query asks for an applied one. */
+	bool asks_again;
 	bool listed;                                /* the first round has its tasks */
 	uint64_t newest, newest_before, page_after; /* ids of allocations */
 	struct task **tasks;                        /* by id */
@@ -160,10 +162,17 @@ static void take_summary(struct log_merge *merge, struct task *row)
 	if (merge->listed)
 		return;
 	if (row->numbers[CHOSEN] > 0 && unknown[0] == '\0') {
+		merge->error = (struct error){0};
 		warn_of_retention(merge, row);
 		return;
 	}
-	merge->phase = ENDED;
+	if (merge->is_applied && row->numbers[CHOSEN] == 0) { /* The first query has set the error. */
+		merge->phase = ENDED;
+		return;
+	}
+	merge->asks_again = query->project != NULL && row->numbers[CHOSEN] == 0;
+	merge->is_applied = merge->is_applied || merge->asks_again;
+	merge->phase = merge->asks_again ? LISTING : ENDED;
 	if (query->project == NULL && unknown[strspn(unknown, "0123456789")] == '\0')
 		error_set(&merge->error, ERR_NOT_FOUND, "there is no job with the id %s", unknown);
 	else if (query->project == NULL)
@@ -174,11 +183,13 @@ static void take_summary(struct log_merge *merge, struct task *row)
 		          query->project, unknown);
 	else
 		error_set(&merge->error, ERR_NOT_FOUND,
-		          "the project %s has no jobs; start it with `clusterctl compose up`", query->project);
+		          "the project %s has no jobs; start it with `clusterctl compose up` or `clusterctl apply`",
+		          query->project);
 }
 
 static void take_rows(struct log_merge *merge, struct slice rows, bool more)
 {
+	merge->asks_again = false;
 	JSON_EACH (row, rows) {
 		struct task *task = task_of_row(row);
 		merge->newest = task->numbers[ID] > merge->newest ? task->numbers[ID] : merge->newest;
@@ -191,7 +202,7 @@ static void take_rows(struct log_merge *merge, struct slice rows, bool more)
 		merge->phase = ENDED;
 		error_set(&merge->error, ERR_LIMIT,
 		          "logs are limited to %d tasks; choose a shorter time, or fewer jobs", TASKS_MAX);
-	} else if (!more && merge->phase == LISTING) {
+	} else if (!more && !merge->asks_again && merge->phase == LISTING) {
 		merge->phase = MERGING;
 		merge->listed = true;
 	}
@@ -211,7 +222,7 @@ static void ask_catalog(struct log_merge *merge, Clusterd__Wire__Request *reques
 		snprintf(merge->parameters[3 + i] = merge->numbers[i], sizeof merge->numbers[i], "%" PRId64,
 		         numbers[i]);
 	clusterd__wire__query__init(&merge->listing);
-	merge->listing.sql = (char *)(uintptr_t)LOG_TASKS;
+	merge->listing.sql = (char *)(uintptr_t)(merge->is_applied ? LOG_TASKS_OF_APPLIED : LOG_TASKS);
 	merge->listing.parameters = merge->parameters;
 	merge->listing.n_parameters = 7;
 	merge->listing.row_limit = PAGE_ROWS;
@@ -411,7 +422,8 @@ void log_merge_fail(struct log_merge *merge, int code, const char *text)
 	struct stream *stream = merge->read;
 	if (merge->phase == LISTING || code == ERR_DENIED) {
 		merge->phase = ENDED;
-		error_set(&merge->error, code, "%s", text);
+		if (!merge->asks_again || code != ERR_INVALID) /* An older server has no applied projects. */
+			error_set(&merge->error, code, "%s", text);
 		return;
 	}
 	if (stream->seeking && code == ERR_NOT_FOUND) { /* A LineFilter tells whether the output or the node is gone. */

@@ -114,7 +114,8 @@
 	  .intercept = request_seal_project, .audit = {"compose up", NULL}) \
 	X(CHANGE_PROJECT, WRITE, LEADER, WRITE, never, request_project, .audit = {"compose up", NULL}) \
 	X(STOP_JOB, WRITE, LEADER, WRITE, never, request_stop_job, .frees_space = true, .audit = {"job stop", "job"}) \
-	X(SCALE_JOB, WRITE, LEADER, WRITE, never, request_scale_job, .audit = {"job scale", "job"}) \
+	X(SCALE_JOB, WRITE, LEADER, WRITE, never, request_scale_job, \
+	  .form = ANSWER_REGISTERED, .audit = {"job scale", "job"}) \
 	X(ROLLOUT_JOB, WRITE, LEADER, WRITE, never, request_rollout_job, .audit = {"job rollout", "job"}) \
 	X(CONTROL_SCHEDULE, WRITE, LEADER, WRITE, never, request_control_schedule, .audit = {"job schedule", "job"}) \
 	X(CHANGE_VOLUME, WRITE, LEADER, ADMIN, never, request_change_volume, \

@@ -43,13 +43,17 @@
 	"    max((SELECT count(*) FROM json_each(e.value)) - coalesce(number, 0), 0)) || '}'" \
 	"   FROM json_each(n.resources) AS e LEFT JOIN held ON held.node = n.id AND resource = e.key) AS free_resources" \
 	" FROM node AS n LEFT JOIN used AS u ON u.node = n.id WHERE n.cpu IS NOT NULL;" \
+	WORKLOAD_VIEW("c.called_ms")
+
+/* `ready_ms` is the time since which the call `c` has waited. */
+#define WORKLOAD_VIEW(ready_ms) \
 	"CREATE VIEW workload AS WITH room AS MATERIALIZED" \
 	" (SELECT r.* FROM node_room AS r JOIN node AS n ON n.id = r.node WHERE n.state = 'alive' AND n.eligible" \
 	"  AND coalesce(n.drain, '') = '' AND NOT EXISTS (SELECT 1 FROM json_each(n.tags) WHERE key = 'clusterd.only-selected'))," \
 	" waiting AS (SELECT " KIND_OF_JOB " AS kind, j.name, j.version," \
 	"  max(j.count - j.next_task, 0) + (SELECT count(*) FROM job_task WHERE job = j.id) AS count, j.id AS job, j.instance," \
 	"  j.started_by, iif(j.type = 'step', i.priority, j.priority) AS priority, r.cpu, r.memory, r.resources," \
-	"  coalesce(c.called_ms, j.submitted_ms) AS since_ms, NULL AS queue," \
+	"  coalesce(" ready_ms ", j.submitted_ms) AS since_ms, NULL AS queue," \
 	"  CASE WHEN i.state = 'paused' OR c.process IN (SELECT name FROM paused_process) THEN 'paused'" \
 	"   WHEN EXISTS (SELECT 1 FROM schedule WHERE job = j.id AND paused) THEN 'paused'" \
 	"   WHEN j.next_task >= j.count AND (SELECT min(coalesce(due_ms, 0)) FROM job_task WHERE job = j.id) > unixepoch() * 1000" \
@@ -66,7 +70,7 @@
 	"  LEFT JOIN pi_instance AS i ON i.id = c.instance" \
 	JOIN_REQUEST("q.process", "q.version", "coalesce(c.attempt & 65535, 0) + 1") \
 	"  UNION ALL SELECT 'step', c.process, c.version, 1, NULL, c.instance, i.started_by, i.priority, NULL, NULL, NULL," \
-	"  c.called_ms, NULL, CASE WHEN i.state = 'paused' THEN 'paused' WHEN c.state = 'backoff' THEN 'backoff' END" \
+	"  " ready_ms ", NULL, CASE WHEN i.state = 'paused' THEN 'paused' WHEN c.state = 'backoff' THEN 'backoff' END" \
 	ACTIVE_STEPS " AND c.state <> 'running')" \
 	" SELECT " KIND_OF_JOB " AS kind, j.name, 'running' AS state, 1 AS count, j.id AS job," \
 	"  iif(j.type = 'step', NULL, a.task) AS task, j.instance, j.ref, j.started_by," \

@@ -90,7 +90,7 @@ struct scheduler_hold scheduler_hold_of(const struct scheduler *scheduler, uint6
 /* Whether the job has been overtaken for SCHEDULER_OVERTAKEN_MS by jobs that only scheduler_restrain_jobs would restrain. */
 bool scheduler_is_starving(const struct scheduler *scheduler, uint64_t job);
 
-/* Keeps a waiting step off each node that ranks below one where it could fit, and off those of rank 0. The step neither
+/* Keeps waiting tasks off each node that ranks below one where they could fit, and off those of rank 0. The job neither
  * holds such a node nor preempts there. Returns false if no node above rank 0 could fit it. Repeat it when nodes change. */
 typedef unsigned scheduler_node_ranker(void *context, uint64_t node);
 bool scheduler_avoid_nodes(struct scheduler *scheduler, uint64_t job, scheduler_node_ranker *rank, void *context);
@@ -158,6 +158,11 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t job, struct b
  * count: they may come back. To be asked before a job is begun, by a leader that knows the nodes. */
 int scheduler_check(struct scheduler *scheduler, const struct job_settings *settings, uint32_t tasks,
                     struct error *error);
+
+/* Whether so many tasks would fit together if all known nodes were empty, up and eligible. If not, it appends lines
+ * that say why. Without a known node it returns true. */
+bool scheduler_can_ever_fit(struct scheduler *scheduler, const struct job_settings *settings, uint32_t tasks,
+                            struct buffer *why);
 
 /* Where `job plan` says that tasks would run: what scheduler_next would decide if the job were added now, with nothing changed that
  * could be seen; those that wait already keep waiting. At most `count` are written, and their number returned; the rest finds no

@@ -1,5 +1,5 @@
-/* Keeps a step off the nodes that it should avoid. Those nodes leave its class, so the rest of the scheduler treats them
- * like nodes without a required tag. */
+/* Keeps a step or an array off the nodes that it should avoid. Those nodes leave its class, so the rest of the
+ * scheduler treats them like nodes without a required tag. */
 #include "coordinator/scheduler/scheduler_parts.h"
 
 /* Whether the node matches the job's settings, even if the job avoids it now. */
@@ -15,7 +15,7 @@ bool scheduler_avoid_nodes(struct scheduler *scheduler, uint64_t id, scheduler_n
 	struct job *job = scheduler_job_find(scheduler, id);
 	struct buffer avoided = BUFFER_EMPTY;
 	unsigned highest = 0;
-	if (job == NULL || job->settings == NULL || job->live > 0)
+	if (job == NULL || job->settings == NULL || (job->live > 0 && job->settings->count == 1))
 		return true;
 	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
 		const struct node *node = scheduler->nodes[slot];

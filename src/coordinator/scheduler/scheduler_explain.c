@@ -275,7 +275,11 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_append_string(out, "not eligible, being drained, or its disk is nearly full");
 		break;
 	case REASON_AVOIDED:
-		buffer_append_string(out, "avoided: too little disk space for the inputs, or the last attempt failed there");
+		if (job->settings->count > 1)
+			buffer_append_string(out, "avoided for a while: tasks of this job keep failing there");
+		else
+			buffer_append_string(
+				out, "avoided: too little disk space for the inputs, or the last attempt failed there");
 		break;
 	case REASON_NOT_LISTED:
 		buffer_append_string(out, "not among the nodes that the job names");
@@ -417,4 +421,82 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 	else if (first != NULL)
 		write_help(out, first);
 	mem_free(groups.items);
+}
+
+/* --- requests that never fit -------------------------------------------------------------------------------------- */
+
+static struct group reason_if_empty(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
+{
+	const struct node *node = scheduler->nodes[slot];
+	const struct request *request = job_request(job);
+	struct group group = reason_of(scheduler, job, slot);
+	int64_t ports = node->port_low != 0 ? node->port_high - node->port_low + 1 : 0;
+	if (is_unsuitable(&group))
+		return group;
+	if (node->cpu < request->cpu)
+		return (struct group){.reason = REASON_CPU, .nodes = 1, .most = node->cpu, .is_small = true};
+	if (node->memory < request->memory)
+		return (struct group){.reason = REASON_MEMORY, .nodes = 1, .most = node->memory, .is_small = true};
+	return (struct group){
+		.reason = ports < request->free_ports ? REASON_FREE_PORTS : REASON_ROOM, .nodes = 1, .most = ports};
+}
+
+/* How many tasks an empty node can run that has room for one, but at most `most`. */
+static int64_t capacity_if_empty(const struct job *job, const struct node *node, int64_t most)
+{
+	const struct request *request = job_request(job);
+	const int64_t limits[] = {
+		request->cpu > 0 ? node->cpu / request->cpu : most,
+		request->memory > 0 ? node->memory / request->memory : most,
+		resources_capacity(node, request, SUPPLY_TOTAL),
+		job->settings->max_per_node != 0 ? job->settings->max_per_node : most,
+		job->settings->placement == JOB_RANDOM || request->port_count > request->free_ports ? 1 : most,
+	};
+	for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
+		most = limits[i] < most ? limits[i] : most;
+	return most;
+}
+
+static bool fits_if_empty(struct scheduler *scheduler, const struct job_settings *settings, uint32_t wanted,
+                          struct buffer *why)
+{
+	struct random random = scheduler->random;
+	struct job *job = job_open(scheduler, PLANNED_JOB);
+	struct groups groups = {0};
+	int64_t room = 0;
+	job_take_settings(scheduler, job, settings);
+	for (uint32_t slot = 0; slot < scheduler->slot_count && room < wanted; slot++) {
+		if (scheduler->nodes[slot] == NULL || !scheduler->nodes[slot]->known)
+			continue;
+		struct group group = reason_if_empty(scheduler, job, slot);
+		room += group.reason == REASON_ROOM ? capacity_if_empty(job, scheduler->nodes[slot], wanted) : 0;
+		groups_add(&groups, group);
+	}
+	if (room > 0 && room < wanted) {
+		buffer_format(why, "the nodes have room for only %lld of its %u tasks\n", (long long)room, wanted);
+	} else if (room == 0 && groups.count > 0) {
+		qsort(groups.items, groups.count, sizeof *groups.items, compare);
+		for (size_t i = 0; i < groups.count; i++) {
+			buffer_format(why, "%u of %u nodes: ", groups.items[i].nodes, groups.nodes);
+			write_reason(why, &groups.items[i], job);
+		}
+		write_help(why, &groups.items[0]);
+	}
+	mem_free(groups.items);
+	scheduler->random = random;
+	job_close(scheduler, job);
+	job_let_go(scheduler, job);
+	return room >= wanted || groups.count == 0;
+}
+
+bool scheduler_can_ever_fit(struct scheduler *scheduler, const struct job_settings *settings, uint32_t wanted,
+                            struct buffer *why)
+{
+	if (settings->placement != JOB_PINNED)
+		return fits_if_empty(scheduler, settings, wanted, why);
+	struct job_settings one = *settings;
+	one.node_count = 1;
+	while (one.nodes < settings->nodes + settings->node_count && fits_if_empty(scheduler, &one, 1, why))
+		one.nodes++;
+	return one.nodes == settings->nodes + settings->node_count;
 }

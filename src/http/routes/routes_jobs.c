@@ -92,6 +92,8 @@ static void dispatched(struct exchange *exchange, const Clusterd__Wire__Response
 {
 	(void)payload;
 	exchange->id = response->started->instance;
+	if (!response->started->existed && response->started->warning[0] != '\0')
+		exchange->warning = arena_string(&exchange->arena, slice_of(response->started->warning));
 	if (parameter_number(exchange, "wait") > 0)
 		await_job(exchange, reply_finished, reply_job_state);
 	else if (response->started->existed)
@@ -393,7 +395,7 @@ const struct route job_routes[] = {
 	 .request = BODY(QUERY), .response = JOB_SHAPE, .parameters = PARAMETERS(JOB, WAIT, CONSISTENCY)},
 	{"POST", "/v1/jobs/{name}/dispatch", "dispatchJob", "Run a registered batch job with arguments", dispatch,
 	 .request = BODY(DISPATCH_JOB), .body = "object",
-	 .response = "{id:integer,state:" JOB_STATE_SHAPE ",error?:string}",
+	 .response = "{id:integer,state:" JOB_STATE_SHAPE ",error?:string,warning?:string}",
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the job", .field = "name"), WAIT,
 		QUERY("version", AS_NUMBER, "The version; default: the newest", .field = "version"),

@@ -154,7 +154,7 @@ const struct route log_routes[] = {
 	 .request = BODY(READ_OUTPUT), .response = "application/x-ndjson",
 	 .parameters = PARAMETERS(
 		QUERY("job", AS_TEXT, "Names or ids of jobs, separated by commas; with `project`, some of its services"),
-		QUERY("project", AS_TEXT, "The name of a Compose project"),
+		QUERY("project", AS_TEXT, "The name of a Compose project or an applied project"),
 		QUERY("since", AS_NUMBER, "Only lines from this time on, in milliseconds since 1970"),
 		QUERY("until", AS_NUMBER, "Only lines up to this time"),
 		QUERY("grep", AS_TEXT, "Only lines that contain this text"),

@@ -155,6 +155,11 @@ static void respond_registered(struct node *node, const struct waiter *waiter, s
 	node_respond(node, waiter->connection, waiter->stream, &response, json);
 }
 
+static bool text_is_object(const struct waiter *waiter, const struct answer *answer)
+{
+	return answer->number == 0 || waiter->more == ANSWER_REGISTERED;
+}
+
 void respond_answer(struct node *node, const struct waiter *waiter, const struct answer *answer)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
@@ -181,7 +186,7 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 		respond_topics_answer(node, waiter, answer);
 		return;
 	}
-	if (answer->text != NULL && (answer->number == 0 || waiter->more == ANSWER_REGISTERED)) {
+	if (answer->text != NULL && text_is_object(waiter, answer)) {
 		respond_registered(node, waiter, text_slice(answer->text));
 		return;
 	}
@@ -212,7 +217,14 @@ void deliver_answer(struct node *node, const struct effect *effect)
 		/* A client that has closed its session may read the file next. */
 		node->api->after_commit = node->commit_wanted && effect->session != 0 &&
 		                          machine_session_answer(node->machine, effect->session, UINT64_MAX, &known) < 0;
-		respond_answer(node, &waiter, &effect->answer);
+		struct answer answer = effect->answer;
+		bool warns = waiter.text != NULL && answer.code == 0 && !answer.existed;
+		if (warns)
+			answer.text = answer_text_with_warnings(&answer, text_is_object(&waiter, &answer),
+			                                        text_slice(waiter.text));
+		respond_answer(node, &waiter, &answer);
+		text_release(warns ? answer.text : NULL);
+		text_release(waiter.text);
 		node->api->after_commit = false;
 	}
 }

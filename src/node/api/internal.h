@@ -61,6 +61,9 @@ void respond_error(struct node *node, uint64_t connection, uint32_t stream, int 
 /* The same with the code and the reason of `like`. */
 void respond_error_like(struct node *node, uint64_t connection, uint32_t stream, const struct error *like,
                         struct slice text);
+/* leader_warnings.c: returns the answer's text with the lines of `warnings` added. That text is a JSON object, or
+ * else the warning of a start. The caller releases the result. */
+struct text *answer_text_with_warnings(const struct answer *answer, bool is_object, struct slice warnings);
 void respond_answer(struct node *node, const struct waiter *waiter, const struct answer *answer);
 void respond_finished(struct node *node, const struct waiter *waiter, uint64_t instance, const char *state,
                       struct slice result, struct slice error);

@@ -100,10 +100,12 @@ void waiters_not_leader(struct node *node)
 	struct waiter waiter;
 	while (waiters_take_any(node->waiters, WAIT_ANSWER, &waiter) || waiters_take_any(node->waiters, WAIT_DISPLACED, &waiter) ||
 	       waiters_take_any(node->waiters, WAIT_FILES, &waiter) ||
-	       waiters_take_any(node->waiters, WAIT_TOKENS, &waiter))
+	       waiters_take_any(node->waiters, WAIT_TOKENS, &waiter)) {
+		text_release(waiter.text);
 		respond_error(node, waiter.connection, waiter.stream, ERR_NOT_LEADER,
 		              SLICE("this node lost leadership and the outcome of the request is unknown; retry with "
 		                    "the same session and sequence number"));
+	}
 }
 
 /* All ids; released by the caller. */

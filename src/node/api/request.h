@@ -51,6 +51,8 @@ bool request_settled(const struct request *request);
 bool request_catalog_free(const struct request *request);
 /* Proposes the command with the request's session and sequence; its answer is the request's. */
 void request_propose(const struct request *request, struct command *command);
+/* The same, and the answer also gets the warnings. Each is a whole line that begins with "warning: ". */
+void request_propose_warning(const struct request *request, struct command *command, struct slice warnings);
 
 /* Refuses it: there is no workflow or job (`what`) with this name, or not this version of it. */
 void request_unknown(const struct request *request, const char *what, struct slice name, uint32_t version);

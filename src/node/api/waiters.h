@@ -45,7 +45,8 @@ struct waiter {
 	uint32_t stream;
 	uint64_t more; /* ANSWER, FINISHED: the form of the answer. GROWN: the last seq told. KEY, PREFIX: the version to go on
 	                  from. TOPIC: the version that is known */
-	struct text *text; /* KEY, PREFIX, TOPIC, LOOKUP: held by whoever has the waiter. Others: NULL */
+	struct text *text; /* KEY, PREFIX, TOPIC, LOOKUP: held by whoever has the waiter. ANSWER: likewise, the
+	                      leader's warnings, or NULL. Others: NULL */
 	msec until;        /* KEY, PREFIX, TOPIC, LOOKUP, CATALOG: it is to be answered by then, whatever has come; MSEC_NEVER: it waits */
 };
 

@@ -86,6 +86,8 @@ struct work_id {
 void failing_nodes_note_success(struct node *node, uint64_t member, struct work_id id);
 void failing_nodes_note_failure(struct node *node, uint64_t member, struct work_id id, struct slice program,
                                 struct slice error);
+/* The job has avoided the member after failures there, and one of its tasks has succeeded on another node. */
+void failing_nodes_note_avoided(struct node *node, uint64_t member, uint64_t job);
 
 /* forming.c */
 void forming_message(struct node *node, uint64_t member, const Clusterd__Wire__Form *message);

@@ -1,10 +1,13 @@
 /* Finds nodes on which programs fail that work elsewhere. Retries prefer other nodes, so the work succeeds and no other
  * problem would mention such a node. For each node, the leader counts the steps and tasks that failed only there and then
- * succeeded on another, since anything last succeeded on it. This only reports; it does not affect placement. */
+ * succeeded on another, since anything last succeeded on it. A node that an array avoids counts too.
+ * This only reports; it does not affect placement. */
 #include "node/cluster/internal.h"
 
 #include "base/memory.h"
 #include "coordinator/problems/list.h"
+
+#include <inttypes.h>
 
 #define FAILURES_MIN 3
 #define REMEMBERED 32
@@ -18,6 +21,7 @@ struct failing_node {
 	} recent[REMEMBERED];
 	uint32_t recent_count;
 	uint32_t confirmed;
+	uint64_t avoided_by; /* The last job that has avoided it, or 0. */
 	msec confirmed_at;
 	struct error last;
 	struct failing_node *next;
@@ -87,12 +91,28 @@ void failing_nodes_note_failure(struct node *node, uint64_t member, struct work_
 	          SLICE_ARGS(error));
 }
 
+void failing_nodes_note_avoided(struct node *node, uint64_t member, uint64_t job)
+{
+	struct failing_node *failing = find(node, member);
+	if (failing == NULL) /* Other work has succeeded there since. */
+		return;
+	failing->avoided_by = job;
+	failing->confirmed_at = node->host->clock.now(node->context);
+}
+
 void failing_nodes_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list)
 {
 	const struct failing_node *failing = find(node, member->id);
-	if (failing != NULL && failing->confirmed >= FAILURES_MIN &&
-	    node->host->clock.now(node->context) - failing->confirmed_at <
-	            machine_settings(node->machine)->problem_quiet)
+	if (failing == NULL || node->host->clock.now(node->context) - failing->confirmed_at >=
+	                               machine_settings(node->machine)->problem_quiet)
+		return;
+	if (failing->avoided_by != 0)
+		problem_add(list, PROBLEM_NODE_FAILING, slice_of(member->name),
+		            "job %" PRIu64
+		            " has avoided this node, because its tasks failed here and succeeded on others; "
+		            "the last to fail was %s",
+		            failing->avoided_by, failing->last.text);
+	else if (failing->confirmed >= FAILURES_MIN)
 		problem_add(list, PROBLEM_NODE_FAILING, slice_of(member->name),
 		            "programs have failed on this node and then succeeded on others; the last to fail was %s",
 		            failing->last.text);

@@ -1,9 +1,12 @@
-/* Tells the scheduler which nodes a step with resources avoids. The dispatcher ranks the nodes, as for any other step.
- * Disks, failures and the nodes that could fit a step all change while it waits, so the choice is repeated. */
+/* Tells the scheduler which nodes a step with resources or an array avoids. For a step, the dispatcher ranks the nodes,
+ * as for any other step. For an array, failure_streaks.h does. Disks, failures and the nodes that could fit a task all
+ * change while it waits, so the choice is repeated. */
 #include "base/memory.h"
+#include "node/cluster/cluster.h"
 #include "node/jobs/placing_internal.h"
 
 #define REVIEW_MS 1000
+#define TASKS_EXAMINED 1000 /* The oldest tasks come first, and those are the ones that have not failed. */
 
 struct ranking {
 	const struct node *node;
@@ -47,11 +50,78 @@ void avoided_nodes_tell(struct node *node, const struct job *job)
 		*review_time(node) = 0;
 }
 
+/* --- arrays --- */
+
+struct array {
+	struct node *node;
+	struct known_job *known;
+};
+
+static unsigned rank_for_array(void *context, uint64_t member)
+{
+	const struct array *array = context;
+	return streaks_avoids(&array->known->streaks, member, array->node->host->clock.now(array->node->context)) ? 1
+	                                                                                                          : 2;
+}
+
+static void choose_for_array(struct array *array)
+{
+	scheduler_avoid_nodes(array->node->placing->scheduler, array->known->id, rank_for_array, array);
+	if (array->known->streaks.blamed > 0)
+		review_later(array->node);
+}
+
+/* The tasks of other batch jobs need particular nodes, or a certain number of nodes. */
+static bool is_array(const struct job *job)
+{
+	const struct job_settings *settings = job->definition->job;
+	return job_kind(job) == JOB_BATCH && settings->count > 1 && !settings->group && settings->volume_count == 0 &&
+	       settings->placement != JOB_PINNED && settings->placement != JOB_RANDOM;
+}
+
+static bool runs_elsewhere(const struct failure_streaks *streaks, const struct allocation *failed)
+{
+	const struct allocation *other = failed->job->allocations;
+	for (unsigned seen = 0; other != NULL && seen < TASKS_EXAMINED; other = allocation_next(other), seen++) {
+		if (other->node != failed->node && !streaks_has(streaks, other->node))
+			return true;
+	}
+	return false;
+}
+
+static void report_failing(void *context, uint64_t member)
+{
+	const struct array *array = context;
+	failing_nodes_note_avoided(array->node, member, array->known->id);
+}
+
+void avoided_nodes_note_end(struct node *node, const struct allocation *allocation, bool has_failed)
+{
+	struct array array = {node, job_known(node->placing, allocation->job->id)};
+	if (array.known == NULL || !is_array(allocation->job))
+		return;
+	struct failure_streaks *streaks = &array.known->streaks;
+	msec began = allocation->started_ms != 0 ? allocation->started_ms : allocation->placed_ms;
+	const struct task_failure failure = {allocation->node, node_time(node) - began,
+	                                     has_failed && runs_elsewhere(streaks, allocation)};
+	/* The scheduler learns of it at once, before the task's room is free for the next task. */
+	if (has_failed ? streaks_note_failure(streaks, failure, node->host->clock.now(node->context))
+	               : streaks_note_success(streaks, allocation->node))
+		choose_for_array(&array);
+	streaks_each_confirmed(streaks, report_failing, &array);
+}
+
+/* --- reviews --- */
+
 void avoided_nodes_turn(struct node *node)
 {
 	if (node->host->clock.now(node->context) < *review_time(node))
 		return;
 	*review_time(node) = MSEC_NEVER;
+	for (struct known_job *known = node->placing->jobs; known != NULL; known = known->hh.next) {
+		if (known->streaks.blamed > 0)
+			choose_for_array(&(struct array){node, known});
+	}
 	for (const struct job *job = machine_jobs(node->machine); job != NULL && !node->failed; job = job->hh.next) {
 		if (job_is_step(job) && job->live > 0) /* It waits again if its task is lost. */
 			review_later(node);

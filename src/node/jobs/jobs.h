@@ -91,6 +91,10 @@ int plan_print(const struct node *node, const struct registration *registration,
 /* These warn of missing secrets, and of changed services that do not fit beside what runs now. */
 void plan_warn_of_secrets(const struct node *node, const struct registration *registration, struct buffer *out);
 void plan_warn_of_placement(const struct node *node, const struct registration *registration, struct buffer *out);
+/* These warn of jobs and steps that would not fit even if all nodes were empty. */
+void plan_warn_of_misfit(const struct node *node, const struct definition *definition, uint32_t count,
+                         struct buffer *out);
+void plan_warn_of_misfits(const struct node *node, const struct registration *registration, struct buffer *out);
 /* Prints, as JSON, why tasks of a job are waiting. */
 void plan_explain(const struct node *node, uint64_t id, struct buffer *out);
 

@@ -249,6 +249,7 @@ static void forget_job(struct placing *placing, struct known_job *known)
 {
 	mark_room(placing, known);
 	table_finish(&known->crashes);
+	streaks_finish(&known->streaks);
 	scheduler_job_remove(placing->scheduler, known->id);
 	HASH_DELETE(hh, placing->jobs, known);
 	mem_free(known);

@@ -27,6 +27,7 @@
 #include "cron/timetable.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
+#include "node/jobs/failure_streaks.h"
 #include "node/jobs/builds.h"
 #include "node/jobs/job_room.h"
 #include "node/jobs/jobs.h"
@@ -123,6 +124,7 @@ struct known_job {
 	msec update_at;     /* when to examine it next */
 	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
 	struct table crashes; /* This is the cache of job_room_derive. */
+	struct failure_streaks streaks; /* They are kept only for an array. */
 	uint32_t old_task_failures; /* So many tasks have failed beside its canaries. */
 	msec old_task_at;           /* No such task starts again before this time. */
 	struct replacement_wait replacement;
@@ -365,5 +367,7 @@ scheduler_failure_finder failed_nodes_find; /* its context is the node */
 
 /* avoided_nodes.c */
 void avoided_nodes_tell(struct node *node, const struct job *job); /* after the scheduler has got the job */
+/* A task has ended by itself. Call it after failing_nodes.c has been told. */
+void avoided_nodes_note_end(struct node *node, const struct allocation *allocation, bool has_failed);
 
 #endif

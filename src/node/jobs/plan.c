@@ -7,6 +7,7 @@
 #include "lang/parser.h"
 #include "node/calls/calls.h"
 #include "node/jobs/verdicts.h"
+#include "workflow/jobs/step_job.h"
 
 #include <inttypes.h>
 
@@ -213,18 +214,78 @@ int plan_print(const struct node *node, const struct registration *registration,
 	return code;
 }
 
+/* --- warnings ----------------------------------------------------------------------------------------------------- */
+
+static void end_warning(struct buffer *out, struct buffer *why)
+{
+	for (const char *line = buffer_string(why); *(line += strspn(line, "\n ")) != '\0'; line += strcspn(line, "\n"))
+		buffer_format(out, "; %.*s", (int)strcspn(line, "\n"), line);
+	buffer_append_char(out, '\n');
+}
+
+static bool can_ever_fit(const struct node *node, const struct job_settings *settings, uint32_t count,
+                         struct buffer *why)
+{
+	struct scheduler *scheduler = node->placing->scheduler;
+	bool runs_together = settings->group || (settings->type == JOB_SERVICE && !settings->worker.enabled);
+	if (scheduler == NULL || settings->workflow.size != 0 || (count == 0 && settings->type == JOB_SERVICE))
+		return true;
+	return scheduler_can_ever_fit(scheduler, settings, runs_together ? count : 1, why);
+}
+
+void plan_warn_of_misfit(const struct node *node, const struct definition *definition, uint32_t count,
+                         struct buffer *out)
+{
+	const struct process_settings *process = &definition->settings;
+	struct buffer why = BUFFER_EMPTY;
+	struct arena arena = {0};
+	bool is_job = definition->kind == DEFINITION_JOB;
+	bool fits = !is_job || can_ever_fit(node, definition->job, count, &why);
+	/* Each attempt of a step may ask for another amount of memory. */
+	uint32_t sizes = process->memory_count > 1 ? process->memory_count : 1;
+	uint32_t attempt = 0;
+	while (fits && !is_job && process_is_scheduled(process) && attempt < sizes && attempt <= process->retries)
+		fits = can_ever_fit(node, step_job_derive(definition, attempt++, &arena)->job, 1, &why);
+	if (!fits) {
+		buffer_append_string(out, "warning: ");
+		if (attempt > 1)
+			buffer_format(out, "attempt %u of ", attempt);
+		buffer_format(out, "%s %.*s cannot be placed even if nothing else runs", is_job ? "job" : "step",
+		              SLICE_ARGS(definition->name));
+		end_warning(out, &why);
+	}
+	arena_finish(&arena);
+	buffer_finish(&why);
+}
+
+static uint32_t count_to_run(const struct node *node, const struct definition *definition)
+{
+	const struct job *job = machine_job_named(node->machine, definition->name);
+	return job != NULL && job_kind(job) == JOB_SERVICE ? job_next_count(job, definition) : definition->job->count;
+}
+
+void plan_warn_of_misfits(const struct node *node, const struct registration *registration, struct buffer *out)
+{
+	for (uint32_t i = 0; i < registration->count; i++) {
+		const struct definition *definition = registration->entries[i].definition;
+		uint32_t count = definition->kind == DEFINITION_JOB ? count_to_run(node, definition) : 1;
+		plan_warn_of_misfit(node, definition, count, out);
+	}
+}
+
 static void warn_if_unplaced(const struct node *node, const struct definition *definition, struct scheduler_placement *places,
                              struct buffer *out)
 {
 	const struct job *job = machine_job_named(node->machine, definition->name);
 	struct buffer why = BUFFER_EMPTY;
 	uint32_t count = job != NULL ? job_next_count(job, definition) : definition->job->count;
+	/* A job that never fits has its warning already, but that one does not say where its volumes are. */
+	bool is_explained = definition->job->volume_count == 0 && !can_ever_fit(node, definition->job, count, &why);
 	count = count < TASKS_PLANNED_MAX ? count : TASKS_PLANNED_MAX;
-	if (homes_plan(node, job != NULL ? job->id : 0, definition, count, places, TASKS_PLANNED_MAX, &why) < count) {
+	if (!is_explained &&
+	    homes_plan(node, job != NULL ? job->id : 0, definition, count, places, TASKS_PLANNED_MAX, &why) < count) {
 		buffer_format(out, "warning: beside what runs now, job %.*s cannot be placed", SLICE_ARGS(definition->name));
-		for (const char *line = buffer_string(&why); *(line += strspn(line, "\n ")) != '\0'; line += strcspn(line, "\n"))
-			buffer_format(out, "; %.*s", (int)strcspn(line, "\n"), line);
-		buffer_append_char(out, '\n');
+		end_warning(out, &why);
 	}
 	buffer_finish(&why);
 }

@@ -242,6 +242,8 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 			failing_nodes_note_success(node, member, id);
 		else if (!report->told)
 			failing_nodes_note_failure(node, member, id, allocation->definition->name, what.text);
+		if (!report->told)
+			avoided_nodes_note_end(node, allocation, what.exit_code != 0);
 		struct place_site *site = job_is_step(allocation->job) ? calls_site(node, member) : NULL;
 		if (site != NULL && !allocation->stopping)
 			dispatch_site_note_result(site, allocation->definition->name, what.exit_code != 0);

@@ -124,7 +124,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "job logs",
 		.usage = "NAME|ID",
-		.summary = "print the output of one of a job's tasks, or of all",
+		.summary = "print the output of one of a job's tasks, or of all; of a schedule, its last run with logs",
 		.example = "clusterctl job logs 12 --task 3 --follow",
 		.values_min = 1,
 		.values_max = 1,
@@ -367,7 +367,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--project", "-p",
-                                 "NAME", "the services of this Compose project: all, or those that are named"},
+                                 "NAME", "the jobs of this Compose or applied project: all, or those that are named"},
 				LOG_FLAGS,
 			},
 		.run = run_logs,

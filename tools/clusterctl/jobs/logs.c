@@ -137,6 +137,16 @@ static int print_output(struct source *source, const char *follow, const char *t
 	return print_from(source, offset, end);
 }
 
+static int tell_run(struct context *context, const char *job)
+{
+	struct slice row;
+	int code = ask_row(context, SQL(SHOWN_RUN, job), &row);
+	if (code == 0 && row.size != 0)
+		print_error("showing run %lld of the schedule, from %s UTC%s", cell_number(row, 0),
+		            cell_text(context, row, 1), cell_number(row, 2) > 0 ? "; later runs have no logs" : "");
+	return code;
+}
+
 int run_job_logs(struct context *context, const struct arguments *arguments)
 {
 	uint64_t number;
@@ -153,6 +163,8 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 	int code = find_job(context, arguments->values[0], &job);
 	if (code == 0 && flag_given(arguments, "--build"))
 		code = find_build(context, flag_value(arguments, "--build"), &job);
+	if (code == 0)
+		code = tell_run(context, job.text);
 	if (code == 0 && all) {
 		struct log_query query = {.names = (const char *[]){job.text},
 		                          .name_count = 1,

@@ -278,6 +278,15 @@ static void write_job(struct submission *submission, const struct arguments *arg
 	submit_write_job(&program, out);
 }
 
+/* The other warnings point into the job's text, which the user has not written. */
+static void print_general_warnings(const char *lines)
+{
+	for (const char *line = lines; *(line += strspn(line, "\n")) != '\0'; line += strcspn(line, "\n")) {
+		if (strncmp(line, "warning: ", strlen("warning: ")) == 0)
+			fprintf(stderr, "%.*s\n", (int)strcspn(line, "\n"), line);
+	}
+}
+
 static int run_text(struct submission *submission, struct slice text, uint64_t *ret_id)
 {
 	struct context *context = submission->context;
@@ -293,6 +302,8 @@ static int run_text(struct submission *submission, struct slice text, uint64_t *
 	long long id = json_get_number(json_at(json_get(reply.payload, "jobs"), 0), "id");
 	if (submission->options.settings.env.count != 0)
 		print_warnings(reply.payload);
+	else
+		print_general_warnings(json_keep(&context->arena, json_get(reply.payload, "diagnostics")));
 	reply_finish(&reply);
 	*ret_id = (uint64_t)id;
 	return id != 0 ? 0 : says("unexpected response from the node (expected a job id)");

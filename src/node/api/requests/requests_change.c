@@ -39,7 +39,7 @@ static enum answer_form form_of(const Clusterd__Wire__Request *message)
 	return wait ? ANSWER_AWAITED : handler->form;
 }
 
-static void propose(const struct request *request, struct command *command)
+static void propose(const struct request *request, struct command *command, struct slice warnings)
 {
 	struct buffer object = BUFFER_EMPTY;
 	if (request_is_scoped(request) && (command->kind == COMMAND_START || command->kind == COMMAND_RETRY)) {
@@ -61,7 +61,9 @@ static void propose(const struct request *request, struct command *command)
 	command->idempotency_key = slice_of(request->message->idempotency_key);
 	command->fingerprint = slice_of(request->message->fingerprint);
 	enum answer_form form = form_of(request->message);
-	request_wait(request, WAIT_ANSWER, command->session, command->sequence, form);
+	waiters_add(request->node->waiters,
+	            &(struct waiter){WAIT_ANSWER, command->session, command->sequence, request->connection,
+	                             request->stream, form, warnings.size != 0 ? text_create(warnings) : NULL, 0});
 	node_propose(request->node, command, true);
 	/* The leader would not notice a client that goes on to wait on another server. */
 	bool is_forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
@@ -70,13 +72,18 @@ static void propose(const struct request *request, struct command *command)
 	buffer_finish(&object);
 }
 
-void request_propose(const struct request *request, struct command *command)
+void request_propose_warning(const struct request *request, struct command *command, struct slice warnings)
 {
 	struct arena arena = {0};
 	if ((request->message->n_parts == 0 || parts_add(request, &arena, command)) &&
 	    request_mentions_ready(request, command))
-		propose(request, command);
+		propose(request, command, warnings);
 	arena_finish(&arena);
+}
+
+void request_propose(const struct request *request, struct command *command)
+{
+	request_propose_warning(request, command, SLICE(""));
 }
 
 static void respond_checked(const struct request *request, const struct buffer *warnings)
@@ -126,7 +133,8 @@ static int check_notice_names(const struct request *request, const struct regist
 
 /* The registration is tried before it is proposed, so that what the log gets is accepted as a rule. When it is only to be
  * checked, this is the answer. False: it was refused, which was answered, or it waits for a registry. */
-static bool check_registration(const struct request *request, const struct command *command, struct buffer *names)
+static bool check_registration(const struct request *request, const struct command *command, struct buffer *names,
+                               struct buffer *warnings)
 {
 	struct node *node = request->node;
 	struct buffer diagnostics = BUFFER_EMPTY;
@@ -167,6 +175,9 @@ static bool check_registration(const struct request *request, const struct comma
 			registration_warn(node->machine, &registration, true, &diagnostics);
 		if (code == 0 && body->plan && body->n_secrets == 0)
 			plan_warn_of_secrets(node, &registration, &diagnostics);
+		if (code == 0 && (!body->plan || plans_project)) /* The plan of jobs lists their unplaced tasks. */
+			plan_warn_of_misfits(node, &registration,
+			                     body->plan || body->check_only ? &diagnostics : warnings);
 		if (code == 0 && body->plan && !plans_project)
 			plan_answer(request, &registration, buffer_slice(&diagnostics));
 		else if (code == 0 && (body->run_jobs || command->kind == COMMAND_PROJECT))
@@ -275,13 +286,16 @@ void request_register_as(const struct request *request, struct command command)
 		command.registering.commit = slice_of(body->commit);
 	command.registering.private_files = body->private_files && versions_current(request->node) >= FEATURE_PRIVATE_FILES;
 	struct buffer names = BUFFER_EMPTY;
+	struct buffer warnings = BUFFER_EMPTY;
 	if ((command_is_apply(&command) || check_commit(request)) && check_contents(request) &&
-	    check_line_ends(request, files, body->n_files) && check_registration(request, &command, &names) &&
-	    !body->check_only && !body->plan && request_attachments_ready(request)) {
+	    check_line_ends(request, files, body->n_files) &&
+	    check_registration(request, &command, &names, &warnings) && !body->check_only && !body->plan &&
+	    request_attachments_ready(request)) {
 		if (command.audit.object.data == NULL)
 			command.audit.object = slice_of(buffer_string(&names));
-		request_propose(request, &command);
+		request_propose_warning(request, &command, buffer_slice(&warnings));
 	}
+	buffer_finish(&warnings);
 	buffer_finish(&names);
 	mem_free(attachments);
 	mem_free(files);

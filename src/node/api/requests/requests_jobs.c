@@ -1,6 +1,7 @@
 #include "node/api/handlers.h"
 
 #include "catalog/tables/control.h"
+#include "catalog/tables/jobs/job_history.h"
 
 #include "coordinator/state/jobs/job_builds.h"
 #include "coordinator/state/jobs/jobs.h"
@@ -42,6 +43,17 @@ static const struct definition *version_to_dispatch(const struct request *reques
 	return first != NULL && request_args_fit(request, first, body->words, body->n_words) ? first : job;
 }
 
+/* `definition` may be NULL, for a command that the state machine will refuse. */
+static void propose_tasks(const struct request *request, struct command *command, const struct definition *definition,
+                          uint32_t count)
+{
+	struct buffer warnings = BUFFER_EMPTY;
+	if (definition != NULL)
+		plan_warn_of_misfit(request->node, definition, count, &warnings);
+	request_propose_warning(request, command, buffer_slice(&warnings));
+	buffer_finish(&warnings);
+}
+
 void request_dispatch_job(const struct request *request)
 {
 	const Clusterd__Wire__DispatchJob *body = request->message->dispatch_job;
@@ -61,7 +73,7 @@ void request_dispatch_job(const struct request *request)
 		command.dispatch_job.version = job->version;
 		command.dispatch_job.key = slice_of(body->key);
 		command.dispatch_job.args = buffer_slice(&args);
-		request_propose(request, &command);
+		propose_tasks(request, &command, job, job->job->count);
 	}
 	buffer_finish(&args);
 }
@@ -125,7 +137,7 @@ void request_scale_job(const struct request *request)
 	else if (job != NULL && task_order_check(job->definition->job, body->count, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else
-		request_propose(request, &command);
+		propose_tasks(request, &command, job != NULL ? job->definition : NULL, body->count);
 }
 
 static void correct_build(const struct request *request, enum job_action action)
@@ -179,6 +191,27 @@ void request_stop_job(const struct request *request)
 	request_propose(request, &command);
 }
 
+/* Starts or retries a job, and warns if the version that it had, or the one that is asked for, fits nowhere. */
+static void propose_start(const struct request *request, struct command *command)
+{
+	const Clusterd__Wire__StartJob *body = request->message->start_job;
+	const struct job_control *control = &command->job_control;
+	struct node *node = request->node;
+	struct catalog_job_outcome newest = {.id = control->job};
+	struct catalog_job_run last = {0};
+	const struct definition *definition = NULL;
+	if ((newest.id != 0 || catalog_job_newest(node->catalog, control->job_name, &newest) == 0) &&
+	    catalog_job_run_read(node->catalog, newest.id, &last) == 0) {
+		uint32_t version = body->latest ? 0 : body->retry || body->version == 0 ? last.version : body->version;
+		definition = registry_find(machine_registry(node->machine),
+		                           last.version != 0 ? buffer_slice(&last.name) : control->job_name, version);
+	}
+	bool is_job = definition != NULL && definition->kind == DEFINITION_JOB;
+	propose_tasks(request, command, is_job ? definition : NULL, is_job ? definition->job->count : 0);
+	buffer_finish(&last.args);
+	buffer_finish(&last.name);
+}
+
 void request_start_job(const struct request *request)
 {
 	const Clusterd__Wire__StartJob *body = request->message->start_job;
@@ -193,7 +226,7 @@ void request_start_job(const struct request *request)
 	if (id == 0 && registry_find(machine_registry(request->node->machine), name, 0) == NULL)
 		request_unknown(request, "job", name, 0);
 	else
-		request_propose(request, &command);
+		propose_start(request, &command);
 }
 
 void request_prune_job(const struct request *request)
