@@ -536,6 +536,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		break;
 	case EFFECT_CLOCK_CORRECTED:
 		periodic_clear(placing);
+		rooms_mark_all(node);
 		break;
 	case EFFECT_VOLUME_LEFT:
 		volume_copies_retire(node, effect->node, text_slice(effect->key));

@@ -33,14 +33,12 @@ void rooms_mark_volumes(struct node *node)
 	}
 }
 
-static void note_version(struct node *node)
+void rooms_mark_all(struct node *node)
 {
-	struct rooms_state *state = state_of(node->placing);
-	if (state->version == machine_version(node->machine))
-		return;
-	state->version = machine_version(node->machine);
-	for (const struct job *job = machine_jobs_named(node->machine); job != NULL; job = job->by_name.next)
-		rooms_mark(node->placing, job->id);
+	for (struct known_job *known = node->placing->jobs; known != NULL; known = known->hh.next) {
+		table_finish(&known->crashes);
+		rooms_mark(node->placing, known->id);
+	}
 }
 
 /* Returns the worker job whose build the job is, or 0. */
@@ -70,7 +68,9 @@ void rooms_settle(struct node *node)
 {
 	struct rooms_state *state = state_of(node->placing);
 	assert(node->placing->leading);
-	note_version(node);
+	if (state->version != machine_version(node->machine))
+		rooms_mark_all(node);
+	state->version = machine_version(node->machine);
 	for (size_t i = 0, count = state->marked.count; i < state->marked.count; i++) {
 		uint64_t id = state->marked.list[i], owner = derive(node, id, true, &state->claims);
 		if (i + 1 < count && any_may_move_away(&state->claims)) {
