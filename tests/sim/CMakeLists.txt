@@ -83,7 +83,11 @@ add_executable(clusterd-sim
   sim_workflow_checks.c
   sim_workflows.c
   sim_room.c
+  sim_room_bugs.c
+  sim_room_canaries.c
   sim_room_checks.c
+  sim_room_scenes.c
+  sim_room_work.c
   simulation.c)
 # Where the system has them as archives, a seed takes 7 % less time than with the shared libraries.
 foreach(library sqlite3 protobuf-c)
@@ -106,7 +110,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     request_mentions_ready file_records_propose file_mention_next catalog_file_release_put step_key_compute
     action_respond replicator_written missing_fetch_failed
     dispatch_next apply_control scheduler_job_role fair_queue_remove dispatch_admitted dispatch_note_start process_is_paused
-    job_room_derive replacement_decide scheduler_replace restraint_quota
+    job_room_derive job_lone_canary job_demand request_before_next_end replacement_decide scheduler_replace restraint_quota
     step_job_assign node_use_choose_ids send_window_size backpressure_admits_bulk
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
@@ -170,12 +174,14 @@ clusterd_seeds(1 200)
 add_test(NAME sim/steps COMMAND clusterd-sim --steps --drains --seconds 40 --seed ${first_seed} --seeds 200)
 set_tests_properties(sim/steps_short sim/steps_bites PROPERTIES TIMEOUT ${limit})
 set_tests_properties(sim/steps PROPERTIES TIMEOUT ${long_limit})
-add_test(NAME sim/room_short COMMAND clusterd-sim --room --seconds 60 --seeds 2)
+add_test(NAME sim/room_short COMMAND clusterd-sim --room --seconds 20 --seed 2)
 add_test(NAME sim/room_bites COMMAND clusterd-sim --room --bite 40)
 clusterd_seeds(1 40)
 add_test(NAME sim/room COMMAND clusterd-sim --room --deployments --seconds 90 --seed ${first_seed} --seeds 40)
+clusterd_seeds(1 200)
+add_test(NAME sim/room_alone COMMAND clusterd-sim --room --seconds 30 --seed ${first_seed} --seeds 200)
 set_tests_properties(sim/room_short sim/room_bites PROPERTIES TIMEOUT ${limit})
-set_tests_properties(sim/room PROPERTIES TIMEOUT ${long_limit})
+set_tests_properties(sim/room sim/room_alone PROPERTIES TIMEOUT ${long_limit})
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
 set_tests_properties(sim/cluster_short sim/all_loads sim/seeds_short PROPERTIES COST 100) # the longest of tools/test start first
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)

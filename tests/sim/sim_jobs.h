@@ -87,6 +87,7 @@ struct sim_task {
 	bool never;                  /* there will be none: who was to begin it died before */
 	bool exited;                 /* there is a record of the end */
 	bool stop_told;              /* to its supervisor */
+	bool ignores_stop;           /* Only SIGKILL ends it. */
 	bool stopping;
 	bool forgotten;
 	bool kept;                   /* its end was taken: only its output is kept */
@@ -178,6 +179,8 @@ bool sim_volumes_wait(struct server *server, const struct sim_task *task);
 void sim_volumes_use(struct server *server, const struct sim_task *task, bool starts);
 void sim_volumes_list(void *context, struct buffer *inherited, struct buffer *used, struct buffer *all);
 void sim_volumes_retire(void *context, struct slice job, struct slice name, uint32_t task);
+/* Copies the volume of task 0 for a move, and gives the copy's stamp. Returns false if a machine is NULL or still uses it. */
+bool sim_volumes_copy(struct server *from, struct server *to, struct slice job, char ret_stamp[VOLUME_STAMP_SIZE]);
 void sim_volumes_gone(const struct server *server);
 bool sim_volumes_recorded(struct sim *sim); /* the catalog has the stamps of all that are in use */
 

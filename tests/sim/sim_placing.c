@@ -52,6 +52,28 @@ static void check_waiting(const struct node *node, const struct job *job)
 		sim_fail(sim_running, "%u tasks of job %" PRIu64 " wait, and the scheduler knows %u", waits, job->id, known);
 }
 
+static void check_room(const void *leader, uint64_t job)
+{
+	if (!rooms_are_derived(leader, job))
+		sim_fail(sim_running, "the reservations of job %" PRIu64 " do not follow from its state", job);
+}
+
+/* A derivation reads the catalog, so two of them can differ in a term in which the leader's disk has failed reads. */
+static void check_rooms(const struct node *node)
+{
+	static uint64_t failing_terms[SIM_SERVERS_MAX];
+	const struct server *server = node->context;
+	if (server->may_break || server->cut_in_catalog)
+		failing_terms[server->number] = raft_term(node->raft);
+	if (failing_terms[server->number] == raft_term(node->raft))
+		return;
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		if (job_kind(job) == JOB_SERVICE || job_kind(job) == JOB_SYSTEM)
+			check_room(node, job->id);
+	}
+	scheduler_each_with_room(node->placing->scheduler, check_room, node);
+}
+
 void __real_placing_turn(struct node *node);
 void __wrap_placing_turn(struct node *node);
 
@@ -60,9 +82,12 @@ void __wrap_placing_turn(struct node *node)
 	static uint64_t seen;
 	const struct placing *placing = node->placing;
 	__real_placing_turn(node);
-	if (placing->leading && node->ready && !node->failed && sim_has_load(sim_running, LOAD_ROOM))
-		room_check_restarts(node);
-	if (!placing->leading || !node->ready || node->failed || scheduler_age(placing->scheduler) == seen)
+	if (!placing->leading || !node->ready || node->failed)
+		return;
+	check_rooms(node);
+	if (sim_has_load(sim_running, LOAD_ROOM))
+		room_check_turn(node);
+	if (scheduler_age(placing->scheduler) == seen)
 		return;
 	seen = scheduler_age(placing->scheduler);
 	check_allocations(node);

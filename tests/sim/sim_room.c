@@ -1,183 +1,187 @@
-/* See sim_room.h. The work runs twice. During the faults it competes with the other loads, and is stopped when the faults
- * end. It runs again after the other loads' rounds, together with a large step and a large service, which must both start.
- * Batch tasks take seconds. If the run has only deployments beside this load, some seeds let them take up to two hours. */
+/* See sim_room.h. During the faults the work competes with the other loads, and it is stopped when the faults end. The
+ * scenes follow after the other loads' rounds, and all work is stopped after each of them. */
 #define SIM_STREAM LOAD_ROOM
 #include "sim/sim_room.h"
 
 #include "coordinator/state/jobs/jobs.h"
-#include "sim/sim_bugs.h"
 #include "sim/sim_client.h"
 
-#include <inttypes.h>
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
-#define MINUTE ((msec)60000)
 #define OTHER_ROUNDS 2 /* Those of the steps need the nodes for themselves. */
-#define FILL_MS 5000
+#define ORDERS_MAX 32
+#define DRAIN_MS 600000
 
-/* The client does the actions before PROMOTE in this order. */
-enum action {
-	REGISTER,
-	RUN_FRONT,
-	RUN_WIDE,
-	RUN_STORE,
-	START_STREAM,
-	RUN_ARRAY,
-	START_LARGE,
-	RUN_LATE,
-	PROMOTE,
-	CANCEL,
-	STOP
+/* A request that the client has yet to send, or a pause between two requests. */
+struct order {
+	enum action { REGISTER, RUN, START, HOLD_JOBS, WAIT, PROMOTE, CANCEL, STOP, DRAIN, MOVE } action;
+	uint64_t number;
+	char name[24];
+	char text[768];
 };
 
 static struct {
-	enum { FIRST_RUN, PAUSE, SECOND_RUN, OVER } phase;
-	enum action next;
+	enum { BEGINNING, FAULTS, PAUSE, SCENE, AFTER_SCENE, OVER } phase;
+	struct order orders[ORDERS_MAX];
+	uint32_t added, done; /* These count orders. */
 	bool is_busy;
-	bool has_slow_tasks, lacks_memory, may_preempt;
-	uint32_t edition, rounds;
-	uint64_t stream;
-	uint64_t subject; /* of the request that is under way */
-	msec longest;     /* batch task */
-	msec next_at, round_until, large_since;
-	bool large_has_started, late_has_started;
+	uint32_t rounds;
+	uint64_t stream; /* This instance of RoomStream has to be cancelled. */
+	msec next_at, round_until;
 } load;
 
-void room_task_begins(struct server *server, struct sim_task *task)
+static struct order *add(enum action action, uint64_t number, const char *name)
 {
-	struct sim *sim = server->sim;
-	msec time = load.longest / 4 + (msec)sim_below(sim, (uint64_t)load.longest * 3 / 4);
-	if (strcmp(task->kind, "late") == 0) {
-		load.late_has_started = true;
-	} else if (strcmp(task->kind, "large") == 0) {
-		load.large_has_started = true;
-		task_ends_after(server, task, 100, 0);
-	} else if (strcmp(task->kind, "batch") == 0) {
-		task_ends_after(server, task, sim_chance(sim, 10) ? 2000 : time, 0);
-	} else if (sim_chance(sim, 40)) {
-		task_dies_after(server, task, (msec)sim_below(sim, (uint64_t)load.longest), 11);
-	}
+	assert(load.added - load.done < ORDERS_MAX);
+	struct order *order = &load.orders[load.added++ % ORDERS_MAX];
+	*order = (struct order){.action = action, .number = number};
+	snprintf(order->name, sizeof order->name, "%s", name);
+	return order;
 }
 
-static void room_begin(struct sim *sim)
+void room_run(const char *format, ...)
 {
-	const unsigned int cheap = LOAD(ROOM) | LOAD(DEPLOYMENTS) | LOAD(SETTINGS);
-	load.has_slow_tasks = sim->options.seed % 4 == 0 && (sim->options.loads & ~cheap) == 0 &&
-	                      sim_planted == PLANT_NONE;
-	load.lacks_memory = sim_chance(sim, 60);
-	load.may_preempt = sim_chance(sim, 30);
-	load.longest = sim_chance(sim, 50) ? 20000 : 200000;
+	struct order *order = add(RUN, 0, "");
+	va_list args;
+	va_start(args, format);
+	vsnprintf(order->text, sizeof order->text, format, args);
+	va_end(args);
 }
 
-static void ask(struct sim_client *client, enum action action, uint64_t subject)
+void room_register(const char *source)
 {
-	load.is_busy = true;
-	load.subject = subject;
-	load.edition++;
-	request_add(client, REQUEST_NUMBERED, NULL)->number = action;
+	struct order *order = add(REGISTER, 0, "");
+	snprintf(order->text, sizeof order->text, "%s", source);
 }
 
-static const struct job *own_job(const struct machine *machine)
+void room_start(const char *workflow)
+{
+	add(START, 0, workflow);
+}
+
+void room_stop(uint64_t job)
+{
+	add(STOP, job, "");
+}
+
+void room_promote(uint64_t job)
+{
+	add(PROMOTE, job, "");
+}
+
+void room_drain(const char *node, bool cancels)
+{
+	add(DRAIN, cancels, node);
+}
+
+void room_hold_jobs(bool holds)
+{
+	add(HOLD_JOBS, 0, holds ? "true" : "false");
+}
+
+void room_move(uint32_t step, const char *from, const char *to, const char *stamp)
+{
+	struct order *order = add(MOVE, step, to);
+	snprintf(order->text, sizeof order->text,
+	         "[{\"job\":\"roomdisk\",\"name\":\"data\",\"task\":0,\"node\":\"%s\",\"stamp\":\"%s\"}]", from, stamp);
+}
+
+void room_pause(msec time)
+{
+	add(WAIT, (uint64_t)time, "");
+}
+
+bool room_is_alone(const struct sim *sim)
+{
+	return (sim->options.loads & ~(LOAD(ROOM) | LOAD(DEPLOYMENTS) | LOAD(SETTINGS))) == 0;
+}
+
+/* This agrees with load_owning, which is too slow for every turn. */
+bool room_owns(const struct job *job)
+{
+	struct slice name = job->definition->name;
+	return name.size >= 4 && (memcmp(name.data, "room", 4) == 0 || memcmp(name.data, "Room", 4) == 0);
+}
+
+static struct order *next_order(void)
+{
+	return load.done < load.added ? &load.orders[load.done % ORDERS_MAX] : NULL;
+}
+
+static const struct job *own_job(const struct machine *machine, bool to_be_stopped)
 {
 	const struct job *job = machine_jobs(machine);
-	while (job != NULL && load_owning(job->definition->name) != &load_of_room)
+	while (job != NULL && (!room_owns(job) || (to_be_stopped && (job->state == JOB_STOPPING || job_is_step(job)))))
 		job = job->hh.next;
 	return job;
 }
 
-static void stop_all(struct sim *sim, struct sim_client *client)
+/* Returns false once all work has ended. */
+static bool stop_all(struct sim *sim)
 {
-	const struct job *job = own_job(newest_machine(sim));
+	const struct job *job = own_job(newest_machine(sim), true);
+	if (work_undo(sim))
+		return true;
 	if (load.stream != 0)
-		ask(client, CANCEL, load.stream);
-	else if (job != NULL && job->state != JOB_STOPPING && !job_is_step(job))
-		ask(client, STOP, job->id);
+		add(CANCEL, load.stream, "");
+	else if (job != NULL)
+		room_stop(job->id);
+	return load.stream != 0 || own_job(newest_machine(sim), false) != NULL;
 }
 
-/* A request may wait for one task until it is overtaken, and for one more under its hold. The other request may have the
- * node first. The lapses of a hold add up to less than twice the longest task, and each may cost another task. */
-static void check_starts(struct sim *sim)
+static void plan(struct sim *sim)
 {
-	msec bound = MINUTE + (load.longest < 10 * MINUTE ? 4 : 10) * load.longest;
-	if (load.large_has_started && load.late_has_started)
-		load.phase = OVER;
-	else if (sim->now - load.large_since > bound && !load.late_has_started)
-		sim_fail(sim, "a large service starves amid small batch tasks");
-	else if (sim->now - load.large_since > bound)
-		sim_fail(sim, "a large step starves amid small batch tasks");
+	if (load.phase == BEGINNING) {
+		work_start_services(true);
+		work_start_stream();
+		work_start_array();
+		load.phase = FAULTS;
+	} else if (load.phase == FAULTS && !sim->calm) {
+		work_disturb(sim);
+	} else if (load.phase == FAULTS || load.phase == PAUSE) {
+		load.phase = PAUSE;
+		stop_all(sim);
+	} else if (load.phase == SCENE && !scene_continue(sim)) {
+		load.phase = AFTER_SCENE;
+	} else if (load.phase == AFTER_SCENE && !stop_all(sim)) {
+		load.phase = scene_begin_next(sim) ? SCENE : OVER;
+	}
 }
 
 static void room_want(struct sim *sim, struct sim_client *client)
 {
-	if (load.is_busy || newest_machine(sim) == NULL)
+	if (load.is_busy || newest_machine(sim) == NULL || sim->now < load.next_at)
 		return;
-	if (load.phase == FIRST_RUN && sim->calm)
-		load.phase = PAUSE;
-	if (load.phase == SECOND_RUN && load.next > RUN_LATE)
-		check_starts(sim);
-	if (load.phase == PAUSE || load.phase == OVER) {
-		stop_all(sim, client);
-		return;
+	if (next_order() == NULL)
+		plan(sim);
+	const struct order *order = next_order();
+	if (order != NULL && order->action == WAIT) {
+		load.next_at = sim->now + (msec)order->number;
+		load.done++;
+	} else if (order != NULL) {
+		load.is_busy = true;
+		sim_trace(sim, "the load of room sends request %d: %s%s", (int)order->action, order->name, order->text);
+		request_add(client, REQUEST_NUMBERED, NULL);
 	}
-	if (sim->now < load.next_at)
-		return;
-	if (load.next <= (load.phase == FIRST_RUN ? RUN_ARRAY : RUN_LATE)) {
-		load.next_at = load.next == RUN_ARRAY ? sim->now + FILL_MS : 0;
-		load.large_since = sim->now;
-		ask(client, load.next++, 0);
-		return;
-	}
-	const struct job *wide = machine_job_named(newest_machine(sim), SLICE("roomwide"));
-	load.next_at = sim->now + (msec)sim_below(sim, (uint64_t)load.longest / 4 + 10000);
-	if (wide != NULL && wide->rollout.state == ROLLOUT_PAUSED)
-		ask(client, PROMOTE, wide->id);
-	else
-		ask(client, RUN_FRONT + (enum action)sim_below(sim, 3), 0);
 }
 
 static bool room_done(struct sim *sim)
 {
-	if (load.phase == SECOND_RUN)
+	if (load.phase == SCENE || load.phase == AFTER_SCENE)
 		return sim->now >= load.round_until;
-	return load.phase != FIRST_RUN && !load.is_busy && load.stream == 0 && own_job(newest_machine(sim)) == NULL;
+	return load.phase >= PAUSE && next_order() == NULL && !stop_all(sim);
 }
 
-/* The driver limits the time of a round, so the second run takes many. */
+/* The driver limits the time of a round, so the scenes take many. */
 static bool room_next_round(struct sim *sim)
 {
-	if (load.phase == PAUSE && load.rounds++ >= OTHER_ROUNDS) {
-		load.phase = SECOND_RUN;
-		load.next = REGISTER;
-		load.next_at = 0;
-		load.longest = load.has_slow_tasks ? (30 + (msec)sim_below(sim, 91)) * MINUTE : 20000;
-	}
-	load.round_until = sim->now + MINUTE;
+	if (load.phase == PAUSE && load.rounds++ >= OTHER_ROUNDS)
+		load.phase = AFTER_SCENE;
+	load.round_until = sim->now + ROOM_MINUTE;
 	return load.phase != OVER;
-}
-
-static void write_source(enum action action, struct buffer *out)
-{
-	static const char *const services[] = {
-		[RUN_FRONT] = "roomfront { cpu = 1 memory = 250M ports = [\"http\"] update = {",
-		[RUN_WIDE] = "roomwide { count = 2 cpu = 0.5 memory = 130M update = {canary: 1, ",
-		[RUN_STORE] = "roomstore { cpu = 1 memory = 130M update = {stop_first: true, ",
-	};
-	if (action == REGISTER)
-		buffer_append_string(
-			out, "process RoomSmall(x: Number) -> Number { exec = [\"batch\", x] cpu = 0.5 gpus = 1 }\n"
-			     "process RoomLarge(x: Number) -> Number { exec = [\"large\", x] gpus = 2 }\n"
-			     "workflow RoomStream() -> [Number] { each i in range(200) { RoomSmall(i) } }\n"
-			     "workflow RoomOne() -> Number { RoomLarge(1) }\n");
-	else if (action == RUN_ARRAY)
-		buffer_format(out, "job roomarray { count = 9000 cpu = 0.5 %s exec = [\"batch\", \"%u\"] }",
-		              load.lacks_memory ? "memory = 200M" : "", load.edition);
-	else if (action == RUN_LATE)
-		buffer_append_string(out, "job roomlate { type = service cpu = 2 memory = 400M exec = [\"late\"] }");
-	else
-		buffer_format(out,
-		              "job %smin_healthy: 1s} type = service priority = %d backoff = 8s exec = [\"serves\", "
-		              "\"%u\"] }",
-		              services[action], load.may_preempt ? 70 : 50, load.edition);
 }
 
 static void room_fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
@@ -186,37 +190,74 @@ static void room_fill(struct sim *sim, const struct client_request *request, Clu
 	static Clusterd__Wire__RolloutJob promote = CLUSTERD__WIRE__ROLLOUT_JOB__INIT;
 	static Clusterd__Wire__Cancel cancel = CLUSTERD__WIRE__CANCEL__INIT;
 	static Clusterd__Wire__StopJob stop = CLUSTERD__WIRE__STOP_JOB__INIT;
-	static char stream[] = "RoomStream", one[] = "RoomOne";
-	enum action action = request->number;
-	promote.job = cancel.instance = stop.job = load.subject;
-	if (action == START_STREAM || action == START_LARGE) {
-		start.process = action == START_STREAM ? stream : one;
+	static Clusterd__Wire__DrainNode drain = CLUSTERD__WIRE__DRAIN_NODE__INIT;
+	static Clusterd__Wire__MoveVolumes move = CLUSTERD__WIRE__MOVE_VOLUMES__INIT;
+	static Clusterd__Wire__SetSetting setting = CLUSTERD__WIRE__SET_SETTING__INIT;
+	static char hold_jobs[] = "hold_jobs";
+	struct order *order = &load.orders[load.done % ORDERS_MAX];
+	(void)request;
+	promote.job = cancel.instance = stop.job = order->number;
+	start.process = drain.member = move.to = setting.value = order->name;
+	buffer_append_string(&sim->scratch, order->action == START ? "{}" : order->text);
+	switch (order->action) {
+	case START:
 		message->body_case = BODY(START);
 		message->start = &start;
-		buffer_append_string(&sim->scratch, "{}");
-	} else if (action == PROMOTE) {
+		break;
+	case HOLD_JOBS:
+		setting.name = hold_jobs;
+		message->body_case = BODY(SET_SETTING);
+		message->set_setting = &setting;
+		break;
+	case PROMOTE:
 		message->body_case = BODY(ROLLOUT_JOB);
 		message->rollout_job = &promote;
-	} else if (action == CANCEL) {
+		break;
+	case CANCEL:
 		message->body_case = BODY(CANCEL);
 		message->cancel = &cancel;
-	} else if (action == STOP) {
+		break;
+	case STOP:
 		message->body_case = BODY(STOP_JOB);
 		message->stop_job = &stop;
-	} else {
-		write_source(action, &sim->scratch);
-		request_fill_registration(&sim->scratch, action != REGISTER, message);
+		break;
+	case DRAIN:
+		drain.cancel = order->number != 0;
+		drain.within_ms = drain.cancel ? 0 : DRAIN_MS;
+		message->body_case = BODY(DRAIN_NODE);
+		message->drain_node = &drain;
+		break;
+	case MOVE:
+		move.step = (uint32_t)order->number;
+		move.id = 1;
+		message->body_case = BODY(MOVE_VOLUMES);
+		message->move_volumes = &move;
+		break;
+	default:
+		request_fill_registration(&sim->scratch, order->action == RUN, message);
 	}
+}
+
+/* The subject of a request may have changed or gone since the client looked at it. */
+static bool may_be_refused(const struct order *order, int code)
+{
+	if (order->action == RUN)
+		return code == ERR_CONFLICT && strstr(order->text, "random") != NULL && load.phase != SCENE;
+	return order->action >= DRAIN || (order->action >= PROMOTE && code == ERR_CONFLICT);
 }
 
 static void room_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
                         struct slice payload)
 {
+	const struct order *order = &load.orders[load.done++ % ORDERS_MAX];
+	(void)request;
 	(void)payload;
-	if (response->error != NULL && !(request->number >= PROMOTE && response->error->code == ERR_CONFLICT))
+	if (response->error != NULL && !may_be_refused(order, response->error->code))
 		sim_fail(sim, "a request of the load of room is refused: %s", response->error->text);
-	if (request->number == START_STREAM || request->number == CANCEL)
-		load.stream = request->number == CANCEL ? 0 : response->started->instance;
+	if (order->action == CANCEL)
+		load.stream = 0;
+	if (order->action == START && strcmp(order->name, "RoomStream") == 0)
+		load.stream = response->started->instance;
 	load.is_busy = false;
 }
 
@@ -229,12 +270,12 @@ static bool room_may_repeat(const struct client_request *request)
 
 const struct sim_load load_of_room = {
 	.name = "room",
-	.summary = "services that crash and are updated on nodes that batch work fills",
+	.summary = "services that crash, move and are updated on nodes that batch work fills",
 	.owns = (const char *const[]){"room*", "Room*", NULL},
 	.since = FEATURE_STEP_RESOURCES,
 	.nodes_min = 3,
 	.has_reliable_programs = true,
-	.begin = room_begin,
+	.begin = work_choose,
 	.want = room_want,
 	.fill = room_fill,
 	.answer = room_answer,

@@ -359,6 +359,8 @@ __typeof__(restraint_quota) __real_restraint_quota, __wrap_restraint_quota;
 uint32_t __wrap_restraint_quota(const struct scheduler *scheduler, const struct job *job, const struct request *each, uint32_t slot)
 {
 	struct node *node = scheduler->nodes[slot];
+	if (sim_planted == PLANT_RESERVATION_SHARED && settings_last(job->settings))
+		return UINT32_MAX;
 	if (sim_planted != PLANT_SERVICE_HOLDS_NOTHING || node == NULL)
 		return __real_restraint_quota(scheduler, job, each, slot);
 	struct holding holders[HOLD_KINDS];
@@ -370,6 +372,20 @@ uint32_t __wrap_restraint_quota(const struct scheduler *scheduler, const struct 
 	uint32_t allowed = __real_restraint_quota(scheduler, job, each, slot);
 	memcpy(node->holders, holders, sizeof holders);
 	return allowed;
+}
+
+__typeof__(job_demand) __real_job_demand, __wrap_job_demand;
+
+uint32_t __wrap_job_demand(const struct job *job)
+{
+	return sim_planted == PLANT_GROUP_HOLDS_ONE ? 1 : __real_job_demand(job);
+}
+
+__typeof__(request_before_next_end) __real_request_before_next_end, __wrap_request_before_next_end;
+
+struct request __wrap_request_before_next_end(const struct scheduler *scheduler, const struct request *request, uint32_t slot)
+{
+	return sim_planted == PLANT_HOLD_KEEPS_ALL ? *request : __real_request_before_next_end(scheduler, request, slot);
 }
 
 /* --- when all is decided ------------------------------------------------------------------------------------------- */
@@ -433,6 +449,13 @@ uint32_t scheduler_proposed(const struct scheduler *scheduler, uint64_t id)
 		count += allocation->job != NO_SLOT && allocation->id == 0 && scheduler->jobs[allocation->job]->id == id;
 	}
 	return count;
+}
+
+void scheduler_each_with_room(const struct scheduler *scheduler, void (*visit)(const void *context, uint64_t job),
+                              const void *context)
+{
+	for (const struct job_room *room = scheduler->reservations.jobs; room != NULL; room = room->hh.next)
+		visit(context, room->job);
 }
 
 bool scheduler_may_use(const struct scheduler *scheduler, uint64_t node)

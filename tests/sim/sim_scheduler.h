@@ -15,6 +15,9 @@ uint64_t scheduler_age(const struct scheduler *scheduler);
 /* Whether it has the allocation, of this task, there; `ports` is not looked at. */
 bool scheduler_has(const struct scheduler *scheduler, const struct scheduler_allocation *facts);
 bool scheduler_may_use(const struct scheduler *scheduler, uint64_t node);
+/* Visits each job that has reservations. */
+void scheduler_each_with_room(const struct scheduler *scheduler, void (*visit)(const void *context, uint64_t job),
+                              const void *context);
 size_t scheduler_allocation_count(const struct scheduler *scheduler);
 /* Tasks of the job that it has decided on, and that are not written down so far. */
 uint32_t scheduler_proposed(const struct scheduler *scheduler, uint64_t job);

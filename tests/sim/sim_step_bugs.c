@@ -20,6 +20,7 @@ void __wrap_scheduler_job_role(struct scheduler *scheduler, uint64_t job, struct
 {
 	role.priority = sim_planted == PLANT_STEP_PRIORITY_LOST ? 0 : role.priority;
 	role.yields = role.yields && sim_planted != PLANT_HOLD_IGNORED;
+	role.needed_at = sim_planted == PLANT_NEED_HOLDS_NOTHING ? 0 : role.needed_at;
 	__real_scheduler_job_role(scheduler, job, role);
 }
 

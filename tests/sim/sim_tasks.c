@@ -219,7 +219,7 @@ static void tell_stop(struct server *server, struct sim_task *task)
 	if (!task->alive || task->stop_told)
 		return;
 	task->stop_told = true;
-	if (strcmp(task->kind, "deaf") == 0)
+	if (strcmp(task->kind, "deaf") == 0 || task->ignores_stop)
 		sim_after(sim, task->grace, dies, task_event(server, task), 9);
 	else if (strcmp(task->kind, "joins") == 0 && sim_chance(sim, 50))
 		sim_after(sim, 1 + (msec)sim_below(sim, 40), ends, task_event(server, task), 0); /* it ends as it should */

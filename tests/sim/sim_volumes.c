@@ -152,6 +152,18 @@ void sim_volumes_retire(void *context, struct slice job, struct slice name, uint
 	server_after(context, 0, announce, 0, 0);
 }
 
+bool sim_volumes_copy(struct server *from, struct server *to, struct slice job, char ret_stamp[VOLUME_STAMP_SIZE])
+{
+	if (from == NULL || to == NULL)
+		return false;
+	struct sim_volume *source = volume_of(from, job, 0), *target = volume_of(to, job, 0);
+	if (!source->copy.exists || is_in_use(source) || is_in_use(target))
+		return false;
+	renew(target, source->copy.stamp.versions[0]);
+	volume_stamp_print(&target->copy.stamp, ret_stamp);
+	return true;
+}
+
 void sim_volumes_gone(const struct server *server)
 {
 	for (struct sim_volume **link = &volumes, *volume; (volume = *link) != NULL;) {

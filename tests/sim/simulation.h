@@ -179,6 +179,12 @@ enum sim_plant {
 	PLANT_LAST_TASK_STOPPED,  /* an update on full nodes stops the last healthy task first */
 	PLANT_SERVICE_HOLDS_NOTHING, /* batch work ignores the hold of a service */
 	PLANT_PAIR_SHARES_MEMORY, /* a replacement reserves no memory */
+	PLANT_RESERVATION_SHARED, /* A lasting task starts in the room of another one. */
+	PLANT_GROUP_KEEPS_ONE,    /* A group that stops for an update keeps room for only one task. */
+	PLANT_CANARY_LEFT_ALONE,  /* An old task that ends beside a canary does not start again. */
+	PLANT_NEED_HOLDS_NOTHING, /* A job that a service needs waits as other batch work does. */
+	PLANT_GROUP_HOLDS_ONE,    /* A job whose tasks start together holds room for only one of them. */
+	PLANT_HOLD_KEEPS_ALL,     /* A hold keeps free room that its holder will not need. */
 	PLANT_COUNT
 };
 
