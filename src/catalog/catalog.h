@@ -342,6 +342,8 @@ int catalog_lease_key_first(struct catalog *catalog, uint64_t lease, struct buff
 	NEXT(struct slice, type, name)       /* batch, service, system, periodic */ \
 	NEXT(struct slice, args, text)       /* NULL: none */ \
 	NEXT(msec, submitted_ms, optional) \
+	NEXT(struct slice, job_owner, text) /* Only a personal job has these three. */ \
+	NEXT(struct slice, job_label, text) NEXT(struct slice, input_name, text) \
 	JOB_UPDATE_COLUMNS(NEXT, NEXT)
 struct catalog_job { ROW_MEMBERS(JOB_COLUMNS) };
 int catalog_job_insert(struct catalog *catalog, const struct catalog_job *row);

@@ -36,6 +36,7 @@
 #include "catalog/schema11/retention.h"
 #include "catalog/schema11/reuse.h"
 #include "catalog/schema11/workload.h"
+#include "catalog/schema12/people.h"
 
 #include <assert.h>
 
@@ -521,7 +522,8 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_11_WORKLOAD
 	SCHEMA_11_EVENTS,
 
-	/* 12. This changes only a view: a step has waited since it last became ready. */
+	/* 12. The same holds for version 11. In the view, a step has waited since it last became ready. */
+	SCHEMA_12_PEOPLE
 	"DROP VIEW workload;"
 	WORKLOAD_VIEW("coalesce((SELECT nullif(ready_ms, 0) FROM call_entry"
 	              " WHERE instance = c.instance AND ref = c.ref), c.called_ms)")

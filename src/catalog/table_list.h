@@ -93,6 +93,8 @@
 	HASHED("topic", "id", "Topics and their schemas") \
 	HASHED("publication", "id", "Published topics and partitions", "publisher") \
 	HASHED("subscription", "id", "Subscriptions to topics", "subscriber") \
+	HASHED("personal_settings", "name, version", "Settings of personal jobs") \
+	HASHED("personal_input", "name", "Scripts, arguments and variables of personal jobs, encrypted") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \
 	OTHER("attempt_usage", "CPU and memory used by attempts", "attempt") \
 	OTHER("call_entry", "Internal: the index of open steps") \

@@ -9,6 +9,7 @@
 #include "coordinator/job_control.h"
 #include "coordinator/project_change.h"
 #include "base/time.h"
+#include "records/personal_job.h"
 #include "records/version.h"
 
 #include <stdbool.h>
@@ -411,7 +412,7 @@ struct command {
 		struct {
 			struct slice name;
 			struct slice envelope;
-			struct slice table;    /* REENCRYPT: "secret" or "token" */
+			struct slice table;    /* REENCRYPT: "secret", "token" or "personal_input" */
 			struct slice previous; /* REENCRYPT: the first ENVELOPE_OVERHEAD bytes of the old envelope */
 		} secret;
 		struct {
@@ -461,6 +462,7 @@ struct command {
 			uint32_t version; /* 0: the newest */
 			struct slice args;
 			struct slice key; /* empty: none */
+			struct personal_job personal; /* If it has an owner, the other members are empty. */
 		} dispatch_job;
 		struct {
 			uint64_t job;

@@ -528,6 +528,8 @@ void node_set_network_obstacle(struct node *node, const char *reason); /* why it
 /* A few words for `node status`, and the router's ROUTER_ANSWERING_KEY. */
 void node_set_network_state(struct node *node, const char *state, const char *answering);
 void node_set_backups(struct node *node, const char *list); /* "SECONDS:BYTES" for each snapshot, separated by spaces */
+/* Says whose personal jobs this node runs: ANY_PERSON (records/node_tags.h), one user's name, or "" for nobody's. */
+void node_set_people(struct node *node, const char *people);
 
 /* No new calls, no new requests; ready to stop when node_quiet. */
 void node_drain(struct node *node);

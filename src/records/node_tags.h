@@ -5,4 +5,8 @@
 /* A node with this tag gets only work that names it in `nodes`, or requires one of its tags in `on`. */
 #define TAG_ONLY_SELECTED "clusterd.only-selected"
 
+/* The leader gives a node this tag, followed by the one user whose personal jobs it runs, or by ANY_PERSON. */
+#define TAG_PEOPLE "clusterd.people="
+#define ANY_PERSON "*"
+
 #endif

@@ -31,7 +31,6 @@ enum {
 	FEATURE_FILES = 3, /* stored files, and large files and directories in `files` */
 	FEATURE_IDEMPOTENCY_KEYS = 3,
 	FEATURE_IMPORTS = 3,
-	FEATURE_INSTANCE_CONTROL = 3, /* pause, resume, terminate and priorities */
 	FEATURE_ISOLATION = 3,
 	FEATURE_LATEST = 3,     /* `@latest` */
 	FEATURE_LOST_TASKS = 3, /* `lost_after`, `on_lost` and `fence` */
@@ -84,7 +83,6 @@ enum {
 	FEATURE_FORKS = 5,
 	FEATURE_GIVEN_DATES = 5, /* a correction of the clock does not move them */
 	FEATURE_LABELS = 5,
-	FEATURE_LINKS = 5,
 	FEATURE_MESSAGE_ORDER = 5, /* a function gets signals, timers and its cancellation in the order of arrival */
 	FEATURE_NETWORKS = 5,
 	FEATURE_ORDERED_RETRIES = 5, /* retries and starts respect keys, queues and schedules */
@@ -205,6 +203,7 @@ enum {
 	FEATURE_KEPT_FILES = 11,        /* A kept instance releases no files, and `workflow keep` is audited. */
 	FEATURE_LOOSE_FILES = 11,       /* A declaration may have the member `loose_files`. */
 	FEATURE_COPIES = 11,            /* The cluster counts the copies of its data. */
+	FEATURE_PEOPLE = 11,            /* The cluster has personal tokens and jobs, and jobs can be steered. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

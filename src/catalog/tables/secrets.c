@@ -40,12 +40,25 @@ int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const s
 	return result;
 }
 
+struct envelope_statements {
+	enum statement_id next, set;
+};
+
+static struct envelope_statements statements_of(struct slice kind)
+{
+	if (slice_is(kind, "token"))
+		return (struct envelope_statements){STATEMENT_TOKEN_ENVELOPE_NEXT, STATEMENT_TOKEN_ENVELOPE_SET};
+	if (slice_is(kind, "personal_input"))
+		return (struct envelope_statements){STATEMENT_PERSONAL_ENVELOPE_NEXT, STATEMENT_PERSONAL_ENVELOPE_SET};
+	return (struct envelope_statements){STATEMENT_SECRET_ENVELOPE_NEXT, STATEMENT_SECRET_ENVELOPE_SET};
+}
+
 int catalog_envelope_next(struct catalog *catalog, struct slice kind, uint64_t key_id, struct buffer *name,
                           struct buffer *envelope)
 {
 	sqlite3_stmt *statement;
 	uint64_t stored_id = htole64(key_id);
-	enum statement_id id = slice_is(kind, "token") ? STATEMENT_TOKEN_ENVELOPE_NEXT : STATEMENT_SECRET_ENVELOPE_NEXT;
+	enum statement_id id = statements_of(kind).next;
 	const struct slice key = {(const char *)&stored_id, sizeof stored_id};
 	int result = STATEMENT_BIND(catalog, id, &statement, sql_name(buffer_slice(name)), sql_bytes(key));
 	if (result != 0)
@@ -64,7 +77,7 @@ int catalog_envelope_next(struct catalog *catalog, struct slice kind, uint64_t k
 int catalog_envelope_replace(struct catalog *catalog, struct slice kind, struct slice name, struct slice previous,
                              struct slice envelope)
 {
-	enum statement_id id = slice_is(kind, "token") ? STATEMENT_TOKEN_ENVELOPE_SET : STATEMENT_SECRET_ENVELOPE_SET;
+	enum statement_id id = statements_of(kind).set;
 	int result = STATEMENT_RUN(catalog, id, sql_name(name), sql_bytes(previous), sql_bytes(envelope));
 	return result != 0 ? result : sqlite3_changes(catalog->database);
 }

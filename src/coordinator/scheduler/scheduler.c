@@ -77,6 +77,7 @@ void job_let_go(struct scheduler *scheduler, struct job *job)
 	mem_grow(scheduler->free_jobs, scheduler->free_job_capacity, scheduler->free_job_count + 1);
 	scheduler->free_jobs[scheduler->free_job_count++] = job->slot;
 	system_finish(job);
+	person_detach(scheduler, job);
 	mem_free(job);
 }
 
@@ -95,6 +96,7 @@ void job_take_settings(struct scheduler *scheduler, struct job *job, const struc
 	mem_free(job->pins);
 	job->pins = NULL;
 	job->settings = settings;
+	person_attach(scheduler, job, settings);
 	job->shape = shape;
 	job->priority = job->given_priority != 0 ? job->given_priority : settings->priority;
 	job->whole = settings->count;
@@ -240,6 +242,7 @@ void scheduler_destroy(struct scheduler *scheduler)
 			continue;
 		job_close(scheduler, job);
 		system_finish(job);
+		person_detach(scheduler, job);
 		mem_free(job);
 	}
 	mem_free(scheduler->jobs);
@@ -281,6 +284,8 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 			return true;
 		}
 		hold_review(scheduler);
+		if (scheduler->people_changed)
+			queue_reorder_people(scheduler);
 		struct job *first = queue_first(scheduler), *job = hold_choose(scheduler, first);
 		if (job == NULL && reservations_expire(scheduler))
 			continue;

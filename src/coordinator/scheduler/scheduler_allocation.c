@@ -65,6 +65,8 @@ static void count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
 	job->cpu += sign * (int64_t)allocation->cpu;
 	job->memory += sign * allocation->memory;
 	job->live += (uint32_t)sign;
+	if (job->person != NULL)
+		person_count(scheduler, job->person, allocation, sign);
 	if (allocation->of_step) {
 		scheduler->steps.cpu += sign * (int64_t)allocation->cpu;
 		scheduler->steps.memory += sign * allocation->memory;
@@ -372,6 +374,7 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 		return;
 	bool shares_cpu = replacement_confirm(scheduler, facts);
 	struct job *job = job_open(scheduler, facts->job);
+	person_attach(scheduler, job, settings);
 	uint64_t key = pair_key(job->slot, facts->task);
 	uint32_t slot = table_get(&scheduler->singles, key, NO_SLOT), left = NO_SLOT;
 	if (slot == SINGLE_DELAYED)

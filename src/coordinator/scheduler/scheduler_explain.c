@@ -19,6 +19,7 @@ enum reason {
 	REASON_HAS_TAG,
 	REASON_OLD_RELEASE,
 	REASON_AVOIDED,
+	REASON_OTHER_USER,
 	REASON_LACKS_RESOURCE,
 	REASON_HAS_ONE,
 	REASON_AT_LIMIT,
@@ -79,7 +80,7 @@ static bool lacks_resource(const struct node *node, const struct job *job, enum 
 static struct group reason_of(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
 {
 	static const enum reason mismatches[] = {REASON_ROOM, REASON_DATACENTER, REASON_NOT_LISTED, REASON_LACKS_TAG,
-	                                         REASON_HAS_TAG, REASON_AVOIDED};
+	                                         REASON_HAS_TAG, REASON_AVOIDED, REASON_OTHER_USER};
 	const struct node *node = scheduler->nodes[slot];
 	const struct request *request = job_request(job);
 	struct group group = {.reason = REASON_ROOM, .nodes = 1};
@@ -281,6 +282,9 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 			buffer_append_string(
 				out, "avoided: too little disk space for the inputs, or the last attempt failed there");
 		break;
+	case REASON_OTHER_USER:
+		buffer_format(out, "user: cannot run a job as %.*s", SLICE_ARGS(job->settings->owner));
+		break;
 	case REASON_NOT_LISTED:
 		buffer_append_string(out, "not among the nodes that the job names");
 		break;
@@ -313,6 +317,7 @@ static void write_help(struct buffer *out, const struct group *group)
 		[REASON_LACKS_TAG] = "a node with that tag, or a job that does not ask for it",
 		[REASON_HAS_TAG] = "a node without that tag",
 		[REASON_OLD_RELEASE] = "upgrading those nodes",
+		[REASON_OTHER_USER] = "a node that runs as root, without --sandbox-strict",
 		[REASON_HAS_ONE] = "more nodes, or fewer tasks",
 		[REASON_AT_LIMIT] = "more nodes, fewer tasks, or a higher max_per_node",
 		[REASON_LACKS_RESOURCE] = "a node that declares enough of it with --resource",

@@ -125,6 +125,8 @@ struct class
 	bool needs_inbound;
 	struct slice *nodes;
 	uint32_t node_count;
+	struct slice owner; /* It is a copy, and empty unless the jobs are personal. */
+	bool is_confined;
 	struct slice avoided; /* as in its jobs; the end of `key` */
 	uint64_t *bits; /* by slot of the node: it suits, if it is up and has room */
 	UT_hash_handle hh;
@@ -212,11 +214,22 @@ struct replacement {
 	bool was_tried;
 };
 
+/* What the personal jobs of one owner use. */
+struct person {
+	char *name;
+	uint32_t jobs, live;
+	int64_t cpu, memory;
+	uint64_t share; /* These two are as in a job. They change only when the queue is reordered. */
+	uint32_t counted;
+	UT_hash_handle hh;
+};
+
 struct job {
 	struct fair_entry entry;       /* in its `step_queue`; first, so that an entry can be cast to its job */
 	struct step_queue *step_queue; /* NULL: it is no step, or has no settings */
 	uint64_t turn;                 /* of that queue, when the job became its first */
 	struct scheduler_role role;
+	struct person *person; /* NULL: it is not personal */
 	struct buffer avoided; /* the ids of the nodes that it must not use (scheduler_avoid.c) */
 	struct hold hold;
 	struct replacement *replacement; /* NULL: it is a real job */
@@ -334,6 +347,8 @@ struct scheduler {
 	struct table job_slots; /* by id */
 	LIST_HEAD(, job) systems;
 	struct heap queues[2]; /* of shapes, by their `of_steps` */
+	struct person *people;
+	bool people_changed;
 	struct step_queue *step_queues;
 	uint64_t turns;
 	struct {
@@ -491,7 +506,7 @@ uint32_t node_capacity(const struct scheduler *scheduler, const struct request *
 /* --- scheduler_shape.c ---------------------------------------------------------------------------------------------- */
 
 /* Why a node is not of a class. */
-enum mismatch { MATCHES, OTHER_DATACENTER, NOT_LISTED, LACKS_TAG, HAS_TAG, AVOIDED };
+enum mismatch { MATCHES, OTHER_DATACENTER, NOT_LISTED, LACKS_TAG, HAS_TAG, AVOIDED, OTHER_USER };
 bool node_is_named(const struct node *node, struct slice name);
 enum mismatch class_match(const struct class *class, const struct node *node, struct slice *ret_tag);
 void classes_node_changed(struct scheduler *scheduler, uint32_t slot);
@@ -526,6 +541,13 @@ void queue_node_preemptible(struct scheduler *scheduler, uint32_t slot);
 void job_update_share(const struct scheduler *scheduler, struct job *job);
 /* Shares are of what all nodes have, and that has changed. */
 void queue_reorder(struct scheduler *scheduler);
+void queue_reorder_people(struct scheduler *scheduler); /* What an owner uses has changed. */
+
+/* --- scheduler_people.c --------------------------------------------------------------------------------------------- */
+
+void person_attach(struct scheduler *scheduler, struct job *job, const struct job_settings *settings); /* if it is personal */
+void person_detach(struct scheduler *scheduler, struct job *job);
+void person_count(struct scheduler *scheduler, struct person *person, const struct allocation *allocation, int32_t sign);
 
 /* --- scheduler_steps.c ---------------------------------------------------------------------------------------------- */
 

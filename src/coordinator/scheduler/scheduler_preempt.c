@@ -63,7 +63,7 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 	const struct node *node = scheduler->nodes[slot];
 	const struct request *request = job_request(job);
 	uint32_t price = 0, most = job->priority > PREEMPTION_DISTANCE ? job->priority - PREEMPTION_DISTANCE : 0;
-	if (!node_is_usable(node) || node->level_count == 0 || node->levels[0].priority > most)
+	if (job->person != NULL || !node_is_usable(node) || node->level_count == 0 || node->levels[0].priority > most)
 		return 0;
 	if (quota(scheduler, job, slot) == 0 || !ports_could_be_had(scheduler, node, job, most, &price))
 		return 0;

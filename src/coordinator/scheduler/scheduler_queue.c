@@ -6,6 +6,16 @@
 
 #include <assert.h>
 
+static uint64_t share_of(const struct job *job)
+{
+	return job->person != NULL ? job->person->share : job->share;
+}
+
+static uint32_t live_of(const struct job *job)
+{
+	return job->person != NULL ? job->person->counted : job->live;
+}
+
 static bool job_before(const void *left, const void *right)
 {
 	const struct job *one = left, *other = right;
@@ -18,10 +28,10 @@ static bool job_before(const void *left, const void *right)
 	if (one->step_queue != NULL && other->step_queue != NULL)
 		return one->role.priority != other->role.priority ? one->role.priority > other->role.priority
 		                                                  : one->turn < other->turn;
-	if (one->share != other->share)
-		return one->share < other->share;
-	if (one->live != other->live)
-		return one->live < other->live;
+	if (share_of(one) != share_of(other))
+		return share_of(one) < share_of(other);
+	if (live_of(one) != live_of(other))
+		return live_of(one) < live_of(other);
 	return one->id < other->id;
 }
 
@@ -133,9 +143,9 @@ static uint64_t dominant_share(const struct scheduler *scheduler, int64_t cpu, i
  * with resources therefore count as one job. */
 static bool step_before(const struct scheduler *scheduler, const struct job *step, const struct job *job)
 {
-	if (step->settings->step_of == NULL || job_rank(step) != job_rank(job) || job_lasts(job) || job->live == 0)
+	if (step->settings->step_of == NULL || job_rank(step) != job_rank(job) || job_lasts(job) || live_of(job) == 0)
 		return job_before(step, job);
-	return dominant_share(scheduler, scheduler->steps.cpu, scheduler->steps.memory) <= job->share;
+	return dominant_share(scheduler, scheduler->steps.cpu, scheduler->steps.memory) <= share_of(job);
 }
 
 /* Steps and other jobs have heaps of their own, because no single order agrees with both of theirs. */
@@ -240,9 +250,20 @@ void job_update_share(const struct scheduler *scheduler, struct job *job)
 	job->share = dominant_share(scheduler, job->cpu, job->memory);
 }
 
+void queue_reorder_people(struct scheduler *scheduler)
+{
+	scheduler->people_changed = false;
+	for (struct person *person = scheduler->people; person != NULL; person = person->hh.next) {
+		person->share = dominant_share(scheduler, person->cpu, person->memory);
+		person->counted = person->live;
+	}
+	heap_order(&scheduler->queues[false]);
+}
+
 void queue_reorder(struct scheduler *scheduler)
 {
 	scheduler->totals_changed = false;
+	scheduler->people_changed = scheduler->people != NULL;
 	for (uint32_t i = 0; i < scheduler->job_count; i++) {
 		if (scheduler->jobs[i] != NULL)
 			job_update_share(scheduler, scheduler->jobs[i]);

@@ -17,7 +17,8 @@ bool job_takes_over(const struct job *job, const struct job *holder)
 bool hold_would_restrain(const struct scheduler *scheduler, const struct job *holder, const struct job *job)
 {
 	return job != holder && job->shape->key.yields && !job_outranks(job, holder) &&
-	       (job_lasts(holder) || job->shape->key.has_resources || scheduler->holds.restrain_jobs);
+	       (job_lasts(holder) || job->shape->key.has_resources || scheduler->holds.restrain_jobs ||
+	        holder->person != NULL || job->person != NULL);
 }
 
 static bool hold_restrains(const struct scheduler *scheduler, const struct node *node, enum hold_kind kind,

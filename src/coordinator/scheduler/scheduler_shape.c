@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "records/node_tags.h"
+#include "records/personal_job.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -25,6 +26,13 @@ bool node_is_named(const struct node *node, struct slice name)
 	       slice_equal((struct slice){id, (size_t)size}, name);
 }
 
+static bool node_runs_owner(const struct node *node, const struct class *class)
+{
+	char own[sizeof TAG_PEOPLE + PERSONAL_OWNER_MAX];
+	snprintf(own, sizeof own, TAG_PEOPLE "%.*s", SLICE_ARGS(class->owner));
+	return node_has_tag(node, SLICE(TAG_PEOPLE ANY_PERSON)) || (!class->is_confined && node_has_tag(node, slice_of(own)));
+}
+
 enum mismatch class_match(const struct class *class, const struct node *node, struct slice *ret_tag)
 {
 	if (class->datacenter.size > 0 && !slice_equal(class->datacenter, node->datacenter))
@@ -34,6 +42,8 @@ enum mismatch class_match(const struct class *class, const struct node *node, st
 		name++;
 	if (class->node_count > 0 && name == class->node_count)
 		return NOT_LISTED;
+	if (class->owner.size > 0 && !node_runs_owner(node, class))
+		return OTHER_USER;
 	if (class->needs_inbound && node_has_tag(node, SLICE(TAG_NO_INBOUND))) {
 		*ret_tag = SLICE(TAG_NO_INBOUND);
 		return HAS_TAG;
@@ -96,6 +106,8 @@ static bool needs_inbound(const struct job_settings *settings)
 static void class_key(const struct job_settings *settings, struct buffer *out)
 {
 	key_add(out, settings->datacenter);
+	key_add(out, settings->owner);
+	buffer_append_char(out, settings->is_confined ? 'c' : '-');
 	buffer_append_char(out, needs_inbound(settings) ? 'i' : '-');
 	buffer_append_u32(out, settings->on_count);
 	for (uint32_t i = 0; i < settings->on_count; i++) {
@@ -124,6 +136,8 @@ static struct class *class_hold(struct scheduler *scheduler, const struct job_se
 		class->avoided = (struct slice){class->key.data + key.size - avoided.size, avoided.size};
 		class->number = ++scheduler->class_number;
 		class->datacenter = copy(settings->datacenter);
+		class->owner = copy(settings->owner);
+		class->is_confined = settings->is_confined;
 		class->needs_inbound = needs_inbound(settings);
 		class->on_count = settings->on_count;
 		class->on = mem_array(settings->on_count, sizeof *class->on);
@@ -158,6 +172,7 @@ static void class_release(struct scheduler *scheduler, struct class *class)
 	for (uint32_t i = 0; i < class->node_count; i++)
 		let_go(class->nodes[i]);
 	let_go(class->datacenter);
+	let_go(class->owner);
 	let_go(class->key);
 	mem_free(class->on);
 	mem_free(class->nodes);

@@ -3,6 +3,7 @@
 #include "coordinator/state/cluster/problems.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/jobs/personal_jobs.h"
 #include "coordinator/state/keys/internal.h"
 #include "coordinator/state/topics/internal.h"
 
@@ -66,7 +67,8 @@ static int execute_job(struct machine *machine, const struct command *command, s
 	case COMMAND_RUN_JOBS:
 		return apply_run_jobs(machine, command, ret_answer);
 	case COMMAND_DISPATCH_JOB:
-		return apply_dispatch_job(machine, command, ret_answer);
+		return (command->dispatch_job.personal.owner.size != 0 ? apply_personal_job : apply_dispatch_job)(
+			machine, command, ret_answer);
 	case COMMAND_STOP_JOB:
 		return apply_stop_job(machine, command, ret_answer);
 	case COMMAND_SCALE_JOB:

@@ -1,6 +1,7 @@
 #include "coordinator/state/internal.h"
 
 #include "base/memory.h"
+#include "coordinator/state/jobs/personal_jobs.h"
 #include "workflow/released.h"
 
 #include <assert.h>
@@ -59,6 +60,7 @@ const struct effect *machine_effects(const struct machine *machine, size_t *ret_
 /* The scheduler borrows the settings of a job until an effect has told it of the job's end. */
 void machine_effects_done(struct machine *machine)
 {
+	personal_definitions_sweep(machine);
 	effects_release(machine);
 	registry_free_released(machine->registry);
 }

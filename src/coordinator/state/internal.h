@@ -73,6 +73,9 @@ struct machine {
 	TAILQ_HEAD(, running) cache; /* see instances/cache.c */
 	size_t cache_bytes, trimmed_bytes;
 	struct call_queues queues;
+	struct {
+		struct shared_definition *definitions, *unused;
+	} personal; /* See jobs/personal_jobs.c. */
 	struct table written_requests; /* the addresses of the definitions that task_request has; see workload.h */
 	bool has_written_loaded;       /* they include those of the jobs that were loaded */
 	struct process_pause *process_pauses;

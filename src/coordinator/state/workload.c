@@ -99,6 +99,8 @@ static int write_request(struct machine *machine, const struct definition *used)
 	if (table_get(&machine->written_requests, (uintptr_t)used, 0) != 0)
 		return 0;
 	table_put(&machine->written_requests, (uintptr_t)used, 1);
+	if (used->kind == DEFINITION_JOB && used->job->owner.size != 0)
+		return put_request(machine, used, 1);
 	/* For the job of a step, this finds the process. */
 	const struct definition *definition = registry_find_for_call(machine->registry, used->name, used->version);
 	if (definition->kind == DEFINITION_JOB)

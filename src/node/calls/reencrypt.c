@@ -11,7 +11,7 @@
 #define BATCH_SIZE 32
 
 /* The name of each table is also the purpose of its envelopes. */
-static const char *const tables[] = {USER_SECRET_PURPOSE, "token"};
+static const char *const tables[] = {USER_SECRET_PURPOSE, "token", PERSONAL_INPUT_PURPOSE};
 
 #define TABLE_COUNT (sizeof tables / sizeof tables[0])
 

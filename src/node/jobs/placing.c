@@ -1,6 +1,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
+#include "node/cluster/people.h"
 #include "node/jobs/verdicts.h"
 
 #include <assert.h>
@@ -85,7 +86,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 	bool full = seen && !cluster_has_room(&member);
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
 	size_t capacity = tag_count;
-	mem_grow(tags, capacity, tag_count + MACHINE_VERSION + ISOLATION_TAGS_MAX + 2);
+	mem_grow(tags, capacity, tag_count + MACHINE_VERSION + ISOLATION_TAGS_MAX + 4);
 	for (unsigned version = JOB_TAG_FIRST_VERSION; seen && version <= MACHINE_VERSION; version++) {
 		if (versions_of_member(&member) < version)
 			tags[tag_count++] = job_tag_before(version);
@@ -96,6 +97,9 @@ static void tell_node(struct node *node, const struct node_use *use)
 		tags[tag_count++] = SLICE(TAG_NO_INBOUND);
 	if (seen && only_selected_member(&member)) /* The catalog may still have the tags of its last start. */
 		tags[tag_count++] = SLICE(TAG_ONLY_SELECTED);
+	char people[sizeof TAG_PEOPLE + PERSONAL_OWNER_MAX];
+	if (seen && (tags[tag_count] = people_tag(&member, people)).size != 0)
+		tag_count++;
 	tag_count += isolation_level_tags(node, use->id, tags + tag_count);
 	struct scheduler_node known = {
 		.id = use->id,
@@ -224,7 +228,8 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	known->count = job->count;
 	known->missing = job_missing(job);
 	known->rollout = job->rollout.revision;
-	updates_add(placing, known);
+	if (job_kind(job) != JOB_BATCH)
+		updates_add(placing, known);
 	HASH_ADD(hh, placing->jobs, id, sizeof known->id, known);
 	mark_room(placing, known);
 	if (job->definition->job->group && job->live > 0)

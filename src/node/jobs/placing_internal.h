@@ -362,6 +362,10 @@ bool task_order_is_valid(const Clusterd__Wire__TaskOrder *order);
 /* Restores the links among the arguments in its command and environment. */
 void task_order_unseal(Clusterd__Wire__TaskOrder *order, const struct secret *secret, struct arena *arena);
 
+/* task_personal.c */
+void task_order_add_personal(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
+                             struct arena *arena);
+
 /* failed_nodes.c */
 scheduler_failure_finder failed_nodes_find; /* its context is the node */
 

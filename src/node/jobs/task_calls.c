@@ -83,6 +83,7 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
                          struct arena *arena)
 {
 	task_order_add_secrets(node, allocation, order, arena);
+	task_order_add_personal(node, allocation, order, arena);
 	templates_pack(node, allocation, order, arena);
 	if (order->templates != NULL)
 		templates_ordered(node, allocation->job);

@@ -336,7 +336,7 @@ static size_t packed_isolation_elements(const Clusterd__Wire__TaskIsolation *pac
 
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 {
-	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts +
+	return (order->call != NULL || order->personal != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts +
 	       order->n_ports + (order->templates != NULL ? 1 + order->templates->n_files : 0) +
 	       (order->isolation != NULL ? packed_isolation_elements(order->isolation) : 0) + order->n_volumes +
 	       order->n_volume_imports + order->n_volume_subpaths + order->n_volume_seeds +

@@ -1,5 +1,6 @@
 #include "wire/commands/command_jobs.h"
 
+#include "wire/commands/command_personal.h"
 #include "wire/bytes.h"
 
 #include <assert.h>
@@ -89,6 +90,7 @@ void command_jobs_encode(const struct command *command, struct arena *arena, Clu
 		entry->dispatch_job->version = command->dispatch_job.version;
 		entry->dispatch_job->args = to_bytes(command->dispatch_job.args);
 		entry->dispatch_job->key = to_bytes(command->dispatch_job.key);
+		entry->dispatch_job->personal = command_personal_encode(&command->dispatch_job.personal, arena);
 		break;
 	case COMMAND_STOP_JOB:
 		clusterd__log__stop_job__init(entry->stop_job = arena_alloc(arena, sizeof *entry->stop_job));
@@ -324,7 +326,7 @@ int command_jobs_decode(const Clusterd__Log__Entry *entry, struct arena *arena, 
 		command->dispatch_job.version = entry->dispatch_job->version;
 		command->dispatch_job.args = to_slice(entry->dispatch_job->args);
 		command->dispatch_job.key = to_slice(entry->dispatch_job->key);
-		return 0;
+		return command_personal_decode(entry->dispatch_job->personal, &command->dispatch_job.personal, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_STOP_JOB:
 		command->kind = COMMAND_STOP_JOB;
 		command->stop_job.job = entry->stop_job->job;

@@ -38,7 +38,9 @@ int command_secrets_decode(const Clusterd__Log__Entry *entry, struct command *co
 		valid = user_secret_name_is_valid(name) || is_ingress_secret(name);
 	} else {
 		command->kind = COMMAND_REENCRYPT;
-		valid = valid && utf8_is_text(name) && (slice_is(table, "secret") || slice_is(table, "token")) &&
+		valid = valid && utf8_is_text(name) &&
+		        (slice_is(table, "secret") || slice_is(table, "token") ||
+		         slice_is(table, PERSONAL_INPUT_PURPOSE)) &&
 		        change->previous.len == ENVELOPE_OVERHEAD;
 	}
 	return valid ? 0 : error_set(error, ERR_CORRUPT, "a log entry has an invalid change of a secret");

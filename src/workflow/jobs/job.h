@@ -182,6 +182,8 @@ struct job_settings {
 	enum job_type type;
 	struct job_worker worker;
 	const struct definition *step_of; /* the process whose attempt it runs (workflow/jobs/step_job.h); else NULL */
+	struct slice owner; /* A personal job runs as this Unix user (personal_settings.h). It is empty for other jobs. */
+	bool is_confined;   /* See struct personal_job. */
 	struct command_word *exec; /* at least one word; a parameter's name stands for its value */
 	uint32_t exec_count;
 	struct process_file *files;

@@ -29,18 +29,18 @@
 	OTHER(files, job_files, 0, ANY_JOB, .flags = MERGES_LIST) \
 	OTHER(program, job_program, 0, ANY_JOB) \
 	OTHER(env, job_env, 0, ANY_JOB, .flags = MERGES_OBJECT) \
-	OTHER(count, job_count, 0, PLACED_JOBS, .flags = YAML_SCALARS | NOT_FOR_RUN) \
-	OTHER(placement, job_placement, 0, PLACED_JOBS, .flags = YAML_WORDS) \
-	OTHER(nodes, job_nodes, 0, ANY_JOB) \
-	OTHER(on, job_on, 0, ANY_JOB) \
-	SCALAR(max_per_node, INTEGER, 1, JOB_COUNT_MAX, 0, FEATURE_REPLICAS, PLACED_JOBS, .flags = IN_CATALOG) \
+	OTHER(count, job_count, 0, PLACED_JOBS, .flags = YAML_SCALARS | NOT_FOR_RUN | FOR_PEOPLE) \
+	OTHER(placement, job_placement, 0, PLACED_JOBS, .flags = YAML_WORDS | FOR_PEOPLE) \
+	OTHER(nodes, job_nodes, 0, ANY_JOB, .flags = FOR_PEOPLE) \
+	OTHER(on, job_on, 0, ANY_JOB, .flags = FOR_PEOPLE) \
+	SCALAR(max_per_node, INTEGER, 1, JOB_COUNT_MAX, 0, FEATURE_REPLICAS, PLACED_JOBS, .flags = IN_CATALOG | FOR_PEOPLE) \
 	OTHER(secrets, job_secrets, FEATURE_SECRETS, ANY_JOB, .flags = MERGES_OBJECT) \
-	OTHER(datacenter, job_datacenter, 0, ANY_JOB) \
-	SCALAR(priority, INTEGER, 1, JOB_PRIORITY_MAX, 50, 0, ANY_JOB) \
-	TASK(cpu, CORES, 0, JOB_CPU_MAX, 0, 0, ANY_JOB) \
-	TASK(cpu_limit, CORES, JOB_CPU_LIMIT_MIN, JOB_CPU_MAX, 0, FEATURE_ATTACHED_JOBS, ANY_JOB) \
-	TASK(memory, SIZE, 0, 0, 0, 0, ANY_JOB, .zero = "no limit") \
-	TASK(processes, INTEGER, 0, 1000000, 0, 0, ANY_JOB) \
+	OTHER(datacenter, job_datacenter, 0, ANY_JOB, .flags = FOR_PEOPLE) \
+	SCALAR(priority, INTEGER, 1, JOB_PRIORITY_MAX, 50, 0, ANY_JOB, .flags = FOR_PEOPLE) \
+	TASK(cpu, CORES, 0, JOB_CPU_MAX, 0, 0, ANY_JOB, .flags = FOR_PEOPLE) \
+	TASK(cpu_limit, CORES, JOB_CPU_LIMIT_MIN, JOB_CPU_MAX, 0, FEATURE_ATTACHED_JOBS, ANY_JOB, .flags = FOR_PEOPLE) \
+	TASK(memory, SIZE, 0, 0, 0, 0, ANY_JOB, .zero = "no limit", .flags = FOR_PEOPLE) \
+	TASK(processes, INTEGER, 0, 1000000, 0, 0, ANY_JOB, .flags = FOR_PEOPLE) \
 	TASK(disk, SIZE, 0, 0, 0, 0, ANY_JOB, .zero = "the node's default") \
 	OTHER(user, setting_isolation, FEATURE_ISOLATION, ANY_JOB) \
 	OTHER(sandbox, setting_isolation, FEATURE_ISOLATION, ANY_JOB, .flags = YAML_SCALARS) \
@@ -48,28 +48,28 @@
 	OTHER(writable, setting_isolation, FEATURE_ISOLATION, ANY_JOB) \
 	OTHER(image, setting_image, FEATURE_IMAGES, ANY_JOB) \
 	OTHER(image_secret, setting_image_secret, FEATURE_IMAGES, ANY_JOB) \
-	OTHER(ports, job_ports, 0, ANY_JOB, .flags = YAML_SCALARS | MERGES_OBJECT | NOT_FOR_RUN) \
+	OTHER(ports, job_ports, 0, ANY_JOB, .flags = YAML_SCALARS | MERGES_OBJECT | NOT_FOR_RUN | FOR_PEOPLE) \
 	OTHER(network, job_network, FEATURE_NETWORKS, ANY_JOB) \
 	OTHER(aliases, job_aliases, FEATURE_NETWORKS, ANY_JOB, .flags = KEEPS_TASKS | MERGES_LIST | NOT_FOR_RUN) \
 	OTHER(outbound, job_outbound, FEATURE_ATTACHED_JOBS, ANY_JOB, .flags = YAML_SCALARS) \
 	OTHER(route, job_target, FEATURE_TEMPLATES, SERVING_JOBS, .flags = KEEPS_TASKS | NOT_FOR_RUN) \
 	OTHER(metrics, job_target, FEATURE_TEMPLATES, ANY_JOB, .flags = KEEPS_TASKS | NOT_FOR_RUN) \
-	OTHER(retries, job_retries, 0, ANY_JOB, .flags = YAML_SCALARS | YAML_WORDS | NOT_FOR_RUN) \
+	OTHER(retries, job_retries, 0, ANY_JOB, .flags = YAML_SCALARS | YAML_WORDS | NOT_FOR_RUN | FOR_PEOPLE) \
 	SCALAR(retries_within, DURATION, 1, JOB_DELAY_MAX, 0, 0, LASTING_JOBS("all attempts of a task count"), \
 	       .flags = NOT_FOR_RUN) \
-	SCALAR(backoff, DURATION, 0, JOB_DELAY_MAX, 1000, 0, ANY_JOB) \
-	SCALAR(backoff_max, DURATION, 0, JOB_DELAY_MAX, 60000, 0, ANY_JOB) \
+	SCALAR(backoff, DURATION, 0, JOB_DELAY_MAX, 1000, 0, ANY_JOB, .flags = FOR_PEOPLE) \
+	SCALAR(backoff_max, DURATION, 0, JOB_DELAY_MAX, 60000, 0, ANY_JOB, .flags = FOR_PEOPLE) \
 	TASK(timeout, DURATION, 1, DURATION_MAX_MS, 0, 0, \
-	     BATCH_JOBS("it runs until it is stopped; use `health` to detect a hung task")) \
-	OTHER(stop_signal, job_stop_signal, 0, ANY_JOB) \
-	TASK(stop_grace, DURATION, 0, JOB_DELAY_MAX, 10000, 0, ANY_JOB) \
+	     BATCH_JOBS("it runs until it is stopped; use `health` to detect a hung task"), .flags = FOR_PEOPLE) \
+	OTHER(stop_signal, job_stop_signal, 0, ANY_JOB, .flags = FOR_PEOPLE) \
+	TASK(stop_grace, DURATION, 0, JOB_DELAY_MAX, 10000, 0, ANY_JOB, .flags = FOR_PEOPLE) \
 	OTHER(health, job_health, 0, LASTING_JOBS("it runs to completion; use `timeout` to stop a hung attempt"), \
 	      .flags = YAML_SCALARS | YAML_IMAGE | NOT_FOR_RUN) \
 	OTHER(serves, job_serves, FEATURE_REPLICAS, SERVING_JOBS, .flags = YAML_SCALARS | NOT_FOR_RUN) \
 	OTHER(group, job_group, 0, COUNTED_JOBS("its nodes change over time, but the tasks of a group start together"), \
 	      .flags = YAML_WORDS) \
 	SCALAR(register_timeout, DURATION, 1, JOB_DELAY_MAX, 30000, 0, COUNTED_JOBS("only a `group` registers")) \
-	TASK(workers, INTEGER, 1, JOB_WORKERS_MAX, 1, 0, ANY_JOB) \
+	TASK(workers, INTEGER, 1, JOB_WORKERS_MAX, 1, 0, ANY_JOB, .flags = FOR_PEOPLE) \
 	OTHER(schedule, job_schedule, 0, SCHEDULED_JOBS, .flags = NOT_FOR_RUN) \
 	OTHER(timezone, job_timezone, 0, SCHEDULED_JOBS, .flags = NOT_FOR_RUN) \
 	OTHER(overlap, job_overlap, 0, SCHEDULED_JOBS, .flags = YAML_WORDS | NOT_FOR_RUN) \
@@ -78,8 +78,8 @@
 	OTHER(args, job_args, 3, PERIODIC_JOBS("only a periodic job starts a workflow")) \
 	OTHER(update, job_update_policy, 3, LASTING_JOBS("only services and system jobs are updated while they run"), \
 	      .flags = KEEPS_TASKS | YAML_SCALARS | MERGES_OBJECT | NOT_FOR_RUN) \
-	SCALAR(lost_after, DURATION, 0, JOB_DELAY_MAX, JOB_LOST_AFTER_UNSET, FEATURE_LOST_TASKS, ANY_JOB) \
-	OTHER(on_lost, job_on_lost, FEATURE_LOST_TASKS, ANY_JOB, .flags = YAML_WORDS | NOT_FOR_RUN) \
+	SCALAR(lost_after, DURATION, 0, JOB_DELAY_MAX, JOB_LOST_AFTER_UNSET, FEATURE_LOST_TASKS, ANY_JOB, .flags = FOR_PEOPLE) \
+	OTHER(on_lost, job_on_lost, FEATURE_LOST_TASKS, ANY_JOB, .flags = YAML_WORDS | NOT_FOR_RUN | FOR_PEOPLE) \
 	SCALAR(fence, BOOLEAN, 0, 1, false, FEATURE_LOST_TASKS, ANY_JOB, .apply = job_fence) \
 	OTHER(needs, job_needs, FEATURE_STOP_FIRST, ANY_JOB, .flags = KEEPS_TASKS | YAML_WORDS) \
 	OTHER(volumes, job_volumes, FEATURE_VOLUMES, ANY_JOB) \
@@ -112,11 +112,11 @@
 	OTHER(ulimits, job_ulimits, FEATURE_CONTAINERS, ANY_JOB, .flags = YAML_SCALARS | YAML_WORDS) \
 	OTHER(sysctls, job_sysctls, FEATURE_CONTAINERS, ANY_JOB) \
 	OTHER(keys, job_keys, FEATURE_REPLICAS, ANY_JOB, .flags = YAML_SCALARS | NOT_FOR_RUN) \
-	OTHER(gpus, job_gpus, FEATURE_RESOURCES, ANY_JOB, .flags = YAML_SCALARS) \
-	OTHER(resources, job_resources, FEATURE_RESOURCES, ANY_JOB, .flags = YAML_SCALARS) \
+	OTHER(gpus, job_gpus, FEATURE_RESOURCES, ANY_JOB, .flags = YAML_SCALARS | FOR_PEOPLE) \
+	OTHER(resources, job_resources, FEATURE_RESOURCES, ANY_JOB, .flags = YAML_SCALARS | FOR_PEOPLE) \
 	SCALAR(max_failures, INTEGER, 0, JOB_FAILURES_MAX, 0, FEATURE_ARRAYS, \
 	       BATCH_JOBS("its tasks are restarted; see `retries` and `end_alone`"), .apply = job_max_failures, \
-	       .flags = NOT_FOR_RUN)
+	       .flags = NOT_FOR_RUN | FOR_PEOPLE)
 
 #define SETTING_SKIP(...)
 
@@ -156,6 +156,8 @@ enum setting_flag {
 	MERGES_OBJECT = 64, /* an object is added to what the service's other keys give */
 	MERGES_LIST = 128,  /* a list is */
 	NOT_FOR_RUN = 256,  /* the job of `compose run` does not get it */
+	/* A personal job may have it. It must give no rights, files or secrets that the job's owner lacks. */
+	FOR_PEOPLE = 512,
 };
 
 struct setting_context;

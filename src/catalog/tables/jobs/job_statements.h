@@ -6,6 +6,7 @@
 #include "catalog/tables/call_usage.h"
 #include "catalog/tables/jobs/build_statements.h"
 #include "catalog/tables/jobs/incomplete_tasks.h"
+#include "catalog/tables/jobs/personal_jobs.h"
 #include "catalog/tables/jobs/parts.h"
 #include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/upload_statements.h"
@@ -18,7 +19,7 @@
 	BUILD_STATEMENTS(X) \
 	CALL_USAGE_STATEMENTS(X) \
 	STEP_RESULT_STATEMENTS(X) \
-	INCOMPLETE_TASK_STATEMENTS(X) \
+	INCOMPLETE_TASK_STATEMENTS(X) PERSONAL_JOB_STATEMENTS(X) \
 	PART_STATEMENTS(X) \
 	PROJECT_STATEMENTS(X) \
 	UPLOAD_STATEMENTS(X) \

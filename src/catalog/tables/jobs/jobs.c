@@ -111,6 +111,7 @@ int catalog_jobs_expire(struct catalog *catalog, msec before, int count)
 	if (allocations < 0)
 		return allocations;
 	int tasks = expire(catalog, STATEMENT_INCOMPLETE_EXPIRE, before, count);
+	tasks = tasks < 0 ? tasks : catalog_personal_jobs_expire(catalog, before, count);
 	int jobs = tasks < 0 ? tasks : expire(catalog, STATEMENT_JOBS_EXPIRE, before, count);
 	return jobs < 0 ? jobs : allocations + jobs;
 }

@@ -25,6 +25,7 @@ struct job_origin {
 	struct call_key call; /* instance 0: none */
 	uint64_t attempt;
 	enum stdout_form form;
+	const struct personal_job *personal; /* NULL: it is not a personal job */
 };
 int job_create(struct machine *machine, const struct definition *definition, const struct job_origin *origin,
                struct job **ret_job);

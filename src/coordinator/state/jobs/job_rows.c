@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/jobs/personal_jobs.h"
 #include "coordinator/state/workload.h"
 
 #include <assert.h>
@@ -62,7 +63,7 @@ struct job *job_add(struct machine *machine, uint64_t id, const struct definitio
 	return job;
 }
 
-static void job_destroy(struct job *job)
+static void job_destroy(struct machine *machine, struct job *job)
 {
 	struct job_task *waiting;
 	struct job_task *next;
@@ -77,6 +78,8 @@ static void job_destroy(struct job *job)
 	text_release(job->verdict.reason);
 	text_release(job->verdict.secrets);
 	text_release(job->call.output);
+	if (job_is_personal(job))
+		personal_definition_release(machine, job->definition);
 	mem_free(job);
 }
 
@@ -114,7 +117,7 @@ void jobs_release(struct machine *machine)
 	while ((job = machine->dirty_jobs) != NULL) {
 		machine->dirty_jobs = job->next_dirty;
 		if (job_is_over(job->state))
-			job_destroy(job);
+			job_destroy(machine, job);
 	}
 	/* A table is found by its first element: it goes before that does. */
 	HASH_CLEAR(by_name, machine->jobs_by_name);
@@ -122,8 +125,9 @@ void jobs_release(struct machine *machine)
 	HASH_ITER (hh, machine->jobs, job, next_job) {
 		HASH_CLEAR(by_task, job->allocations);
 		HASH_DELETE(hh, machine->jobs, job);
-		job_destroy(job);
+		job_destroy(machine, job);
 	}
+	personal_definitions_sweep(machine);
 	builds_release(machine);
 	job_news_release(machine);
 	code_news_release(machine);
@@ -270,7 +274,7 @@ int jobs_flush(struct machine *machine)
 		machine->dirty_jobs = job->next_dirty;
 		job->dirty = false;
 		if (job_is_over(job->state))
-			job_destroy(job);
+			job_destroy(machine, job);
 	}
 	return code;
 }
@@ -281,6 +285,9 @@ static int job_loaded(void *context, const struct catalog_job *row)
 {
 	struct machine *machine = context;
 	const struct definition *definition = registry_find_for_call(machine->registry, row->name, row->version);
+	int code = row->job_owner.size != 0 ? personal_definition_load(machine, row->job_owner, row->name, row->version, &definition) : 0;
+	if (code != 0)
+		return code;
 	if (definition != NULL && row->ref != 0 && process_is_scheduled(&definition->settings))
 		definition = registry_step_job(machine->registry, definition, attempt_number(row->attempt));
 	int state = job_name_index(job_state_names, JOB_COMPLETED, row->state);
@@ -348,8 +355,9 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 	int phase = job_name_index(allocation_phase_names, ALLOCATION_COMPLETED, row->state);
 	if (job == NULL || phase < 0)
 		return ERR_CORRUPT;
-	const struct definition *definition = job_is_step(job) ? job->definition
-	                                                       : registry_find(machine->registry, job->definition->name, row->version);
+	const struct definition *definition = job_is_step(job) || job_is_personal(job)
+	                                              ? job->definition
+	                                              : registry_find(machine->registry, job->definition->name, row->version);
 	if (definition == NULL || definition->kind != DEFINITION_JOB)
 		return ERR_CORRUPT;
 	struct node_use *use = node_use_find(machine, row->node);

@@ -122,6 +122,11 @@ int job_create(struct machine *machine, const struct definition *definition, con
 		.started_ms = job->started_ms,
 		.priority = settings->priority,
 	};
+	if (origin->personal != NULL) {
+		row.job_owner = origin->personal->owner;
+		row.job_label = origin->personal->label;
+		row.input_name = origin->personal->input_name;
+	}
 	*ret_job = job;
 	job_changed(machine, job);
 	int code = catalog_job_insert(machine->catalog, &row);

@@ -270,6 +270,11 @@ static inline bool job_is_step(const struct job *job)
 	return job->definition->job->step_of != NULL;
 }
 
+static inline bool job_is_personal(const struct job *job)
+{
+	return job->definition->job->owner.size != 0;
+}
+
 /* The attempt of its job's call that an allocation runs. For a step with resources, each allocation is another one. */
 static inline uint64_t allocation_call_attempt(const struct allocation *allocation)
 {

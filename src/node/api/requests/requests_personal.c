@@ -1,0 +1,119 @@
+/* The requests that submit a personal job and read its private input. The node that receives an input encrypts it
+ * immediately, so only an envelope is queued, forwarded or proposed. */
+#include "catalog/tables/jobs/personal_jobs.h"
+#include "node/api/handlers.h"
+#include "node/cluster/people.h"
+#include "node/jobs/jobs.h"
+#include "wire/personal_input.h"
+#include "workflow/jobs/personal_settings.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define IN_TRANSIT SLICE("") /* This is the name of an envelope until the leader has chosen one. */
+
+static uint64_t next_nonce(const struct node *node)
+{
+	return (uint64_t)node->host->clock.wall(node->context) << 16 ^ node->counts.requests;
+}
+
+bool request_seal_submission(const struct request *request)
+{
+	struct node *node = request->node;
+	Clusterd__Wire__PersonalInput *input;
+	struct buffer envelope = BUFFER_EMPTY;
+	struct arena arena = {0};
+	struct error error;
+	if ((request->connection & NODE_PEER_CONNECTION) != 0 || node->secret == NULL)
+		return false;
+	if (personal_input_unpack(request->payload, &arena, &input, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+	} else {
+		struct request sealed = *request;
+		envelope_seal(node->secret, PERSONAL_INPUT_PURPOSE, IN_TRANSIT, next_nonce(node), request->payload,
+		              &envelope);
+		sealed.payload = buffer_slice(&envelope);
+		request_to_leader(&sealed);
+	}
+	buffer_finish(&envelope);
+	arena_finish(&arena);
+	return true;
+}
+
+int personal_job_check(const struct node *node, const struct personal_job *job, struct error *error)
+{
+	struct personal_definition compiled;
+	int code = personal_check_label(job->label, error);
+	code = code != 0 ? code : personal_definition_compile(versions_current(node), job, &compiled, error);
+	if (code != 0)
+		return code;
+	code = people_check_nodes(node, job->owner, job->is_confined, error);
+	code = code != 0 ? code : placing_check(node, compiled.definition.job, error);
+	personal_definition_finish(&compiled);
+	return code;
+}
+
+/* During a rotation the receiving node may have used another key, so the leader encrypts the input with its own. */
+static int seal_again(const struct request *request, struct slice name, struct buffer *out, struct error *error)
+{
+	const struct node *node = request->node;
+	struct buffer packed = BUFFER_EMPTY;
+	if (node->secret == NULL)
+		return error_set(error, ERR_UNSUPPORTED, "a personal job needs a cluster secret");
+	int code = envelope_open(node->secret, PERSONAL_INPUT_PURPOSE, IN_TRANSIT, request->payload, &packed, error);
+	if (code == 0)
+		envelope_seal(node->secret, PERSONAL_INPUT_PURPOSE, name, next_nonce(node), buffer_slice(&packed), out);
+	else
+		error_prefix(error, "the leader, %s, cannot store the job's input", node->name);
+	buffer_finish(&packed);
+	return code;
+}
+
+void request_submit_job(const struct request *request)
+{
+	const Clusterd__Wire__SubmitJob *body = request->message->submit_job;
+	struct command command = {.kind = COMMAND_DISPATCH_JOB};
+	struct personal_job *job = &command.dispatch_job.personal;
+	struct buffer envelope = BUFFER_EMPTY;
+	struct error error;
+	char input_name[64];
+	/* A leader makes each name once, and no two leaders share a term. */
+	snprintf(input_name, sizeof input_name, "%" PRIx64 "-%" PRIx64 "-%" PRIx64, raft_term(request->node->raft),
+	         (uint64_t)request->node->host->clock.wall(request->node->context), ++request->node->api->submissions);
+	*job = (struct personal_job){.owner = slice_of(body->owner),
+	                             .label = slice_of(body->label),
+	                             .settings = slice_of(body->settings),
+	                             .input_name = slice_of(input_name)};
+	if (personal_job_check(request->node, job, &error) != 0 ||
+	    seal_again(request, job->input_name, &envelope, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+	} else {
+		job->envelope = buffer_slice(&envelope);
+		request_propose(request, &command);
+	}
+	buffer_finish(&envelope);
+}
+
+void request_read_job_input(const struct request *request)
+{
+	struct node *node = request->node;
+	uint64_t id = request->message->read_job_input->job;
+	struct catalog_personal_job job = {0};
+	struct buffer packed = BUFFER_EMPTY;
+	struct error error;
+	if (!request_catalog_free(request))
+		return;
+	int code = catalog_personal_job_read(node->catalog, id, true, &job);
+	if (code == ERR_NOT_FOUND || node->secret == NULL)
+		request_refuse(request, ERR_NOT_FOUND, "there is no personal job %" PRIu64, id);
+	else if (code != 0)
+		request_catalog_fails(request);
+	else if (envelope_open(node->secret, PERSONAL_INPUT_PURPOSE, buffer_slice(&job.input_name),
+	                       buffer_slice(&job.envelope), &packed, &error) != 0)
+		request_refuse(request, ERR_CONFLICT, "node %s cannot decrypt the input of job %" PRIu64 ": %s",
+		               node->name, id, error.text);
+	else
+		respond_text(request, buffer_slice(&packed));
+	buffer_finish(&packed);
+	catalog_personal_job_finish(&job);
+}

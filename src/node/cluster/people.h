@@ -1,0 +1,17 @@
+/* Whose personal jobs each member can run. A node says that in gossip, and the scheduler sees it as a tag. A node of an
+ * earlier release says nothing, and so gets no personal job. */
+#ifndef CLUSTERD_NODE_CLUSTER_PEOPLE_H
+#define CLUSTERD_NODE_CLUSTER_PEOPLE_H
+
+#include "node/cluster/cluster.h"
+#include "records/node_tags.h"
+#include "records/personal_job.h"
+
+#define KEY_PEOPLE "people" /* In gossip, this has the argument of node_set_people. */
+
+/* Returns the member's tag, which is empty if it runs no personal job. */
+struct slice people_tag(const struct gossip_member *member, char storage[sizeof TAG_PEOPLE + PERSONAL_OWNER_MAX]);
+/* Returns ERR_CONFLICT if no member, not even one that is down, could run a job of this owner. */
+int people_check_nodes(const struct node *node, struct slice owner, bool is_confined, struct error *error);
+
+#endif

@@ -1,0 +1,129 @@
+/* See personal_settings.h. */
+#include "workflow/jobs/personal_settings.h"
+
+#include "lang/parser.h"
+
+#include <stdio.h>
+
+#define DEFAULT_CPU 1000
+
+/* The first line of the settings is line 1 in a diagnostic, and the placeholder is the last setting. */
+#define SOURCE_FORMAT "job personal { %.*s\nexec = [\"personal\"] }"
+
+struct stated {
+	bool cpu, retries, on_lost;
+};
+
+static bool is_for_people(struct slice key)
+{
+	for (size_t i = 0; i < job_rule_count; i++) {
+		if (slice_is(key, job_rules[i].name))
+			return (job_rules[i].flags & FOR_PEOPLE) != 0;
+	}
+	return true; /* The checker refuses an unknown setting, and suggests a known one. */
+}
+
+static int check_keys(const struct syntax_file *file, struct stated *stated, struct error *error)
+{
+	if (file->declaration_count != 1)
+		return error_set(error, ERR_INVALID,
+		                 "the settings of a personal job must be lines such as `timeout = 5m`");
+	const struct syntax_settings *settings = file->declarations[0].settings;
+	for (uint32_t i = 0; i + 1 < settings->count; i++) {
+		struct slice key = settings->entries[i].key.text;
+		if (!is_for_people(key))
+			return error_set(error, ERR_DENIED, "a personal job cannot have the setting `%.*s`",
+			                 SLICE_ARGS(key));
+		stated->cpu |= slice_is(key, "cpu");
+		stated->retries |= slice_is(key, "retries");
+		stated->on_lost |= slice_is(key, "on_lost");
+	}
+	return 0;
+}
+
+/* A text that cannot be parsed is left to the compiler, which explains why. */
+static int check_syntax(struct slice text, struct stated *stated, struct error *error)
+{
+	struct source source = {.path = SLICE(""), .text = text};
+	struct syntax syntax = {0};
+	struct diagnostics diagnostics = {0};
+	int parsed = parser_parse(&source, 1, &syntax, &diagnostics, NULL);
+	int code = parsed == 0 ? check_keys(&syntax.files[0], stated, error) : 0;
+	if (parsed == 0 || parsed == ERR_INVALID)
+		syntax_finish(&syntax);
+	diagnostics_finish(&diagnostics);
+	return code;
+}
+
+static int compile(uint64_t version, struct slice text, struct registration *ret_registration, struct error *error)
+{
+	const struct source_file file = {SLICE("settings"), text};
+	struct buffer diagnostics = BUFFER_EMPTY;
+	struct registry *empty;
+	int code = registry_create(&empty);
+	if (code != 0)
+		return code;
+	code = registry_register_at(empty, version, &file, 1, NULL, 0, true, ret_registration, &diagnostics, error);
+	const char *first = strstr(buffer_string(&diagnostics), "error: ");
+	if (code != 0 && first != NULL)
+		error_set(error, code, "the job's settings are invalid: %.*s",
+		          (int)strcspn(first + strlen("error: "), "\n"), first + strlen("error: "));
+	buffer_finish(&diagnostics);
+	registry_destroy(empty);
+	return code;
+}
+
+static int check_values(const struct job_settings *settings, struct error *error)
+{
+	if (settings->cpu == 0)
+		return error_set(error, ERR_INVALID,
+		                 "each task of a personal job must reserve some CPU; the default is 1");
+	if (settings->is_confined && settings->priority > PERSONAL_PRIORITY_MAX)
+		return error_set(error, ERR_DENIED,
+		                 "permission denied: a personal token allows a priority of at most %u",
+		                 PERSONAL_PRIORITY_MAX);
+	for (uint32_t i = 0; i < settings->port_count; i++) {
+		if (settings->ports[i].number != 0 || settings->port_addresses[i] != 0)
+			return error_set(
+				error, ERR_DENIED,
+				"a personal job cannot have a fixed port; `ports = [\"%.*s\"]` gives it a free one",
+				SLICE_ARGS(settings->ports[i].name));
+	}
+	return 0;
+}
+
+int personal_definition_compile(uint64_t version, const struct personal_job *job,
+                                struct personal_definition *ret_compiled, struct error *error)
+{
+	struct stated stated = {0};
+	struct buffer text = BUFFER_EMPTY;
+	if (job->settings.size > PERSONAL_SETTINGS_MAX)
+		return error_set(error, ERR_LIMIT, "the settings of a personal job can have at most %u bytes",
+		                 PERSONAL_SETTINGS_MAX);
+	buffer_format(&text, SOURCE_FORMAT, SLICE_ARGS(job->settings));
+	int code = personal_check_owner(job->owner, error);
+	code = code != 0 ? code : check_syntax(buffer_slice(&text), &stated, error);
+	code = code != 0 ? code : compile(version, buffer_slice(&text), &ret_compiled->registration, error);
+	buffer_finish(&text);
+	if (code != 0)
+		return code;
+	struct definition *definition = &ret_compiled->definition;
+	*definition = *ret_compiled->registration.entries[0].definition;
+	snprintf(ret_compiled->name, sizeof ret_compiled->name, PERSONAL_NAME_PREFIX "%.*s", SLICE_ARGS(job->owner));
+	definition->name = slice_of(ret_compiled->name);
+	struct job_settings *settings = definition->job;
+	settings->owner = slice_of(ret_compiled->name + strlen(PERSONAL_NAME_PREFIX));
+	settings->is_confined = job->is_confined;
+	settings->cpu = stated.cpu ? settings->cpu : DEFAULT_CPU;
+	settings->retries = stated.retries ? settings->retries : 0;
+	settings->fail_lost |= !stated.on_lost; /* The lost copy may still write to the same files. */
+	code = check_values(settings, error);
+	if (code != 0)
+		personal_definition_finish(ret_compiled);
+	return code;
+}
+
+void personal_definition_finish(struct personal_definition *compiled)
+{
+	registration_finish(&compiled->registration);
+}
