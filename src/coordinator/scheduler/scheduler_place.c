@@ -375,6 +375,18 @@ static bool place_random(struct scheduler *scheduler, struct job *job, uint64_t 
 	return count >= least;
 }
 
+/* Undoes the job's placements from this position of the outbox on. */
+static void unmake_since(struct scheduler *scheduler, struct job *job, size_t begin)
+{
+	while (scheduler->outbox_count > begin) {
+		uint32_t slot = scheduler->outbox[scheduler->outbox_count - 1];
+		uint32_t task = scheduler->allocations[slot].task;
+		placement_unmake(scheduler, slot);
+		scheduler->outbox_count--;
+		tasks_add(scheduler, job, task, task + 1);
+	}
+}
+
 static bool place_group(struct scheduler *scheduler, struct job *job, uint64_t *ret_missing)
 {
 	const uint64_t *bits = job->shape->class->bits;
@@ -390,13 +402,14 @@ static bool place_group(struct scheduler *scheduler, struct job *job, uint64_t *
 		return false;
 	}
 	const struct scheduler_failures failures = failures_of(scheduler, job, tasks_first(job));
-	/* How many tasks fit does not depend on where the first of them go. */
-	for (uint32_t i = 0; i < wanted; i++) {
-		bool placed = place_one(scheduler, job, &failures);
-		assert(placed);
-		(void)placed;
-	}
-	return true;
+	size_t begin = scheduler->outbox_count;
+	uint32_t placed = 0;
+	/* The count above can be too high, because a hold may claim more room once a node has a smaller batch task. */
+	while (placed < wanted && place_one(scheduler, job, &failures))
+		placed++;
+	if (placed < wanted)
+		unmake_since(scheduler, job, begin);
+	return placed == wanted;
 }
 
 static bool place_pinned_group(struct scheduler *scheduler, struct job *job)
@@ -405,16 +418,9 @@ static bool place_pinned_group(struct scheduler *scheduler, struct job *job)
 	uint32_t wanted = job->ready, placed = 0;
 	while (placed < wanted && place_pinned(scheduler, job))
 		placed++;
-	if (placed == wanted)
-		return true;
-	while (scheduler->outbox_count > begin) {
-		uint32_t slot = scheduler->outbox[scheduler->outbox_count - 1];
-		uint32_t task = scheduler->allocations[slot].task;
-		placement_unmake(scheduler, slot);
-		scheduler->outbox_count--;
-		tasks_add(scheduler, job, task, task + 1);
-	}
-	return false;
+	if (placed < wanted)
+		unmake_since(scheduler, job, begin);
+	return placed == wanted;
 }
 
 static bool place_where_room_is(struct scheduler *scheduler, struct job *job, uint64_t *ret_missing)

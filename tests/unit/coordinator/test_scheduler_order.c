@@ -439,6 +439,25 @@ static void a_task_that_starts_elsewhere_frees_its_reservation(void **state)
 	assert_int_equal(next(fixture), 3);
 }
 
+/* The holder could spare the core for one task, but the end of that task would not be enough for it. */
+static void a_group_waits_if_a_hold_allows_only_its_first_task(void **state)
+{
+	struct fixture *fixture = *state;
+	struct job_settings *group = settings_make(fixture, JOB_BATCH, JOB_PACK, 2);
+	group->cpu = 500;
+	group->group = true;
+	node_add(fixture, 1);
+	add(fixture, 1, batch(fixture, 3), 0, 0);
+	assert_int_equal(next(fixture), 1);
+	add_service(fixture, LARGE);
+	add(fixture, 2, group, 0, 0);
+	assert_int_equal(next(fixture), 0);
+	end(fixture, 1);
+	assert_int_equal(next(fixture), LARGE);
+	assert_int_equal(next(fixture), 2);
+	assert_int_equal(next(fixture), 2);
+}
+
 static void a_service_takes_over_a_hold(void **state)
 {
 	struct fixture *fixture = *state;
@@ -513,6 +532,7 @@ int main(void)
 		TEST(a_service_holds_at_once_against_jobs),
 		TEST(a_reservation_lasts_until_the_turn_of_its_task),
 		TEST(a_task_that_starts_elsewhere_frees_its_reservation),
+		TEST(a_group_waits_if_a_hold_allows_only_its_first_task),
 		TEST(a_service_takes_over_a_hold),
 		TEST(what_the_request_does_not_need_is_used),
 		TEST(work_that_ends_in_time_may_start),
