@@ -39,6 +39,23 @@ static bool disk_fails(const struct sim_client *client)
 
 /* --- answers to what changes something ----------------------------------------------------------------------------- */
 
+/* Only the first answer to a registration has the leader's warning about a job that fits on no node. */
+static void append_without_leader_warning(struct buffer *out, struct slice payload)
+{
+	static const char phrase[] = " cannot be placed even if nothing else runs";
+	const char *end = payload.data + payload.size;
+	const char *from = payload.size != 0 ? memmem(payload.data, payload.size, phrase, strlen(phrase)) : NULL;
+	const char *to = from != NULL ? memmem(from, (size_t)(end - from), "\\n", 2) : NULL;
+	if (to == NULL) {
+		buffer_append_slice(out, payload);
+		return;
+	}
+	while (from > payload.data && strncmp(from, "warning: ", strlen("warning: ")) != 0)
+		from--;
+	buffer_append_slice(out, (struct slice){payload.data, (size_t)(from - payload.data)});
+	append_without_leader_warning(out, (struct slice){to + 2, (size_t)(end - to - 2)});
+}
+
 /* An answer as text, so that a second one can be compared. */
 static struct text *answer_text(const Clusterd__Wire__Response *response, struct slice payload)
 {
@@ -49,7 +66,7 @@ static struct text *answer_text(const Clusterd__Wire__Response *response, struct
 	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_REPLY) /* The reply may have come meanwhile. */
 		buffer_format(&out, "%" PRIu64, response->reply->request);
 	else
-		buffer_append_slice(&out, payload);
+		append_without_leader_warning(&out, payload);
 	struct text *text = text_create(buffer_slice(&out));
 	buffer_finish(&out);
 	return text;
