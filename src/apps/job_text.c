@@ -27,6 +27,15 @@ void job_text_end(struct job_text *take_job, struct buffer *out)
 	mem_free(take_job);
 }
 
+void job_text_end_settings(struct job_text *take_job, struct buffer *out)
+{
+	struct buffer whole = BUFFER_EMPTY;
+	job_text_end(take_job, &whole);
+	const char *lines = strchr(buffer_string(&whole), '\n') + 1;
+	buffer_append(out, lines, strlen(lines) - strlen("}\n"));
+	buffer_finish(&whole);
+}
+
 void job_text_set(struct job_text *job, const char *setting, const char *format, ...)
 {
 	struct buffer value = BUFFER_EMPTY;

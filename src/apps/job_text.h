@@ -12,6 +12,8 @@ struct job_text;
 struct job_text *job_text_begin(const char *name);
 /* Appends the declaration, and releases the job and all that the functions below have returned. */
 void job_text_end(struct job_text *take_job, struct buffer *out);
+/* This does the same, but omits the first and last line, which enclose the settings. */
+void job_text_end_settings(struct job_text *take_job, struct buffer *out);
 
 /* The value is source text. Text from a user must be quoted by one of the next functions, or be a checked word. */
 void job_text_set(struct job_text *job, const char *setting, const char *format, ...)

@@ -23,16 +23,9 @@ static void write_settings(struct job_text *job, const struct submitted_settings
 	job_text_set_variables(job, "env", settings->env.all, settings->env.count);
 }
 
-void submit_write_job(const struct submitted_program *program, struct buffer *out)
+/* Plain jobs and personal jobs both have these settings. */
+static void write_shared(struct job_text *job, const struct submitted_program *program)
 {
-	struct job_text *job = job_text_begin(program->name);
-	job_text_set(job, "type", "batch");
-	if (program->group == NULL || strcmp(program->group, "restart") != 0)
-		job_text_set(job, "retries", "0");
-	job_text_set(job, "program", "{path: \"%s\", sha256: \"%s\", size: %" PRIu64 ", at: [%s]}", program->name,
-	             program->hash, program->size, job_text_join(job, program->holders, program->holder_count, ", "));
-	job_text_set(job, "exec", "[\"./%s\"%s%s]", program->name, program->argument_count != 0 ? ", " : "",
-	             job_text_join(job, program->arguments, program->argument_count, ", "));
 	job_text_set(job, "count", "%" PRIu64, program->tasks);
 	job_text_set(job, "placement", "%s", program->placement);
 	if (program->node_count != 0)
@@ -44,5 +37,27 @@ void submit_write_job(const struct submitted_program *program, struct buffer *ou
 		job_text_set(job, "ports", "[\"peer\"]");
 	}
 	write_settings(job, &program->settings);
+}
+
+void submit_write_settings(const struct submitted_program *program, struct buffer *out)
+{
+	struct job_text *job = job_text_begin("personal");
+	struct submitted_program public = *program;
+	public.settings.env.count = 0; /* The variables of a personal job are part of its private input. */
+	write_shared(job, &public);
+	job_text_end_settings(job, out);
+}
+
+void submit_write_job(const struct submitted_program *program, struct buffer *out)
+{
+	struct job_text *job = job_text_begin(program->name);
+	job_text_set(job, "type", "batch");
+	if (program->group == NULL || strcmp(program->group, "restart") != 0)
+		job_text_set(job, "retries", "0");
+	job_text_set(job, "program", "{path: \"%s\", sha256: \"%s\", size: %" PRIu64 ", at: [%s]}", program->name,
+	             program->hash, program->size, job_text_join(job, program->holders, program->holder_count, ", "));
+	job_text_set(job, "exec", "[\"./%s\"%s%s]", program->name, program->argument_count != 0 ? ", " : "",
+	             job_text_join(job, program->arguments, program->argument_count, ", "));
+	write_shared(job, program);
 	job_text_end(job, out);
 }

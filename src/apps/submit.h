@@ -38,5 +38,7 @@ struct submitted_program {
 };
 
 void submit_write_job(const struct submitted_program *program, struct buffer *out);
+/* Appends only the lines of the settings, for a personal job. The name, the program and its arguments are not used. */
+void submit_write_settings(const struct submitted_program *program, struct buffer *out);
 
 #endif

@@ -5,6 +5,9 @@
 #include "daemon/notify.h"
 #include "daemon/signals.h"
 #include "store/room.h"
+#include "process/unix_user.h"
+#include "records/node_tags.h"
+#include "records/personal_job.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -169,6 +172,16 @@ static void signalled(void *context, bool readable, bool writable)
 
 /* --- its life ------------------------------------------------------------------------------------------------------ */
 
+/* Root can become any user. Any other node runs only the personal jobs of its own user. */
+static void announce_people(const struct host *host)
+{
+	struct arena arena = {0};
+	const char *people = host->config->sandbox_strict ? NULL : geteuid() == 0 ? ANY_PERSON : unix_user_own_name(&arena);
+	bool is_valid = people != NULL && (geteuid() == 0 || personal_check_owner(slice_of(people), NULL) == 0);
+	node_set_people(host->node, is_valid ? people : "");
+	arena_finish(&arena);
+}
+
 static void host_watch(struct host *host)
 {
 	host->node_timer = loop_timer_create(host->loop, node_due, host);
@@ -178,6 +191,7 @@ static void host_watch(struct host *host)
 	if (host->config->protect_disk)
 		loop_timer_set(host->protect_timer, loop_now(host->loop));
 	node_set_input_room(host->node, programs_input_room(host->programs));
+	announce_people(host);
 	host->sweep_timer = loop_timer_create(host->loop, sweep_due, host);
 	host->drain_timer = loop_timer_create(host->loop, drain_over, host);
 	host->signal_watch = loop_watch_create(host->loop, host->signals, signalled, host);

@@ -10,6 +10,7 @@
 #include "process/rights.h"
 #include "process/strays.h"
 #include "process/supervisor_internal.h"
+#include "sandbox/isolation.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -605,8 +606,10 @@ int supervised_start(struct supervisors *supervisors, const struct supervised_op
 	if (supervised->order < 0 || send_again(supervised) != 0) {
 		int failure = errno;
 		supervised_release(supervised);
+		const char *program = options->argv[0] != NULL ? options->argv[0] : "the entry point";
+		bool is_private = options->isolation != NULL && options->isolation->person.is_set;
 		return error_set(error, launch_error(failure), "could not be executed: %.200s: %s",
-		                 options->argv[0] != NULL ? options->argv[0] : "the entry point", strerror(failure));
+		                 is_private ? "the command" : program, strerror(failure));
 	}
 	*ret_supervised = supervised;
 	return 0;

@@ -57,6 +57,11 @@ struct words account_start_capabilities(struct isolated *isolated);
 /* Runs the command as the account, without a sandbox. */
 _Noreturn void account_execute(struct isolated *isolated);
 
+/* ---- personal.c ---- */
+
+/* Runs the command of a request that has `person`. */
+_Noreturn void personal_execute(struct isolated *isolated);
+
 /* ---- host.c ---- */
 
 /* Finds a program in the absolute directories of `request.search`. Returns NULL if there is none. */

@@ -65,9 +65,26 @@ struct isolation_runtime {
 	bool required;        /* otherwise bubblewrap does if it is missing */
 };
 
+/* A personal task leaves this file in the directory of its allocation if it runs as another user than the node. */
+#define PERSONAL_SWITCHED "switched"
+
+/* A task of a personal job runs as the request's `user` in the request's `directory`; see personal.c. Of the other members
+ * of the request, only `beside` and `cgroup` apply to it. */
+struct isolation_person {
+	bool is_set;
+	bool is_confined; /* The user must be neither root nor the node's own. */
+	bool has_script;  /* The first word of the command is the daemon's copy of a script. */
+	bool appends;     /* The output files are not emptied. */
+	uint32_t umask;
+	struct slice node; /* Messages name this node. */
+	struct slice output;
+	struct slice errors;
+};
+
 /* Every slice and list must also be in a table of request.c. */
 struct isolation_request {
 	struct slice user; /* empty: the caller's */
+	struct isolation_person person;
 	bool sandbox;
 	/* Not 0: the command runs beside the isolated command that has this process id, and in its sandbox. Only `user`,
 	 * `sandbox`, `cgroup`, `network` and the image apply then. */

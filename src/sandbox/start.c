@@ -64,6 +64,8 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 	isolated.directory = directory;
 	if (isolated.request.cgroup.size != 0)
 		join_cgroup(isolated.request.cgroup.data);
+	if (isolated.request.person.is_set)
+		personal_execute(&isolated);
 	if (isolated.request.image.size != 0)
 		image_open(&isolated);
 	else
@@ -78,7 +80,7 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 }
 
 /* A file system or user database that does not respond must not block a shim or supervisor for ever. */
-static int await_report(pid_t pid, int report)
+static int await_report(pid_t pid, int report, const struct isolation_person *person)
 {
 	struct pollfd ready = {.fd = report, .events = POLLIN};
 	int count;
@@ -86,8 +88,15 @@ static int await_report(pid_t pid, int report)
 		continue;
 	if (count <= 0) {
 		kill(pid, SIGKILL);
-		snprintf(last_report.text, sizeof last_report.text, PREFIX "the setup took more than %d s",
-		         START_SECONDS);
+		if (person->is_set)
+			snprintf(last_report.text, sizeof last_report.text,
+			         "could not start on node %s: its user database or the job's file system did not "
+			         "respond "
+			         "within %d s",
+			         person->node.data, START_SECONDS);
+		else
+			snprintf(last_report.text, sizeof last_report.text, PREFIX "the setup took more than %d s",
+			         START_SECONDS);
 		return ETIMEDOUT;
 	}
 	if (read(report, &last_report, sizeof last_report) != (ssize_t)sizeof last_report)
@@ -111,7 +120,7 @@ pid_t isolation_start(const struct launch *launch, int *ret_failure)
 		isolate(launch, parent, report[1]);
 	int failure = errno;
 	close(report[1]);
-	*ret_failure = pid < 0 ? failure : await_report(pid, report[0]);
+	*ret_failure = pid < 0 ? failure : await_report(pid, report[0], &launch->isolation->person);
 	close(report[0]);
 	return pid;
 }

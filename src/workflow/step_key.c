@@ -34,7 +34,7 @@ static const char *const left_out[] = {
 	"max_per_node", "priority", "concurrency", "rate", "limit_by", "needs", "image_secret",
 	/* timeouts and retries */
 	"timeout", "start_timeout", "heartbeat", "register_timeout", "retries", "backoff", "backoff_max", "jitter",
-	"fatal_exit_codes", "stop_signal", "stop_grace", "stop_children", "lost_after", "on_lost", "fence", "attached",
+	"timeout_signal", "fatal_exit_codes", "stop_signal", "stop_grace", "stop_children", "lost_after", "on_lost", "fence", "attached",
 	/* These do not reach the program. */
 	"cache", "type", "metrics", "project", "backup",
 	/* A job with these is never reused, or cannot be that of a step. */

@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "base/memory.h"
+#include "executor/tasks/task_personal.h"
 #include "process/child.h"
 #include "process/supervisor.h"
 #include "process/terminal.h"
@@ -340,7 +341,9 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 	if (code == 0)
 		code = allocations_adjust_isolation(guests->allocations, slice_of(command->user),
 		                                    slice_of(command->directory), &isolation, error);
-	if (code == 0)
+	if (code == 0 && isolation.person.is_set)
+		env = allocations_personal_environment(guests->allocations, body->allocation, &arena);
+	else if (code == 0)
 		code = read_environment(isolation.sandbox ? isolation_sandbox_command(pid) : pid, &arena, &env, error);
 	if (code == 0) {
 		snprintf(work, sizeof work, "%s/work", directory);

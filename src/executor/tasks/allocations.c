@@ -51,6 +51,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 		supervised_stop(task->supervised);
 	}
 	task_secrets_load(task);
+	task_personal_load(task);
 	if (task->secrets_lost && task_checks_by_command(task))
 		task_stop_because(task, "secrets", "its health check needs values that this node can no longer decrypt");
 }

@@ -128,6 +128,18 @@ void task_step_log_stderr(const struct task *task); /* to the node's log, when i
 /* Why it has ended without exit code 0, into an empty buffer. */
 enum task_outcome task_step_failure(const struct task *task, struct buffer *ret_message);
 
+/* ---- task_personal.c ---- */
+
+/* Creates the directory of a task whose order has `personal`, and sets the command, environment and isolation in `how`.
+ * ERR_BUSY: the start should be tried again. */
+int task_personal_prepare(struct task *task, const char *work, struct supervised_options *how, struct arena *arena,
+                          struct error *error);
+int task_personal_beside(const struct task *task, struct isolation_request *ret_request, struct error *error);
+/* The other functions do nothing for a task that is not personal. */
+void task_personal_load(struct task *task);       /* This follows task_record_load. */
+void task_personal_save(const struct task *task); /* This encrypts the input with the current key. */
+void task_personal_remove(struct task *task);     /* This deletes the input and the copy of the script. */
+
 /* ---- task_network.c ---- */
 
 /* The node's address or URL as this task has to write it. */
@@ -288,6 +300,7 @@ struct task {
 	Clusterd__Wire__TaskRecord record; /* what the node has decided; its `order` is not used */
 	struct secret_values *secrets;     /* held; NULL: none */
 	bool secrets_lost;                 /* they could not be decrypted after a restart */
+	Clusterd__Wire__PersonalInput *personal; /* A personal task keeps its directory, umask and environment here. */
 	const char *token;                 /* NULL: it has none */
 	msec deadline;                     /* as for allocations_start, while the order is held */
 	enum allocation_state state;
@@ -310,6 +323,7 @@ struct task {
 	struct health *serving_check;
 	enum task_serving serving;
 	struct loop_timer *timeout;
+	msec timeout_after_signal; /* If this is not 0, the timer sends `timeout_signal` first, and is then set to this time. */
 	struct loop_timer *again; /* the machine could not give what its start takes; NULL: it always could */
 	msec refused;             /* since when; 0: it could */
 	bool stopping;            /* wanted, for whatever reason */

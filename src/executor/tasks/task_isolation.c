@@ -356,6 +356,8 @@ int allocations_find_isolation(const struct allocations *allocations, uint64_t i
 		                 " has no sandbox, but its node now has the option sandbox-strict; "
 		                 "restart the job",
 		                 id);
+	if (task->order->personal != NULL)
+		return task_personal_beside(task, ret_request, error);
 	*ret_request = task_is_isolated(task) ? request_beside(task) : (struct isolation_request){0};
 	return 0;
 }

@@ -77,6 +77,35 @@ static int fill_directory(struct task *task, const char *work, struct error *err
 	return code == 0 ? task_templates_install(task, error) : code;
 }
 
+/* These options are the same for a personal task and for any other. */
+static struct supervised_options supervision_of(const struct task *task)
+{
+	return (struct supervised_options){
+		.directory = task->directory,
+		.stop_signal = (int)task->order->stop_signal,
+		.stop_alone = task->order->stop_alone,
+		.stop_grace = (msec)task->order->stop_grace_ms,
+		.limits = task_cgroup_limits(task),
+		.deadline = task->deadline,
+		.log_size = task->allocations->options.log_size,
+		.log_files = task->allocations->options.log_files,
+	};
+}
+
+static int execute_personal(struct task *task, struct error *error)
+{
+	struct arena arena = {0};
+	struct supervised_options how = supervision_of(task);
+	char *work = mem_format("%s/work", task->directory);
+	int code = task_personal_prepare(task, work, &how, &arena, error);
+	if (code == 0)
+		code = supervised_start(task->allocations->supervisors, &how, &task_supervised_handler, task,
+		                        &task->supervised, error);
+	arena_finish(&arena);
+	mem_free(work);
+	return code;
+}
+
 static int execute(struct task *task, struct error *error)
 {
 	struct allocations *allocations = task->allocations;
@@ -99,25 +128,16 @@ static int execute(struct task *task, struct error *error)
 	if ((code = fill_directory(task, work, error)) == 0 && order->call->outputs.len != 0)
 		code = output_files_create_stdout(to_slice(order->call->outputs), work, &arena, &stdout_path, error);
 	if (code == 0) {
-		struct supervised_options how = {
-			.directory = task->directory,
-			.argv = task_command(task, &arena),
-			.env = env,
-			.secret_count = secret_values_count(task->secrets),
-			.stop_signal = (int)order->stop_signal,
-			.streams = task->streams,
-			.input = to_slice(order->call->input),
-			.stdout_path = stdout_path,
-			.stop_alone = order->stop_alone,
-			.awaits_group = order->call->outputs.len != 0,
-			.outputs = output_files_list(to_slice(order->call->outputs), &arena),
-			.expendable = order->call->instance != 0,
-			.stop_grace = (msec)order->stop_grace_ms,
-			.limits = task_cgroup_limits(task),
-			.deadline = task->deadline,
-			.log_size = options->log_size,
-			.log_files = options->log_files,
-		};
+		struct supervised_options how = supervision_of(task);
+		how.argv = task_command(task, &arena);
+		how.env = env;
+		how.secret_count = secret_values_count(task->secrets);
+		how.streams = task->streams;
+		how.input = to_slice(order->call->input);
+		how.stdout_path = stdout_path;
+		how.awaits_group = order->call->outputs.len != 0;
+		how.outputs = output_files_list(to_slice(order->call->outputs), &arena);
+		how.expendable = order->call->instance != 0;
 		task_isolate(task, &how, &arena);
 		how.env = secret_values_environment(task->secrets, how.env, &arena);
 		if (task_is_backup(task))
@@ -177,7 +197,7 @@ void task_begin(void *context, struct task_start *start)
 		task_starts_done(allocations->starts, start);
 		return;
 	}
-	int code = execute(task, &error);
+	int code = task->order->personal != NULL ? execute_personal(task, &error) : execute(task, &error);
 	if (code == ERR_BUSY && task_retry_start(task))
 		return;
 	if (code != 0)

@@ -86,9 +86,15 @@ void task_hold_order(struct task *task, const Clusterd__Wire__TaskOrder *given)
 }
 
 /* The command, its input and its environment may contain links, which work like passwords. */
-static Clusterd__Wire__TaskOrder lasting_part(const Clusterd__Wire__TaskOrder *order, Clusterd__Wire__TaskCall *call)
+static Clusterd__Wire__TaskOrder lasting_part(const Clusterd__Wire__TaskOrder *order, Clusterd__Wire__TaskCall *call,
+                                              Clusterd__Wire__TaskPersonal *personal)
 {
 	Clusterd__Wire__TaskOrder part = *order;
+	if (order->personal != NULL) {
+		*personal = *order->personal;
+		personal->envelope.len = 0;
+		part.personal = personal;
+	}
 	if (order->call != NULL) {
 		*call = *order->call;
 		call->input.len = call->failure.len = 0;
@@ -103,7 +109,8 @@ static Clusterd__Wire__TaskOrder lasting_part(const Clusterd__Wire__TaskOrder *o
 void task_keep_order(struct task *task, const Clusterd__Wire__TaskOrder *order)
 {
 	Clusterd__Wire__TaskCall call;
-	const Clusterd__Wire__TaskOrder part = lasting_part(order, &call);
+	Clusterd__Wire__TaskPersonal personal;
+	const Clusterd__Wire__TaskOrder part = lasting_part(order, &call, &personal);
 	set_order(task, &part, &task->arena);
 	arena_finish(&task->hold);
 	task->holds_order = false;
@@ -113,7 +120,8 @@ int task_record_write(const struct task *task, struct error *error)
 {
 	struct buffer bytes = BUFFER_EMPTY;
 	Clusterd__Wire__TaskCall call;
-	Clusterd__Wire__TaskOrder part = lasting_part(task->order, &call);
+	Clusterd__Wire__TaskPersonal personal;
+	Clusterd__Wire__TaskOrder part = lasting_part(task->order, &call, &personal);
 	Clusterd__Wire__TaskRecord record = task->record;
 	record.order = &part;
 	message_append(&bytes, &record.base);

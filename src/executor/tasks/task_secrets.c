@@ -152,7 +152,9 @@ void task_secrets_follow_rotation(struct allocations *allocations)
 		return;
 	allocations->secret_revision = secret_revision(secret);
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (!task->put_by && (task->supervised != NULL || task->started_ms != 0))
+		if (!task->put_by && (task->supervised != NULL || task->started_ms != 0)) {
 			save_again(task);
+			task_personal_save(task);
+		}
 	}
 }

@@ -4,12 +4,15 @@
 
 #include "base/memory.h"
 #include "executor/calls/workdir.h"
+#include "executor/tasks/task_usage.h"
 #include "os/log.h"
 #include "process/launch.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define TIMEOUT_SIGNAL_FILE "signalled"
 
 struct task *task_find(struct allocations *allocations, uint64_t id)
 {
@@ -109,6 +112,7 @@ static void set_ended(struct task *task)
 	task->state = ALLOCATION_ENDED;
 	close_streams(task);
 	task_templates_remove(task);
+	task_personal_remove(task);
 	if (task->holds_order)
 		task_keep_order(task, task->order);
 	task_limits_remove(task->allocations->limits, task->id);
@@ -180,10 +184,28 @@ void task_stop_because(struct task *task, const char *what, const char *why)
 	task_stop(task);
 }
 
+/* The file keeps a daemon that restarts from sending the signal again. */
+static void send_timeout_signal(struct task *task)
+{
+	struct error error;
+	char *path = mem_format("%s/" TIMEOUT_SIGNAL_FILE, task->directory);
+	if (access(path, F_OK) != 0 && !task->stopping &&
+	    (task_signal(task->allocations, task->id, (int)task->order->timeout_signal, 0, &error) != 0 ||
+	     task_write_file(task->directory, TIMEOUT_SIGNAL_FILE, SLICE(""), &error) != 0))
+		log_write(LOG_WARNING, "jobs", "%s: %s", task->directory, error.text);
+	mem_free(path);
+}
+
 static void on_timeout(void *context)
 {
 	struct task *task = context;
 	char text[80];
+	if (task->timeout_after_signal != 0) {
+		send_timeout_signal(task);
+		loop_timer_set(task->timeout, task->timeout_after_signal);
+		task->timeout_after_signal = 0;
+		return;
+	}
 	snprintf(text, sizeof text, "it ran for longer than %lld ms", (long long)task->order->timeout_ms);
 	task_stop_because(task, TASK_TIMEOUT_REASON, text);
 }
@@ -243,7 +265,9 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 		task->serving_check = health_create(task, task->order->serving_check, since, &serving_handler);
 		if (task->order->timeout_ms > 0) {
 			task->timeout = loop_timer_create(allocations->loop, on_timeout, task);
-			loop_timer_set(task->timeout, since + (msec)task->order->timeout_ms);
+			msec end = since + (msec)task->order->timeout_ms;
+			task->timeout_after_signal = task->order->timeout_signal != 0 ? end : 0;
+			loop_timer_set(task->timeout, end - (msec)task->order->timeout_signal_before_ms);
 		}
 	}
 	task_note(task);

@@ -299,6 +299,8 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	if (settings->group)
 		pack_hosts(allocation, machine, order, arena);
 	order->stop_signal = (uint32_t)settings->stop_signal;
+	order->timeout_signal = (uint32_t)settings->timeout_signal;
+	order->timeout_signal_before_ms = (uint64_t)settings->timeout_signal_before;
 	order->stop_alone = settings->stop_alone;
 	JOB_SETTINGS(SETTING_SKIP, PACK, SETTING_SKIP)
 	order->serves = settings->worker.enabled;
@@ -431,6 +433,7 @@ static bool sizes_fit(const Clusterd__Wire__TaskOrder *order)
 	return order->n_argv > 0 && order->n_argv <= ELEMENTS_MAX && order->n_env <= ELEMENTS_MAX &&
 	       order->n_files <= ELEMENTS_MAX && order->n_hosts <= JOB_COUNT_MAX &&
 	       order->n_ports <= JOB_PORTS_MAX && order->output <= TASK_OUTPUT_UNIT &&
+	       order->timeout_signal <= INT8_MAX && order->timeout_signal_before_ms <= order->timeout_ms &&
 	       order->stop_signal <= INT8_MAX && order->stop_grace_ms <= JOB_DELAY_MAX &&
 	       order->fence_ms <= JOB_DELAY_MAX && order->timeout_ms <= INT64_MAX / 2;
 }

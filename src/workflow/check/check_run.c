@@ -22,6 +22,8 @@ void job_retries(struct setting_context *context, const struct syntax_setting *s
 
 /* Ending. */
 
+#define SIGNAL_NAMES "the name of a signal: TERM, INT, QUIT, HUP, USR1, USR2, WINCH or KILL"
+
 void setting_signal(const struct setting_context *context, const struct syntax_setting *setting, const char *due,
                     int *ret_signal)
 {
@@ -51,8 +53,30 @@ void setting_signal(const struct setting_context *context, const struct syntax_s
 
 void job_stop_signal(struct setting_context *context, const struct syntax_setting *setting)
 {
-	setting_signal(context, setting, "the name of a signal: TERM, INT, QUIT, HUP, USR1, USR2, WINCH or KILL",
-	               &context->definition->job->stop_signal);
+	setting_signal(context, setting, SIGNAL_NAMES, &context->definition->job->stop_signal);
+}
+
+void job_timeout_signal(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	struct job_settings *job = context->definition->job;
+	const struct syntax_value *value = setting->value;
+	const struct syntax_entry *signal = NULL, *before = NULL;
+	for (uint32_t i = 0; value->kind == SYNTAX_VALUE_OBJECT && i < value->entry_count; i++) {
+		signal = slice_is(value->entries[i].key.text, "signal") ? &value->entries[i] : signal;
+		before = slice_is(value->entries[i].key.text, "before") ? &value->entries[i] : before;
+	}
+	if (signal == NULL || before == NULL || value->entry_count != 2) {
+		setting_refuse(context, &setting->key, value, "an object such as {signal: \"USR1\", before: 5m}");
+		return;
+	}
+	setting_signal(context, &(struct syntax_setting){signal->key, signal->value, setting->span}, SIGNAL_NAMES, &job->timeout_signal);
+	if (!setting_duration(context, &before->key, before->value, 1, DURATION_MAX_MS, &job->timeout_signal_before))
+		return;
+	if (job->timeout_signal_before >= job->timeout)
+		diagnostics_error(diagnostics, setting->key.span,
+		                  "`timeout_signal` needs a `timeout` that is longer than its `before`");
+	job_avoid_nodes_before(context, FEATURE_PEOPLE);
 }
 
 /* Lost tasks. */

@@ -138,6 +138,7 @@ extern const size_t process_rule_count;
 JOB_SETTINGS(SETTING_SKIP, SETTING_SKIP, DECLARE)
 #undef DECLARE
 void job_fence(struct setting_context *context, const struct syntax_setting *setting);
+void job_timeout_signal(struct setting_context *context, const struct syntax_setting *setting);
 void job_max_failures(struct setting_context *context, const struct syntax_setting *setting);
 void job_end_alone(struct setting_context *context, const struct syntax_setting *setting);
 void job_restart_on_success(struct setting_context *context, const struct syntax_setting *setting);

@@ -214,6 +214,8 @@ struct job_settings {
 	/* BATCH, PERIODIC: further attempts of a task; default 2. SERVICE, SYSTEM: restarts within `retries_within`; default
 	 * JOB_UNLIMITED. */
 	uint32_t retries;
+	int timeout_signal; /* The command gets this signal before its timeout. 0: it gets none. */
+	msec timeout_signal_before;
 	int stop_signal;        /* `stop_signal = "TERM"`; default SIGTERM */
 	bool stop_alone;        /* `stop_children = false`: the signal goes to the command, not to its process group */
 	struct job_check check; /* `health = {tcp: "http", interval: 5s}`; SERVICE, SYSTEM */

@@ -116,7 +116,8 @@
 	OTHER(resources, job_resources, FEATURE_RESOURCES, ANY_JOB, .flags = YAML_SCALARS | FOR_PEOPLE) \
 	SCALAR(max_failures, INTEGER, 0, JOB_FAILURES_MAX, 0, FEATURE_ARRAYS, \
 	       BATCH_JOBS("its tasks are restarted; see `retries` and `end_alone`"), .apply = job_max_failures, \
-	       .flags = NOT_FOR_RUN | FOR_PEOPLE)
+	       .flags = NOT_FOR_RUN | FOR_PEOPLE) \
+	OTHER(timeout_signal, job_timeout_signal, FEATURE_PEOPLE, BATCH_JOBS("it has no `timeout`"), .flags = FOR_PEOPLE)
 
 #define SETTING_SKIP(...)
 

@@ -1,3 +1,4 @@
 clusterd_unit_test(cluster_id clusterd_records)
 clusterd_unit_test(shared_pool clusterd_records)
 clusterd_unit_test(volume_stamp clusterd_records)
+clusterd_unit_test(personal_task clusterd_records)

@@ -1,6 +1,7 @@
 /* `compose kill`, `top` and `wait`, which are about the present tasks of services. */
 #include "compose.h"
 
+#include "jobs/job_query.h"
 #include "ask.h"
 #include "base/json_writer.h"
 
@@ -66,17 +67,12 @@ int compose_signal(struct compose *compose, int number)
 static int send_signal(struct compose *compose)
 {
 	const char *name = GIVEN(compose, "--signal") ? compose_option(compose, "--signal") : "KILL";
-	long long number = 0;
-	for (int i = 1; i < NSIG; i++) {
-		if (sigabbrev_np(i) != NULL &&
-		    strcasecmp(sigabbrev_np(i), name + (strncasecmp(name, "SIG", 3) == 0 ? 3 : 0)) == 0)
-			number = i;
-	}
-	if (number == 0 && json_integer(slice_of(name), 1, NSIG - 1, &number) != 0)
-		return FAIL_WITH(EXIT_USAGE, "there is no signal %s; give a name such as HUP, or a number", name);
+	int number;
+	if (!parse_signal(name, &number))
+		return EXIT_USAGE;
 	int code = compose_find_named(compose);
 	if (code == EXIT_DONE && (code = compose_spare_orphans(compose)) == EXIT_DONE)
-		code = compose_signal(compose, (int)number);
+		code = compose_signal(compose, number);
 	return code == EXIT_DONE && number == SIGKILL ? compose_change(compose, PROJECT_STOP, compose->named, 0) : code;
 }
 COMPOSE_HANDLER(send_signal)

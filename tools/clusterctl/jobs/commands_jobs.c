@@ -14,6 +14,13 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
+				{"--here", NULL, NULL,
+                                 "run as you, in this directory and with this environment; implies --no-wait"},
+				{"--stdout", NULL, "FILE",
+                                 "with --here: the file for the output (default: %x-%j.%t.out, which is "
+                                 "NAME-JOB.TASK.out)"},
+				{"--stderr", NULL, "FILE", "with --here: the file for errors (default: %x-%j.%t.err)"},
+				{"--append", NULL, NULL, "with --here: keep what those files already have"},
 				{"--name", NULL, "NAME",
                                  "job name (default: the program's name, as run_sh for run.sh)"},
 				{"--placement", NULL, "HOW",
@@ -281,6 +288,16 @@ static const struct command_line commands[] = {
 		.run = run_job_priority,
 	},
 	{
+		.words = "job signal",
+		.usage = "NAME|ID SIGNAL",
+		.summary = "send a signal to the command of each running task of a job",
+		.example = "clusterctl job signal 12 USR1",
+		.values_min = 2,
+		.values_max = 2,
+		.flags = {{"--task", NULL, "N", "only the task with this number"}},
+		.run = run_job_signal,
+	},
+	{
 		.words = "job backfill",
 		.usage = "NAME|ID",
 		.summary = "start a periodic job's workflow for each scheduled time of a past period, one at a time",
@@ -289,8 +306,8 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
-				{"--from", NULL, "TIME",
-                                 "the start of the period: a time in UTC, or an age such as 7d"},
+				{"--from", NULL,
+                                 "TIME", "the start of the period: a time in UTC, or an age such as 7d"},
 				{"--to", NULL, "TIME", "its end, which is included"},
 				{"--cancel", NULL, NULL, "skip the times of the backfill that have not started"},
 			},

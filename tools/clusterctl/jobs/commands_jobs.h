@@ -31,6 +31,7 @@ int run_job_restart(struct context *context, const struct arguments *arguments);
 int run_job_pause(struct context *context, const struct arguments *arguments);
 int run_job_resume(struct context *context, const struct arguments *arguments);
 int run_job_backfill(struct context *context, const struct arguments *arguments);
+int run_job_signal(struct context *context, const struct arguments *arguments);
 int run_job_skipped(struct context *context, const struct arguments *arguments);
 int run_job_start(struct context *context, const struct arguments *arguments);
 int run_job_priority(struct context *context, const struct arguments *arguments);

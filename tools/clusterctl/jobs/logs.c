@@ -161,6 +161,11 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	}
 	int code = find_job(context, arguments->values[0], &job);
+	bool is_personal = false;
+	if (code == 0)
+		code = print_personal_logs(context, arguments, &job, &is_personal);
+	if (is_personal)
+		return code;
 	if (code == 0 && flag_given(arguments, "--build"))
 		code = find_build(context, flag_value(arguments, "--build"), &job);
 	if (code == 0)

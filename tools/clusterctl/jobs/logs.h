@@ -45,4 +45,9 @@ int print_logs(struct context *context, const struct log_query *query, struct lo
 int print_chosen_logs(struct context *context, const struct arguments *arguments, const char *project,
                       struct log_view view);
 
+/* logs_personal.c: prints where the output of the job is, if it is a personal job. Returns an exit code. */
+struct job_ref;
+int print_personal_logs(struct context *context, const struct arguments *arguments, const struct job_ref *job,
+                        bool *ret_is_personal);
+
 #endif

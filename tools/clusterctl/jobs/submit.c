@@ -3,6 +3,7 @@
 #include "jobs/job_query.h"
 #include "interrupt.h"
 #include "pack/pack.h"
+#include "submit_here.h"
 #include "submit_options.h"
 
 #include "apps/submit.h"
@@ -265,17 +266,16 @@ static int send_program(struct submission *submission)
 
 /* --- the job ------------------------------------------------------------------------------------------------------- */
 
-static void write_job(struct submission *submission, const struct arguments *arguments, struct buffer *out)
+static struct submitted_program describe(const struct submission *submission, const struct arguments *arguments)
 {
 	const struct submit_options *options = &submission->options;
-	const struct submitted_program program = {
+	return (struct submitted_program){
 		.name = options->name, .hash = submission->id.hash, .size = submission->id.size,
 		.holders = (const char *const *)submission->at, .holder_count = submission->copies,
 		.arguments = arguments->rest, .argument_count = (size_t)arguments->rest_count,
 		.tasks = options->tasks, .placement = options->placement, .workers = options->workers, .group = options->group,
 		.nodes = (const char *const *)options->nodes, .node_count = options->node_count, .settings = options->settings,
 	};
-	submit_write_job(&program, out);
 }
 
 /* The other warnings point into the job's text, which the user has not written. */
@@ -409,6 +409,12 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	if (code == 0 && submission.options.is_array && !submission.options.reserves && submission.options.tasks > 1)
 		print_error("warning: all %" PRIu64 " tasks start at once, whatever else runs, because they reserve nothing; "
 		            "give --cpu or --memory", submission.options.tasks);
+	if (code == 0 && submission.options.is_here) {
+		const struct submitted_program program = describe(&submission, arguments);
+		code = submit_here(context, arguments, &program);
+		submit_options_finish(&submission.options);
+		return code;
+	}
 	if (code == 0)
 		code = look_at_file(&submission);
 	if (code == 0)
@@ -422,7 +428,8 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	if (code == 0)
 		code = send_program(&submission);
 	if (code == 0) {
-		write_job(&submission, arguments, &text);
+		const struct submitted_program program = describe(&submission, arguments);
+		submit_write_job(&program, &text);
 		code = run_text(&submission, buffer_slice(&text), &id);
 	}
 	if (code == 0 && !submission.options.no_wait)

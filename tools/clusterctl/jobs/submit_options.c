@@ -126,7 +126,7 @@ static bool read_settings(const struct arguments *arguments, struct submit_optio
 		return false;
 	if (settings->gpus > RESOURCE_IDS_MAX)
 		return FAIL_WITH(false, "--gpus must be a number from 0 to %u", RESOURCE_IDS_MAX);
-	options->reserves = settings->cpu != 0 || settings->memory != 0 || settings->gpus != 0;
+	options->reserves = options->is_here || settings->cpu != 0 || settings->memory != 0 || settings->gpus != 0;
 	return read_count("--priority", flag_value(arguments, "--priority"), JOB_PRIORITY_MAX, &settings->priority) &&
 	       options_read_pairs(arguments, "--env", "", &options->arena, &settings->env) &&
 	       keeps_task_index(&settings->env);
@@ -152,7 +152,8 @@ static bool read_array(const struct arguments *arguments, struct submit_options 
 /* A randomly placed task preempts nothing, and takes a part of a node that a larger request could have had whole. */
 static const char *default_placement(const struct submit_options *options)
 {
-	if (options->is_array || (options->reserves && options->tasks == 1))
+	if (options->is_array || (options->reserves && options->tasks == 1) ||
+	    (options->is_here && options->node_count == 0))
 		return "pack";
 	return options->node_count > 0 ? "pinned" : "random";
 }
@@ -183,8 +184,14 @@ bool submit_options_read(const struct arguments *arguments, struct submit_option
 	const char *name = flag_value(arguments, "--name");
 	struct submit_options *options = ret_options;
 	*options = (struct submit_options){.group = flag_value(arguments, "--group")};
+	options->is_here = flag_given(arguments, "--here");
+	if (!options->is_here && (flag_given(arguments, "--stdout") || flag_given(arguments, "--stderr") ||
+	                          flag_given(arguments, "--append")))
+		return FAIL_WITH(false, "--stdout, --stderr and --append need --here; `job logs` has the output of other jobs");
+	if (name == NULL && options->is_here)
+		name = strrchr(arguments->values[0], '/') != NULL ? strrchr(arguments->values[0], '/') + 1 : arguments->values[0];
 	options->name = name != NULL ? mem_string(name) : name_of(arguments->values[0]);
-	if (!is_job_name(options->name)) {
+	if (!options->is_here && !is_job_name(options->name)) {
 		fprintf(stderr,
 		        "clusterctl: --name must start with a letter, contain only letters, digits and _, and not be a "
 		        "keyword; got \"%s\"\n",

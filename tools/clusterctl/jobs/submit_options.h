@@ -16,6 +16,7 @@ struct submit_options {
 	char **nodes;
 	size_t node_count;
 	bool is_array;
+	bool is_here;          /* The job is personal, and `name` is its label. */
 	bool no_wait;
 	bool reserves;         /* CPUs, memory or GPUs */
 	struct submitted_settings settings;

@@ -1,0 +1,335 @@
+/* The daemon's part in running a task of a personal job. It decrypts the job's input, copies the script, and describes the
+ * command to sandbox/personal.c. It never uses a path that the owner has chosen.
+ *
+ * `exec` needs the task's directory, umask and environment for as long as the task runs. The daemon keeps them encrypted
+ * in the file `input` of the task's directory, so that it still has them after a restart. */
+#include "executor/tasks/task_personal.h"
+
+#include "base/hex.h"
+#include "base/memory.h"
+#include "executor/calls/variables.h"
+#include "executor/tasks/allocations_internal.h"
+#include "os/file.h"
+#include "os/log.h"
+#include "records/personal_task.h"
+#include "wire/message.h"
+#include "wire/personal_input.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define INPUT_FILE "input"
+#define INPUT_FILE_MAX (2 * PERSONAL_INPUT_MAX)
+#define SCRIPT_FILE "script"
+/* The owner cannot enter the data directory, and interpreters need a script that they can open by its path. */
+#define SCRIPT_DIRECTORY_PREFIX "/tmp/clusterd-script-"
+
+#define EACH_ENTRY(entry, list)                                                                       \
+	for (const char *entry = (const char *)(list).data, *end_ = entry + (list).len; entry < end_; \
+	     entry += strlen(entry) + 1)
+
+static size_t count_entries(ProtobufCBinaryData list)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < list.len; i++)
+		count += list.data[i] == 0;
+	return count;
+}
+
+/* `first` may be NULL. The result borrows the entries. */
+static const char *const *entries_of(const char *first, ProtobufCBinaryData list, struct arena *arena)
+{
+	const char **all = arena_alloc(arena, (count_entries(list) + 2) * sizeof *all);
+	size_t count = first != NULL;
+	all[0] = first;
+	EACH_ENTRY (entry, list)
+		all[count++] = entry;
+	return all;
+}
+
+static struct slice keep(struct slice bytes, struct arena *arena)
+{
+	return (struct slice){arena_string(arena, bytes), bytes.size};
+}
+
+/* ---- The input that `exec` needs ---- */
+
+static int save_input(const struct task *task, struct error *error)
+{
+	const struct allocations *allocations = task->allocations;
+	struct buffer packed = BUFFER_EMPTY;
+	struct buffer envelope = BUFFER_EMPTY;
+	message_append(&packed, &task->personal->base);
+	envelope_seal(allocations->options.secret, PERSONAL_INPUT_PURPOSE, SLICE(INPUT_FILE),
+	              (uint64_t)loop_wall(allocations->loop) << 16 ^ task->id, buffer_slice(&packed), &envelope);
+	int code = task_write_file(task->directory, INPUT_FILE, buffer_slice(&envelope), error);
+	buffer_finish(&envelope);
+	buffer_finish(&packed);
+	return code;
+}
+
+void task_personal_save(const struct task *task)
+{
+	struct error error;
+	if (task->personal != NULL && save_input(task, &error) != 0)
+		log_write(LOG_WARNING, "jobs", "%s", error.text);
+}
+
+void task_personal_load(struct task *task)
+{
+	const struct secret *secret = task->allocations->options.secret;
+	struct buffer envelope = BUFFER_EMPTY;
+	struct buffer packed = BUFFER_EMPTY;
+	ProtobufCMessage *message;
+	struct error error;
+	if (task->order->personal == NULL || secret == NULL)
+		return;
+	char *path = mem_format("%s/" INPUT_FILE, task->directory);
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	mem_free(path);
+	if (file < 0)
+		return; /* The task has ended, or has never started. */
+	ssize_t size = file_read_all(file, buffer_reserve(&envelope, INPUT_FILE_MAX), INPUT_FILE_MAX);
+	close(file);
+	envelope.size = size > 0 ? (size_t)size : 0;
+	if (envelope_open(secret, PERSONAL_INPUT_PURPOSE, SLICE(INPUT_FILE), buffer_slice(&envelope), &packed,
+	                  &error) == 0 &&
+	    message_unpack(&clusterd__wire__personal_input__descriptor, buffer_slice(&packed), &task->arena, &message,
+	                   &error) == 0)
+		task->personal = (Clusterd__Wire__PersonalInput *)message;
+	else
+		log_write(LOG_WARNING, "jobs", "cannot decrypt %s/" INPUT_FILE ": %s", task->directory, error.text);
+	buffer_finish(&packed);
+	buffer_finish(&envelope);
+	task_personal_save(task);
+}
+
+static void keep_input(struct task *task, const Clusterd__Wire__PersonalInput *input, const char *const *env)
+{
+	struct buffer variables = BUFFER_EMPTY;
+	for (; *env != NULL; env++)
+		buffer_append(&variables, *env, strlen(*env) + 1);
+	task->personal = arena_alloc(&task->arena, sizeof *task->personal);
+	clusterd__wire__personal_input__init(task->personal);
+	task->personal->directory = to_bytes(keep(to_slice(input->directory), &task->arena));
+	task->personal->variables = to_bytes(keep(buffer_slice(&variables), &task->arena));
+	task->personal->umask = input->umask;
+	buffer_finish(&variables);
+}
+
+/* ---- The copy of the script ---- */
+
+/* The record names the directory before it exists, so that a daemon that restarts can always remove it. */
+static int name_script_directory(struct task *task, struct error *error)
+{
+	unsigned char bytes[12];
+	char path[sizeof SCRIPT_DIRECTORY_PREFIX + 2 * sizeof bytes] = SCRIPT_DIRECTORY_PREFIX;
+	if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
+		return error_set(error, ERR_IO, "cannot get random bytes: %s", strerror(errno));
+	hex_encode(bytes, sizeof bytes, path + strlen(SCRIPT_DIRECTORY_PREFIX));
+	task->record.script_directory = to_bytes(keep(slice_of(path), &task->arena));
+	return 0;
+}
+
+static int copy_script(const struct task *task, struct slice script, struct arena *arena, const char **ret_path,
+                       struct error *error)
+{
+	const char *directory = arena_string(arena, to_slice(task->record.script_directory));
+	char *path = mem_format("%s/" SCRIPT_FILE, directory);
+	*ret_path = arena_string(arena, slice_of(path));
+	mem_free(path);
+	int file = mkdir(directory, 0700) == 0 ? open(*ret_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0500) : -1;
+	int failure = file < 0 || file_write_all(file, script) != 0 ? errno : 0;
+	if (file >= 0)
+		close(file);
+	return failure == 0 ? 0
+	                    : error_set(error, launch_error(failure), "node %s cannot copy the script to /tmp: %s",
+	                                task->allocations->options.node_name, strerror(failure));
+}
+
+/* After a reboot has emptied /tmp, any user can have put a link or a directory under that name. */
+static void remove_script(struct task *task)
+{
+	struct stat status;
+	if (task->record.script_directory.len == 0)
+		return;
+	char *path = mem_format("%.*s", SLICE_ARGS(to_slice(task->record.script_directory)));
+	int directory = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (directory >= 0 && fstat(directory, &status) == 0 && status.st_uid == geteuid()) {
+		unlinkat(directory, SCRIPT_FILE, 0);
+		rmdir(path);
+	}
+	if (directory >= 0)
+		close(directory);
+	mem_free(path);
+	task->record.script_directory.len = 0;
+}
+
+void task_personal_remove(struct task *task)
+{
+	if (task->order == NULL || task->order->personal == NULL)
+		return;
+	char *path = mem_format("%s/" INPUT_FILE, task->directory);
+	unlink(path);
+	mem_free(path);
+	task->personal = NULL;
+	remove_script(task);
+}
+
+/* ---- Starting ---- */
+
+static void set_entry(struct variables *variables, const char *entry, bool describes_task)
+{
+	struct slice name = {entry, strcspn(entry, "=")};
+	if (name.size > 0 && entry[name.size] == '=' && personal_describes_task(name) == describes_task)
+		variables_set(variables, name, slice_of(entry + name.size + 1));
+}
+
+/* Of the variables that the node gives to any task, only those that describe the task are taken. The task thus keeps its
+ * submitter's PATH, HOME and connection, and gets no socket from the node. */
+static const char *const *environment_of(const struct task *task, const Clusterd__Wire__PersonalInput *input,
+                                         struct arena *arena)
+{
+	const char **own = task_environment(&task->allocations->options, task->order, "", arena);
+	size_t most = count_entries(input->variables) + 2;
+	for (size_t i = 0; own[i] != NULL; i++)
+		most++;
+	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
+	EACH_ENTRY (entry, input->variables)
+		set_entry(&variables, entry, false);
+	for (; *own != NULL; own++)
+		set_entry(&variables, *own, true);
+	variables_set(&variables, SLICE("CLUSTERD_JOB_NAME"), to_slice(task->order->personal->label));
+	variables_set(&variables, SLICE("PWD"), to_slice(input->directory));
+	return variables.list;
+}
+
+static struct isolation_request request_of(const struct task *task)
+{
+	return (struct isolation_request){.user = to_slice(task->order->personal->owner),
+	                                  .directory = to_slice(task->personal->directory),
+	                                  .person = {.node = slice_of(task->allocations->options.node_name),
+	                                             .is_set = true,
+	                                             .is_confined = task->order->personal->confined,
+	                                             .umask = task->personal->umask}};
+}
+
+static int name_output(const struct task *task, ProtobufCBinaryData pattern, bool is_errors, struct arena *arena,
+                       struct slice *ret_path, struct error *error)
+{
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	const struct personal_task_names names = {order->job, order->task, to_slice(order->personal->label),
+	                                          to_slice(order->personal->owner),
+	                                          slice_of(task->allocations->options.node_name)};
+	struct buffer path = BUFFER_EMPTY;
+	int code = personal_output_name(to_slice(pattern), is_errors, &names, &path, error);
+	*ret_path = keep(slice_of(buffer_string(&path)), arena);
+	buffer_finish(&path);
+	return code;
+}
+
+static int open_input(const struct task *task, struct arena *arena, Clusterd__Wire__PersonalInput **ret_input,
+                      struct error *error)
+{
+	const struct allocations_options *options = &task->allocations->options;
+	const Clusterd__Wire__TaskPersonal *personal = task->order->personal;
+	if (options->isolation.strict)
+		return error_set(error, ERR_DENIED, "node %s has the option sandbox-strict, so it runs no personal job",
+		                 options->node_name);
+	int code = options->secret == NULL ? ERR_NOT_FOUND
+	                                   : personal_input_open(options->secret, to_slice(personal->input_name),
+	                                                         to_slice(personal->envelope), arena, ret_input, error);
+	/* ERR_BUSY has the start tried again for a while, because the key may be on its way to this node. */
+	if (code == ERR_NOT_FOUND)
+		return error_set(error, ERR_BUSY,
+		                 "node %s lacks the key of the cluster secret with which the job's input is encrypted",
+		                 options->node_name);
+	return code != 0 ? error_prefix(error, "node %s cannot decrypt the job's input", options->node_name) : 0;
+}
+
+int task_personal_prepare(struct task *task, const char *work, struct supervised_options *how, struct arena *arena,
+                          struct error *error)
+{
+	Clusterd__Wire__PersonalInput *input = NULL;
+	const char *script = NULL;
+	task_personal_remove(task); /* An earlier start may have been refused. */
+	task->order->disk = 0;
+	int code = open_input(task, arena, &input, error);
+	if (code != 0)
+		return code;
+	how->env = environment_of(task, input, arena);
+	keep_input(task, input, how->env);
+	struct isolation_request *request = arena_alloc(arena, sizeof *request);
+	*request = request_of(task);
+	request->person.has_script = input->script.len != 0;
+	request->person.appends = input->appends || task->order->attempt > 1;
+	code = name_output(task, input->output, false, arena, &request->person.output, error);
+	code = code != 0 ? code : name_output(task, input->errors, true, arena, &request->person.errors, error);
+	if (code == 0 && request->person.has_script)
+		code = name_script_directory(task, error);
+	code = code != 0 ? code : task_files_make_work(task, work, error);
+	code = code != 0 ? code : task_record_write(task, error);
+	code = code != 0 ? code : save_input(task, error);
+	if (code == 0 && request->person.has_script)
+		code = copy_script(task, to_slice(input->script), arena, &script, error);
+	how->argv = entries_of(script, input->words, arena);
+	how->isolation = request;
+	return code;
+}
+
+/* ---- Commands beside the task ---- */
+
+int task_personal_beside(const struct task *task, struct isolation_request *ret_request, struct error *error)
+{
+	if (task->personal == NULL)
+		return error_set(error, ERR_CONFLICT,
+		                 "node %s has restarted without the key of the cluster secret with which the task's "
+		                 "environment is encrypted",
+		                 task->allocations->options.node_name);
+	*ret_request = request_of(task);
+	ret_request->beside = task->pid;
+	return 0;
+}
+
+const char *const *allocations_personal_environment(struct allocations *allocations, uint64_t id, struct arena *arena)
+{
+	const struct task *task = task_find(allocations, id);
+	return task != NULL && task->personal != NULL ? entries_of(NULL, task->personal->variables, arena) : NULL;
+}
+
+static bool has_switched(const char *directory)
+{
+	char *path = mem_format("%s/" PERSONAL_SWITCHED, directory);
+	bool exists = access(path, F_OK) == 0;
+	mem_free(path);
+	return exists;
+}
+
+int allocations_check_person(struct allocations *allocations, uint64_t id, struct slice user, struct error *error)
+{
+	const struct task *task = task_find(allocations, id);
+	const Clusterd__Wire__TaskPersonal *personal = task != NULL ? task->order->personal : NULL;
+	struct arena arena = {0};
+	char directory[PATH_MAX];
+	bool ended;
+	if (allocations_find_output(allocations, id, directory, sizeof directory, &ended, NULL) == 0 && task == NULL) {
+		const Clusterd__Wire__TaskRecord *record = task_record_read(directory, &arena);
+		personal = record != NULL ? record->order->personal : NULL;
+	}
+	int code = 0;
+	if (personal == NULL || !slice_equal(to_slice(personal->owner), user))
+		code = error_set(error, ERR_DENIED, "permission denied: node %s has no allocation %" PRIu64 " of %.*s",
+		                 allocations->options.node_name, id, SLICE_ARGS(user));
+	else if (!personal->confined && !has_switched(directory))
+		code = error_set(error, ERR_DENIED,
+		                 "permission denied: allocation %" PRIu64 " has not started, or runs as root or as the "
+		                 "user of its node, which a personal token cannot act as",
+		                 id);
+	arena_finish(&arena);
+	return code;
+}

@@ -1,0 +1,14 @@
+/* Decides which tasks a personal token may enter, signal and read. An agent has no catalog, so the task's node decides
+ * from the task's own record. */
+#ifndef CLUSTERD_EXECUTOR_TASKS_TASK_PERSONAL_H
+#define CLUSTERD_EXECUTOR_TASKS_TASK_PERSONAL_H
+
+#include "executor/tasks/allocations.h"
+
+/* Returns ERR_DENIED unless the allocation is a personal task of this Unix user, and runs neither as root nor as the
+ * node's own user. The task may have ended. */
+int allocations_check_person(struct allocations *allocations, uint64_t id, struct slice user, struct error *error);
+/* Returns the environment with which a personal task has started, or NULL for any other task. The list borrows from the task. */
+const char *const *allocations_personal_environment(struct allocations *allocations, uint64_t id, struct arena *arena);
+
+#endif

@@ -1,0 +1,30 @@
+/* The rules for a task of a personal job that the client and the node share: the names of its output files, and the
+ * variables that it does not inherit from its submitter. */
+#ifndef CLUSTERD_RECORDS_PERSONAL_TASK_H
+#define CLUSTERD_RECORDS_PERSONAL_TASK_H
+
+#include "base/buffer.h"
+#include "base/error.h"
+
+#include <stdint.h>
+
+#define PERSONAL_OUTPUT_DEFAULT "%x-%j.%t.out"
+#define PERSONAL_ERRORS_DEFAULT "%x-%j.%t.err"
+
+/* These values replace the fields of a pattern. */
+struct personal_task_names {
+	uint64_t job;       /* %j */
+	uint32_t task;      /* %t */
+	struct slice label; /* %x */
+	struct slice owner; /* %u */
+	struct slice node;  /* %N */
+};
+
+/* Appends the file name that a pattern gives. One digit after the % pads a number with zeros, and %% is a percent sign.
+ * An empty pattern is the default for that stream. Returns ERR_INVALID, with a message that does not quote the pattern. */
+int personal_output_name(struct slice pattern, bool is_errors, const struct personal_task_names *names,
+                         struct buffer *out, struct error *error);
+/* Returns true if the variable describes one task, so that its inherited value would be wrong for another task. */
+bool personal_describes_task(struct slice name);
+
+#endif

@@ -1,0 +1,148 @@
+/* Starts a task of a personal job, or a command beside one, as the job's owner.
+ *
+ * The owner controls the job's directory and output files, which may be symbolic links or lie on a file system that denies
+ * root. So this process gives up its privileges for good before it uses any path that the owner has chosen. Until then it
+ * touches only files that the daemon has made.
+ *
+ * Other people can read why a task has failed, so no report from here quotes a path or a word of the command. */
+#include "sandbox/internal.h"
+
+#include "process/terminal.h"
+#include "process/unix_user.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define INTERPRETER_LINE_MAX 256 /* Linux reads no more of a #! line either. */
+
+/* Reports the cause with the node's name, and exits. `failure` is an errno value, or 0. */
+static _Noreturn __attribute__((format(printf, 3, 4))) void fail(const struct isolated *isolated, int failure,
+                                                                 const char *format, ...)
+{
+	struct start_report report = {.failure = failure != 0 ? failure : EPERM};
+	struct buffer text = BUFFER_EMPTY;
+	va_list args;
+	va_start(args, format);
+	buffer_formatv(&text, format, args);
+	va_end(args);
+	snprintf(report.text, sizeof report.text, "could not start on node %s: %s%s%s",
+	         isolated->request.person.node.data, buffer_string(&text), failure != 0 ? ": " : "",
+	         failure != 0 ? strerror(failure) : "");
+	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
+}
+
+static void find_owner(struct isolated *isolated)
+{
+	const char *name = isolated->request.user.data;
+	struct unix_user user;
+	if (!unix_user_find(name, &isolated->arena, &user))
+		fail(isolated, 0, "there is no user \"%s\" on that node", name);
+	if (isolated->request.person.is_confined && (user.uid == 0 || user.uid == geteuid()))
+		fail(isolated, 0, "a personal token cannot act as \"%s\", who is %s", name,
+		     user.uid == 0 ? "root there" : "the user of that node");
+	if (user.uid != geteuid() && geteuid() != 0)
+		fail(isolated, 0, "that node cannot switch to user \"%s\", because it does not run as root", name);
+	isolated->account = (struct account){.name = name,
+	                                     .switches = user.uid != geteuid(),
+	                                     .uid = user.uid,
+	                                     .gid = user.gid,
+	                                     .groups = user.groups,
+	                                     .group_count = user.group_count};
+}
+
+/* The script's directory stays the daemon's, so the owner cannot replace the file that the daemon later removes. */
+static void give_script(struct isolated *isolated)
+{
+	const char *path = isolated->launch->argv[0];
+	if (isolated->account.switches && (lchown(path, isolated->account.uid, isolated->account.gid) != 0 ||
+	                                   chmod(path_parent(&isolated->arena, path), 0711) != 0))
+		fail(isolated, errno, "cannot give the copy of the script to its owner");
+}
+
+static void become_owner(struct isolated *isolated)
+{
+	const struct account *account = &isolated->account;
+	if (account->switches && isolated->request.beside == 0 &&
+	    mknod("../" PERSONAL_SWITCHED, S_IFREG | 0600, 0) != 0)
+		fail(isolated, errno, "cannot write to the data directory");
+	account_give_pipes(isolated);
+	if (chdir("/") != 0 || account_become(account) != 0 || (account->switches && capabilities_set(0, 0) != 0))
+		fail(isolated, errno, "cannot switch to user \"%s\"", account->name);
+	prctl(PR_SET_DUMPABLE, 0);        /* Until exec, this process has a copy of its parent's memory. */
+	prctl(PR_SET_PDEATHSIG, SIGKILL); /* The switch has cleared this signal. */
+	if (getppid() != isolated->parent)
+		_exit(1);
+}
+
+/* With O_APPEND, both streams and several tasks can share one file. With O_NONBLOCK, a FIFO without a reader is an error
+ * instead of holding up the node's other starts. */
+static void redirect(const struct isolated *isolated, struct slice path, int stream)
+{
+	int flags = O_WRONLY | O_CREAT | O_APPEND | O_NOCTTY | O_NONBLOCK | O_CLOEXEC;
+	int file = open(path.data, flags | (isolated->request.person.appends ? 0 : O_TRUNC), 0666);
+	if (file < 0 || fcntl(file, F_SETFL, O_APPEND) != 0 || dup2(file, stream) < 0)
+		fail(isolated, errno, "user \"%s\" cannot open the file for standard %s, which `job logs` names",
+		     isolated->account.name, stream == STDOUT_FILENO ? "output" : "error");
+}
+
+/* Applies the script's #! line as Linux would. The kernel itself would refuse if /tmp is mounted with noexec. */
+static char *const *with_interpreter(struct isolated *isolated, char *const *argv)
+{
+	char *line = arena_alloc(&isolated->arena, INTERPRETER_LINE_MAX + 1);
+	int file = open(argv[0], O_RDONLY | O_CLOEXEC);
+	if (file < 0 || read(file, line, INTERPRETER_LINE_MAX) < 0)
+		fail(isolated, errno, "cannot read the copy of the script");
+	size_t end = strcspn(line, "\n"), count = 0, words = 0;
+	while (end > 0 && (line[end - 1] == ' ' || line[end - 1] == '\t'))
+		end--;
+	line[end] = '\0';
+	if (strncmp(line, "#!", 2) != 0 || end == 2)
+		fail(isolated, 0, "the script does not begin with a #! line");
+	while (argv[words] != NULL)
+		words++;
+	char **all = arena_alloc(&isolated->arena, (words + 3) * sizeof *all);
+	char *rest = line + 2 + strspn(line + 2, " \t");
+	all[count++] = strsep(&rest, " \t");
+	if (rest != NULL)
+		all[count++] = rest + strspn(rest, " \t");
+	memcpy(all + count, argv, words * sizeof *all);
+	return all;
+}
+
+void personal_execute(struct isolated *isolated)
+{
+	const struct isolation_person *person = &isolated->request.person;
+	char *const *argv = isolated->launch->argv;
+	char cause[400];
+	int failure;
+	find_owner(isolated);
+	if (person->has_script)
+		give_script(isolated);
+	become_owner(isolated);
+	umask(person->umask);
+	if (isolated->request.beside == 0)
+		dprintf(STDOUT_FILENO, "clusterd: this is a personal job; `job logs` names its output files\n");
+	if (chdir(isolated->request.directory.data) != 0)
+		fail(isolated, errno, "user \"%s\" cannot enter the directory in which the job was submitted",
+		     isolated->account.name);
+	if (isolated->request.beside == 0) {
+		redirect(isolated, person->output, STDOUT_FILENO);
+		redirect(isolated, person->errors, STDERR_FILENO);
+	}
+	if (isolated->launch->terminal && (failure = terminal_attach()) != 0)
+		fail(isolated, failure, "cannot open a terminal");
+	if (person->has_script)
+		argv = with_interpreter(isolated, argv);
+	failure = launch_execute(argv, isolated->launch->env);
+	launch_describe(cause, sizeof cause, argv[0], NULL, failure);
+	dprintf(STDERR_FILENO, "clusterd: the job %s\n", cause);
+	fail(isolated, failure, "cannot execute %s, which the file for standard error names",
+	     person->has_script ? "the script's interpreter" : "the program");
+}

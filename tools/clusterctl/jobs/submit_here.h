@@ -1,0 +1,12 @@
+/* Submits a personal job, which runs as the caller, in the current directory and with the current environment. */
+#ifndef CLUSTERCTL_SUBMIT_HERE_H
+#define CLUSTERCTL_SUBMIT_HERE_H
+
+#include "command.h"
+
+#include "apps/submit.h"
+
+/* Prints the job's id, and returns an exit code. The program's name is the job's label. */
+int submit_here(struct context *context, const struct arguments *arguments, const struct submitted_program *program);
+
+#endif
