@@ -219,6 +219,16 @@ static const struct sim_ran *missed_loss(const struct sim *sim, const struct mac
 	return NULL;
 }
 
+/* Whether a process has ended, and the catalog does not know that yet. A service may crash at any time. */
+static bool any_end_is_unreported(const struct sim *sim, const struct machine *machine)
+{
+	for (const struct sim_ran *ran = sim->ran; ran != NULL; ran = ran->hh.next) {
+		if (ran->starts > 0 && !ran->running && machine_allocation(machine, ran->id) != NULL)
+			return true;
+	}
+	return false;
+}
+
 bool jobs_done(const struct sim *sim)
 {
 	const struct machine *machine = newest_machine(sim);
@@ -231,7 +241,8 @@ bool jobs_done(const struct sim *sim)
 
 bool tasks_are_wanted(const struct sim *sim)
 {
-	return astray(sim, newest_machine(sim)) == NULL && missed_loss(sim, newest_machine(sim)) == NULL;
+	return astray(sim, newest_machine(sim)) == NULL && missed_loss(sim, newest_machine(sim)) == NULL &&
+	       !any_end_is_unreported(sim, newest_machine(sim));
 }
 
 void jobs_explain(struct sim *sim)

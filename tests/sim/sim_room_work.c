@@ -177,14 +177,14 @@ static const struct allocation *choose_task(const struct job *job)
 	return chosen;
 }
 
-/* The load of drains makes its own, and the other loads do not expect a crash once the faults have ended. */
+/* The load of drains makes its own drains. No other load expects a drain or a crash once the faults have ended. */
 static void disturb_node(struct sim *sim, const char *job)
 {
 	const struct allocation *task = choose_task(job_named(sim, job));
 	struct server *server = task != NULL ? server_named(sim, task->use->name) : NULL;
-	bool may_crash = (sim->options.faults & SIM_POWER) != 0 && sim->now >= sim->undisturbed_until &&
-	                 (!sim->calm || sim->options.loads == (LOAD(ROOM) | LOAD(SETTINGS)));
-	if (server == NULL || work.drained[0] != '\0')
+	bool may_crash = (sim->options.faults & SIM_POWER) != 0 && sim->now >= sim->undisturbed_until;
+	bool has_other_loads = sim->options.loads != (LOAD(ROOM) | LOAD(SETTINGS));
+	if (server == NULL || work.drained[0] != '\0' || (sim->calm && has_other_loads))
 		return;
 	if (may_crash && server_answers(server) && sim_chance(sim, 30)) {
 		server_go_down(server, DOWN_POWER);
