@@ -291,7 +291,7 @@ struct command {
 			msec ttl;          /* 0: it never expires */
 			struct slice identity;
 			struct slice envelope;
-			struct slice workflows, keys; /* its scope */
+			struct slice workflows, keys, user; /* its scope */
 		} token;
 		struct {
 			struct slice target;

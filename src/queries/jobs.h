@@ -201,10 +201,13 @@
 	"SELECT job, node, address, port_name, port, task, allocation, version FROM (" ENDPOINT_LISTING ")" \
 	" ORDER BY task, allocation, port_name"
 
+/* The source of a definition that plain `submit` has made matches this pattern. */
+#define SUBMITTED_SOURCE "'%program = {path: %'"
+
 /* A row if the newest definition with the name ?1 is not that of a submitted program. */
 #define NAME_IS_NO_SUBMISSION \
 	"SELECT name FROM (SELECT name, source FROM process WHERE name = ?1 ORDER BY version DESC LIMIT 1)" \
-	" WHERE source NOT LIKE '%program = {path: %'"
+	" WHERE source NOT LIKE " SUBMITTED_SOURCE
 
 /* How many tasks of the job ?1 have begun, however they have ended. */
 #define TASKS_BEGUN \
@@ -212,6 +215,9 @@
 	" AND (started_ms IS NOT NULL OR exit_code >= 0 OR exit_signal > 0)"
 #define NETWORK_IS_USED \
 	"SELECT 1 FROM job_setting, json_each(iif(setting = 'network', job_setting.value, '{}')) WHERE key = ?1 LIMIT 1"
+
+/* This is the statement that need_row sends for the job ?1. */
+#define JOB_EXISTS "SELECT 1 FROM job WHERE id = CAST(?1 AS INTEGER)"
 
 /* A row if the job with the id ?1, or one with the name ?1, has not finished. */
 #define JOB_IS_ACTIVE "SELECT 1 FROM job WHERE id = CAST(?1 AS INTEGER) AND finished_ms IS NULL"
@@ -252,14 +258,15 @@
 	" AND (job.finished_ms IS NOT NULL OR a.state <> 'stopped') AND (job.state <> 'failed' OR a.state = 'failed')" \
 	" ORDER BY a.finished_ms DESC, a.id DESC LIMIT 1)"
 
-/* The parts of `job status` for the job ?1. The allocations of a periodic job are those of its runs. */
-#define JOB_RECORD(more_columns) \
-	"SELECT id, name, version, type, state, " EXIT_OF_JOB \
+/* The parts of `job status` for the job ?1. The allocations of a periodic job are those of its runs. The record follows
+ * the definition of `shown_job` (people.h). */
+#define JOB_RECORD(exit_code, more_columns) \
+	"SELECT id, name, version, type, state, " exit_code \
 	" AS exit_code, priority, count, running, completed, failed," \
 	" lost, submitted_ms, started_ms, next_ms," \
 	" CASE type WHEN 'periodic' THEN (SELECT count(*) FROM job AS r WHERE r.parent = job.id) END AS runs," \
 	" (SELECT max(id) FROM job AS r WHERE r.parent = job.id AND r.type <> 'build') AS last_run, finished_ms, error" \
-	more_columns " FROM listed_job AS job WHERE id = CAST(?1 AS INTEGER)"
+	more_columns ", owner, label FROM shown_job AS job WHERE id = CAST(?1 AS INTEGER)"
 #define JOB_VERDICT "SELECT " VERDICT_OF_LISTED_JOB ", problem, state, version FROM listed_job WHERE id = CAST(?1 AS INTEGER)"
 
 #define OF_JOB_OR_RUN "a.job IN " JOB_AND_RUNS
@@ -330,33 +337,41 @@
 	ALLOCATIONS_WHERE "(?1 = '' OR a.job IN " JOB_AND_BUILDS ") AND (?2 = '' OR a.node_name = ?2 OR a.node = ?2)" \
 	" AND (?3 = '1' OR a.finished_ms IS NULL) ORDER BY a.id DESC"
 
-/* The forms of `job list`, after WITH_LISTED_JOBS. ?1 is a part of the name, ?2 the type, ?3 the state or
- * the health, and ?4 whether the job must be active. */
+/* The forms of `job list`, after the definition of `shown_job` (people.h). ?1 is a part of the name or label, ?2 the type,
+ * ?3 the state or the health, ?4 whether the job must be active, and ?5 the owner. */
 #define JOB_FILTERS \
-	" FROM listed_job AS j WHERE type <> 'build' AND instr(lower(name), lower(?1))" \
+	" FROM shown_job AS j WHERE type <> 'build' AND instr(lower(coalesce(label, name)), lower(?1))" \
 	" AND (?2 = type OR ?2 = '' AND type <> 'step')" \
-	" AND (?3 = '' OR ?3 IN (state, health)) AND (?4 = '' OR finished_ms IS NULL)"
+	" AND (?3 = '' OR ?3 IN (state, health)) AND (?4 = '' OR finished_ms IS NULL) AND (?5 = '' OR owner = ?5)"
+
+/* A table leaves out the administrator, so that it has no such column in a cluster without other people. */
+#define OWNER_IN_TABLE "iif(label IS NULL AND owner IN ('local', 'cluster'), NULL, owner) AS owner"
 
 #define JOBS_FOR_PROGRAMS(more_columns) \
 	"SELECT id, name, version, type, state, priority, count, running, completed, failed, submitted_ms, next_ms," \
 	" finished_ms" more_columns JOB_FILTERS " ORDER BY id DESC"
+#define JOBS_AS_JSON JOBS_FOR_PROGRAMS(", health, " VERDICT_OF_LISTED_JOB ", owner, label")
+#define JOBS_AS_TABLE(more_columns) JOBS_FOR_PROGRAMS(more_columns ", " OWNER_IN_TABLE ", label")
 
 #define JOBS_FOR_PEOPLE \
-	"SELECT id, name, version, type, health AS state, iif(type = 'periodic', NULL, running || iif(type = 'system', ''," \
+	"SELECT id, coalesce(label, name) AS name, iif(label IS NULL, version, NULL) AS version, type, health AS state," \
+	" iif(type = 'periodic', NULL, running || iif(type = 'system', ''," \
 	" '/' || count)) AS tasks, iif(type = 'periodic', (SELECT count(*) FROM job WHERE parent = j.id), NULL) AS runs," \
 	" iif(type = 'periodic', (SELECT state FROM job WHERE parent = j.id ORDER BY id DESC LIMIT 1), NULL) AS last_run," \
-	" next_ms, submitted_ms" JOB_FILTERS " AND parent IS NULL AND (finished_ms IS NULL OR type IN ('batch', 'step')" \
+	" next_ms, submitted_ms, " OWNER_IN_TABLE JOB_FILTERS \
+	" AND parent IS NULL AND (finished_ms IS NULL OR type IN ('batch', 'step')" \
 	" OR NOT EXISTS (SELECT 1 FROM job WHERE name = j.name AND parent IS NULL AND id > j.id))" \
 	" ORDER BY finished_ms IS NOT NULL, id DESC"
 
-/* With the same parameters, the number and the ids of the paused jobs, except those whose health is ?5. */
+/* With the same parameters, the number and the ids of the paused jobs, except those whose health is ?6. */
 #define PAUSED_JOBS \
 	"SELECT count(*), group_concat(id, ', ')" JOB_FILTERS " AND finished_ms IS NULL" \
-	" AND id IN (SELECT job FROM schedule WHERE paused) AND health <> ?5"
+	" AND id IN (SELECT job FROM schedule WHERE paused) AND health <> ?6"
 
-/* With the same parameters, those whose id is above ?5. */
+/* With the same parameters, the first ?8 whose id is above ?6. If ?7 is not empty, they must be personal jobs. */
 #define JOBS_TO_STOP \
-	"SELECT id, name, version, type, state" JOB_FILTERS " AND state <> 'stopping' AND id > CAST(?5 AS INTEGER) ORDER BY id"
+	"SELECT id, name, version, type, state, owner, label" JOB_FILTERS " AND state <> 'stopping'" \
+	" AND id > CAST(?6 AS INTEGER) AND (?7 = '' OR label IS NOT NULL) ORDER BY id LIMIT CAST(?8 AS INTEGER)"
 
 /* A running allocation, and its node, of the task ?2 or of any task of the job ?1. The current build of a worker job
  * comes first, and so does the newest run of a periodic job. */

@@ -15,6 +15,7 @@
 	"SELECT a.id, iif(n.state = 'alive', a.node, NULL), a.job, a.task, n.name, " TASK_SETTING("image") ", " \
 	TASK_SETTING("volumes") " FROM allocation AS a JOIN job AS j ON j.id = a.job LEFT JOIN node AS n ON n.id = a.node" \
 	" WHERE a.job IN " JOB_AND_RUNS " AND a.state = 'running'"
+#define FIRST_RUNNING_TASKS TASK_LISTING " ORDER BY a.job DESC, a.task LIMIT 40"
 /* clang-format on */
 
 /* Finds the next node to ask, and the job to ask it about. Both start at 0. Returns false after the last. */

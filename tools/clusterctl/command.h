@@ -57,6 +57,7 @@ struct context {
 	bool timeout_given;
 	enum clusterd_consistency consistency;
 	unsigned machine_version;     /* the cluster has at least this one; see check_needs */
+	struct slice caller;          /* This is the row of WHO_ASKS, once find_caller has read it. */
 	struct error error;
 	struct slice last_json;       /* of try_json */
 	struct reply last_reply;      /* of try_send */

@@ -125,18 +125,21 @@ static int run_workload(struct context *context, const struct arguments *argumen
 	    (code = ask_row(context, SQL(WORK_IS_KNOWN, arguments->values[0]), &known)) == 0 && known.size == 0)
 		return FAIL_WITH(EXIT_FAILED, "there is no job, process or workflow %s; see `clusterctl workload`",
 		                 arguments->values[0]);
-	const char *parameters[] = {reasons.data, arguments->value_count > 0 ? arguments->values[0] : "", state,
-	                            flag_or(arguments, "--started-by", ""), cell_text(context, node, 0)};
+	const char *parameters[] = {reasons.data,
+	                            arguments->value_count > 0 ? arguments->values[0] : "",
+	                            state,
+	                            flag_or(arguments, "--started-by", ""),
+	                            cell_text(context, node, 0),
+	                            flag_or(arguments, "--owner", "")};
 	if (code == 0)
-		code = ask_query(context, context->form == OUTPUT_TABLE ? WORKLOAD_TABLE : WORKLOAD_JSON, parameters, 5,
+		code = ask_query(context, context->form == OUTPUT_TABLE ? WORKLOAD_TABLE : WORKLOAD_JSON, parameters, 6,
 		                 &reply);
 	if (code != 0)
 		return code;
 	output_keep_cells_whole();
 	if (reply.response->rows->truncated)
-		code = FAIL_WITH(
-			EXIT_FAILED,
-			"the list is too long; select a part of it by a name, --state, --started-by or --node");
+		code = FAIL_WITH(EXIT_FAILED, "the list is too long; select a part of it by a name, --state, --owner, "
+		                              "--started-by or --node");
 	else if (context->form == OUTPUT_TABLE)
 		output_report(context->form, &reply, stdout);
 	else
@@ -155,6 +158,7 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags = {
 			{"--state", NULL, "STATE", "only running or only waiting work"},
+			{"--owner", NULL, "OWNER", "only the work of this Unix user or token"},
 			{"--started-by", NULL, "TOKEN", "only what this token started; `local` is the Unix socket"},
 			{"--node", NULL, "NAME", "only what runs on this node"},
 		},

@@ -24,7 +24,8 @@ const PROBLEM = "SELECT * FROM problem_record WHERE ended_ms IS NULL AND kind = 
 /** The API decides which job a name means. @param {string | number} word An id or a name. @returns {Promise<Row>} */
 async function loadJob(word) {
   const job = await getRow(`There is no job ${word}.`, path`jobs/${word}`, {}, ["args"]);
-  return { ...job, source: (await loadDefinition(job.name, job.version)).source };
+  // Only a personal job has a label, and it has no definition.
+  return job.label ? job : { ...job, source: (await loadDefinition(job.name, job.version)).source };
 }
 
 /** @param {number} id */
@@ -198,17 +199,18 @@ function summary(view, data) {
   /** @type {[string, string]} */
   const list = periodic ? ["Schedules", href(["schedules"])] : ["Jobs", href(["jobs"])];
   return [
-    ui.pageHeader(`${name} #${id}`, {
+    ui.pageHeader(`${job.label ?? name} #${id}`, {
       parent: list,
       beside: ui.badge(schedule?.paused ? "paused" : (job.health ?? state)),
       actions: [
         usage,
-        ui.linkButton("Logs", "search", href(["logs"], { job: parent ? id : name })),
+        ui.linkButton("Logs", "search", href(["logs"], { job: parent || job.label ? id : name })),
         actions(view, data),
       ],
     }),
     ui.facts([
-      ["Definition", ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
+      ["Definition", !job.label && ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
+      ["Owner", job.owner],
       ["Type", capitalize(type)],
       ["Verdict", job.verdict && capitalize(job.verdict)],
       ["Schedule", periodic && [h("code", {}, settings.get("schedule")), ` ${settings.get("timezone") ?? "UTC"}`]],
@@ -272,10 +274,8 @@ export function jobPage(view, id) {
     () => loadJob(id),
     (job) => {
       /** @type {[string, string][]} */
-      const tabs = [
-        ["", job.type === "periodic" ? "Runs" : "Tasks"],
-        ["definition", "Definition"],
-      ];
+      const tabs = [["", job.type === "periodic" ? "Runs" : "Tasks"]];
+      if (!job.label) tabs.push(["definition", "Definition"]);
       if (job.type === "periodic") tabs.splice(1, 0, ["skipped", "Skipped times"]);
       if (job.type === "worker") tabs.splice(1, 0, ["builds", "Builds"]);
       return [

@@ -46,9 +46,10 @@ export const jobsTable = (jobs) =>
   table(
     jobs,
     [
-      ["Job", ({ id, name }) => [ui.clip(name), ui.muted(` #${id}`)]],
+      ["Job", ({ id, name, label }) => [ui.clip(label ?? name), ui.muted(` #${id}`)]],
       ["State", ({ state, health }) => ui.badge(health ?? state)],
       ["Type", ({ type, version }) => [h("span", { class: "chip" }, type), ui.muted(` v${version}`)], "optional"],
+      ["Owner", ({ owner }) => ui.clip(owner ?? "–"), "optional"],
       ["Tasks", taskProgress, "roomy"],
       ["Note", ({ rollout, error }) => rolloutNote(rollout) ?? ui.muted(shorten(error ?? "", 300)), "fill optional"],
       ["Submitted", ({ submitted_ms }) => ui.time(submitted_ms), "number optional"],

@@ -28,11 +28,14 @@ function resourcesOf({ cpu, memory, resources, resource_ids }) {
 const COLUMNS = [
   [
     "Work",
-    ({ kind, name, job, instance }) => [ui.clip(name), ui.muted(kind === "job" ? ` #${job}` : ` in #${instance}`)],
+    ({ kind, name, label, job, instance }) => [
+      ui.clip(label ?? name),
+      ui.muted(kind === "job" ? ` #${job}` : ` in #${instance}`),
+    ],
   ],
   ["State", ({ state }) => ui.badge(state)],
   ["Count", (row) => count(row.count), "number optional"],
-  ["Started by", ({ started_by }) => ui.clip(started_by ?? "–"), "optional"],
+  ["Started by", ({ owner, started_by }) => ui.clip(owner ?? started_by ?? "–"), "optional"],
   ["Priority", ({ priority }) => priority, "number optional"],
   ["Resources", resourcesOf, "optional"],
   ["Node, or why it waits", ({ node, why }) => node ?? why, "reason"],

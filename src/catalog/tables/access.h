@@ -14,7 +14,8 @@
 	NEXT(struct slice, identity, bytes) \
 	NEXT(struct slice, envelope, bytes) \
 	NEXT(struct slice, workflows, filled) /* this and `keys` are its scope */ \
-	NEXT(struct slice, keys, filled)
+	NEXT(struct slice, keys, filled) \
+	NEXT(struct slice, unix_user, filled)
 struct catalog_token { ROW_MEMBERS(TOKEN_COLUMNS) };
 /* clang-format on */
 

@@ -42,7 +42,8 @@ static bool read_role(struct exchange *exchange, enum token_role *ret_role)
 	    (parameter_find(exchange, "keys") != NULL && keys[0] == '\0'))
 		reply_invalid(exchange, "workflows and keys must not be empty");
 	else if (token_scope_parse(slice_of(parameter_text(exchange, "role")), slice_of(workflows), slice_of(keys),
-	                           ret_role, &scope, &error) != 0)
+	                           ret_role, &scope, &error) != 0 ||
+	         token_user_parse(*ret_role, slice_of(parameter_text(exchange, "user")), &scope, &error) != 0)
 		reply_error(exchange, error.code, error.text);
 	else
 		return true;
@@ -109,14 +110,15 @@ const struct route access_routes[] = {
 	 .request = BODY(CREATE_TOKEN), .response = "{name:string,role:" ROLE_SHAPE ",token:string,unconfirmed:[string]}",
 	 .parameters = PARAMETERS(
 		MEMBER("name", AS_TEXT, "The name of the token", .field = "name", .required = true),
-		MEMBER("role", AS_TEXT, "read, work, write, admin or app", .required = true, .shape = ROLE_SHAPE),
+		MEMBER("role", AS_TEXT, "read, work, write, admin, app or submit", .required = true, .shape = ROLE_SHAPE),
 		MEMBER("workflows", AS_TEXT, "For app and work: the names that it is limited to, such as Checkout,Cart*",
 		       .field = "workflows"),
 		MEMBER("keys", AS_TEXT, "For app: the prefix of the keys, locks and queues that it may use", .field = "keys"),
+		MEMBER("user", AS_TEXT, "For submit: the Unix user that its jobs run as", .field = "user"),
 		MEMBER("ttl", AS_DURATION, "How long it is valid; default: until it is revoked", .field = "ttl_ms"))},
 	{"GET", "/v1/tokens", "listTokens", "List all named tokens", list_tokens, .request = BODY(LIST_TOKENS),
 	 .response = LIST_OF("Token{name:string,role:" ROLE_SHAPE ",state:(active|expired|unusable),"
-	                     "created_ms:integer,expires_ms:integer?,workflows?:string?,keys?:string?}"),
+	                     "created_ms:integer,expires_ms:integer?,workflows?:string?,keys?:string?,user?:string?}"),
 	 .parameters = PARAMETERS(CONSISTENCY)},
 	{"DELETE", "/v1/tokens/{name}", "revokeToken", "Revoke a token and close its connections; its links keep working",
 	 handle_native, .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",

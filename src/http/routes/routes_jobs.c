@@ -4,6 +4,7 @@
 #include "queries/health.h"
 #include "queries/jobs.h"
 #include "queries/builds.h"
+#include "queries/people.h"
 #include "records/version.h"
 #include "wire/actions.h"
 
@@ -14,7 +15,7 @@
 	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"               \
 	"next_task:integer,instance:integer?,ref:integer?,attempt:integer?,output:any,rollout?:" ROLLOUT_STATE_SHAPE \
 	"?,health?:string,problem?:string?,start_version?:integer?,start_paused?:integer?,retried_by?:integer?"      \
-	",started_by?:string?"                                                                                       \
+	",started_by?:string?,owner?:string?,label?:string?"                                                         \
 	"," VERDICT_MEMBERS "}"
 #define ALLOCATION_SHAPE                                                                                              \
 	"Allocation{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
@@ -24,6 +25,11 @@
 	"integer,"                                                                                                    \
 	"failures:integer,window_ms:integer?,backup_stop:integer,serving?:integer?,"                                  \
 	"resources?:{*:[string]}?,cpu?:integer?,memory?:integer?,cpu_ms?:integer?,peak_memory?:integer?}"
+#define JOB_MEMBERS                                                                                                \
+	"id, key, name, version, type, state, args, error, count, running, completed, failed, lost, submitted_ms," \
+	" started_ms, finished_ms, next_task, parent, priority, next_ms, instance, ref, attempt, output, "         \
+	"start_version,"                                                                                           \
+	" start_paused, retried_by, started_by, health, problem, " VERDICT_OF_LISTED_JOB ", owner, label"
 #define LOG_BYTES_DEFAULT (256u << 10)
 
 /* --- finding a job ------------------------------------------------------------------------------------------------ */
@@ -47,6 +53,25 @@ static void job_found(struct exchange *exchange, const Clusterd__Wire__Response 
 	exchange->then(exchange);
 }
 
+static bool has_owners(const struct exchange *exchange)
+{
+	return node_has_feature(exchange->http->node, FEATURE_PEOPLE);
+}
+
+/* An HTTP client is no Unix user, so it names a personal job by its id. */
+static void resolve_name(struct exchange *exchange, native_done *done)
+{
+	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
+	bool knows_caller = credential != NULL && has_owners(exchange);
+	struct query query = query_begin("");
+	query_add_text(exchange, &query, knows_caller ? JOB_OF_OWN_NAME : JOB_OF_NAME, parameter_text(exchange, "job"));
+	if (knows_caller) {
+		query_add_text(exchange, &query, "", credential->name);
+		query_add_text(exchange, &query, "", "");
+	}
+	query_send(exchange, &query, 1, done);
+}
+
 /* Sets exchange->id from the parameter `job`: an id or a name. */
 static void find_job(struct exchange *exchange, exchange_step *then)
 {
@@ -56,10 +81,8 @@ static void find_job(struct exchange *exchange, exchange_step *then)
 		then(exchange);
 		return;
 	}
-	struct query query = query_begin("");
-	query_add_text(exchange, &query, JOB_OF_NAME, parameter_text(exchange, "job"));
 	exchange->then = then;
-	query_send(exchange, &query, 1, job_found);
+	resolve_name(exchange, job_found);
 }
 
 static void send_for_job(struct exchange *exchange)
@@ -102,12 +125,30 @@ static void dispatched(struct exchange *exchange, const Clusterd__Wire__Response
 		reply_outcome(exchange, exchange->id, "pending", SLICE(""), "");
 }
 
-static void retry_job(struct exchange *exchange)
+/* The leader would take a name to mean the newest job of any token, so the caller's own job is sent by its id. */
+static void send_start(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
+	(void)response;
+	struct slice row;
+	char *own = row_first(payload, &row) && row_number(row, 2) != 0
+	                    ? arena_string(&exchange->arena, row_cell(row, 2))
+	                    : NULL;
 	Clusterd__Wire__StartJob *body = native_bind(exchange);
-	body->retry = !body->latest;
-	body->version = UINT32_MAX; /* see wire.proto */
+	body->job = own != NULL ? own : body->job;
+	if (strcmp(exchange->route->name, "retryJob") == 0) {
+		body->retry = !body->latest;
+		body->version = UINT32_MAX; /* see wire.proto */
+	}
 	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
+static void start_job(struct exchange *exchange)
+{
+	if (has_owners(exchange) &&
+	    json_integer(slice_of(parameter_text(exchange, "job")), 0, INT64_MAX, &(long long){0}) != 0)
+		resolve_name(exchange, send_start);
+	else
+		send_start(exchange, NULL, SLICE("[]"));
 }
 
 static void dispatch(struct exchange *exchange)
@@ -126,16 +167,27 @@ struct query query_begin_jobs(const struct exchange *exchange, const char *sql)
 	return query;
 }
 
+static struct query select_jobs(const struct exchange *exchange)
+{
+	return query_begin_jobs(exchange, has_owners(exchange) ? SHOWN_JOBS "SELECT " JOB_MEMBERS
+	                                                       : SHOWN_JOBS_WITHOUT_OWNERS "SELECT *");
+}
+
 static void list_jobs(struct exchange *exchange)
 {
-	struct query query = query_begin_jobs(exchange, "SELECT *");
+	if (parameter_text(exchange, "owner")[0] != '\0' && !has_owners(exchange)) {
+		reply_error(exchange, ERR_UNSUPPORTED, "selecting jobs by owner needs release 0.10 on every server");
+		return;
+	}
+	struct query query = select_jobs(exchange);
 	if (parameter_number(exchange, "rollout"))
 		buffer_append_string(&query.sql, ", (SELECT state FROM rollout WHERE job = job.id) AS rollout");
-	buffer_append_string(&query.sql, " FROM listed_job AS job WHERE 1");
+	buffer_append_string(&query.sql, " FROM shown_job AS job WHERE 1");
 	if (parameter_find(exchange, "active") != NULL)
 		buffer_format(&query.sql, " AND finished_ms IS %sNULL",
 		              parameter_number(exchange, "active") ? "" : "NOT ");
-	query_filter(exchange, &query, "AND instr(lower(name), lower(?))", "search");
+	query_filter(exchange, &query, "AND instr(lower(coalesce(label, name)), lower(?))", "search");
+	query_filter(exchange, &query, "AND owner = ?", "owner");
 	query_filter(exchange, &query, "AND state = ?", "state");
 	query_filter(exchange, &query, "AND name = ?", "name");
 	query_filter(exchange, &query, "AND type = ?", "type");
@@ -148,8 +200,8 @@ static void list_jobs(struct exchange *exchange)
 
 static void show_job(struct exchange *exchange)
 {
-	struct query query = query_begin_jobs(exchange, "SELECT *");
-	query_add_number(exchange, &query, "FROM listed_job WHERE id = ?", (int64_t)exchange->id);
+	struct query query = select_jobs(exchange);
+	query_add_number(exchange, &query, "FROM shown_job WHERE id = ?", (int64_t)exchange->id);
 	query_reply_row(exchange, &query, "job", parameter_text(exchange, "job"));
 }
 
@@ -388,7 +440,8 @@ const struct route job_routes[] = {
 		QUERY("name", AS_TEXT, "Only jobs with this name"),
 		QUERY("type", AS_TEXT, "Only jobs of this type", .shape = JOB_TYPE_SHAPE),
 		QUERY("active", AS_BOOL, "Only jobs that have not finished, or if false only those that have"),
-		QUERY("search", AS_TEXT, "Only names that contain this text, in any case"),
+		QUERY("search", AS_TEXT, "Only names or labels that contain this text, in any case"),
+		QUERY("owner", AS_TEXT, "Only the personal jobs of this Unix user, and what the token of this name started"),
 		QUERY("rollout", AS_BOOL, "Add the state of each job's latest rollout"),
 		QUERY("parent", AS_NUMBER, "Only runs of this periodic job"), PAGE(AS_NUMBER))},
 	{"GET", "/v1/jobs/{job}", "getJob", "Show a job, optionally after waiting for it to finish", get_job,
@@ -410,12 +463,12 @@ const struct route job_routes[] = {
 	{"POST", "/v1/jobs/{job}/stop", "stopJob", "Stop a job", handle_for_job,
 	 .request = BODY(STOP_JOB), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/start", "startJob", "Start a job that has ended again, from its stored definition",
-	 handle_native, .request = BODY(START_JOB),
+	 start_job, .request = BODY(START_JOB),
 	 .response = "{id:integer,name:string,version:integer,change:(started|unchanged),diagnostics:string}",
 	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "An id, or a name", .field = "job"),
 		MEMBER("version", AS_NUMBER, "Default: the one that it had", .field = "version"))},
 	{"POST", "/v1/jobs/{job}/retry", "retryJob", "Start a job with the tasks that a batch job did not complete",
-	 retry_job, .request = BODY(START_JOB),
+	 start_job, .request = BODY(START_JOB),
 	 .response = "{id:integer,name:string,version:integer,change:string,diagnostics:string}",
 	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "An id, or a name", .field = "job"),
 		MEMBER("latest", AS_BOOL, "Run the newest version of the job", .field = "latest"))},

@@ -60,7 +60,7 @@ static void list_activity(struct exchange *exchange)
 
 static void query_workload(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice reasons)
 {
-	static const char *const filters[] = {"name", "state", "started_by", "node", "after"};
+	static const char *const filters[] = {"name", "state", "started_by", "node", "owner", "after"};
 	struct query query = query_begin(WORKLOAD_PAGE);
 	(void)response;
 	query_add_text(exchange, &query, "", arena_string(&exchange->arena, reasons));
@@ -97,10 +97,12 @@ const struct route queue_routes[] = {
 	 .request = BODY(EXPLAIN_WORKLOAD),
 	 .response = LIST_OF("Work{position:integer,kind:(job|step),name:string,state:(running|waiting),count:integer,job:integer?,"
 	                     "task:integer?,instance:integer?,ref:integer?,started_by:string?,priority:integer?,cpu:number?,"
-	                     "memory:integer?,resources:any,resource_ids:any,node:string?,since_ms:integer,reason:string?,why:string?}"),
+	                     "memory:integer?,resources:any,resource_ids:any,node:string?,since_ms:integer,reason:string?,why:string?,"
+	                     "owner?:string?,label?:string?}"),
 	 .parameters = PARAMETERS(QUERY("name", AS_TEXT, "Only this job or process"),
 		QUERY("state", AS_TEXT, "Only running or only waiting work", .shape = "(running|waiting)"),
 		QUERY("started_by", AS_TEXT, "Only what this token started"), QUERY("node", AS_TEXT, "Only what runs on this node"),
+		QUERY("owner", AS_TEXT, "Only the personal jobs of this Unix user, and what the token of this name started"),
 		PAGE(AS_NUMBER))},
 	{"GET", "/v1/activity", "listActivity", "Count the instances that started and ended in each period", list_activity,
 	 .request = BODY(QUERY),

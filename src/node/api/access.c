@@ -1,6 +1,7 @@
 /* The one place where permissions are enforced. The node that receives a request from a client records the client's
  * credential in Request.caller, replacing whatever the client put there. That node and every node that the request is
- * forwarded to then check the caller against the request table, or against its scope (scope.c). */
+ * forwarded to then check the caller against the request table, or against its scope (scope.c), or against
+ * the rules for personal tokens (person.c). */
 #include "node/api/access.h"
 
 #include "coordinator/state/jobs/jobs.h"
@@ -96,6 +97,7 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 	caller->role = credential->role;
 	caller->allocation = credential->allocation;
 	caller->shared_session = identity != NULL;
+	caller->user = storage->credential.scope.user;
 	if (credential_is_of_job(credential))
 		caller->job = storage->credential.scope.job + strlen(JOB_SCOPE_PREFIX);
 	else if (credential->kind == CREDENTIAL_TASK)
@@ -106,7 +108,7 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 	if (credential != &local)
 		caller->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, storage->credential.key.identity};
 	set_caller(request, caller, storage);
-	if (token_role_is_scoped(credential->role))
+	if (token_role_is_scoped(credential->role) || credential->role == TOKEN_ROLE_SUBMIT)
 		scope_mark(storage);
 	return true;
 }
@@ -149,7 +151,7 @@ static bool check_named_token(const struct request *request, const Clusterd__Wir
 		request_refuse(request, ERR_BUSY, "node %s has not received the list of tokens yet", node->name);
 		return false;
 	}
-	if (credential == NULL || credential->role != caller->role)
+	if (credential == NULL || credential->role != caller->role || strcmp(credential->scope.user, caller->user) != 0)
 		return refuse_ended(request);
 	if (node_leader(node) == 0 && credential->role == TOKEN_ROLE_ADMIN &&
 	    request_type_of(message)->route != ROUTE_LEADER && request_permission(message) == PERMISSION_ADMIN &&
@@ -181,6 +183,8 @@ bool access_check(const struct request *request)
 		return link_check(request);
 	if (token_role_is_scoped(role))
 		return scope_check(request);
+	if (role == TOKEN_ROLE_SUBMIT)
+		return person_check(request);
 	int own = role == TOKEN_ROLE_TASK && caller->allocation != 0 ? is_own_allocation(request, caller->allocation)
 	                                                             : 0;
 	if (own < 0) {

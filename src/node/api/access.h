@@ -38,6 +38,15 @@ void scope_mark(struct identified *storage);
 bool scope_check(const struct request *request);  /* on every node that a scoped request passes */
 bool scope_admits(const struct request *request); /* before the handler of any request */
 
+/* person.c */
+const char *request_person(const struct request *request); /* Returns the Unix user of a personal token, or NULL. */
+/* These are scope_check and scope_admits for a personal token. */
+bool person_check(const struct request *request);
+bool person_admits(const struct request *request);
+/* These respond to ExplainJob and ExplainWorkload, and leave out what the person must not see of other work. */
+void person_explain_job(const struct request *request, uint64_t id);
+void person_explain_workload(const struct request *request, struct slice whole);
+
 /* scope_files.c. They return false if they have refused the request. */
 bool scope_check_file_proof(const struct request *request); /* of a request to find or read a file */
 bool reader_check_file(const struct request *request);      /* the same for the role `read` */

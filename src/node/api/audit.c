@@ -92,7 +92,7 @@ static void append_field(const struct request *request, const char *name, struct
 	}
 	uint64_t id = *(const uint64_t *)place;
 	const struct job *job = strcmp(name, "job") == 0 ? machine_job(request->node->machine, id) : NULL;
-	if (job != NULL)
+	if (job != NULL && !job_is_personal(job)) /* All personal jobs of an owner share one name. */
 		buffer_append_slice(out, job->definition->name);
 	else
 		buffer_format(out, "%" PRIu64, id);

@@ -20,6 +20,7 @@
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define OWN_PREFIX "token %s: " /* of idempotency keys and the owners of leases */
+#define USER_PREFIX "user %s: " /* A token's name can pass to another person, so a personal token uses this. */
 
 bool request_is_scoped(const struct request *request)
 {
@@ -67,6 +68,8 @@ void scope_mark(struct identified *storage)
 	Clusterd__Wire__Request *message = &storage->message;
 	const struct credential *credential = &storage->credential;
 	const char *name = credential_is_of_job(credential) ? credential->scope.job : credential->name;
+	bool is_personal = credential->role == TOKEN_ROLE_SUBMIT;
+	name = is_personal ? credential->scope.user : name;
 	const char *key = message->idempotency_key;
 	char digest[SECRET_TOKEN_SIZE];
 	if (key[0] != '\0' && strlen(key) <= IDEMPOTENCY_KEY_MAX) {
@@ -74,7 +77,8 @@ void scope_mark(struct identified *storage)
 			secret_digest(slice_of(key), digest);
 			key = digest;
 		}
-		snprintf(storage->idempotency_key, sizeof storage->idempotency_key, OWN_PREFIX "%s", name, key);
+		snprintf(storage->idempotency_key, sizeof storage->idempotency_key,
+		         is_personal ? USER_PREFIX "%s" : OWN_PREFIX "%s", name, key);
 		message->idempotency_key = storage->idempotency_key;
 	}
 	if (message->body_case == BODY(GRANT_LEASE) && strlen(message->grant_lease->owner) <= LEASE_OWNER_MAX) {
@@ -209,6 +213,8 @@ bool scope_admits(const struct request *request)
 	uint64_t id = 0;
 	if (request_link(request, &link))
 		return link_admits(request, &link);
+	if (request_person(request) != NULL)
+		return person_admits(request);
 	if (!request_is_scoped(request))
 		return true;
 	const struct credential *credential = scope_credential(request);

@@ -111,6 +111,14 @@ void status_print(struct node *node, struct buffer *out)
 	buffer_append_char(out, '}');
 }
 
+static void write_needs(struct json_writer *json, const struct job_settings *settings)
+{
+	json_begin_array(json, "needs");
+	for (uint32_t i = 0; i < settings->need_count; i++)
+		json_write_slice(json, NULL, settings->needs[i]);
+	json_end_array(json);
+}
+
 int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *what, struct buffer *out,
                     struct error *error)
 {
@@ -140,6 +148,8 @@ int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *wha
 		if (what->next_after_ms != 0 && definition->kind == DEFINITION_JOB)
 			json_write_int(&json, "next_ms",
 			               schedule_next_past_time(node, definition->job, what->next_after_ms));
+		if (definition->kind == DEFINITION_JOB && definition->job->need_count != 0)
+			write_needs(&json, definition->job);
 		json_end_object(&json);
 		return 0;
 	}

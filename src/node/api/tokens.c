@@ -96,8 +96,8 @@ static void list_add(void *context, const struct catalog_token *row)
 	enum token_role role;
 	struct token_scope scope;
 	if (token_scope_parse(row->role, row->workflows, row->keys, &role, &scope, NULL) != 0 ||
-	    token_name_check(row->name, NULL) != 0 || row->expires_ms < 0 ||
-	    row->identity.size != TOKEN_IDENTITY_SIZE || row->envelope.size != ENVELOPE_SIZE ||
+	    token_user_parse(role, row->unix_user, &scope, NULL) != 0 || token_name_check(row->name, NULL) != 0 ||
+	    row->expires_ms < 0 || row->identity.size != TOKEN_IDENTITY_SIZE || row->envelope.size != ENVELOPE_SIZE ||
 	    list->count == TOKENS_MAX)
 		return;
 	mem_grow(list->items, list->capacity, list->count + 1);
@@ -213,7 +213,7 @@ static void receive_list(struct node *node, uint64_t member, const Clusterd__Wir
 			list_add(&list, &(struct catalog_token){slice_of(row->name), slice_of(row->role), 0,
 			                                        (msec)row->expires_ms, to_slice(row->identity),
 			                                        to_slice(row->envelope), slice_of(row->workflows),
-			                                        slice_of(row->keys)});
+			                                        slice_of(row->keys), slice_of(row->user)});
 		}
 		adopt(node, list, message->index);
 	}
@@ -284,6 +284,7 @@ static Clusterd__Wire__Tokens *build_message(struct node *node, struct arena *ar
 		row->role = (char *)(uintptr_t)token_role_wire_name(token->credential.role);
 		row->workflows = token->credential.scope.workflows;
 		row->keys = token->credential.scope.keys;
+		row->user = token->credential.scope.user;
 		row->expires_ms = (uint64_t)token->credential.expires;
 		row->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, token->credential.key.identity};
 		row->envelope = (ProtobufCBinaryData){ENVELOPE_SIZE, (uint8_t *)token->envelope};
@@ -415,7 +416,8 @@ void request_create_token(const struct request *request)
 	if (!may_change(request, body->name))
 		return;
 	if (token_scope_parse(slice_of(body->role), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
-	                      &error) != 0) {
+	                      &error) != 0 ||
+	    token_user_parse(role, slice_of(body->user), &scope, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (body->ttl_ms > TOKEN_TTL_MAX) {
 		request_refuse(request, ERR_INVALID,
@@ -431,6 +433,7 @@ void request_create_token(const struct request *request)
 		command.token.role = slice_of(token_role_name(role));
 		command.token.workflows = slice_of(scope.workflows);
 		command.token.keys = slice_of(scope.keys);
+		command.token.user = slice_of(scope.user);
 		command.token.ttl = (msec)body->ttl_ms;
 		command.token.identity = to_slice(body->identity);
 		command.token.envelope = buffer_slice(&envelope);
@@ -502,6 +505,7 @@ static void write_token(void *context, const struct catalog_token *row)
 		json_write_null(json, "expires_ms");
 	write_optional(json, "workflows", row->workflows);
 	write_optional(json, "keys", row->keys);
+	write_optional(json, "user", row->unix_user);
 	json_end_object(json);
 }
 

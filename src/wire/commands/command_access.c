@@ -18,6 +18,7 @@ Clusterd__Log__Token *command_token_encode(const struct command *command, struct
 	message->envelope = to_bytes(command->token.envelope);
 	message->workflows = to_bytes(command->token.workflows);
 	message->keys = to_bytes(command->token.keys);
+	message->user = to_bytes(command->token.user);
 	return message;
 }
 
@@ -27,6 +28,7 @@ int command_token_decode(const Clusterd__Log__Token *message, struct command *co
 	struct token_scope scope;
 	bool is_whole = token_scope_parse(to_slice(message->role), to_slice(message->workflows),
 	                                  to_slice(message->keys), &role, &scope, NULL) == 0 &&
+	                token_user_parse(role, to_slice(message->user), &scope, NULL) == 0 &&
 	                message->identity.len == TOKEN_IDENTITY_SIZE &&
 	                message->envelope.len == TOKEN_KEY_SIZE + ENVELOPE_OVERHEAD;
 	if (token_name_check(to_slice(message->name), NULL) != 0 || message->ttl_ms > TOKEN_TTL_MAX ||
@@ -40,6 +42,7 @@ int command_token_decode(const Clusterd__Log__Token *message, struct command *co
 	command->token.envelope = to_slice(message->envelope);
 	command->token.workflows = to_slice(message->workflows);
 	command->token.keys = to_slice(message->keys);
+	command->token.user = to_slice(message->user);
 	return 0;
 }
 

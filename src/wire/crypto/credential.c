@@ -10,11 +10,12 @@
 
 #define ROLE(name) (1u << TOKEN_ROLE_##name)
 
-static const char *const role_names[] = {"none", "read", "work", "write", "admin", "task", "app", "work"};
+static const char *const role_names[] = {"none", "read", "work", "write", "admin",
+                                         "task", "app",  "work", "none",  "submit"};
 
 const char *token_role_name(enum token_role role)
 {
-	return role_names[(unsigned)role <= TOKEN_ROLE_SCOPED_WORK ? role : TOKEN_ROLE_NONE];
+	return role_names[(unsigned)role <= TOKEN_ROLE_SUBMIT ? role : TOKEN_ROLE_NONE];
 }
 
 enum token_role token_role_parse(struct slice name)
@@ -23,6 +24,8 @@ enum token_role token_role_parse(struct slice name)
 		if (slice_is(name, role_names[role]))
 			return role;
 	}
+	if (slice_is(name, role_names[TOKEN_ROLE_SUBMIT]))
+		return TOKEN_ROLE_SUBMIT;
 	return slice_is(name, role_names[TOKEN_ROLE_APP]) ? TOKEN_ROLE_APP : TOKEN_ROLE_NONE;
 }
 
@@ -34,8 +37,9 @@ const char *token_role_wire_name(enum token_role role)
 static int check_scope(enum token_role role, struct slice workflows, struct slice keys, struct error *error)
 {
 	if (role == TOKEN_ROLE_NONE)
-		return error_set(error, ERR_INVALID,
-		                 "the role must be read, work, write or admin, or app with a scope");
+		return error_set(
+			error, ERR_INVALID,
+			"the role must be read, work, write or admin, or app with a scope, or submit with a user");
 	if (keys.size != 0 && role != TOKEN_ROLE_APP)
 		return error_set(error, ERR_INVALID, "only the role app can be limited to keys");
 	if (workflows.size != 0 && !token_role_is_scoped(role))
@@ -69,6 +73,18 @@ int token_scope_parse(struct slice role, struct slice workflows, struct slice ke
 	if (keys.size != 0)
 		memcpy(ret_scope->keys, keys.data, keys.size);
 	return 0;
+}
+
+int token_user_parse(enum token_role role, struct slice user, struct token_scope *scope, struct error *error)
+{
+	if (role != TOKEN_ROLE_SUBMIT)
+		return user.size == 0 ? 0 : error_set(error, ERR_INVALID, "only the role submit can have a user");
+	if (user.size == 0)
+		return error_set(error, ERR_INVALID, "the role submit needs the Unix user that its jobs run as");
+	int code = personal_check_owner(user, error);
+	if (code == 0)
+		snprintf(scope->user, sizeof scope->user, "%.*s", SLICE_ARGS(user));
+	return code;
 }
 
 int token_scope_deny(const struct credential *credential, const char *what, struct error *error)

@@ -4,6 +4,7 @@
 #define CLUSTERD_WIRE_CREDENTIAL_H
 
 #include "records/name_patterns.h"
+#include "records/personal_job.h"
 #include "base/error.h"
 #include "base/time.h"
 #include "wire/crypto/token.h"
@@ -34,7 +35,8 @@ enum token_role {
 	/* Users know it as `work` with workflows. It has its own name on the wire, which releases before 0.4 reject;
 	 * they would ignore the workflows of a `work` token. */
 	TOKEN_ROLE_SCOPED_WORK = 7,
-	TOKEN_ROLE_LINK = 8, /* of a request made with a link; node/api/link_rules.c lists what it may do */
+	TOKEN_ROLE_LINK = 8,   /* of a request made with a link; node/api/link_rules.c lists what it may do */
+	TOKEN_ROLE_SUBMIT = 9, /* This makes a personal token. node/api/person_rules.c lists what it may do. */
 };
 
 /* What a request or an HTTP route requires. */
@@ -63,7 +65,8 @@ struct token_scope {
 	char keys[SCOPE_KEYS_MAX + 1];           /* the prefix of keys, locks and queues */
 	/* Only for a task of a worker job: JOB_SCOPE_PREFIX and the job's name. It is also a client of that job. */
 	char job[sizeof JOB_SCOPE_PREFIX + JOB_SCOPE_NAME_MAX];
-	bool job_has_scope; /* the setting `workflows` */
+	bool job_has_scope;                /* the setting `workflows` */
+	char user[PERSONAL_OWNER_MAX + 1]; /* Only a personal token has a Unix user. */
 };
 
 struct credential {
@@ -97,6 +100,8 @@ enum token_role token_role_parse(struct slice name); /* TOKEN_ROLE_NONE unless a
 /* Reads the role and the scope of a named token, as a user, the wire or the catalog gives them. ERR_INVALID. */
 int token_scope_parse(struct slice role, struct slice workflows, struct slice keys, enum token_role *ret_role,
                       struct token_scope *ret_scope, struct error *error);
+/* Adds the Unix user to that scope. The role submit needs one, and no other role can have one. ERR_INVALID. */
+int token_user_parse(enum token_role role, struct slice user, struct token_scope *scope, struct error *error);
 const char *token_role_wire_name(enum token_role role);
 bool token_role_allows(enum token_role role, enum request_permission permission);
 /* The same as ERR_DENIED with an explanation. `name` is the token's, and `what` is what it tried. */

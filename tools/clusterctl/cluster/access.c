@@ -48,8 +48,10 @@ static bool read_scope(const struct arguments *arguments, const char *role_name,
 		return FAIL_WITH(false, "--workflows and --keys must not be empty");
 	body->workflows = unconst(workflows != NULL ? workflows : "");
 	body->keys = unconst(keys != NULL ? keys : "");
+	body->user = unconst(flag_or(arguments, "--user", ""));
 	if (token_scope_parse(slice_of(role_name), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
-	                      &error) != 0)
+	                      &error) != 0 ||
+	    token_user_parse(role, slice_of(body->user), &scope, &error) != 0)
 		return FAIL_WITH(false, "%s", error.text);
 	body->role = unconst(token_role_wire_name(role));
 	return true;
@@ -64,7 +66,8 @@ static bool read_token_options(const struct arguments *arguments, Clusterd__Wire
 	if (token_name_check(slice_of(arguments->values[0]), &error) != 0)
 		return FAIL_WITH(false, "%s", error.text);
 	if (role == NULL || token_role_parse(slice_of(role)) == TOKEN_ROLE_NONE)
-		return FAIL_WITH(false, "--role must be read, work, write or admin, or app with a scope");
+		return FAIL_WITH(
+			false, "--role must be read, work, write or admin, or app with a scope, or submit with --user");
 	if (ttl != NULL && (duration_parse(slice_of(ttl), &ms) != 0 || ms <= 0 || ms > TOKEN_TTL_MAX))
 		return FAIL_WITH(false, "--ttl must be a duration such as 12h or 30d, from 1ms to 3650d");
 	body->name = unconst(arguments->values[0]);

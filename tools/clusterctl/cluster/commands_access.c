@@ -11,7 +11,10 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
-				{"--role", NULL, "ROLE", "read, work (only serve processes), write, admin or app"},
+				{"--role", NULL, "ROLE",
+                                 "read, work (only serve processes), write, admin, app or submit"},
+				{"--user", NULL, "USER",
+                                 "for submit: the Unix user whose personal jobs it runs and steers"},
 				{"--workflows", NULL, "PATTERNS",
                                  "limit app or work to names such as 'Checkout,Cart*'"},
 				{"--keys", NULL, "PREFIX", "let app use the keys, locks and queues with this prefix"},

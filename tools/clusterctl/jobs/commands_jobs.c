@@ -105,6 +105,7 @@ static const struct command_line commands[] = {
                                  "resources"},
 				{"--state", NULL, "STATE",
                                  "only jobs with this state or health, such as failed or crashing"},
+				{"--owner", NULL, "OWNER", "only the jobs of this Unix user or token"},
 				{"--active", NULL, NULL, "only jobs that have not ended"},
 				{"--all", "-a", NULL, "on a terminal, list each run of a schedule, with all columns"},
 			},
@@ -324,10 +325,10 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "job stop",
-		.usage = "NAME|ID | --all",
-		.summary = "stop a job",
+		.usage = "NAME|ID… | --all",
+		.summary = "stop jobs",
 		.example = "clusterctl job stop web",
-		.values_max = 1,
+		.values_max = -1,
 		.flags =
 			{
 				{"--wait", NULL, NULL, "wait until its tasks have exited"},
@@ -338,6 +339,7 @@ static const struct command_line commands[] = {
 				{"--name", NULL, "TEXT", "only jobs whose name contains this, in any case"},
 				{"--type", NULL, "TYPE", "only jobs of this type, as in `job list`"},
 				{"--state", NULL, "STATE", "only jobs with this state or health, such as pending"},
+				{"--owner", NULL, "OWNER", "only the jobs of this Unix user or token"},
 			},
 		.run = run_job_stop,
 	},

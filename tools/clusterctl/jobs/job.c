@@ -1,10 +1,8 @@
 #include "ask.h"
 #include "takeovers.h"
 #include "files.h"
-#include "safe_streams.h"
 #include "memory_limits.h"
 #include "interrupt.h"
-#include "build_space.h"
 #include "job_query.h"
 #include "workflows/registration.h"
 
@@ -177,11 +175,16 @@ int run_job_start(struct context *context, const struct arguments *arguments)
 		return code;
 	if (parse_version(arguments->values[0], &body.job, &body.version, &context->error) != 0)
 		return report(context);
-	int known = cluster_has_feature(context, FEATURE_JOB_START);
-	code = known < 0    ? report(context)
+	char *name = body.job;
+	const char *job = name;
+	code = prefer_own_job(context, &job);
+	body.job = unconst(job);
+	int known = code == 0 ? cluster_has_feature(context, FEATURE_JOB_START) : 1;
+	code = code != 0    ? code
+	       : known < 0  ? report(context)
 	       : known == 0 ? FAIL_WITH(EXIT_FAILED, "job start needs release 0.6 on every server; use `job run FILE`")
 	                    : ask(context, REQUEST_WITH(start_job, &body), &reply);
-	mem_free(body.job);
+	mem_free(name);
 	if (code != 0)
 		return code;
 	print_warnings(reply.payload);
@@ -220,7 +223,10 @@ int run_job_retry(struct context *context, const struct arguments *arguments)
 	int code = check_text(arguments->values[0], "the job name") ? need_client(context) : EXIT_USAGE;
 	if (code != 0)
 		return code;
-	code = ask_json(context, request, &started);
+	const char *job = arguments->values[0];
+	code = prefer_own_job(context, &job);
+	request->start_job->job = unconst(job);
+	code = code != 0 ? code : ask_json(context, request, &started);
 	if (code != 0)
 		return code;
 	print_warnings(started);
@@ -312,7 +318,7 @@ bool tell_any_obstacle(struct context *context, uint64_t job, const char *label,
 	return is_left;
 }
 
-static void explain(struct context *context, uint64_t id)
+void print_waiting(struct context *context, uint64_t id)
 {
 	struct buffer why = BUFFER_EMPTY;
 	struct slice reason;
@@ -332,46 +338,6 @@ static void explain(struct context *context, uint64_t id)
 		reply_finish(&reply);
 	}
 	buffer_finish(&why);
-}
-
-int run_job_status(struct context *context, const struct arguments *arguments)
-{
-	struct job_ref job;
-	const char *parameters[] = {job.text};
-	int code = find_job(context, arguments->values[0], &job);
-	if (code != 0)
-		return code;
-	struct buffer sql = BUFFER_EMPTY;
-	code = with_listed_jobs(context, context->form == OUTPUT_TABLE ? JOB_RECORD("") : JOB_RECORD(", " VERDICT_OF_LISTED_JOB), &sql);
-	code = code != 0 ? code : print_record(context, "job", parameters[0], buffer_string(&sql));
-	buffer_finish(&sql);
-	if (code != EXIT_DONE || context->form != OUTPUT_TABLE)
-		return code;
-	safe_streams_begin_report();
-	print_problems_of_job(context, job.text);
-	print_rollout_summary(context, &job);
-	code = print_builds(context, &job);
-	if (code == EXIT_DONE)
-		code = print_build_space(context, &job);
-	if (code == EXIT_DONE)
-		code = print_part(context, "Tasks by their newest attempt", TASK_COUNTS, parameters);
-	if (code == EXIT_DONE && cluster_has_feature(context, FEATURE_ARRAYS) == 1)
-		code = print_part(context, "Tasks that did not complete", INCOMPLETE_TASKS, parameters);
-	if (code == EXIT_DONE)
-		explain(context, job.id);
-	if (code == EXIT_DONE)
-		code = print_schedule(context, &job);
-	if (code == EXIT_DONE)
-		code = print_volumes(context, &job);
-	if (code == EXIT_DONE)
-		code = print_part(context, "Newest runs", WORKFLOW_RUNS " ORDER BY id DESC LIMIT 12", parameters);
-	if (code == EXIT_DONE)
-		print_usage(context, &job);
-	if (code == EXIT_DONE)
-		code = print_part(context, "Newest attempts", NEWEST_ATTEMPTS, parameters);
-	if (code == EXIT_DONE)
-		code = print_part(context, "Serving", SERVING_TASKS, parameters);
-	return code != EXIT_DONE ? code : print_part(context, "Newest events", NEWEST_EVENTS, parameters);
 }
 
 int run_job_history(struct context *context, const struct arguments *arguments)

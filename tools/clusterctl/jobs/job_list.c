@@ -3,11 +3,10 @@
 #include "aliases.h"
 #include "ask.h"
 #include "job_query.h"
-#include "workflows/registration.h"
 
 #include "queries/health.h"
 #include "records/version.h"
-#include "queries/jobs.h"
+#include "queries/people.h"
 
 #include <unistd.h>
 
@@ -21,19 +20,47 @@ static bool check_choice(const struct arguments *arguments, const char *name, co
 
 bool check_job_filters(const struct arguments *arguments)
 {
+	/* An empty owner is most likely an unset variable, and would match everybody's jobs. */
+	if (flag_or(arguments, "--owner", "-")[0] == '\0')
+		return FAIL_WITH(false, "--owner must not be empty");
 	return check_choice(arguments, "--type", "service,batch,periodic,system,worker,step") &&
 	       check_choice(arguments, "--state",
 	                    "pending,running,stopping,completed,failed,stopped," JOB_HEALTH_WORDS) &&
-	       check_text(flag_or(arguments, "--name", ""), "the name");
+	       check_text(flag_or(arguments, "--name", ""), "the name") &&
+	       check_text(flag_or(arguments, "--owner", ""), "the owner");
+}
+
+int read_owner_filter(struct context *context, const struct arguments *arguments, const char **ret_owner)
+{
+	struct caller caller;
+	*ret_owner = flag_or(arguments, "--owner", "");
+	int code = find_caller(context, &caller);
+	if (code == 0 && flag_given(arguments, "--owner") && caller.version < FEATURE_PEOPLE)
+		return FAIL_WITH(EXIT_FAILED, "--owner needs release 0.10 on every server");
+	return code;
+}
+
+static int with_jobs(struct context *context, bool is_whole, const char *sql, struct buffer *out)
+{
+	struct caller caller;
+	int code = find_caller(context, &caller);
+	buffer_format(out, "%s%s%s",
+	              WITH_LISTED_JOBS(caller.version >= FEATURE_PROBLEMS, caller.version >= FEATURE_VERDICTS),
+	              caller.version < FEATURE_PEOPLE     ? SHOWN_JOBS_WITHOUT_OWNERS
+	              : is_whole || caller.person == NULL ? SHOWN_JOBS
+	                                                  : PUBLIC_JOBS,
+	              sql);
+	return code;
 }
 
 int with_listed_jobs(struct context *context, const char *sql, struct buffer *out)
 {
-	int code = need_client(context);
-	int verdicts = code == EXIT_DONE ? cluster_has_feature(context, FEATURE_VERDICTS) : 1;
-	int problems = verdicts == 0 ? cluster_has_feature(context, FEATURE_PROBLEMS) : verdicts;
-	buffer_format(out, "%s%s", WITH_LISTED_JOBS(problems == 1, verdicts == 1), sql);
-	return problems < 0 ? report(context) : code;
+	return with_jobs(context, false, sql, out);
+}
+
+int with_whole_jobs(struct context *context, const char *sql, struct buffer *out)
+{
+	return with_jobs(context, true, sql, out);
 }
 
 /* A table without the health does not show a pause, and neither does the health of a job that also has a problem. Scripts
@@ -44,7 +71,7 @@ static void tell_of_hidden_pauses(struct context *context, const char *const *fi
 	struct slice row = {0};
 	if (with_listed_jobs(context, PAUSED_JOBS, &sql) == EXIT_DONE)
 		try_row(context,
-		        SQL(buffer_string(&sql), filters[0], filters[1], filters[2], filters[3],
+		        SQL(buffer_string(&sql), filters[0], filters[1], filters[2], filters[3], filters[4],
 		            shows_health ? "paused" : ""),
 		        &row);
 	buffer_finish(&sql);
@@ -58,21 +85,25 @@ static void tell_of_hidden_pauses(struct context *context, const char *const *fi
 int run_job_list(struct context *context, const struct arguments *arguments)
 {
 	const char *parameters[] = {flag_or(arguments, "--name", ""), flag_or(arguments, "--type", ""),
-	                            flag_or(arguments, "--state", ""), flag_given(arguments, "--active") ? "1" : ""};
+	                            flag_or(arguments, "--state", ""), flag_given(arguments, "--active") ? "1" : "",
+	                            ""};
 	bool is_table = context->form == OUTPUT_TABLE;
 	bool on_terminal = is_table && isatty(STDOUT_FILENO);
 	struct buffer sql = BUFFER_EMPTY;
 	if (!check_job_filters(arguments))
 		return EXIT_USAGE;
+	int code = read_owner_filter(context, arguments, &parameters[4]);
+	if (code != EXIT_DONE)
+		return code;
 	bool folds = on_terminal && !flag_given(arguments, "--all");
 	bool adds_health = on_terminal || flag_given(arguments, "--state"); /* scripts count columns */
-	int code = with_listed_jobs(context,
-	                            folds         ? JOBS_FOR_PEOPLE
-	                            : !is_table   ? JOBS_FOR_PROGRAMS(", health, " VERDICT_OF_LISTED_JOB)
-	                            : adds_health ? JOBS_FOR_PROGRAMS(", health")
-	                                          : JOBS_FOR_PROGRAMS(""),
-	                            &sql);
-	code = code != EXIT_DONE ? code : print_query(context, buffer_string(&sql), parameters, 4);
+	code = with_listed_jobs(context,
+	                        folds         ? JOBS_FOR_PEOPLE
+	                        : !is_table   ? JOBS_AS_JSON
+	                        : adds_health ? JOBS_AS_TABLE(", health")
+	                                      : JOBS_AS_TABLE(""),
+	                        &sql);
+	code = code != EXIT_DONE ? code : print_query(context, buffer_string(&sql), parameters, 5);
 	buffer_finish(&sql);
 	if (code == EXIT_DONE && is_table && isatty(STDERR_FILENO))
 		tell_of_hidden_pauses(context, parameters, adds_health);

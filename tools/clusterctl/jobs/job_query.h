@@ -8,16 +8,37 @@ struct job_ref {
 	uint64_t id;
 	char text[24];  /* the id as a query parameter */
 	bool ambiguous; /* several active jobs have the name */
+	uint64_t
+		newest_own; /* If the name is that of the caller's own submissions, this is the newest job that has it. */
 };
 
-/* Resolves an id, or a name as JOB_OF_NAME does. Returns 0, or an exit code after printing the error. An id is not
+/* Whom the cluster takes this command for. The strings last as long as the command. */
+struct caller {
+	long long version; /* of the state machine */
+	const char *token;
+	const char *person; /* This is the Unix user of a personal token, and NULL for any other credential. */
+};
+
+/* Asks the cluster only once. Returns 0, or an exit code after printing the error. */
+int find_caller(struct context *context, struct caller *ret_caller);
+
+/* Resolves an id, or a name as JOB_OF_OWN_NAME does. Returns 0, or an exit code after printing the error. An id is not
  * looked up. */
 int find_job(struct context *context, const char *word, struct job_ref *ret_job);
+/* For a request that leaves names to the leader: replaces a name of the caller's own jobs with the id of the newest of
+ * them, and keeps any other word. Returns an exit code. */
+int prefer_own_job(struct context *context, const char **word);
+/* Gives the Unix user of a personal job, or else NULL. Returns an exit code. */
+int find_job_user(struct context *context, const struct job_ref *job, const char **ret_user);
 
-/* Checks --name, --type and --state. Returns false after printing the error. */
+/* Checks --name, --type, --state and --owner. Returns false after printing the error. */
 bool check_job_filters(const struct arguments *arguments);
-/* Appends WITH_LISTED_JOBS for this cluster, and then `sql`. Returns an exit code. */
+/* Appends the definitions of `listed_job` and `shown_job` for this cluster, and then `sql`. Returns an exit code. A
+ * personal token gets only the public columns, unless it uses the second function for one of its own jobs. */
 int with_listed_jobs(struct context *context, const char *sql, struct buffer *out);
+int with_whole_jobs(struct context *context, const char *sql, struct buffer *out);
+/* Gives the value of --owner, or the empty string. Returns an exit code. */
+int read_owner_filter(struct context *context, const struct arguments *arguments, const char **ret_owner);
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */
 int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters);
 #define OBSTACLE_MS 2000 /* of waiting, before a command asks why */
@@ -26,6 +47,8 @@ void tell_obstacle(struct context *context, uint64_t job, struct buffer *told);
 /* job.c: the same after a label, and also if it waits for room. Returns true if the job serves, and all that is left
  * waits for absent nodes; then that is what it tells. */
 bool tell_any_obstacle(struct context *context, uint64_t job, const char *label, struct buffer *told);
+/* job.c: prints why the job's tasks wait, for `job status`. */
+void print_waiting(struct context *context, uint64_t id);
 /* volume.c: prints the job's volumes for `job status`. */
 int print_volumes(struct context *context, const struct job_ref *job);
 /* job_schedule.c: prints the state of the schedule for `job status`, if the job has one. */

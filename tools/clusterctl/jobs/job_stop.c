@@ -1,5 +1,5 @@
-/* `job stop`: one job, or with --all every active job that matches the filters of `job list`. The jobs are listed first, so
- * that the user confirms exactly those that are then stopped. */
+/* `job stop`: the jobs that are named, or with --all every active job that matches the filters of `job list`. Those
+ * are listed first, so that the user confirms exactly those that are then stopped. */
 #include "ask.h"
 #include "job_query.h"
 
@@ -39,22 +39,37 @@ static void warn_of_successor(struct context *context, const struct job_ref *job
 		job->text, name, cell_number(row, 0), name);
 }
 
-static int stop_one(struct context *context, const struct arguments *arguments)
+static int find_one(struct context *context, const char *word, struct job_ref *ret_job)
 {
-	struct job_ref job;
-	int code = find_job(context, arguments->values[0], &job);
-	if (code != 0)
-		return code;
-	if (job.ambiguous) {
-		fprintf(stderr,
-		        "clusterctl: several active jobs are named %s; specify an id\nSee: clusterctl job list\n",
-		        arguments->values[0]);
-		return EXIT_FAILED;
+	int code = find_job(context, word, ret_job);
+	if (code == 0 && ret_job->ambiguous)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "several active jobs are named %s; specify an id\nSee: clusterctl job list", word);
+	return code;
+}
+
+/* Nothing is stopped unless each name means one job. A job that is refused does not keep the others from stopping. */
+static int stop_named(struct context *context, const struct arguments *arguments)
+{
+	size_t count = (size_t)arguments->value_count, stopped = 0;
+	struct job_ref *jobs = arena_alloc(&context->arena, count * sizeof *jobs);
+	int code = 0, refusal = 0;
+	for (size_t i = 0; i < count && code == 0; i++)
+		code = find_one(context, arguments->values[i], &jobs[i]);
+	for (size_t i = 0; i < count && code == 0; i++) {
+		int result = ask(context, REQUEST(stop_job, StopJob, .job = jobs[i].id), NULL);
+		if (result == 0) {
+			warn_of_successor(context, &jobs[i]);
+			jobs[stopped++] = jobs[i];
+		} else if (result == EXIT_FAILED) {
+			refusal = result;
+		} else {
+			code = result;
+		}
 	}
-	code = ask(context, REQUEST(stop_job, StopJob, .job = job.id), NULL);
-	if (code == 0)
-		warn_of_successor(context, &job);
-	return code != 0 || !flag_given(arguments, "--wait") ? code : await_tasks(context, &job);
+	for (size_t i = 0; i < stopped && code == 0 && flag_given(arguments, "--wait"); i++)
+		code = await_tasks(context, &jobs[i]);
+	return code != 0 ? code : refusal;
 }
 
 struct matches {
@@ -92,18 +107,40 @@ static void warn_of_own_job(struct slice row)
 	}
 }
 
+/* For a personal token, all jobs are those of its user. */
+static int choose_owner(struct context *context, const struct arguments *arguments, const char **ret_owner,
+                        const char **ret_only_personal)
+{
+	struct caller caller;
+	int code = read_owner_filter(context, arguments, ret_owner);
+	if (code != 0 || (code = find_caller(context, &caller)) != 0 || caller.person == NULL)
+		return code;
+	if (flag_given(arguments, "--owner") && strcmp(*ret_owner, caller.person) != 0)
+		return FAIL_WITH(EXIT_FAILED, "permission denied: this personal token can stop only the jobs of %s",
+		                 caller.person);
+	*ret_owner = caller.person;
+	*ret_only_personal = "1";
+	return 0;
+}
+
 static int find_matches(struct context *context, const struct arguments *arguments, struct matches *matches)
 {
 	struct buffer sql = BUFFER_EMPTY;
 	struct output_table table = {0};
 	char after[24] = "0";
-	const char *parameters[] = {flag_or(arguments, "--name", ""), flag_or(arguments, "--type", ""),
-	                            flag_or(arguments, "--state", ""), "1", after};
-	int code = with_listed_jobs(context, JOBS_TO_STOP, &sql);
-	buffer_format(&sql, " LIMIT %d", PAGE_SIZE);
+	const char *parameters[] = {flag_or(arguments, "--name", ""),
+	                            flag_or(arguments, "--type", ""),
+	                            flag_or(arguments, "--state", ""),
+	                            "1",
+	                            "",
+	                            after,
+	                            "",
+	                            DECIMAL(PAGE_SIZE)};
+	int code = choose_owner(context, arguments, &parameters[4], &parameters[6]);
+	code = code != 0 ? code : with_listed_jobs(context, JOBS_TO_STOP, &sql);
 	for (bool more = code == 0; more;) {
 		struct reply reply;
-		if ((code = ask_query(context, buffer_string(&sql), parameters, 5, &reply)) != 0)
+		if ((code = ask_query(context, buffer_string(&sql), parameters, 8, &reply)) != 0)
 			break;
 		more = json_count(reply.payload) == PAGE_SIZE || reply.response->rows->truncated;
 		JSON_EACH (row, reply.payload) {
@@ -186,7 +223,7 @@ static int stop_matches(struct context *context, const struct arguments *argumen
 
 int run_job_stop(struct context *context, const struct arguments *arguments)
 {
-	static const char *const options[] = {"--name", "--type", "--state", "--dry-run"};
+	static const char *const options[] = {"--name", "--type", "--state", "--owner", "--dry-run"};
 	struct matches matches = {0};
 	bool all = flag_given(arguments, "--all");
 	for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
@@ -199,7 +236,7 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	}
 	if (!all)
-		return stop_one(context, arguments);
+		return stop_named(context, arguments);
 	/* An empty name is most likely an unset variable, and would match every job. */
 	if (flag_or(arguments, "--name", "-")[0] == '\0')
 		return FAIL_WITH(EXIT_USAGE, "with --all, --name must not be empty");

@@ -38,7 +38,7 @@ static void leave_out_total(struct slice tasks, struct buffer *out)
 
 void print_usage(struct context *context, const struct job_ref *job)
 {
-	char sql[] = TASK_LISTING " ORDER BY a.job DESC, a.task LIMIT 40";
+	char sql[] = FIRST_RUNNING_TASKS;
 	const char *parameter = job->text;
 	struct buffer usage = BUFFER_EMPTY;
 	struct buffer tasks = BUFFER_EMPTY;

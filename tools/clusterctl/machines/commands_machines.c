@@ -15,7 +15,7 @@ static const struct command_line commands[] = {
                            "take the name of a member whose data directory is lost, and any volumes there"},
                           {"--advertise", NULL, "IP",
                            "its address for other nodes (default: the one at which ssh arrives)"},
-                          {"--root", NULL, NULL, "run the daemon as root, which networks and most images need"},
+                          {"--root", NULL, NULL, "run the daemon as root, which personal jobs, networks and most images need"},
                           {"--https", NULL, NULL,
                            "serve the HTTP API on port 9180, with a certificate that the context trusts"},
                           {"--print", NULL, NULL, "print the script instead of running it, without the secret"}},

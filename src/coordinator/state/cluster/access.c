@@ -46,6 +46,7 @@ static int create_token(struct machine *machine, const struct token_search *sear
 		.envelope = command->token.envelope,
 		.workflows = command->token.workflows,
 		.keys = command->token.keys,
+		.unix_user = command->token.user,
 	};
 	if (search->is_taken) {
 		*ret_answer = answer_error(ERR_EXISTS, "token %.*s already exists; revoke it, or choose another name",

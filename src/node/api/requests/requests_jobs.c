@@ -1,3 +1,4 @@
+#include "node/api/access.h"
 #include "node/api/handlers.h"
 
 #include "catalog/tables/control.h"
@@ -258,6 +259,10 @@ void plan_answer(const struct request *request, const struct registration *regis
 void request_explain_job(const struct request *request)
 {
 	struct buffer text = BUFFER_EMPTY;
+	if (request_person(request) != NULL) {
+		person_explain_job(request, request->message->explain_job->job);
+		return;
+	}
 	plan_explain(request->node, request->message->explain_job->job, &text);
 	respond_text(request, buffer_slice(&text));
 	buffer_finish(&text);

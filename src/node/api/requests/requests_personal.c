@@ -1,6 +1,7 @@
 /* The requests that submit a personal job and read its private input. The node that receives an input encrypts it
  * immediately, so only an envelope is queued, forwarded or proposed. */
 #include "catalog/tables/jobs/personal_jobs.h"
+#include "node/api/access.h"
 #include "node/api/handlers.h"
 #include "node/cluster/people.h"
 #include "node/jobs/jobs.h"
@@ -77,10 +78,12 @@ void request_submit_job(const struct request *request)
 	struct buffer envelope = BUFFER_EMPTY;
 	struct error error;
 	char input_name[64];
+	const char *person = request_person(request);
 	/* A leader makes each name once, and no two leaders share a term. */
 	snprintf(input_name, sizeof input_name, "%" PRIx64 "-%" PRIx64 "-%" PRIx64, raft_term(request->node->raft),
 	         (uint64_t)request->node->host->clock.wall(request->node->context), ++request->node->api->submissions);
-	*job = (struct personal_job){.owner = slice_of(body->owner),
+	*job = (struct personal_job){.owner = slice_of(person != NULL ? person : body->owner),
+	                             .is_confined = person != NULL,
 	                             .label = slice_of(body->label),
 	                             .settings = slice_of(body->settings),
 	                             .input_name = slice_of(input_name)};

@@ -5,6 +5,7 @@
 #include "catalog/scoped_query.h"
 #include "coordinator/state/cluster/access.h"
 #include "node/api/inspect_call.h"
+#include "queries/people.h"
 #include "queries/problem_statements.h"
 #include "wire/pool_users.h"
 #include "wire/request.h"
@@ -29,8 +30,14 @@ void request_query(const struct request *request)
 	};
 	struct buffer scoped = BUFFER_EMPTY;
 	struct link_claims link;
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	char *names[] = {caller != NULL ? caller->name : (char[]){CLUSTER_TOKEN_NAME}, caller != NULL ? caller->user : (char[]){""}};
 	if (!request_settled(request))
 		return;
+	if (strcmp(body->sql, WHO_ASKS) == 0) {
+		query.parameters = names;
+		query.parameter_count = 2;
+	}
 	if (request_is_scoped(request)) {
 		const struct credential *credential = scope_credential(request);
 		if (credential == NULL)

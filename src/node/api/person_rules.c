@@ -1,0 +1,87 @@
+/* The requests that are open to a personal token. Any other type is refused, including a new one. A request must name
+ * its job by id, because a name could mean another person's job by the time the request is applied. */
+#include "node/api/person_rules.h"
+
+#include "base/json.h"
+#include "queries/person_statements.h"
+#include "wire/actions.h"
+#include "wire/request.h"
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+
+static int deny(const Clusterd__Wire__Request *message, const char *what, struct error *error)
+{
+	return error_set(error, ERR_DENIED, "permission denied: token \"%s\" is a personal token, which excludes %s",
+	                 message->caller->name, what);
+}
+
+static int claim_job(uint64_t job, struct person_claim *ret_claim)
+{
+	*ret_claim = (struct person_claim){.names_job = true, .job = job};
+	return 0;
+}
+
+static int claim_job_in_text(const Clusterd__Wire__Request *message, const char *text, struct person_claim *ret_claim,
+                             struct error *error)
+{
+	long long id;
+	if (json_integer(slice_of(text), 0, INT64_MAX, &id) != 0)
+		return deny(message, "jobs other than its user's own", error);
+	return claim_job((uint64_t)id, ret_claim);
+}
+
+static int check_query(const Clusterd__Wire__Request *message, struct person_claim *ret_claim, struct error *error)
+{
+	const Clusterd__Wire__Query *body = message->query;
+	enum person_statement kind = person_statement_of(body->sql);
+	/* With a type, the statement could see another id than the one that is checked. */
+	if (kind == PERSON_STATEMENT_UNKNOWN || body->parameter_types[0] != '\0')
+		return deny(message, "SQL and the commands that need it", error);
+	if (kind == PERSON_STATEMENT_PUBLIC)
+		return 0;
+	return claim_job_in_text(message, body->n_parameters > 0 ? body->parameters[0] : "", ret_claim, error);
+}
+
+static bool steers_batch_job(const Clusterd__Wire__ControlSchedule *body)
+{
+	return body->action == SCHEDULE_ON_WIRE(PAUSE) || body->action == SCHEDULE_ON_WIRE(RESUME) ||
+	       body->action == SCHEDULE_ON_WIRE(SET_PRIORITY);
+}
+
+int person_check_request(const Clusterd__Wire__Request *message, struct person_claim *ret_claim, struct error *error)
+{
+	*ret_claim = (struct person_claim){0};
+	if (message->n_parts != 0)
+		return deny(message, "changes of secrets, tokens and keys", error);
+	switch (message->body_case) {
+	case BODY(OPEN_SESSION):
+	case BODY(CLOSE_SESSION):
+	case BODY(KEEP_SESSION):
+	case BODY(STATUS):
+	case BODY(SUBMIT_JOB):  /* Its handler makes the token's user the owner. */
+	case BODY(EXPLAIN_JOB): /* The handlers of these two give only the kind of reason for other people's work. */
+	case BODY(EXPLAIN_WORKLOAD):
+		return 0;
+	case BODY(MEMBERS):
+		return message->members->backups ? deny(message, "backups", error) : 0;
+	case BODY(QUERY):
+		return check_query(message, ret_claim, error);
+	case BODY(AWAIT_JOB):
+		return claim_job(message->await_job->job, ret_claim);
+	case BODY(READ_JOB_INPUT):
+		return claim_job(message->read_job_input->job, ret_claim);
+	case BODY(STOP_JOB):
+		return claim_job(message->stop_job->job, ret_claim);
+	case BODY(CONTROL_SCHEDULE):
+		return steers_batch_job(message->control_schedule)
+		               ? claim_job(message->control_schedule->job, ret_claim)
+		               : deny(message, "schedules", error);
+	case BODY(START_JOB):
+		if (!message->start_job->retry || message->start_job->latest)
+			return deny(message, "registered definitions; use `submit --here` or a plain `job retry`",
+			            error);
+		return claim_job_in_text(message, message->start_job->job, ret_claim, error);
+	default:
+		return deny(message, request_type_of(message)->name, error);
+	}
+}

@@ -1,0 +1,63 @@
+/* The SQL about the owners of jobs. See jobs.h for the conventions. The owner of a personal job is its Unix user, and the
+ * owner of any other job is the token that started it. person_statements.c lists what a personal token may run. */
+#ifndef CLUSTERD_QUERIES_PEOPLE_H
+#define CLUSTERD_QUERIES_PEOPLE_H
+
+#include "queries/jobs.h"
+
+/* clang-format off */
+
+/* This gives the version of the state machine, the name of the caller's token, and the Unix user of a personal token.
+ * The server replaces both parameters with those names. A server before release 0.10 returns them as they were sent. */
+#define WHO_ASKS "SELECT value, ?1 AS token, ?2 AS user FROM meta WHERE key = 'machine_version'"
+
+/* One of these follows WITH_LISTED_JOBS, and defines `shown_job`, which adds `owner` and `label`. The first needs
+ * FEATURE_PEOPLE. The last is for personal tokens, and has only the columns that everybody may see. */
+#define SHOWN_JOBS_OF(columns) ", shown_job AS NOT MATERIALIZED (SELECT " columns " FROM listed_job) "
+#define OWNER_AND_LABEL "coalesce(job_owner, started_by) AS owner, job_label AS label"
+#define SHOWN_JOBS SHOWN_JOBS_OF("*, " OWNER_AND_LABEL)
+#define SHOWN_JOBS_WITHOUT_OWNERS SHOWN_JOBS_OF("*, NULL AS owner, NULL AS label")
+#define PUBLIC_JOBS \
+	SHOWN_JOBS_OF("id, name, version, type, state, priority, count, running, completed, failed, lost, submitted_ms," \
+	" started_ms, next_ms, finished_ms, parent, health, verdict, verdict_cause, NULL AS verdict_reason, NULL AS error, " \
+	OWNER_AND_LABEL)
+
+/* The Unix socket and DIR/token count as one caller, since both stand for the cluster's administrator. */
+#define CALLER_OF(token) "iif(" token " = 'local', 'cluster', " token ")"
+
+/* This is JOB_OF_NAME for a caller who may have jobs of that name: those that the token ?2 has made with plain `submit`,
+ * and the personal jobs of the user ?3 with that label. If there are any, the name means no other caller's submission.
+ * It still means the jobs of a registered definition too, unless ?2 is empty, as it is for a personal token.
+ * A third column has the id of the newest of all these jobs, or NULL if the caller has none. It needs FEATURE_PEOPLE. */
+#define JOB_OF_OWN_NAME \
+	"WITH submitted AS MATERIALIZED (SELECT version FROM process WHERE name = ?1 AND source LIKE " SUBMITTED_SOURCE ")," \
+	" own AS MATERIALIZED (SELECT id, finished_ms, state FROM (SELECT 1 FROM submitted LIMIT 1) CROSS JOIN job" \
+	"  WHERE name = ?1 AND parent IS NULL AND version IN submitted AND " CALLER_OF("started_by") " = " CALLER_OF("?2") \
+	"  UNION ALL SELECT id, finished_ms, state FROM job WHERE job_owner = ?3 AND job_label = ?1)," \
+	" meant AS (SELECT id, finished_ms IS NULL AND state <> 'stopping' AS active FROM (SELECT * FROM own UNION ALL" \
+	"  SELECT id, finished_ms, state FROM (SELECT 1 FROM own WHERE ?2 <> '' LIMIT 1) CROSS JOIN job" \
+	"  WHERE name = ?1 AND parent IS NULL AND version NOT IN submitted))" \
+	" SELECT coalesce(max(iif(active, id, NULL)), max(id)), sum(active), max(id) FROM meant HAVING count(*) > 0" \
+	" UNION ALL SELECT *, NULL FROM (" JOB_OF_NAME ") WHERE NOT EXISTS (SELECT 1 FROM own)"
+
+/* The Unix user of the job ?1. There is a row only if that is a personal job. It needs FEATURE_PEOPLE. */
+#define USER_OF_JOB "SELECT job_owner FROM job WHERE id = CAST(?1 AS INTEGER) AND job_owner IS NOT NULL"
+
+/* What each task of the job ?1 reserves. */
+#define REQUEST_OF_JOB \
+	"SELECT r.cpu / 1000.0 AS cpu, r.memory," \
+	" (SELECT group_concat(value || ' ' || key, ', ') FROM json_each(r.resources)) AS resources" \
+	" FROM job AS j JOIN task_request AS r ON r.name = j.name AND r.version = j.version AND r.attempt = 1" \
+	" WHERE j.id = CAST(?1 AS INTEGER)"
+
+/* The name, id and token of each job that met a need of the job ?1, if another token started it. ?2 is a JSON array of the
+ * needed names. A need means the newest job of its name at the time when the first task is placed. */
+#define NEEDS_MET_BY_OTHERS \
+	"SELECT n.name, n.id, n.started_by FROM job AS j, json_each(?2) AS need CROSS JOIN job AS n" \
+	" ON n.id = (SELECT id FROM job WHERE name = need.value AND parent IS NULL AND submitted_ms <=" \
+	"  (SELECT min(placed_ms) FROM allocation WHERE job IN " JOB_AND_BUILDS ") ORDER BY id DESC LIMIT 1)" \
+	" WHERE j.id = CAST(?1 AS INTEGER) AND " CALLER_OF("n.started_by") " <> " CALLER_OF("j.started_by")
+
+/* clang-format on */
+
+#endif
