@@ -2,6 +2,44 @@
  * goes to which. */
 #include "daemon/host_internal.h"
 #include "executor/calls/kept_directories.h"
+#include "executor/tasks/task_personal.h"
+
+/* Returns 0 for a request that names no task, which no personal token may make here. */
+static uint64_t allocation_of(const Clusterd__Wire__Request *request)
+{
+	switch (request->body_case) {
+	case CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC:
+		return request->begin_exec->allocation;
+	case CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT:
+		return request->read_output->allocation;
+	case CLUSTERD__WIRE__REQUEST__BODY_SIGNAL_TASK:
+		return request->signal_task->allocation;
+	case CLUSTERD__WIRE__REQUEST__BODY_LIST_PROCESSES:
+		return request->list_processes->allocation;
+	default:
+		return 0;
+	}
+}
+
+/* Refuses the request of a personal token unless it is about a task of that token's user. An exec session may outlast its
+ * task, so guests.c checks who continues one. */
+static bool admits_person(struct host *host, uint64_t connection, uint32_t stream,
+                          const Clusterd__Wire__Request *request)
+{
+	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
+	Clusterd__Wire__Error refusal = CLUSTERD__WIRE__ERROR__INIT;
+	struct error error;
+	if (request->caller == NULL || request->caller->user[0] == '\0' ||
+	    request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC ||
+	    allocations_check_person(host->allocations, allocation_of(request), slice_of(request->caller->user),
+	                             &error) == 0)
+		return true;
+	refusal.code = error.code;
+	refusal.text = error.text;
+	response.error = &refusal;
+	host_answer(host, connection, stream, &response, SLICE(""));
+	return false;
+}
 
 void host_serve_files(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                       struct slice payload)
@@ -50,7 +88,8 @@ void host_serve_exec(void *context, uint64_t connection, uint32_t stream, const 
                      struct slice payload)
 {
 	struct host *host = context;
-	guests_request(host->guests, connection, stream, request, payload);
+	if (admits_person(host, connection, stream, request))
+		guests_request(host->guests, connection, stream, request, payload);
 }
 
 void host_serve_volumes(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
@@ -66,6 +105,7 @@ void host_serve_output(void *context, uint64_t connection, uint32_t stream, cons
                        struct slice payload)
 {
 	struct host *host = context;
-	if (desk_ask(host->desk, connection, stream, request, payload) != 0)
+	if (admits_person(host, connection, stream, request) &&
+	    desk_ask(host->desk, connection, stream, request, payload) != 0)
 		host_refuse_busy(host, connection, stream);
 }

@@ -7,6 +7,7 @@
 #include "process/supervisor.h"
 #include "process/terminal.h"
 #include "net/stream.h"
+#include "records/personal_job.h"
 #include "wire/pool_users.h"
 
 #include <errno.h>
@@ -36,6 +37,7 @@ struct guest {
 	uint64_t id; /* drawn by the client */
 	struct guests *guests;
 	uint64_t connection;
+	char person[PERSONAL_OWNER_MAX + 1]; /* A personal token of this user has begun it. It is empty for other callers. */
 	struct child *child;
 	struct pool_claim claim; /* none for an attached task */
 	uint64_t allocation; /* not 0: the command is this task itself, and there is no child */
@@ -375,6 +377,17 @@ static struct guest *find(const struct guests *guests, uint64_t id)
 	return guest;
 }
 
+static const char *person_of(const Clusterd__Wire__Request *request)
+{
+	return request->caller != NULL ? request->caller->user : "";
+}
+
+/* All clients of another node share one connection, so the connection alone does not tell people apart. */
+static bool is_own_session(const struct guest *guest, uint64_t connection, const Clusterd__Wire__Request *request)
+{
+	return guest->connection == connection && strcmp(guest->person, person_of(request)) == 0;
+}
+
 static struct guest *guest_create(struct guests *guests, uint64_t id, uint64_t connection, uint64_t allocation)
 {
 	struct guest *guest = mem_zero(sizeof *guest);
@@ -419,7 +432,7 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 	const Clusterd__Wire__ExecOptions *command = body->options != NULL ? body->options : &plain;
 	plain.argv = body->argv;
 	plain.n_argv = body->n_argv;
-	if (guest != NULL && guest->connection == connection) {
+	if (guest != NULL && is_own_session(guest, connection, request)) {
 		answer(guest, connection, stream); /* asked again, since the answer was lost */
 		return;
 	}
@@ -437,6 +450,7 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 	}
 	guest = guest_create(guests, body->exec, connection, 0);
 	guest->claim = claim;
+	snprintf(guest->person, sizeof guest->person, "%s", person_of(request));
 	if (start(guest, body, command, &error) == 0) {
 		answer(guest, connection, stream);
 		return;
@@ -464,16 +478,18 @@ static void take_input(struct guest *guest, const Clusterd__Wire__ContinueExec *
 		stream_finish(input);
 }
 
-static void go_on(struct guests *guests, uint64_t connection, uint32_t stream, const Clusterd__Wire__ContinueExec *body,
-                  bool attaches, struct slice payload)
+static void go_on(struct guests *guests, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                  struct slice payload)
 {
+	bool attaches = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK;
+	const Clusterd__Wire__ContinueExec *body = attaches ? request->attach_task : request->continue_exec;
 	struct error error = {0};
 	struct guest *guest = find(guests, body->exec);
 	if (attaches && guest == NULL && attach(guests, body, &guest, &error) != 0) {
 		refuse(guests, connection, stream, &error);
 		return;
 	}
-	if (guest == NULL || (guest->allocation != 0) != attaches || (!attaches && guest->connection != connection)) {
+	if (guest == NULL || (guest->allocation != 0) != attaches || (!attaches && !is_own_session(guest, connection, request))) {
 		error_set(&error, ERR_NOT_FOUND,
 		          "the exec session no longer exists: its node has restarted, the connection was lost, "
 		          "or the client did not poll it in time");
@@ -498,10 +514,8 @@ void guests_request(struct guests *guests, uint64_t connection, uint32_t stream,
 {
 	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC)
 		begin(guests, connection, stream, request);
-	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK)
-		go_on(guests, connection, stream, request->attach_task, true, payload);
 	else
-		go_on(guests, connection, stream, request->continue_exec, false, payload);
+		go_on(guests, connection, stream, request, payload);
 }
 
 /* --- ends ---------------------------------------------------------------------------------------------------------- */

@@ -420,6 +420,8 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	if (code == 0)
 		code = ask_json(context, REQUEST(members, Members, NO_FIELDS), &submission.members);
 	if (code == 0)
+		code = submit_check_plain(context);
+	if (code == 0)
 		code = check_nodes(&submission, submission.options.nodes, submission.options.node_count);
 	if (code == 0)
 		code = check_count(&submission);

@@ -2,6 +2,7 @@
 #include "submit_here.h"
 
 #include "ask.h"
+#include "jobs/job_query.h"
 
 #include "os/file.h"
 #include "process/launch.h"
@@ -198,4 +199,17 @@ int submit_here(struct context *context, const struct arguments *arguments, cons
 	buffer_finish(&parts.words);
 	buffer_finish(&parts.script);
 	return code;
+}
+
+int submit_check_plain(struct context *context)
+{
+	struct caller caller;
+	int code = find_caller(context, &caller);
+	if (code != 0 || caller.person == NULL)
+		return code;
+	return FAIL_WITH(
+		EXIT_FAILED,
+		"a personal token can submit only personal jobs; use `submit --here`, which runs the program as "
+		"%s in the current directory",
+		caller.person);
 }

@@ -8,5 +8,7 @@
 
 /* Prints the job's id, and returns an exit code. The program's name is the job's label. */
 int submit_here(struct context *context, const struct arguments *arguments, const struct submitted_program *program);
+/* Refuses a plain `submit` of a personal token, before anything is uploaded. Returns an exit code. */
+int submit_check_plain(struct context *context);
 
 #endif
