@@ -1,5 +1,6 @@
 /* The commands that show what uses the nodes: `top` for what was measured, and `workload` for what is reserved or asked for. */
 #include "ask.h"
+#include "jobs/job_query.h"
 #include "parse_time.h"
 
 #include "base/json_writer.h"
@@ -102,9 +103,11 @@ static int run_top(struct context *context, const struct arguments *arguments)
 	if (code != EXIT_DONE)
 		return code;
 	print_response(context, reply.payload, body.span_ms > 0, only);
-	if (missing && only == NULL)
+	if (missing && only == NULL) {
 		code = FAIL_WITH(EXIT_FAILED, "no task of a job named %s was running in %s", job,
 		                 body.span_ms > 0 ? "this period" : "the last sample; one is taken every 10 s");
+		tell_if_personal(context, job);
+	}
 	reply_finish(&reply);
 	return code;
 }

@@ -66,11 +66,11 @@ static bool keeps_priority_down(const struct request *request)
 {
 	const Clusterd__Wire__ControlSchedule *body = request->message->control_schedule;
 	const struct job *job = machine_job(request->node->machine, body->job);
-	if (body->action != SCHEDULE_ON_WIRE(SET_PRIORITY) || job == NULL || body->priority <= job->priority)
+	if (body->action != SCHEDULE_ON_WIRE(SET_PRIORITY) || job == NULL || body->priority <= job_priority(job))
 		return true;
 	request_refuse(request, ERR_DENIED,
 	               "permission denied: a personal token can only lower a priority, and job %" PRIu64 " has %u",
-	               job->id, (unsigned)job->priority);
+	               job->id, job_priority(job));
 	return false;
 }
 

@@ -154,8 +154,13 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 		code = try_ask(context, REQUEST_WITH(dispatch_job, &body), &reply);
 	arena_finish(&uploaded);
 	mem_free(body.name);
-	if (code != 0)
-		return report(context);
+	if (code != 0) {
+		bool is_unknown = code == ERR_NOT_FOUND;
+		code = report(context);
+		if (is_unknown)
+			tell_if_personal(context, arguments->values[0]);
+		return code;
+	}
 	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
 		id = started_id(reply.response->started);
 		tell_of_known_key(reply.response->started, body.key, "job");

@@ -1,5 +1,6 @@
 /* `job prune`. The cluster releases a few versions with each request, so the command repeats it until none is left. */
 #include "ask.h"
+#include "job_query.h"
 
 #include "base/json_writer.h"
 
@@ -54,6 +55,8 @@ int run_job_prune(struct context *context, const struct arguments *arguments)
 	}
 	if (code == EXIT_DONE)
 		print_result(context, &released, &in_use);
+	else if (context->error.code == ERR_NOT_FOUND)
+		tell_if_personal(context, arguments->values[0]);
 	buffer_finish(&in_use);
 	buffer_finish(&released);
 	return code;

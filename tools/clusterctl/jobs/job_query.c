@@ -84,3 +84,18 @@ int find_job_user(struct context *context, const struct job_ref *job, const char
 	*ret_user = row.size != 0 ? cell_text(context, row, 0) : NULL;
 	return code;
 }
+
+void tell_if_personal(struct context *context, const char *name)
+{
+	struct job_ref job = {0};
+	const char *user = NULL;
+	if (context->caller.size == 0 && try_row(context, SQL(WHO_ASKS, "", ""), &context->caller) != 0)
+		return;
+	if (look_up_name(context, name, &job) != 0 || job.newest_own == 0)
+		return;
+	write_decimal(job.text, job.newest_own);
+	if (find_job_user(context, &job, &user) == 0 && user != NULL)
+		print_error(
+			"%s is a personal job, but this command needs a registered one; see `clusterctl job status %s`",
+			name, job.text);
+}

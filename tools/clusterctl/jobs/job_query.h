@@ -28,6 +28,8 @@ int find_job(struct context *context, const char *word, struct job_ref *ret_job)
 /* For a request that leaves names to the leader: replaces a name of the caller's own jobs with the id of the newest of
  * them, and keeps any other word. Returns an exit code. */
 int prefer_own_job(struct context *context, const char **word);
+/* Call this after a command has found no registered job of this name. It says so if the name is a personal job's label. */
+void tell_if_personal(struct context *context, const char *name);
 /* Gives the Unix user of a personal job, or else NULL. Returns an exit code. */
 int find_job_user(struct context *context, const struct job_ref *job, const char **ret_user);
 
