@@ -6,8 +6,7 @@
 # The working directory and Snakemake's installation must have the same paths on every node, and the nodes' user must be
 # able to write to that directory. Let CLUSTERD_ADDRESS list all servers, so that a run survives the loss of one.
 executor: cluster-generic
-cluster-generic-submit-cmd: >-
-  clusterctl submit --no-wait --cpu {threads} --memory {resources.mem_mb}MB --gpus {resources.gpu} --env "PATH=$PATH"
+cluster-generic-submit-cmd: submit.py
 cluster-generic-status-cmd: status.sh
 cluster-generic-cancel-cmd: cancel.sh
 # Snakemake gives each call of that script two seconds.

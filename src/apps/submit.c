@@ -21,12 +21,30 @@ static void write_settings(struct job_text *job, const struct submitted_settings
 	if (settings->timeout != 0)
 		job_text_set(job, "timeout", "%lldms", (long long)settings->timeout);
 	job_text_set_variables(job, "env", settings->env.all, settings->env.count);
+	for (const struct submitted_setting *one = settings->more; one != NULL; one = one->next)
+		job_text_set(job, one->name, "%s", one->value);
+}
+
+bool submit_has_setting(const struct submitted_settings *settings, const char *name)
+{
+	const struct submitted_setting *one = settings->more;
+	while (one != NULL && strcmp(one->name, name) != 0)
+		one = one->next;
+	return one != NULL;
+}
+
+void submit_write_changes(const struct submitted_settings *settings, struct buffer *out)
+{
+	struct job_text *job = job_text_begin("changed");
+	write_settings(job, settings);
+	job_text_end_settings(job, out);
 }
 
 /* Plain jobs and personal jobs both have these settings. */
 static void write_shared(struct job_text *job, const struct submitted_program *program)
 {
-	job_text_set(job, "count", "%" PRIu64, program->tasks);
+	if (!submit_has_setting(&program->settings, "indexes"))
+		job_text_set(job, "count", "%" PRIu64, program->tasks);
 	job_text_set(job, "placement", "%s", program->placement);
 	if (program->node_count != 0)
 		job_text_set_list(job, "nodes", program->nodes, program->node_count);

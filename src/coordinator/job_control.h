@@ -46,13 +46,16 @@ enum job_action {
 	JOB_ACTION_CANCEL_MOVE,
 	/* Since version 9. */
 	JOB_ACTION_SET_RESOURCES, /* `node`, and as `text` the ids that it declares (workflow/resources.h) */
-	JOB_ACTION_RETRY,         /* `job` or `job_name` */
+	JOB_ACTION_RETRY, /* `job` or `job_name`; since version 11, `text` has new settings, with `is_confined` */
 	/* Since version 10. */
 	JOB_ACTION_RETRY_LATEST, /* as JOB_ACTION_RETRY */
 	JOB_ACTION_SET_PRIORITY, /* `job`, `priority` */
 	/* Since version 11. */
 	/* This records the state of a replica of the store in `replica_record`. `node` and `node_name` identify its member. */
 	JOB_ACTION_SET_REPLICA,
+	JOB_ACTION_REQUEUE,      /* This takes `job`. */
+	JOB_ACTION_REQUEUE_TASK, /* These two take `job` and `task`. */
+	JOB_ACTION_STOP_TASK,
 	JOB_ACTION_END,
 };
 
@@ -67,7 +70,8 @@ struct job_control {
 	struct slice volume;
 	/* The log stores all of these in its field `task`, and the action says which one that is. */
 	union {
-		uint32_t task; /* This is the index of the task that a volume belongs to. */
+		uint32_t task;        /* This is the index of a task, or of the task that a volume belongs to. */
+		uint32_t is_confined; /* A personal token has asked. */
 		uint32_t task_count;
 		uint32_t step;
 		uint32_t is_forced;

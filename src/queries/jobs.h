@@ -389,4 +389,7 @@
 
 /* clang-format on */
 
+/* This returns the priority of the job with the id ?1. */
+#define PRIORITY_OF_JOB "SELECT priority FROM job WHERE id = CAST(?1 AS INTEGER)"
+
 #endif

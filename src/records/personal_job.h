@@ -24,6 +24,12 @@ struct personal_job {
 	struct slice envelope; /* If this is empty, the job takes over the stored input of that name. */
 };
 
+static inline bool personal_name_is(struct slice name)
+{
+	return name.size > strlen(PERSONAL_NAME_PREFIX) &&
+	       memcmp(name.data, PERSONAL_NAME_PREFIX, strlen(PERSONAL_NAME_PREFIX)) == 0;
+}
+
 /* Both return ERR_INVALID with an explanation. */
 int personal_check_owner(struct slice owner, struct error *error);
 int personal_check_label(struct slice label, struct error *error);

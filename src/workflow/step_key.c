@@ -27,11 +27,11 @@ static const char *const own_parts[] = {
 static const char *const in_settings[] = {
 	"stdout", "result", "on", "nodes", "datacenter", "count", "group", "workers", "max_failures", "user", "sandbox",
 	"read_only", "writable", "ports", "network", "aliases", "outbound", "init", "read_only_root", "directory", "host_name",
-	"hosts", "file_modes", "mounts", "capabilities", "allow_calls", "sysctls", "keys", "output", NULL};
+	"hosts", "file_modes", "mounts", "capabilities", "allow_calls", "sysctls", "keys", "output", "indexes", NULL};
 static const char *const left_out[] = {
 	/* resources and placement */
 	"cpu", "cpu_limit", "memory", "gpus", "resources", "processes", "disk", "root_disk", "ulimits", "placement",
-	"max_per_node", "priority", "concurrency", "rate", "limit_by", "needs", "image_secret",
+	"max_per_node", "priority", "concurrency", "rate", "limit_by", "needs", "image_secret", "max_running", "after", "paused",
 	/* timeouts and retries */
 	"timeout", "start_timeout", "heartbeat", "register_timeout", "retries", "backoff", "backoff_max", "jitter",
 	"timeout_signal", "fatal_exit_codes", "stop_signal", "stop_grace", "stop_children", "lost_after", "on_lost", "fence", "attached",

@@ -56,6 +56,11 @@ await
 has "a failing rule fails the run" "$code $(grep -m 1 'Error in rule' "$work/snakemake.log")" "1 Error in rule broken"
 has "its job has the error" "$(of a job logs "$(value_of a "SELECT max(id) AS id FROM job")" --stderr)" "no such sample"
 
+begin wide
+await
+same "a rule with more threads than any node has runs, with the caller's HOME" "$code $(cat "$work/shared/wide")" "0 $HOME"
+has "the run says so" "$(cat "$work/snakemake.log")" "a job has 16 threads, but gets the 2 CPUs of the largest node"
+
 begin endless
 until_true "a long rule runs" test -s "$work/shared/endless.pid"
 kill -INT "${pid_of[snakemake]}"

@@ -19,3 +19,8 @@ rule broken:
 rule endless:
     output: "endless.txt"
     shell: "echo $$ >endless.pid; exec sleep 600"
+
+rule wide:
+    output: "wide"
+    threads: 16
+    shell: "echo $HOME >{output}"

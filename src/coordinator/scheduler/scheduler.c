@@ -185,6 +185,15 @@ void scheduler_task_waits(struct scheduler *scheduler, uint64_t id, uint32_t tas
 	queue_update(scheduler, job);
 }
 
+void scheduler_task_ended(struct scheduler *scheduler, uint64_t id, uint32_t task)
+{
+	struct job *job = scheduler_job_find(scheduler, id);
+	if (job != NULL && job->settings != NULL && tasks_remove(scheduler, job, task)) {
+		queue_update(scheduler, job);
+		queue_wake(scheduler, job);
+	}
+}
+
 /* Takes back the job's placements that scheduler_next has not returned yet. */
 static void take_back_unsent(struct scheduler *scheduler, const struct job *job)
 {
@@ -346,5 +355,5 @@ uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t id)
 uint32_t scheduler_without_room(const struct scheduler *scheduler, uint64_t id)
 {
 	const struct job *job = scheduler_job_find(scheduler, id);
-	return job != NULL && job->settings != NULL && step_queue_first(job)->shape->blocked_index != HEAP_OUT ? job->ready : 0;
+	return job != NULL && job->settings != NULL && !job_is_at_limit(job) && step_queue_first(job)->shape->blocked_index != HEAP_OUT ? job->ready : 0;
 }

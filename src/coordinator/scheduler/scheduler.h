@@ -67,6 +67,7 @@ void scheduler_node_remove(struct scheduler *scheduler, uint64_t id); /* its all
 void scheduler_job_add(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, uint32_t from,
                        uint32_t to);
 void scheduler_task_waits(struct scheduler *scheduler, uint64_t job, uint32_t task, msec not_before);
+void scheduler_task_ended(struct scheduler *scheduler, uint64_t job, uint32_t task); /* It no longer waits. It has no placement. */
 /* What decides a job's turn besides its settings. It lasts until scheduler_job_remove, and may be given before scheduler_job_add. */
 struct scheduler_role {
 	uint64_t instance; /* whose step it runs; 0: none */

@@ -392,6 +392,10 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 		              waiting == 1 ? "waits" : "wait");
 		return;
 	}
+	if (job_is_at_limit(job)) {
+		buffer_format(out, "max_running: at most %u of its tasks run at a time.\n", job->settings->max_running);
+		return;
+	}
 	if (scheduler->known_nodes == 0) {
 		buffer_append_string(out, "There is no node yet that could run it.\n");
 		return;

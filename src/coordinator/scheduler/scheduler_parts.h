@@ -21,7 +21,7 @@
 #define SAMPLE 64u /* feasible nodes that are looked at for one task: among so many the best is found for certain */
 #define SAMPLE_VICTIMS 32u /* nodes whose victims are counted exactly, among those that are best by priority */
 #define GAINS_KEPT 256u
-#define PREEMPTION_DISTANCE 10u
+#define PREEMPTION_DISTANCE JOB_PREEMPTION_DISTANCE
 #define MEMORY_MOST (INT64_C(1) << 53) /* more is taken for this: sums of it stay in 64 bits */
 
 /* --- nodes ---------------------------------------------------------------------------------------------------------- */
@@ -417,6 +417,11 @@ static inline bool job_is_whole(const struct job *job)
 static inline uint32_t job_least(const struct job *job)
 {
 	return job_is_whole(job) && (job->settings->group || job->settings->type != JOB_SERVICE) ? job->ready : 1;
+}
+
+static inline bool job_is_at_limit(const struct job *job)
+{
+	return job->settings->max_running != 0 && job->live >= job->settings->max_running;
 }
 
 /* It runs all the time. */

@@ -98,7 +98,7 @@ static void shape_empties(struct scheduler *scheduler, struct shape *shape)
 
 bool job_wants(const struct job *job)
 {
-	if (job->settings == NULL || job->held)
+	if (job->settings == NULL || job->held || job_is_at_limit(job))
 		return false;
 	if (job_is_system(job))
 		return true;

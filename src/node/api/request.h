@@ -72,6 +72,7 @@ bool request_args_fit(const struct request *request, const struct definition *de
 bool request_files_ready(const struct request *request, struct slice shape, struct slice json);
 bool request_value_ready(const struct request *request, const struct type *type, struct slice json);
 bool request_attachments_ready(const struct request *request);
+bool request_program_ready(const struct request *request, struct slice hash, uint64_t size); /* The same for a submitted program. */
 /* Serves an OpenFile without a hash. Its payload is `starts` of the HTTP route listFiles, and the response is that route's. */
 void request_list_files(const struct request *request);
 bool request_mentions_ready(const struct request *request, const struct command *command); /* in values of any type */

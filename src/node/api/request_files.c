@@ -14,7 +14,13 @@ static void resume(struct node *node, const struct file_wait *wait, const struct
 		return;
 	}
 	/* An earlier copy of the request may have taken effect meanwhile. */
-	if (failure != NULL && machine_session_answer(node->machine, message->session, message->sequence, &answer) != 1)
+	bool fails = failure != NULL &&
+	             machine_session_answer(node->machine, message->session, message->sequence, &answer) != 1;
+	if (fails && failure->code == ERR_NOT_FOUND && message->body_case == CLUSTERD__WIRE__REQUEST__BODY_START_JOB)
+		respond_error(
+			node, wait->connection, wait->stream, ERR_CONFLICT,
+			SLICE("the job cannot be retried, because no node has its program any more; submit it again"));
+	else if (fails)
 		respond_error(node, wait->connection, wait->stream, failure->code, slice_of(failure->text));
 	else
 		request_resume(
@@ -71,6 +77,13 @@ bool request_value_ready(const struct request *request, const struct type *type,
 	bool ready = request_files_ready(request, buffer_slice(&shape), json);
 	buffer_finish(&shape);
 	return ready;
+}
+
+bool request_program_ready(const struct request *request, struct slice hash, uint64_t size)
+{
+	struct file_ids files = {0};
+	file_ids_add_hash(&files, hash, size);
+	return are_ready(request, &files);
 }
 
 bool request_attachments_ready(const struct request *request)

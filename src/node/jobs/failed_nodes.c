@@ -41,7 +41,8 @@ static int find_for_task(struct catalog *catalog, const struct job *job, uint32_
 	HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
 	if (waiting == NULL || waiting->failures == 0)
 		return 0;
-	return catalog_task_failed_nodes(catalog, job->id, task, 0, capped(waiting->failures), ret_nodes);
+	return catalog_task_failed_nodes(catalog, job->id, job_task_index(job, task), 0, capped(waiting->failures),
+	                                 ret_nodes);
 }
 
 /* Each attempt that has failed had another job, so only the call knows. */

@@ -30,8 +30,9 @@ void job_review_hold(struct node *node, const struct job *job)
 	if (job->priority != 0)
 		scheduler_job_priority(node->placing->scheduler, job->id, job->priority);
 	scheduler_job_hold(node->placing->scheduler, job->id,
-	                   job->schedule.paused || job_lacks_secrets(node, job) || job_is_paused_step(node, job) ||
-	                           job_is_held_cleanup(node, job) || job_order_holds(node, job));
+	                   job_after_holds(node, job) || job->schedule.paused || job_lacks_secrets(node, job) ||
+	                           job_is_paused_step(node, job) || job_is_held_cleanup(node, job) ||
+	                           job_order_holds(node, job));
 }
 
 void placing_process_pause_changed(struct node *node)

@@ -327,7 +327,7 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 	struct table examined = {0}; /* the definitions of batch jobs, of which thousands may wait */
 	int code = 0;
 	for (const struct job *job = machine_jobs(node->machine); job != NULL && code == 0; job = job->hh.next) {
-		if (job->state == JOB_STOPPING || !node->placing->leading)
+		if (job->state == JOB_STOPPING || !node->placing->leading || job_is_personal(job))
 			continue;
 		if (job_kind(job) == JOB_PERIODIC)
 			code = look_at_schedule(node, job, list);

@@ -126,6 +126,8 @@ void job_waits_find_problems(const struct node *node, struct problem_list *list)
 	if (!node->placing->leading || machine_settings(node->machine)->paused)
 		return;
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		if (job_is_personal(job)) /* A queue is normal, and `job status` tells the owner why the job waits. */
+			continue;
 		report_large_request(node, job, list);
 		if (job->submitted_ms >= patience_from || !is_unstarted(job) || job->schedule.paused ||
 		    scheduler_without_room(node->placing->scheduler, job->id) == 0 || job_is_paused_step(node, job) ||

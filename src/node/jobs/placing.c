@@ -240,6 +240,7 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 		scheduler_task_waits(placing->scheduler, job->id, waiting->task,
 		                     anew ? 0 : monotonic(node, waiting->due_ms));
 	avoided_nodes_tell(node, job);
+	job_after_watch(node, job);
 	job_review_hold(node, job);
 }
 
@@ -396,6 +397,8 @@ static void job_effect(struct node *node, uint64_t id)
 		else if (is_wanted(job) && !job->definition->job->group)
 			order_all(placing, job); /* what was placed as one of a group has not begun */
 	}
+	if (job == NULL)
+		job_after_note_end(node, id);
 	if (!is_wanted(job))
 		return;
 	groups_note(placing, job);
@@ -448,11 +451,22 @@ static void task_effect(struct node *node, const struct effect *effect)
 		scheduler_task_waits(node->placing->scheduler, effect->job, task, 0); /* it counts as never placed */
 }
 
+static bool has_ended(const struct job *job, uint32_t task)
+{
+	const struct allocation *allocation;
+	const struct job_task *waiting;
+	HASH_FIND(by_task, job->allocations, &task, sizeof task, allocation);
+	HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
+	return task < job->next_task && allocation == NULL && waiting == NULL;
+}
+
 static void refused_effect(struct node *node, const struct effect *effect)
 {
 	const struct job *job = machine_job(node->machine, effect->job);
 	struct known_job *known = job_known(node->placing, effect->job);
 	scheduler_refused(node->placing->scheduler, effect->job, effect->task);
+	if (is_wanted(job) && job_kind(job) == JOB_BATCH && has_ended(job, effect->task))
+		scheduler_task_ended(node->placing->scheduler, effect->job, effect->task);
 	if (known != NULL)
 		known->reached = 0;
 	if (is_wanted(job) && job_mixes_versions(job))
@@ -471,6 +485,8 @@ int placing_check(const struct node *node, const struct job_settings *settings, 
 	int code = task_order_check(settings, settings->count, error);
 	if (code == 0)
 		code = networks_check(node, settings, error);
+	if (code == 0)
+		code = job_after_check(node, settings, error);
 	return code == 0 && scheduler != NULL ? scheduler_check(scheduler, settings, settings->count, error) : code;
 }
 
@@ -536,7 +552,8 @@ void placing_effect(struct node *node, const struct effect *effect)
 		task_effect(node, effect);
 		break;
 	case EFFECT_PLACEMENT_REFUSED:
-		decisions_applied(placing);
+		if (effect->node != 0) /* Otherwise a user has stopped the waiting task. */
+			decisions_applied(placing);
 		refused_effect(node, effect);
 		break;
 	case EFFECT_CLOCK_CORRECTED:

@@ -254,6 +254,14 @@ struct slice job_failed_need(const struct node *node, const struct job *job); /*
 bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
 void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
 
+/* job_after.c */
+int job_after_check(const struct node *node, const struct job_settings *settings, struct error *error);
+void job_after_watch(struct node *node, const struct job *job); /* Call this when the scheduler gets the job. */
+void job_after_note_end(struct node *node, uint64_t ended);
+/* Both return whether a condition is not met. The first also has the job stopped if it never will be. */
+bool job_after_holds(struct node *node, const struct job *job);
+bool job_after_explain(const struct node *node, const struct job *job, struct buffer *why);
+
 /* job_roles.c */
 void job_role_tell(struct node *node, const struct job *job);
 

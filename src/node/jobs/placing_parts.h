@@ -10,6 +10,7 @@ enum placing_part {
 	PART_LOSSES,
 	PART_TRAFFIC,
 	PART_JOB_ORDER,
+	PART_JOB_AFTER,
 	PART_TEMPLATES,
 	PART_VOLUME_STAMPS,
 	PART_VOLUME_CLAIMS,
@@ -50,6 +51,11 @@ void *job_order_create(void);
 void job_order_clear(struct placing *placing);
 void job_order_turn(struct node *node);
 msec job_order_deadline(const struct node *node);
+
+void *job_after_create(void);
+void job_after_clear(struct placing *placing);
+void job_after_turn(struct node *node);
+msec job_after_deadline(const struct node *node);
 
 void *templates_create(void);
 void templates_clear(struct placing *placing);

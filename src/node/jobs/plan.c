@@ -406,7 +406,7 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		buffer_append_string(why, "its workflow waits for cancelled steps to stop");
 	}
 	bool needed = waiting > 0 || job_is_rolling_out(job);
-	if (reason == NULL && needed && job_awaits_others(node, job, why))
+	if (reason == NULL && needed && (job_after_explain(node, job, why) || job_awaits_others(node, job, why)))
 		reason = "other_job";
 	if (reason == NULL && homes_explain(node, job, why))
 		reason = "volume";

@@ -282,7 +282,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->job = allocation->job->id;
 	order->job_name = to_bytes(definition->name);
 	order->version = definition_version(definition);
-	order->task = allocation->task;
+	order->task = job_task_index(allocation->job, allocation->task);
 	order->count = allocation->job->count;
 	order->attempt = allocation->attempt;
 	order->begun = allocation->phase == ALLOCATION_RUNS;

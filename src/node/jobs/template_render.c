@@ -133,9 +133,12 @@ static int read_variable(struct rendering *rendering, struct slice name, struct 
 		const char *name;
 		uint64_t value;
 	} numbers[] = {
-		{"CLUSTERD_JOB", allocation->job->id},      {"CLUSTERD_VERSION", definition->version},
-		{"CLUSTERD_ALLOCATION", allocation->id},    {"CLUSTERD_TASK", allocation->task},
-		{"CLUSTERD_TASKS", allocation->job->count}, {"CLUSTERD_ATTEMPT", allocation->attempt},
+		{"CLUSTERD_JOB", allocation->job->id},
+		{"CLUSTERD_VERSION", definition->version},
+		{"CLUSTERD_ALLOCATION", allocation->id},
+		{"CLUSTERD_TASK", job_task_index(allocation->job, allocation->task)},
+		{"CLUSTERD_TASKS", allocation->job->count},
+		{"CLUSTERD_ATTEMPT", allocation->attempt},
 		{"CLUSTERD_WORKERS", settings->workers},
 	};
 	for (uint32_t i = 0; i < settings->env_count; i++) {

@@ -139,6 +139,9 @@ JOB_SETTINGS(SETTING_SKIP, SETTING_SKIP, DECLARE)
 #undef DECLARE
 void job_fence(struct setting_context *context, const struct syntax_setting *setting);
 void job_timeout_signal(struct setting_context *context, const struct syntax_setting *setting);
+void job_indexes_setting(struct setting_context *context, const struct syntax_setting *setting);
+void job_max_running(struct setting_context *context, const struct syntax_setting *setting);
+void job_after(struct setting_context *context, const struct syntax_setting *setting);
 void job_max_failures(struct setting_context *context, const struct syntax_setting *setting);
 void job_end_alone(struct setting_context *context, const struct syntax_setting *setting);
 void job_restart_on_success(struct setting_context *context, const struct syntax_setting *setting);

@@ -7,6 +7,7 @@
 #include "base/slice.h"
 #include "base/time.h"
 #include "workflow/definition.h"
+#include "workflow/jobs/job_indexes.h"
 #include "workflow/jobs/job_networks.h"
 #include "workflow/jobs/job_table.h"
 #include "workflow/jobs/template.h"
@@ -19,6 +20,8 @@
 #define JOB_NODES_MAX 256u     /* that one job is pinned to */
 #define JOB_CONSTRAINTS_MAX 32u
 #define JOB_NEEDS_MAX 32u
+#define JOB_AFTER_MAX 2000u
+#define JOB_PREEMPTION_DISTANCE 10u /* A job preempts tasks whose priority is lower by at least this. */
 #define JOB_VOLUMES_MAX 16u       /* of one task */
 #define JOB_VOLUME_TASKS_MAX 256u /* of a job that has volumes */
 #define VOLUME_NAME_SIZE_MAX 128u
@@ -175,6 +178,15 @@ struct job_worker {
 	struct slice prepare;   /* a shell command that runs once for each build on each node; empty: none */
 };
 
+/* A job that was stopped has failed. */
+enum job_outcome { AFTER_SUCCESS, AFTER_FAILURE, AFTER_END };
+
+/* One condition of the setting `after`. */
+struct job_condition {
+	uint64_t job;
+	enum job_outcome outcome;
+};
+
 struct job_settings {
 #define MEMBER(name, kind, ...) SETTING_##kind##_TYPE name;
 	JOB_SETTINGS(MEMBER, MEMBER, SETTING_SKIP)
@@ -237,6 +249,9 @@ struct job_settings {
 	struct job_update update;
 	struct slice *needs; /* names of jobs that must be ready before a task is placed */
 	uint32_t need_count;
+	struct job_condition *after;
+	uint32_t after_count;
+	struct job_indexes indexes;
 	uint32_t started_needs; /* bit N: it is enough that job N has started */
 	struct slice project;   /* `project = {name: …, service: …}`; both are empty without it */
 	struct slice project_service;

@@ -117,7 +117,15 @@
 	SCALAR(max_failures, INTEGER, 0, JOB_FAILURES_MAX, 0, FEATURE_ARRAYS, \
 	       BATCH_JOBS("its tasks are restarted; see `retries` and `end_alone`"), .apply = job_max_failures, \
 	       .flags = NOT_FOR_RUN | FOR_PEOPLE) \
-	OTHER(timeout_signal, job_timeout_signal, FEATURE_PEOPLE, BATCH_JOBS("it has no `timeout`"), .flags = FOR_PEOPLE)
+	OTHER(timeout_signal, job_timeout_signal, FEATURE_PEOPLE, BATCH_JOBS("it has no `timeout`"), .flags = FOR_PEOPLE) \
+	OTHER(indexes, job_indexes_setting, FEATURE_PEOPLE, BATCH_JOBS("its tasks are numbered from 0"), \
+	      .flags = NOT_FOR_RUN | FOR_PEOPLE) \
+	SCALAR(max_running, INTEGER, 1, JOB_COUNT_MAX, 0, FEATURE_PEOPLE, BATCH_JOBS("all its tasks run"), \
+	       .apply = job_max_running, .flags = NOT_FOR_RUN | FOR_PEOPLE) \
+	OTHER(after, job_after, FEATURE_PEOPLE, ONLY_JOBS(1U << JOB_BATCH, "use `needs`"), \
+	      .flags = YAML_SCALARS | NOT_FOR_RUN | FOR_PEOPLE) \
+	SCALAR(paused, BOOLEAN, 0, 1, false, FEATURE_PEOPLE, ONLY_JOBS(1U << JOB_BATCH, "only a batch job can begin paused"), \
+	       .flags = NOT_FOR_RUN | FOR_PEOPLE)
 
 #define SETTING_SKIP(...)
 

@@ -15,7 +15,7 @@ submit() { of a submit "$work/run" "$@"; }
 says() { of a "${@:2}" 2>&1 | grep -q -- "$1"; }
 attempts() { value_of a "SELECT task FROM allocation WHERE job = $1 ORDER BY task" | xargs; }
 
-for wrong in '--cpu many' '--memory 4000' '--gpus 65' '--priority 0' '--array 0' '--array 1-9' '--time-limit 0s' \
+for wrong in '--cpu many' '--memory 4000' '--gpus 65' '--priority 0' '--array 0' '--array 9-1' '--time-limit 0s' \
 	'--env A' '--env CLUSTERD_TASK=7' '--array 2 --executors 2' '--array 2 --group stop'; do
 	read -ra words <<<"$wrong"
 	said=$(submit "${words[@]}" 2>&1)

@@ -8,7 +8,8 @@ static const struct command_line commands[] = {
 	{
 		.words = "submit",
 		.usage = "PATH [-- ARG…]",
-		.summary = "upload a local program, run it on the cluster and print the job id once it is running",
+		.summary = "upload a local program, run it in a temporary directory that is deleted afterwards, and "
+                           "print the job id once it is running",
 		.example = "clusterctl submit ./solve --executors 3 --workers 4 -- input.dat",
 		.values_min = 1,
 		.values_max = 1,
@@ -36,8 +37,15 @@ static const struct command_line commands[] = {
 				{"--memory", NULL, "SIZE", "memory to reserve for each task, which is also its limit"},
 				{"--gpus", NULL, "N", "GPUs to reserve for each task"},
 				{"--priority", NULL, "N", "priority of the job, from 1 to 100 (default 50)"},
-				{"--array", NULL, "N",
-                                 "queue N tasks, which share nodes and go on if some fail; implies --no-wait"},
+				{"--array", NULL, "N|INDEXES",
+                                 "queue N tasks, or those with indexes such as 1,4,10-20; a final %4 runs four at a "
+                                 "time; implies --no-wait"},
+				{"--after", NULL, "JOBS",
+                                 "start after these jobs have completed: 12,13, or failure:12, or end:12; implies "
+                                 "--no-wait"},
+				{"--paused", NULL, NULL, "start only after `job resume`; implies --no-wait"},
+				{"--set", NULL, "SETTING=VALUE",
+                                 "any setting of a job file, such as stop_grace=5m; may be repeated"},
 				{"--time-limit", NULL, "DURATION", "fail a task that runs for longer than this"},
 				{"--env", NULL, "VARIABLE=VALUE", "set an environment variable; may be repeated"},
 				{"--no-wait", NULL, NULL, "print the id at once, and leave the job in the queue"},
@@ -299,6 +307,16 @@ static const struct command_line commands[] = {
 		.run = run_job_signal,
 	},
 	{
+		.words = "job requeue",
+		.usage = "NAME|ID",
+		.summary = "stop the running tasks of a batch job and put them back into the queue, under the same id",
+		.example = "clusterctl job requeue 12 --task 3",
+		.values_min = 1,
+		.values_max = 1,
+		.flags = {{"--task", NULL, "N", "only this task"}},
+		.run = run_job_requeue,
+	},
+	{
 		.words = "job backfill",
 		.usage = "NAME|ID",
 		.summary = "start a periodic job's workflow for each scheduled time of a past period, one at a time",
@@ -332,6 +350,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--wait", NULL, NULL, "wait until its tasks have exited"},
+				{"--task", NULL, "N", "stop only this task of a batch job"},
 				{"--all", NULL, NULL,
                                  "instead: all active jobs that match the filters; prints their ids"},
 				{"--dry-run", NULL, NULL, "with --all: only list them"},
@@ -362,7 +381,13 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags = {{"--wait", NULL, NULL, "wait for the new job to finish"},
                           {"--latest", NULL, NULL,
-                           "run the newest version, which must have the same count and parameters"}},
+                           "run the newest version, which must have the same count and parameters"},
+                          {"--cpu", NULL, "CORES", "of a submitted job: reserve this many CPUs for each task instead"},
+                          {"--memory", NULL, "SIZE", "reserve this much memory instead"},
+                          {"--gpus", NULL, "N", "reserve this many GPUs instead"},
+                          {"--time-limit", NULL, "DURATION", "use this time limit instead"},
+                          {"--priority", NULL, "N", "use this priority instead"},
+                          {"--set", NULL, "SETTING=VALUE", "replace another setting; may be repeated"}},
 		.run = run_job_retry,
 	},
 	{

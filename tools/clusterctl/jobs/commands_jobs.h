@@ -34,6 +34,7 @@ int run_job_backfill(struct context *context, const struct arguments *arguments)
 int run_job_signal(struct context *context, const struct arguments *arguments);
 int run_job_skipped(struct context *context, const struct arguments *arguments);
 int run_job_start(struct context *context, const struct arguments *arguments);
+int run_job_requeue(struct context *context, const struct arguments *arguments);
 int run_job_priority(struct context *context, const struct arguments *arguments);
 int run_job_retry(struct context *context, const struct arguments *arguments);
 int run_exec(struct context *context, const struct arguments *arguments);

@@ -4,6 +4,7 @@
 #include "memory_limits.h"
 #include "interrupt.h"
 #include "job_query.h"
+#include "setting_options.h"
 #include "workflows/registration.h"
 
 #include "base/memory.h"
@@ -222,8 +223,15 @@ static void tell_latest_version(struct context *context, struct slice started)
 int run_job_retry(struct context *context, const struct arguments *arguments)
 {
 	bool latest = flag_given(arguments, "--latest");
+	struct submitted_settings settings = {0};
+	struct buffer changes = BUFFER_EMPTY;
+	if (!options_read_settings(arguments, &context->arena, &settings))
+		return EXIT_USAGE;
+	submit_write_changes(&settings, &changes);
 	Clusterd__Wire__Request *request = REQUEST(start_job, StartJob, .job = unconst(arguments->values[0]), .retry = !latest,
-	                                           .latest = latest, .version = UINT32_MAX);
+	                                           .latest = latest, .version = UINT32_MAX,
+	                                           .settings = arena_string(&context->arena, slice_of(buffer_string(&changes))));
+	buffer_finish(&changes);
 	struct slice started;
 	int code = check_text(arguments->values[0], "the job name") ? need_client(context) : EXIT_USAGE;
 	if (code != 0)

@@ -53,6 +53,8 @@ bool tell_any_obstacle(struct context *context, uint64_t job, const char *label,
 void print_waiting(struct context *context, uint64_t id);
 /* volume.c: prints the job's volumes for `job status`. */
 int print_volumes(struct context *context, const struct job_ref *job);
+/* job_schedule.c: asks for an action on one task. `job` and `task` are as the user typed them. Returns an exit code. */
+int steer_task(struct context *context, const char *job, const char *task, Clusterd__Wire__ScheduleAction action);
 /* job_schedule.c: prints the state of the schedule for `job status`, if the job has one. */
 int print_schedule(struct context *context, const struct job_ref *job);
 /* job_builds.c: prints the builds for `job status`, if it is a worker job. */

@@ -54,7 +54,40 @@ int run_job_priority(struct context *context, const struct arguments *arguments)
 		return FAIL_WITH(EXIT_USAGE, "the priority must be from 1 to %u", JOB_PRIORITY_MAX);
 	Clusterd__Wire__ControlSchedule body = {.action = SCHEDULE_ON_WIRE(SET_PRIORITY),
 	                                        .priority = (uint32_t)priority};
-	return control(context, arguments->values[0], &body);
+	struct job_ref job;
+	struct slice row;
+	int code = find_job(context, arguments->values[0], &job);
+	if (code != 0 || (code = need_client(context)) != 0)
+		return code;
+	/* A personal token cannot ask, but it can only lower a priority. */
+	bool lowers = try_row(context, SQL(PRIORITY_OF_JOB, job.text), &row) != 0 ||
+	              cell_number(row, 0) > (long long)priority;
+	code = control(context, arguments->values[0], &body);
+	if (code == 0 && lowers && priority + JOB_PREEMPTION_DISTANCE <= JOB_PRIORITY_MAX)
+		print_error(
+			"jobs with a priority of %u or more can now preempt its running tasks, which then start again; "
+			"the default is 50",
+			body.priority + JOB_PREEMPTION_DISTANCE);
+	return code;
+}
+
+int steer_task(struct context *context, const char *job, const char *task, Clusterd__Wire__ScheduleAction action)
+{
+	uint64_t index;
+	if (!parse_number(task, "--task", &index))
+		return EXIT_USAGE;
+	if (index > JOB_INDEX_MAX)
+		return FAIL_WITH(EXIT_USAGE, "--task must be at most %u", JOB_INDEX_MAX);
+	return control(context, job, &(Clusterd__Wire__ControlSchedule){.action = action, .task = (uint32_t)index});
+}
+
+int run_job_requeue(struct context *context, const struct arguments *arguments)
+{
+	const char *task = flag_value(arguments, "--task");
+	if (task != NULL)
+		return steer_task(context, arguments->values[0], task, SCHEDULE_ON_WIRE(REQUEUE_TASK));
+	return control(context, arguments->values[0],
+	               &(Clusterd__Wire__ControlSchedule){.action = SCHEDULE_ON_WIRE(REQUEUE)});
 }
 
 static bool take_time(const char *text, const char *flag, uint64_t *ret_time)

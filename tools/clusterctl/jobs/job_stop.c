@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "coordinator/problems/notice.h"
 #include "queries/jobs.h"
+#include "wire/actions.h"
 #include "workflow/jobs/backup_jobs.h"
 
 #include <inttypes.h>
@@ -235,6 +236,11 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 		        arguments->command->usage);
 		return EXIT_USAGE;
 	}
+	if (flag_given(arguments, "--task") && (arguments->value_count != 1 || flag_given(arguments, "--wait")))
+		return FAIL_WITH(EXIT_USAGE, "--task needs one job, and cannot be combined with --wait");
+	if (flag_given(arguments, "--task"))
+		return steer_task(context, arguments->values[0], flag_value(arguments, "--task"),
+		                  SCHEDULE_ON_WIRE(STOP_TASK));
 	if (!all)
 		return stop_named(context, arguments);
 	/* An empty name is most likely an unset variable, and would match every job. */

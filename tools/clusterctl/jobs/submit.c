@@ -61,6 +61,26 @@ static int look_at_file(struct submission *submission)
 	return 0;
 }
 
+/* Such lines count only among the comments at the top of a script. */
+static void warn_of_slurm_lines(const char *path, bool is_here)
+{
+	struct stat status;
+	FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
+	char *line = NULL;
+	size_t capacity = 0;
+	bool has_any = false;
+	if (file == NULL)
+		return;
+	for (int first; !has_any && (first = getc(file)) > 0 && strchr("# \t\r\n", first) != NULL;)
+		has_any = first == '#' && getline(&line, &capacity, file) > 0 && strncmp(line, "SBATCH", strlen("SBATCH")) == 0;
+	if (has_any)
+		print_error("warning: the #SBATCH lines of %s have no effect; give options such as --cpu and --time-limit%s", path,
+		            is_here ? "" : ". The job runs in a temporary directory, which is deleted with its results; "
+		                           "to run it in this directory, add --here");
+	free(line);
+	fclose(file);
+}
+
 /* --- nodes --------------------------------------------------------------------------------------------------------- */
 
 struct node {
@@ -300,7 +320,7 @@ static int run_text(struct submission *submission, struct slice text, uint64_t *
 	if (try_ask(context, request, &reply) != 0)
 		return report(context);
 	long long id = json_get_number(json_at(json_get(reply.payload, "jobs"), 0), "id");
-	if (submission->options.settings.env.count != 0)
+	if (submission->options.settings.env.count != 0 || flag_given(context->arguments, "--set"))
 		print_warnings(reply.payload);
 	else
 		print_general_warnings(json_keep(&context->arena, json_get(reply.payload, "diagnostics")));
@@ -406,9 +426,12 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	if (code == 0 && submission.options.reserves && submission.options.node_count > 1 && !submission.options.is_array &&
 	    !flag_given(arguments, "--executors"))
 		print_error("warning: --on runs one task for each of its nodes; add --executors 1 to run the program once");
-	if (code == 0 && submission.options.is_array && !submission.options.reserves && submission.options.tasks > 1)
+	if (code == 0 && submission.options.is_array && !submission.options.reserves && submission.options.tasks > 1 &&
+	    !submit_has_setting(&submission.options.settings, "max_running"))
 		print_error("warning: all %" PRIu64 " tasks start at once, whatever else runs, because they reserve nothing; "
 		            "give --cpu or --memory", submission.options.tasks);
+	if (code == 0)
+		warn_of_slurm_lines(submission.path, submission.options.is_here);
 	if (code == 0 && submission.options.is_here) {
 		const struct submitted_program program = describe(&submission, arguments);
 		code = submit_here(context, arguments, &program);

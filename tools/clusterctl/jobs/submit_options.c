@@ -1,12 +1,11 @@
 #include "submit_options.h"
 
+#include "setting_options.h"
 #include "variable_options.h"
 
-#include "base/duration.h"
 #include "base/memory.h"
 #include "lang/parser.h"
 #include "workflow/jobs/job.h"
-#include "workflow/types/quantity.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -57,19 +56,6 @@ static bool is_one_of(const char *option, const char *word, const char *const *w
 	return false;
 }
 
-/* Leaves the number as it is when nothing was given. */
-static bool read_count(const char *option, const char *word, uint64_t most, uint64_t *number)
-{
-	if (word == NULL)
-		return true;
-	if (!parse_number(word, option, number))
-		return false;
-	if (*number >= 1 && *number <= most)
-		return true;
-	fprintf(stderr, "clusterctl: %s must be a number from 1 to %" PRIu64 ", not %s\n", option, most, word);
-	return false;
-}
-
 /* "a,b,c" in parts. */
 static bool read_nodes(const char *word, struct submit_options *options)
 {
@@ -89,15 +75,6 @@ static bool read_nodes(const char *word, struct submit_options *options)
 	return options->node_count > 0;
 }
 
-/* Unlike the language, it accepts ".5". */
-static bool read_cpu(const char *word, uint64_t *ret_thousandths)
-{
-	char *number = mem_format("%s%s", word[0] == '.' ? "0" : "", word);
-	bool valid = quantity_decimal(slice_of(number), 1000, JOB_CPU_MAX, true, ret_thousandths);
-	mem_free(number);
-	return valid;
-}
-
 static bool keeps_task_index(const struct deploy_texts *env)
 {
 	static const char variable[] = "CLUSTERD_TASK=";
@@ -108,51 +85,41 @@ static bool keeps_task_index(const struct deploy_texts *env)
 	return true;
 }
 
+static bool has_any(const struct submitted_settings *settings, const char *const *names)
+{
+	while (*names != NULL && !submit_has_setting(settings, *names))
+		names++;
+	return *names != NULL;
+}
+
 static bool read_settings(const struct arguments *arguments, struct submit_options *options)
 {
 	struct submitted_settings *settings = &options->settings;
-	const char *cpu = flag_value(arguments, "--cpu");
-	const char *memory = flag_value(arguments, "--memory");
-	const char *limit = flag_value(arguments, "--time-limit");
-	if (cpu != NULL && !read_cpu(cpu, &settings->cpu))
-		return FAIL_WITH(false, "--cpu must be a number up to %u, such as 4 or 0.5, not \"%s\"", JOB_CPU_MAX / 1000, cpu);
-	/* A bare number would be bytes, whereas Slurm takes it for megabytes. */
-	if (memory != NULL && (!quantity_bytes(slice_of(memory), JOB_MEMORY_MAX, &settings->memory) ||
-	                       (settings->memory != 0 && settings->memory < 1 << 20)))
-		return FAIL_WITH(false, "--memory must be a size of at least 1M, such as 512M or 8G, not \"%s\"", memory);
-	if (limit != NULL && (duration_parse(slice_of(limit), &settings->timeout) != 0 || settings->timeout <= 0))
-		return FAIL_WITH(false, "--time-limit must be a duration such as 90s or 12h, not \"%s\"", limit);
-	if (!parse_number(flag_or(arguments, "--gpus", "0"), "--gpus", &settings->gpus))
+	if (!options_read_settings(arguments, &options->arena, settings))
 		return false;
-	if (settings->gpus > RESOURCE_IDS_MAX)
-		return FAIL_WITH(false, "--gpus must be a number from 0 to %u", RESOURCE_IDS_MAX);
-	options->reserves = options->is_here || settings->cpu != 0 || settings->memory != 0 || settings->gpus != 0;
-	return read_count("--priority", flag_value(arguments, "--priority"), JOB_PRIORITY_MAX, &settings->priority) &&
-	       options_read_pairs(arguments, "--env", "", &options->arena, &settings->env) &&
-	       keeps_task_index(&settings->env);
+	options->reserves = options->is_here || settings->cpu != 0 || settings->memory != 0 || settings->gpus != 0 ||
+	                    has_any(settings, (const char *const[]){"cpu", "memory", "gpus", "resources", NULL});
+	return options_read_pairs(arguments, "--env", "", &options->arena, &settings->env) && keeps_task_index(&settings->env);
 }
 
 static bool read_array(const struct arguments *arguments, struct submit_options *options)
 {
 	const char *size = flag_value(arguments, "--array");
 	options->is_array = size != NULL;
-	options->no_wait = options->is_array || flag_given(arguments, "--no-wait");
+	options->no_wait = options->is_array || flag_given(arguments, "--no-wait") ||
+	                   has_any(&options->settings, (const char *const[]){"after", "paused", "count", "indexes", NULL});
 	if (size == NULL)
 		return true;
 	if (flag_given(arguments, "--executors") || options->group != NULL)
 		return FAIL_WITH(false, "--array runs independent tasks, so it cannot be combined with --executors or --group");
-	if (strpbrk(size, "-,%") != NULL)
-		return FAIL_WITH(false, "--array must be the number of tasks, not \"%s\"; CLUSTERD_TASK counts them from 0", size);
-	if (!read_count("--array", size, JOB_COUNT_MAX, &options->tasks))
-		return false;
-	options->settings.max_failures = options->tasks < JOB_FAILURES_MAX ? options->tasks : JOB_FAILURES_MAX;
-	return true;
+	return options_read_array(size, &options->arena, &options->settings, &options->tasks);
 }
 
 /* A randomly placed task preempts nothing, and takes a part of a node that a larger request could have had whole. */
 static const char *default_placement(const struct submit_options *options)
 {
-	if (options->is_array || (options->reserves && options->tasks == 1) ||
+	if (options->is_array || has_any(&options->settings, (const char *const[]){"indexes", "max_running", NULL}) ||
+	    (options->reserves && options->tasks == 1) ||
 	    (options->is_here && options->node_count == 0))
 		return "pack";
 	return options->node_count > 0 ? "pinned" : "random";
@@ -201,8 +168,8 @@ bool submit_options_read(const struct arguments *arguments, struct submit_option
 	if (!read_nodes(flag_value(arguments, "--on"), options))
 		return false;
 	options->tasks = options->node_count > 0 ? options->node_count : 1;
-	return read_count("--executors", flag_value(arguments, "--executors"), JOB_COUNT_MAX, &options->tasks) &&
-	       read_count("--workers", flag_value(arguments, "--workers"), JOB_WORKERS_MAX, &options->workers) &&
+	return options_read_count("--executors", flag_value(arguments, "--executors"), JOB_COUNT_MAX, &options->tasks) &&
+	       options_read_count("--workers", flag_value(arguments, "--workers"), JOB_WORKERS_MAX, &options->workers) &&
 	       read_settings(arguments, options) && read_array(arguments, options) &&
 	       read_placement(flag_value(arguments, "--placement"), options) &&
 	       (options->group == NULL || is_one_of("--group", options->group, groups, 2));

@@ -4,6 +4,7 @@
 #include "coordinator/state/jobs/networks.h"
 #include "coordinator/state/jobs/step_jobs.h"
 #include "coordinator/state/jobs/task_ends.h"
+#include "coordinator/state/jobs/task_steering.h"
 #include "coordinator/state/usage.h"
 
 #include "base/memory.h"
@@ -74,7 +75,7 @@ static int wait_write(struct machine *machine, const struct job *job, const stru
 {
 	struct catalog_task row = {
 		.job = job->id,
-		.task = waiting->task,
+		.task = job_task_index(job, waiting->task),
 		.attempts = waiting->attempts,
 		.failures = waiting->failures,
 		.window_ms = waiting->window_ms,
@@ -84,7 +85,7 @@ static int wait_write(struct machine *machine, const struct job *job, const stru
 }
 
 /* Tasks before this one that were never placed wait from now on like others. */
-static int reach_task(struct machine *machine, struct job *job, uint32_t task)
+int job_reach_task(struct machine *machine, struct job *job, uint32_t task)
 {
 	int code = 0;
 	for (; job->next_task < task && code == 0; job->next_task++) {
@@ -166,7 +167,7 @@ static struct allocation *allocation_place(struct machine *machine, struct job *
 static int place(struct machine *machine, struct job *job, const struct definition *definition, uint32_t task,
                  struct node_use *use, const uint16_t *ports)
 {
-	int code = job_kind(job) == JOB_SYSTEM ? 0 : reach_task(machine, job, task);
+	int code = job_kind(job) == JOB_SYSTEM ? 0 : job_reach_task(machine, job, task);
 	struct job_task *waiting = task_waiting(job, task);
 	if (code != 0)
 		return code;
@@ -177,7 +178,7 @@ static int place(struct machine *machine, struct job *job, const struct definiti
 		allocation->window_ms = waiting->window_ms;
 		HASH_DELETE(hh, job->waiting, waiting);
 		mem_free(waiting);
-		code = catalog_task_delete(machine->catalog, job->id, task);
+		code = catalog_task_delete(machine->catalog, job->id, job_task_index(job, task));
 	} else if (job->next_task <= task) {
 		job->next_task = task + 1;
 	}
@@ -311,7 +312,7 @@ static struct text *failure_text(uint64_t version, const struct allocation *ende
 {
 	struct buffer text = BUFFER_EMPTY;
 	buffer_format(&text, WORDING(version, "task %u has failed %u time%s, at last on %s: ",
-	        "task %u has failed %u time%s, most recently on %s: "), ended->task, ended->failures,
+	        "task %u has failed %u time%s, most recently on %s: "), job_task_index(ended->job, ended->task), ended->failures,
 	              ended->failures == 1 ? "" : "s", node);
 	allocation_print_exit(ended, &text);
 	struct text *reason = text_create(buffer_slice(&text));
@@ -404,7 +405,7 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 static int fail_as_lost(struct machine *machine, const struct allocation *ended, const char *node)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text, "task %u was lost on %s and is not repeated (on_lost = fail): ", ended->task, node);
+	buffer_format(&text, "task %u was lost on %s and is not repeated (on_lost = fail): ", job_task_index(ended->job, ended->task), node);
 	allocation_print_exit(ended, &text);
 	int code = job_give_up_task(machine, ended->job, ended->task, text_create(buffer_slice(&text)));
 	buffer_finish(&text);
@@ -418,6 +419,8 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 	step_job_task_ended(ended, change);
 	if (job->state == JOB_STOPPING)
 		return 0;
+	if (allocation_is_steered(machine, ended, STOPPED_ALONE) && ended->phase != ALLOCATION_COMPLETED)
+		return job_note_stopped_task(machine, job, ended->task);
 	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined : declined_in_release_0_3(change->text);
 	if (ended->phase == ALLOCATION_LOST && ended->definition->job->fail_lost && !declined &&
 	    (job_kind(job) == JOB_BATCH || !allocation_is_unwanted(ended)))
@@ -504,6 +507,9 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	if (machine->version >= FEATURE_VOLUME_IMPORTS && change->backup_stop &&
 	    allocation->phase == ALLOCATION_COMPLETED)
 		allocation->phase = ALLOCATION_FAILED; /* it was interrupted, whatever its exit code */
+	bool is_requeued = allocation_is_steered(machine, allocation, STOPPED_TO_REQUEUE);
+	if (is_requeued && allocation->phase == ALLOCATION_COMPLETED) /* A program may exit with 0 once it has asked for that. */
+		allocation->phase = ALLOCATION_STOPPED;
 	if (asks_for_replacement(machine, allocation, change)) {
 		allocation->phase = ALLOCATION_STOPPED;
 		if (allocation->definition->job->retries == JOB_UNLIMITED)
@@ -515,7 +521,7 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation->exit.backup_stop = machine->version >= FEATURE_PROBLEMS && change->backup_stop;
 	bool has_warning = machine->version >= FEATURE_SHARED_CPU && allocation->exit.error != NULL &&
 	                   slice_is(text_slice(allocation->exit.error), STOPPED_FOR_ROOM);
-	if (change->text.size != 0 && !has_warning) { /* else why it was told to */
+	if (change->text.size != 0 && !has_warning && !allocation_is_steered(machine, allocation, STOPPED_ALONE)) { /* else why it was told to */
 		text_release(allocation->exit.error);
 		allocation->exit.error = text_create(change->text);
 	}

@@ -25,6 +25,7 @@ struct job_origin {
 	struct call_key call; /* instance 0: none */
 	uint64_t attempt;
 	enum stdout_form form;
+	bool is_retry;
 	const struct personal_job *personal; /* NULL: it is not a personal job */
 };
 int job_create(struct machine *machine, const struct definition *definition, const struct job_origin *origin,
@@ -70,6 +71,8 @@ int job_run_ended(struct machine *machine,
 int job_runs_stop(struct machine *machine, struct job *periodic);
 
 /* allocations.c */
+int job_reach_task(struct machine *machine, struct job *job,
+                   uint32_t task); /* All earlier tasks that were never placed wait. */
 int apply_place(struct machine *machine, const struct command *command);
 int apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer);
 void apply_stop_allocations(struct machine *machine, const struct command *command);

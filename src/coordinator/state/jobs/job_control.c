@@ -6,7 +6,9 @@
 #include "coordinator/state/cluster/store_replicas.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
 #include "coordinator/state/jobs/job_arrays.h"
+#include "coordinator/state/jobs/job_retry.h"
 #include "coordinator/state/jobs/networks.h"
+#include "coordinator/state/jobs/task_steering.h"
 
 #include <stdlib.h>
 
@@ -26,6 +28,10 @@ int apply_job_control(struct machine *machine, const struct command *command, st
 		return job_prune(machine, control, ret_answer);
 	case JOB_ACTION_SET_PRIORITY:
 		return job_steer(machine, control, ret_answer);
+	case JOB_ACTION_REQUEUE:
+	case JOB_ACTION_REQUEUE_TASK:
+	case JOB_ACTION_STOP_TASK:
+		return tasks_steer(machine, control, ret_answer);
 	case JOB_ACTION_PAUSE:
 	case JOB_ACTION_RESUME:
 		return (job_pauses_as_batch(machine, control) ? job_steer : schedule_control)(machine, control,

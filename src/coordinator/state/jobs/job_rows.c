@@ -216,7 +216,7 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 	struct catalog_allocation row = {
 		.id = allocation->id,
 		.job = allocation->job->id,
-		.task = allocation->task,
+		.task = job_task_index(allocation->job, allocation->task),
 		.version = allocation->definition->version,
 		.node = allocation->node,
 		.state = slice_of(allocation_phase_names[allocation->phase]),
@@ -367,7 +367,7 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 		use = node_use_find(machine, row->node);
 	}
 	struct allocation *allocation = allocation_add(machine, job, definition, use, row->id);
-	allocation->task = row->task;
+	allocation->task = job_task_at(&definition->job->indexes, row->task);
 	allocation->phase = (enum allocation_phase)phase;
 	allocation->attempt = row->attempt;
 	allocation->checked = row->healthy.known;
@@ -384,7 +384,7 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 	if (!parse_ports(row->ports, definition->job->port_count, allocation->ports))
 		return ERR_CORRUPT;
 	node_use_take(use, allocation);
-	HASH_FIND(by_task, job->allocations, &row->task, sizeof row->task, allocation->replaces); /* rows come by id */
+	HASH_FIND(by_task, job->allocations, &allocation->task, sizeof allocation->task, allocation->replaces); /* rows come by id */
 	if (allocation->replaces == NULL)
 		HASH_ADD(by_task, job->allocations, task, sizeof allocation->task, allocation);
 	else if (allocation->replaces->replacement == NULL)
@@ -400,7 +400,7 @@ static int task_loaded(void *context, const struct catalog_task *row)
 	struct job *job = job_find(context, row->job);
 	if (job == NULL)
 		return ERR_CORRUPT;
-	struct job_task *waiting = task_wait(job, row->task);
+	struct job_task *waiting = task_wait(job, job_task_at(&job->definition->job->indexes, row->task));
 	waiting->attempts = row->attempts;
 	waiting->failures = row->failures;
 	waiting->window_ms = row->window_ms;

@@ -155,6 +155,9 @@ int job_start(struct machine *machine, const struct job_control *control, struct
 		error_set(&refusal, ERR_INVALID,
 		          "job %" PRIu64 " was started by a schedule, a worker job or a workflow; start that instead",
 		          last.id);
+	if (code == 0 && personal_name_is(buffer_slice(&last.name)))
+		error_set(&refusal, ERR_INVALID,
+		          "job %" PRIu64 " is a personal job; use `clusterctl job retry`, or submit it again", last.id);
 	if (code == 0 && refusal.code == 0)
 		code = start_version(machine, control, &last, &refusal, ret_answer);
 	if (refusal.code != 0)

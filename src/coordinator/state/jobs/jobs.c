@@ -130,6 +130,8 @@ int job_create(struct machine *machine, const struct definition *definition, con
 	*ret_job = job;
 	job_changed(machine, job);
 	int code = catalog_job_insert(machine->catalog, &row);
+	if (code == 0 && settings->paused && !origin->is_retry)
+		code = job_pause_batch(machine, job, true);
 	if (code == 0)
 		code = job_ports_record(machine, job, definition);
 	return code == 0 ? rollout_start(machine, job) : code;
@@ -488,8 +490,8 @@ int job_end_if_done(struct machine *machine, struct job *job)
 		return job_finish(machine, job, job->error != NULL ? JOB_FAILED : JOB_STOPPED);
 	if (job_kind(job) == JOB_BATCH && job->completed >= job->count)
 		return job_finish(machine, job, JOB_COMPLETED);
-	if (job->definition->job->max_failures > 0 && job_kind(job) == JOB_BATCH && job->next_task == job->count &&
-	    job->waiting == NULL)
+	bool goes_on = job->definition->job->max_failures > 0 || (machine->version >= FEATURE_PEOPLE && job_is_array(machine, job));
+	if (goes_on && job_kind(job) == JOB_BATCH && job->next_task == job->count && job->waiting == NULL)
 		return job_fail_with_tasks(machine, job);
 	return 0;
 }

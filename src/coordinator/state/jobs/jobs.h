@@ -270,6 +270,12 @@ static inline bool job_is_step(const struct job *job)
 	return job->definition->job->step_of != NULL;
 }
 
+/* Returns the index by which users and the catalog know a task. */
+static inline uint32_t job_task_index(const struct job *job, uint32_t task)
+{
+	return job_index_of(&job->definition->job->indexes, task);
+}
+
 static inline bool job_is_personal(const struct job *job)
 {
 	return job->definition->job->owner.size != 0;

@@ -98,7 +98,9 @@ int personal_job_create(struct machine *machine, const struct personal_job *pers
 	*ret_job = NULL;
 	if (definition != NULL) {
 		row.timeout_ms = definition->job->timeout;
-		code = job_create(machine, definition, &(struct job_origin){.personal = personal}, ret_job);
+		code = job_create(machine, definition,
+		                  &(struct job_origin){.personal = personal, .is_retry = personal->envelope.size == 0},
+		                  ret_job);
 		code = code != 0 ? code : catalog_personal_settings_use(machine->catalog, &row);
 		code = code != 0 ? code
 		                 : catalog_personal_input_use(machine->catalog, personal->input_name, (*ret_job)->id,

@@ -176,7 +176,7 @@ static struct answer answer_taken(const struct machine *machine, const struct pu
 	if (holder->topic->parts != NULL)
 		snprintf(part, sizeof part, "part %u of ", holder->part);
 	if (task != NULL)
-		snprintf(place, sizeof place, ", in task %u of job %" PRIu64, task->task, task->job->id);
+		snprintf(place, sizeof place, ", in task %u of job %" PRIu64, job_task_index(task->job, task->task), task->job->id);
 	return answer_error(ERR_EXISTS, "%stopic \"%s\" already exists: session %" PRIu64 " publishes it%s", part,
 	                    holder->topic->name->data, holder->owner->session, place);
 }

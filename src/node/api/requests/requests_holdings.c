@@ -103,7 +103,7 @@ void request_list_holdings(const struct request *request)
 	TAILQ_FOREACH (one, &use->allocations, of_node) {
 		json_begin_object(json, NULL);
 		json_write_slice(json, "job", one->definition->name);
-		json_write_uint(json, "task", one->task);
+		json_write_uint(json, "task", job_task_index(one->job, one->task));
 		json_end_object(json);
 	}
 	json_end_array(json);

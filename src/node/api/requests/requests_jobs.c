@@ -208,7 +208,9 @@ static void propose_start(const struct request *request, struct command *command
 		                           last.version != 0 ? buffer_slice(&last.name) : control->job_name, version);
 	}
 	bool is_job = definition != NULL && definition->kind == DEFINITION_JOB;
-	propose_tasks(request, command, is_job ? definition : NULL, is_job ? definition->job->count : 0);
+	bool needs_program = is_job && control->action == JOB_ACTION_RETRY && definition->job->program.path.size != 0;
+	if (!needs_program || request_program_ready(request, definition->job->program.hash, definition->job->program.size))
+		propose_tasks(request, command, is_job ? definition : NULL, is_job ? definition->job->count : 0);
 	buffer_finish(&last.args);
 	buffer_finish(&last.name);
 }
@@ -223,8 +225,10 @@ void request_start_job(const struct request *request)
 		name = SLICE("");
 	command.job_control = (struct job_control){
 		.action = request_action_of(request->message)->logged,
-		.job = (uint64_t)id, .job_name = name, .build = body->version};
-	if (id == 0 && registry_find(machine_registry(request->node->machine), name, 0) == NULL)
+		.job = (uint64_t)id, .job_name = name, .build = body->version, .text = slice_of(body->settings)};
+	if (body->settings[0] != '\0' && (command.job_control.action != JOB_ACTION_RETRY || strlen(body->settings) > PERSONAL_SETTINGS_MAX))
+		request_refuse(request, ERR_INVALID, "only a retry of the same version takes new settings, of at most %u bytes", PERSONAL_SETTINGS_MAX);
+	else if (id == 0 && registry_find(machine_registry(request->node->machine), name, 0) == NULL)
 		request_unknown(request, "job", name, 0);
 	else
 		propose_start(request, &command);

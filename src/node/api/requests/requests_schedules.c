@@ -27,6 +27,8 @@ void request_control_schedule(const struct request *request)
 	    !request_supported(request, FEATURE_STEERING, "pausing a batch job"))
 		return;
 	control->priority = control->action == JOB_ACTION_SET_PRIORITY ? body->priority : 0;
+	if (control->action == JOB_ACTION_REQUEUE_TASK || control->action == JOB_ACTION_STOP_TASK)
+		control->task = body->task;
 	control->times = times;
 	/* The state machine refuses any other job. */
 	if (control->action == JOB_ACTION_BACKFILL && job != NULL && job_kind(job) == JOB_PERIODIC &&

@@ -1,0 +1,175 @@
+/* The leader's part in the setting `after`. A job is not placed until each job that it names has ended as it asks, and it
+ * fails as soon as one has ended otherwise. The end of a job wakes those that wait for it, so nothing is polled.
+ *
+ * A job that `retention` has deleted counts as having met the condition, because otherwise its end would have stopped the
+ * job that waits. A request that names an unknown job is refused. */
+#include "base/memory.h"
+#include "node/jobs/placing_internal.h"
+
+#include <inttypes.h>
+
+/* The jobs that wait for one job. */
+struct awaited {
+	uint64_t job;
+	struct ids waiting;
+	UT_hash_handle hh;
+};
+
+struct job_after_state {
+	struct awaited *awaited;
+	struct ids doomed; /* These jobs are stopped in the next turn. */
+};
+
+static inline struct job_after_state *state_of(const struct placing *placing)
+{
+	return placing->states[PART_JOB_AFTER];
+}
+
+enum verdict_after { IS_MET, IS_ACTIVE, IS_UNKNOWN_YET, IS_NEVER_MET };
+
+static enum verdict_after judge(const struct node *node, struct job_condition condition, struct buffer *why)
+{
+	static const char *const wanted[] = {
+		[AFTER_SUCCESS] = "completed", [AFTER_FAILURE] = "failed", [AFTER_END] = "ended"};
+	struct buffer state = BUFFER_EMPTY, error = BUFFER_EMPTY;
+	enum verdict_after verdict = IS_ACTIVE;
+	if (machine_job(node->machine, condition.job) == NULL) {
+		int found = catalog_job_state(node->catalog, condition.job, &state, &error);
+		bool has_completed = slice_is(buffer_slice(&state), "completed");
+		bool has_ended = has_completed || slice_is(buffer_slice(&state), "failed") ||
+		                 slice_is(buffer_slice(&state), "stopped");
+		if (found == 0 || (has_ended && (condition.outcome == AFTER_END ||
+		                                 has_completed == (condition.outcome == AFTER_SUCCESS))))
+			verdict = IS_MET;
+		else
+			verdict = has_ended ? IS_NEVER_MET
+			                    : IS_UNKNOWN_YET; /* The row may not have been written yet. */
+	}
+	if (why != NULL && verdict == IS_NEVER_MET)
+		buffer_format(why, "it was to start after job %" PRIu64 " had %s, but that job has %s%s", condition.job,
+		              wanted[condition.outcome], slice_is(buffer_slice(&state), "stopped") ? "been " : "",
+		              buffer_string(&state));
+	else if (why != NULL && verdict != IS_MET)
+		buffer_format(why, "it starts after job %" PRIu64 " has %s", condition.job, wanted[condition.outcome]);
+	buffer_finish(&state);
+	buffer_finish(&error);
+	return verdict;
+}
+
+/* Returns the worst verdict, and explains the first condition that has it. */
+static enum verdict_after judge_all(const struct node *node, const struct job *job, struct buffer *why)
+{
+	const struct job_settings *settings = job->definition->job;
+	enum verdict_after worst = IS_MET;
+	uint32_t worst_at = 0;
+	for (uint32_t i = 0; i < settings->after_count && worst != IS_NEVER_MET; i++) {
+		enum verdict_after verdict = judge(node, settings->after[i], NULL);
+		worst_at = verdict > worst ? i : worst_at;
+		worst = verdict > worst ? verdict : worst;
+	}
+	return worst != IS_MET && why != NULL ? judge(node, settings->after[worst_at], why) : worst;
+}
+
+bool job_after_explain(const struct node *node, const struct job *job, struct buffer *why)
+{
+	return judge_all(node, job, why) != IS_MET;
+}
+
+void job_after_watch(struct node *node, const struct job *job)
+{
+	const struct job_settings *settings = job->definition->job;
+	for (uint32_t i = 0; i < settings->after_count; i++) {
+		struct awaited *awaited;
+		if (machine_job(node->machine, settings->after[i].job) == NULL)
+			continue;
+		HASH_FIND(hh, state_of(node->placing)->awaited, &settings->after[i].job, sizeof(uint64_t), awaited);
+		if (awaited == NULL) {
+			awaited = mem_zero(sizeof *awaited);
+			awaited->job = settings->after[i].job;
+			HASH_ADD(hh, state_of(node->placing)->awaited, job, sizeof awaited->job, awaited);
+		}
+		ids_add(&awaited->waiting, job->id);
+	}
+}
+
+bool job_after_holds(struct node *node, const struct job *job)
+{
+	enum verdict_after verdict = judge_all(node, job, NULL);
+	if (verdict == IS_UNKNOWN_YET)
+		job_order_poll(node, job->id);
+	if (verdict == IS_NEVER_MET)
+		ids_add(&state_of(node->placing)->doomed, job->id);
+	return verdict != IS_MET;
+}
+
+static void forget(struct placing *placing, struct awaited *awaited)
+{
+	HASH_DELETE(hh, state_of(placing)->awaited, awaited);
+	ids_finish(&awaited->waiting);
+	mem_free(awaited);
+}
+
+/* The poll reviews each job once, however many of its conditions are decided in one turn. */
+void job_after_note_end(struct node *node, uint64_t ended)
+{
+	struct awaited *awaited;
+	HASH_FIND(hh, state_of(node->placing)->awaited, &ended, sizeof ended, awaited);
+	if (awaited == NULL)
+		return;
+	for (size_t i = 0; i < awaited->waiting.count; i++)
+		job_order_poll(node, awaited->waiting.list[i]);
+	job_order_wake(node->placing);
+	forget(node->placing, awaited);
+}
+
+int job_after_check(const struct node *node, const struct job_settings *settings, struct error *error)
+{
+	struct buffer state = BUFFER_EMPTY, reason = BUFFER_EMPTY;
+	int code = 0;
+	for (uint32_t i = 0; i < settings->after_count && code == 0; i++) {
+		uint64_t id = settings->after[i].job;
+		if (machine_job(node->machine, id) == NULL &&
+		    catalog_job_state(node->catalog, id, &state, &reason) == 0)
+			code = error_set(
+				error, ERR_NOT_FOUND,
+				"there is no job %" PRIu64 " to start after; it has expired, or has never existed", id);
+	}
+	buffer_finish(&state);
+	buffer_finish(&reason);
+	return code;
+}
+
+void job_after_turn(struct node *node)
+{
+	struct ids *doomed = &state_of(node->placing)->doomed;
+	struct buffer why = BUFFER_EMPTY;
+	for (size_t i = 0; i < doomed->count; i++) {
+		const struct job *job = machine_job(node->machine, doomed->list[i]);
+		buffer_clear(&why);
+		if (job != NULL && job->state != JOB_STOPPING && judge_all(node, job, &why) == IS_NEVER_MET)
+			node_propose(
+				node,
+				&(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {job->id, buffer_slice(&why)}},
+				true);
+	}
+	doomed->count = 0;
+	buffer_finish(&why);
+}
+
+msec job_after_deadline(const struct node *node)
+{
+	return state_of(node->placing)->doomed.count > 0 ? 0 : MSEC_NEVER;
+}
+
+void *job_after_create(void)
+{
+	return mem_zero(sizeof(struct job_after_state));
+}
+
+void job_after_clear(struct placing *placing)
+{
+	struct awaited *awaited, *next;
+	HASH_ITER (hh, state_of(placing)->awaited, awaited, next)
+		forget(placing, awaited);
+	ids_finish(&state_of(placing)->doomed);
+}
