@@ -8,6 +8,7 @@
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"
+#include "process/script_copy.h"
 #include "process/strays.h"
 #include "process/supervisor_internal.h"
 #include "os/clock.h"
@@ -65,6 +66,7 @@ struct supervisor {
 	msec deadline; /* on CLOCK_BOOTTIME; 0: none */
 	int deadline_timer; /* a timerfd, because the timeout of poll does not count the time in suspend; −1: none */
 	char token[TOKEN_SIZE_MAX + 1]; /* of the command; empty: none */
+	char script[SCRIPT_COPY_PATH_SIZE]; /* A personal task runs this copy. It is empty for other tasks. */
 	struct output outputs[OUTPUTS];
 	struct output times[OUTPUTS];
 	int streams[3]; /* of an attached command, instead of `outputs` */
@@ -568,7 +570,10 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 	show_directory(room, directory);
 	if (!begin(supervisor, directory))
 		return false;
+	if (supervisor->command.isolation != NULL && supervisor->command.isolation->person.has_script)
+		snprintf(supervisor->script, sizeof supervisor->script, "%s", supervisor->command.argv[0]);
 	run(supervisor);
+	script_copy_remove(supervisor->script);
 	/* The daemon that has sent the order begins anew; one that has come since goes by the record. */
 	bool refused = supervisor->refused != 0 && supervisor->connection >= 0 && !supervisor->adopted;
 	if (refused)

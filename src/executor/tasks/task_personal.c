@@ -5,12 +5,12 @@
  * in the file `input` of the task's directory, so that it still has them after a restart. */
 #include "executor/tasks/task_personal.h"
 
-#include "base/hex.h"
 #include "base/memory.h"
 #include "executor/calls/variables.h"
 #include "executor/tasks/allocations_internal.h"
 #include "os/file.h"
 #include "os/log.h"
+#include "process/script_copy.h"
 #include "records/personal_task.h"
 #include "wire/message.h"
 #include "wire/personal_input.h"
@@ -19,15 +19,10 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
-#include <sys/random.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define INPUT_FILE "input"
 #define INPUT_FILE_MAX (2 * PERSONAL_INPUT_MAX)
-#define SCRIPT_FILE "script"
-/* The owner cannot enter the data directory, and interpreters need a script that they can open by its path. */
-#define SCRIPT_DIRECTORY_PREFIX "/tmp/clusterd-script-"
 
 #define EACH_ENTRY(entry, list)                                                                       \
 	for (const char *entry = (const char *)(list).data, *end_ = entry + (list).len; entry < end_; \
@@ -124,50 +119,21 @@ static void keep_input(struct task *task, const Clusterd__Wire__PersonalInput *i
 
 /* ---- The copy of the script ---- */
 
-/* The record names the directory before it exists, so that a daemon that restarts can always remove it. */
-static int name_script_directory(struct task *task, struct error *error)
+static int fail_to_copy(const struct task *task, struct error *error)
 {
-	unsigned char bytes[12];
-	char path[sizeof SCRIPT_DIRECTORY_PREFIX + 2 * sizeof bytes] = SCRIPT_DIRECTORY_PREFIX;
-	if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
-		return error_set(error, ERR_IO, "cannot get random bytes: %s", strerror(errno));
-	hex_encode(bytes, sizeof bytes, path + strlen(SCRIPT_DIRECTORY_PREFIX));
-	task->record.script_directory = to_bytes(keep(slice_of(path), &task->arena));
+	return error_set(error, launch_error(errno), "node %s cannot copy the script to /tmp: %s",
+	                 task->allocations->options.node_name, strerror(errno));
+}
+
+/* The record names the copy before it exists, so that a daemon that restarts can always remove it. */
+static int name_script(struct task *task, const char **ret_path, struct error *error)
+{
+	char path[SCRIPT_COPY_PATH_SIZE];
+	if (script_copy_choose_path(path) != 0)
+		return fail_to_copy(task, error);
+	*ret_path = arena_string(&task->arena, slice_of(path));
+	task->record.script = to_bytes(slice_of(*ret_path));
 	return 0;
-}
-
-static int copy_script(const struct task *task, struct slice script, struct arena *arena, const char **ret_path,
-                       struct error *error)
-{
-	const char *directory = arena_string(arena, to_slice(task->record.script_directory));
-	char *path = mem_format("%s/" SCRIPT_FILE, directory);
-	*ret_path = arena_string(arena, slice_of(path));
-	mem_free(path);
-	int file = mkdir(directory, 0700) == 0 ? open(*ret_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0500) : -1;
-	int failure = file < 0 || file_write_all(file, script) != 0 ? errno : 0;
-	if (file >= 0)
-		close(file);
-	return failure == 0 ? 0
-	                    : error_set(error, launch_error(failure), "node %s cannot copy the script to /tmp: %s",
-	                                task->allocations->options.node_name, strerror(failure));
-}
-
-/* After a reboot has emptied /tmp, any user can have put a link or a directory under that name. */
-static void remove_script(struct task *task)
-{
-	struct stat status;
-	if (task->record.script_directory.len == 0)
-		return;
-	char *path = mem_format("%.*s", SLICE_ARGS(to_slice(task->record.script_directory)));
-	int directory = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (directory >= 0 && fstat(directory, &status) == 0 && status.st_uid == geteuid()) {
-		unlinkat(directory, SCRIPT_FILE, 0);
-		rmdir(path);
-	}
-	if (directory >= 0)
-		close(directory);
-	mem_free(path);
-	task->record.script_directory.len = 0;
 }
 
 void task_personal_remove(struct task *task)
@@ -178,7 +144,7 @@ void task_personal_remove(struct task *task)
 	unlink(path);
 	mem_free(path);
 	task->personal = NULL;
-	remove_script(task);
+	script_copy_remove(arena_string(&task->arena, to_slice(task->record.script)));
 }
 
 /* ---- Starting ---- */
@@ -271,12 +237,12 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 	code = name_output(task, input->output, false, arena, &request->person.output, error);
 	code = code != 0 ? code : name_output(task, input->errors, true, arena, &request->person.errors, error);
 	if (code == 0 && request->person.has_script)
-		code = name_script_directory(task, error);
+		code = name_script(task, &script, error);
 	code = code != 0 ? code : task_files_make_work(task, work, error);
 	code = code != 0 ? code : task_record_write(task, error);
 	code = code != 0 ? code : save_input(task, error);
-	if (code == 0 && request->person.has_script)
-		code = copy_script(task, to_slice(input->script), arena, &script, error);
+	if (code == 0 && script != NULL && script_copy_write(script, to_slice(input->script)) != 0)
+		code = fail_to_copy(task, error);
 	how->argv = entries_of(script, input->words, arena);
 	how->isolation = request;
 	return code;

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Personal jobs of real Unix users, who exist only in this test's mount namespace. The node runs as a root that cannot
 # override file permissions, as on NFS with root squash.   submit_here.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2016 # The jobs expand the variables in single quotes.
 if [ -z "${IN_OWN_MOUNTS:-}" ]; then
 	if [ "$(id -u)" != 0 ] || ! unshare -m setpriv --reuid 61001 true 2>/dev/null; then
 		echo "skipped: this needs root, setpriv and a mount namespace"
@@ -17,7 +18,7 @@ printf '%s\n' root:x:0:0::/root:/bin/sh "alice:x:61001:61001::$work/alice:/bin/s
 	"carol:x:61003:61003::/:/bin/sh" >"$work/passwd"
 printf '%s\n' root:x:0: alice:x:61001: bob:x:61002: lab:x:61100:alice >"$work/group"
 chmod 644 "$work/passwd" "$work/group"
-mount --bind "$work/passwd" /etc/passwd && mount --bind "$work/group" /etc/group || fail "cannot make the users"
+for file in passwd group; do mount --bind "$work/$file" "/etc/$file" || fail "cannot make the users"; done
 install -m 755 "$CLUSTERCTL" "$CLUSTERD" "$work"
 install -d -m 700 -o alice -g alice "$work/alice"
 install -d -m 700 -o bob -g bob "$work/bob"
@@ -95,7 +96,7 @@ has "a mistyped name is refused" "$(submit trian.sh 2>&1)" "neither a file in th
 has "so is an unknown field" "$(submit --stdout %q true 2>&1)" "only the fields"
 has "and a variable of the node" "$(submit --env CUDA_VISIBLE_DEVICES=0 true 2>&1)" "the node sets"
 
-# --- A running task: privacy, exec and signals, across a restart of the daemon ---
+# --- A running task: privacy, exec and signals, across a new secret and a restart of the daemon ---
 cat >stay.sh <<'END'
 #!/bin/bash
 # script-marker
@@ -106,8 +107,13 @@ END
 id=$(umask 077 && submit --env KEY=variable-marker --stdout stay stay.sh -- argument-marker)
 until_true "the task runs" eval 'is "SELECT running FROM job WHERE id = $id" 1 && [ -s stay ]'
 script=$(cat stay)
-as alice test -r "$script" && ! as bob test -r "$script" || fail "the script is not private to its owner"
-kill_member a
+same "only the owner can read the script" "$(for user in alice bob; do as "$user" test -r "$script" && echo "$user"; done)" alice
+old=$(of a cluster-secret status -o json | grep -oE '"[0-9a-f]{16}"' | head -n 1 | tr -d '"')
+new=$(of a cluster-secret add "$secret" 2>/dev/null)
+rotate() { of a cluster-secret "$1" "$secret" "$2" &>/dev/null; }
+until_true "the secret is rotated" rotate use "$new"
+until_true "and the old one is removed" rotate remove "$old"
+stop_member a
 restart a
 of a status --wait >/dev/null || fail "the node does not get ready again"
 inside() { of a exec "$@" </dev/null 2>&1; }
@@ -118,6 +124,23 @@ same "the node's files do not have the input" "$(grep -rlaE '(script|variable|ar
 of a job signal "$id" usr1 || fail "job signal fails"
 until_true "job signal reaches the script" grep -qx signalled stay
 has "it says when there is no such task" "$(of a job signal "$id" USR1 --task 3 2>&1)" "has no running task 3"
+
+# --- Personal tokens ---
+for user in alice bob root; do of a token create "$user" --role submit --user "$user" >"$work/$user.token" || fail "no token"; done
+with() { token=$(cat "$work/$1.token") as "$1" clusterctl "${@:2}" </dev/null 2>&1; }
+allocation=$(value "SELECT id FROM allocation WHERE job = $id")
+same "the owner's token enters the task" "$(with alice exec "$id" -- id -un)" alice
+same "and finds its output" "$(with alice job logs "$id" | tail -n 1)" "$work/alice/stay"
+same "and signals it" "$(with alice job signal "$id" USR1)" ""
+has "another token cannot enter it" "$(with bob allocation exec "$allocation" -- id)" "has no allocation $allocation of bob"
+has "a personal token needs --here" "$(with alice submit stay.sh)" "submit --here"
+ended "$(cd / && with root submit --here --cpu 0.1 true | tee "$work/id")"
+has "a personal token's job never runs as root" "$(error_of "$(cat "$work/id")")" 'a personal token cannot act as \"root\"'
+roots=$(cd "$work" && of a submit --here --cpu 0.1 sleep -- 1000)
+of a job wait "$roots" --running || fail "root's job does not run"
+has "and it cannot enter one that does" "$(with root exec "$roots" -- id)" "runs as root"
+has "or signal it" "$(with root job signal "$roots" KILL)" "runs as root"
+of a job stop "$roots" --wait >/dev/null
 of a job stop "$id" --wait >/dev/null
 [ ! -e "$script" ] || fail "the copy of the script remains after a restart"
 
@@ -136,7 +159,11 @@ sed -i 's/3598s/1h/' "$work/warned.flow"
 has "the signal must come after the start" "$(of a job run "$work/warned.flow" 2>&1)" 'longer than its `before`'
 
 # --- Nodes that cannot run everybody's jobs ---
-stop_member a
+id=$(submit --stdout last stay.sh)
+until_true "another task runs" test -s last
+of a node stop 2>/dev/null || fail "the node does not stop"
+wait "${pid_of[a]}"
+[ ! -e "$(cat last)" ] || fail "the copy of the script remains if the task ends without a daemon"
 restart a --sandbox-strict
 until_true "a strict node takes no personal job" eval '[[ $(submit true 2>&1) = *"no node can run a job as alice"* ]]'
 stop_member a

@@ -1,0 +1,60 @@
+/* See script_copy.h. */
+#include "process/script_copy.h"
+
+#include "base/hex.h"
+#include "os/file.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FILE_NAME "script"
+
+int script_copy_choose_path(char ret_path[SCRIPT_COPY_PATH_SIZE])
+{
+	unsigned char bytes[12];
+	char digits[2 * sizeof bytes + 1] = "";
+	if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
+		return -1;
+	hex_encode(bytes, sizeof bytes, digits);
+	snprintf(ret_path, SCRIPT_COPY_PATH_SIZE, "/tmp/clusterd-script-%s/" FILE_NAME, digits);
+	return 0;
+}
+
+static void find_directory(const char *path, char ret_directory[SCRIPT_COPY_PATH_SIZE])
+{
+	const char *slash = strrchr(path, '/');
+	snprintf(ret_directory, SCRIPT_COPY_PATH_SIZE, "%.*s", slash != NULL ? (int)(slash - path) : 0, path);
+}
+
+int script_copy_write(const char *path, struct slice script)
+{
+	char directory[SCRIPT_COPY_PATH_SIZE];
+	find_directory(path, directory);
+	int file = mkdir(directory, 0700) == 0 ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0500) : -1;
+	if (file < 0)
+		return -1;
+	int result = file_write_all(file, script), failure = errno;
+	close(file);
+	errno = failure;
+	return result;
+}
+
+/* Once the directory is gone, as after a reboot, any user can put a link or a directory under its name. */
+void script_copy_remove(const char *path)
+{
+	char name[SCRIPT_COPY_PATH_SIZE];
+	struct stat status;
+	find_directory(path, name);
+	int directory = name[0] != '\0' ? open(name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+	if (directory < 0)
+		return;
+	if (fstat(directory, &status) == 0 && status.st_uid == geteuid()) {
+		unlinkat(directory, FILE_NAME, 0);
+		rmdir(name);
+	}
+	close(directory);
+}
