@@ -72,6 +72,8 @@ ended "$(submit --array 2 --stdout all-%t --stderr all-%t sh -- -c 'echo out $CL
 same "both streams can share a file, which is emptied first" "$(cat all-0 all-1 | xargs)" "out 0 err out 1 err"
 ended "$(submit --append --stdout all-0 echo -- more)"
 same "--append keeps the file" "$(xargs <all-0)" "out 0 err more"
+ended "$(submit --set retries=1 --set backoff=1ms --stdout tries sh -- -c 'echo $CLUSTERD_ATTEMPT; exit 1')"
+same "so does a later attempt" "$(xargs <tries)" "1 2"
 echo precious >"$work/roots" && ln -s "$work/roots" link
 ended "$(submit --stdout link echo -- overwritten | tee id)"
 same "a link does not lead to root's file" "$(cat "$work/roots") $(stat -c %U "$work/roots")" "precious root"
