@@ -672,6 +672,13 @@ class Api(NodeTest):
         self.assertEqual(self.node.get("/v1/volumes?job=keep")["items"], [])
         self.assertEqual(os.listdir(f"{self.node.directory}-volumes/keep"), [])
 
+    def test_repeated_deletion_spares_a_newer_volume(self) -> None:
+        for repeat in (False, True):
+            self.node.post("/v1/jobs", 'job twice { volumes = {data: "d"} exec = ["touch", "d/f"] }')
+            self.assertEqual(self.node.get("/v1/jobs/twice?wait=30s")["state"], "completed")
+            self.node.ok("DELETE", "/v1/volumes/twice/data", headers={"Idempotency-Key": "reset"})
+            self.assertEqual(os.path.exists(f"{self.node.directory}-volumes/twice/data.0/f"), repeat)
+
     def test_volume_imports(self) -> None:
         def archive(name: str, size: int) -> bytes:
             entry = tarfile.TarInfo(name)

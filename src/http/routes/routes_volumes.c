@@ -55,19 +55,24 @@ static void node_found(struct exchange *exchange, const Clusterd__Wire__Response
 		exchange->then(exchange);
 }
 
+static void send_volume_query(struct exchange *exchange, native_done *done)
+{
+	struct query query = query_begin("SELECT node_id, iif(created, " VOLUME_STAMP_SQL ", '') FROM (" VOLUME_LISTING
+	                                 ") AS v");
+	query_add_text(exchange, &query, "WHERE job = ?", ((struct transfer *)exchange->state)->job);
+	query_add_text(exchange, &query, "AND name = ?", parameter_text(exchange, "name"));
+	query_add_number(exchange, &query, "AND task = ?", parameter_number(exchange, "task"));
+	query_send(exchange, &query, 1, done);
+}
+
 /* A route without `job` is for shared volumes. */
 static void find_node(struct exchange *exchange, exchange_step *then)
 {
 	struct transfer *transfer = exchange->state = arena_alloc(&exchange->arena, sizeof *transfer);
-	struct query query = query_begin("SELECT node_id, iif(created, " VOLUME_STAMP_SQL ", '') FROM (" VOLUME_LISTING
-	                                 ") AS v");
 	transfer->job = parameter_find(exchange, "job") != NULL ? parameter_text(exchange, "job")
 	                                                        : arena_string(&exchange->arena, SLICE(SHARED_JOB));
 	exchange->then = then;
-	query_add_text(exchange, &query, "WHERE job = ?", transfer->job);
-	query_add_text(exchange, &query, "AND name = ?", parameter_text(exchange, "name"));
-	query_add_number(exchange, &query, "AND task = ?", parameter_number(exchange, "task"));
-	query_send(exchange, &query, 1, node_found);
+	send_volume_query(exchange, node_found);
 }
 
 /* Sends the route's own request to the volume's node, which may need long for many files. */
@@ -105,9 +110,22 @@ static bool forgive_missing(struct exchange *exchange, const Clusterd__Wire__Err
 static void delete_files(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)response;
-	(void)payload;
+	struct slice row;
+	if (row_first(payload, &row)) {
+		reply_payload(exchange, NULL, SLICE(""));
+		return;
+	}
 	ask_node(exchange, ACTION(DELETE), reply_payload);
 	exchange->native.failed = forgive_missing;
+}
+
+/* A repeat with the same idempotency key gets the first answer and deletes no row. A row that exists now therefore belongs
+ * to a newer volume, whose files must stay. */
+static void check_row_is_gone(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	(void)payload;
+	send_volume_query(exchange, delete_files);
 }
 
 static void delete_row(struct exchange *exchange)
@@ -117,7 +135,7 @@ static void delete_row(struct exchange *exchange)
 	body->name = parameter_text(exchange, "name");
 	body->task = (uint32_t)parameter_number(exchange, "task");
 	body->only_unused = true;
-	native_send(&exchange->native, SLICE(""), delete_files);
+	native_send(&exchange->native, SLICE(""), check_row_is_gone);
 }
 
 static void delete_unless_in_doubt(struct exchange *exchange, const Clusterd__Wire__Response *response,
