@@ -4,6 +4,8 @@
 #include "sim/sim_room.h"
 
 #include "coordinator/state/jobs/jobs.h"
+#include "records/node_tags.h"
+#include "records/personal_job.h"
 #include "sim/sim_client.h"
 
 #include <assert.h>
@@ -17,7 +19,7 @@
 
 /* A request that the client has yet to send, or a pause between two requests. */
 struct order {
-	enum action { REGISTER, RUN, START, HOLD_JOBS, WAIT, PROMOTE, CANCEL, STOP, DRAIN, MOVE } action;
+	enum action { REGISTER, RUN, START, SUBMIT, HOLD_JOBS, WAIT, PROMOTE, CANCEL, STOP, DRAIN, MOVE } action;
 	uint64_t number;
 	char name[24];
 	char text[768];
@@ -62,6 +64,11 @@ void room_start(const char *workflow)
 	add(START, 0, workflow);
 }
 
+void room_submit(uint32_t number)
+{
+	add(SUBMIT, number, "");
+}
+
 void room_stop(uint64_t job)
 {
 	add(STOP, job, "");
@@ -103,7 +110,8 @@ bool room_is_alone(const struct sim *sim)
 bool room_owns(const struct job *job)
 {
 	struct slice name = job->definition->name;
-	return name.size >= 4 && (memcmp(name.data, "room", 4) == 0 || memcmp(name.data, "Room", 4) == 0);
+	return job_is_personal(job) ||
+	       (name.size >= 4 && (memcmp(name.data, "room", 4) == 0 || memcmp(name.data, "Room", 4) == 0));
 }
 
 static struct order *next_order(void)
@@ -204,6 +212,9 @@ static void room_fill(struct sim *sim, const struct client_request *request, Clu
 		message->body_case = BODY(START);
 		message->start = &start;
 		break;
+	case SUBMIT:
+		people_fill(sim, order->number, message);
+		break;
 	case HOLD_JOBS:
 		setting.name = hold_jobs;
 		message->body_case = BODY(SET_SETTING);
@@ -268,14 +279,20 @@ static bool room_may_repeat(const struct client_request *request)
 	return false;
 }
 
+static void room_server_up(struct server *server)
+{
+	node_set_people(server->node, ANY_PERSON);
+}
+
 const struct sim_load load_of_room = {
 	.name = "room",
 	.summary = "services that crash, move and are updated on nodes that batch work fills",
-	.owns = (const char *const[]){"room*", "Room*", NULL},
+	.owns = (const char *const[]){"room*", "Room*", PERSONAL_NAME_PREFIX "*", NULL},
 	.since = FEATURE_STEP_RESOURCES,
 	.nodes_min = 3,
 	.has_reliable_programs = true,
 	.begin = work_choose,
+	.server_up = room_server_up,
 	.want = room_want,
 	.fill = room_fill,
 	.answer = room_answer,

@@ -2,6 +2,7 @@
  *   sim_room.c          its phases and its client
  *   sim_room_work.c     the services, the batch work, and what happens to them at random
  *   sim_room_scenes.c   scenes without faults, in which some work must start (promises 4 to 6)
+ *   sim_room_people.c   the scene in which the owners of personal jobs must get equal shares
  *   sim_room_checks.c   the checks of restarts, updates and moves (promises 1, 2 and 7)
  *   sim_room_canaries.c the check of the version that serves beside a canary (promise 3)
  *   sim_room_bugs.c     the injected bugs
@@ -30,6 +31,7 @@ struct node_use;
 void room_run(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void room_register(const char *source);
 void room_start(const char *workflow);
+void room_submit(uint32_t number); /* people_fill makes the request. */
 void room_stop(uint64_t job);
 void room_promote(uint64_t job);
 void room_drain(const char *node, bool cancels);
@@ -56,6 +58,11 @@ void room_task_begins(struct server *server, struct sim_task *task);
 bool scene_begin_next(struct sim *sim); /* Returns false after the last scene. */
 bool scene_continue(struct sim *sim);   /* Returns false when the scene is over. */
 void scene_note_start(const char *kind);
+
+/* sim_room_people.c */
+void people_begin(struct sim *sim);
+bool people_are_done(struct sim *sim);
+void people_fill(struct sim *sim, uint64_t number, Clusterd__Wire__Request *message);
 
 /* sim_room_checks.c */
 void room_note_effect(const struct node *node, const struct effect *effect);

@@ -143,7 +143,7 @@ static bool is_restrained(const struct scheduler *scheduler, const struct job *j
 		if (holder == NULL || holder == job || holder->hold.lapsed || outranks(job, holder))
 			continue;
 		const struct request needed = job_demand_on(scheduler, holder, slot, node->holders[kind].tasks);
-		bool restrains_jobs = scheduler->holds.restrain_jobs || job_lasts(holder);
+		bool restrains_jobs = scheduler->holds.restrain_jobs || job_lasts(holder) || holder->person != NULL || job->person != NULL;
 		if ((job->settings->step_of != NULL || (restrains_jobs && job->role.yields)) &&
 		    claims_from(&room, &needed, job_request(job)))
 			return true;
@@ -206,11 +206,24 @@ static bool steps_count_together(const struct scheduler *scheduler)
 }
 
 /* The first one is to be served before the other one. */
+/* A personal job counts with all that its owner's jobs have taken. */
+static struct taken taken_for(const struct scheduler *scheduler, const struct taken *taken, const struct job *job)
+{
+	struct taken all = {0};
+	for (uint32_t i = 0; job->person != NULL && i < scheduler->allocation_count; i++) {
+		const struct allocation *allocation = &scheduler->allocations[i];
+		if (allocation->job != NO_SLOT && scheduler->jobs[allocation->job]->person == job->person)
+			take(&all, allocation);
+	}
+	return job->person != NULL ? all : taken[job->slot];
+}
+
 static bool comes_before(const struct scheduler *scheduler, const struct taken *taken, const struct job *one, const struct job *other)
 {
 	const double least = 1e-9; /* by which shares differ */
-	double share = share_of(scheduler, &taken[one->slot]);
-	double than = share_of(scheduler, &taken[other->slot]);
+	const struct taken own = taken_for(scheduler, taken, one), others = taken_for(scheduler, taken, other);
+	double share = share_of(scheduler, &own);
+	double than = share_of(scheduler, &others);
 	bool passes = (one->settings->type == JOB_BATCH || one->settings->type == JOB_PERIODIC) && one->role.needed_at == 0;
 	bool other_passes = (other->settings->type == JOB_BATCH || other->settings->type == JOB_PERIODIC) && other->role.needed_at == 0;
 	if (job_rank(one) != job_rank(other))
@@ -227,7 +240,7 @@ static bool comes_before(const struct scheduler *scheduler, const struct taken *
 		return share < share_of_steps(scheduler) - least;
 	if (share < than - least || share > than + least)
 		return share < than;
-	return taken[one->slot].count < taken[other->slot].count;
+	return own.count < others.count;
 }
 
 /* Who is to be served before the one that is; NULL: nobody. */

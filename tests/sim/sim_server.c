@@ -491,7 +491,7 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.first_index = recovery.first_index,
 		.last_index = recovery.last_index,
 		.facts = facts,
-		.secret = sim_has_load(sim, LOAD_DEPLOYMENTS) ? sim_cluster_secret() : NULL,
+		.secret = sim_has_load(sim, LOAD_DEPLOYMENTS) || sim_has_load(sim, LOAD_ROOM) ? sim_cluster_secret() : NULL,
 		.seed = random_next(sim_random(sim)),
 		.exec_slots = SIM_EXEC_SLOTS,
 		.pool_calls = SIM_POOL_CALLS,

@@ -374,10 +374,10 @@ static struct sim_task *add(struct server *server, uint64_t id)
 
 static void take_order(struct server *server, struct sim_task *task, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
-	size_t size = order->n_argv > 0 ? order->argv[0].len : 0;
-	if (size == 0 || size >= sizeof task->kind)
+	struct slice kind = order->personal != NULL ? SLICE("batch") : order->n_argv > 0 ? to_slice(order->argv[0]) : SLICE("");
+	if (kind.size == 0 || kind.size >= sizeof task->kind)
 		server_fail(server, "is to run something that no job has");
-	memcpy(task->kind, order->argv[0].data, size);
+	memcpy(task->kind, kind.data, kind.size);
 	if (strcmp(task->kind, "never") == 0)
 		server_fail(server, "is to run a task that is to be on no node with its tags");
 	task->job = order->job;
