@@ -43,6 +43,11 @@ add_executable(clusterd-asks asks.c line.c process.c)
 target_include_directories(clusterd-asks PRIVATE ${CMAKE_SOURCE_DIR}/tools)
 target_link_libraries(clusterd-asks PRIVATE clusterd_client clusterd_wire clusterd_net clusterd_base)
 
+# For personal_jobs.sh.
+add_executable(clusterd-submissions submissions.c ../clusterctl/client.c)
+target_include_directories(clusterd-submissions PRIVATE ${CMAKE_SOURCE_DIR}/tools)
+target_link_libraries(clusterd-submissions PRIVATE clusterd_client clusterd_wire clusterd_net clusterd_base)
+
 # For rpc.sh.
 add_executable(clusterd-rpc-baseline rpc_baseline.c)
 target_link_libraries(clusterd-rpc-baseline PRIVATE clusterd_flags PkgConfig::LIBEVENT)

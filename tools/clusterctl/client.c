@@ -1,5 +1,4 @@
 #include "client.h"
-#include "output.h"
 
 #include "base/memory.h"
 #include "base/traceparent.h"
@@ -171,6 +170,12 @@ bool client_follow(struct client *client)
 	clusterd_client_dispatch(client->library);
 	tell_when_apart(client);
 	return wait[1].revents == 0;
+}
+
+bool output_is_read(void)
+{
+	struct pollfd reader = {.fd = STDOUT_FILENO};
+	return poll(&reader, 1, 0) == 0;
 }
 
 static void look_for_reader(void *context)

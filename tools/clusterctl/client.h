@@ -65,6 +65,8 @@ void client_idle(struct client *client, msec deadline);
 /* For who prints what comes from callbacks, as long as somebody reads: writes what was printed, waits for more, calls them. false: nobody
  * reads it any more. */
 bool client_follow(struct client *client);
+/* Somebody may still read stdout. */
+bool output_is_read(void);
 /* For who asks again and again, and may have nothing to print for long: this process ends well as soon as nobody reads it any more. */
 void client_end_with_reader(struct client *client);
 /* From within a call of the loop (a signal): until client_go_on nobody waits; client_ask gives ERR_TIMEOUT. */

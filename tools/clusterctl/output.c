@@ -7,7 +7,6 @@
 #include "base/size_text.h"
 
 #include <locale.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -34,12 +33,6 @@ bool output_colour(FILE *file)
 {
 	const char *no_colour = getenv("NO_COLOR");
 	return is_terminal(file) && (no_colour == NULL || no_colour[0] == '\0');
-}
-
-bool output_is_read(void)
-{
-	struct pollfd reader = {.fd = STDOUT_FILENO};
-	return poll(&reader, 1, 0) == 0;
 }
 
 size_t text_width(struct slice text)

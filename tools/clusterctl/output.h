@@ -42,8 +42,6 @@ void output_array(enum output_form form, struct slice array, FILE *file);
 void output_word(struct buffer *out, struct slice text, unsigned char first);
 /* Columns that text takes on a terminal (wide characters count two). */
 size_t text_width(struct slice text);
-/* Somebody may still read stdout. */
-bool output_is_read(void);
 /* Colour is wanted on this stream. */
 bool output_colour(FILE *file);
 

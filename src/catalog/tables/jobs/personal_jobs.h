@@ -30,7 +30,8 @@ struct catalog_personal_settings { ROW_MEMBERS(PERSONAL_SETTINGS_COLUMNS) };
 	X(STATEMENT_PERSONAL_SETTINGS_RELEASE, "UPDATE personal_settings AS s SET jobs = jobs - old.count FROM" \
 	  " (SELECT name, version, count(*) AS count " EXPIRED_PERSONAL_JOBS " GROUP BY 1, 2) AS old" \
 	  " WHERE s.name = old.name AND s.version = old.version") \
-	X(STATEMENT_PERSONAL_REQUESTS_EXPIRE, "DELETE FROM task_request WHERE (name, version) IN (SELECT name, version FROM " UNUSED_SETTINGS ")") \
+	X(STATEMENT_PERSONAL_REQUESTS_EXPIRE, "DELETE FROM task_request WHERE (name, version) IN" \
+	  " (SELECT name, version FROM " UNUSED_SETTINGS ")") \
 	X(STATEMENT_PERSONAL_SETTINGS_EXPIRE, "DELETE FROM " UNUSED_SETTINGS) \
 	X(STATEMENT_PERSONAL_INPUT_INSERT, "INSERT INTO personal_input (name, job, envelope) VALUES (?1, ?2, ?3)") \
 	X(STATEMENT_PERSONAL_INPUT_PASS_ON, "UPDATE personal_input SET job = ?2 WHERE name = ?1") \
@@ -39,7 +40,8 @@ struct catalog_personal_settings { ROW_MEMBERS(PERSONAL_SETTINGS_COLUMNS) };
 	  " WHERE name = input_name AND ?2), name, version FROM job WHERE id = ?1 AND job_owner IS NOT NULL") \
 	X(STATEMENT_PERSONAL_ENVELOPE_NEXT, "SELECT name, envelope FROM personal_input" \
 	  " WHERE name > ?1 AND substr(envelope, 2, 8) <> ?2 ORDER BY name LIMIT 1") \
-	X(STATEMENT_PERSONAL_ENVELOPE_SET, "UPDATE personal_input SET envelope = ?3 WHERE name = ?1 AND substr(envelope, 1, length(?2)) = ?2")
+	X(STATEMENT_PERSONAL_ENVELOPE_SET, "UPDATE personal_input SET envelope = ?3" \
+	  " WHERE name = ?1 AND substr(envelope, 1, length(?2)) = ?2")
 /* clang-format on */
 
 struct catalog;
