@@ -108,7 +108,7 @@
 	X(DISPATCH_JOB, WRITE, LEADER, WRITE, never, request_dispatch_job, \
 	  .starts_work = true, .audit = {RESTORE_FILES_ACTION, "name"}) \
 	X(SUBMIT_JOB, WRITE, LEADER, WRITE, never, request_submit_job, .intercept = request_seal_submission, .starts_work = true) \
-	X(READ_JOB_INPUT, READ, CONSISTENT, ADMIN, never, request_read_job_input, ) \
+	X(READ_JOB_INPUT, READ, CONSISTENT, ADMIN, never, request_read_job_input, .audit = {"job input", "job"}) \
 	X(START_JOB, WRITE, LEADER, WRITE, never, request_start_job, .audit = {"job start", "job"}) \
 	X(PRUNE_JOB, WRITE, LEADER, WRITE, never, request_prune_job, \
 	  .frees_space = true, .audit = {"job prune", "name"}) \

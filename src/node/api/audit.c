@@ -53,6 +53,8 @@ static const char *action_of(const struct request *request)
 		if (strcmp(message->put->key, RESTORE_FILES_KEY) == 0)
 			return RESTORE_FILES_ACTION;
 		return put_is_take_over(slice_of(message->put->key), request->payload) ? action : NULL;
+	case BODY(READ_JOB_INPUT): /* The record is of an administrator who reads what is private to somebody else. */
+		return request_person(request) == NULL ? action : NULL;
 	case BODY(TRANSACT):
 		return audited_key(message->transact) != NULL ? action : NULL;
 	case BODY(CONTROL): /* The action is unknown. */

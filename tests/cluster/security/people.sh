@@ -161,6 +161,8 @@ for command in "pause train" "resume train" "priority train 40" "signal train CO
 done
 id=$(of a submit --here --name own --on a --stdout /dev/null --stderr /dev/null true)
 has "a command for definitions explains a label" "$(of a job dispatch own 2>&1)" "own is a personal job"
+of a job logs "$failed" >/dev/null 2>&1
+until_true "only the administrator's reading of an input is audited" is "SELECT token, object FROM audit WHERE action = 'job input'" "local $failed"
 denied "she cannot raise a priority again" alice job priority train 41
 one=$(as bob submit --here --name train sleep -- 300) two=$(as bob submit --here sleep -- 300) three=$(as bob submit --here sleep -- 300)
 as bob job stop --wait train || fail "bob cannot stop his job"
