@@ -21,6 +21,7 @@ static const char *const public_statements[] = {
 	JOB_EXISTS,
 	USER_OF_JOB,
 	REQUEST_OF_JOB,
+	PRIORITY_OF_JOB,
 	TASK_COUNTS,
 	ALLOCATION_NODE,
 	HAS_NODE_ROOM,

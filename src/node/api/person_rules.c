@@ -45,7 +45,8 @@ static int check_query(const Clusterd__Wire__Request *message, struct person_cla
 static bool steers_batch_job(const Clusterd__Wire__ControlSchedule *body)
 {
 	return body->action == SCHEDULE_ON_WIRE(PAUSE) || body->action == SCHEDULE_ON_WIRE(RESUME) ||
-	       body->action == SCHEDULE_ON_WIRE(SET_PRIORITY);
+	       body->action == SCHEDULE_ON_WIRE(SET_PRIORITY) || body->action == SCHEDULE_ON_WIRE(REQUEUE) ||
+	       body->action == SCHEDULE_ON_WIRE(REQUEUE_TASK) || body->action == SCHEDULE_ON_WIRE(STOP_TASK);
 }
 
 int person_check_request(const Clusterd__Wire__Request *message, struct person_claim *ret_claim, struct error *error)

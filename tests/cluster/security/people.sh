@@ -85,7 +85,8 @@ declare -A allowed=(
 	[count]=2 [placement]=spread [nodes]='["b"]' [on]='"room=lab"' [max_per_node]=1 [datacenter]='"dc1"' [priority]=50 [cpu]=0.5
 	[cpu_limit]=1 [memory]=256MiB [processes]=100 [ports]='["web"]' [retries]=1 [backoff]=1s [backoff_max]=1m [timeout]=5m
 	[stop_signal]='"INT"' [stop_grace]=1s [workers]=2 [lost_after]=1m [on_lost]=fail [gpus]=1 [resources]='{license: 1}' [max_failures]=1
-	[timeout_signal]=$'{signal: "USR1", before: 1m}\ntimeout = 5m'
+	[timeout_signal]=$'{signal: "USR1", before: 1m}\ntimeout = 5m' [indexes]='"1,3"' [max_running]=1 [paused]=false
+	[after]="{end: $mine}"
 )
 refused=(type parameters exec command files program env secrets disk user sandbox read_only writable image image_secret network
 	aliases outbound route metrics retries_within health serves group register_timeout schedule timezone overlap catch_up workflow
@@ -112,6 +113,7 @@ has "the settings cannot declare another job" "$(run bob as_person submit bob '}
 # --- Every request is tried on another person's running job, through an agent and on the leader.
 sleeper=$(as alice submit --here --name train --on b sh -- -c 'sleep 300' argument-of-alice)
 failed=$(as alice submit --here --name broken sh -- -c 'exit 37')
+unlucky=$(as alice submit --here false)
 echo 'job needy { secrets = {P: "name-of-a-secret"}  exec = ["true"] }' >needy.flow
 needy=$(of a job run needy.flow 2>/dev/null | cut -d ' ' -f 1)
 until_true "alice's job runs" is "SELECT state FROM allocation WHERE job = $sleeper" running
@@ -122,6 +124,7 @@ for via in a c; do
 		"continue_exec explain_job explain_workload members status submit_job"
 done
 for command in "job stop $sleeper" "job pause $sleeper" "job resume $sleeper" "job priority $sleeper 1" "job wait $sleeper" \
+	"job requeue $sleeper" "job requeue $sleeper --task 0" "job stop $sleeper --task 0" \
 	"job retry $failed" "job history $failed" "job logs $sleeper" "job signal $sleeper KILL" "exec $sleeper true" \
 	"allocation exec $allocation true" "allocation logs $allocation" "job stop needy" "job stop --all --owner alice" "kv get k"; do
 	# shellcheck disable=SC2086 # The command has several words.
@@ -141,7 +144,7 @@ seen=$(for form in table json; do
 		as bob $command -o $form || echo "refused: $command"
 	done
 done)
-same "bob's listings work, and have nothing private" "$(grep -E 'refused: |argument-of|name-of-a-secret|code 37|:37\b' <<<"$seen")" ""
+same "bob's listings work, and have nothing private" "$(grep -E 'refused: |argument-of|name-of-a-secret|code"?[: ]+37' <<<"$seen")" ""
 has "the administrator sees why a job waits" "$(of a job status "$needy")" name-of-a-secret
 has "bob sees the kind of reason" "$(as bob workload needy)" "something that it needs is not ready"
 has "alice sees her own error" "$(as alice job status broken)" "code 37"
@@ -155,7 +158,8 @@ has "and so does HTTP" "$(curl -s -H "Authorization: Bearer $(cat a/token)" "$(h
 of a token revoke alice 2>/dev/null
 token[alice]=$(of a token create laptop --role submit --user alice)
 same "alice enters her job" "$(as alice exec train -- sh -c 'id -un; echo $KEY' | xargs)" "alice key-of-alice"
-for command in "pause train" "resume train" "priority train 40" "signal train CONT" "logs broken" "history broken"; do
+for command in "pause train" "resume train" "priority train 40" "signal train CONT" "logs broken" "history broken" \
+	"retry broken --time-limit 1h" "requeue train"; do
 	# shellcheck disable=SC2086 # The command has several words.
 	said=$(as alice job $command) || fail "alice cannot run job $command: $said"
 done
@@ -163,6 +167,8 @@ id=$(of a submit --here --name own --on a --stdout /dev/null --stderr /dev/null 
 has "a command for definitions explains a label" "$(of a job dispatch own 2>&1)" "own is a personal job"
 of a job logs "$failed" >/dev/null 2>&1
 until_true "only the administrator's reading of an input is audited" is "SELECT token, object FROM audit WHERE action = 'job input'" "local $failed"
+has "a retry cannot gain a setting" "$(as alice job retry "$unlucky" --set 'user="bob"')" 'cannot change `user`'
+denied "nor a higher priority" alice job retry "$unlucky" --set priority=90
 denied "she cannot raise a priority again" alice job priority train 41
 one=$(as bob submit --here --name train sleep -- 300) two=$(as bob submit --here sleep -- 300) three=$(as bob submit --here sleep -- 300)
 as bob job stop --wait train || fail "bob cannot stop his job"

@@ -59,7 +59,6 @@ int run_job_priority(struct context *context, const struct arguments *arguments)
 	int code = find_job(context, arguments->values[0], &job);
 	if (code != 0 || (code = need_client(context)) != 0)
 		return code;
-	/* A personal token cannot ask, but it can only lower a priority. */
 	bool lowers = try_row(context, SQL(PRIORITY_OF_JOB, job.text), &row) != 0 ||
 	              cell_number(row, 0) > (long long)priority;
 	code = control(context, arguments->values[0], &body);
