@@ -41,15 +41,20 @@ export function taskProgress({ type, state, count: wanted, running, completed, n
   return h("span", { class: "progress" }, ui.meter(parts, total, label), label);
 }
 
+/** The owner stands below the name, unless it is the administrator of a job that is not personal. @param {Row} job */
+function jobCell({ id, name, label, owner }) {
+  const showsOwner = owner && (label || !["local", "cluster"].includes(owner));
+  return [ui.clip(label ?? name), ui.muted(` #${id}`), showsOwner && h("div", {}, ui.muted(ui.clip(owner)))];
+}
+
 /** @param {Row[]} jobs */
 export const jobsTable = (jobs) =>
   table(
     jobs,
     [
-      ["Job", ({ id, name, label }) => [ui.clip(label ?? name), ui.muted(` #${id}`)]],
+      ["Job", jobCell],
       ["State", ({ state, health }) => ui.badge(health ?? state)],
       ["Type", ({ type, version }) => [h("span", { class: "chip" }, type), ui.muted(` v${version}`)], "optional"],
-      ["Owner", ({ owner }) => ui.clip(owner ?? "–"), "optional"],
       ["Tasks", taskProgress, "roomy"],
       ["Note", ({ rollout, error }) => rolloutNote(rollout) ?? ui.muted(shorten(error ?? "", 300)), "fill optional"],
       ["Submitted", ({ submitted_ms }) => ui.time(submitted_ms), "number optional"],
