@@ -374,11 +374,11 @@
 	" AND id > CAST(?6 AS INTEGER) AND (?7 = '' OR label IS NOT NULL) ORDER BY id LIMIT CAST(?8 AS INTEGER)"
 
 /* A running allocation, and its node, of the task ?2 or of any task of the job ?1. The current build of a worker job
- * comes first, and so does the newest run of a periodic job. */
+ * comes first, and so does the newest run of a periodic job. Without one, it has a placed allocation and says so. */
 #define RUNNING_TASK \
-	"SELECT id, node FROM allocation WHERE job IN " JOB_AND_RUNS " AND state = 'running'" \
+	"SELECT id, node, state = 'placed' FROM allocation WHERE job IN " JOB_AND_RUNS " AND state IN ('running', 'placed')" \
 	" AND finished_ms IS NULL AND (?2 = '' OR task = CAST(?2 AS INTEGER))" \
-	" ORDER BY stopping, job = " RUN_OF("CAST(?1 AS INTEGER)") " DESC, job DESC, task, id DESC LIMIT 1"
+	" ORDER BY 3, stopping, job = " RUN_OF("CAST(?1 AS INTEGER)") " DESC, job DESC, task, id DESC LIMIT 1"
 
 /* The version of the active job named ?1 that does its work: after a failed update, the one before. */
 #define SERVING_VERSION \

@@ -28,11 +28,13 @@ static const struct {
 	{"pi_checkpoint", "SELECT instance, NULL, 1, * FROM pi_checkpoint"},
 	{"job", "SELECT instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL, * FROM job"},
 	/* The hash in the source of a job is that of its program. Active jobs keep it, and so do jobs that await a retry, if they
-	 * are arrays or the program has at most 1 MiB. Those of earlier releases have no started_by, and the constants stand in for columns that old backups lack. */
+	 * are arrays or the program has at most 1 MiB. Those of earlier releases have no started_by, and the constants stand in
+	 * for columns that old backups lack. */
 	{"process", "SELECT NULL, name, 0, * FROM process WHERE kind <> 'job'"
 	            " OR (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)"
 	            " OR (instr(source, 'max_failures') OR instr(source, ', size: ') AND"
-	            "  CAST(substr(source, instr(source, ', size: ') + 8) AS INTEGER) <= 1048576) AND (name, version) IN (SELECT name, version FROM job AS j"
+	            "  CAST(substr(source, instr(source, ', size: ') + 8) AS INTEGER) <= 1048576)"
+	            " AND (name, version) IN (SELECT name, version FROM job AS j"
 	            " WHERE completed < count AND (SELECT (SELECT started_by IS NOT NULL AND retried_by IS NULL FROM job"
 	            "  WHERE id = j.id) FROM (SELECT NULL AS started_by, NULL AS retried_by)))"},
 };

@@ -46,7 +46,8 @@
 	  " WHERE process = ?2 AND (state = 'failed' OR state = 'stuck') ORDER BY id DESC LIMIT 1") \
 	X(STATEMENT_FAILED_JOBS, "WITH failure AS (SELECT name, " ARGUMENTS_OF_JOB " AS args, id, finished_ms" \
 	  "  FROM job AS j INDEXED BY job_failed" \
-	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 AND type = 'batch' AND job_owner IS NULL)," \
+	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 AND type = 'batch'" \
+	  "  AND job_owner IS NULL)," \
 	  " run AS (SELECT *, 1 AS bad FROM failure UNION ALL SELECT j.name, " ARGUMENTS_OF_JOB ", j.id, j.finished_ms, 0" \
 	  "  FROM (SELECT name, min(id) AS oldest FROM failure GROUP BY name) AS f" \
 	  "  CROSS JOIN job AS j ON j.name = f.name AND j.parent IS NULL AND j.id > oldest AND j.state = 'completed')," \

@@ -355,5 +355,7 @@ uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t id)
 uint32_t scheduler_without_room(const struct scheduler *scheduler, uint64_t id)
 {
 	const struct job *job = scheduler_job_find(scheduler, id);
-	return job != NULL && job->settings != NULL && !job_is_at_limit(job) && step_queue_first(job)->shape->blocked_index != HEAP_OUT ? job->ready : 0;
+	if (job == NULL || job->settings == NULL || job_is_at_limit(job))
+		return 0;
+	return step_queue_first(job)->shape->blocked_index != HEAP_OUT ? job->ready : 0;
 }

@@ -165,10 +165,14 @@ for command in "pause train" "resume train" "priority train 40" "signal train CO
 done
 id=$(of a submit --here --name own --on a --stdout /dev/null --stderr /dev/null true)
 has "a command for definitions explains a label" "$(of a job dispatch own 2>&1)" "own is a personal job"
+has "and so does logs" "$(of a logs own 2>&1)" "own is a personal job"
 of a job logs "$failed" >/dev/null 2>&1
 until_true "only the administrator's reading of an input is audited" is "SELECT token, object FROM audit WHERE action = 'job input'" "local $failed"
 has "a retry cannot gain a setting" "$(as alice job retry "$unlucky" --set 'user="bob"')" 'cannot change `user`'
 denied "nor a higher priority" alice job retry "$unlucky" --set priority=90
+lent=$(with=first run alice as_person submit alice "paused = true")
+as alice job stop --wait "$lent" || fail "alice cannot stop a job that another token has submitted in her name"
+denied "nor in the retry of a job that another token has submitted" alice job retry "$lent" --set priority=90
 denied "she cannot raise a priority again" alice job priority train 41
 one=$(as bob submit --here --name train sleep -- 300) two=$(as bob submit --here sleep -- 300) three=$(as bob submit --here sleep -- 300)
 as bob job stop --wait train || fail "bob cannot stop his job"

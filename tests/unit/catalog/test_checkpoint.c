@@ -349,6 +349,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO project_service (job_name, project, service, target, version, count, job, entry, step, state, reason)"
 		" VALUES ('j', 'p', 's', 1, 1, 1, NULL, 1, 'up', 'done', NULL)",
 		"INSERT INTO definition_reference VALUES ('j', 1, 'secret', 's', 0)",
+		"INSERT INTO personal_settings VALUES ('user-a', 1, '', 0, NULL, 1)",
+		"INSERT INTO personal_input VALUES ('n', 1, x'01')",
 		"INSERT INTO job_setting VALUES ('j', 1, 'image', 'i')",
 	};
 	struct fixture *fixture = *state;
@@ -365,7 +367,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 82);
+	assert_int_equal(outside_number(fixture, tables), 84);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -282,14 +282,18 @@ bool exec_describe(const struct arguments *arguments, struct arena *arena, struc
 	return true;
 }
 
+#define START_MS 5000 /* A job counts as running once a task is placed, so this long is allowed for its start. */
+
 static int find_running_task(struct context *context, const char *name, const char *task, struct exec_call *call)
 {
 	struct slice row = {0};
 	struct job_ref job;
 	int code = find_job(context, name, &job);
-	if (code == 0)
-		code = ask_row(context, SQL(RUNNING_TASK, job.text, task), &row);
-	if (code == 0 && row.size == 0)
+	struct waiting waiting = {.context = context, .interval = 50, .limit = START_MS};
+	while (code == 0 && (code = ask_row(context, SQL(RUNNING_TASK, job.text, task), &row)) == 0 && cell_number(row, 2) != 0 &&
+	       wait_more(&waiting, NULL) == 0)
+		continue;
+	if (code == 0 && (row.size == 0 || cell_number(row, 2) != 0))
 		code = FAIL_WITH(EXIT_FAILED, "job %s has no running task%s%s\nSee: clusterctl job status %s", name,
 		                 task[0] != '\0' ? " " : "", task, name);
 	call->allocation = (uint64_t)cell_number(row, 0);

@@ -1,6 +1,7 @@
 /* `logs`, `compose logs` and `job logs --all`, which print what queries/log_merge.c gives them. */
 #include "logs.h"
 #include "ask.h"
+#include "job_query.h"
 #include "os/clock.h"
 
 #include "parse_time.h"
@@ -130,6 +131,10 @@ int print_chosen_logs(struct context *context, const struct arguments *arguments
 
 int run_logs(struct context *context, const struct arguments *arguments)
 {
-	return print_chosen_logs(context, arguments, flag_value(arguments, "--project"),
-	                         (struct log_view){.with_time = true});
+	int code = print_chosen_logs(context, arguments, flag_value(arguments, "--project"),
+	                             (struct log_view){.with_time = true});
+	bool is_unknown = code == EXIT_FAILED && context->client != NULL && context->error.code == ERR_NOT_FOUND;
+	for (int i = 0; is_unknown && i < arguments->value_count; i++)
+		tell_if_personal(context, arguments->values[i]);
+	return code;
 }

@@ -405,7 +405,8 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 static int fail_as_lost(struct machine *machine, const struct allocation *ended, const char *node)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text, "task %u was lost on %s and is not repeated (on_lost = fail): ", job_task_index(ended->job, ended->task), node);
+	buffer_format(&text, "task %u was lost on %s and is not repeated (on_lost = fail): ",
+	              job_task_index(ended->job, ended->task), node);
 	allocation_print_exit(ended, &text);
 	int code = job_give_up_task(machine, ended->job, ended->task, text_create(buffer_slice(&text)));
 	buffer_finish(&text);
@@ -521,7 +522,8 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation->exit.backup_stop = machine->version >= FEATURE_PROBLEMS && change->backup_stop;
 	bool has_warning = machine->version >= FEATURE_SHARED_CPU && allocation->exit.error != NULL &&
 	                   slice_is(text_slice(allocation->exit.error), STOPPED_FOR_ROOM);
-	if (change->text.size != 0 && !has_warning && !allocation_is_steered(machine, allocation, STOPPED_ALONE)) { /* else why it was told to */
+	if (change->text.size != 0 && !has_warning &&
+	    !allocation_is_steered(machine, allocation, STOPPED_ALONE)) { /* else why it was told to */
 		text_release(allocation->exit.error);
 		allocation->exit.error = text_create(change->text);
 	}

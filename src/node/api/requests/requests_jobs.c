@@ -226,8 +226,11 @@ void request_start_job(const struct request *request)
 	command.job_control = (struct job_control){
 		.action = request_action_of(request->message)->logged,
 		.job = (uint64_t)id, .job_name = name, .build = body->version, .text = slice_of(body->settings)};
-	if (body->settings[0] != '\0' && (command.job_control.action != JOB_ACTION_RETRY || strlen(body->settings) > PERSONAL_SETTINGS_MAX))
-		request_refuse(request, ERR_INVALID, "only a retry of the same version takes new settings, of at most %u bytes", PERSONAL_SETTINGS_MAX);
+	bool is_retry = command.job_control.action == JOB_ACTION_RETRY;
+	command.job_control.is_confined = is_retry && request_person(request) != NULL;
+	if (body->settings[0] != '\0' && (!is_retry || strlen(body->settings) > PERSONAL_SETTINGS_MAX))
+		request_refuse(request, ERR_INVALID, "only a retry of the same version takes new settings, of at most %u bytes",
+		               PERSONAL_SETTINGS_MAX);
 	else if (id == 0 && registry_find(machine_registry(request->node->machine), name, 0) == NULL)
 		request_unknown(request, "job", name, 0);
 	else
