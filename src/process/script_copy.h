@@ -1,7 +1,7 @@
 /* A task of a personal job runs a copy of its script, which is in a directory of its own below /tmp. The owner cannot enter
  * the data directory, and interpreters need a script that they can open by its path.
  *
- * The supervisor removes the copy when the task ends, because the daemon may have stopped for good. The daemon removes it
+ * The supervisor removes the copy when the task ends, because the daemon may never start again. The daemon removes it
  * too, because the supervisor may have been killed. */
 #ifndef CLUSTERD_PROCESS_SCRIPT_COPY_H
 #define CLUSTERD_PROCESS_SCRIPT_COPY_H

@@ -1,7 +1,7 @@
 /* Starts a task of a personal job, or a command beside one, as the job's owner.
  *
  * The owner controls the job's directory and output files, which may be symbolic links or lie on a file system that denies
- * root. So this process gives up its privileges for good before it uses any path that the owner has chosen. Until then it
+ * root. So this process permanently gives up its privileges before it uses any path that the owner has chosen. Until then it
  * touches only files that the daemon has made.
  *
  * Other people can read why a task has failed, so no report from here quotes a path or a word of the command. */

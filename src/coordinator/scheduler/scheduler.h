@@ -160,7 +160,7 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t job, struct b
 int scheduler_check(struct scheduler *scheduler, const struct job_settings *settings, uint32_t tasks,
                     struct error *error);
 
-/* Whether so many tasks would fit together if all known nodes were empty, up and eligible. If not, it appends lines
+/* Whether this many tasks would fit together if all known nodes were empty, up and eligible. If not, it appends lines
  * that say why. Without a known node it returns true. */
 bool scheduler_can_ever_fit(struct scheduler *scheduler, const struct job_settings *settings, uint32_t tasks,
                             struct buffer *why);
@@ -176,7 +176,7 @@ size_t scheduler_plan_update(struct scheduler *scheduler, uint64_t job, const st
                              uint32_t tasks, struct scheduler_placement *ret_placements, size_t count,
                              struct buffer *ret_why);
 
-/* Whether so many tasks of the job find another node now, beside all that it has, and nobody has to go for them. Never those that are
+/* Whether this many tasks of the job find another node now, beside all that it has, and nobody has to go for them. Never those that are
  * PINNED. */
 bool scheduler_can_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, uint32_t tasks);
 /* Appends what each node lacks for one more task of the job. */
@@ -187,7 +187,7 @@ void scheduler_explain_move(struct scheduler *scheduler, uint64_t job, const str
 struct scheduler_replacement {
 	uint64_t old;
 	const struct job_settings *settings;
-	uint32_t group_tasks;                /* All tasks of the job stop, and so many start. 0: it is no group. */
+	uint32_t group_tasks;                /* All tasks of the job stop, and this many start. 0: it is no group. */
 	bool stops_first;                    /* It must not run beside `old`. */
 	bool stays;                          /* It must run on the node of `old`. */
 	bool may_share_cpu;                  /* If nothing else fits, the pair reserves only the larger `cpu`. */

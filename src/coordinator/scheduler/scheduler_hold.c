@@ -258,7 +258,7 @@ static bool is_better(struct forecast one, struct forecast other)
 /* What one node contributes to a new hold. */
 struct offer {
 	uint32_t slot, capacity;
-	uint32_t tasks; /* So many have been chosen to go there. */
+	uint32_t tasks; /* This many have been chosen to go there. */
 	enum hold_kind kind;
 	bool is_open; /* The node can be held for one more task, with the following kind and forecast. */
 	enum hold_kind next_kind;

@@ -209,7 +209,7 @@ struct hold {
 struct replacement {
 	struct scheduler_replacement asked;
 	struct job_settings settings;
-	uint32_t task, tasks; /* It replaces this task, and needs room for so many. */
+	uint32_t task, tasks; /* It replaces this task, and needs room for this many. */
 	bool stops_first; /* as asked, or for lack of room even without batch work */
 	bool was_tried;
 };

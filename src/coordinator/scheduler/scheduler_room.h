@@ -23,7 +23,7 @@ void hold_explain(const struct scheduler *scheduler, const struct job *job, stru
 
 /* Returns how many tasks need room before any of them can start. */
 uint32_t job_demand(const struct job *job);
-/* Returns what must be free on the node for so many of those tasks. */
+/* Returns what must be free on the node for this many of those tasks. */
 struct request job_demand_on(const struct scheduler *scheduler, const struct job *job, uint32_t slot, uint32_t tasks);
 /* A node is idle when its batch tasks have ended. The first function ignores the job's constraints. */
 bool job_fits_when_idle(const struct scheduler *scheduler, const struct job *job, uint32_t slot, uint32_t tasks);

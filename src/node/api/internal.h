@@ -41,7 +41,7 @@ struct api {
 	uint64_t next_nonce;
 	bool handing_over;    /* as a request asked: it is answered when another leads, or when that came to nothing */
 	uint64_t successor;   /* the member that the request named; 0: any other */
-	uint64_t submissions; /* This node has proposed so many personal jobs. */
+	uint64_t submissions; /* This node has proposed this many personal jobs. */
 	bool after_commit;    /* responses made now are held until all that was applied is committed */
 	struct waiter *woken; /* watchers of keys or topics that changed in this transaction */
 	size_t woken_count;

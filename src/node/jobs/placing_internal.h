@@ -125,7 +125,7 @@ struct known_job {
 	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
 	struct table crashes; /* This is the cache of job_room_derive. */
 	struct failure_streaks streaks; /* They are kept only for an array. */
-	uint32_t old_task_failures; /* So many tasks have failed beside its canaries. */
+	uint32_t old_task_failures; /* This many tasks have failed beside its canaries. */
 	msec old_task_at;           /* No such task starts again before this time. */
 	struct replacement_wait replacement;
 	enum replacement_step step; /* as last decided for that replacement */

@@ -13,6 +13,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
 . "$here/nodes.sh"
 
+laboratory=$here/../../../docs/guides/laboratory.md
 umask 022
 cd "$work" && chmod 755 . && mkdir bin home && cp "$CLUSTERCTL" "$3" bin/ && cp /etc/passwd /etc/group . || exit 1
 uid=61000
@@ -57,6 +58,13 @@ run() {
 as() { run "$1" clusterctl --timeout $((30 * slowness))s "${@:2}"; }
 state_is() { is "SELECT state FROM job WHERE id = $1" "$2"; }
 denied() { has "$1" "$(as "${@:2}")" "permission denied"; }
+
+# --- The commands of the guide take a person from a token to the first job.
+guide() { awk -v wanted="$1" '/^```/ { block += $0 == "```sh"; inside = $0 == "```sh"; next } inside && block == wanted' "$laboratory"; }
+(cd home/carol && CLUSTERD_DATA_DIR=$work/a PATH=$work/bin:$PATH sh -ec "$(guide 2 | sed 's/create alice/create guide/; s/alice/carol/g')" &&
+	mkdir experiment && chown carol carol.token experiment) || fail "the guide's token is refused"
+commands=$({ guide 3 && guide 4; } | sed "s/alice/carol/g; s/10.0.0.1[^ ]*/$(address_of a)/")
+has "the guide's first job runs" "$(run carol env -u CLUSTERD_TOKEN -u CLUSTERD_ADDRESS sh -ec "$commands")" "carol on "
 
 # --- A job has its owner's rights, and no others.
 of a secret put password <<<cluster-password >/dev/null || fail "the secret is refused"
