@@ -154,6 +154,37 @@ class Cluster(NodeTest):
         self.assertEqual(node, "b")
         self.assertIn("has avoided this node", cause)
 
+        # The broken node now has the only free room. Neither a second array nor an update is used up there.
+        only_a = '"sh", "-c", "[ $CLUSTERD_NODE = a ] && exec sleep %d"'
+        service = f"job web {{ type = service  cpu = 2  update = {{min_healthy: 100ms}}  exec = [{only_a}] }}"
+        for seconds in 200, 201:
+            self.ctl("job", "run", self.flow(service % seconds))
+            self.ctl("job", "rollout", "web", "--wait")
+        self.assertEqual(self.tasks("web", "a.state = 'failed'"), 0)
+        self.ctl("job", "stop", "--wait", "web")
+        self.ctl("job", "run", self.flow(f'job first {{ cpu = 2  nodes = ["a"]  {SLEEP} }}'))
+        until(lambda: self.tasks("first", "a.state = 'running'") == 1)
+        self.run_array("second", "[ $CLUSTERD_NODE = a ]")
+        until(lambda: self.tasks("second", "a.state = 'failed'") >= 3)
+        until(lambda: "avoided for a while" in self.ctl("job", "status", "second").stdout)
+        self.ctl("job", "stop", "--wait", "first")
+        self.a.ctl("job", "wait", "second")
+        self.assertIn(self.tasks("second", "a.state = 'failed'"), range(3, 11))
+
+    def test_a_group_that_grows_without_room_warns(self):
+        self.ctl("job", "run", self.flow(f"job team {{ type = service  group = restart  cpu = 1  {SLEEP} }}"))
+        self.ctl("job", "run", self.flow(f"job filler {{ count = 3  cpu = 1  {SLEEP} }}"))
+        until(lambda: self.a.sql("SELECT count(*) FROM allocation WHERE state = 'running'") == [[4]])
+        self.assertIn("stays down until there is room for 2 tasks", self.ctl("job", "scale", "team", "2").stderr)
+
+    def test_a_system_job_does_not_seem_to_start_on_a_drained_node(self):
+        self.ctl("job", "run", self.flow(f"job everywhere {{ type = system  {SLEEP} }}"))
+        until(lambda: self.tasks("everywhere", "a.state = 'running'") == 2)
+        self.addCleanup(self.ctl, "node", "eligibility", "b", "--enable")
+        self.addCleanup(self.ctl, "node", "drain", "b", "--cancel")
+        self.ctl("node", "drain", "b")
+        until(lambda: "is drained, not eligible or absent" in self.ctl("workload").stdout)
+
     def test_an_array_that_fails_everywhere_ends(self):
         self.run_array("hopeless", "exit 1")
         self.assertEqual(self.a.ctl("job", "wait", "hopeless").returncode, 1)

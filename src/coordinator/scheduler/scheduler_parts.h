@@ -685,7 +685,9 @@ static inline bool job_reserves_homes(const struct job *job)
  * else NO_SLOT. False: nothing fits, and room for *ret_missing tasks has to come free at least. */
 bool place_job(struct scheduler *scheduler, struct job *job, uint32_t *ret_notice, uint64_t *ret_missing);
 /* The best node that has room for the replacement of `old`, or NO_SLOT. */
-uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, const struct allocation *old);
+/* `ret_is_suspect` says whether failures speak more against the found node than against that of `old`. */
+uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, const struct allocation *old,
+                              bool *ret_is_suspect);
 /* The next bit that is set from `from` on; `end` when there is none before it. */
 uint32_t bits_next(const uint64_t *bits, uint32_t from, uint32_t end);
 uint32_t pin_find(const struct scheduler *scheduler, const uint64_t *bits, struct slice name);

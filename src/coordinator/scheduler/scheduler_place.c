@@ -298,7 +298,8 @@ static bool place_at_home(struct scheduler *scheduler, struct job *job)
 
 /* --- replacements --------------------------------------------------------------------------------------------------- */
 
-uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, const struct allocation *old)
+uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, const struct allocation *old,
+                              bool *ret_is_suspect)
 {
 	const uint64_t *bits = job->shape->class->bits;
 	const struct scheduler_failures failures = failures_of(scheduler, job, old->task);
@@ -314,6 +315,8 @@ uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, cons
 		if (slot == old->node)
 			table_add(&scheduler->tallies, pair_key(job->tally_slot, slot), 1);
 	}
+	*ret_is_suspect = look.slot != NO_SLOT && penalty(&failures, scheduler->nodes[look.slot]) >
+	                                                  penalty(&failures, scheduler->nodes[old->node]);
 	return look.slot;
 }
 

@@ -90,15 +90,17 @@ bool place_replacement(struct scheduler *scheduler, struct job *job)
 	job->replacement->was_tried = true;
 	if (job->replacement->stops_first)
 		return false;
-	uint32_t slot = find_for_replacement(scheduler, job, &old);
+	bool is_suspect;
+	uint32_t slot = find_for_replacement(scheduler, job, &old, &is_suspect);
 	const struct request shared = job_demand_on(scheduler, job, old.node, 1);
-	if (slot == NO_SLOT &&
-	    (replacement_quota(scheduler, job, old.node) == 0 || old.leaving ||
-	     !node_fits(scheduler, &shared, old.node) || restraint_quota(scheduler, job, &shared, old.node) == 0))
+	bool shares = (slot == NO_SLOT || is_suspect) && replacement_quota(scheduler, job, old.node) > 0 &&
+	              !old.leaving && node_fits(scheduler, &shared, old.node) &&
+	              restraint_quota(scheduler, job, &shared, old.node) > 0;
+	if (slot == NO_SLOT && !shares)
 		return false;
 	tasks_remove(scheduler, job, old.task);
-	uint32_t placement = placement_make(scheduler, job, old.task, slot != NO_SLOT ? slot : old.node);
-	if (slot == NO_SLOT)
+	uint32_t placement = placement_make(scheduler, job, old.task, shares ? old.node : slot);
+	if (shares)
 		allocation_borrow_cpu(scheduler, placement, old.cpu);
 	outbox_add(scheduler, placement);
 	return true;

@@ -88,6 +88,8 @@ void failing_nodes_note_failure(struct node *node, uint64_t member, struct work_
                                 struct slice error);
 /* The job has avoided the member after failures there, and one of its tasks has succeeded on another node. */
 void failing_nodes_note_avoided(struct node *node, uint64_t member, uint64_t job);
+/* Gives the nodes that have the problem because a job has avoided them, and returns their number. */
+size_t failing_nodes_avoided(const struct node *node, uint64_t *ret_members, size_t most);
 
 /* forming.c */
 void forming_message(struct node *node, uint64_t member, const Clusterd__Wire__Form *message);

@@ -1,7 +1,7 @@
 /* Finds nodes on which programs fail that work elsewhere. Retries prefer other nodes, so the work succeeds and no other
  * problem would mention such a node. For each node, the leader counts the steps and tasks that failed only there and then
  * succeeded on another, since anything last succeeded on it. A node that an array avoids counts too.
- * This only reports; it does not affect placement. */
+ * Only such a node affects the placement of other jobs. */
 #include "node/cluster/internal.h"
 
 #include "base/memory.h"
@@ -100,11 +100,26 @@ void failing_nodes_note_avoided(struct node *node, uint64_t member, uint64_t job
 	failing->confirmed_at = node->host->clock.now(node->context);
 }
 
+static bool is_recent(const struct node *node, const struct failing_node *failing)
+{
+	return node->host->clock.now(node->context) - failing->confirmed_at <
+	       machine_settings(node->machine)->problem_quiet;
+}
+
+size_t failing_nodes_avoided(const struct node *node, uint64_t *ret_members, size_t most)
+{
+	size_t count = 0;
+	for (const struct failing_node *one = node->cluster->failing; one != NULL && count < most; one = one->next) {
+		if (one->avoided_by != 0 && one->term == raft_term(node->raft) && is_recent(node, one))
+			ret_members[count++] = one->member;
+	}
+	return count;
+}
+
 void failing_nodes_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list)
 {
 	const struct failing_node *failing = find(node, member->id);
-	if (failing == NULL || node->host->clock.now(node->context) - failing->confirmed_at >=
-	                               machine_settings(node->machine)->problem_quiet)
+	if (failing == NULL || !is_recent(node, failing))
 		return;
 	if (failing->avoided_by != 0)
 		problem_add(list, PROBLEM_NODE_FAILING, slice_of(member->name),

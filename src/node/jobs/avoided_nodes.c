@@ -89,6 +89,16 @@ static bool runs_elsewhere(const struct failure_streaks *streaks, const struct a
 	return false;
 }
 
+/* Such a node has the only free room, so a new job may never get to run elsewhere. */
+static bool has_failed_another_job(const struct node *node, uint64_t member)
+{
+	uint64_t members[SCHEDULER_FAILURES_MAX];
+	size_t count = failing_nodes_avoided(node, members, SCHEDULER_FAILURES_MAX);
+	while (count > 0 && members[count - 1] != member)
+		count--;
+	return count > 0;
+}
+
 static void report_failing(void *context, uint64_t member)
 {
 	const struct array *array = context;
@@ -102,8 +112,9 @@ void avoided_nodes_note_end(struct node *node, const struct allocation *allocati
 		return;
 	struct failure_streaks *streaks = &array.known->streaks;
 	msec began = allocation->started_ms != 0 ? allocation->started_ms : allocation->placed_ms;
-	const struct task_failure failure = {allocation->node, node_time(node) - began,
-	                                     has_failed && runs_elsewhere(streaks, allocation)};
+	const struct task_failure failure = {
+		allocation->node, node_time(node) - began,
+		has_failed && (runs_elsewhere(streaks, allocation) || has_failed_another_job(node, allocation->node))};
 	/* The scheduler learns of it at once, before the task's room is free for the next task. */
 	if (has_failed ? streaks_note_failure(streaks, failure, node->host->clock.now(node->context))
 	               : streaks_note_success(streaks, allocation->node))

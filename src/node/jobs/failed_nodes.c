@@ -1,8 +1,9 @@
 /* Tells the scheduler on which nodes a task has failed, because the cause may be the machine. The answer comes from the
- * catalog's allocations, so a new leader gives the same one. */
+ * catalog's allocations, so a new leader gives the same one. The nodes that this leader knows to be failing follow. */
 #include "node/jobs/placing_internal.h"
 
 #include "catalog/tables/jobs/job_history.h"
+#include "node/cluster/cluster.h"
 
 /* On another node, such a task could start without the files that it has been using. */
 static bool may_use_local_data(const struct job_settings *settings)
@@ -68,5 +69,7 @@ struct scheduler_failures failed_nodes_find(void *context, uint64_t id, uint32_t
 	                                                   : find_for_task(node->catalog, job, task, failures.nodes);
 	/* This is only a preference, so a failed read must not keep the task from running. */
 	failures.count = count > 0 ? (uint32_t)count : 0;
+	failures.count += (uint32_t)failing_nodes_avoided(node, failures.nodes + failures.count,
+	                                                  SCHEDULER_FAILURES_MAX - failures.count);
 	return failures;
 }

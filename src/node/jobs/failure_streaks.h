@@ -24,7 +24,7 @@ struct failure_streaks {
 struct task_failure {
 	uint64_t node;
 	msec duration;
-	bool runs_elsewhere; /* A task of the job runs on another node, which has no streak. */
+	bool runs_elsewhere; /* A task of the job runs on a node without a streak, or another job has shown this one to fail. */
 };
 
 /* These two return whether the avoided nodes have changed. */

@@ -19,12 +19,22 @@ static const struct call *call_of(const struct node *node, const struct job *job
 	return machine_call(node->machine, job->call.of.instance, (uint32_t)job->call.of.ref);
 }
 
+static bool is_starting(const struct job *job)
+{
+	const struct allocation *one = job->allocations;
+	while (one != NULL && one->phase != ALLOCATION_PLACED)
+		one = allocation_next(one);
+	return one != NULL;
+}
+
 static void append_reasons(const struct node *node, const struct job *job, struct buffer *out)
 {
 	struct buffer why = BUFFER_EMPTY;
 	plan_why(node, job, &why);
 	if (why.size == 0)
-		buffer_append_string(&why, "a node is starting its task");
+		buffer_append_string(&why, job_kind(job) == JOB_SYSTEM && !is_starting(job)
+		                                   ? "a node that would run it is drained, not eligible or absent"
+		                                   : "a node is starting its task");
 	buffer_append_in_one_line(out, buffer_slice(&why));
 	buffer_finish(&why);
 }

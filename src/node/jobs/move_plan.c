@@ -118,7 +118,11 @@ static void look_at_tasks(struct plan *plan, const struct definition *definition
 		error_set(&refusal, ERR_CONFLICT, "%s is drained or not eligible", target->name);
 	else if ((plan->cpu > 0 && target->cpu_taken + plan->cpu > target->cpu) ||
 	         (plan->memory > 0 && target->memory_taken + plan->memory > target->memory))
-		error_set(&refusal, ERR_CONFLICT, "%s has too little free CPU or memory for the tasks", target->name);
+		error_set(&refusal, ERR_CONFLICT,
+		          "%s has too little free CPU or memory for the tasks; `clusterctl workload` shows what runs "
+		          "there, "
+		          "and `job pause` keeps an array from filling it again",
+		          target->name);
 	else if (!fits)
 		error_set(&refusal, ERR_CONFLICT,
 		          "%s does not match the settings of job %.*s, or has no room for its task", target->name,
