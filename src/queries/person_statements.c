@@ -56,6 +56,8 @@ static const char *const own_job_statements[] = {
 	FIRST_RUNNING_TASKS,
 	TASKS_TO_SIGNAL,
 	PERSONAL_TASKS,
+	HEAVIEST_ATTEMPTS,
+	NODE_OF_LOST_COPY,
 };
 /* NOLINTEND(bugprone-suspicious-missing-comma) */
 

@@ -11,6 +11,9 @@
 #include "base/memory.h"
 #include "coordinator/network_maps.h"
 
+/* A lost personal task fails instead of moving, so an early verdict gains nothing, and costs all its work. */
+#define PERSONAL_LOST_AFTER_MS 300000
+
 #define RECHECK_MS 1000 /* the setting may change */
 #define CONTINUE_MS 100 /* after a full command, or while entries are being applied */
 #define ROUTER_MS 8000  /* for word that a router answers; the daemon that gives it may restart */
@@ -44,7 +47,10 @@ static msec patience(const struct node *node, const struct allocation *allocatio
 	if (allocation_is_unwanted(allocation) && !settings->fail_lost)
 		return 0; /* there is nothing to keep, and the node stops it when it returns */
 	bool own = settings->lost_after != JOB_LOST_AFTER_UNSET;
-	return own ? settings->lost_after : machine_settings(node->machine)->lost_after;
+	msec usual = machine_settings(node->machine)->lost_after;
+	if (!own && job_is_personal(allocation->job) && usual < PERSONAL_LOST_AFTER_MS)
+		return PERSONAL_LOST_AFTER_MS;
+	return own ? settings->lost_after : usual;
 }
 
 static msec lost_at(const struct node *node, const struct tenant *tenant, const struct allocation *allocation)

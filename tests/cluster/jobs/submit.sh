@@ -67,8 +67,9 @@ copies=$(ls -d "$work"/{a,b,c}/programs/"$sum" 2>/dev/null | wc -l)
 same "it is marked as executable, and nothing is half there" "$(stat -c %a "$work/w/programs/$sum") $(find "$work"/*/programs -name "*part*" | wc -l)" "555 0"
 of a job stop "$id"
 until_true "it is stopped" state_is a "$id" stopped
-gone() { ! ls "$work"/*/programs/* >/dev/null 2>&1; }
-until_true "programs that no job refers to go" gone
+gone() { [ "$(find "$work"/*/programs -type f -printf '%f\n' | sort -u)" = "$(sum_of "$work/sleeper")" ]; }
+until_true "programs go, except the script of a job that can be retried" gone
+refused "the retry of a large program that has gone" "no node has its program" of a job retry "$id"
 
 # --- Strymon's check 3 and check 4: so many different nodes, or these
 
@@ -184,7 +185,8 @@ for job in $(value_of "$third" "SELECT group_concat(id, ' ') AS x FROM job WHERE
 	of "$third" job stop "$job"
 done
 until_true "nothing runs" eval '[ "$(value_of '"$third"' "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL")" = 0 ]'
-until_true "all programs go" gone
+large_are_gone() { [ -z "$(find "$work"/*/programs -type f -size +1024k)" ]; }
+until_true "all large programs go" large_are_gone
 
 # --- five servers: three have it, so that two may die at once
 

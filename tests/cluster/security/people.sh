@@ -167,7 +167,7 @@ of a token revoke alice 2>/dev/null
 token[alice]=$(of a token create laptop --role submit --user alice)
 same "alice enters her job" "$(as alice exec train -- sh -c 'id -un; echo $KEY' | xargs)" "alice key-of-alice"
 for command in "pause train" "resume train" "priority train 40" "signal train CONT" "logs broken" "history broken" \
-	"retry broken --time-limit 1h" "requeue train"; do
+	"retry broken --time-limit 1h" "requeue train" "stop $(as alice submit --here --paused --array 2 true) --task 1"; do
 	# shellcheck disable=SC2086 # The command has several words.
 	said=$(as alice job $command) || fail "alice cannot run job $command: $said"
 done
@@ -190,4 +190,18 @@ state_is "$two" stopped || fail "the refusal has kept bob's own job from stoppin
 same "all jobs are all of one's own" "$(as bob job stop --all | grep -x '[0-9]*')" "$three"
 state_is "$sleeper" running || fail "alice's job has been disturbed"
 same "an administrator selects by owner" "$(of a job stop --all --owner alice --name train 2>/dev/null)" "$sleeper"
+
+# --- People see what their jobs have used, and a short absence of a node costs them nothing.
+id=$(as bob submit --here --executors 3 true)
+as bob job wait "$id" || fail "the job for three nodes fails"
+same "--executors takes different nodes" "$(value "SELECT count(DISTINCT node) FROM allocation WHERE job = $id")" 3
+has "the owner sees the peak memory" "$(as bob job status "$id")" peak_memory
+via=a
+of a setting set lost_after 0s >/dev/null || fail "the setting is refused"
+patient=$(as bob submit --here --on c sleep -- 300) hasty=$(as bob submit --here --on c --set lost_after=0s sleep -- 300)
+until_true "both run" is "SELECT count(*) FROM allocation WHERE job >= $patient AND state = 'running'" 2
+kill_member c
+until_true "a job with its own lost_after fails" state_is "$hasty" failed
+state_is "$patient" running || fail "a personal job is given up after the cluster's short lost_after"
+has "a retry warns of the first copy" "$(as bob job retry "$hasty")" "may still run on the absent node c"
 finish

@@ -12,6 +12,7 @@
 #include "queries/jobs.h"
 #include "queries/cluster.h"
 #include "queries/workload.h"
+#include "queries/personal_tasks.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -220,6 +221,15 @@ static void tell_latest_version(struct context *context, struct slice started)
 		            name, version, cell_number(row, 0), cell_text(context, row, 1), id);
 }
 
+static void warn_of_lost_copy(struct context *context, struct slice started)
+{
+	struct slice row;
+	long long id = json_get_number(started, "id");
+	if (try_row(context, SQL(NODE_OF_LOST_COPY, DECIMAL(id)), &row) == 0 && row.size != 0)
+		print_error("warning: a lost task may still run on the absent node %s, and write to the same files; "
+		            "unless that machine is off, run: clusterctl job stop %lld", cell_text(context, row, 0), id);
+}
+
 int run_job_retry(struct context *context, const struct arguments *arguments)
 {
 	bool latest = flag_given(arguments, "--latest");
@@ -250,6 +260,8 @@ int run_job_retry(struct context *context, const struct arguments *arguments)
 	fflush(stdout);
 	if (latest)
 		tell_latest_version(context, started);
+	else
+		warn_of_lost_copy(context, started);
 	return flag_given(arguments, "--wait") ? await_job(context, (uint64_t)json_get_number(started, "id"), false) : EXIT_DONE;
 }
 

@@ -63,10 +63,10 @@ int run_job_priority(struct context *context, const struct arguments *arguments)
 	              cell_number(row, 0) > (long long)priority;
 	code = control(context, arguments->values[0], &body);
 	if (code == 0 && lowers && priority + JOB_PREEMPTION_DISTANCE <= JOB_PRIORITY_MAX)
-		print_error(
-			"jobs with a priority of %u or more can now preempt its running tasks, which then start again; "
-			"the default is 50",
-			body.priority + JOB_PREEMPTION_DISTANCE);
+		print_error("jobs with a priority of %u or more can now preempt its running tasks, unless they are "
+		            "personal jobs; "
+		            "the default is 50",
+		            body.priority + JOB_PREEMPTION_DISTANCE);
 	return code;
 }
 

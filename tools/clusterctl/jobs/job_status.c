@@ -8,6 +8,7 @@
 #include "workflows/registration.h"
 
 #include "queries/people.h"
+#include "queries/personal_tasks.h"
 #include "records/version.h"
 
 #include <string.h>
@@ -80,6 +81,9 @@ static int print_personal_job(struct context *context, const struct job_ref *job
 		code = print_part(context, "Tasks that did not complete", INCOMPLETE_TASKS, parameters);
 	if (code == EXIT_DONE)
 		print_usage(context, job);
+	if (code == EXIT_DONE)
+		code = print_part(context, "What ended attempts have used, the largest first", HEAVIEST_ATTEMPTS,
+		                  parameters);
 	if (code == EXIT_DONE)
 		code = print_part(context, "Newest attempts", NEWEST_ATTEMPTS, parameters);
 	return code != EXIT_DONE ? code : print_part(context, "Newest events", NEWEST_EVENTS, parameters);

@@ -119,8 +119,7 @@ static bool read_array(const struct arguments *arguments, struct submit_options 
 static const char *default_placement(const struct submit_options *options)
 {
 	if (options->is_array || has_any(&options->settings, (const char *const[]){"indexes", "max_running", NULL}) ||
-	    (options->reserves && options->tasks == 1) ||
-	    (options->is_here && options->node_count == 0))
+	    (options->reserves && options->tasks == 1))
 		return "pack";
 	return options->node_count > 0 ? "pinned" : "random";
 }
