@@ -58,7 +58,8 @@ static void compare_shares(struct sim *sim)
 	people.comparisons++;
 	for (size_t i = 0; i < OWNERS; i++) {
 		if (running[i] > running[(i + 1) % OWNERS] + 1 || running[i] > running[(i + 2) % OWNERS] + 1)
-			sim_fail(sim, "the owners of 1,000, 10 and 1 jobs run %u, %u and %u tasks", running[0], running[1], running[2]);
+			sim_fail(sim, "the owners of 1,000, 10 and 1 jobs run %u, %u and %u tasks", running[0],
+			         running[1], running[2]);
 	}
 }
 

@@ -41,7 +41,8 @@ int main(int argc, char **argv)
 	job.settings = argv[3];
 	job.label = label;
 	pack_input(&input);
-	int code = client_open(&(struct client_options){argv[1], "submissions", .timeout = MSEC_NEVER}, &client, &error);
+	int code = client_open(&(struct client_options){argv[1], "submissions", .timeout = MSEC_NEVER}, &client,
+	                       &error);
 	for (long left = strtol(argv[4], NULL, 10); left > 0 && code == 0;) {
 		size_t count = 0;
 		for (; count < SENT_AT_ONCE && left > 0; count++) {

@@ -1,9 +1,9 @@
 /* The scheduler's private interface to holds, reservations and replacements, which share the nodes between lasting work
  * and batch work. Include scheduler_parts.h to get it. */
+#include "coordinator/scheduler/scheduler_parts.h" /* It includes this header where it needs it. */
+
 #ifndef CLUSTERD_COORDINATOR_SCHEDULER_SCHEDULER_ROOM_H
 #define CLUSTERD_COORDINATOR_SCHEDULER_SCHEDULER_ROOM_H
-
-#include "coordinator/scheduler/scheduler_parts.h"
 
 /* --- scheduler_hold.c --- */
 

@@ -34,7 +34,7 @@ static inline struct job_settings *step(struct fixture *fixture, uint32_t cpus)
 }
 
 static inline void add(struct fixture *fixture, uint64_t job, const struct job_settings *settings, uint64_t instance,
-                int32_t priority)
+                       int32_t priority)
 {
 	settings_of[job] = settings;
 	scheduler_job_role(fixture->scheduler, job,

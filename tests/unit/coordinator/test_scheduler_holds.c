@@ -80,13 +80,15 @@ static void a_wait_for_a_gpu_lets_other_work_hold_the_cores(void **state)
 {
 	static struct resource_amount gpu = {{"gpu", 3}, 1};
 	struct fixture *fixture = *state;
-	struct job_settings *training = batch(fixture, 0), *serving = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1);
+	struct job_settings *training = batch(fixture, 0),
+			    *serving = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1);
 	const struct job_settings *small = step(fixture, 1);
 	training->resources = serving->resources = (struct resource_request){&gpu, 1};
 	serving->cpu = 1000;
 	fixture->now = 1000;
-	scheduler_node_set(fixture->scheduler, &(struct scheduler_node){1, SLICE("n1"), .cpu = 4000, .resources = SLICE("gpu=0"),
-	                                                                .eligible = true, .up = true});
+	scheduler_node_set(fixture->scheduler,
+	                   &(struct scheduler_node){1, SLICE("n1"), .cpu = 4000, .resources = SLICE("gpu=0"),
+	                                            .eligible = true, .up = true});
 	add(fixture, 10, training, 0, 0);
 	assert_int_equal(next(fixture), 10);
 	add(fixture, 11, serving, 0, 0);

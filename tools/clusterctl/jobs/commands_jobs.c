@@ -9,7 +9,7 @@ static const struct command_line commands[] = {
 		.words = "submit",
 		.usage = "PATH [-- ARG…]",
 		.summary = "upload a local program, run it in a temporary directory that is deleted afterwards, and "
-                           "print the job id once it is running",
+			   "print the job id once it is running",
 		.example = "clusterctl submit ./solve --executors 3 --workers 4 -- input.dat",
 		.values_min = 1,
 		.values_max = 1,
