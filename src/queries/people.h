@@ -46,7 +46,8 @@
 /* What each task of the job ?1 reserves. */
 #define REQUEST_OF_JOB \
 	"SELECT r.cpu / 1000.0 AS cpu, r.memory," \
-	" (SELECT group_concat(value || ' ' || key, ', ') FROM json_each(r.resources)) AS resources" \
+	" (SELECT group_concat(value || ' ' || key, ', ') FROM json_each(r.resources)) AS resources," \
+	" (SELECT timeout_ms / 1000.0 FROM personal_settings WHERE name = j.name AND version = j.version) AS limit_seconds" \
 	" FROM job AS j JOIN task_request AS r ON r.name = j.name AND r.version = j.version AND r.attempt = 1" \
 	" WHERE j.id = CAST(?1 AS INTEGER)"
 

@@ -52,8 +52,6 @@ int task_check_offer(struct node *node, uint64_t allocation, const Clusterd__Wir
 /* requests_secrets.c */
 bool request_seal_secret(const struct request *request);
 bool request_seal_submission(const struct request *request);
-/* Returns an error if the leader must refuse this personal job. */
-int personal_job_check(const struct node *node, const struct personal_job *job, struct error *error);
 
 /* requests_sessions.c */
 /* `claimed` is the allocation in which the client says that it runs. */

@@ -84,7 +84,9 @@ int person_check_request(const Clusterd__Wire__Request *message, struct person_c
 		               : deny(message, "schedules", error);
 	case BODY(START_JOB):
 		if (!message->start_job->retry || message->start_job->latest)
-			return deny(message, "registered definitions; use `submit --here` or a plain `job retry`",
+			return deny(message,
+			            "`job start` and `--latest`; run `submit --here` again, or `job retry` for "
+			            "unfinished tasks",
 			            error);
 		return claim_job_in_text(message, message->start_job->job, ret_claim, error);
 	default:

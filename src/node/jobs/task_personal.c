@@ -9,6 +9,23 @@ static ProtobufCBinaryData keep(const struct buffer *buffer, struct arena *arena
 	return (ProtobufCBinaryData){buffer->size, (uint8_t *)arena_string(arena, buffer_slice(buffer))};
 }
 
+/* Without the variable, CUDA would offer the task the GPUs that other people have reserved. */
+static void hide_gpus(const struct node_use *use, const struct job_settings *settings, Clusterd__Wire__TaskOrder *order,
+                      struct arena *arena)
+{
+	struct resource_ids declared;
+	if (use == NULL || use->resources == NULL ||
+	    resource_ids_parse(text_slice(use->resources), &declared, NULL) != 0 ||
+	    resource_ids_count(&declared, SLICE(RESOURCE_GPU)) == 0 ||
+	    resource_request_count(&settings->resources, SLICE(RESOURCE_GPU)) > 0)
+		return;
+	order->n_env = 1; /* A personal job cannot have the setting `env`. */
+	order->env = arena_alloc(arena, sizeof(void *));
+	order->env[0] = arena_alloc(arena, sizeof **order->env);
+	clusterd__wire__task_variable__init(order->env[0]);
+	order->env[0]->name = to_bytes(SLICE("CUDA_VISIBLE_DEVICES"));
+}
+
 void task_order_add_personal(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
                              struct arena *arena)
 {
@@ -28,5 +45,6 @@ void task_order_add_personal(struct node *node, const struct allocation *allocat
 	personal->input_name = keep(&job.input_name, arena);
 	personal->envelope = keep(&job.envelope, arena);
 	personal->confined = allocation->definition->job->is_confined;
+	hide_gpus(machine_node(node->machine, allocation->node), allocation->definition->job, order, arena);
 	catalog_personal_job_finish(&job);
 }

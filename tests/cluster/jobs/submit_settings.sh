@@ -70,6 +70,9 @@ of a job resume "$paused"
 ends "$paused" completed
 
 # Retries
+of a job retry "$array" >/dev/null
+of a job retry "$after_success" >/dev/null
+of a job retry "$chained" --wait >/dev/null || fail "a chain that is retried in order does not complete"
 slow=$(submit --array 1-3 --cpu 0.1 --time-limit 300ms -- '[ $CLUSTERD_TASK != 2 ] || sleep 1; echo $CLUSTERD_MEMORY_MB')
 ends "$slow" failed
 failed=$(value_of a "SELECT task FROM allocation WHERE job = $slow AND state != 'completed' ORDER BY task" | xargs)

@@ -196,6 +196,14 @@ id=$(as bob submit --here --executors 3 true)
 as bob job wait "$id" || fail "the job for three nodes fails"
 same "--executors takes different nodes" "$(value "SELECT count(DISTINCT node) FROM allocation WHERE job = $id")" 3
 has "the owner sees the peak memory" "$(as bob job status "$id")" peak_memory
+for pair in "a unset" "b empty"; do
+	read -r where expected <<<"$pair"
+	id=$(as bob submit --here --on "$where" --time-limit 90s --stdout gpus sh -- -c 'v=${CUDA_VISIBLE_DEVICES-unset}; echo ${v:-empty}')
+	as bob job wait "$id" || fail "the job without GPUs fails"
+	same "a job without GPUs sees none of those that its node declares" "$(cat home/bob/gpus)" "$expected"
+done
+has "the owner sees the time limit" "$(as bob job status "$id" | grep -A1 limit_seconds)" 90
+has "a job that can never fit warns" "$(as bob submit --here --paused --gpus 3 true)" "even if nothing else runs"
 via=a
 of a setting set lost_after 0s >/dev/null || fail "the setting is refused"
 patient=$(as bob submit --here --on c sleep -- 300) hasty=$(as bob submit --here --on c --set lost_after=0s sleep -- 300)

@@ -174,6 +174,8 @@ static int send_job(struct context *context, const struct submitted_program *pro
 	const Clusterd__Wire__Response *response = context->last_reply.response;
 	if (response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
 		return FAIL_WITH(EXIT_FAILED, "unexpected response from the node (expected a job id)");
+	if (response->started->warning[0] != '\0')
+		fprintf(stderr, "warning: %s\n", response->started->warning);
 	printf("%" PRIu64 "\n", response->started->instance);
 	return 0;
 }

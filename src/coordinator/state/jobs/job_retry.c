@@ -202,11 +202,44 @@ static int begin_personal(struct machine *machine, const struct job_control *con
 	return code;
 }
 
+/* A chain is repaired by retrying its jobs in order. So where the job needs the success of a job that has been retried, its
+ * own retry needs that of the newest retry. If there is such a job, `out` gets `changes` with the new setting `after`. */
+static int follow_retries(struct machine *machine, const struct job_settings *settings, struct slice changes,
+                          struct buffer *out, struct error *refusal)
+{
+	static const char *const outcomes[] = {
+		[AFTER_SUCCESS] = "success", [AFTER_FAILURE] = "failure", [AFTER_END] = "end"};
+	struct buffer text = BUFFER_EMPTY;
+	bool differs = false;
+	int code = 0;
+	buffer_append_string(&text, "job old { after = {");
+	for (enum job_outcome outcome = AFTER_SUCCESS; outcome <= AFTER_END; outcome++) {
+		buffer_format(&text, "%s%s: [", outcome != AFTER_SUCCESS ? "], " : "", outcomes[outcome]);
+		for (uint32_t i = 0, listed = 0; i < settings->after_count; i++) {
+			uint64_t id = settings->after[i].job, next = 0;
+			if (settings->after[i].outcome != outcome)
+				continue;
+			while (outcome == AFTER_SUCCESS && code == 0 &&
+			       (code = catalog_job_retried_by(machine->catalog, id, &next)) == 0 && next > id)
+				id = next;
+			differs |= id != settings->after[i].job;
+			buffer_format(&text, "%s%" PRIu64, listed++ > 0 ? ", " : "", id);
+		}
+	}
+	buffer_append_string(&text, "]} }");
+	if (code == 0 && differs)
+		job_settings_change(buffer_slice(&text), changes, out, refusal);
+	buffer_finish(&text);
+	return code;
+}
+
 static int retry(struct machine *machine, const struct job_control *control, const struct definition *definition,
                  struct catalog_job_run *last, const struct catalog_personal_job *personal, struct error *refusal,
                  struct answer *ret_answer)
 {
 	struct remainder remainder = {&definition->job->indexes, .rest = last->count, .end = last->count};
+	struct job_control changed = *control;
+	struct buffer changes = BUFFER_EMPTY;
 	struct job *job = NULL;
 	if (last->instance != 0)
 		error_set(refusal, ERR_CONFLICT,
@@ -221,11 +254,15 @@ static int retry(struct machine *machine, const struct job_control *control, con
 	                              : 0;
 	if (code == 0 && refusal->code == 0)
 		code = check_retry(machine, definition, last, &remainder, refusal);
+	if (code == 0 && refusal->code == 0 && (personal != NULL || definition->job->program.path.size != 0))
+		code = follow_retries(machine, definition->job, control->text, &changes, refusal);
+	changed.text = changes.size != 0 ? buffer_slice(&changes) : control->text;
 	if (code == 0 && refusal->code == 0)
-		code = personal != NULL ? begin_personal(machine, control, personal, &job, refusal)
-		                        : begin_registered(machine, control, definition, last, &job, refusal);
+		code = personal != NULL ? begin_personal(machine, &changed, personal, &job, refusal)
+		                        : begin_registered(machine, &changed, definition, last, &job, refusal);
 	if (code == 0 && job != NULL)
 		code = skip_completed(machine, job, last, &remainder, ret_answer);
+	buffer_finish(&changes);
 	mem_free(remainder.tasks);
 	return code;
 }

@@ -41,7 +41,8 @@ bool request_seal_submission(const struct request *request)
 	return true;
 }
 
-int personal_job_check(const struct node *node, const struct personal_job *job, struct error *error)
+static int check_job(const struct node *node, const struct personal_job *job, struct buffer *warnings,
+                     struct error *error)
 {
 	struct personal_definition compiled;
 	int code = personal_check_label(job->label, error);
@@ -50,6 +51,8 @@ int personal_job_check(const struct node *node, const struct personal_job *job, 
 		return code;
 	code = people_check_nodes(node, job->owner, job->is_confined, error);
 	code = code != 0 ? code : placing_check(node, compiled.definition.job, error);
+	if (code == 0)
+		plan_warn_of_misfit(node, &compiled.definition, compiled.definition.job->count, warnings);
 	personal_definition_finish(&compiled);
 	return code;
 }
@@ -75,7 +78,7 @@ void request_submit_job(const struct request *request)
 	const Clusterd__Wire__SubmitJob *body = request->message->submit_job;
 	struct command command = {.kind = COMMAND_DISPATCH_JOB};
 	struct personal_job *job = &command.dispatch_job.personal;
-	struct buffer envelope = BUFFER_EMPTY;
+	struct buffer envelope = BUFFER_EMPTY, warnings = BUFFER_EMPTY;
 	struct error error;
 	char input_name[64];
 	const char *person = request_person(request);
@@ -87,13 +90,14 @@ void request_submit_job(const struct request *request)
 	                             .label = slice_of(body->label),
 	                             .settings = slice_of(body->settings),
 	                             .input_name = slice_of(input_name)};
-	if (personal_job_check(request->node, job, &error) != 0 ||
+	if (check_job(request->node, job, &warnings, &error) != 0 ||
 	    seal_again(request, job->input_name, &envelope, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else {
 		job->envelope = buffer_slice(&envelope);
-		request_propose(request, &command);
+		request_propose_warning(request, &command, buffer_slice(&warnings));
 	}
+	buffer_finish(&warnings);
 	buffer_finish(&envelope);
 }
 
