@@ -6,6 +6,7 @@
 #include "coordinator/project_change.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "sim/sim_client.h"
+#include "sim/sim_jobs.h"
 #include "wire/bytes.h"
 #include "wire/content.h"
 
@@ -336,10 +337,20 @@ static void faults_ended(struct sim *sim)
 	verdict_checks_begin(sim);
 }
 
+/* Services that keep crashing never rest, so the final audit waits until no start or end of a task is on its way. */
+static bool tasks_are_recorded(const struct sim *sim)
+{
+	const struct sim_ran *ran = sim->ran;
+	while (ran != NULL && ran->running == (machine_allocation(newest_machine(sim), ran->id) != NULL))
+		ran = ran->hh.next;
+	return ran == NULL;
+}
+
 static bool is_done(struct sim *sim)
 {
 	if (!sim->closing)
-		return load.allowed == 0 && !load.asking && verdicts_at_rest();
+		return load.allowed == 0 && !load.asking && verdicts_at_rest() &&
+		       (load.rounds < ROUNDS || tasks_are_recorded(sim));
 	for (const struct job *job = machine_jobs(newest_machine(sim)); job != NULL; job = job->hh.next) {
 		if (load_owning(job->definition->name) == &load_of_deployments)
 			return false;
