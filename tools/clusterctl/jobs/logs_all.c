@@ -133,7 +133,8 @@ int run_logs(struct context *context, const struct arguments *arguments)
 {
 	int code = print_chosen_logs(context, arguments, flag_value(arguments, "--project"),
 	                             (struct log_view){.with_time = true});
-	bool is_unknown = code == EXIT_FAILED && context->client != NULL && context->error.code == ERR_NOT_FOUND;
+	bool is_unknown = code == EXIT_FAILED && context->client != NULL &&
+	                  (context->error.code == ERR_NOT_FOUND || context->error.code == ERR_DENIED);
 	for (int i = 0; is_unknown && i < arguments->value_count; i++)
 		tell_if_personal(context, arguments->values[i]);
 	return code;

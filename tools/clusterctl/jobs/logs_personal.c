@@ -64,7 +64,8 @@ int print_personal_logs(struct context *context, const struct arguments *argumen
 			.owner = slice_of(cell_text(context, row, 0)),
 			.node = slice_of(is_placed ? cell_text(context, row, 3) : "%N")};
 		if (!is_placed)
-			print_error("the task has not been placed, so the file may not exist");
+			print_error("this job has not run the task, so the file may not exist; if the task had "
+			            "completed before a retry, give the id of that earlier job");
 		code = print_path(context, input, flag_given(arguments, "--stderr"), &names);
 		if (code != 0 || !flag_given(arguments, "--all"))
 			break;
