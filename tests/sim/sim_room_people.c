@@ -44,16 +44,17 @@ void people_begin(struct sim *sim)
 /* The shares are compared only while every CPU is taken, because a task that has just ended has no successor yet. */
 static void compare_shares(struct sim *sim)
 {
-	uint32_t running[OWNERS] = {0}, all = 0;
+	uint32_t running[OWNERS] = {0}, all = 0, cpus = 0;
 	for (const struct node_use *use = machine_nodes(newest_machine(sim)); use != NULL; use = use->hh.next) {
 		const struct allocation *one;
+		cpus += use->alive ? use->cpu / 1000 : 0;
 		TAILQ_FOREACH (one, &use->allocations, of_node) {
 			for (size_t i = 0; i < OWNERS; i++)
 				running[i] += slice_is(one->definition->job->owner, owners[i]);
 			all++;
 		}
 	}
-	if (all != machines_present(sim) * SIM_CPU / 1000)
+	if (all != cpus)
 		return;
 	people.comparisons++;
 	for (size_t i = 0; i < OWNERS; i++) {

@@ -249,8 +249,8 @@ bool scene_begin_next(struct sim *sim)
 		{begin_gpus, gpus_are_over},
 	};
 	static const struct scene people = {people_begin, people_are_done};
-	bool has_people = sim->options.seed % 10 == 2 && room_is_alone(sim) && sim_planted == PLANT_NONE &&
-	                  machine_version(newest_machine(sim)) >= FEATURE_PEOPLE;
+	bool has_people = sim->options.seed % 10 == 2 && room_is_alone(sim) && !sim_has_load(sim, LOAD_DEPLOYMENTS) &&
+	                  sim_planted == PLANT_NONE && machine_version(newest_machine(sim)) >= FEATURE_PEOPLE;
 	const struct scene *const scenes[] = {&changes, &chosen[sim->options.seed % 5], &large,
 	                                      has_people ? &people : NULL, NULL};
 	uint32_t next = stage.played == 0 && !room_is_alone(sim) ? 2 : stage.played;
