@@ -1,6 +1,8 @@
 /* Checks the settings that say which tasks a batch job has and when they start: `indexes`, `max_running` and `after`. */
 #include "workflow/check/check_settings.h"
 
+#include "workflow/jobs/job_outcomes.h"
+
 /* These settings depend on the numbers of the tasks, or start all tasks at once. */
 static void refuse_beside(const struct setting_context *context, const struct syntax_setting *setting,
                           const char *const *others, enum job_placement placement)
@@ -43,11 +45,9 @@ static uint32_t count_ids(const struct syntax_value *value)
 
 static void add_conditions(const struct setting_context *context, const struct syntax_entry *entry)
 {
-	static const char *const outcomes[] = {
-		[AFTER_SUCCESS] = "success", [AFTER_FAILURE] = "failure", [AFTER_END] = "end"};
 	struct job_settings *job = context->definition->job;
 	enum job_outcome outcome = AFTER_SUCCESS;
-	while (outcome <= AFTER_END && !slice_is(entry->key.text, outcomes[outcome]))
+	while (outcome <= AFTER_END && !slice_is(entry->key.text, job_outcome_names[outcome]))
 		outcome++;
 	if (outcome > AFTER_END) {
 		diagnostics_error(context->checker->diagnostics, entry->key.span,

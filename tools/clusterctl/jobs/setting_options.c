@@ -8,7 +8,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "workflow/jobs/changed_settings.h"
-#include "workflow/jobs/job.h"
+#include "workflow/jobs/job_outcomes.h"
 #include "workflow/types/quantity.h"
 
 #include <inttypes.h>
@@ -130,9 +130,6 @@ static bool read_set(const struct arguments *arguments, const char *given, struc
 
 /* --- Conditions --- */
 
-static const char *const outcomes[] = {"success", "failure", "end"};
-#define OUTCOME_COUNT (sizeof outcomes / sizeof *outcomes)
-
 /* An outcome applies to the ids after it, up to the next outcome. */
 static bool read_conditions(const char *given, struct arena *arena, struct buffer ids[OUTCOME_COUNT])
 {
@@ -142,7 +139,7 @@ static bool read_conditions(const char *given, struct arena *arena, struct buffe
 		size_t named = 0;
 		long long id;
 		at += strlen(word);
-		while (named < OUTCOME_COUNT && strcmp(word, outcomes[named]) != 0)
+		while (named < OUTCOME_COUNT && strcmp(word, job_outcome_names[named]) != 0)
 			named++;
 		if (named < OUTCOME_COUNT && *at == ':')
 			outcome = named;
@@ -165,7 +162,7 @@ static bool read_after(const struct arguments *arguments, struct arena *arena, s
 		is_valid = is_valid && read_conditions(given->value, arena, ids);
 	for (size_t i = 0; i < OUTCOME_COUNT; i++) {
 		if (ids[i].size != 0)
-			buffer_format(&source, "%s%s: [%s]", source.size != 0 ? ", " : "{", outcomes[i],
+			buffer_format(&source, "%s%s: [%s]", source.size != 0 ? ", " : "{", job_outcome_names[i],
 			              buffer_string(&ids[i]));
 		buffer_finish(&ids[i]);
 	}

@@ -8,6 +8,7 @@
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/personal_jobs.h"
 #include "workflow/jobs/changed_settings.h"
+#include "workflow/jobs/job_outcomes.h"
 
 #include <inttypes.h>
 
@@ -207,14 +208,12 @@ static int begin_personal(struct machine *machine, const struct job_control *con
 static int follow_retries(struct machine *machine, const struct job_settings *settings, struct slice changes,
                           struct buffer *out, struct error *refusal)
 {
-	static const char *const outcomes[] = {
-		[AFTER_SUCCESS] = "success", [AFTER_FAILURE] = "failure", [AFTER_END] = "end"};
 	struct buffer text = BUFFER_EMPTY;
 	bool differs = false;
 	int code = 0;
 	buffer_append_string(&text, "job old { after = {");
 	for (enum job_outcome outcome = AFTER_SUCCESS; outcome <= AFTER_END; outcome++) {
-		buffer_format(&text, "%s%s: [", outcome != AFTER_SUCCESS ? "], " : "", outcomes[outcome]);
+		buffer_format(&text, "%s%s: [", outcome != AFTER_SUCCESS ? "], " : "", job_outcome_names[outcome]);
 		for (uint32_t i = 0, listed = 0; i < settings->after_count; i++) {
 			uint64_t id = settings->after[i].job, next = 0;
 			if (settings->after[i].outcome != outcome)
