@@ -70,6 +70,16 @@ static inline struct slice utf8_cut(struct slice text, size_t size)
 	return (struct slice){text.data, size};
 }
 
+/* Returns the longest end of `text` that has at most `size` bytes and begins with a whole character. */
+static inline struct slice utf8_tail(struct slice text, size_t size)
+{
+	if (text.size <= size)
+		return text;
+	while (size > 0 && ((unsigned char)text.data[text.size - size] & 0xC0) == 0x80)
+		size--;
+	return (struct slice){text.data + text.size - size, size};
+}
+
 /* The character that `text` begins with. Returns its size in bytes; 0 when `text` is empty or does not begin with a
  * whole, shortest-form sequence of a Unicode scalar value (RFC 3629). */
 size_t utf8_decode(struct slice text, uint32_t *ret_character);

@@ -187,6 +187,7 @@ static void check_needs(const struct native *native, struct error *error)
 	static const struct need_wording wordings[] = {
 		{"Start.release_files", "release_files needs release 0.8 on all servers; upgrade them first"},
 		{"Start.keep_failed", "keep_failed needs release 0.9 on all servers; upgrade them first"},
+		{"Start.keep_going", "keep_going needs release 0.10 on all servers; upgrade them first"},
 		{"Start.resume", reuse},
 		{"Start.no_cache", reuse},
 		{"Start.rerun", reuse},

@@ -202,6 +202,7 @@ enum {
 	FEATURE_UNREADABLE_FIELDS = 11, /* A declared record ignores the member "$unreadable". */
 	FEATURE_KEPT_FILES = 11,        /* A kept instance releases no files, and `workflow keep` is audited. */
 	FEATURE_LOOSE_FILES = 11,       /* A declaration may have the member `loose_files`. */
+	FEATURE_KEEP_GOING = 11,        /* A start can hold failures back until independent steps have finished. */
 	FEATURE_COPIES = 11,            /* The cluster counts the copies of its data. */
 	FEATURE_PEOPLE = 11,            /* The cluster has personal tokens and jobs, and jobs can be steered. */
 };

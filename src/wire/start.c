@@ -3,7 +3,7 @@
 
 bool start_has_reuse_options(const Clusterd__Wire__Start *start)
 {
-	return start->resume || start->no_cache || start->keep_failed || start->rerun[0] != '\0';
+	return start->resume || start->no_cache || start->keep_failed || start->keep_going || start->rerun[0] != '\0';
 }
 
 bool start_has_options(const Clusterd__Wire__Start *start)

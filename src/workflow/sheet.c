@@ -25,7 +25,7 @@ struct sheet {
 	size_t *columns;          /* of each field */
 	size_t width;             /* up to the last column with a name */
 	bool *is_read;            /* of each column: it has a field */
-	bool *has_decimal_comma;  /* of each column */
+	uint8_t *clues;           /* Each column has a set of enum number_clue. */
 	size_t heading, end;      /* the rows of the headings before and after the header; 0 and SIZE_MAX: none */
 	struct buffer *warnings;
 	size_t warning_counts[WARNING_KINDS];
@@ -183,10 +183,9 @@ static int read_field(const struct sheet *sheet, const struct type_member *field
 		return 0;
 	/* Spreadsheets write semicolons and decimal commas in the countries where a point separates thousands. */
 	size_t column = sheet->columns[field - sheet->type->members];
-	bool point_may_group = sheet->header.separator == ';' ||
-	                       (column != NO_COLUMN && sheet->has_decimal_comma[column]);
-	int code = text.size != 0 ? sheet_read_cell(field->type, text, point_may_group, sheet->paths, &value, error)
-	                          : 0;
+	unsigned clues = (sheet->header.separator == ';' ? CLUE_POINT_MAY_GROUP : 0) |
+	                 (column != NO_COLUMN ? sheet->clues[column] : 0U);
+	int code = text.size != 0 ? sheet_read_cell(field->type, text, clues, sheet->paths, &value, error) : 0;
 	json_write_key(json, field->name);
 	json_write_raw(json, NULL, buffer_slice(&value));
 	buffer_finish(&value);
@@ -243,7 +242,7 @@ static bool looks_like_heading(const struct csv_reader *row)
 	return true;
 }
 
-/* Finds the section that has the header, and the columns of its records that have a decimal comma.
+/* Finds the section that has the header, and what its records show about the numbers in each column.
  *
  * A spreadsheet pads headings with separators, which can make valid records of them. Such a row is a heading only in a
  * sheet that begins with one. If that first heading is the only one above the header, it may be a mere title. A row
@@ -262,8 +261,7 @@ static int survey_rows(struct sheet *sheet, struct error *error)
 			*(is_below ? &sheet->end : &sheet->heading) = row.row;
 		}
 		for (size_t i = 0; is_below && i < row.count && i < sheet->width; i++)
-			sheet->has_decimal_comma[i] |= memchr(row.cells[i].text.data, ',', row.cells[i].text.size) !=
-			                               NULL;
+			sheet->clues[i] |= (uint8_t)sheet_number_clues(row.cells[i].text);
 	}
 	csv_reader_finish(&row);
 	if (is_ambiguous)
@@ -346,7 +344,7 @@ int sheet_read(const struct type *row_type, struct slice bytes, const struct she
 	sheet.columns = mem_array(row_type->member_count + 1, sizeof *sheet.columns);
 	find_header(&sheet);
 	sheet.is_read = mem_zero(sheet.width + 1);
-	sheet.has_decimal_comma = mem_zero(sheet.width + 1);
+	sheet.clues = mem_zero(sheet.width + 1);
 	int code = sheet.named == 0 ? refuse_without_header(row_type, is_text, error)
 	                            : check_cells(&sheet, &sheet.header, error);
 	if (code == 0)
@@ -354,7 +352,7 @@ int sheet_read(const struct type *row_type, struct slice bytes, const struct she
 	if (code == 0)
 		code = read_rows(&sheet, out, error);
 	csv_reader_finish(&sheet.header);
-	mem_free(sheet.has_decimal_comma);
+	mem_free(sheet.clues);
 	mem_free(sheet.is_read);
 	mem_free(sheet.columns);
 	buffer_finish(&text);

@@ -24,8 +24,16 @@ int sheet_read(const struct type *row_type, struct slice bytes, const struct she
 /* The field or label with this name, or else the only one that differs from it in case. A field may also differ in
  * spaces, `_` and `-`. */
 const struct type_member *sheet_find_member(const struct type *type, struct slice name);
-/* Appends the JSON value of a cell that is not empty. `point_may_group`: a point may separate thousands. */
-int sheet_read_cell(const struct type *type, struct slice text, bool point_may_group, const struct sheet_paths *paths,
+/* The cells of a column tell how to read a number such as 1,234 in it. */
+enum number_clue {
+	CLUE_DECIMAL_POINT = 1,   /* A number has no reading with a decimal comma, such as 1.5 or 1,234,567. */
+	CLUE_DECIMAL_COMMA = 2,   /* A number has no reading with a decimal point. */
+	CLUE_POINT_GROUPS = 4,    /* That number has points between its thousands, too. */
+	CLUE_POINT_MAY_GROUP = 8, /* A cell has a comma, or the sheet has semicolons. */
+};
+unsigned sheet_number_clues(struct slice text);
+/* Appends the JSON value of a cell that is not empty. `clues` are those of its column. */
+int sheet_read_cell(const struct type *type, struct slice text, unsigned clues, const struct sheet_paths *paths,
                     struct buffer *out, struct error *error);
 
 #endif

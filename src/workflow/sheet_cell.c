@@ -57,24 +57,85 @@ static size_t count_digits(struct slice text, size_t from)
 	return at - from;
 }
 
-/* The digits are copied, so none is lost to rounding. */
-static int read_number(struct slice text, bool point_may_group, struct buffer *out, struct error *error)
+static bool has_at(struct slice text, size_t at, const char *part)
+{
+	return text.size - at >= strlen(part) && memcmp(text.data + at, part, strlen(part)) == 0;
+}
+
+/* Appends the groups of three digits from `at` on, which all have the same separator. Returns where they end. */
+static size_t append_thousands(struct slice text, size_t at, char mark, struct buffer *out)
+{
+	const char *const separators[] = {mark == '.' ? "," : ".", " ", "\u00A0", "\u2009", "\u202F", "'", "\u2019"};
+	size_t kind = 0;
+	while (kind + 1 < sizeof separators / sizeof separators[0] && !has_at(text, at, separators[kind]))
+		kind++;
+	size_t width = strlen(separators[kind]);
+	for (; has_at(text, at, separators[kind]) && count_digits(text, at + width) == 3; at += width + 3)
+		buffer_append(out, text.data + at + width, 3);
+	return at;
+}
+
+/* Replaces `out` with the number as JSON, or returns false if the text is no number with this decimal mark. The digits
+ * are copied, so none is lost to rounding. */
+static bool read_with_mark(struct slice text, char mark, struct buffer *out)
 {
 	size_t at = text.data[0] == '+' || text.data[0] == '-';
 	size_t digits = count_digits(text, at);
 	size_t end = at + digits;
-	bool has_mark = end < text.size && (text.data[end] == '.' || text.data[end] == ',');
-	if (has_mark && (text.data[end] == ',' || point_may_group) && digits >= 1 && digits <= 3 &&
-	    text.data[at] != '0' && count_digits(text, end + 1) == 3 && end + 4 == text.size)
-		return error_set(error, ERR_INVALID, "%.*s is ambiguous; write %.*s%.3s or %.*s0", SHOWN(text),
-		                 (int)end, text.data, text.data + end + 1, SHOWN(text));
+	bool may_have_groups = digits >= 1 && digits <= 3 && text.data[at] != '0';
 	while (at < end && text.data[at] == '0')
 		at++;
-	buffer_format(out, "%s%s%.*s%s%.*s", text.data[0] == '-' ? "-" : "", at == end ? "0" : "", (int)(end - at),
-	              text.data + at, has_mark ? "." : "", (int)(text.size - end - has_mark),
-	              text.data + end + has_mark);
-	if ((digits == 0 && !has_mark) || json_check(buffer_slice(out), NULL) != 0)
+	buffer_clear(out);
+	buffer_format(out, "%s%s%.*s", text.data[0] == '-' ? "-" : "", at == end ? "0" : "", (int)(end - at),
+	              text.data + at);
+	size_t rest = may_have_groups ? append_thousands(text, end, mark, out) : end;
+	bool has_mark = rest < text.size && text.data[rest] == mark;
+	if (!has_mark && (digits == 0 || (rest < text.size && (rest > end || text.data[rest] == '.'))))
+		return false;
+	buffer_format(out, "%s%.*s", has_mark ? "." : "", (int)(text.size - rest - has_mark),
+	              text.data + rest + has_mark);
+	return json_check(buffer_slice(out), NULL) == 0;
+}
+
+unsigned sheet_number_clues(struct slice text)
+{
+	struct buffer unused = BUFFER_EMPTY;
+	bool has_point = memchr(text.data, '.', text.size) != NULL;
+	unsigned clues = memchr(text.data, ',', text.size) != NULL ? CLUE_POINT_MAY_GROUP : 0;
+	if ((!has_point && clues == 0) || text.size > CELL_SIZE_MAX)
+		return clues;
+	bool with_point = read_with_mark(text, '.', &unused), with_comma = read_with_mark(text, ',', &unused);
+	buffer_finish(&unused);
+	if (with_point == with_comma)
+		return clues;
+	return clues | (with_point ? CLUE_DECIMAL_POINT
+	                           : CLUE_DECIMAL_COMMA | CLUE_POINT_MAY_GROUP | (has_point ? CLUE_POINT_GROUPS : 0));
+}
+
+/* Returns the decimal mark for a number whose only separator is `found`, or 0 if the column leaves that open. Programs write
+ * 25.000 for 25, so a point separates thousands only if it does so in another cell. */
+static char choose_mark(char found, unsigned clues)
+{
+	unsigned marks = clues & (CLUE_DECIMAL_POINT | CLUE_DECIMAL_COMMA);
+	if (marks == CLUE_DECIMAL_POINT || (found == '.' && (clues & CLUE_POINT_MAY_GROUP) == 0))
+		return '.';
+	return marks == CLUE_DECIMAL_COMMA && (found == ',' || (clues & CLUE_POINT_GROUPS) != 0) ? ',' : '\0';
+}
+
+static int read_number(struct slice text, unsigned clues, struct buffer *out, struct error *error)
+{
+	bool with_comma = read_with_mark(text, ',', out), with_point = read_with_mark(text, '.', out);
+	char mark = with_point ? '.' : ',';
+	if (!with_point && !with_comma)
 		return error_set(error, ERR_INVALID, "expected a number such as 1234.5, not \"%.*s\"", SHOWN(text));
+	size_t end = text.size -
+	             4; /* A number with two readings has a point or a comma before its last three digits. */
+	if (with_point && with_comma && text.size > 4 && (text.data[end] == '.' || text.data[end] == ','))
+		mark = choose_mark(text.data[end], clues);
+	if (mark == '\0')
+		return error_set(error, ERR_INVALID, "%.*s is ambiguous; write %.*s%.3s or %.*s0", SHOWN(text),
+		                 (int)end, text.data, text.data + end + 1, SHOWN(text));
+	read_with_mark(text, mark, out);
 	return 0;
 }
 
@@ -101,12 +162,11 @@ static int read_duration(struct slice text, struct buffer *out, struct error *er
 }
 
 /* `out` must be empty. */
-static int convert(const struct type *type, struct slice text, bool point_may_group, struct buffer *out,
-                   struct error *error)
+static int convert(const struct type *type, struct slice text, unsigned clues, struct buffer *out, struct error *error)
 {
 	const struct type_member *label = type->kind == TYPE_CHOICE ? sheet_find_member(type, text) : NULL;
 	if (type->kind == TYPE_NUMBER)
-		return read_number(text, point_may_group, out, error);
+		return read_number(text, clues, out, error);
 	if (type->kind == TYPE_BOOL)
 		return read_bool(text, out, error);
 	if (type->kind == TYPE_DURATION)
@@ -179,11 +239,11 @@ static int check_type(const struct type *type, struct slice json, struct error *
 	return code;
 }
 
-int sheet_read_cell(const struct type *type, struct slice text, bool point_may_group, const struct sheet_paths *paths,
+int sheet_read_cell(const struct type *type, struct slice text, unsigned clues, const struct sheet_paths *paths,
                     struct buffer *out, struct error *error)
 {
 	struct buffer json = BUFFER_EMPTY;
-	int code = text.size <= CELL_SIZE_MAX ? convert(type_required(type), text, point_may_group, &json, error) : 0;
+	int code = text.size <= CELL_SIZE_MAX ? convert(type_required(type), text, clues, &json, error) : 0;
 	if (text.size > CELL_SIZE_MAX || json.size > CELL_SIZE_MAX)
 		code = error_set(error, ERR_LIMIT, "the cell is larger than the setting value_max can allow");
 	if (code == 0)

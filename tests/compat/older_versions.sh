@@ -50,6 +50,7 @@ cat >requests <<'END'
 9 workflow start Completed 1 --resume
 9 workflow start Completed 1 --no-cache
 10 workflow start Completed 1 --keep-failed
+11 workflow start Completed 1 --keep-going
 10 workflow keep 1
 10 workflow keep 1 --undo
 9 file release 1

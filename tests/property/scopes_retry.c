@@ -1,5 +1,6 @@
 /* Runs random workflows whose cleanups use no results, fails calls at random, and retries the instance whenever the engine
  * allows it. No step may be opened twice, no result may be lost, and a cleanup that was opened must run to its end.
+ * Each workflow also runs with `keep_going`.
  *
  *   clusterd-property-retries FIRST_SEED RUNS */
 #include "base/json.h"
@@ -24,6 +25,7 @@ struct seen_call {
 
 struct run {
 	struct random *random;
+	struct instance_limits limits;
 	struct instance *instance;
 	struct instance_step step;
 	struct seen_call *calls; /* by reference, from 1 */
@@ -81,23 +83,24 @@ static void continue_from_checkpoint(struct run *run, const struct definition *w
 	struct buffer saved = BUFFER_EMPTY;
 	instance_save(run->instance, &saved);
 	instance_destroy(run->instance);
-	int code = instance_restore(workflow, NULL, buffer_slice(&saved), &run->instance, NULL);
+	int code = instance_restore(workflow, &run->limits, buffer_slice(&saved), &run->instance, NULL);
 	assert(code == 0);
 	buffer_finish(&saved);
 }
 
 /* Returns whether it completed after at least one retry. */
-static bool run_with_retries(const struct definition *workflow, struct random *random)
+static bool run_with_retries(const struct definition *workflow, struct random *random, bool keep_going)
 {
-	struct run run = {.random = random};
+	struct run run = {.random = random, .limits.keep_going = keep_going};
 	struct text *args = text_create(SLICE("{}"));
 	int retries = 0;
-	instance_create(workflow, args, NULL, &run.instance, &run.step);
+	instance_create(workflow, args, &run.limits, &run.instance, &run.step);
 	text_release(args);
 	take_step(&run);
 	for (;;) {
-		bool retried = retries < RETRIES_MAX && instance_retry_undos(run.instance);
-		if (!retried && run.step.state != INSTANCE_RUNNING)
+		bool has_ended = run.step.state != INSTANCE_RUNNING || instance_gives_up(run.instance);
+		bool retried = has_ended && retries < RETRIES_MAX && instance_retry_undos(run.instance);
+		if (!retried && has_ended)
 			break;
 		if (!retried)
 			end_a_call(&run);
@@ -107,13 +110,14 @@ static bool run_with_retries(const struct definition *workflow, struct random *r
 			continue_from_checkpoint(&run, workflow);
 		retries += retried;
 	}
-	assert(run.step.state == INSTANCE_COMPLETED || run.step.state == INSTANCE_FAILED);
+	assert(run.step.state == INSTANCE_COMPLETED || run.step.state == INSTANCE_FAILED ||
+	       instance_gives_up(run.instance));
 	instance_destroy(run.instance);
 	mem_free(run.calls);
 	return run.step.state == INSTANCE_COMPLETED && retries > 0;
 }
 
-static bool try_seed(uint64_t seed)
+static bool try_seed(uint64_t seed, bool keep_going)
 {
 	struct random random = {seed};
 	struct arena arena = {0};
@@ -125,7 +129,7 @@ static bool try_seed(uint64_t seed)
 	registry_create(&registry);
 	int code = registry_register(registry, &file, 1, NULL, 0, false, &registration, NULL, NULL);
 	assert(code == 0);
-	bool recovered = run_with_retries(registry_find(registry, SLICE("Main"), 0), &random);
+	bool recovered = run_with_retries(registry_find(registry, SLICE("Main"), 0), &random, keep_going);
 	registration_finish(&registration);
 	registry_destroy(registry);
 	buffer_finish(&source);
@@ -141,9 +145,12 @@ int main(int argc, char **argv)
 	}
 	uint64_t first = strtoull(argv[1], NULL, 10);
 	uint64_t runs = strtoull(argv[2], NULL, 10);
-	uint64_t recovered = 0;
-	for (uint64_t seed = first; seed < first + runs; seed++)
-		recovered += try_seed(seed);
-	printf("%" PRIu64 " programs: %" PRIu64 " completed after a retry\n", runs, recovered);
-	return recovered >= runs / 20 ? EXIT_SUCCESS : EXIT_FAILURE;
+	uint64_t recovered = 0, kept_going = 0;
+	for (uint64_t seed = first; seed < first + runs; seed++) {
+		recovered += try_seed(seed, false);
+		kept_going += try_seed(seed, true);
+	}
+	printf("%" PRIu64 " programs: %" PRIu64 " completed after a retry, and %" PRIu64 " with keep_going\n", runs,
+	       recovered, kept_going);
+	return recovered >= runs / 20 && kept_going >= runs / 20 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -28,6 +28,7 @@ int check_needs(struct context *context, const Clusterd__Wire__Request *request)
 	static const struct need_wording wordings[] = {
 		{"Start.release_files", "--release-files needs release 0.8 on all servers; upgrade them first"},
 		{"Start.keep_failed", "--keep-failed needs release 0.9 on all servers; upgrade them first"},
+		{"Start.keep_going", "--keep-going needs release 0.10 on all servers; upgrade them first"},
 		{"Start.resume", reuse},
 		{"Start.no_cache", reuse},
 		{"Start.rerun", reuse},

@@ -45,6 +45,8 @@ int ask_file_shapes(struct context *context, const char *name, uint32_t version,
  * in `words`, or in the object of arguments `json` if that is not NULL. The new texts are in the arena. */
 int upload_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena, char ***words,
                      size_t count, struct slice *json);
+/* Does the same for a start. Words beyond the last parameter join it if it is a list of files. */
+int upload_start_arguments(struct context *context, Clusterd__Wire__Start *start, struct slice *json);
 /* The same for a job, whose only word may be an object with all its arguments. */
 int upload_job_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena,
                          char ***words, size_t count);
@@ -56,6 +58,8 @@ int try_describe(struct context *context, Clusterd__Wire__InspectProcess *what, 
                  struct slice *ret_json);
 /* Whether the word for a File or Directory parameter is a plain path, as it is even if it looks like a number. */
 bool word_is_path(struct slice word);
+/* Refuses options for the download that would have no effect. Returns an exit code. */
+int check_result_options(const struct arguments *arguments, bool waits);
 /* As await_end, and downloads the files of the result for --output-dir and --output-tree. Returns an exit code. */
 int await_end_with_files(struct context *context, uint64_t id, const struct arguments *arguments);
 

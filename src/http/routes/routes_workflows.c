@@ -411,6 +411,7 @@ static void fork_instance(struct exchange *exchange)
 	QUERY("deadline", AS_DURATION, "Cancel the instance if it takes longer than this", .field = "deadline_ms"), \
 	QUERY("release_files", AS_BOOL, "Release its intermediate files when it completes", .field = "release_files"), \
 	QUERY("keep_failed", AS_BOOL, "Keep the working directories of failed steps", .field = "keep_failed"), \
+	QUERY("keep_going", AS_BOOL, "Finish the steps that do not depend on a failure", .field = "keep_going"), \
 	QUERY("resume", AS_BOOL, "Reuse the earlier results of steps that take a file and return one", .field = "resume"), \
 	QUERY("rerun", AS_TEXT, "Reuse no result of these processes, separated by commas", .field = "rerun"), \
 	QUERY("no_cache", AS_BOOL, "Reuse no result", .field = "no_cache"), \

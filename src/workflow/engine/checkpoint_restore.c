@@ -169,7 +169,10 @@ static void get_element(struct reader *reader, struct each *each)
 	struct element *element = state_alloc(reader->instance, sizeof *element);
 	element->each = each;
 	element->index = get_below(reader, each->count);
-	element->pending = get_below(reader, 2);
+	uint32_t flags = get_below(reader, 4);
+	element->pending = flags & 1;
+	element->parked = (flags & 2) != 0;
+	each->parked += element->parked;
 	element->watch.kind = WATCH_ELEMENT;
 	element->watch.element = element->pending != 0 ? element : NULL;
 	LIST_INSERT_HEAD(&each->elements, element, link);
@@ -243,6 +246,8 @@ static void get_task(struct reader *reader, const struct places *places, uint64_
 		task->stop = (uint8_t)get(reader);
 		calls_enter(instance, task);
 	}
+	if (task->state >= TASK_FAILED)
+		task->ref = get_u32(reader);
 	if (term->kind == TERM_EACH)
 		get_each(reader, places, task);
 	if (term_has_scopes(term))
@@ -304,6 +309,15 @@ static void get_scope(struct reader *reader, struct scope *scope)
 		get_scope(reader, scope_alloc(instance, scope, NULL, SCOPE_UNDO));
 }
 
+static void get_held(struct reader *reader)
+{
+	reader->instance->has_held = get(reader) != 0;
+	for (uint32_t count = get_u32(reader); count > 0; count--) {
+		struct failure failure = get_failure(reader);
+		keep_going_add(reader->instance, failure, get(reader) != 0);
+	}
+}
+
 static void get_instance(struct reader *reader)
 {
 	struct instance *instance = reader->instance;
@@ -316,6 +330,8 @@ static void get_instance(struct reader *reader)
 	instance->last_ref = get_u32(reader);
 	instance->last_place = get(reader);
 	instance->last_release = get(reader);
+	if (instance->limits.keep_going)
+		get_held(reader);
 	calls_sort(instance);
 	for (size_t i = 0; i < reader->leaf_count; i++)
 		value_release(instance, reader->leaves[i]);

@@ -164,7 +164,7 @@ static void put_each(struct writer *writer, const struct each *each)
 	LIST_FOREACH (element, &each->elements, link) {
 		numbering_add(&writer->elements, element);
 		put(writer, element->index);
-		put(writer, element->watch.element != NULL);
+		put(writer, (uint64_t)element->parked << 1 | (element->watch.element != NULL));
 	}
 }
 
@@ -200,6 +200,8 @@ static void put_task(struct writer *writer, const struct task *task)
 		put(writer, task->ref);
 		put(writer, task->stop);
 	}
+	if (task->state >= TASK_FAILED)
+		put(writer, task->ref);
 	if (task->term->kind == TERM_EACH)
 		put_each(writer, task->each);
 	if (term_has_scopes(task->term))
@@ -262,6 +264,16 @@ static void put_adopted(struct writer *writer, const struct instance *instance)
 	}
 }
 
+static void put_held(struct writer *writer, const struct instance *instance)
+{
+	put(writer, instance->has_held);
+	put(writer, instance->held_count);
+	for (size_t i = 0; i < instance->held_count; i++) {
+		put_failure(writer, instance->held[i].failure);
+		put(writer, instance->held[i].is_call);
+	}
+}
+
 void instance_save(const struct instance *instance, struct buffer *out)
 {
 	struct writer writer = {.out = out};
@@ -280,6 +292,8 @@ void instance_save(const struct instance *instance, struct buffer *out)
 	put(&writer, instance->last_ref);
 	put(&writer, instance->last_place);
 	put(&writer, instance->last_release);
+	if (instance->limits.keep_going)
+		put_held(&writer, instance);
 	buffer_append_u64(out, XXH3_64bits(out->data + start, out->size - start));
 	numbering_finish(&writer.programs);
 	numbering_finish(&writer.leaves);

@@ -97,7 +97,7 @@ void each_go_on(struct instance *instance, struct task *task)
 {
 	struct each *each = task->each;
 	each->queued = false;
-	while (each->next < each->count && each->running < each->window && !reduce_exhausted(instance))
+	while (each->next < each->count && each_has_room(each) && !reduce_exhausted(instance))
 		element_start(instance, task);
 	if (each->running == 0)
 		each_end(instance, task);
@@ -116,6 +116,7 @@ void element_end(struct instance *instance, struct element *element)
 	if (--element->pending != 0)
 		return;
 	struct each *each = element->each;
+	each->parked -= element->parked;
 	LIST_REMOVE(element, link);
 	state_free(instance, element, sizeof *element);
 	each->running--;

@@ -87,29 +87,29 @@ static int compute(struct instance *instance, const struct task *task, const str
 }
 
 /* `reason` is a Text or a Failure. */
-static void fail_with(struct instance *instance, const struct task *task, struct slice reason)
+static void fail_with(struct instance *instance, struct task *task, struct slice reason)
 {
 	reduce_weigh(instance, OPERATION_WEIGHT * reason.size);
 	if (json_kind(reason) == JSON_STRING) {
 		struct buffer message = BUFFER_EMPTY;
 		json_unquote(&message, reason);
-		scope_raise(instance, task_scope(task), task->frame->program, "raised", buffer_slice(&message));
+		task_raise(instance, task, "raised", buffer_slice(&message));
 		buffer_finish(&message);
 		return;
 	}
 	struct text *failure = text_create(reason);
-	scope_fail(instance, task_scope(task), (struct failure){failure, 0});
+	task_fail(instance, task, (struct failure){failure, 0});
 	text_release(failure);
 }
 
-static void fail_by_error(struct instance *instance, const struct task *task, const struct error *error)
+static void fail_by_error(struct instance *instance, struct task *task, const struct error *error)
 {
 	const struct program *program = task->frame->program;
 	struct buffer message = BUFFER_EMPTY;
 	buffer_format(&message, "%s in `%.*s`", error->text,
 	              SLICE_ARGS(program->names[term_operation_source(task->term)]));
 	const char *cause = error->code == ERR_LIMIT ? "limit" : error->code == ERR_TYPE ? "type" : "error";
-	scope_raise(instance, task_scope(task), program, cause, buffer_slice(&message));
+	task_raise(instance, task, cause, buffer_slice(&message));
 	buffer_finish(&message);
 	/* Without scopes nothing has depended on the failure, so a retry under a higher limit can go on from here. */
 	if (error->code == ERR_LIMIT && !instance->workflow->scoped)
@@ -141,7 +141,8 @@ void evaluate_task(struct instance *instance, struct task *task)
 		value_release(instance, values[--taken]);
 	mem_free(values);
 	if (result.block == NULL) {
-		task->state = TASK_DROPPED;
+		if (task->state != TASK_FAILED)
+			task->state = TASK_DROPPED;
 		return;
 	}
 	for (uint32_t i = 0; i < count; i++)

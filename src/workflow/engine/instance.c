@@ -113,7 +113,7 @@ static void complete(struct instance *instance)
 
 static void conclude(struct instance *instance)
 {
-	if (instance->open_live != 0)
+	if (instance->open_live != 0 || instance->held_count != 0)
 		return;
 	if (instance->root.result_ground && instance->waiting_count == 0)
 		complete(instance);
@@ -121,16 +121,25 @@ static void conclude(struct instance *instance)
 		instance->state = INSTANCE_STUCK;
 }
 
+static bool has_work(const struct instance *instance)
+{
+	return !TAILQ_EMPTY(&instance->changed) || instance->ready_count > 0 ||
+	       (instance->has_held && instance->queue.count > 0);
+}
+
 static void step(struct instance *instance, struct instance_step *ret_step)
 {
 	instance->reductions = 0;
 	instance->allowance = 0;
+	instance->reopened_count = 0;
 	/* A scope fails if the arguments of a call are too large, which gives more to reduce. */
 	for (bool again = true; again && instance->state == INSTANCE_RUNNING;) {
 		communicate(instance);
 		if (instance->state == INSTANCE_RUNNING && calls_open(instance) != 0)
 			exceed(instance, INSTANCE_OVERFLOW);
-		again = !TAILQ_EMPTY(&instance->changed) || instance->ready_count > 0;
+		if (instance->state == INSTANCE_RUNNING && !has_work(instance))
+			keep_going_advance(instance);
+		again = has_work(instance);
 	}
 	instance->replay_cost += REPLAY_COST_PER_REDUCTION * instance->reductions;
 	if (instance->state == INSTANCE_RUNNING) {
@@ -153,6 +162,8 @@ static void step(struct instance *instance, struct instance_step *ret_step)
 		.state = instance->state,
 		.calls = instance->calls,
 		.call_count = instance->call_count,
+		.reopened = instance->reopened,
+		.reopened_count = (uint32_t)instance->reopened_count,
 		.reductions = instance->reductions < UINT32_MAX ? (uint32_t)instance->reductions : UINT32_MAX,
 	};
 	calls_report_stops(instance, ret_step);
@@ -209,6 +220,9 @@ void instance_destroy(struct instance *instance)
 	undos_discard(instance, &instance->failed_undos);
 	text_release(instance->undo_failure.json);
 	resume_discard(instance);
+	keep_going_forget(instance, false);
+	mem_free(instance->held);
+	mem_free(instance->reopened);
 	mem_free(instance->adopted);
 	mem_free(instance->stops);
 	calls_forget(instance);
@@ -234,10 +248,11 @@ int instance_post(struct instance *instance, uint32_t ref, struct text *result)
 int instance_fail(struct instance *instance, uint32_t ref, struct text *failure)
 {
 	struct task *task = calls_find(instance, ref);
-	resume_prepare(instance, task);
+	if (task != NULL && !keep_going_holds(instance, task))
+		resume_prepare(instance, task);
 	int code = instance_drop(instance, ref);
 	if (code == 0)
-		scope_fail(instance, task_scope(task), (struct failure){failure, ref});
+		task_fail(instance, task, (struct failure){failure, ref});
 	return code;
 }
 

@@ -82,6 +82,7 @@ struct instance_limits {
 	size_t state_size; /* bytes of all that the instance holds, and of all arguments of one step; default 64 MiB */
 	bool text_keeps_layout; /* as before version 4: `text` and f-strings show a value as it was written */
 	bool no_each_allowance; /* as before version 3: the elements of a long `each` do not raise the limit on reductions */
+	bool keep_going; /* An uncaught failure waits for the work that does not depend on it; see keep_going.c. */
 };
 
 struct instance_step {
@@ -91,6 +92,8 @@ struct instance_step {
 	uint32_t reductions;               /* done in this step */
 	const struct instance_stop *stops; /* by reference; may name calls of this step. Valid across instance_drop */
 	uint32_t stop_count;
+	const uint32_t *reopened; /* After a retry, the step has opened these failed calls again. */
+	uint32_t reopened_count;
 };
 
 /* Makes the instance and its first step: parameters are sent, then full reduction. `args` is the object that
@@ -126,12 +129,18 @@ bool instance_must_unwind(const struct instance *instance);
 /* Stops all calls and runs the undos, from the next instance_reduce on. Returns false if it is cancelled already. */
 bool instance_cancel(struct instance *instance);
 /* In a FAILED instance, runs the undos that failed again, from the next instance_reduce on. One that has run nothing but
- * cleanups returns to where its call failed, so that the calls of that time are open again. False: neither applies. */
+ * cleanups returns to where its call failed, so that the calls of that time are open again. One with held
+ * failures opens their calls again in the next steps. False: none of this applies. */
 bool instance_retry_undos(struct instance *instance);
 /* Appends why it is FAILED, or which expression caused an OVERFLOW. Returns false if there is no such failure. */
 bool instance_error(const struct instance *instance, struct buffer *out);
 /* The same, but only the message of the failure. */
 bool instance_failure_message(const struct instance *instance, struct buffer *out);
+/* Whether a RUNNING instance holds failures, and has no work left that is worth waiting for. The caller then fails it and
+ * stops its calls, as for a failure that the instance does not handle. */
+bool instance_gives_up(const struct instance *instance);
+/* Appends a line for each held failure that instance_error does not name. */
+void instance_held_errors(const struct instance *instance, struct buffer *out);
 
 /* --- checkpoints --- */
 
@@ -144,7 +153,7 @@ void instance_save(const struct instance *instance, struct buffer *out);
 int instance_restore(const struct definition *workflow, const struct instance_limits *limits, struct slice saved,
                      struct instance **ret_instance, struct error *error);
 uint32_t instance_last_ref(const struct instance *instance);
-/* Appends the references of the open calls as a JSON array. */
+/* Appends the references of the open calls, and of those that a retry can open again, as a JSON array. */
 void instance_print_open(const struct instance *instance, struct buffer *out);
 
 /* --- inspection --- */

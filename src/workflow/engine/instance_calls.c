@@ -56,6 +56,8 @@ void calls_ready(struct instance *instance, struct task *task)
 		instance->waiting_count--;
 		return;
 	}
+	if (instance->limits.keep_going && task_is_parked(task))
+		return;
 	task->state = TASK_READY;
 	task->ref = (uint32_t)instance->ready_count;
 	mem_grow(instance->ready, instance->ready_capacity, instance->ready_count + 1);
@@ -271,17 +273,24 @@ struct task *calls_find(const struct instance *instance, uint32_t ref)
 	return instance->open[position].task;
 }
 
-/* Drops the entries that have returned once they are the most. */
+/* Drops the entries that have returned. */
 static void open_compact(struct instance *instance)
 {
-	if (instance->open_live * (size_t)2 > instance->open_count || instance->open_count < 8)
-		return;
 	size_t kept = 0;
 	for (size_t i = 0; i < instance->open_count; i++) {
 		if (instance->open[i].task != NULL)
 			instance->open[kept++] = instance->open[i];
 	}
 	instance->open_count = kept;
+}
+
+void calls_reopen(struct instance *instance, struct task *task)
+{
+	open_compact(instance);
+	calls_enter(instance, task);
+	calls_sort(instance);
+	mem_grow(instance->reopened, instance->reopened_capacity, instance->reopened_count + 1);
+	instance->reopened[instance->reopened_count++] = task->ref;
 }
 
 void calls_close(struct instance *instance, struct task *task)
@@ -292,7 +301,8 @@ void calls_close(struct instance *instance, struct task *task)
 	task->state = TASK_DROPPED;
 	instance->open_live--;
 	instance->undoable_count -= is_undoable(task);
-	open_compact(instance);
+	if (instance->open_live * (size_t)2 <= instance->open_count && instance->open_count >= 8)
+		open_compact(instance);
 	for (struct scope *scope = task_scope(task); scope != NULL; scope = scope->parent)
 		if (--scope->open_count == 0 && scope->state != SCOPE_RUNNING)
 			scope_touch(instance, scope);
@@ -394,7 +404,19 @@ bool instance_handles_failure(const struct instance *instance, uint32_t ref)
 	for (const struct scope *scope = task_scope(task); scope->parent != NULL; scope = scope->parent)
 		if (scope->kind != SCOPE_BINDING && scope->kind != SCOPE_GUARDED)
 			return true;
-	return instance->undo_count > 0 || instance->stopping_count > 0 || instance->undoable_count > is_undoable(task);
+	return instance->limits.keep_going || instance->undo_count > 0 || instance->stopping_count > 0 ||
+	       instance->undoable_count > is_undoable(task);
+}
+
+static void print_failed(const struct scope *scope, struct json_writer *json)
+{
+	const struct task *task;
+	TAILQ_FOREACH (task, &scope->tasks, link) {
+		if (term_is_call(task->term) && task->state >= TASK_FAILED)
+			json_write_uint(json, NULL, task->ref);
+		for (const struct scope *child = task_first_scope(task); child != NULL; child = TAILQ_NEXT(child, sibling))
+			print_failed(child, json);
+	}
 }
 
 void instance_print_open(const struct instance *instance, struct buffer *out)
@@ -404,5 +426,7 @@ void instance_print_open(const struct instance *instance, struct buffer *out)
 	for (size_t i = 0; i < instance->open_count; i++)
 		if (instance->open[i].task != NULL)
 			json_write_uint(&json, NULL, instance->open[i].ref);
+	if (instance->has_held)
+		print_failed(&instance->root, &json);
 	json_end_array(&json);
 }

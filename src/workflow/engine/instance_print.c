@@ -297,7 +297,7 @@ enum section { SECTION_INPUTS, SECTION_EACH, SECTION_WAITING, SECTION_OPEN, SECT
 
 static enum section task_section(const struct task *task)
 {
-	if (task->state == TASK_DROPPED)
+	if (task->state >= TASK_DROPPED)
 		return SECTION_NONE;
 	if (term_has_scopes(task->term))
 		return SECTION_SCOPES;

@@ -65,8 +65,13 @@ static bool is_between_steps(const struct instance *instance)
 
 void resume_prepare(struct instance *instance, const struct task *failed)
 {
-	if (failed == NULL || instance->undo_count == 0 || instance->stopping_count > 0 || is_caught(failed) ||
-	    instance->undoable_count > task_scope(failed)->in_binding || !is_between_steps(instance) ||
+	if (!is_caught(failed) && instance->undoable_count <= task_scope(failed)->in_binding)
+		resume_save(instance);
+}
+
+void resume_save(struct instance *instance)
+{
+	if (instance->undo_count == 0 || instance->stopping_count > 0 || !is_between_steps(instance) ||
 	    !keeps_its_work(instance, &instance->root))
 		return;
 	resume_discard(instance);
@@ -108,6 +113,7 @@ static void empty(struct instance *instance)
 	scope_init(&instance->root);
 	undos_discard(instance, &instance->failed_undos);
 	text_release(instance->undo_failure.json);
+	keep_going_forget(instance, false);
 	instance->adopted_count = 0;
 }
 

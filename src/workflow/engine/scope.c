@@ -7,6 +7,7 @@
  *
  * The cleanup of a `finally` is an undo that is recorded before its body starts, so whatever stops the body also runs it.
  * A body that completes runs it itself. */
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -14,8 +15,10 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define MESSAGE_SHOWN_MAX 4096 /* bytes of a failure's message in the error of an instance */
+#define HELD_SHOWN_MAX 65536   /* The messages of all held failures share this many bytes. */
 
 /* --- undos --- */
 
@@ -250,6 +253,16 @@ void scope_raise(struct instance *instance, struct scope *scope, const struct pr
 	text_release(failure);
 }
 
+void task_raise(struct instance *instance, struct task *task, const char *cause, struct slice message)
+{
+	struct failure failure = {instance_failure(program_workflow(task->frame->program), cause, message), 0};
+	if (strcmp(cause, "limit") == 0)
+		scope_fail(instance, task_scope(task), failure);
+	else
+		task_fail(instance, task, failure);
+	text_release(failure.json);
+}
+
 void scope_overflow(struct instance *instance, struct scope *scope, const struct program *program)
 {
 	struct buffer message = BUFFER_EMPTY;
@@ -396,7 +409,8 @@ bool instance_cancel(struct instance *instance)
 
 bool instance_retry_undos(struct instance *instance)
 {
-	if (instance->state == INSTANCE_FAILED && resume_apply(instance))
+	bool resumed = instance->state == INSTANCE_FAILED && resume_apply(instance);
+	if (keep_going_retry(instance) || resumed)
 		return true;
 	if (instance->state != INSTANCE_FAILED || TAILQ_EMPTY(&instance->failed_undos))
 		return false;
@@ -419,13 +433,39 @@ static void append_member(struct buffer *out, struct failure failure, const char
 	buffer_finish(&plain);
 }
 
-static void append_failure(struct buffer *out, struct failure failure)
+static void append_source(struct buffer *out, struct failure failure)
 {
 	append_member(out, failure, "process");
 	if (failure.ref != 0)
 		buffer_format(out, " (call %u)", failure.ref);
 	buffer_append_string(out, " failed: ");
+}
+
+static void append_failure(struct buffer *out, struct failure failure)
+{
+	append_source(out, failure);
 	append_member(out, failure, "message");
+}
+
+static bool is_same_failure(struct failure one, struct failure other)
+{
+	return one.json != NULL && one.ref == other.ref && slice_equal(text_slice(one.json), text_slice(other.json));
+}
+
+void instance_held_errors(const struct instance *instance, struct buffer *out)
+{
+	struct buffer message = BUFFER_EMPTY;
+	for (size_t i = 0; i < instance->held_count; i++) {
+		struct failure failure = instance->held[i].failure;
+		if (is_same_failure(instance->root.failure, failure))
+			continue;
+		if (out->size != 0 && out->data[out->size - 1] != '\n')
+			buffer_append_char(out, '\n');
+		append_source(out, failure);
+		json_get_text(text_slice(failure.json), "message", &message);
+		buffer_append_slice(out, utf8_tail(buffer_slice(&message), HELD_SHOWN_MAX / instance->held_count));
+	}
+	buffer_finish(&message);
 }
 
 bool instance_error(const struct instance *instance, struct buffer *out)
@@ -443,7 +483,7 @@ bool instance_error(const struct instance *instance, struct buffer *out)
 	append_failure(out, undo);
 	if (first.json == NULL) {
 		buffer_append_string(out, "; it ran because the workflow was cancelled");
-	} else if (first.ref != undo.ref || !slice_equal(text_slice(first.json), text_slice(undo.json))) {
+	} else if (!is_same_failure(first, undo)) {
 		buffer_append_string(out, "; it ran because ");
 		append_failure(out, first);
 	}

@@ -35,7 +35,7 @@ static void group_queue(struct instance *instance, struct group *group)
 static void group_raise(struct instance *instance, struct group *group, const char *cause, struct slice message)
 {
 	group->decided = true;
-	scope_raise(instance, task_scope(group->task), group->task->frame->program, cause, message);
+	task_raise(instance, group->task, cause, message);
 }
 
 struct group *group_alloc(struct instance *instance, struct task *task)
@@ -242,7 +242,7 @@ static void take_failure(struct instance *instance, struct group *group, struct 
 	if (group->contenders > 0)
 		return;
 	decide(instance, group, NULL);
-	scope_fail(instance, task_scope(group->task), failure);
+	task_fail(instance, group->task, failure);
 }
 
 static void group_end(struct instance *instance, struct group *group)
@@ -263,6 +263,7 @@ void group_scope_ended(struct instance *instance, struct group *group, const str
 	group->contenders -= !body_of(group, scope->index)->is_timer;
 	if (!group->decided && scope->failure.json != NULL)
 		take_failure(instance, group, scope->failure);
-	if (TAILQ_EMPTY(&group->scopes) && task_scope(group->task)->state != SCOPE_STOPPED)
+	if (TAILQ_EMPTY(&group->scopes) && task_scope(group->task)->state != SCOPE_STOPPED &&
+	    group->task->state != TASK_FAILED)
 		group_end(instance, group);
 }

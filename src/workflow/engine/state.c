@@ -309,6 +309,7 @@ static void join(struct channel from, struct channel to)
 	/* Who uses the newer one: its readers but not this link, or its writer, which is this link or not. */
 	uint32_t users = from_is_older ? to.cell->readers : from.cell->readers;
 	older.cell->readers = from.cell->readers - 1 + to.cell->readers;
+	older.cell->lost = from.cell->lost || to.cell->lost;
 	watch_concat(&older.cell->watches, &newer.cell->watches);
 	newer.cell->readers = users;
 	if (users != 0)

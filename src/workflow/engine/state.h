@@ -10,6 +10,7 @@
  *   scope.c           scopes: how they fail, stop, undo and end
  *   scope_group.c     the terms that run scopes: try, race, undo and finally
  *   resume.c          retrying a call after its failure has run cleanups
+ *   keep_going.c      holding failures back while independent work finishes
  *   timers.c          what now() and W@latest get from their timers
  *   checkpoint_*.c    the state as bytes
  *   instance_print.c  the state for a person
@@ -110,6 +111,7 @@ struct cell {
 	uint32_t readers; /* to come. FORWARD: users of this very cell to come, readers or a writer */
 	uint8_t state;
 	bool taken; /* part of an object: the object itself reads it no more */
+	bool lost;  /* See keep_going.c for this, and for `lost` and `parked` below. */
 };
 
 /* A block with cells. */
@@ -134,6 +136,7 @@ struct object {
 	struct object *next;           /* in ->unexpanded */
 	struct value json;             /* what value_json made of it; block NULL: nothing yet */
 	uint8_t ground;
+	bool lost;
 	struct cell parts[];
 };
 
@@ -144,7 +147,14 @@ struct frame {
 	struct cell cells[];
 };
 
-enum task_state { TASK_WAITING, TASK_READY, TASK_OPEN, TASK_DROPPED /* it will never send its result */ };
+enum task_state {
+	TASK_WAITING,
+	TASK_READY,
+	TASK_OPEN,
+	TASK_DROPPED, /* it will never send its result */
+	TASK_FAILED,  /* The instance holds its failure. */
+	TASK_RETRIED, /* This failed call opens again when it is not parked. */
+};
 
 /* A released term that is not through: it waits for input or for arguments, is an open call, or an `each` that runs. */
 struct task {
@@ -158,9 +168,10 @@ struct task {
 	};
 	uint64_t serial;
 	uint32_t missing; /* arguments that are not ground */
-	uint32_t ref;     /* OPEN. READY: its position in ->ready */
+	uint32_t ref;     /* OPEN, FAILED, RETRIED. READY: its position in ->ready */
 	uint8_t state;
 	uint8_t stop;     /* OPEN: enum instance_stop_kind */
+	bool lost;
 };
 
 TAILQ_HEAD(task_list, task);
@@ -171,7 +182,8 @@ struct element {
 	struct each *each;
 	struct watch watch;
 	uint32_t index;
-	uint32_t pending; /* tasks, queued blocks, and one for the output until it is ground */
+	uint32_t pending : 29; /* tasks, queued blocks, and one for the output until it is ground */
+	uint32_t parked : 1, lost : 1, has_live_task : 1; /* These are bits, because the size of the struct is counted. */
 };
 
 struct each {
@@ -185,12 +197,23 @@ struct each {
 	uint32_t running;
 	uint32_t window;
 	bool queued;
+	uint32_t parked; /* This many of the running elements are parked. */
 };
+
+static inline bool each_has_room(const struct each *each)
+{
+	return each->running - each->parked < each->window;
+}
 
 /* A value of the type Failure, and the call that it came from (0: none). */
 struct failure {
 	struct text *json; /* NULL: none */
 	uint32_t ref;
+};
+
+struct held_failure {
+	struct failure failure;
+	bool is_call; /* A retry can repeat only a call. */
 };
 
 /* An undo that is recorded: its program and the JSON values of its parameters. */
@@ -323,6 +346,13 @@ struct instance {
 	struct undo_list failed_undos;
 	struct failure undo_failure; /* the first */
 	struct resume *resume;    /* NULL: none */
+	struct held_failure *held; /* These are in the order in which they happened. */
+	size_t held_count;
+	size_t held_capacity;
+	bool has_held;      /* This stays set after a retry, when elements may still be parked. */
+	uint32_t *reopened; /* The last step has opened these failed calls again. */
+	size_t reopened_count;
+	size_t reopened_capacity;
 	const struct definition **adopted; /* the newer versions that W@latest has called */
 	size_t adopted_count;
 	size_t adopted_capacity;
@@ -350,6 +380,11 @@ struct instance {
 static inline struct scope *task_scope(const struct task *task)
 {
 	return task->frame->place.scope;
+}
+
+static inline struct scope *task_first_scope(const struct task *task)
+{
+	return term_has_scopes(task->term) ? TAILQ_FIRST(&task->group->scopes) : NULL;
 }
 
 static inline bool term_is_call(const struct term *term)
@@ -459,10 +494,24 @@ void reduce_composite(struct instance *instance, struct frame *frame, const stru
 /* resume.c */
 /* Before the failure of a call is taken: remembers the state, if a retry could go on from it. */
 void resume_prepare(struct instance *instance, const struct task *failed);
+/* Does the same before the held failures fail the instance. */
+void resume_save(struct instance *instance);
 void resume_note_result(struct instance *instance, uint32_t ref, struct text *result);
 /* Returns a FAILED instance to the state that was remembered. False: there is none. */
 bool resume_apply(struct instance *instance);
 void resume_discard(struct instance *instance);
+
+/* keep_going.c */
+bool keep_going_holds(const struct instance *instance, const struct task *task); /* Would a failure of the task be held? */
+/* Holds the failure of a task, or else fails the task's scope. */
+void task_fail(struct instance *instance, struct task *task, struct failure failure);
+bool task_is_parked(const struct task *task);
+void keep_going_add(struct instance *instance, struct failure take_failure, bool is_call);
+void keep_going_forget(struct instance *instance, bool only_calls);
+/* Fills the places of lost elements, or fails the instance. Call it only when there is nothing to reduce or open. */
+void keep_going_advance(struct instance *instance);
+/* Lets the next steps open the failed calls again. Returns false if no failure is held. */
+bool keep_going_retry(struct instance *instance);
 
 /* timers.c */
 /* The version of `called` with this number, which is then among the adopted ones. */
@@ -492,6 +541,8 @@ void calls_return(struct instance *instance, struct task *task, struct text *res
 /* Enters a call in the table of open ones. Sort the table after entering calls out of order. */
 void calls_enter(struct instance *instance, struct task *task);
 void calls_sort(struct instance *instance);
+/* Opens a failed call again under its reference, and notes that for the caller of the step. */
+void calls_reopen(struct instance *instance, struct task *task);
 /* Closes an open call without a result. */
 void calls_close(struct instance *instance, struct task *task);
 /* Stops a call in any state, and notes for the caller of the step what is to become of an open one. */
@@ -514,6 +565,8 @@ void scope_fail(struct instance *instance, struct scope *scope, struct failure f
 /* The same with a new failure, in the name of the workflow that `program` is a part of. */
 void scope_raise(struct instance *instance, struct scope *scope, const struct program *program, const char *cause,
                  struct slice message);
+/* The same for a task. The instance may hold the failure, unless its cause is a limit. */
+void task_raise(struct instance *instance, struct task *task, const char *cause, struct slice message);
 /* The same for a value that is too large or too deep. */
 void scope_overflow(struct instance *instance, struct scope *scope, const struct program *program);
 /* Kills its calls and lets it run its undos. */

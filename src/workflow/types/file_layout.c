@@ -10,6 +10,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define FLAT_INDEX "/\001" /* This marks an index that is left out of the path. No key can begin like that. */
+
 static const char *keep(struct file_layout *layout, char *take_text)
 {
 	const char *kept = arena_string(&layout->arena, slice_of(take_text));
@@ -263,9 +265,10 @@ static size_t walk(struct file_layout *layout, size_t begin, struct slice value,
 	for (size_t index = 0; end < layout->count && json_next(&parts, &key, &part); index++) {
 		if (layout->all[end].value.data >= part.data + part.size)
 			continue;
-		char *inner = is_record  ? place_of_member(place, key)
-		              : is_named ? place_of_item(layout, place, index, part, &names)
-		                         : mem_format("%s/%zu", place, index);
+		char *inner = is_record ? place_of_member(place, key)
+		              : is_named
+		                      ? place_of_item(layout, place, index, part, &names)
+		                      : mem_format("%s%s%zu", place, layout->has_flat_lists ? FLAT_INDEX : "/", index);
 		end = walk(layout, end, part, keep(layout, inner), is_record ? place : NULL);
 	}
 	name_map_finish(&names);
@@ -292,18 +295,6 @@ void file_layout_init(struct file_layout *layout, struct slice shape, struct sli
 {
 	*layout = (struct file_layout){0};
 	add_all(layout, shape, json);
-}
-
-int file_layout_init_named(struct file_layout *layout, struct slice shape, struct slice json, const char *field,
-                           struct error *error)
-{
-	*layout = (struct file_layout){.naming_field = field, .naming_error = error};
-	*error = (struct error){0};
-	add_all(layout, shape, json);
-	if (layout->count != 0 && !layout->has_named_list)
-		return error_set(error, ERR_INVALID,
-		                 "no list in the result has records with both a file and the field %s", field);
-	return error->code;
 }
 
 void file_layout_finish(struct file_layout *layout)
@@ -441,6 +432,45 @@ void file_layout_mirror(struct file_layout *layout)
 	}
 	name_map_finish(&taken);
 	name_map_finish(&clashing);
+}
+
+static const char *without_indexes(struct file_layout *layout, const char *path)
+{
+	char *flat = arena_string(&layout->arena, slice_of(path));
+	for (char *index, *next; (index = strstr(flat, FLAT_INDEX)) != NULL && (next = strchr(index + 1, '/')) != NULL;)
+		memmove(index, next, strlen(next) + 1);
+	return flat;
+}
+
+static int flatten(struct file_layout *layout, struct error *error)
+{
+	struct name_map taken = {0};
+	int code = 0;
+	for (size_t i = 0; i < layout->count; i++) {
+		const char *path = layout->all[i].path = without_indexes(layout, layout->all[i].path);
+		for (const char *slash = strchr(path, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
+			name_map_add(&taken, (struct slice){path, (size_t)(slash - path)}, layout);
+	}
+	for (size_t i = 0; i < layout->count && code == 0; i++) {
+		if (!name_map_add(&taken, slice_of(layout->all[i].path), layout))
+			code = error_set(error, ERR_INVALID, "several items of the result would have the path %s",
+			                 layout->all[i].path + 1);
+	}
+	name_map_finish(&taken);
+	return code;
+}
+
+int file_layout_init_tree(struct file_layout *layout, struct slice shape, struct slice json, const char *field,
+                          bool flat_lists, struct error *error)
+{
+	*layout = (struct file_layout){.has_flat_lists = flat_lists, .naming_field = field, .naming_error = error};
+	*error = (struct error){0};
+	add_all(layout, shape, json);
+	if (field != NULL && layout->count != 0 && !layout->has_named_list)
+		return error_set(error, ERR_INVALID,
+		                 "no list in the result has records with both a file and the field %s", field);
+	file_layout_mirror(layout);
+	return error->code == 0 && flat_lists ? flatten(layout, error) : error->code;
 }
 
 /* ---- Warning ---- */

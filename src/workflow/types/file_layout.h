@@ -36,17 +36,19 @@ struct file_layout {
 	size_t count, capacity;
 	bool has_invalid; /* values, which are left out */
 	bool is_mirrored;
-	const char *naming_field; /* this and the next two are for file_layout_init_named */
+	bool has_flat_lists;
+	const char *naming_field; /* this and the next two are for file_layout_init_tree */
 	struct error *naming_error;
 	bool has_named_list;
 	struct arena arena;
 };
 
 void file_layout_init(struct file_layout *layout, struct slice shape, struct slice json);
-/* The same, but if the records of a list have `field`, their places have its values instead of indexes. ERR_INVALID: a value
- * is repeated or cannot name a directory, or no list has the field. Finish the layout in any case. */
-int file_layout_init_named(struct file_layout *layout, struct slice shape, struct slice json, const char *field,
-                           struct error *error);
+/* Does the same, and then file_layout_mirror. If the records of a list have `field`, which may be NULL, their places have its
+ * values instead of indexes. With `flat_lists`, the items of any other list share one directory. ERR_INVALID: a value is
+ * repeated or cannot name a directory, no list has the field, or two paths clash. Finish the layout in any case. */
+int file_layout_init_tree(struct file_layout *layout, struct slice shape, struct slice json, const char *field,
+                          bool flat_lists, struct error *error);
 void file_layout_finish(struct file_layout *layout);
 /* Appends a warning and returns true if a file may belong to any of several others that have one name. After
  * file_layout_mirror, only files that it has put beside another count. */

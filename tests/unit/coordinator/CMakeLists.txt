@@ -1,4 +1,4 @@
-foreach(test machine machine_clock machine_versions scopes instance_checkpoints reducer ending group keys secrets known_images references topics)
+foreach(test machine machine_clock machine_versions scopes keep_going instance_checkpoints reducer ending group keys secrets known_images references topics)
   clusterd_unit_test(${test} machine_fixture)
 endforeach()
 foreach(test job_tasks partitioned_jobs job_calls step_jobs job_runs job_rollouts parts projects backup_stops volume_moves)

@@ -116,7 +116,18 @@ static void the_type_decides_what_a_cell_means(void **state)
 		{"Number", "1,5E+03", ":1.5E+03}"},
 		{"Number", "12345678901234567890", ":12345678901234567890}"},
 		{"Number", "1,234", "ambiguous"},
-		{"Number", "1,234.5", "expected a number"},
+		{"Number", "1,234.5", ":1234.5}"},
+		{"Number", "-1,234,567", ":-1234567}"},
+		{"Number", "1.234.567", ":1234567}"},
+		{"Number", "1.234,5", ":1234.5}"},
+		{"Number", "1 234", ":1234}"},
+		{"Number", "1\u00A0234,567", ":1234.567}"},
+		{"Number", "12'345.6", ":12345.6}"},
+		{"Number", "12,34,5", "expected a number"},
+		{"Number", "1234,567.8", "expected a number"},
+		{"Number", "0,123.4", "expected a number"},
+		{"Number", "1 234'567", "expected a number"},
+		{"Number", "1 23", "expected a number"},
 		{"Number", "5%", "expected a number"},
 		{"Number", "-", "expected a number"},
 		{"Number", "e5", "expected a number"},
@@ -155,6 +166,21 @@ static void a_decimal_comma_makes_a_point_ambiguous(void **state)
 	expect("a\tb\n1\t25.000\n2\t12,5\n", "row 2, column 2 (b): 25.000 is ambiguous");
 	expect("a,b\n1,\"12,5\"\n2,25.000\n", "row 3, column 2 (b): 25.000 is ambiguous");
 	expect("a|b\n1,5|25.000\n2.5|1\n[More]\n1|1,5\n", "[{\"a\":1.5,\"b\":25.000},{\"a\":2.5,\"b\":1}]");
+}
+
+static void another_cell_of_the_column_decides_what_a_separator_means(void **state)
+{
+	(void)state;
+	use_fields("a: Number, b: Number = 0");
+	expect("a|b\n1,234|\n1,234,567|\n", "[{\"a\":1234},{\"a\":1234567}]");
+	expect("a|b\n2.5|\n1,234|\n1.234|\n", "[{\"a\":2.5},{\"a\":1234},{\"a\":1.234}]");
+	expect("a|b\n1,234|\n2,5|\n", "[{\"a\":1.234},{\"a\":2.5}]");
+	expect("a,b\n1.234,\n1.234.567,\n", "[{\"a\":1234},{\"a\":1234567}]");
+	expect("a;b\n1.234;\n1.234,5;\n", "[{\"a\":1234},{\"a\":1234.5}]");
+	expect("a|b\n1,234|1,234,567\n", "1,234 is ambiguous");
+	expect("a|b\n1,234|\n1.234|\n1 234|\n", "1,234 is ambiguous");
+	expect("a|b\n1,234|\n1,234,567|\n2,5|\n", "1,234 is ambiguous");
+	expect("a|b\n1,234|\n[More]\n1,234,567|\n", "1,234 is ambiguous");
 }
 
 static void only_the_section_with_the_header_is_read(void **state)
@@ -238,6 +264,7 @@ int main(void)
 		cmocka_unit_test(an_error_names_its_place),
 		cmocka_unit_test(the_type_decides_what_a_cell_means),
 		cmocka_unit_test(a_decimal_comma_makes_a_point_ambiguous),
+		cmocka_unit_test(another_cell_of_the_column_decides_what_a_separator_means),
 		cmocka_unit_test(only_the_section_with_the_header_is_read),
 		cmocka_unit_test(a_record_that_looks_like_a_comment_is_a_warning),
 		cmocka_unit_test(only_columns_that_are_read_need_an_encoding),

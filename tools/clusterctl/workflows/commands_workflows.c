@@ -19,6 +19,11 @@
 	{"--set", NULL, "NAME=VALUE", "give one argument by name, also in place of one in --args; may be repeated"}, \
 	{"--sheet", NULL, "PARAMETER=FILE", "read a list of records from a CSV or TSV file; may be repeated"}, \
 	{"--sheet-encoding", NULL, "NAME", "encoding of sheets without a byte order mark, such as windows-1252"}
+#define RESULT_FLAGS \
+	{"--output-dir", NULL, "DIR", "download the files of the result into DIR"}, \
+	{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"}, \
+	{"--name-by", NULL, "FIELD", "with --output-tree: name a list's directories by FIELD"}, \
+	{"--flat-lists", NULL, NULL, "with --output-tree: put the files of each list into one directory"}
 #define FILTER_FLAGS \
 	{"--process", "-p", "NAME", "only instances of this workflow"}, \
 	{"--state", NULL, "STATE", "only those that are running, paused, completed, failed, cancelled or stuck"}, \
@@ -47,6 +52,7 @@
 	{"--resume", NULL, NULL, "reuse earlier results of steps that take and return files"}, \
 	{"--rerun", NULL, "PROCESS", "reuse no result of this process; repeat it for several"}, \
 	{"--no-cache", NULL, NULL, "reuse no result"}, \
+	{"--keep-going", NULL, NULL, "after a failure, finish the steps that do not depend on it, and then fail"}, \
 	{"--keep-failed", NULL, NULL, "keep the working directories of failed steps for `workflow recreate --kept`"}, \
 	{"--at", NULL, "TIME", "do not begin before TIME, such as 2026-03-01T14:30:00Z"}, \
 	{"--delay", NULL, "DURATION", "do not begin before DURATION has passed, such as 90s"}, \
@@ -72,9 +78,7 @@ static const struct command_line commands[] = {
 			{
 				{"--process", "-p", "NAME", "workflow to start (default: the only one, or Main)"},
 				{"--key", NULL, "KEY", "idempotency key: the workflow starts only once for this key"},
-				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
-				{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"},
-				{"--name-by", NULL, "FIELD", "with --output-tree: name a list's directories by FIELD"},
+				RESULT_FLAGS,
 				{"--dry-run", NULL, NULL, "only say which steps would be reused, and which would run"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
@@ -152,6 +156,7 @@ static const struct command_line commands[] = {
 				{"--key", NULL, "KEY",
                                  "idempotency key: repeating the command with this key returns the same id"},
 				{"--wait", NULL, NULL, "wait for the workflow to finish and print its result"},
+				RESULT_FLAGS,
 				PRIORITY_FLAG,
 				ARGS_FLAG,
 				NAMED_ARGUMENT_FLAGS,
@@ -318,9 +323,7 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
-				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
-				{"--output-tree", NULL, "DIR", "the same, in directories that mirror the result"},
-				{"--name-by", NULL, "FIELD", "with --output-tree: name a list's directories by FIELD"},
+				RESULT_FLAGS,
 			},
 		.run = run_wait,
 	},

@@ -111,8 +111,8 @@ static int start(struct dry_run *run, const Clusterd__Wire__Start *body, struct 
 	if (code == 0)
 		code = reuse_options_write(
 			forecast_registry(&run->forecast), workflow,
-			(struct reuse_request){body->resume, body->no_cache, body->rerun, body->keep_failed}, &options,
-			&warning, error);
+			(struct reuse_request){body->resume, body->no_cache, body->rerun, body->keep_failed, false},
+			&options, &warning, error);
 	if (warning.size != 0)
 		print_error("warning: %s", buffer_string(&warning));
 	if (body->key[0] != '\0')

@@ -3,6 +3,7 @@
 #include "queries/instance_statements.h"
 #include "executor/calls/directory_listing.h"
 #include "ask.h"
+#include "file_lists.h"
 #include "files.h"
 #include "pack/pack.h"
 #include "workflow/types/type_json.h"
@@ -224,8 +225,32 @@ static int upload_word(struct context *context, const struct listed_word *word, 
 	return code;
 }
 
-int upload_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena, char ***words,
-                     size_t count, struct slice *json)
+/* Replaces the words for lists of files by JSON. If `ret_count` is not NULL, the last parameter may take several words. */
+static int expand_lists(struct slice arguments, char ***words, size_t count, size_t *ret_count, struct arena *arena,
+                        struct error *error)
+{
+	char **given = *words;
+	struct slice shape = {0};
+	size_t parameter_count = json_count(arguments);
+	int code = 0;
+	*words = memcpy(arena_alloc(arena, count * sizeof *given), given, count * sizeof *given);
+	for (size_t i = 0; i < count && code == 0 && json_step(arguments, &shape); i++) {
+		struct buffer list = BUFFER_EMPTY;
+		bool is_last = i + 1 == parameter_count;
+		size_t taken = is_last && ret_count != NULL ? count - i : 1;
+		if (!slice_is(shape, "[true]"))
+			continue;
+		code = file_list_write((const char *const *)given + i, taken, is_last, &list, error);
+		(*words)[i] = arena_string(arena, buffer_slice(&list));
+		if (taken > 1)
+			*ret_count = parameter_count;
+		buffer_finish(&list);
+	}
+	return code;
+}
+
+static int upload_words(struct context *context, const char *name, uint32_t version, struct arena *arena, char ***words,
+                        size_t count, size_t *ret_count, struct slice *json)
 {
 	struct slice arguments, result;
 	bool has_json = json != NULL && json->size != 0;
@@ -240,6 +265,9 @@ int upload_arguments(struct context *context, const char *name, uint32_t version
 			allow_time_for_files(context, i < count ? slice_of((*words)[i]) : *json);
 		return 0;
 	}
+	if (count > 0 && (code = expand_lists(arguments, words, count, ret_count, arena, &context->error)) != 0)
+		return code;
+	count = ret_count != NULL ? *ret_count : count;
 	char **replaced = arena_alloc(arena, (count + 1) * sizeof *replaced);
 	struct listed_word *listed = arena_alloc(arena, (count + 1) * sizeof *listed);
 	struct slice shape = {0};
@@ -262,6 +290,18 @@ int upload_arguments(struct context *context, const char *name, uint32_t version
 	/* The response comes when the files have been copied to other servers, which takes as long as it takes. */
 	allow_time(context, MSEC_NEVER);
 	return code;
+}
+
+int upload_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena, char ***words,
+                     size_t count, struct slice *json)
+{
+	return upload_words(context, name, version, arena, words, count, NULL, json);
+}
+
+int upload_start_arguments(struct context *context, Clusterd__Wire__Start *start, struct slice *json)
+{
+	return upload_words(context, start->process, start->version, &context->arena, &start->words, start->n_words,
+	                    &start->n_words, json);
 }
 
 int upload_job_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena,

@@ -191,15 +191,17 @@ static int save_result(struct context *context, struct slice shape, struct slice
 	struct buffer renamed = BUFFER_EMPTY;
 	file_values_map(shape, result, drop_folders, NULL, &renamed);
 	result = buffer_slice(&renamed);
-	const char *field = mirrors ? flag_value(context->arguments, "--name-by") : NULL;
-	if (field == NULL)
+	const char *field = flag_value(context->arguments, "--name-by");
+	bool flat_lists = flag_given(context->arguments, "--flat-lists");
+	if (!mirrors) {
 		file_layout_init(&saving.layout, shape, result);
-	else if (file_layout_init_named(&saving.layout, shape, result, field, &context->error) != 0)
-		code = error_prefix(&context->error, "nothing was downloaded, because of --name-by");
-	if (mirrors)
-		file_layout_mirror(&saving.layout);
-	else
 		number_names(&saving);
+	} else if (file_layout_init_tree(&saving.layout, shape, result, field, flat_lists, &context->error) != 0) {
+		code = error_prefix(&context->error, "nothing was downloaded, because of %s",
+		                    field == NULL ? "--flat-lists"
+		                    : flat_lists  ? "--name-by or --flat-lists"
+		                                  : "--name-by");
+	}
 	for (size_t i = 0; i < saving.layout.count && code == 0; i++) {
 		const struct layout_file *file = &saving.layout.all[i];
 		code = file->is_directory ? save_directory(&saving, file) : save_file(&saving, file->value, file->path);
@@ -251,6 +253,17 @@ static int report_download(struct context *context, uint64_t id)
 	fprintf(stderr,
 	        "The result is kept. Download it with: clusterctl workflow wait %" PRIu64 " --output-tree DIR\n", id);
 	return code;
+}
+
+int check_result_options(const struct arguments *arguments, bool waits)
+{
+	if (flag_given(arguments, "--name-by") && !flag_given(arguments, "--output-tree"))
+		return FAIL_WITH(EXIT_USAGE, "--name-by needs --output-tree");
+	if (flag_given(arguments, "--flat-lists") && !flag_given(arguments, "--output-tree"))
+		return FAIL_WITH(EXIT_USAGE, "--flat-lists needs --output-tree");
+	if (!waits && (flag_given(arguments, "--output-dir") || flag_given(arguments, "--output-tree")))
+		return FAIL_WITH(EXIT_USAGE, "--output-dir and --output-tree need --wait");
+	return EXIT_DONE;
 }
 
 int await_end_with_files(struct context *context, uint64_t id, const struct arguments *arguments)

@@ -2,6 +2,7 @@
 #include "named_arguments.h"
 
 #include "ask.h"
+#include "file_lists.h"
 #include "files.h"
 #include "input.h"
 
@@ -128,6 +129,12 @@ static int assign_members(struct assignment *assignment, struct slice object)
 	return 0;
 }
 
+static bool is_file_list(const struct assignment *assignment, uint32_t index)
+{
+	const struct type *type = type_required(assignment->parameters->members[index].type);
+	return type->kind == TYPE_LIST && type_is_file(type->parts[0]);
+}
+
 static int assign_at(struct assignment *assignment, uint32_t index, struct slice word)
 {
 	const struct type_member *parameter = &assignment->parameters->members[index];
@@ -146,14 +153,21 @@ static int assign_at(struct assignment *assignment, uint32_t index, struct slice
 	return code;
 }
 
-static int assign_word(struct assignment *assignment, struct slice word)
+/* Assigns the first of the words, or all of them if the last parameter is next and is a list of files. */
+static int assign_words(struct assignment *assignment, char **words, size_t count, size_t *ret_taken)
 {
+	struct slice word = slice_of(words[0]);
 	uint32_t index = 0;
 	while (index < assignment->parameters->member_count && assignment->values[index].size != 0)
 		index++;
 	if (index == assignment->parameters->member_count)
 		return error_set(assignment->error, ERR_INVALID, "%s has no parameter left for the argument \"%.*s\"",
 		                 assignment->workflow, SLICE_ARGS(word));
+	bool is_last = index + 1 == assignment->parameters->member_count;
+	*ret_taken = is_last && is_file_list(assignment, index) ? count : 1;
+	if (is_file_list(assignment, index))
+		return file_list_write((const char *const *)words, *ret_taken, is_last, &assignment->values[index],
+		                       assignment->error);
 	return assign_at(assignment, index, word);
 }
 
@@ -163,7 +177,10 @@ static int assign_setting(struct assignment *assignment, const char *option)
 	if (name.size == 0 || option[name.size] != '=' || !utf8_is_text(slice_of(option)))
 		return error_set(assignment->error, ERR_INVALID, "--set must be NAME=VALUE in UTF-8, such as seed=7");
 	int index = find_unassigned(assignment, name);
-	return index < 0 ? index : assign_at(assignment, (uint32_t)index, slice_of(option + name.size + 1));
+	const char *value = option + name.size + 1;
+	if (index >= 0 && is_file_list(assignment, (uint32_t)index))
+		return file_list_write(&value, 1, true, &assignment->values[index], assignment->error);
+	return index < 0 ? index : assign_at(assignment, (uint32_t)index, slice_of(value));
 }
 
 /* Returns NULL after an error. */
@@ -203,8 +220,8 @@ int add_named_arguments(struct context *context, const struct arguments *argumen
 		code = assign_members(&assignment, json_trim(buffer_slice(json)));
 	FLAG_EACH (sheet, arguments, "--sheet")
 		code = code != 0 ? code : assign_sheet(&assignment, sheet->value);
-	for (size_t i = 0; i < start->n_words && code == 0; i++)
-		code = assign_word(&assignment, slice_of(start->words[i]));
+	for (size_t i = 0, taken = 0; i < start->n_words && code == 0; i += taken)
+		code = assign_words(&assignment, start->words + i, start->n_words - i, &taken);
 	start->n_words = 0;
 
 	struct json_writer writer = {.out = json};

@@ -642,8 +642,8 @@ static void print_reused_count(struct context *context, uint64_t id)
 
 int run_run(struct context *context, const struct arguments *arguments)
 {
-	if (flag_given(arguments, "--name-by") && !flag_given(arguments, "--output-tree"))
-		return FAIL_WITH(EXIT_USAGE, "--name-by needs --output-tree");
+	if (check_result_options(arguments, true) != EXIT_DONE)
+		return EXIT_USAGE;
 	struct buffer json = BUFFER_EMPTY;
 	uint64_t id = 0;
 	int code = need_client(context);

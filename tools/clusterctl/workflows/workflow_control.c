@@ -142,6 +142,7 @@ static int read_result_options(struct context *context, const struct arguments *
 	body->no_cache = flag_given(arguments, "--no-cache");
 	body->release_files = flag_given(arguments, "--release-files");
 	body->keep_failed = flag_given(arguments, "--keep-failed");
+	body->keep_going = flag_given(arguments, "--keep-going");
 	if (!utf8_is_text(slice_of(body->rerun)))
 		return error_set(&context->error, ERR_INVALID, "--rerun is not UTF-8 text");
 	return check_needs(context, REQUEST_WITH(start, body));
@@ -171,8 +172,7 @@ int prepare_start(struct context *context, const char *name, const struct argume
 	}
 	*ret_payload = (struct slice){arena_string(&context->arena, buffer_slice(&json)), json.size};
 	if (code == 0)
-		code = upload_arguments(context, process, body->version, &context->arena, &body->words, body->n_words,
-		                        json.size != 0 ? ret_payload : NULL);
+		code = upload_start_arguments(context, body, json.size != 0 ? ret_payload : NULL);
 	mem_free(process);
 	buffer_finish(&labels);
 	buffer_finish(&json);
@@ -205,6 +205,8 @@ int start_workflow(struct context *context, const char *name, const struct argum
 
 int run_start(struct context *context, const struct arguments *arguments)
 {
+	if (check_result_options(arguments, flag_given(arguments, "--wait")) != EXIT_DONE)
+		return EXIT_USAGE;
 	uint64_t id = 0;
 	int code = need_client(context);
 	if (code != 0)
@@ -212,7 +214,7 @@ int run_start(struct context *context, const struct arguments *arguments)
 	if (start_workflow(context, arguments->values[0], arguments, &id) != 0)
 		return report(context);
 	if (flag_given(arguments, "--wait"))
-		return await_end(context, id);
+		return await_end_with_files(context, id, arguments);
 	if (each_path(arguments) == NULL)
 		printf("%" PRIu64 "\n", id);
 	return EXIT_DONE;
@@ -220,8 +222,8 @@ int run_start(struct context *context, const struct arguments *arguments)
 
 int run_wait(struct context *context, const struct arguments *arguments)
 {
-	if (flag_given(arguments, "--name-by") && !flag_given(arguments, "--output-tree"))
-		return FAIL_WITH(EXIT_USAGE, "--name-by needs --output-tree");
+	if (check_result_options(arguments, true) != EXIT_DONE)
+		return EXIT_USAGE;
 	uint64_t id;
 	int code = find_instance(context, arguments->values[0], &id);
 	if (code == 0)

@@ -208,6 +208,10 @@ static int compare_stored_options(struct machine *machine, const struct command 
 		if (json_get_bool(buffer_slice(&machine->scratch), "keep_failed") !=
 		    json_get_bool(command->start.reuse, "keep_failed"))
 			warn_of_other_option(machine, command->start.key, "choice about keeping failed steps", answer);
+		else if (json_get_bool(buffer_slice(&machine->scratch), "keep_going") !=
+		         json_get_bool(command->start.reuse, "keep_going"))
+			warn_of_other_option(machine, command->start.key, "choice about continuing after a failure",
+			                     answer);
 		else if (!slice_equal(buffer_slice(&machine->scratch), command->start.reuse))
 			warn_of_other_option(machine, command->start.key, "choice about reusing results", answer);
 	}

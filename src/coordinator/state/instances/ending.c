@@ -192,7 +192,8 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	code = history(machine, running->id, "call_failed", call->ref, buffer_slice(&machine->scratch));
 	if (code != 0 || running->failing)
 		return code;
-	if (running->workflow->scoped && instance_handles_failure(running->engine, call->ref)) {
+	if ((running->workflow->scoped || running->limits.keep_going) &&
+	    instance_handles_failure(running->engine, call->ref)) {
 		scopes_fail_call(call, cause_names[returned->cause]);
 		return 0;
 	}
@@ -354,20 +355,15 @@ struct reopening {
 	struct machine *machine;
 	struct running *running;
 	bool early; /* a signal has come that is waited for */
+	int code;
 };
 
-static int reopen_call(void *context, const struct catalog_call *row)
+static int reopen_row(void *context, const struct catalog_call *row)
 {
 	struct reopening *reopening = context;
 	struct machine *machine = reopening->machine;
-	enum call_state state = call_state_parse(row->state);
 	const struct call_options *options = NULL;
 	enum instance_stop_kind stop = INSTANCE_STOP_NONE;
-	if (state != CALL_FAILED && state != CALL_CANCELLED)
-		return 0;
-	/* An instance that has run its cleanups first returns to the state in which this call was open. */
-	if (reopening->running->workflow->scoped && instance_retry_undos(reopening->running->engine))
-		reopening->running->must_checkpoint = true;
 	/* Not one whose failure was caught, or that has lost a race. */
 	if (reopening->running->workflow->scoped && !instance_describe_call(reopening->running->engine, row->ref, &options, &stop))
 		return 0;
@@ -409,6 +405,31 @@ static int reopen_call(void *context, const struct catalog_call *row)
 			call->name = reopening->running->workflow->signals[i].name;
 	}
 	return signal_take_early(machine, call, &reopening->early);
+}
+
+static int reopen_call(void *context, const struct catalog_call *row)
+{
+	struct running *running = ((struct reopening *)context)->running;
+	enum call_state state = call_state_parse(row->state);
+	if (state != CALL_FAILED && state != CALL_CANCELLED)
+		return 0;
+	/* An instance that has run its cleanups first returns to the state in which this call was open. */
+	if (running->workflow->scoped && instance_retry_undos(running->engine))
+		running->must_checkpoint = true;
+	/* The engine decides when a call whose failure it has held opens again. */
+	return !running->workflow->scoped && running->limits.keep_going && row->step != 0 ? 0 : reopen_row(context, row);
+}
+
+static void reopen_held(void *reopening, const struct catalog_call *row)
+{
+	((struct reopening *)reopening)->code = reopen_row(reopening, row);
+}
+
+int call_reopen(struct machine *machine, struct running *running, uint32_t ref)
+{
+	struct reopening reopening = {machine, running, false, ERR_NOT_FOUND};
+	int code = catalog_call_read(machine->catalog, running->id, ref, reopen_held, &reopening);
+	return code != 0 ? code : reopening.code;
 }
 
 struct retried {
@@ -489,7 +510,7 @@ static int read_retried(struct machine *machine, const struct command *command, 
 
 static int reopen_calls(struct machine *machine, struct running *running, struct error *error)
 {
-	struct reopening reopening = {machine, running, false};
+	struct reopening reopening = {machine, running, false, 0};
 	int code = running->workflow->scoped ? running_need_engine(machine, running, error) : 0;
 	if (code != 0)
 		return code;

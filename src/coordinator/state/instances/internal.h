@@ -131,6 +131,8 @@ int apply_cancel(struct machine *machine, const struct command *command, struct 
 int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error);
 /* Opens the failed calls of a retried instance again, and continues it. */
 int running_resume_failed(struct machine *machine, struct running *running, struct error *error);
+/* Opens a call again whose failure the engine had held. */
+int call_reopen(struct machine *machine, struct running *running, uint32_t ref);
 /* The number of a call's current attempt, for its history. */
 uint32_t call_attempt_number(const struct machine *machine, const struct call *call);
 

@@ -55,11 +55,12 @@ struct instance_limits machine_limits(const struct machine *machine)
 }
 
 /* The fourth number of an instance's limits, which is left out if it is 0. */
-enum { LIMITS_RENEWED = 1, LIMITS_NORMAL_TEXT = 2 };
+enum { LIMITS_RENEWED = 1, LIMITS_NORMAL_TEXT = 2, LIMITS_KEEP_GOING = 4 };
 
 void limits_print(const struct instance_limits *limits, bool renewed, struct buffer *out)
 {
-	uint32_t flags = (renewed ? LIMITS_RENEWED : 0) | (limits->text_keeps_layout ? 0 : LIMITS_NORMAL_TEXT);
+	uint32_t flags = (renewed ? LIMITS_RENEWED : 0) | (limits->text_keeps_layout ? 0 : LIMITS_NORMAL_TEXT) |
+	                 (limits->keep_going ? LIMITS_KEEP_GOING : 0);
 	uint32_t numbers[] = {limits->reductions, limits->each_window, limits->value_size, flags};
 	for (size_t i = 0; i < (flags != 0 ? 4 : 3); i++) {
 		buffer_append_char(out, i == 0 ? '[' : ',');
@@ -88,6 +89,7 @@ bool limits_parse(struct slice text, struct instance_limits *ret_limits, bool *r
 	*ret_limits = (struct instance_limits){
 		.reductions = (uint32_t)value[0], .each_window = (uint32_t)value[1], .value_size = (uint32_t)value[2]};
 	ret_limits->text_keeps_layout = (value[3] & LIMITS_NORMAL_TEXT) == 0;
+	ret_limits->keep_going = (value[3] & LIMITS_KEEP_GOING) != 0;
 	return true;
 }
 

@@ -185,6 +185,7 @@ static int open_call(struct machine *machine, struct running *running, const str
 /* Why is in `scratch`. */
 static int fail_by_limit(struct machine *machine, struct running *running, enum failing why)
 {
+	instance_held_errors(running->engine, &machine->scratch);
 	/* The step that failed does not count, but it may have closed calls in the engine. */
 	if (running->workflow->scoped) {
 		instance_destroy(running->engine);
@@ -194,11 +195,21 @@ static int fail_by_limit(struct machine *machine, struct running *running, enum 
 	return code != 0 ? code : running_end_if_quiet(machine, running);
 }
 
+static int fail_by_held(struct machine *machine, struct running *running)
+{
+	buffer_clear(&machine->scratch);
+	instance_held_errors(running->engine, &machine->scratch);
+	int code = running_begin_failing(machine, running, FAILING_CALL, text_create(buffer_slice(&machine->scratch)));
+	return code != 0 ? code : running_end_if_quiet(machine, running);
+}
+
 static int end_step(struct machine *machine, struct running *running, const struct instance_step *step)
 {
 	struct buffer *text = &machine->scratch;
 	switch (step->state) {
 	case INSTANCE_RUNNING:
+		if (instance_gives_up(running->engine))
+			return fail_by_held(machine, running);
 		return step->call_count == 0 ? history(machine, running->id, "idle", 0, SLICE("{}")) : 0;
 	case INSTANCE_COMPLETED:
 		return running_finish(machine, running, "completed", "result", instance_result(running->engine), NULL);
@@ -224,6 +235,7 @@ static int end_step(struct machine *machine, struct running *running, const stru
 		instance_error(running->engine, text);
 		if (!running->workflow->scoped)
 			return fail_by_limit(machine, running, FAILING_CALL);
+		instance_held_errors(running->engine, text);
 		return running_finish(machine, running, "failed", "failed", NULL, text_create(buffer_slice(text)));
 	case INSTANCE_CANCELLED:
 		return running_finish(machine, running, "cancelled", "cancelled", NULL, text_create(SLICE("cancelled")));
@@ -244,6 +256,8 @@ static int take_step(struct machine *machine, struct running *running, const str
 	struct instance *previous = NULL;
 	int code = 0;
 	running->step++;
+	for (uint32_t i = 0; i < step->reopened_count && code == 0; i++)
+		code = call_reopen(machine, running, step->reopened[i]);
 	for (uint32_t i = 0; i < step->call_count && code == 0; i++)
 		code = open_call(machine, running, &step->calls[i], ret_posted);
 	if (code == 0)

@@ -38,6 +38,8 @@ static void make_step(struct replay *replay)
 static int replay_outcome(void *context, const struct catalog_call *row)
 {
 	struct replay *replay = context;
+	if (replay->limits.keep_going && row->step <= replay->steps_made)
+		return 0; /* The checkpoint holds this failure, and lists its call only for a retry. */
 	if (replay->posted && row->step > replay->steps_made + 1 && replay->steps_made < replay->steps_wanted)
 		make_step(replay);
 	if (replay->steps_made >= replay->steps_wanted && !replay->post_pending)

@@ -19,6 +19,7 @@ struct reuse_request {
 	bool resume, no_cache;
 	const char *rerun; /* names of processes, separated by commas */
 	bool keep_failed;  /* It is stored with these options, because children inherit it in the same way. */
+	bool keep_going;   /* So is this. */
 };
 /* Appends the options for a start, or nothing if it has none. ERR_INVALID: the workflow calls no such process. */
 int reuse_options_write(const struct registry *registry, const struct definition *workflow,

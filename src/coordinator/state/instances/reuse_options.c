@@ -72,7 +72,8 @@ static int write_rerun(const struct definition *workflow, const struct callees *
 int reuse_options_write(const struct registry *registry, const struct definition *workflow,
                         struct reuse_request request, struct buffer *out, struct buffer *warning, struct error *error)
 {
-	if (!request.resume && !request.no_cache && !request.keep_failed && request.rerun[0] == '\0')
+	if (!request.resume && !request.no_cache && !request.keep_failed && !request.keep_going &&
+	    request.rerun[0] == '\0')
 		return 0;
 	struct json_writer json = {.out = out};
 	struct callees callees = {0};
@@ -87,6 +88,8 @@ int reuse_options_write(const struct registry *registry, const struct definition
 		json_write_bool(&json, "no_cache", true);
 	if (request.keep_failed)
 		json_write_bool(&json, "keep_failed", true);
+	if (request.keep_going)
+		json_write_bool(&json, "keep_going", true);
 	int code = request.rerun[0] != '\0' ? write_rerun(workflow, &callees, request.rerun, &json, error) : 0;
 	json_end_object(&json);
 	if (request.resume && !callees.any_has_keys)
@@ -94,6 +97,11 @@ int reuse_options_write(const struct registry *registry, const struct definition
 		              "%sno step of %.*s can be resumed: that needs a process with `cache`, or a command that "
 		              "takes a file and returns one",
 		              warning->size != 0 ? "; " : "", SLICE_ARGS(workflow->name));
+	if (request.keep_going && workflow->program == NULL)
+		buffer_format(
+			warning,
+			"%s%.*s is a function, so only the .flow workflows that it starts keep going after a failure",
+			warning->size != 0 ? "; " : "", SLICE_ARGS(workflow->name));
 	mem_free(callees.all);
 	return code;
 }

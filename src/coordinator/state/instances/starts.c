@@ -183,6 +183,9 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	struct running *running = *ret_running = running_create(machine, machine->next_instance++, workflow, args);
 	text_release(args);
 	running->limits = origin->limits != NULL ? *origin->limits : machine_limits(machine);
+	if (machine->version >= FEATURE_KEEP_GOING && origin->reuse.size != 0 &&
+	    json_get_bool(origin->reuse, "keep_going"))
+		running->limits.keep_going = true;
 	running->renewed = origin->limits != NULL;
 	instance_bind(machine, running, origin->build);
 	running->priority = origin->priority;

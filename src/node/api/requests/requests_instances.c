@@ -120,8 +120,8 @@ static void propose_with_options(const struct request *request, const struct def
 	struct error error;
 	int code = reuse_options_write(
 		machine_registry(request->node->machine), workflow,
-		(struct reuse_request){body->resume, body->no_cache, body->rerun, body->keep_failed}, &reuse, warning,
-		&error);
+		(struct reuse_request){body->resume, body->no_cache, body->rerun, body->keep_failed, body->keep_going},
+		&reuse, warning, &error);
 	command->start.reuse = buffer_slice(&reuse);
 	if (versions_current(request->node) >= FEATURE_ARGUMENT_WARNINGS)
 		command->start.warning = buffer_slice(warning);

@@ -1,0 +1,57 @@
+#!/bin/bash
+# Tests lists of files as arguments and as results, and a pipeline with --keep-going. unit/keep_going has that option's rules.
+# file_lists.sh CLUSTERD CLUSTERCTL
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=tests/cluster/lib/node.sh
+. "$(dirname "$0")/../lib/node.sh"
+cd "$work" || exit 1
+start_node
+
+mkdir books other
+for name in books/{b,a,é}.txt books/.hidden.txt other/a.txt 'other/[1].md' 7 8; do echo "$name" >"$name"; done
+cat >lists.flow <<'F'
+import File
+workflow Last(n: Number, books: [File]) -> [Text] { each book in books { book.name } }
+workflow First(books: [File], title: Text = "") -> Number { len(books) }
+workflow Back(books: [File]) -> {all: [File], parts: [{id: Text, copies: [File]}]} {
+  {all: books, parts: each book in books { {id: f"of-{book.name}", copies: [book]} }}
+}
+process Check(book: File) -> File { exec = ["grep", "-v", "bad", book]  stdout = file  output = "out"  retries = 0 }
+workflow Main(books: [File]) -> [File] { each book in books limit 1 { Check(book) } }
+F
+ctl process register lists.flow >/dev/null 2>&1
+result() { ctl workflow start "$@" --wait 2>&1; }
+all='["a.txt","b.txt","é.txt"]'
+same "a pattern gives its matches in order" "$(result Last 1 'books/?.txt')" "$all"
+same "it leaves out hidden files" "$(result Last 1 'books/*')" "$all"
+same "the last parameter takes expanded paths" "$(result Last 1 books/b.txt 'other/[1].md' 7)" '["b.txt","[1].md","7"]'
+same "or only one" "$(result Last 1 books/b.txt)" '["b.txt"]'
+same "also after --set" "$(result Last --set n=1 7 8)" '["7","8"]'
+same "--set takes a pattern" "$(result First --set 'books=*/a.txt')" 2
+same "another parameter takes a pattern" "$(result First 'books/*.txt' Title)" 3
+has "but no paths, which would fill the next one" "$(result First books/a.txt books/b.txt)" "not the last parameter"
+same "JSON keeps its meaning, although it matches as a pattern" "$(result Last 1 '["8"]')" '["8"]'
+has "also a number" "$(result Last 1 7)" "expected"
+count=$(ctl workflow count)
+has "a pattern without matches is refused" "$(result Last 1 'books/*.csv')" "no file matches books/*.csv"
+has "and so is a missing path" "$(result Last 1 7 9)" "no file matches 9"
+has "a download needs --wait" "$(ctl workflow start Back 7 8 --output-dir out 2>&1)" "need --wait"
+has "--flat-lists needs a tree" "$(result Back 7 8 --flat-lists)" "needs --output-tree"
+same "none of those has started" "$(ctl workflow count)" "$count"
+
+files() { (cd "$1" && find . -type f | LC_ALL=C sort | xargs); }
+result Back 7 8 --key back --output-tree flat --flat-lists --output-dir side >/dev/null
+same "--flat-lists gives each list one directory" "$(files flat)" "./all/7 ./all/8 ./parts/copies/7 ./parts/copies/8"
+same "workflow start has --output-dir too" "$(cat side/7)" 7
+ctl workflow wait back --output-tree named --flat-lists --name-by id >/dev/null
+same "--name-by still names its lists" "$(files named)" "./all/7 ./all/8 ./parts/of-7/copies/7 ./parts/of-8/copies/8"
+has "equal names are refused" "$(result Back 7 '*/a.txt' --output-tree twice --flat-lists)" "would have the path all/a.txt"
+same "before anything is written" "$(files twice)" ""
+
+echo bad | tee books/a.txt >books/b.txt
+output=$(ctl run lists.flow books/*.txt --keep-going 2>&1)
+for ref in 1 2; do has "--keep-going names failure $ref" "$output" "Check (call $ref) failed: exit code 1"; done
+echo A >books/a.txt && echo B >books/b.txt
+has "--resume has only the failed steps to do" "$(ctl run lists.flow books/*.txt --resume 2>&1)" "1 of 3 steps were reused"
+stop_node
+finish
