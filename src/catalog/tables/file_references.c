@@ -17,6 +17,10 @@ static const char tables_sql[] =
 	" 'pi_history', 'session', 'allocation', 'definition_reference', 'stored_file', 'file_owner',"
 	" 'pi_usage', 'step_result', 'incomplete_task') ORDER BY name";
 
+/* The hash in the source of a job is that of its program, which an active job keeps. */
+#define KEPT_DEFINITIONS "SELECT NULL, name, 0, * FROM process WHERE kind <> 'job'" \
+	" OR (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)"
+
 /* The first columns of a searched row say whose it is. */
 enum { ROW_INSTANCE, ROW_OWNER, ROW_INTERMEDIATE, ROW_REST };
 static const struct {
@@ -27,17 +31,16 @@ static const struct {
 	{"pi_call", "SELECT instance, process, kind NOT IN ('signal', 'restart'), * FROM pi_call"},
 	{"pi_checkpoint", "SELECT instance, NULL, 1, * FROM pi_checkpoint"},
 	{"job", "SELECT instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL, * FROM job"},
-	/* The hash in the source of a job is that of its program. Active jobs keep it, and so do jobs that await a retry, if they
-	 * are arrays or the program has at most 1 MiB. Those of earlier releases have no started_by, and the constants stand in
-	 * for columns that old backups lack. */
-	{"process", "SELECT NULL, name, 0, * FROM process WHERE kind <> 'job'"
-	            " OR (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)"
-	            " OR (instr(source, 'max_failures') OR instr(source, ', size: ') AND"
-	            "  CAST(substr(source, instr(source, ', size: ') + 8) AS INTEGER) <= 1048576)"
-	            " AND (name, version) IN (SELECT name, version FROM job AS j"
-	            " WHERE completed < count AND (SELECT (SELECT started_by IS NOT NULL AND retried_by IS NULL FROM job"
-	            "  WHERE id = j.id) FROM (SELECT NULL AS started_by, NULL AS retried_by)))"},
+	{"process", KEPT_DEFINITIONS},
 };
+
+/* A job that awaits a retry keeps its program too, if its definition has a reference that says so. The jobs of early
+ * releases have no started_by. 11 is FEATURE_PEOPLE. */
+static const char has_retry_programs_sql[] =
+	"SELECT 1 FROM meta WHERE key = 'machine_version' AND CAST(value AS INTEGER) >= 11";
+static const char definitions_with_retries_sql[] = KEPT_DEFINITIONS
+	" OR (name, version) IN (SELECT name, version FROM job JOIN definition_reference AS r USING (name, version)"
+	"  WHERE r.kind = 'retry_program' AND completed < count AND started_by IS NOT NULL AND retried_by IS NULL)";
 
 /* A backup of an earlier release has neither of the two tables. */
 static const char has_stored_files_sql[] = "SELECT 1 FROM sqlite_schema WHERE name = 'stored_file'";
@@ -103,6 +106,7 @@ struct search {
 	sqlite3 *database;
 	const struct file_search *request;
 	sqlite3_stmt *read_stored, *is_released; /* NULL in the catalog of an earlier release */
+	bool has_retry_programs;
 	const char *table;
 };
 
@@ -196,6 +200,8 @@ static int take_table(const struct search *search, sqlite3_stmt *row)
 {
 	struct search of_table = *search;
 	of_table.table = (const char *)sqlite3_column_text(row, 0);
+	if (search->has_retry_programs && strcmp(of_table.table, "process") == 0)
+		return each_row(&of_table, definitions_with_retries_sql, take_row);
 	for (size_t i = 0; i < sizeof special_tables / sizeof *special_tables; i++) {
 		if (strcmp(special_tables[i].table, of_table.table) == 0)
 			return each_row(&of_table, special_tables[i].sql, take_row);
@@ -276,6 +282,8 @@ int file_search_run(sqlite3 *database, const struct file_search *request)
 	struct search search = {.database = database, .request = request};
 	bool has_stored_files;
 	int code = probe(&search, has_stored_files_sql, &has_stored_files);
+	if (code == SQLITE_OK)
+		code = probe(&search, has_retry_programs_sql, &search.has_retry_programs);
 	if (code == SQLITE_OK && has_stored_files)
 		code = sqlite3_prepare_v2(database, STORED_FILE_READ_SQL, -1, &search.read_stored, NULL);
 	if (code == SQLITE_OK && has_stored_files)

@@ -103,7 +103,7 @@ static int store_unit(struct machine *machine, const struct command *command, co
 		if (registration->entries[i].is_new && code == 0)
 			code = service_settings_store(machine->catalog, definition, machine->version);
 		if (registration->entries[i].is_new && code == 0 && machine->version >= FEATURE_REFERENCES)
-			code = references_store(machine->catalog, definition);
+			code = references_store(machine->catalog, definition, machine->version);
 	}
 	effect_add(machine, EFFECT_REGISTERED, 0);
 	return code;

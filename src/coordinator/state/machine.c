@@ -542,7 +542,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	machine->drop_steps = 0;
 	bool gains_endpoints = machine->version < FEATURE_ENDPOINTS && command->machine_version >= FEATURE_ENDPOINTS;
 	bool gains_task_builds = machine->version < FEATURE_TASK_BUILDS && command->machine_version >= FEATURE_TASK_BUILDS;
-	bool gains_references = machine->version < FEATURE_REFERENCES && command->machine_version >= FEATURE_REFERENCES;
+	bool gains_references = (machine->version < FEATURE_REFERENCES && command->machine_version >= FEATURE_REFERENCES) ||
+	                        (machine->version < FEATURE_PEOPLE && command->machine_version >= FEATURE_PEOPLE);
 	bool gains_unreadable = machine->version < FEATURE_UNREADABLE_FIELDS &&
 	                        command->machine_version >= FEATURE_UNREADABLE_FIELDS;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
@@ -558,7 +559,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	if (noted == 0 && gains_task_builds)
 		noted = builds_record_plain_tasks(machine);
 	if (noted == 0 && gains_references)
-		noted = references_store_all(machine->catalog, machine->registry);
+		noted = references_store_all(machine->catalog, machine->registry, machine->version);
 	if (noted == 0 && gains_unreadable && machine->next_unit > 1)
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_LENIENT_UNIT, machine->next_unit - 1);
 	if (noted != 0)

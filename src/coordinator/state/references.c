@@ -5,7 +5,11 @@
 #include "coordinator/state/jobs/service_settings.h"
 #include "workflow/jobs/job.h"
 
+/* The program of an array stays for a retry whatever its size, and any other program up to this size. */
+#define RETRY_PROGRAM_MAX (1u << 20)
+
 struct writer {
+	uint64_t version; /* This is the version of the state machine. */
 	struct catalog *catalog;
 	const struct registry *registry;
 	const struct definition *definition;
@@ -38,11 +42,14 @@ static void add_of_job(struct writer *writer, const struct job_settings *job)
 		add(writer, "host_path", job->isolation.writable[i], 0);
 	if (job->worker.prepare.size != 0)
 		add(writer, "prepared", SLICE(""), 0);
+	if (writer->version >= FEATURE_PEOPLE && job->program.size != 0 &&
+	    (job->max_failures > 0 || job->program.size <= RETRY_PROGRAM_MAX))
+		add(writer, "retry_program", job->program.hash, 0);
 }
 
-int references_store(struct catalog *catalog, const struct definition *definition)
+int references_store(struct catalog *catalog, const struct definition *definition, uint64_t version)
 {
-	struct writer writer = {.catalog = catalog, .definition = definition};
+	struct writer writer = {.catalog = catalog, .definition = definition, .version = version};
 	bool is_job = definition->kind == DEFINITION_JOB;
 	const struct secret_uses *secrets = is_job ? &definition->job->secrets : &definition->settings.secrets;
 	const struct image_settings *image = definition_image(definition);
@@ -61,13 +68,13 @@ static void store_versions(void *context, const struct definition *newest)
 {
 	struct writer *writer = context;
 	for (uint32_t version = 1; version <= newest->version && writer->code == 0; version++)
-		writer->code = references_store(writer->catalog,
-		                                registry_find(writer->registry, newest->name, version));
+		writer->code = references_store(writer->catalog, registry_find(writer->registry, newest->name, version),
+		                                writer->version);
 }
 
-int references_store_all(struct catalog *catalog, const struct registry *registry)
+int references_store_all(struct catalog *catalog, const struct registry *registry, uint64_t version)
 {
-	struct writer writer = {.catalog = catalog, .registry = registry};
+	struct writer writer = {.catalog = catalog, .registry = registry, .version = version};
 	registry_each_newest(registry, store_versions, &writer);
 	return writer.code;
 }

@@ -67,8 +67,10 @@ copies=$(ls -d "$work"/{a,b,c}/programs/"$sum" 2>/dev/null | wc -l)
 same "it is marked as executable, and nothing is half there" "$(stat -c %a "$work/w/programs/$sum") $(find "$work"/*/programs -name "*part*" | wc -l)" "555 0"
 of a job stop "$id"
 until_true "it is stopped" state_is a "$id" stopped
-gone() { [ "$(find "$work"/*/programs -type f -printf '%f\n' | sort -u)" = "$(sum_of "$work/sleeper")" ]; }
-until_true "programs go, except the script of a job that can be retried" gone
+only_stay() { # NAME…: the nodes have these programs, and no others
+	[ "$(find "$work"/*/programs -type f -printf '%f\n' | sort -u)" = "$(for name; do sum_of "$work/$name"; done | sort)" ]
+}
+until_true "programs go, except the script of a job that can be retried" only_stay sleeper
 refused "the retry of a large program that has gone" "no node has its program" of a job retry "$id"
 
 # --- Strymon's check 3 and check 4: so many different nodes, or these
@@ -185,8 +187,8 @@ for job in $(value_of "$third" "SELECT group_concat(id, ' ') AS x FROM job WHERE
 	of "$third" job stop "$job"
 done
 until_true "nothing runs" eval '[ "$(value_of '"$third"' "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL")" = 0 ]'
-large_are_gone() { [ -z "$(find "$work"/*/programs -type f -size +1024k)" ]; }
-until_true "all large programs go" large_are_gone
+# Each of these small scripts has a job that failed or was stopped. The other jobs have completed, or had large programs.
+until_true "only the scripts of jobs that can be retried stay" only_stay sleeper noise orphan deaf seven
 
 # --- five servers: three have it, so that two may die at once
 

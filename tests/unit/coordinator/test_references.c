@@ -1,6 +1,6 @@
 /* The table definition_reference, and the archives of images that it keeps. */
 #include "catalog/tables/file_references.h"
-#include "machine_fixture.h"
+#include "job_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -108,12 +108,41 @@ static void an_archive_is_kept_while_a_definition_that_can_run_is_bound_to_it(vo
 	assert_kept(fixture, "--3456");
 }
 
+/* The program's hash begins with the digit, and the job is stopped before it has completed. */
+static void stops_program(struct machine_fixture *fixture, char digit, const char *before, const char *size)
+{
+	char source[400];
+	snprintf(source, sizeof source, "job j%c { %s program = {path: \"p\", sha256: \"%c%063d\",%s} }", digit, before,
+	         digit, 0, size);
+	stops(fixture, runs(fixture, source));
+}
+
+static void the_settings_decide_whether_a_program_stays_for_a_retry(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_PEOPLE - 1;
+	stops_program(fixture, '1', "exec = [\"./p\"]", " size: 1048576");
+	assert_tells(fixture, "SELECT count(*) FROM definition_reference", "0");
+	fixture->version = FEATURE_PEOPLE;
+	stops_program(fixture, '2', "exec = [\"./p\"]", " size: 1048577");
+	stops_program(fixture, '3', "exec = [\"./p\"] count = 2 max_failures = 2", " size: 1048577");
+	stops_program(fixture, '4', "exec = [\"./p\", \"max_failures\"]", " size: 1048577");
+	stops_program(fixture, '5', "exec = [\"./p\", \"a, size: 1\"]", " size: 1048577");
+	stops_program(fixture, '6', "exec = [\"./p\"]", "size:1");
+	sqlite3 *database; /* The fixture's commands come from no token. */
+	assert_int_equal(sqlite3_open(fixture->path, &database), SQLITE_OK);
+	assert_int_equal(sqlite3_exec(database, "UPDATE job SET started_by = 'ann'", NULL, NULL, NULL), SQLITE_OK);
+	sqlite3_close(database);
+	assert_kept(fixture, "1-3--6");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(registration_stores_what_a_definition_names),
 		MACHINE_TEST(the_first_entry_of_version_7_fills_in_older_definitions),
 		MACHINE_TEST(an_archive_is_kept_while_a_definition_that_can_run_is_bound_to_it),
+		MACHINE_TEST(the_settings_decide_whether_a_program_stays_for_a_retry),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
