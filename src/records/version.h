@@ -205,6 +205,7 @@ enum {
 	FEATURE_KEEP_GOING = 11,        /* A start can hold failures back until independent steps have finished. */
 	FEATURE_COPIES = 11,            /* The cluster counts the copies of its data. */
 	FEATURE_PEOPLE = 11,            /* The cluster has personal tokens and jobs, and jobs can be steered. */
+	FEATURE_GROWING_GROUPS = 11,    /* `job scale` leaves it to the leader to stop a group that grows. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -171,12 +171,6 @@ class Cluster(NodeTest):
         self.a.ctl("job", "wait", "second")
         self.assertIn(self.tasks("second", "a.state = 'failed'"), range(3, 11))
 
-    def test_a_group_that_grows_without_room_warns(self):
-        self.ctl("job", "run", self.flow(f"job team {{ type = service  group = restart  cpu = 1  {SLEEP} }}"))
-        self.ctl("job", "run", self.flow(f"job filler {{ count = 3  cpu = 1  {SLEEP} }}"))
-        until(lambda: self.a.sql("SELECT count(*) FROM allocation WHERE state = 'running'") == [[4]])
-        self.assertIn("stays down until there is room for 2 tasks", self.ctl("job", "scale", "team", "2").stderr)
-
     def test_a_system_job_does_not_seem_to_start_on_a_drained_node(self):
         self.ctl("job", "run", self.flow(f"job everywhere {{ type = system  {SLEEP} }}"))
         until(lambda: self.tasks("everywhere", "a.state = 'running'") == 2)

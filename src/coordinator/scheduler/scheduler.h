@@ -92,7 +92,8 @@ struct scheduler_hold scheduler_hold_of(const struct scheduler *scheduler, uint6
 bool scheduler_is_starving(const struct scheduler *scheduler, uint64_t job);
 
 /* Keeps waiting tasks off each node that ranks below one where they could fit, and off those of rank 0. The job neither
- * holds such a node nor preempts there. Returns false if no node above rank 0 could fit it. Repeat it when nodes change. */
+ * holds such a node nor preempts there. Returns false if no node above rank 0 could fit it. Repeat it when nodes change.
+ * A group must fit as a whole. The choice is also made for a replacement that may run beside its old task. */
 typedef unsigned scheduler_node_ranker(void *context, uint64_t node);
 bool scheduler_avoid_nodes(struct scheduler *scheduler, uint64_t job, scheduler_node_ranker *rank, void *context);
 

@@ -276,7 +276,9 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_append_string(out, "not eligible, being drained, or its disk is nearly full");
 		break;
 	case REASON_AVOIDED:
-		if (job->settings->count > 1)
+		if (settings_last(job->settings))
+			buffer_append_string(out, "avoided: tasks keep failing there (problem node_failing)");
+		else if (job->settings->count > 1)
 			buffer_append_string(out, "avoided for a while: tasks of this job keep failing there");
 		else
 			buffer_append_string(

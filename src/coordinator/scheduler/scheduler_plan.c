@@ -36,6 +36,11 @@ size_t scheduler_plan(struct scheduler *scheduler, const struct job_settings *se
 	uint64_t placements = scheduler->placements;
 	size_t written = 0, begin = scheduler->outbox_count;
 	struct job *job = job_open(scheduler, PLANNED_JOB);
+	/* No task may stop for room on a node that its replacement avoids. */
+	const struct job *real = scheduler->planned_for;
+	const struct job *request = real != NULL ? scheduler_job_find(scheduler, real->id | REPLACEMENT_JOB) : NULL;
+	if (request != NULL)
+		buffer_append_slice(&job->avoided, buffer_slice(&request->avoided));
 	job_take_settings(scheduler, job, settings);
 	if (!job_is_system(job))
 		tasks_add(scheduler, job, 0, tasks);

@@ -213,6 +213,12 @@ static void reserve_task(struct scheduler *scheduler, struct reservation *one)
 	count_stopping(scheduler, one);
 }
 
+/* The room that a group keeps to go back to an earlier version is reserved for each task alone. */
+static bool is_of_group(const struct reservation *one)
+{
+	return one->claim.settings->group && !one->claim.restrains_only_batch;
+}
+
 /* Spreads the room of a group's allocation over the reservations of the group on its node. */
 static void count_for_group(struct scheduler *scheduler, uint32_t slot)
 {
@@ -220,7 +226,7 @@ static void count_for_group(struct scheduler *scheduler, uint32_t slot)
 	struct reservation *one;
 	bool has_given_ids = false;
 	LIST_FOREACH (one, &scheduler->nodes[rest.node]->reservations, of_node) {
-		if (one->key.job != scheduler->jobs[rest.job]->id)
+		if (one->key.job != scheduler->jobs[rest.job]->id || !is_of_group(one))
 			continue;
 		const struct request before = one->request;
 		const struct allocation amounts = {.cpu = rest.cpu, .memory = rest.memory};
@@ -256,29 +262,36 @@ static void reserve_group(struct scheduler *scheduler, const struct job_room *ro
 {
 	struct reservation *one;
 	LIST_FOREACH (one, &room->reservations, of_job) {
+		if (!is_of_group(one))
+			continue;
 		one->needs_node = true;
 		end(scheduler, one);
 	}
 	job_each_allocation(scheduler, room->job, allocation_set_aside);
-	LIST_FOREACH (one, &room->reservations, of_job)
-		reserve(scheduler, one);
+	LIST_FOREACH (one, &room->reservations, of_job) {
+		if (is_of_group(one))
+			reserve(scheduler, one);
+	}
 	job_each_allocation(scheduler, room->job, allocation_put_back);
-	count_stopping_group(scheduler, room);
 }
 
 static void reserve_new(struct scheduler *scheduler, const struct job_room *room)
 {
 	struct reservation *one;
-	if (LIST_FIRST(&room->reservations)->claim.settings->group) {
-		reserve_group(scheduler, room);
-		return;
-	}
+	bool has_group = false, group_needs_nodes = false;
 	LIST_FOREACH (one, &room->reservations, of_job) {
-		if (!one->needs_node)
-			continue;
-		end(scheduler, one);
-		reserve_task(scheduler, one);
+		if (is_of_group(one)) {
+			has_group = true;
+			group_needs_nodes |= one->needs_node;
+		} else if (one->needs_node) {
+			end(scheduler, one);
+			reserve_task(scheduler, one);
+		}
 	}
+	if (group_needs_nodes)
+		reserve_group(scheduler, room);
+	if (has_group)
+		count_stopping_group(scheduler, room);
 }
 
 void reservations_note_usable(struct scheduler *scheduler, uint32_t slot)
@@ -349,7 +362,6 @@ void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owne
 {
 	struct job_room *room = job_room_find(scheduler, job);
 	struct reservation *one, *next;
-	bool any_is_new = false;
 	if (room == NULL && count == 0)
 		return;
 	if (room == NULL) {
@@ -363,7 +375,7 @@ void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owne
 		assert(one->revision != room->revision && "a task has one claim of each kind");
 		one->revision = room->revision;
 		one->owner = owner != 0 ? owner : job;
-		any_is_new |= one->needs_node = take_claim(scheduler, one, &claims[i]);
+		one->needs_node = take_claim(scheduler, one, &claims[i]);
 		one->may_search = false;
 	}
 	for (one = LIST_FIRST(&room->reservations); one != NULL; one = next) {
@@ -374,10 +386,8 @@ void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owne
 	if (count == 0) {
 		HASH_DELETE(hh, scheduler->reservations.jobs, room);
 		mem_free(room);
-	} else if (any_is_new) {
+	} else {
 		reserve_new(scheduler, room);
-	} else if (claims[0].settings->group) {
-		count_stopping_group(scheduler, room);
 	}
 }
 

@@ -1,6 +1,6 @@
-/* Tells the scheduler which nodes a step with resources or an array avoids. For a step, the dispatcher ranks the nodes,
- * as for any other step. For an array, failure_streaks.h does. Disks, failures and the nodes that could fit a task all
- * change while it waits, so the choice is repeated. */
+/* Tells the scheduler which nodes a step with resources, an array or a service avoids. For a step, the dispatcher ranks the
+ * nodes, as for any other step. For an array, failure_streaks.h does, and a service avoids the nodes that arrays have found to
+ * fail. Disks, failures and the nodes that could fit a task all change while it waits, so the choice is repeated. */
 #include "base/memory.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/placing_internal.h"
@@ -43,6 +43,7 @@ static bool choose(struct node *node, const struct job *job, const struct call *
 
 void avoided_nodes_tell(struct node *node, const struct job *job)
 {
+	avoided_nodes_tell_service(node, job);
 	if (!job_is_step(job))
 		return;
 	const struct call *call = machine_call(node->machine, job->call.of.instance, (uint32_t)job->call.of.ref);
@@ -122,6 +123,42 @@ void avoided_nodes_note_end(struct node *node, const struct allocation *allocati
 	streaks_each_confirmed(streaks, report_failing, &array);
 }
 
+/* --- services --- */
+
+static unsigned rank_for_service(void *context, uint64_t member)
+{
+	return context != NULL && has_failed_another_job(context, member) ? 1 : 2;
+}
+
+/* A task that was stopped may have been promised room on a failing node, and must not stay down to avoid it. That ends
+ * when a task of the job fails. */
+static bool follows_stop(const struct job *job)
+{
+	bool has_run = false;
+	for (const struct job_task *waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next) {
+		if (waiting->due_ms != 0 || (waiting->failures > 0 && job->definition->job->backoff == 0))
+			return false;
+		has_run |= waiting->attempts > 0;
+	}
+	return has_run;
+}
+
+void avoided_nodes_tell_service(struct node *node, const struct job *job)
+{
+	struct known_job *known = job_known(node->placing, job->id);
+	uint64_t member;
+	if (known == NULL || job_kind(job) != JOB_SERVICE)
+		return;
+	const struct job_settings *settings = known->definition->job;
+	bool avoids = failing_nodes_avoided(node, &member, 1) > 0 && settings->placement != JOB_PINNED &&
+	              settings->placement != JOB_RANDOM && !job_may_use_local_data(settings) && !follows_stop(job);
+	if (avoids || known->avoids_nodes)
+		scheduler_avoid_nodes(node->placing->scheduler, job->id, rank_for_service, avoids ? node : NULL);
+	known->avoids_nodes = avoids;
+	if (avoids)
+		review_later(node);
+}
+
 /* --- reviews --- */
 
 void avoided_nodes_turn(struct node *node)
@@ -134,6 +171,8 @@ void avoided_nodes_turn(struct node *node)
 			choose_for_array(&(struct array){node, known});
 	}
 	for (const struct job *job = machine_jobs(node->machine); job != NULL && !node->failed; job = job->hh.next) {
+		if (job_kind(job) == JOB_SERVICE && scheduler_waiting(node->placing->scheduler, job->id) > 0)
+			avoided_nodes_tell_service(node, job);
 		if (job_is_step(job) && job->live > 0) /* It waits again if its task is lost. */
 			review_later(node);
 		if (!job_is_step(job) || job->live > 0)

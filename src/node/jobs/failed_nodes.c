@@ -5,8 +5,7 @@
 #include "catalog/tables/jobs/job_history.h"
 #include "node/cluster/cluster.h"
 
-/* On another node, such a task could start without the files that it has been using. */
-static bool may_use_local_data(const struct job_settings *settings)
+bool job_may_use_local_data(const struct job_settings *settings)
 {
 	const struct isolation_settings *isolation = &settings->isolation;
 	for (uint32_t i = 0; i < isolation->container.mount_count; i++) {
@@ -63,7 +62,7 @@ struct scheduler_failures failed_nodes_find(void *context, uint64_t id, uint32_t
 	struct scheduler_failures failures = {0};
 	if (job != NULL && job_is_step(job))
 		return find_for_step(node, job);
-	if (job == NULL || may_use_local_data(job_placed_definition(job)->job))
+	if (job == NULL || job_may_use_local_data(job_placed_definition(job)->job))
 		return failures;
 	int count = job_placed_definition(job)->job->group ? find_for_group(node->catalog, job, failures.nodes)
 	                                                   : find_for_task(node->catalog, job, task, failures.nodes);

@@ -32,6 +32,11 @@ void groups_note(struct placing *placing, const struct job *job)
 	state_of(placing)->due = 0;
 }
 
+bool group_is_outgrown(const struct job *job)
+{
+	return job->state == JOB_RUNNING && job->live > 0 && job->waiting == NULL && !group_is_placed(job);
+}
+
 /* When the last one was placed; 0: not all are. */
 static msec placed_at(const struct job *job, uint32_t *ret_registered)
 {

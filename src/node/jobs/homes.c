@@ -67,7 +67,7 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 	if (use != NULL)
 		return (struct scheduler_home){.node = use->id, .required = true};
 	/* This is only a preference, so a failed read must not keep the task from running. */
-	return catalog_task_last_node(node->catalog, id, task, &home.node) == 0 ? home : (struct scheduler_home){0};
+	return catalog_task_last_node(node->catalog, id, task, 0, &home.node) == 0 ? home : (struct scheduler_home){0};
 }
 
 bool homes_hold(const struct node *node, const struct allocation *allocation)

@@ -1,10 +1,11 @@
 /* Derives the room that a lasting job keeps from the state of the job alone, so that every leader keeps the same room,
  * whichever events have led to that state. A task claims room for its next attempt while it stops and while it waits.
- * While a change can still be undone, the task also claims what it would need to go back. */
+ * While a change can still be undone, the job also claims what it would need to go back. */
 #include "node/jobs/job_room.h"
 
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/jobs/good_versions.h"
 #include "node/jobs/placing_internal.h"
 
 #include <assert.h>
@@ -27,7 +28,7 @@ static bool is_stopping(const struct table *stops, const struct allocation *one)
 static void add(const struct derivation *derivation, struct scheduler_claim claim)
 {
 	struct job_claims *claims = derivation->claims;
-	assert(job_kind(derivation->job) == JOB_SYSTEM || claim.task < derivation->job->count);
+	assert(job_kind(derivation->job) == JOB_SYSTEM || claim.is_fallback || claim.task < derivation->job->count);
 	mem_grow(claims->all, claims->capacity, claims->count + 1);
 	claims->all[claims->count++] = claim;
 }
@@ -159,6 +160,70 @@ static void claim_way_back(const struct derivation *derivation, uint32_t task, u
 		add_fallback(derivation, task, node, fallback->job, has->job);
 }
 
+/* Returns the version to which a service may have to return, or NULL. A revert needs that room until it has stopped the
+ * tasks of the other version. */
+static const struct definition *release_fallback(const struct job *job)
+{
+	const struct rollout *rollout = &job->rollout;
+	if (job_kind(job) != JOB_SERVICE)
+		return NULL;
+	if (job_is_reverting(job))
+		return job->allocations != NULL && allocation_is_outdated(job->allocations) ? job->definition : NULL;
+	return rollout_is_unfinished_update(rollout) && rollout->previous != job->definition ? rollout->previous : NULL;
+}
+
+static const uint64_t *read_earlier_nodes(const struct derivation *derivation, const struct definition *version,
+                                          uint32_t count)
+{
+	const struct job *job = derivation->job;
+	struct earlier_nodes *earlier = derivation->decisions->earlier;
+	if (earlier->version == version && earlier->first_allocation == job->rollout.first_allocation &&
+	    earlier->count >= count)
+		return earlier->by_task;
+	mem_free(earlier->by_task);
+	*earlier = (struct earlier_nodes){version, job->rollout.first_allocation, mem_zero(count * sizeof(uint64_t)),
+	                                  count};
+	for (uint32_t task = 0; task < count; task++)
+		catalog_task_last_node(derivation->node->catalog, job->id, task, version->version,
+		                       &earlier->by_task[task]);
+	return earlier->by_task;
+}
+
+/* Returns the settings of one allocation of the job on the node, or NULL. It considers the tasks from `first` on, and
+ * skips `skipped` of their allocations. */
+static const struct job_settings *settings_on(const struct derivation *derivation, uint64_t node, uint32_t first,
+                                              uint32_t skipped)
+{
+	const struct node_use *use = machine_node(derivation->node->machine, node);
+	const struct allocation *one = use != NULL ? TAILQ_FIRST(&use->allocations) : NULL;
+	while (one != NULL && (one->job != derivation->job || one->task < first || skipped-- > 0))
+		one = TAILQ_NEXT(one, of_node);
+	return one != NULL ? one->definition->job : NULL;
+}
+
+/* Some tasks of the fallback version have no successor that could claim their way back: those that a lower count has
+ * removed, and all tasks of a group. Each keeps its room on its last node, less one allocation that the job has there.
+ * The claims are numbered after the job's own tasks. */
+static void claim_for_earlier_tasks(const struct derivation *derivation)
+{
+	const struct job *job = derivation->job;
+	const struct definition *fallback = release_fallback(job);
+	if (fallback == NULL)
+		return;
+	uint32_t first = fallback->job->group || job->definition->job->group ? 0 : job->count;
+	uint32_t count = job_next_count(job, fallback);
+	const uint64_t *nodes = first < count ? read_earlier_nodes(derivation, fallback, count) : NULL;
+	struct table claims_on = {0};
+	for (uint32_t task = first; task < count; task++) {
+		if (nodes[task] == 0)
+			continue;
+		uint32_t before = table_add(&claims_on, nodes[task], 1) - 1;
+		add_fallback(derivation, job->count + task, nodes[task], fallback->job,
+		             settings_on(derivation, nodes[task], first, before));
+	}
+	table_finish(&claims_on);
+}
+
 /* --- tasks --- */
 
 static uint64_t node_named(const struct machine *machine, const char *name)
@@ -278,4 +343,5 @@ void job_room_derive(const struct node *node, const struct job *job, const struc
 		claim_for_group(&derivation);
 	else
 		claim_for_tasks(&derivation);
+	claim_for_earlier_tasks(&derivation);
 }

@@ -7,10 +7,19 @@
 #include "coordinator/scheduler/scheduler.h"
 #include "node/jobs/jobs.h"
 
-/* What the leader has decided about the job, and the log does not have yet. */
+/* The nodes on which the tasks of one version ran before one rollout. job_room_derive reads them once from the catalog. */
+struct earlier_nodes {
+	const struct definition *version;
+	uint64_t first_allocation; /* This identifies the rollout. */
+	uint64_t *by_task;         /* An entry is 0 if the node is not known. */
+	uint32_t count;
+};
+
+/* What the leader knows about the job beyond the state machine. */
 struct room_decisions {
 	const struct definition *next; /* Tasks that wait start with this version. */
 	const struct table *stops;     /* The leader has proposed to stop the allocations with these ids. */
+	struct earlier_nodes *earlier;
 };
 
 struct job_claims {

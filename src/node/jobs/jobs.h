@@ -91,8 +91,6 @@ int plan_print(const struct node *node, const struct registration *registration,
 /* These warn of missing secrets, and of changed services that do not fit beside what runs now. */
 void plan_warn_of_secrets(const struct node *node, const struct registration *registration, struct buffer *out);
 void plan_warn_of_placement(const struct node *node, const struct registration *registration, struct buffer *out);
-/* This warns if a running group is scaled to more tasks than there is room for. */
-void plan_warn_of_growth(const struct node *node, const struct job *job, uint32_t count, struct buffer *out);
 /* These warn of jobs and steps that would not fit even if all nodes were empty. */
 void plan_warn_of_misfit(const struct node *node, const struct definition *definition, uint32_t count,
                          struct buffer *out);

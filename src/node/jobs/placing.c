@@ -31,6 +31,7 @@ static void clear(struct placing *placing)
 	HASH_ITER (hh, placing->jobs, job, next_job) {
 		HASH_DELETE(hh, placing->jobs, job);
 		table_finish(&job->crashes);
+		mem_free(job->earlier.by_task);
 		mem_free(job);
 	}
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
@@ -142,8 +143,9 @@ static void regroup(struct placing *placing, const struct job *job)
 static bool waits_for_itself(const struct job *job)
 {
 	const struct allocation *allocation = job->definition->job->group ? job->allocations : NULL;
-	/* An update that adds tasks stops the old ones only when all new ones have room. */
-	bool grows = allocation != NULL && job->waiting == NULL && allocation_is_outdated(allocation);
+	/* A group that gets more tasks stops the old ones only when all new ones have room. */
+	bool grows = allocation != NULL && job->waiting == NULL &&
+	             (allocation_is_outdated(allocation) || group_is_outgrown(job));
 	if (allocation == NULL || (!group_is_placed(job) && !grows))
 		return allocation != NULL;
 	while (allocation != NULL &&
@@ -255,6 +257,7 @@ static void forget_job(struct placing *placing, struct known_job *known)
 {
 	mark_room(placing, known);
 	table_finish(&known->crashes);
+	mem_free(known->earlier.by_task);
 	streaks_finish(&known->streaks);
 	scheduler_job_remove(placing->scheduler, known->id);
 	HASH_DELETE(hh, placing->jobs, known);
@@ -407,6 +410,7 @@ static void job_effect(struct node *node, uint64_t id)
 	} else if (job->count > known->count) {
 		tell_tasks(placing, job, known->count);
 		known->count = job->count;
+		avoided_nodes_tell_service(node, job);
 		job_review_hold(node, job);
 	} else if (known->paused != job->schedule.paused || known->priority != job->priority) {
 		known->paused = job->schedule.paused;
@@ -449,6 +453,7 @@ static void task_effect(struct node *node, const struct effect *effect)
 		scheduler_task_waits(node->placing->scheduler, effect->job, task, monotonic(node, waiting->due_ms));
 	else if (job_kind(job) != JOB_SYSTEM && task >= job->next_task && task < job->count && task < known->count)
 		scheduler_task_waits(node->placing->scheduler, effect->job, task, 0); /* it counts as never placed */
+	avoided_nodes_tell_service(node, job);
 }
 
 static bool has_ended(const struct job *job, uint32_t task)

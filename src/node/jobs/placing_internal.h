@@ -124,6 +124,8 @@ struct known_job {
 	msec update_at;     /* when to examine it next */
 	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
 	struct table crashes; /* This is the cache of job_room_derive. */
+	struct earlier_nodes earlier;
+	bool avoids_nodes; /* The scheduler was last told to keep this service off failing nodes. */
 	struct failure_streaks streaks; /* They are kept only for an array. */
 	uint32_t old_task_failures; /* This many tasks have failed beside its canaries. */
 	msec old_task_at;           /* No such task starts again before this time. */
@@ -333,6 +335,8 @@ void groups_note(struct placing *placing, const struct job *job); /* it has chan
 
 /* A group is begun when all of it is placed: each is told where the others are. */
 bool group_is_placed(const struct job *job);
+/* Whether a group still runs with fewer tasks than its count, because an update or `job scale` has raised the count. */
+bool group_is_outgrown(const struct job *job);
 void stop_if_unwanted(struct placing *placing, const struct allocation *allocation);
 
 /* job_secrets.c */
@@ -376,9 +380,13 @@ void task_order_add_personal(struct node *node, const struct allocation *allocat
 
 /* failed_nodes.c */
 scheduler_failure_finder failed_nodes_find; /* its context is the node */
+/* On another node, such a task could start without the files that it has been using. */
+bool job_may_use_local_data(const struct job_settings *settings);
 
 /* avoided_nodes.c */
 void avoided_nodes_tell(struct node *node, const struct job *job); /* after the scheduler has got the job */
+/* Call this when a task or a replacement begins to wait. It ignores jobs other than services. */
+void avoided_nodes_tell_service(struct node *node, const struct job *job);
 /* A task has ended by itself. Call it after failing_nodes.c has been told. */
 void avoided_nodes_note_end(struct node *node, const struct allocation *allocation, bool has_failed);
 

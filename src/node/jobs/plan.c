@@ -273,19 +273,6 @@ void plan_warn_of_misfits(const struct node *node, const struct registration *re
 	}
 }
 
-void plan_warn_of_growth(const struct node *node, const struct job *job, uint32_t count, struct buffer *out)
-{
-	if (!job->definition->job->group || job->live == 0 || count <= job->count || count > TASKS_PLANNED_MAX)
-		return;
-	struct scheduler_placement *places = mem_array(TASKS_PLANNED_MAX, sizeof *places);
-	struct buffer why = BUFFER_EMPTY;
-	if (homes_plan(node, job->id, job->definition, count, places, TASKS_PLANNED_MAX, &why) < count)
-		buffer_format(out, "warning: the group stops now, and stays down until there is room for %u tasks. To keep it "
-		                   "running meanwhile, scale it back to %u, and change `count` in its file\n", count, job->count);
-	buffer_finish(&why);
-	mem_free(places);
-}
-
 static void warn_if_unplaced(const struct node *node, const struct definition *definition, struct scheduler_placement *places,
                              struct buffer *out)
 {
@@ -390,10 +377,11 @@ static bool explain_update(const struct node *node, const struct job *job, struc
 	struct scheduler_placement place;
 	if (explain_batch_work(node, job, why))
 		return true;
-	if (known == NULL || !known->lacks_room || !job_is_rolling_out(job))
+	if (known == NULL || !known->lacks_room || (!job_is_rolling_out(job) && !group_is_outgrown(job)))
 		return false;
 	buffer_format(why, "no node has room for another task of version %u\n", job->definition->version);
-	scheduler_plan_update(node->placing->scheduler, job->id, job->definition->job, 1, &place, 1, why);
+	scheduler_plan_update(node->placing->scheduler, job->id, job->definition->job,
+	                      job->definition->job->group ? job->count : 1, &place, 1, why);
 	return true;
 }
 

@@ -49,6 +49,7 @@ enum replacement_step replacement_decide(struct node *node, const struct replace
 	assert(!facts->old->stopping && "a task that stops has its room reserved already");
 	rooms_settle(node);
 	enum replacement_state state = ask(node, facts);
+	avoided_nodes_tell_service(node, facts->old->job);
 	if (wait->old != facts->old->id || wait->revision != revision)
 		*wait = (struct replacement_wait){facts->old->id, revision, .since = MSEC_NEVER};
 	wait->version = facts->version;

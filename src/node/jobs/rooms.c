@@ -49,7 +49,8 @@ static uint64_t derive(const struct node *node, uint64_t id, bool uses_cache, st
 	claims->count = 0;
 	if (job == NULL || known == NULL)
 		return 0;
-	const struct room_decisions decisions = {job_next_definition(node, job), &node->placing->stops};
+	const struct room_decisions decisions = {job_next_definition(node, job), &node->placing->stops,
+	                                         &known->earlier};
 	job_room_derive(node, job, &decisions, uses_cache ? &known->crashes : NULL, claims);
 	return job->parent;
 }

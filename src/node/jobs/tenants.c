@@ -143,7 +143,7 @@ static void send_whole(struct node *node, struct tenant *tenant)
 	if (use != NULL) {
 		TAILQ_FOREACH (allocation, &use->allocations, of_node) {
 			ids_add(&known, allocation->id);
-			if (group_is_placed(allocation->job))
+			if (group_is_placed(allocation->job) || group_is_outgrown(allocation->job))
 				ids_add(&tenant->orders, allocation->id);
 			stop_if_unwanted(node->placing, allocation);
 		}

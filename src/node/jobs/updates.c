@@ -1,5 +1,5 @@
 /* The leader replaces the tasks of services and system jobs: outdated ones in a rollout, and those of a service on a
- * draining node. Both share the job's `max_parallel`.
+ * draining node. Both share the job's `max_parallel`. It also restarts a group that `job scale` has made larger.
  *
  * Where there is capacity, the replacement starts first, and the old allocation is stopped when the new one has been
  * healthy for `min_healthy` ("proven"). Otherwise, and for groups, system jobs, fenced jobs and jobs with `stop_first`,
@@ -75,6 +75,13 @@ static bool is_draining(const struct allocation *allocation)
 	const struct job *job = allocation->job;
 	return allocation->use->drain == DRAIN_UNDER_WAY && job_kind(job) == JOB_SERVICE &&
 	       allocation->definition->job->volume_count == 0;
+}
+
+/* If an update has raised the count instead, the rollout decides whether the group restarts. */
+static bool is_scaled_up(const struct job *job)
+{
+	return group_is_outgrown(job) &&
+	       (!allocation_is_outdated(job->allocations) || job->count != job->definition->job->count);
 }
 
 /* A task has at most two allocations, so a canary and the old allocation beside it wait for the promotion or revert. */
@@ -186,7 +193,8 @@ static void review_single(struct review *review, const struct allocation *alloca
 	review->in_flux = review->in_flux || is_draining(allocation);
 	if (!placing_stays(review->placing, allocation) || !use->alive)
 		review->busy++;
-	else if ((outdated && review->rolling) || is_draining(allocation) || is_stale(review, allocation))
+	else if ((outdated && review->rolling) || is_draining(allocation) || is_stale(review, allocation) ||
+	         is_scaled_up(review->job))
 		note_candidate(review, allocation, healthy);
 	else if (review->any_stale)
 		review->busy += !is_proven(review->node, review, allocation);
@@ -275,8 +283,9 @@ static void replace_next(const struct review *review)
 	const struct allocation *next = review->candidate[turn];
 	bool trial = review->rolling && review->progress.outdated > 0; /* the new version still has to prove itself */
 	uint32_t limit = review->job->definition->job->group || review->any_stale ? 1 : review->policy->max_parallel;
-	/* The replicas that are left may be just enough for a quorum. */
-	bool counts_missing = review->job->definition->job->serves.kind != JOB_CHECK_NONE && turn != TURN_UNHEALTHY;
+	/* The replicas that are left may be just enough for a quorum. A group gets its missing tasks only by restarting. */
+	bool counts_missing = review->job->definition->job->serves.kind != JOB_CHECK_NONE && turn != TURN_UNHEALTHY &&
+	                      !review->job->definition->job->group;
 	uint32_t down = review->busy + (counts_missing ? job_missing(review->job) : 0);
 	if (down + (trial ? review->warming : 0) >= limit || review->now < review->known->retry_at)
 		return;
@@ -430,7 +439,7 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		else
 			review_pair(&review, one, one->replacement);
 	}
-	known->lacks_room = known->lacks_room && review.progress.outdated > 0;
+	known->lacks_room = known->lacks_room && (review.progress.outdated > 0 || is_scaled_up(job));
 	bool watched = judge(&review);
 	known->step = REPLACE_NOTHING;
 	if (known->awaited == awaited && !restart_old_task(&review) && !review.progress.lacks_tasks)
@@ -438,7 +447,7 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 	if (known->step == REPLACE_NOTHING || known->step == REPLACE_LACKS_ROOM || known->awaited != awaited)
 		scheduler_withdraw_replacement(node->placing->scheduler, job->id);
 	known->updating = watched || review.in_flux || job_awaits_promotion(job) || review.any_stale ||
-	                  (review.rolling && review.progress.outdated > 0);
+	                  is_scaled_up(job) || (review.rolling && review.progress.outdated > 0);
 	known->update_at = known->awaited != awaited ? 0 : now + (review.rolling ? POLL_MS : SLOW_POLL_MS);
 }
 

@@ -80,6 +80,7 @@ static bool has_problem(const struct machine_fixture *fixture)
 
 static void a_group_restarts_as_a_whole(void **state)
 {
+	((struct machine_fixture *)*state)->version = FEATURE_GROWING_GROUPS - 1;
 	struct machine_fixture *fixture = start_job(state, GROUP);
 	publish(fixture, 1, 0, 2);
 	assert_false(scaling_says(fixture, 2, "warning") || is_stopped(fixture, 1));
@@ -92,6 +93,14 @@ static void a_group_restarts_as_a_whole(void **state)
 		start_task(fixture, task, 3 + task);
 	}
 	assert_tells(fixture, "SELECT state, running, failed FROM job", "running|3|0");
+}
+
+static void only_a_group_that_loses_tasks_stops_at_once(void **state)
+{
+	struct machine_fixture *fixture = start_job(state, GROUP);
+	assert_false(scaling_says(fixture, 3, "warning") || is_stopped(fixture, 1));
+	assert_false(scaling_says(fixture, 1, "warning"));
+	assert_true(is_stopped(fixture, 1) && is_stopped(fixture, 2));
 }
 
 static void a_group_keeps_its_scale_through_an_update(void **state)
@@ -182,6 +191,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(a_group_restarts_as_a_whole),
+		MACHINE_TEST(only_a_group_that_loses_tasks_stops_at_once),
 		MACHINE_TEST(a_group_keeps_its_scale_through_an_update),
 		MACHINE_TEST(a_pinned_group_is_refused),
 		MACHINE_TEST(another_service_gets_a_warning_and_a_problem),

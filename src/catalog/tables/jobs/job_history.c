@@ -3,9 +3,10 @@
 
 #include "catalog/statement.h"
 
-int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t *ret_node)
+int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t version, uint64_t *ret_node)
 {
-	return STATEMENT_NUMBER(catalog, STATEMENT_TASK_LAST_NODE, ret_node, sql_number(job), sql_number(task));
+	return STATEMENT_NUMBER(catalog, STATEMENT_TASK_LAST_NODE, ret_node, sql_number(job), sql_number(task),
+	                        sql_number(version));
 }
 
 int catalog_task_partner_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t allocation, msec placed_ms,

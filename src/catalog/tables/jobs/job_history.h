@@ -4,8 +4,8 @@
 
 #include "catalog/catalog.h"
 
-/* The node of the task's newest allocation; 0 if there is none. */
-int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t *ret_node);
+/* Finds the node of the task's newest allocation of this version, or of any version if that is 0. */
+int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t version, uint64_t *ret_node);
 /* Finds the node of the task's latest ended allocation that has overlapped with this one. ERR_NOT_FOUND: none has. */
 int catalog_task_partner_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t allocation, msec placed_ms,
                               uint64_t *ret_node);

@@ -47,7 +47,8 @@
 	X(STATEMENT_SKIPS_PRUNE, "DELETE FROM schedule_skip WHERE job = ?1 AND seq <= " NEWEST_SKIP " - ?2") \
 	X(STATEMENT_RUN_OF_INSTANCE, "SELECT id, parent, state = 'failed' FROM job INDEXED BY job_run_instance" \
 	  " WHERE instance = ?1 AND parent IS NOT NULL ORDER BY id DESC LIMIT 1") \
-	X(STATEMENT_TASK_LAST_NODE, "SELECT node FROM allocation WHERE job = ?1 AND task = ?2 ORDER BY id DESC LIMIT 1") \
+	X(STATEMENT_TASK_LAST_NODE, "SELECT node FROM allocation WHERE job = ?1 AND task = ?2" \
+	  " AND (?3 = 0 OR version = ?3) ORDER BY id DESC LIMIT 1") \
 	X(STATEMENT_TASK_PARTNER_NODE, "SELECT node FROM allocation INDEXED BY allocation_ended WHERE job = ?1 AND finished_ms >= ?4" \
 	  " AND task = ?2 AND (id > ?3 OR finished_ms > ?4) ORDER BY finished_ms DESC, id DESC LIMIT 1") \
 	X(STATEMENT_TASK_CRASHES_SINCE, "SELECT 1 + (crashed AND finished_ms <= ?4) FROM (SELECT id, started_ms, finished_ms," \

@@ -427,7 +427,7 @@ static int load_earlier_nodes(struct machine *machine, struct job *job)
 	if (job_kind(job) != JOB_SERVICE && job_kind(job) != JOB_SYSTEM)
 		return 0;
 	for (struct job_task *task = job->waiting; task != NULL && (code == 0 || code == ERR_NOT_FOUND); task = task->hh.next)
-		code = task->attempts > 0 ? catalog_task_last_node(machine->catalog, job->id, task->task, &task->last_node) : 0;
+		code = task->attempts > 0 ? catalog_task_last_node(machine->catalog, job->id, task->task, 0, &task->last_node) : 0;
 	struct allocation *one = job_mixes_versions(job) ? job->allocations : NULL;
 	for (; one != NULL && (code == 0 || code == ERR_NOT_FOUND); one = one->by_task.next) {
 		if (job->definition->job->update.canary > 0)

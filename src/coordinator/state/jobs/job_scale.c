@@ -100,6 +100,16 @@ static void restart_group(struct machine *machine, struct job *job, uint32_t cou
 		job->state = count == 0 && job->started_ms != 0 ? JOB_RUNNING : JOB_PENDING;
 }
 
+/* A running group that loses no task goes on for now. The leader stops it once the larger group has room. */
+static bool may_await_room(const struct machine *machine, const struct job *job, uint32_t count)
+{
+	const struct allocation *one = job->allocations;
+	while (one != NULL && !one->stopping)
+		one = allocation_next(one);
+	return machine->version >= FEATURE_GROWING_GROUPS && job->state == JOB_RUNNING && job->live > 0 &&
+	       one == NULL && count >= job->next_task;
+}
+
 int apply_scale_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	uint32_t count = command->scale_job.count;
@@ -107,9 +117,10 @@ int apply_scale_job(struct machine *machine, const struct command *command, stru
 	if (job == NULL || job_refuse_if_build(job, ret_answer) || !may_scale(machine, job, count, ret_answer))
 		return 0;
 	ret_answer->number = job->id;
-	if (job->definition->job->group && count != job->count)
+	bool resizes_group = job->definition->job->group && count != job->count;
+	if (resizes_group && !may_await_room(machine, job, count))
 		restart_group(machine, job, count);
-	else if (count != 0)
+	else if (!resizes_group && count != 0)
 		warn(machine, job, count, ret_answer);
 	job_changed(machine, job);
 	int code = job_resize(machine, job, count);

@@ -51,8 +51,6 @@ static void propose_tasks(const struct request *request, struct command *command
 	struct buffer warnings = BUFFER_EMPTY;
 	if (definition != NULL)
 		plan_warn_of_misfit(request->node, definition, count, &warnings);
-	if (definition != NULL && command->kind == COMMAND_SCALE_JOB)
-		plan_warn_of_growth(request->node, machine_job(request->node->machine, command->scale_job.job), count, &warnings);
 	request_propose_warning(request, command, buffer_slice(&warnings));
 	buffer_finish(&warnings);
 }
