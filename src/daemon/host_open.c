@@ -51,11 +51,13 @@ static int open_executor(struct host *host, struct error *error)
 {
 	char *directory = mem_format("%s/work", host->config->data_dir);
 	char *logs = mem_format("%s/step-logs", host->config->data_dir);
+	char *volumes = volume_directory_of(host->config);
 	host->isolation = node_isolation_policy(host->config, &host->isolation_arena);
 	host_open_images(host);
 	struct executor_options options = {
 		.isolation = host->isolation,
 		.directory = directory,
+		.volume_directory = volumes,
 		.log_directory = logs,
 		.logs_kept = {host->config->log_kept, (uint64_t)host->config->log_kept_size,
 		              (size_t)host->config->log_kept_count, log_forwarder_grace(host->config)},
@@ -70,6 +72,7 @@ static int open_executor(struct host *host, struct error *error)
 		.kill_grace = host->config->kill_grace,
 	};
 	int code = executor_create(host->loop, &options, &host_executor_handler, host, &host->executor, error);
+	mem_free(volumes);
 	mem_free(directory);
 	mem_free(logs);
 	return code;

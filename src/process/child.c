@@ -20,6 +20,7 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -34,6 +35,7 @@ struct child {
 	child_exited *exited;
 	void *context;
 	pid_t pid; /* of the shim that it had */
+	int input; /* With `watches_stdin`, this is the reading end of the pipe to stdin. Otherwise it is -1. */
 };
 
 /* A shim, from before its process exists until that has been collected. */
@@ -349,6 +351,11 @@ static bool open_descriptors(const struct child_options *options, int ret_ours[3
 	struct shim_settings settings;
 	if (!child_open_streams(options->terminal, ret_ours, ret_theirs))
 		return false;
+	if (options->stdin_path != NULL) {
+		close(ret_theirs[SHIM_STDIN]);
+		if ((ret_theirs[SHIM_STDIN] = open(options->stdin_path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC)) < 0)
+			return false;
+	}
 	if (options->stdout_path != NULL) {
 		int flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC | OPEN_OUTPUTS_STDOUT_FLAG;
 		close(ret_theirs[SHIM_STDOUT]);
@@ -434,6 +441,9 @@ int child_start(struct children *children, const struct child_options *options, 
 	if (open_descriptors(options, ours, theirs) && (shim = give_to_idle(children, theirs)) == NULL)
 		shim = give_to_new(children, theirs, options->argv[0]);
 	int failure = errno;
+	int input = shim != NULL && options->watches_stdin ? theirs[SHIM_STDIN] : -1;
+	if (input >= 0)
+		theirs[SHIM_STDIN] = -1;
 	close_all(theirs, SHIM_DESCRIPTORS);
 	if (shim == NULL) {
 		close_all(ours, 3);
@@ -441,7 +451,7 @@ int child_start(struct children *children, const struct child_options *options, 
 	}
 	shim->enters_sandbox = isolation_enters_sandbox(options->isolation);
 	shim->child = mem_zero(sizeof *shim->child);
-	*shim->child = (struct child){shim, exited, context, shim->handle >= 0 ? shim->pid : 0};
+	*shim->child = (struct child){shim, exited, context, shim->handle >= 0 ? shim->pid : 0, input};
 	memcpy(ret_descriptors, ours, sizeof ours);
 	*ret_child = shim->child;
 	return 0;
@@ -466,7 +476,14 @@ void child_destroy(struct child *child)
 		take_child(shim);
 		dismiss(shim);
 	}
+	close_all(&child->input, 1);
 	mem_free(child);
+}
+
+size_t child_unread_input(const struct child *child)
+{
+	int size = 0;
+	return child->input >= 0 && ioctl(child->input, FIONREAD, &size) == 0 ? (size_t)size : 0;
 }
 
 int child_pid(const struct child *child)

@@ -1,10 +1,11 @@
 /* See open_outputs.h. Each link in /proc/PID/fd has the real path of a file, and its mode tells how the file was opened. */
 #include "process/open_outputs.h"
 
+#include "base/wildcard.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -30,14 +31,14 @@ static bool is_output(const char *file, const char *directory, struct slice outp
 	const char *relative = below(directory, file);
 	for (size_t at = 0; at < outputs.size; at += strlen(outputs.data + at) + 1) {
 		const char *entry = outputs.data + at;
-		int flags = FNM_PATHNAME | FNM_PERIOD | (entry[0] == OPEN_OUTPUTS_DIRECTORIES ? FNM_LEADING_DIR : 0);
+		const char *rest;
 		if (entry[0] == OPEN_OUTPUTS_PATH) {
 			snprintf(path, sizeof path, "%s/%s", directory, entry + 1);
 			if (below(path, file) != NULL)
 				return true;
-		} else if (relative != NULL && fnmatch(entry + 1, relative, flags) == 0) {
+		} else if (relative != NULL && (rest = wildcard_match_path(entry + 1, relative)) != NULL) {
 			/* A pattern for directories does not declare a file that has such a name. */
-			if (entry[0] == OPEN_OUTPUTS_FILES || fnmatch(entry + 1, relative, FNM_PATHNAME) != 0)
+			if ((entry[0] == OPEN_OUTPUTS_FILES) == (*rest == '\0'))
 				return true;
 		}
 	}

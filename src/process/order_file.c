@@ -7,6 +7,7 @@
 #include "sandbox/isolation.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@ struct head {
 	uint64_t settings_size; /* rounded up to the alignment of a pointer */
 	uint64_t isolation;     /* the offset of the request; 0: there is none */
 	uint64_t stdout_path;   /* likewise */
+	uint64_t stdin_path;    /* likewise */
 	uint64_t input_size;
 	uint64_t outputs_size; /* The list of outputs follows the input in the file. */
 	uint32_t argc;
@@ -82,6 +84,11 @@ int order_file_write(const struct order_contents *contents)
 		append_string(&buffer, *variable);
 	buffer_append_slice(&buffer, contents->input);
 	buffer_append_slice(&buffer, contents->outputs);
+	if (contents->stdin_path != NULL) {
+		head.stdin_path = buffer.size;
+		memcpy(buffer.data, &head, sizeof head);
+		append_string(&buffer, contents->stdin_path);
+	}
 	if (contents->stdout_path != NULL) {
 		head.stdout_path = buffer.size;
 		memcpy(buffer.data, &head, sizeof head);
@@ -102,6 +109,8 @@ int order_file_write(const struct order_contents *contents)
 
 int order_file_input(const struct order_file *order)
 {
+	if (order->stdin_path != NULL)
+		return open(order->stdin_path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 	return memory_file("input", order->input);
 }
 
@@ -138,6 +147,8 @@ bool order_file_open(int file, struct order_file *ret_order)
 	                                 .envc = head->envc,
 	                                 .input = input,
 	                                 .outputs = {input.data + input.size, (size_t)head->outputs_size}};
+	if (head->stdin_path != 0)
+		ret_order->stdin_path = (char *)head + head->stdin_path;
 	if (head->stdout_path != 0)
 		ret_order->stdout_path = (char *)head + head->stdout_path;
 	if (head->isolation != 0)

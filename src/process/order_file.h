@@ -20,6 +20,7 @@ struct order_contents {
 	const char *const *env;
 	const struct isolation_request *isolation; /* NULL: none */
 	struct slice input;
+	const char *stdin_path;  /* If this is not NULL, that file replaces `input`. */
 	const char *stdout_path; /* NULL: none */
 	struct slice outputs;    /* These are the declared outputs, in the format of open_outputs.h. */
 };
@@ -35,6 +36,7 @@ struct order_file {
 	uint32_t envc;
 	const struct isolation_request *isolation;
 	struct slice input;
+	const char *stdin_path;  /* If this is not NULL, that file replaces `input`. */
 	const char *stdout_path; /* NULL: none */
 	struct slice outputs;
 };
@@ -43,7 +45,7 @@ struct order_file {
 int order_file_write(const struct order_contents *contents);
 /* Closes `file` in any case. Returns false if there is no memory. */
 bool order_file_open(int file, struct order_file *ret_order);
-/* A file in memory with the order's input, to be read from its start. As order_file_write. */
+/* Opens the order's `stdin_path`, or else a file in memory with its `input`. It returns what order_file_write does. */
 int order_file_input(const struct order_file *order);
 /* Removes the command and its environment from this process. It may be called twice. */
 void order_file_close(struct order_file *order);

@@ -504,6 +504,7 @@ static int write_order(const struct supervised_options *options)
 		.env = options->env,
 		.isolation = options->isolation,
 		.input = options->input,
+		.stdin_path = options->stdin_path,
 		.stdout_path = options->stdout_path,
 		.outputs = options->outputs,
 	});

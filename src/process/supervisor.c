@@ -70,6 +70,8 @@ struct supervisor {
 	struct output outputs[OUTPUTS];
 	struct output times[OUTPUTS];
 	int streams[3]; /* of an attached command, instead of `outputs` */
+	bool watches_input;
+	int input; /* With `watches_input`, this is the command's standard input. */
 	bool attached;  /* so this process is not reused */
 	char cgroup[CGROUP_PATH_SIZE]; /* "": none */
 	struct supervised_exit exit;
@@ -372,6 +374,26 @@ static void note_token(struct supervisor *supervisor, char *const *env)
 	}
 }
 
+/* A command that reads its input moves the offset. If it opens /dev/stdin instead, only the access time changes. */
+static void watch_input(struct supervisor *supervisor, int input)
+{
+	supervisor->input = fcntl(input, F_DUPFD_CLOEXEC, 0);
+	supervisor->watches_input = supervisor->input >= 0;
+	futimens(input, (const struct timespec[]){{0}, {.tv_nsec = UTIME_OMIT}});
+}
+
+static void note_input_read(struct supervisor *supervisor)
+{
+	struct stat status;
+	if (!supervisor->watches_input)
+		return;
+	if (lseek(supervisor->input, 0, SEEK_CUR) > 0 ||
+	    (fstat(supervisor->input, &status) == 0 && status.st_atime != 0))
+		mknod(SUPERVISOR_INPUT_READ, S_IFREG | 0600, 0);
+	close(supervisor->input);
+	supervisor->watches_input = false;
+}
+
 static void start_command(struct supervisor *supervisor)
 {
 	const struct supervisor_order *order = supervisor->order;
@@ -388,10 +410,13 @@ static void start_command(struct supervisor *supervisor)
 		memcpy(launch.standard, supervisor->streams, sizeof launch.standard);
 	} else {
 		launch.standard[0] = -1; /* /dev/null, as the starter has it */
-		if (supervisor->command.input.size != 0 && (launch.standard[0] = order_file_input(&supervisor->command)) < 0) {
+		bool has_input = supervisor->command.input.size != 0 || supervisor->command.stdin_path != NULL;
+		if (has_input && (launch.standard[0] = order_file_input(&supervisor->command)) < 0) {
 			not_started(supervisor, errno, "could not be executed: cannot create its standard input");
 			return;
 		}
+		if (order->awaits_group && supervisor->command.input.size != 0)
+			watch_input(supervisor, launch.standard[0]);
 		launch.standard[1] = output_open(&supervisor->outputs[OUT], &supervisor->times[OUT], false, order);
 		launch.standard[2] = output_open(&supervisor->outputs[COMPLAINTS], &supervisor->times[COMPLAINTS], true, order);
 		launch.standard[1] = output_redirect(launch.standard[1], supervisor->command.stdout_path);
@@ -481,6 +506,7 @@ static void run(struct supervisor *supervisor)
 static void write_record(struct supervisor *supervisor)
 {
 	const struct timespec moment = {.tv_sec = 1};
+	note_input_read(supervisor);
 	supervisor->exit.ended_ms = wall_ms();
 	supervisor->exit.usage = descendants_take_usage();
 	supervisor->exit.out_of_memory = cgroup_was_out_of_memory(supervisor->cgroup);

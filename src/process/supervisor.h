@@ -13,6 +13,7 @@
  *   exit                how it ended, written whole, then renamed to this name: there means ended. It is not synced: it is there after
  *                       the daemon has died, and after the machine has, so has the command ("lost" then). Not written when a signal to the
  *                       supervisor has ended it and no daemon was there: the machine is being shut down
+ *   input-read          This empty file says that a command with `awaits_group` has read its `input`.
  *   work/               the command's working directory
  *   stdout.N, stderr.N  output; N is how many bytes were written before those of this file. A file has `log_size` bytes at most, the
  *                       `log_files` newest are kept. Not there: nothing was written
@@ -29,6 +30,8 @@
 #include "records/program_usage.h"
 
 #include <stdint.h>
+
+#define SUPERVISOR_INPUT_READ "input-read"
 
 /* First in main(): when this process is to be the starter (and so the supervisors), does not return. */
 void supervisor_main(int argc, char **argv);
@@ -60,6 +63,7 @@ struct supervised_options {
 	uint32_t secret_count;
 	const struct supervised_streams *streams; /* NULL: none. They must stay open until `started` or `ended`. */
 	struct slice input; /* its standard input; empty: /dev/null */
+	const char *stdin_path; /* If this is not NULL, that file replaces `input`. */
 	const char *stdout_path; /* an existing file that receives its standard output; NULL: that is logged */
 	int stop_signal;
 	bool stop_alone; /* it goes to the command, not to its process group */

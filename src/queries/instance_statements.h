@@ -48,6 +48,15 @@
 #define SQL_REUSED_HOST_PATHS \
 	"SELECT process, min(detail ->> '$.host_path') FROM pi_history AS h CROSS JOIN pi_call USING (instance, ref)" \
 	" WHERE h.instance = CAST(?1 AS INTEGER) AND h.kind = 'reused' AND detail ->> '$.host_path' IS NOT NULL GROUP BY process"
+/* This lists the first distinct warnings of the steps of an instance and of its descendants. The columns are the
+ * process, the message, the number of its calls, and the number of distinct warnings. */
+#define SQL_STEP_WARNINGS \
+	"WITH RECURSIVE family (id) AS (SELECT CAST(?1 AS INTEGER) UNION SELECT instance FROM family CROSS JOIN" \
+	" instance_parent ON parent = id AND started)" \
+	" SELECT process, detail ->> '$.message', count(*), count(*) OVER ()" \
+	" FROM family CROSS JOIN pi_history AS h ON h.instance = id CROSS JOIN pi_call AS c ON c.instance = id" \
+	" AND c.ref = h.ref WHERE h.kind = 'step_warning' GROUP BY 1, 2" \
+	" ORDER BY row_number() OVER (PARTITION BY process ORDER BY min(seq)), min(seq) LIMIT 10"
 #define SQL_STREAMS "SELECT name, chunks, bytes FROM stream WHERE instance = ?1 ORDER BY name"
 #define SQL_HAS_REQUESTS "SELECT 1 FROM sqlite_schema WHERE name = 'request'"
 #define SQL_REQUESTS_OWED \

@@ -206,6 +206,7 @@ enum {
 	FEATURE_COPIES = 11,            /* The cluster counts the copies of its data. */
 	FEATURE_PEOPLE = 11,            /* The cluster has personal tokens and jobs, and jobs can be steered. */
 	FEATURE_GROWING_GROUPS = 11,    /* `job scale` leaves it to the leader to stop a group that grows. */
+	FEATURE_STEP_SETUP = 11,        /* A process has `stdin` and `prepare`, and a step can leave warnings. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -81,6 +81,15 @@ int command_word(const struct definition *definition, const struct command_word 
 	return one_word(definition, word, args, form, arena, ret_word, error);
 }
 
+int command_stdin_path(const struct definition *process, struct slice args, enum word_form form, struct arena *arena,
+                       const char **ret_path, struct error *error)
+{
+	if (process->settings.stdin_form == STDIN_FILE)
+		return command_word(process, &process->settings.stdin_file, args, form, arena, ret_path, error);
+	*ret_path = "";
+	return 0;
+}
+
 static void add_word(struct buffer *words, const char *word)
 {
 	buffer_append(words, &word, sizeof word);

@@ -21,5 +21,8 @@ int command_variables(const struct definition *definition, const struct process_
  * ERR_INVALID: as for command_word. */
 int command_words(const struct definition *definition, const struct command_word *exec, uint32_t count, struct slice args,
                   enum word_form form, struct arena *arena, const char *const **ret_words, struct error *error);
+/* Sets the path, in the working directory, of the File that `stdin` names. The path is empty for any other `stdin`. */
+int command_stdin_path(const struct definition *process, struct slice args, enum word_form form, struct arena *arena,
+                       const char **ret_path, struct error *error);
 
 #endif

@@ -16,6 +16,7 @@ enum definition_kind { DEFINITION_PROCESS, DEFINITION_WORKFLOW, DEFINITION_JOB }
 const char *definition_kind_name(enum definition_kind kind);
 
 enum stdout_form { STDOUT_JSON, STDOUT_TEXT, STDOUT_LINES, STDOUT_NONE };
+enum stdin_form { STDIN_UNSET, STDIN_ARGUMENTS, STDIN_NONE, STDIN_FILE };
 
 #define COMMAND_WORD_EXPRESSION INT32_MAX
 
@@ -100,6 +101,9 @@ struct process_settings {
 	uint32_t gpus;
 	struct resource_request resources; /* without `gpus`, because `with` replaces each by itself */
 	msec cache;                        /* how long a result is reused; 0: not set; or CACHE_NEVER */
+	enum stdin_form stdin_form;
+	struct command_word stdin_file; /* With STDIN_FILE, this word gives the path of the file. */
+	struct slice prepare;           /* This shell command creates the step's environment. It may be empty. */
 };
 
 static inline bool process_asks_for_resources(const struct process_settings *settings)
@@ -176,6 +180,7 @@ struct definition {
 	struct process_settings settings; /* processes */
 	struct job_settings *job;         /* jobs: workflow/jobs/job.h */
 	struct program *program;          /* workflows */
+	const bool *used_params;          /* The expression of a word has a flag for each parameter that it names. */
 	struct signal_type *signals;      /* workflows */
 	uint32_t signal_count;
 	bool scoped;                      /* workflows: it, or one that it calls, has try, race, undo or with */

@@ -94,6 +94,26 @@ static int write_rule(struct evaluation *evaluation, const char *key, const stru
 	return code;
 }
 
+static bool word_names(const struct command_word *word, uint32_t param)
+{
+	return word != NULL &&
+	       (word->expression != NULL ? word->expression->used_params[param] : word->param == (int)param);
+}
+
+static bool command_names_every_param(const struct definition *process)
+{
+	const struct process_settings *settings = &process->settings;
+	bool named = true;
+	for (uint32_t param = 0; param < process->param_count && named; param++) {
+		named = false;
+		for (uint32_t i = 0; i < settings->exec_count; i++)
+			named |= word_names(&settings->exec[i], param);
+		for (uint32_t i = 0; i < settings->env_count; i++)
+			named |= word_names(settings->env[i].word, param);
+	}
+	return named;
+}
+
 int outputs_evaluate(const struct definition *process, struct slice args, enum word_form form, struct arena *arena,
                      struct slice *ret_json, struct error *error)
 {
@@ -108,6 +128,8 @@ int outputs_evaluate(const struct definition *process, struct slice args, enum w
 	int code = write_rule(&evaluation, "result", settings->output);
 	if (code == 0 && settings->stdout_to_file) /* The compiler has checked that there is only one path. */
 		json_write_slice(&evaluation.json, "stdout", evaluation.last_path);
+	if (settings->stdin_form == STDIN_UNSET && command_names_every_param(process))
+		json_write_bool(&evaluation.json, "stdin_is_redundant", true);
 	json_begin_array(&evaluation.json, "attached");
 	for (uint32_t i = 0; i < settings->file_count; i++)
 		json_write_slice(&evaluation.json, NULL, settings->files[i].path);

@@ -1,10 +1,11 @@
 /* The setting `output`, which says where a step leaves the files of its result. The compiler turns it into rules. For a
  * call they are evaluated to JSON, so that a node needs neither types nor arguments to find the files:
  *
- *	{"result": RULE, "stdout": PATH, "attached": [PATH]}
+ *	{"result": RULE, "stdout": PATH, "stdin_is_redundant": true, "attached": [PATH]}
  *
  * A RULE is {"members": {NAME: RULE}}, {"items": [RULE]}, or {"path" or "pattern", "directory", "optional"}. "stdout" is
- * present with `stdout = file`. executor/calls/output_files.h looks for the files. */
+ * present with `stdout = file`. "stdin_is_redundant" is present if the process has no `stdin`, and its command has
+ * every argument. executor/calls/output_files.h looks for the files. */
 #ifndef CLUSTERD_WORKFLOW_OUTPUTS_H
 #define CLUSTERD_WORKFLOW_OUTPUTS_H
 

@@ -23,11 +23,12 @@
 
 /* clang-format off */
 static const char *const own_parts[] = {
-	"exec", "pool", "job", "command", "parameters", "env", "files", "program", "image", "secrets", NULL};
+	"exec", "pool", "job", "command", "parameters", "env", "files", "program", "image", "secrets", "prepare", NULL};
 static const char *const in_settings[] = {
 	"stdout", "result", "on", "nodes", "datacenter", "count", "group", "workers", "max_failures", "user", "sandbox",
 	"read_only", "writable", "ports", "network", "aliases", "outbound", "init", "read_only_root", "directory", "host_name",
-	"hosts", "file_modes", "mounts", "capabilities", "allow_calls", "sysctls", "keys", "output", "indexes", NULL};
+	"hosts", "file_modes", "mounts", "capabilities", "allow_calls", "sysctls", "keys", "output", "indexes", "stdin",
+	NULL};
 static const char *const left_out[] = {
 	/* resources and placement */
 	"cpu", "cpu_limit", "memory", "gpus", "resources", "processes", "disk", "root_disk", "ulimits", "placement",
@@ -39,7 +40,7 @@ static const char *const left_out[] = {
 	"cache", "type", "metrics", "project", "backup",
 	/* A job with these is never reused, or cannot be that of a step. */
 	"volumes", "templates", "on_change", "route", "retries_within", "health", "serves", "schedule", "timezone", "overlap",
-	"catch_up", "workflow", "args", "update", "prepare", "move", "idle", "workflows", "end_alone", "restart_on_success",
+	"catch_up", "workflow", "args", "update", "move", "idle", "workflows", "end_alone", "restart_on_success",
 	NULL};
 /* clang-format on */
 
@@ -161,6 +162,7 @@ struct key_writer {
 	struct arena arena;
 	bool failed;
 	struct buffer *host_path; /* NULL: not wanted */
+	const char *program;      /* This is the first word of the command, once that has been added. */
 };
 
 static void add_text(struct key_writer *writer, struct slice text)
@@ -226,6 +228,8 @@ static void add_command(struct key_writer *writer)
 		add_text(writer, slice_of(words[i]));
 		if (i > 0)
 			note_host_path(writer, slice_of(words[i]));
+		else
+			writer->program = words[0];
 	}
 }
 
@@ -241,6 +245,8 @@ static void add_environment(struct key_writer *writer)
 		add_text(writer, env[i].value);
 		note_host_path(writer, env[i].value);
 	}
+	if (writer->settings->prepare.size != 0) /* No variable has an empty name. */
+		add_texts(writer, (const struct slice[]){SLICE(""), writer->settings->prepare}, 2);
 }
 
 static void add_files(struct key_writer *writer)
@@ -277,21 +283,38 @@ static void add_outputs(struct key_writer *writer)
 	buffer_append_u32(&writer->bytes, writer->settings->stdout_to_file);
 }
 
-static void add_settings(struct key_writer *writer)
+static void add_isolation(struct key_writer *writer)
 {
-	const struct process_settings *settings = writer->settings;
-	const struct isolation_settings *isolation = &settings->isolation;
-	buffer_append_u32(&writer->bytes, settings->stdout_form);
-	add_text(writer, settings->result_path);
-	add_texts(writer, settings->on, settings->on_count);
+	const struct isolation_settings *isolation = &writer->settings->isolation;
 	add_text(writer, isolation->user);
 	buffer_append_u32(&writer->bytes, isolation->sandbox);
 	add_texts(writer, isolation->read_only, isolation->read_only_count);
 	add_texts(writer, isolation->writable, isolation->writable_count);
+}
+
+static void add_stdin(struct key_writer *writer)
+{
+	const char *path = "";
+	struct error error;
+	writer->failed |= command_stdin_path(writer->input->process, writer->args, writer->input->form, &writer->arena,
+	                                     &path, &error) != 0;
+	add_text(writer, SLICE("stdin"));
+	add_text(writer, slice_of(path));
+}
+
+static void add_settings(struct key_writer *writer)
+{
+	const struct process_settings *settings = writer->settings;
+	buffer_append_u32(&writer->bytes, settings->stdout_form);
+	add_text(writer, settings->result_path);
+	add_texts(writer, settings->on, settings->on_count);
+	add_isolation(writer);
 	if (writer->job != NULL)
 		add_text(writer, writer->job->key_settings);
 	if (settings->output != NULL)
 		add_outputs(writer);
+	if (settings->stdin_form == STDIN_NONE || settings->stdin_form == STDIN_FILE)
+		add_stdin(writer);
 }
 
 static const struct {
@@ -304,7 +327,8 @@ static const struct {
 	[KEY_PART_SECRETS] = {"secrets", add_secrets},       [KEY_PART_SETTINGS] = {"settings", add_settings},
 };
 
-static bool compute(const struct step_key_input *input, struct buffer *host_path, struct step_key *ret_key)
+static bool compute(const struct step_key_input *input, struct buffer *host_path, bool checks_program,
+                    struct step_key *ret_key)
 {
 	const struct definition *process = input->process;
 	struct key_writer writer = {input,   &process->settings, job_of(process),
@@ -324,6 +348,8 @@ static bool compute(const struct step_key_input *input, struct buffer *host_path
 		XXH64_canonicalFromHash(&short_hash, XXH3_64bits(writer.bytes.data + start, writer.bytes.size - start));
 		hex_encode(short_hash.digest, KEY_PART_DIGITS / 2, ret_key->parts + i * KEY_PART_DIGITS);
 	}
+	if (checks_program && writer.program != NULL)
+		note_host_path(&writer, slice_of(writer.program));
 	if (SHA256((const unsigned char *)writer.bytes.data, writer.bytes.size, digest) == NULL)
 		abort(); /* out of memory; going on without a key would make this server's tables differ */
 	hex_encode(digest, sizeof digest, ret_key->hash);
@@ -336,17 +362,38 @@ static bool compute(const struct step_key_input *input, struct buffer *host_path
 
 bool step_key_compute(const struct step_key_input *input, struct step_key *ret_key)
 {
-	return compute(input, NULL, ret_key);
+	return compute(input, NULL, false, ret_key);
+}
+
+/* A variable that cannot be evaluated makes the step fail before the hash is used. */
+const char *step_prepare_hash(const struct definition *process, struct slice args, enum word_form form,
+                              struct arena *arena)
+{
+	const struct step_key_input input = {.process = process, .form = form};
+	struct key_writer writer = {.input = &input, .settings = &process->settings, .runner = process, .args = args};
+	void (*const parts[])(struct key_writer *) = {add_environment, add_files, add_image, add_isolation};
+	unsigned char digest[SHA256_DIGEST_LENGTH];
+	char *hash = arena_alloc(arena, PREPARE_HASH_DIGITS + 1);
+	for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+		parts[i](&writer);
+		buffer_append_u64(&writer.bytes, writer.bytes.size);
+	}
+	if (SHA256((const unsigned char *)writer.bytes.data, writer.bytes.size, digest) == NULL)
+		abort(); /* Only a lack of memory can cause this. */
+	hex_encode(digest, PREPARE_HASH_DIGITS / 2, hash);
+	buffer_finish(&writer.bytes);
+	arena_finish(&writer.arena);
+	return hash;
 }
 
 /* The paths of a step with an image lie in that image, unless the step also mounts some of the host. */
-void step_find_host_path(const struct step_key_input *input, struct buffer *out)
+void step_find_host_path(const struct step_key_input *input, bool checks_program, struct buffer *out)
 {
 	const struct definition *process = input->process;
 	const struct definition *runner = job_of(process) != NULL ? process->settings.job : process;
 	struct step_key unused;
 	if (definition_image(runner)->name.size == 0 || has_host_paths(isolation_of(process)))
-		compute(input, out, &unused);
+		compute(input, out, checks_program, &unused);
 }
 
 /* --- differences --- */

@@ -20,6 +20,7 @@ enum key_part {
 
 #define STEP_KEY_DIGITS 64
 #define KEY_PART_DIGITS 12
+#define PREPARE_HASH_DIGITS 32
 
 struct step_key {
 	char hash[STEP_KEY_DIGITS + 1]; /* SHA-256 */
@@ -40,6 +41,10 @@ struct step_key_input {
 
 /* Returns false if the command cannot be evaluated. Such a step fails when it runs. */
 bool step_key_compute(const struct step_key_input *input, struct step_key *ret_key);
+/* Returns the hash that names the environment of a process with `prepare`, in the arena. It covers that command,
+ * `files`, `env`, the image, the user and the sandbox, all of which are in the call's key too. */
+const char *step_prepare_hash(const struct definition *process, struct slice args, enum word_form form,
+                              struct arena *arena);
 /* Appends the names of the parts in which two keys differ, such as "command, attached files". */
 void step_key_differences(struct slice parts, struct slice other_parts, struct buffer *out);
 /* Appends the paths of the attached files that only one version of a process has, or whose contents differ. */
@@ -68,7 +73,7 @@ static inline bool step_has_keys(const struct definition *process)
 /* Whether a text in the arguments has an absolute path or a URL, whose content is not in the key. */
 bool step_arguments_have_location(const struct definition *process, struct slice args);
 /* Appends the first word that looks like a path on the host in the evaluated arguments of the command, or in its `env`.
- * It is only for a warning. */
-void step_find_host_path(const struct step_key_input *input, struct buffer *out);
+ * With `checks_program`, the command's first word is examined last. The word is only for a warning. */
+void step_find_host_path(const struct step_key_input *input, bool checks_program, struct buffer *out);
 
 #endif

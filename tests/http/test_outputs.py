@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import re
 import unittest
 
 from file_cluster import FileTest
@@ -63,6 +64,25 @@ class Outputs(FileTest):
                       "mkdir d.txt; touch b.txt C.txt a.txt .e.txt lib/new.txt",
                       'output = {top: "*.txt", deep: "*/*", hidden: ".*/*", trees: "*", none: "*.png"}'),
             {"top": ["C.txt", "a.txt", "b.txt"], "deep": ["new.txt"], "hidden": [], "trees": ["d.txt"], "none": None})
+
+    def warnings(self, *step):
+        done = self.node.ctl(*self.step(*step))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return re.findall(r"warning: Step: (.*?)[;,] ", done.stderr)
+
+    def test_patterns_match_characters(self):
+        self.assertEqual(self.made("[File] * [File]", "touch g_a g_γ g_ab", 'output = ["g_?", "g_[α-ω]"]'),
+                         [["g_a", "g_γ"], ["g_γ"]])
+
+    def test_a_pattern_warns_of_what_it_does_not_return(self):
+        files = "{top: [File], deep: [File], trees: [Directory]?, none: [File], optional: [File]?}"
+        output = 'output = {top: "*.txt", deep: "lib/*", trees: "l*", none: f"{id}.*", optional: "*.png"}'
+        self.assertEqual(self.warnings("[File] * [Directory]", "mkdir d; cat lib/* attached.txt >a.txt",
+                                       'output = ["*.txt", "*"]'), [])
+        script = "printf attached.txt >attached.txt; touch a.txt lib/new"
+        self.assertEqual(self.warnings(files, script, output),
+                         ["it has changed attached.txt", "it has changed lib", 'the pattern "x.*" matches nothing'])
+        self.assertEqual(self.node.sql("SELECT count(*) FROM allocation WHERE error LIKE '%pattern%'"), [[0]])
 
     def test_an_argument_is_no_pattern(self):
         for name in ("*", "s[1]", "s?", "s\\1"):

@@ -175,6 +175,13 @@ class Reuse(FileTest):
                                   [("Ref", "/ref/a"), ("Env", "~/db")])
         self.assertIn("/ref/a", self.node.ctl("workflow", "wait", str(self.last())).stderr)
 
+    def test_reused_program_on_the_host_is_named(self):
+        self.write("Tool(file)", 'process Tool(file: File) -> File { exec = ["/bin/echo", file]  stdout = text }')
+        self.run_ok(*self.command)
+        for options in ((), ("--dry-run",)):
+            self.assertIn("Tool is reused without comparing /bin/echo;",
+                          self.node.ctl(*self.command, "--resume", *options).stderr)
+
     def test_retry_names_the_versions_that_change(self):
         def edit(word):
             self.write("Later(Broken(Salt(file)))", "\n".join(

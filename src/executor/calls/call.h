@@ -67,6 +67,8 @@ struct executor {
 	char *node_name;
 	char *lineage; /* NULL: unknown */
 	char *pool_directory; /* NULL: none for all */
+	char *volume_directory;
+	struct loop_timer *marking; /* It marks the prepared environments that running programs use. */
 	struct executor_handler handler;
 	void *context;
 	struct workdirs *workdirs;
@@ -143,6 +145,7 @@ void call_drop_moving(struct call *call); /* frees it */
 void exec_submit(struct executor *executor, struct executor_key key, const struct definition *process,
                  struct text *args, enum word_form words, struct slice traceparent, struct secret_values *take_secrets);
 void exec_pump(struct executor *executor); /* starts what waits */
+void exec_mark_environments(const struct executor *executor); /* See prepared_mark_used. */
 void exec_placed(struct call *call);
 void exec_abandon(struct call *call);
 void exec_grace_over(struct call *call);

@@ -1,14 +1,17 @@
 /* `exec`: a child per call, in a fresh working directory; arguments on stdin, the result on stdout. */
 #include "base/traceparent.h"
 #include "base/arena.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "executor/calls/call.h"
 #include "executor/calls/command_line.h"
 #include "executor/calls/output.h"
 #include "executor/calls/output_files.h"
 #include "executor/calls/piped.h"
+#include "executor/calls/prepared.h"
 #include "workflow/command_words.h"
 #include "workflow/outputs.h"
+#include "workflow/step_key.h"
 
 #include <inttypes.h>
 
@@ -69,14 +72,23 @@ static int read_value(const struct exec_call *call, struct buffer *scratch, stru
 	return code;
 }
 
-/* Adds the declared outputs to `value`, which is in `scratch` if there is a result file. False: it is a message instead. */
-static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct slice *value)
+/* Adds the declared outputs to `value`, which is in `scratch` if there is a result file. False: it is a message
+ * instead. Warnings are appended to `metadata` as {"warnings": LINES}. */
+static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct slice *value, struct buffer *metadata)
 {
+	struct buffer warnings = BUFFER_EMPTY;
 	if (scratch->size == 0)
 		buffer_append_slice(scratch, *value);
-	bool found = output_files_find(buffer_slice(&call->outputs), call->call.directory,
-	                               secret_values_mask(call->call.secrets), scratch);
+	bool found = output_files_find(buffer_slice(&call->outputs), call->call.directory, piped_has_read(call->child),
+	                               secret_values_mask(call->call.secrets), scratch, &warnings);
 	*value = buffer_slice(scratch);
+	if (warnings.size != 0) {
+		struct json_writer json = {.out = metadata};
+		json_begin_object(&json, NULL);
+		json_write_slice(&json, "warnings", buffer_slice(&warnings));
+		json_end_object(&json);
+	}
+	buffer_finish(&warnings);
 	return found;
 }
 
@@ -85,6 +97,7 @@ static bool tell_result(struct exec_call *call, const struct child_exit *how)
 {
 	bool told = true;
 	struct buffer scratch = BUFFER_EMPTY;
+	struct buffer metadata = BUFFER_EMPTY;
 	struct error error;
 	struct slice value;
 	call->call.usage = how->usage;
@@ -96,15 +109,17 @@ static bool tell_result(struct exec_call *call, const struct child_exit *how)
 	} else if (read_value(call, &scratch, &value, &error) != 0) {
 		log_printed(call);
 		call_fail(&call->call, false, slice_of(error.text));
-	} else if (call->outputs.size != 0 && !add_outputs(call, &scratch, &value)) {
+	} else if (call->outputs.size != 0 && !add_outputs(call, &scratch, &value, &metadata)) {
 		call_fail(&call->call, false, value);
 	} else {
 		if (call->call.secrets != NULL)
 			call_warn_if_masked(&call->call, call->call.process->name, value);
-		told = !call_collect_files(&call->call, call->call.process->result_files, value, SLICE(""), NULL);
+		told = !call_collect_files(&call->call, call->call.process->result_files, value,
+		                           buffer_slice(&metadata), NULL);
 		if (told)
-			call_succeed(&call->call, value, SLICE(""));
+			call_succeed(&call->call, value, buffer_slice(&metadata));
 	}
+	buffer_finish(&metadata);
 	buffer_finish(&scratch);
 	return told;
 }
@@ -193,6 +208,35 @@ static void on_complained(void *context, struct slice bytes)
 
 static const struct piped_handler handler = {.printed = on_printed, .complained = on_complained, .ended = on_ended};
 
+static int choose_stdin(const struct exec_call *call, struct child_options *options, struct arena *arena,
+                        struct error *error)
+{
+	const struct process_settings *settings = &call->call.process->settings;
+	const char *path = "";
+	int code = command_stdin_path(call->call.process, text_slice(call->call.args), call->words, arena, &path,
+	                              error);
+	options->watches_stdin = settings->output != NULL && settings->stdin_form == STDIN_UNSET;
+	if (settings->stdin_form == STDIN_NONE)
+		options->stdin_path = "/dev/null";
+	if (path[0] != '\0') {
+		char *whole = mem_format("%s/%s", call->call.directory, path);
+		options->stdin_path = arena_string(arena, slice_of(whole));
+		mem_free(whole);
+	}
+	return code;
+}
+
+static void write_arguments(struct exec_call *call)
+{
+	struct buffer input = BUFFER_EMPTY;
+	struct slice args = text_slice(call->call.args);
+	if (call->call.process->argument_files.size != 0)
+		file_values_as_paths(call->call.process->argument_files, args, "", &input);
+	const struct slice line[] = {input.size != 0 ? buffer_slice(&input) : args, SLICE("\n")};
+	piped_write(call->child, line, 2);
+	buffer_finish(&input);
+}
+
 /* Errors are for people: why it could not be started. */
 static int execute(struct exec_call *call, struct error *error)
 {
@@ -207,7 +251,7 @@ static int execute(struct exec_call *call, struct error *error)
 	if (result == 0)
 		result = command_words(call->call.process, settings->exec, settings->exec_count, args, call->words, &arena,
 		                       &options.argv, error);
-	bool has_files = settings->file_count != 0 || settings->result_path.size != 0 ||
+	bool has_files = settings->file_count != 0 || settings->result_path.size != 0 || settings->prepare.size != 0 ||
 	                 call->call.process->argument_files.size != 0 || call->call.process->result_files.size != 0;
 	if (result == 0)
 		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena, &isolation,
@@ -222,8 +266,10 @@ static int execute(struct exec_call *call, struct error *error)
 		isolation->awaits_group = options.awaits_group;
 		isolation->outputs = options.outputs;
 	}
-	if (result == 0 && settings->stdout_to_file)
-		result = output_files_create_stdout(outputs, call->call.directory, &arena, &options.stdout_path, error);
+	if (result == 0 && settings->output != NULL)
+		result = output_files_begin(outputs, call->call.directory, &arena, &options.stdout_path, error);
+	if (result == 0)
+		result = choose_stdin(call, &options, &arena, error);
 	const struct process_variable *env = NULL;
 	if (result == 0)
 		result = command_variables(call->call.process, settings->env, settings->env_count, args, call->words, &arena,
@@ -233,7 +279,15 @@ static int execute(struct exec_call *call, struct error *error)
 		                                        &call->call.key, env, settings->env_count,
 		                                        settings->isolation.image.name.size != 0, call->traceparent,
 		                                        executor->lineage};
-		options.env = secret_values_environment(call->call.secrets, command_line_environment(&environment, &arena), &arena);
+		options.env = command_line_environment(&environment, &arena);
+	}
+	if (result == 0 && settings->prepare.size != 0)
+		result = prepared_enter(executor->volume_directory, settings->prepare,
+		                        slice_of(step_prepare_hash(call->call.process, args, call->words, &arena)),
+		                        (struct prepared_launch){&options.argv, &options.env, isolation}, &arena,
+		                        error);
+	if (result == 0) {
+		options.env = secret_values_environment(call->call.secrets, options.env, &arena);
 		options.no_core_dumps = call->call.secrets != NULL;
 		options.expendable = true;
 		options.directory = call->call.directory;
@@ -241,17 +295,13 @@ static int execute(struct exec_call *call, struct error *error)
 		                     &handler, call, &call->child, error);
 	}
 	if (result == 0) {
-		struct buffer input = BUFFER_EMPTY;
 		if (outputs.size != 0)
 			buffer_append_slice(&call->outputs, outputs);
 		piped_mask(call->child, secret_values_mask(call->call.secrets), true);
-		if (call->call.process->argument_files.size != 0)
-			file_values_as_paths(call->call.process->argument_files, args, "", &input);
-		const struct slice line[] = {input.size != 0 ? buffer_slice(&input) : args, SLICE("\n")};
 		call->name = mem_format("%.*s of workflow %" PRIu64, SLICE_ARGS(call->call.process->name), call->call.key.instance);
-		piped_write(call->child, line, 2);
+		if (options.stdin_path == NULL)
+			write_arguments(call);
 		piped_finish(call->child);
-		buffer_finish(&input);
 	}
 	arena_finish(&arena);
 	return result;
@@ -286,6 +336,19 @@ static void start(struct exec_call *call)
 		wait_again(call, again);
 	else
 		call_fail_soon(&call->call, error.text);
+}
+
+void exec_mark_environments(const struct executor *executor)
+{
+	struct arena arena = {0};
+	struct call *call;
+	TAILQ_FOREACH (call, &executor->exec_running, waiting) {
+		if (call->process->settings.prepare.size != 0)
+			prepared_mark_used(executor->volume_directory,
+			                   slice_of(step_prepare_hash(call->process, text_slice(call->args),
+			                                              exec_call_of(call)->words, &arena)));
+	}
+	arena_finish(&arena);
 }
 
 void exec_pump(struct executor *executor)

@@ -3,6 +3,8 @@
 #include "base/memory.h"
 #include "executor/calls/call.h"
 #include "executor/calls/kept_directories.h"
+#include "executor/calls/pool.h"
+#include "executor/calls/prepared.h"
 #include "process/launch.h"
 
 #include <assert.h>
@@ -194,6 +196,17 @@ static void on_wake(void *context)
 		executor_wake_by(executor, call->kill_at);
 }
 
+static void on_marking(void *context)
+{
+	struct executor *executor = context;
+	exec_mark_environments(executor);
+	for (const struct pool *pool = executor->pools; pool != NULL; pool = pool->hh.next) {
+		if (pool->prepare_hash != NULL && pool->child_count != 0)
+			prepared_mark_used(executor->volume_directory, slice_of(pool->prepare_hash));
+	}
+	loop_timer_set(executor->marking, loop_now(executor->loop) + PREPARED_CHECK_MS);
+}
+
 msec call_again(struct call *call)
 {
 	return call->abandoned ? MSEC_NEVER : launch_again(&call->refused, loop_now(call->executor->loop));
@@ -257,6 +270,7 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 	executor->options = *options;
 	executor->node_name = mem_string(options->node_name != NULL ? options->node_name : "");
 	executor->pool_directory = mem_string(options->pool_directory);
+	executor->volume_directory = mem_string(options->volume_directory);
 	fill_defaults(&executor->options);
 	executor->handler = *handler;
 	executor->context = context;
@@ -273,6 +287,8 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 	executor->turn = loop_timer_create(loop, on_turn, executor);
 	executor->wake = loop_timer_create(loop, on_wake, executor);
 	executor->wake_at = MSEC_NEVER;
+	executor->marking = loop_timer_create(loop, on_marking, executor);
+	loop_timer_set(executor->marking, loop_now(loop) + PREPARED_CHECK_MS);
 	*ret_executor = executor;
 	return 0;
 }
@@ -294,6 +310,7 @@ void executor_destroy(struct executor *executor)
 	assert(executor->by_key == NULL && TAILQ_EMPTY(&executor->dying));
 	loop_timer_destroy(executor->turn);
 	loop_timer_destroy(executor->wake);
+	loop_timer_destroy(executor->marking);
 	attachments_destroy(executor->attachments);
 	children_destroy(executor->children);
 	step_logs_destroy(executor->logs);
@@ -303,6 +320,7 @@ void executor_destroy(struct executor *executor)
 	mem_free(executor->node_name);
 	mem_free(executor->lineage);
 	mem_free(executor->pool_directory);
+	mem_free(executor->volume_directory);
 	mem_free(executor);
 }
 

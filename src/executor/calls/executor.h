@@ -58,6 +58,7 @@ struct executor_options {
 	struct retention_limits logs_kept;
 	uint64_t failed_kept_size; /* bytes of the working directories that are kept with the logs; 0: the default */
 	const char *pool_directory; /* where children of pools run; NULL: each in a working directory of its own */
+	const char *volume_directory; /* It holds the environments of processes with `prepare`, which need it. */
 	struct file_store store;   /* for File values and large attachments */
 	struct isolation_policy isolation;
 	const struct secret *secret; /* decrypts the secrets of calls; may be NULL */

@@ -5,6 +5,8 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/name_map.h"
+#include "base/utf8.h"
+#include "base/wildcard.h"
 #include "executor/calls/output.h"
 #include "executor/files/file_io.h"
 #include "process/open_outputs.h"
@@ -12,31 +14,34 @@
 #include "workflow/types/file_value.h"
 
 #include <errno.h>
-#include <fnmatch.h>
 #include <fts.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LISTED_MAX 30        /* names in the message about a missing output */
-#define LISTED_SIZE_MAX 2000 /* bytes, after which no further name is added */
-
-struct search {
-	const char *directory;
-	struct name_map attached; /* the attached files, and the directories that they are in */
-	bool enters_inputs;       /* the current pattern begins in their directory, and `attached` has the inputs too */
-	struct arena arena;
-	struct json_writer json;
-	struct buffer failure;
-};
+#define LISTED_MAX 30            /* names in the message about a missing output */
+#define LISTED_SIZE_MAX 2000     /* bytes, after which no further name is added */
+#define WARNINGS_SIZE_MAX 1000   /* All warnings of one step must fit into the report of a task. */
+#define UNCHANGED_TIME 946684800 /* A file that is no newer than the start of 2000 has not been written by the step. */
 
 struct paths {
 	const char **all;
 	size_t count, capacity;
 };
 
-int output_files_create_stdout(struct slice outputs, const char *directory, struct arena *arena, const char **ret_path,
-                               struct error *error)
+struct search {
+	const char *directory;
+	struct name_map attached; /* the attached files, and the directories that they are in */
+	struct paths given;       /* This lists the keys of `attached`. */
+	bool enters_inputs;       /* the current pattern begins in their directory, and `attached` has the inputs too */
+	struct arena arena;
+	struct json_writer json;
+	struct buffer failure;
+	struct buffer warnings;
+};
+
+static int create_stdout(struct slice outputs, const char *directory, struct arena *arena, const char **ret_path,
+                         struct error *error)
 {
 	const char *name = json_keep(arena, json_get(outputs, "stdout"));
 	if (name[0] == '\0')
@@ -83,6 +88,66 @@ struct slice output_files_list(struct slice outputs, struct arena *arena)
 	return kept;
 }
 
+static void add_path(struct paths *paths, const char *path)
+{
+	mem_grow(paths->all, paths->capacity, paths->count + 1);
+	paths->all[paths->count++] = path;
+}
+
+static void list_given(struct search *search, struct slice outputs)
+{
+	JSON_EACH (item, json_get(outputs, "attached")) {
+		const char *path = json_keep(&search->arena, item);
+		for (size_t size = strlen(path); size > 0; size--) {
+			if ((path[size] == '\0' || path[size] == '/') &&
+			    name_map_add(&search->attached, (struct slice){path, size}, path))
+				add_path(&search->given, arena_string(&search->arena, (struct slice){path, size}));
+		}
+	}
+}
+
+static void search_finish(struct search *search)
+{
+	buffer_finish(&search->failure);
+	buffer_finish(&search->warnings);
+	name_map_finish(&search->attached);
+	arena_finish(&search->arena);
+	mem_free(search->given.all);
+}
+
+/* A clock is too coarse to tell whether a file was written just before or just after the start of the step. So each
+ * given file that a pattern covers gets an old time first. A hard link to a stored file has an older time already. */
+static void backdate_given(struct slice outputs, const char *directory, struct arena *arena)
+{
+	static const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = UNCHANGED_TIME}};
+	struct search search = {0};
+	struct slice list = output_files_list(outputs, arena);
+	for (const char *entry = list.data; entry < list.data + list.size; entry += strlen(entry) + 1) {
+		if (entry[0] == OPEN_OUTPUTS_PATH)
+			continue;
+		if (search.given.count == 0)
+			list_given(&search, outputs);
+		for (size_t i = 0; i < search.given.count; i++) {
+			struct stat status;
+			const char *rest = wildcard_match_path(entry + 1, search.given.all[i]);
+			if (rest == NULL || (*rest != '\0' && entry[0] == OPEN_OUTPUTS_FILES))
+				continue;
+			char *path = mem_format("%s/%s", directory, search.given.all[i]);
+			if (lstat(path, &status) == 0 && (S_ISDIR(status.st_mode) || status.st_nlink == 1))
+				utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW);
+			mem_free(path);
+		}
+	}
+	search_finish(&search);
+}
+
+int output_files_begin(struct slice outputs, const char *directory, struct arena *arena, const char **ret_stdout_path,
+                       struct error *error)
+{
+	backdate_given(outputs, directory, arena);
+	return create_stdout(outputs, directory, arena, ret_stdout_path, error);
+}
+
 static FTS *start_walk(const struct search *search)
 {
 	return fts_open((char *const[]){(char *)(uintptr_t)search->directory, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
@@ -104,10 +169,8 @@ static FTSENT *next_entry(const struct search *search, FTS *walk, const char **r
 
 static void add_unless_attached(struct search *search, struct paths *paths, const char *path)
 {
-	if (name_map_get(&search->attached, slice_of(path)) != NULL)
-		return;
-	mem_grow(paths->all, paths->capacity, paths->count + 1);
-	paths->all[paths->count++] = arena_string(&search->arena, slice_of(path));
+	if (name_map_get(&search->attached, slice_of(path)) == NULL)
+		add_path(paths, arena_string(&search->arena, slice_of(path)));
 }
 
 static int compare_paths(const void *left, const void *right)
@@ -182,6 +245,34 @@ static void find_path(struct search *search, struct slice rule)
 	mem_free(whole);
 }
 
+/* A given directory has changed if it has gained or lost an entry, or if a given file in it has changed. */
+static bool has_changed(const struct search *search, const char *given)
+{
+	bool changed = false;
+	size_t size = strlen(given);
+	for (size_t i = 0; i < search->given.count && !changed; i++) {
+		struct stat status;
+		const char *path = search->given.all[i];
+		if (strncmp(path, given, size) != 0 || (path[size] != '\0' && path[size] != '/'))
+			continue;
+		char *whole = mem_format("%s/%s", search->directory, path);
+		changed = lstat(whole, &status) == 0 && status.st_mtime > UNCHANGED_TIME;
+		mem_free(whole);
+	}
+	return changed;
+}
+
+static void take_match(struct search *search, const char *path, struct paths *found)
+{
+	if (name_map_get(&search->attached, slice_of(path)) != NULL && search->warnings.size < WARNINGS_SIZE_MAX &&
+	    has_changed(search, path))
+		buffer_format(
+			&search->warnings,
+			"it has changed %s, but its pattern skips inputs and `files`; write the output elsewhere\n",
+			path);
+	add_unless_attached(search, found, path);
+}
+
 static void match(struct search *search, char *pattern, bool wants_directories, struct paths *found)
 {
 	const char **parts = arena_alloc(&search->arena, (strlen(pattern) + 1) * sizeof *parts);
@@ -195,7 +286,7 @@ static void match(struct search *search, char *pattern, bool wants_directories, 
 		buffer_format(&search->failure, "cannot search the working directory for outputs: %s", strerror(errno));
 	for (FTSENT *entry; search->failure.size == 0 && (entry = next_entry(search, walk, &path)) != NULL;) {
 		struct stat status;
-		bool matches = fnmatch(parts[entry->fts_level - 1], entry->fts_name, FNM_PERIOD) == 0;
+		bool matches = wildcard_matches_name(parts[entry->fts_level - 1], entry->fts_name);
 		if (!matches || entry->fts_level == depth)
 			fts_set(walk, entry, FTS_SKIP);
 		if (matches && entry->fts_errno != 0)
@@ -203,7 +294,7 @@ static void match(struct search *search, char *pattern, bool wants_directories, 
 			              strerror(entry->fts_errno));
 		else if (matches && entry->fts_level == depth &&
 		         (stat(entry->fts_path, &status) == 0 && S_ISDIR(status.st_mode)) == wants_directories)
-			add_unless_attached(search, found, path);
+			take_match(search, path, found);
 	}
 	if (walk != NULL)
 		fts_close(walk);
@@ -218,6 +309,11 @@ static void find_pattern(struct search *search, struct slice rule)
 	if (found.count == 0 && json_get_bool(rule, "optional")) {
 		json_write_null(&search->json, NULL);
 	} else {
+		if (found.count == 0)
+			buffer_format(
+				&search->warnings,
+				"the pattern \"%s\" matches nothing; if that is expected, add `?` to the list's type\n",
+				json_keep(&search->arena, json_get(rule, "pattern")));
 		json_begin_array(&search->json, NULL);
 		for (size_t i = 0; i < found.count; i++)
 			json_write_string(&search->json, NULL, found.all[i]);
@@ -273,33 +369,37 @@ static void find(struct search *search, struct slice rule, struct slice given)
 	}
 }
 
-bool output_files_find(struct slice outputs, const char *directory, struct mask *mask, struct buffer *value)
+/* The name of a file may contain a secret. */
+static void append_masked(struct buffer *out, struct slice text, struct mask *mask)
+{
+	struct buffer masked = BUFFER_EMPTY;
+	if (mask != NULL)
+		mask_text(mask, text, &masked);
+	output_plain(out, mask != NULL ? buffer_slice(&masked) : text);
+	buffer_finish(&masked);
+}
+
+bool output_files_find(struct slice outputs, const char *directory, bool has_read_stdin, struct mask *mask,
+                       struct buffer *value, struct buffer *warnings)
 {
 	struct buffer text = BUFFER_EMPTY;
-	struct buffer masked = BUFFER_EMPTY;
 	struct search search = {.directory = directory, .json = {.out = &text}};
 	if (json_kind(json_get(outputs, "result")) != JSON_OBJECT)
 		return true;
-	JSON_EACH (item, json_get(outputs, "attached")) {
-		const char *path = json_keep(&search.arena, item);
-		for (size_t size = strlen(path); size > 0; size--) {
-			if (path[size] == '\0' || path[size] == '/')
-				name_map_add(&search.attached, (struct slice){path, size}, path);
-		}
-	}
+	if (has_read_stdin && json_get_bool(outputs, "stdin_is_redundant"))
+		buffer_append_string(&search.warnings,
+		                     "it has read its standard input, which has its arguments as JSON; set "
+		                     "`stdin = none`, or `stdin = arguments` if that is intended\n");
+	list_given(&search, outputs);
 	find(&search, json_get(outputs, "result"), buffer_slice(value));
 	bool found = search.failure.size == 0;
-	struct slice outcome = buffer_slice(found ? &text : &search.failure);
-	if (mask != NULL) { /* The name of a file may contain a secret. */
-		mask_text(mask, outcome, &masked);
-		outcome = buffer_slice(&masked);
-	}
 	buffer_clear(value);
-	output_plain(value, outcome);
-	buffer_finish(&masked);
+	append_masked(value, buffer_slice(found ? &text : &search.failure), mask);
+	if (found && search.warnings.size != 0) {
+		append_masked(warnings, buffer_slice(&search.warnings), mask);
+		warnings->size = utf8_cut(buffer_slice(warnings), WARNINGS_SIZE_MAX).size;
+	}
 	buffer_finish(&text);
-	buffer_finish(&search.failure);
-	name_map_finish(&search.attached);
-	arena_finish(&search.arena);
+	search_finish(&search);
 	return found;
 }

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "executor/calls/output.h"
 #include "os/log.h"
+#include "workflow/step_key.h"
 
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_MAX_MS 5000
@@ -36,6 +37,7 @@ static void copy_settings(struct pool *pool, const struct process_settings *sett
 		env[i].value = copy_slice(arena, settings->env[i].value);
 	}
 	pool->settings.isolation = isolation_settings_copy(&settings->isolation, arena);
+	pool->settings.prepare = copy_slice(arena, settings->prepare);
 	pool->settings.files = files;
 	pool->settings.file_count = settings->file_count;
 	pool->settings.env = env;
@@ -72,6 +74,8 @@ static struct pool *find_or_make_pool(struct executor *executor, const struct de
 	pool->head = copy_slice(&pool->arena, buffer_slice(&head));
 	buffer_finish(&head);
 	copy_settings(pool, &process->settings);
+	if (process->settings.prepare.size != 0)
+		pool->prepare_hash = step_prepare_hash(process, SLICE("{}"), WORDS_NORMAL, &pool->arena);
 	pool->argument_files = process->argument_files.size != 0 ? copy_slice(&pool->arena, process->argument_files) : SLICE("");
 	pool->result_files = process->result_files.size != 0 ? copy_slice(&pool->arena, process->result_files) : SLICE("");
 	TAILQ_INIT(&pool->children);

@@ -47,7 +47,8 @@ struct pool {
 	char *name;
 	struct slice head;        /* of a call, behind its id: ,"process":"Name","input": */
 	const char **words;
-	struct process_settings settings; /* files, env and isolation only */
+	struct process_settings settings; /* files, env, prepare and isolation only */
+	const char *prepare_hash;         /* It is NULL without `prepare`. */
 	struct slice argument_files;
 	struct slice result_files;
 	struct secret_values *secrets; /* for new children; a child with other values gets no more calls */

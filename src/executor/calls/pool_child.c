@@ -5,6 +5,7 @@
 #include "executor/calls/command_line.h"
 #include "executor/calls/output.h"
 #include "executor/calls/pool.h"
+#include "executor/calls/prepared.h"
 #include "net/stream.h"
 #include "os/log.h"
 
@@ -444,7 +445,8 @@ static int execute(struct pool_child *child, struct error *error)
 	if (result == 0 && pool->staging != NULL)
 		result = attachments_link(settings->files, settings->file_count, pool->staging, child->directory, error);
 	struct isolation_request *isolation = NULL;
-	bool has_files = settings->file_count != 0 || pool->argument_files.size != 0 || pool->result_files.size != 0;
+	bool has_files = settings->file_count != 0 || pool->argument_files.size != 0 || pool->result_files.size != 0 ||
+	                 pool->prepare_hash != NULL;
 	if (result == 0)
 		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena, &isolation, error);
 	if (result == 0) {
@@ -452,16 +454,23 @@ static int execute(struct pool_child *child, struct error *error)
 		const struct environment environment = {directory, executor->node_name, slice_of(pool->name), NULL,
 		                                        settings->env, settings->env_count, settings->isolation.image.name.size != 0, "",
 		                                        NULL};
-		const struct child_options options = {
+		struct child_options options = {
 			.argv = pool->words,
 			.isolation = isolation,
-			.env = secret_values_environment(child->secrets, command_line_environment(&environment, &arena), &arena),
+			.env = command_line_environment(&environment, &arena),
 			.no_core_dumps = child->secrets != NULL,
 			.expendable = true,
 			.directory = directory,
 		};
-		result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,
-		                     &handler, child, &child->piped, error);
+		if (pool->prepare_hash != NULL)
+			result = prepared_enter(executor->volume_directory, settings->prepare,
+			                        slice_of(pool->prepare_hash),
+			                        (struct prepared_launch){&options.argv, &options.env, isolation},
+			                        &arena, error);
+		options.env = secret_values_environment(child->secrets, options.env, &arena);
+		if (result == 0)
+			result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,
+			                     &handler, child, &child->piped, error);
 	}
 	if (result == 0 && child->secrets != NULL) {
 		piped_mask(child->piped, secret_values_mask(child->secrets), false);

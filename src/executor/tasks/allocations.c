@@ -31,6 +31,7 @@ static void on_again(void *context)
 	}
 	task_secrets_follow_rotation(allocations);
 	retention_prune(allocations->retention, loop_now(allocations->loop));
+	task_prepared_prune(allocations);
 	loop_timer_set(allocations->again, loop_now(allocations->loop) + REPORT_AGAIN_MS);
 }
 
@@ -127,6 +128,7 @@ int allocations_create(struct loop *loop, const struct allocations_options *opti
 		allocations_destroy(allocations);
 		return code;
 	}
+	task_prepared_prune(allocations);
 	loop_timer_set(allocations->again, loop_now(loop) + REPORT_AGAIN_MS);
 	*ret_allocations = allocations;
 	return 0;

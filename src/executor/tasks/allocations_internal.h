@@ -123,7 +123,9 @@ void task_token_announce(const struct task *task, bool valid);
 struct variables;
 void task_step_set_variables(struct variables *variables, const struct allocations_options *options,
                              const Clusterd__Wire__TaskOrder *order, const char *home);
-void task_step_isolate(const struct task *task, struct supervised_options *options, struct arena *arena);
+/* Adds the isolation, the standard input and the prepared environment to the command. ERR_IO. */
+int task_step_describe(const struct task *task, struct supervised_options *options, struct arena *arena,
+                       struct error *error);
 void task_step_log_stderr(const struct task *task); /* to the node's log, when it has ended */
 /* Why it has ended without exit code 0, into an empty buffer. */
 enum task_outcome task_step_failure(const struct task *task, struct buffer *ret_message);
@@ -154,6 +156,8 @@ const char *const *task_command(const struct task *task, struct arena *arena);
 int task_prepare_install(const struct task *task, struct error *error);
 void task_prepare_describe(const struct task *task,
                            struct isolation_request *request, struct arena *arena);
+/* Deletes the environments of processes that are no longer used. It does so at most once in PREPARED_CHECK_MS. */
+void task_prepared_prune(struct allocations *allocations);
 
 /* ---- volume_reports.c ---- */
 
@@ -245,6 +249,7 @@ int task_files_install(struct task *task, const char *work,
                        struct error *error);
 /* As task_output_value, into an empty buffer. TASK_OUTCOME_NONE: its files are still being collected. */
 enum task_outcome task_result(struct task *task, struct buffer *ret_value);
+struct slice task_warnings(const struct task *task); /* These are the warnings of output_files_find in task_result. */
 /* Appends a line to the stderr of a task that has ended, unless it is the last one already. */
 void task_output_add_line(const char *directory, struct slice line);
 void task_files_destroy(struct task *task);
@@ -389,6 +394,7 @@ struct allocations {
 	char *strings[4];
 	struct workdirs *workdirs;
 	struct workdirs *prepared_trash; /* NULL until task_prepare.c needs it */
+	msec prepared_check_at;
 	struct attachments *attachments;
 	struct children *children;
 	struct supervisors *supervisors;

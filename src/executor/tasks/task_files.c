@@ -14,12 +14,14 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 struct task_files {
 	struct transfer *transfer;
 	char *staging;             /* NULL once it is the working directory */
 	enum task_outcome outcome; /* of collecting; TASK_OUTCOME_NONE until then */
 	struct text *value;
+	struct buffer warnings;
 };
 
 static struct task_files *files_of(struct task *task)
@@ -127,6 +129,22 @@ static enum task_outcome read_result(const struct task *task, const char *work, 
 	return code == 0 ? TASK_OUTCOME_VALUE : TASK_OUTCOME_FAULT;
 }
 
+static bool find_outputs(struct task *task, const char *work, struct buffer *value)
+{
+	char *mark = mem_format("%s/" SUPERVISOR_INPUT_READ, task->directory);
+	struct buffer *warnings = &files_of(task)->warnings;
+	buffer_clear(warnings);
+	bool found = output_files_find(to_slice(task->order->call->outputs), work, access(mark, F_OK) == 0,
+	                               secret_values_mask(task->secrets), value, warnings);
+	mem_free(mark);
+	return found;
+}
+
+struct slice task_warnings(const struct task *task)
+{
+	return task->files != NULL ? buffer_slice(&task->files->warnings) : SLICE("");
+}
+
 enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 {
 	if (task_files_busy(task))
@@ -138,8 +156,7 @@ enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 	char *work = mem_format("%s/work", task->directory);
 	enum task_outcome outcome = read_result(task, work, ret_value);
 	if (outcome == TASK_OUTCOME_VALUE && task->order->call->outputs.len != 0 &&
-	    !output_files_find(to_slice(task->order->call->outputs), work, secret_values_mask(task->secrets),
-	                       ret_value))
+	    !find_outputs(task, work, ret_value))
 		outcome = TASK_OUTCOME_FAULT;
 	if (task->order->call->warning.len != 0)
 		task_output_add_line(task->directory, to_slice(task->order->call->warning));
@@ -167,5 +184,6 @@ void task_files_destroy(struct task *task)
 	transfer_cancel(task->files->transfer);
 	workdirs_remove(task->allocations->workdirs, task->files->staging);
 	text_release(task->files->value);
+	buffer_finish(&task->files->warnings);
 	mem_free(task->files);
 }

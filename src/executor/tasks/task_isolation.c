@@ -233,7 +233,7 @@ int task_isolation_plan(struct task *task, struct error *error)
 	if (code != 0)
 		return code;
 	bool has_files = order->n_files + order->program->path.len + order->call->result_path.len +
-	                         order->call->result_files.len !=
+	                         order->call->result_files.len + order->call->prepare.len !=
 	                 0;
 	task->record.sandbox = request.sandbox;
 	task->record.image = to_bytes(request.image);
@@ -282,8 +282,6 @@ void task_isolate(const struct task *task, struct supervised_options *options, s
 	const Clusterd__Wire__TaskOrder *order = task->order;
 	if (task->token != NULL)
 		options->env = with_token(options->env, task->token, arena);
-	if (order->call->is_step)
-		task_step_isolate(task, options, arena);
 	if (!task_is_isolated(task) || order->call->is_step)
 		return;
 	const struct isolation_settings settings = task_isolation_settings(order, arena);

@@ -126,7 +126,7 @@ static int execute(struct task *task, struct error *error)
 		keep_check_env(task, env);
 	const char *stdout_path = NULL;
 	if ((code = fill_directory(task, work, error)) == 0 && order->call->outputs.len != 0)
-		code = output_files_create_stdout(to_slice(order->call->outputs), work, &arena, &stdout_path, error);
+		code = output_files_begin(to_slice(order->call->outputs), work, &arena, &stdout_path, error);
 	if (code == 0) {
 		struct supervised_options how = supervision_of(task);
 		how.argv = task_command(task, &arena);
@@ -139,11 +139,14 @@ static int execute(struct task *task, struct error *error)
 		how.outputs = output_files_list(to_slice(order->call->outputs), &arena);
 		how.expendable = order->call->instance != 0;
 		task_isolate(task, &how, &arena);
+		if (order->call->is_step)
+			code = task_step_describe(task, &how, &arena, error);
 		how.env = secret_values_environment(task->secrets, how.env, &arena);
 		if (task_is_backup(task))
 			task_backup_describe(options, order, &how, &arena);
-		code = supervised_start(allocations->supervisors, &how, &task_supervised_handler, task,
-		                        &task->supervised, error);
+		if (code == 0)
+			code = supervised_start(allocations->supervisors, &how, &task_supervised_handler, task,
+			                        &task->supervised, error);
 	}
 	if (code == 0)
 		task_token_announce(task, true);

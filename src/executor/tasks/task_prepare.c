@@ -1,13 +1,12 @@
-/* The `prepare` command of a worker job, which runs once for each build on each node.
+/* The prepared directories of a node (executor/calls/prepared.h): those of worker jobs, and the deletion of all.
  *
- * The tasks of such a build share a directory, VOLUME_DIR/.prepared/JOB/VERSION-HASH. A script precedes each task's
- * command, with the task's user, limits and sandbox. Under a lock, the first one copies the job's files there and runs
- * `prepare`. All of them then start in that copy. Its path is the same for every task, because virtual environments
- * and similar tools record absolute paths. */
+ * The tasks of a worker job's build share VOLUME_DIR/.prepared/JOB/VERSION-HASH, and start in the copy of the job's
+ * files that is there. */
 #include "executor/tasks/allocations_internal.h"
 
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "executor/calls/prepared.h"
 #include "executor/calls/workdir.h"
 #include "executor/tasks/task_usage.h"
 #include "executor/tasks/volume_files.h"
@@ -19,28 +18,13 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define ROOT ".prepared" /* No job has this name. */
-#define SANDBOX_PATH "/.clusterd-build"
-#define UNUSED_SECONDS (90 * 86400) /* after which the directories of a job that runs here no more are removed */
-
-/* The arguments are the directory, the command of `prepare`, and the words of the task's command. */
-static const char script[] =
-	"shared=$1 prepare=$2; shift 2\n"
-	"export HOME=\"$shared/files\"\n"
-	"(\n"
-	"  flock 9 || exit\n"
-	"  [ -e \"$shared/ready\" ] && exit 0\n"
-	"  [ ! -e \"$HOME\" ] || { chmod -R u+rwX \"$HOME\" && rm -rf \"$HOME\"; } || exit\n"
-	"  cp -R . \"$HOME\" && chmod -R u+w \"$HOME\" && cd \"$HOME\" || exit\n"
-	"  sh -ec \"$prepare\" 9>&- || { code=$?; echo \"prepare failed with exit code $code\" >&2; exit $code; }\n"
-	"  sync -f . && : >\"$shared/ready\"\n"
-	") 9>\"$shared/lock\" || exit\n"
-	"cd \"$HOME\" && exec \"$@\"\n";
+#define UNUSED_SECONDS (90 * 86400)      /* after which the directories of a job that runs here no more are removed */
+#define STEP_UNUSED_SECONDS (7 * 86400L) /* The environment of a process is deleted after this time without use. */
 
 static const char *directory_of(const struct task *task, struct arena *arena)
 {
 	const Clusterd__Wire__TaskOrder *order = task->order;
-	char *path = mem_format("%s/" ROOT "/%.*s/%u-%016" PRIx64, task->allocations->options.volume_directory,
+	char *path = mem_format("%s/" PREPARED_ROOT "/%.*s/%u-%016" PRIx64, task->allocations->options.volume_directory,
 	                        SLICE_ARGS(to_slice(order->job_name)), order->version, order->prepare_hash);
 	const char *kept = arena_string(arena, slice_of(path));
 	mem_free(path);
@@ -73,7 +57,7 @@ static bool is_kept(const Clusterd__Wire__TaskOrder *order, const char *build)
 static void discard(struct allocations *allocations, char *take_path)
 {
 	struct error error;
-	char *trash = mem_format("%s/" ROOT "/.removal", allocations->options.volume_directory);
+	char *trash = mem_format("%s/" PREPARED_ROOT "/.removal", allocations->options.volume_directory);
 	if (allocations->prepared_trash != NULL ||
 	    workdirs_create(allocations->loop, trash, &allocations->prepared_trash, &error) == 0) {
 		workdirs_remove(allocations->prepared_trash, take_path);
@@ -103,7 +87,7 @@ static void remove_released_builds(struct allocations *allocations, const Cluste
 
 static void remove_unneeded(struct allocations *allocations, const Clusterd__Wire__TaskOrder *order)
 {
-	char *root = mem_format("%s/" ROOT, allocations->options.volume_directory);
+	char *root = mem_format("%s/" PREPARED_ROOT, allocations->options.volume_directory);
 	DIR *directory = opendir(root);
 	time_t now = loop_wall(allocations->loop) / 1000;
 	for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
@@ -119,12 +103,35 @@ static void remove_unneeded(struct allocations *allocations, const Clusterd__Wir
 	mem_free(root);
 }
 
+void task_prepared_prune(struct allocations *allocations)
+{
+	const char *volumes = allocations->options.volume_directory;
+	if (volumes == NULL || loop_now(allocations->loop) < allocations->prepared_check_at)
+		return;
+	allocations->prepared_check_at = loop_now(allocations->loop) + PREPARED_CHECK_MS;
+	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		if (task->order->call->prepare_hash.len != 0)
+			prepared_mark_used(volumes, to_slice(task->order->call->prepare_hash));
+	}
+	char *root = mem_format("%s/" PREPARED_STEPS, volumes);
+	DIR *directory = opendir(root);
+	for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
+		struct stat status;
+		if (entry->d_name[0] != '.' && fstatat(dirfd(directory), entry->d_name, &status, 0) == 0 &&
+		    loop_wall(allocations->loop) / 1000 - status.st_mtime > STEP_UNUSED_SECONDS)
+			discard(allocations, mem_format("%s/%s", root, entry->d_name));
+	}
+	if (directory != NULL)
+		closedir(directory);
+	mem_free(root);
+}
+
 /* --- measuring --- */
 
 void task_prepared_locate(const struct allocations *allocations, const char *job, struct buffer *builds)
 {
 	if (job[0] != '.' && strchr(job, '/') == NULL && allocations->options.volume_directory != NULL)
-		buffer_format(builds, "%s/" ROOT "/%s", allocations->options.volume_directory, job);
+		buffer_format(builds, "%s/" PREPARED_ROOT "/%s", allocations->options.volume_directory, job);
 }
 
 void task_prepared_measure(struct buffer *builds)
@@ -160,7 +167,7 @@ int task_prepare_install(const struct task *task, struct error *error)
 	if (order->prepare.len == 0)
 		return 0;
 	struct arena arena = {0};
-	char *first = mem_format("%s/" ROOT "/-", task->allocations->options.volume_directory);
+	char *first = mem_format("%s/" PREPARED_ROOT "/-", task->allocations->options.volume_directory);
 	int code = volume_make_parents(first, error);
 	if (code == 0)
 		code = volume_create(directory_of(task, &arena), error);
@@ -177,30 +184,12 @@ const char *const *task_command(const struct task *task, struct arena *arena)
 	const char *const *words = task_words(order->argv, order->n_argv, arena);
 	if (order->prepare.len == 0)
 		return words;
-	const char *const start[] = {"/bin/sh",
-	                             "-c",
-	                             script,
-	                             "prepare",
-	                             task->record.sandbox ? SANDBOX_PATH : directory_of(task, arena),
-	                             arena_string(arena, to_slice(order->prepare))};
-	size_t count = sizeof start / sizeof start[0];
-	const char **all = arena_alloc(arena, (count + order->n_argv + 1) * sizeof *all);
-	memcpy(all, start, sizeof start);
-	memcpy(all + count, words, order->n_argv * sizeof *words);
-	return all;
+	return prepared_worker_command(task->record.sandbox ? PREPARED_IN_SANDBOX : directory_of(task, arena),
+	                               to_slice(order->prepare), words, arena);
 }
 
-/* For the sandbox and the user it is a shared volume. A worker job has no other. */
 void task_prepare_describe(const struct task *task, struct isolation_request *request, struct arena *arena)
 {
-	const Clusterd__Wire__TaskOrder *order = task->order;
-	if (order->prepare.len == 0)
-		return;
-	struct slice *paths = arena_alloc(arena, 2 * sizeof *paths);
-	paths[0] = slice_of(directory_of(task, arena));
-	paths[1] = SLICE(SANDBOX_PATH);
-	request->volume_sources = (struct isolation_paths){paths, 1};
-	request->volume_targets = (struct isolation_paths){paths + 1, 1};
-	request->new_volumes = 1;
-	request->shared_volumes = 1;
+	if (task->order->prepare.len != 0)
+		prepared_share(directory_of(task, arena), request, arena);
 }

@@ -56,6 +56,8 @@ static void report(struct task *task)
 			&text, health_cause(health_cause(task->health).size != 0 ? task->health : task->serving_check));
 	else if (outcome == TASK_OUTCOME_NONE || task->exit_code != 0)
 		buffer_append_string(&text, task->text);
+	else if (outcome == TASK_OUTCOME_VALUE)
+		buffer_append_slice(&text, task_warnings(task));
 	const struct allocation_report report = {
 		.id = task->id,
 		.job = task->order->job,

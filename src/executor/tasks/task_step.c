@@ -6,6 +6,7 @@
 #include "base/traceparent.h"
 #include "executor/calls/command_line.h"
 #include "executor/calls/output.h"
+#include "executor/calls/prepared.h"
 #include "executor/calls/variables.h"
 
 #include <inttypes.h>
@@ -28,8 +29,10 @@ void task_step_set_variables(struct variables *variables, const struct allocatio
 	command_line_set_variables(variables, &environment);
 }
 
-void task_step_isolate(const struct task *task, struct supervised_options *options, struct arena *arena)
+int task_step_describe(const struct task *task, struct supervised_options *options, struct arena *arena,
+                       struct error *error)
 {
+	const Clusterd__Wire__TaskCall *call = task->order->call;
 	const struct isolation_settings settings = task_isolation_settings(task->order, arena);
 	struct isolation_request *request = NULL;
 	isolation_choose_step(&task->allocations->options.isolation, &settings, !task->record.image_directory, arena,
@@ -39,6 +42,16 @@ void task_step_isolate(const struct task *task, struct supervised_options *optio
 		request->outputs = options->outputs;
 	}
 	options->isolation = request;
+	if (call->stdin_path.len != 0) {
+		char *path = mem_format("%s/work/%.*s", task->directory, SLICE_ARGS(to_slice(call->stdin_path)));
+		options->stdin_path = arena_string(arena, slice_of(path));
+		mem_free(path);
+	}
+	if (call->prepare.len == 0)
+		return 0;
+	return prepared_enter(task->allocations->options.volume_directory, to_slice(call->prepare),
+	                      to_slice(call->prepare_hash),
+	                      (struct prepared_launch){&options->argv, &options->env, request}, arena, error);
 }
 
 void task_step_log_stderr(const struct task *task)

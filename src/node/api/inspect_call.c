@@ -1,7 +1,8 @@
 /* Describes what the program of an `exec` call gets:
  *
  *	{"process", "attempt", "node", "lineage", "image", "cpu", "memory", "argv": [WORD], "env": [{"name", "value"}],
- *	 "secrets": [VARIABLE], "stdin", "stdout", "files": [{"path", "hash", "mode"}], "keep_failed", "warning"}
+ *	 "secrets": [VARIABLE], "stdin", "stdin_path", "stdout", "prepare", "files": [{"path", "hash", "mode"}],
+ *	 "keep_failed", "warning"}
  *
  * It has no value of a secret, and links stay sealed as they are in the catalog. Stored files are only named, so the
  * client reads them with its own rights. */
@@ -21,11 +22,13 @@ static int write_command(const struct recorded_call *call, struct arena *arena, 
 	const struct process_settings *settings = &call->process->settings;
 	const char *const *words;
 	const struct process_variable *env;
+	const char *stdin_path;
 	struct slice outputs;
 	if (command_words(call->process, settings->exec, settings->exec_count, call->args, call->form, arena, &words,
 	                  error) != 0 ||
 	    command_variables(call->process, settings->env, settings->env_count, call->args, call->form, arena, &env,
 	                      error) != 0 ||
+	    command_stdin_path(call->process, call->args, call->form, arena, &stdin_path, error) != 0 ||
 	    outputs_evaluate(call->process, call->args, call->form, arena, &outputs, error) != 0)
 		return ERR_INVALID;
 	json_begin_array(json, "argv");
@@ -45,6 +48,8 @@ static int write_command(const struct recorded_call *call, struct arena *arena, 
 		json_write_slice(json, NULL, settings->secrets.items[i].variable);
 	json_end_array(json);
 	json_write_raw(json, "stdout", json_get(outputs, "stdout"));
+	json_write_string(json, "stdin_path", settings->stdin_form == STDIN_NONE ? "/dev/null" : stdin_path);
+	json_write_slice(json, "prepare", settings->prepare);
 	return 0;
 }
 

@@ -9,7 +9,10 @@
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
+#include "workflow/check/check.h"
+#include "workflow/command_words.h"
 #include "workflow/outputs.h"
+#include "workflow/step_key.h"
 #include "workflow/types/file_layout.h"
 
 static void add_inputs(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
@@ -56,20 +59,29 @@ static void describe_step(struct node *node, const struct allocation *allocation
 {
 	struct buffer input = BUFFER_EMPTY;
 	struct slice args = text_slice(allocation->job->args);
+	const struct definition *process = allocation->definition->job->step_of;
+	enum word_form form = machine_job_word_form(node->machine, allocation->job);
 	if (allocation->definition->argument_files.size != 0)
 		file_values_as_paths(allocation->definition->argument_files, args, "", &input);
 	else
 		buffer_append_slice(&input, args);
 	buffer_append_char(&input, '\n');
 	links_unseal(node->secret, input.data, input.size, LINKS_OF_ALL);
-	packed->input = to_bytes(slice_of(arena_string(arena, buffer_slice(&input))));
+	if (process->settings.stdin_form <= STDIN_ARGUMENTS)
+		packed->input = to_bytes(slice_of(arena_string(arena, buffer_slice(&input))));
 	buffer_finish(&input);
 	packed->lineage = to_bytes(slice_of(node_lineage(node)));
 	struct slice outputs = SLICE("");
 	struct error error;
-	if (outputs_evaluate(allocation->definition->job->step_of, args,
-	                     machine_job_word_form(node->machine, allocation->job), arena, &outputs, &error) != 0)
+	const char *stdin_path = "";
+	if (outputs_evaluate(process, args, form, arena, &outputs, &error) != 0 ||
+	    command_stdin_path(process, args, form, arena, &stdin_path, &error) != 0)
 		packed->failure = to_bytes(slice_of(arena_string(arena, slice_of(error.text))));
+	if (check_path_fault(slice_of(stdin_path)) == NULL) /* An invalid File makes the step fail when it is placed. */
+		packed->stdin_path = to_bytes(slice_of(stdin_path));
+	packed->prepare = to_bytes(process->settings.prepare);
+	if (packed->prepare.len != 0)
+		packed->prepare_hash = to_bytes(slice_of(step_prepare_hash(process, args, form, arena)));
 	packed->keep_failed = call != NULL && running_keeps_failed(node->machine, call->owner);
 	if (call != NULL && packed->keep_failed)
 		outputs = outputs_add_type(outputs, call->process->result, arena);

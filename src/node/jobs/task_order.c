@@ -428,6 +428,13 @@ static bool volumes_are_valid(const Clusterd__Wire__TaskOrder *order)
 	return true;
 }
 
+/* The node builds paths from these two fields. */
+static bool call_is_valid(const Clusterd__Wire__TaskCall *call)
+{
+	return call == NULL || ((call->stdin_path.len == 0 || check_path_fault(to_slice(call->stdin_path)) == NULL) &&
+	                        (call->prepare.len == 0 || check_path_fault(to_slice(call->prepare_hash)) == NULL));
+}
+
 static bool sizes_fit(const Clusterd__Wire__TaskOrder *order)
 {
 	return order->n_argv > 0 && order->n_argv <= ELEMENTS_MAX && order->n_env <= ELEMENTS_MAX &&
@@ -448,7 +455,8 @@ bool task_order_is_valid(const Clusterd__Wire__TaskOrder *order)
 			return false;
 	}
 	return sizes_fit(order) && check_is_valid(order->check) && check_is_valid(order->serving_check) &&
-	       program_is_valid(order->program) && isolation_is_valid(order->isolation) && volumes_are_valid(order);
+	       program_is_valid(order->program) && isolation_is_valid(order->isolation) && volumes_are_valid(order) &&
+	       call_is_valid(order->call);
 }
 
 static void unseal(const struct secret *secret, ProtobufCBinaryData *bytes, struct arena *arena)

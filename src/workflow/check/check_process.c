@@ -128,6 +128,60 @@ static void apply_stdout(struct setting_context *context, const struct syntax_se
 	}
 }
 
+static void apply_stdin(struct setting_context *context, const struct syntax_setting *setting)
+{
+	const struct definition *process = context->definition;
+	struct process_settings *settings = settings_of(context);
+	const struct syntax_value *value = setting->value;
+	struct command_word *word = &settings->stdin_file;
+	bool is_name = value->kind == SYNTAX_VALUE_LOWER;
+	if (is_name && (slice_is(value->text, "arguments") || slice_is(value->text, "none"))) {
+		settings->stdin_form = slice_is(value->text, "none") ? STDIN_NONE : STDIN_ARGUMENTS;
+		for (uint32_t i = 0; i < process->param_count; i++) {
+			const struct param *param = &process->params[i];
+			if (slice_equal(param->name, value->text) && param->type != NULL && type_is_file(param->type))
+				diagnostics_error(context->checker->diagnostics, value->span,
+				                  "`%.*s` is a value of `stdin` and also a File; rename the parameter",
+				                  SLICE_ARGS(value->text));
+		}
+		return;
+	}
+	const struct type *type = NULL;
+	if (is_name || value->kind == SYNTAX_VALUE_EXPR) {
+		if (!setting_word(context, &setting->key, value, word))
+			return;
+		type = word->expression != NULL ? word->expression->result : process->params[word->param].type;
+	}
+	if (type != NULL && type_is_file(type) && !command_word_spreads(word))
+		settings->stdin_form = STDIN_FILE;
+	else
+		setting_refuse(context, &setting->key, value, "`arguments`, `none`, or a parameter of type File");
+}
+
+static void apply_prepare(struct setting_context *context, const struct syntax_setting *setting)
+{
+	setting_prepare(context, setting, &settings_of(context)->prepare);
+}
+
+/* A variant may have inherited the setting, so the error may have to point at the process's name. */
+static void refuse_unless(const struct setting_context *context, const char *name, bool fine, const char *needed)
+{
+	const struct syntax_setting *setting = settings_get(context, name);
+	if (!fine && context->checker->diagnostics->error_count == 0)
+		diagnostics_error(context->checker->diagnostics,
+		                  setting != NULL ? setting->key.span : context->declared->syntax->name.span,
+		                  "`%s` needs %s", name, needed);
+}
+
+static void check_stdin_and_prepare(const struct setting_context *context)
+{
+	const struct process_settings *settings = settings_of(context);
+	refuse_unless(context, "stdin", settings->stdin_form == STDIN_UNSET || settings->exec_count != 0, "`exec`");
+	refuse_unless(context, "prepare",
+	              settings->prepare.size == 0 || settings->exec_count + settings->pool_count != 0,
+	              "`exec` or `pool`");
+}
+
 /* How long, and how often. */
 
 static void apply_timeout(struct setting_context *context, const struct syntax_setting *setting)
@@ -385,6 +439,8 @@ const struct setting_rule process_rules[] = {
 	{.name = "resources", .apply = process_resources, .since = FEATURE_STEP_RESOURCES},
 	{.name = "cache", .apply = process_cache, .since = FEATURE_REUSE},
 	{.name = "output", .apply = process_output, .since = FEATURE_OUTPUTS},
+	{.name = "stdin", .apply = apply_stdin, .since = FEATURE_STEP_SETUP},
+	{.name = "prepare", .apply = apply_prepare, .since = FEATURE_STEP_SETUP},
 };
 const size_t process_rule_count = sizeof process_rules / sizeof process_rules[0];
 
@@ -413,5 +469,6 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 	process_check_resources(&context);
 	process_check_cache(&context);
 	process_check_output(&context);
+	check_stdin_and_prepare(&context);
 	give_warnings(&context);
 }

@@ -147,6 +147,8 @@ void job_end_alone(struct setting_context *context, const struct syntax_setting 
 void job_restart_on_success(struct setting_context *context, const struct syntax_setting *setting);
 
 /* job_worker.c */
+void setting_prepare(const struct setting_context *context, const struct syntax_setting *setting,
+                     struct slice *ret_command); /* A process uses this too. */
 void job_worker_defaults(struct job_settings *job);
 void job_worker_count(struct setting_context *context, const struct syntax_setting *setting);
 void job_check_worker(const struct setting_context *context); /* after all settings */

@@ -58,6 +58,10 @@ static const struct definition *compile_word(struct checker *checker, const stru
 	word->params = owner->params;
 	word->param_count = owner->param_count;
 	word->result = core->type;
+	bool *used = arena_alloc(&checker->unit->arena, (owner->param_count + 1) * sizeof *used);
+	for (uint32_t i = 0; i < owner->param_count; i++)
+		used[i] = params[i] != NULL && params[i]->used;
+	word->used_params = used;
 	word->program = compile_program(checker, word, params, core, span);
 	return word->program != NULL ? word : NULL;
 }

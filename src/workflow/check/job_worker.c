@@ -75,15 +75,20 @@ void job_worker_move(struct setting_context *context, const struct syntax_settin
 		context->definition->job->worker.move = index == 0 ? JOB_MOVE_AUTOMATIC : JOB_MOVE_NEVER;
 }
 
-void job_worker_prepare(struct setting_context *context, const struct syntax_setting *setting)
+void setting_prepare(const struct setting_context *context, const struct syntax_setting *setting,
+                     struct slice *ret_command)
 {
 	static const char expected[] = "a shell command in quotes, such as \"npm ci\"";
-	struct slice *command = &context->definition->job->worker.prepare;
-	if (require_worker(context, setting) &&
-	    setting_text(context, &setting->key, setting->value, expected, command) &&
-	    (command->size == 0 || command->size > PREPARE_SIZE_MAX))
+	if (setting_text(context, &setting->key, setting->value, expected, ret_command) &&
+	    (ret_command->size == 0 || ret_command->size > PREPARE_SIZE_MAX))
 		diagnostics_error(context->checker->diagnostics, setting->value->span,
 		                  "`prepare` must have 1 to %u bytes", PREPARE_SIZE_MAX);
+}
+
+void job_worker_prepare(struct setting_context *context, const struct syntax_setting *setting)
+{
+	if (require_worker(context, setting))
+		setting_prepare(context, setting, &context->definition->job->worker.prepare);
 }
 
 void job_worker_workflows(struct setting_context *context, const struct syntax_setting *setting)

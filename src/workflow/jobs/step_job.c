@@ -14,6 +14,8 @@ static void derive_tags(const struct process_settings *process, struct job_setti
 		job->on[job->on_count++] = (struct job_tag){
 			slice_of(process->isolation.image.name.size != 0 ? TAG_NO_IMAGES : TAG_NO_SANDBOX), true};
 	unsigned needed = process->output != NULL ? FEATURE_OUTPUTS : FEATURE_STEP_RESOURCES;
+	if (process->stdin_form != STDIN_UNSET || process->prepare.size != 0)
+		needed = FEATURE_STEP_SETUP;
 	job->on[job->on_count++] = (struct job_tag){job_tag_before(needed), true};
 }
 

@@ -75,6 +75,22 @@ echo 'process P() -> Text { image = "oci-archive:pool.tar" pool = ["sh", "pool.s
 	workflow Main() -> [Text] { [P(), P()] }' >pool.flow
 same "a pool runs in an image" "$(ctl run pool.flow 2>&1)" '["pooled","pooled"]'
 
+mkdir locking
+{ command -v flock && ldd "$(command -v flock)" | grep -o '/[^ ]*'; } | xargs cp -L --parents -t locking
+make_image locking.tar '{}' base locking
+cat >prepared.flow <<'END'
+process P() -> Text {
+  image = "oci-archive:locking.tar"  exec = ["sh", "-c", "echo $PATH"]  stdout = text  retries = 0
+  prepare = "test -z \"$(ls)\"; mkdir $CLUSTERD_PREPARED/bin; ln -s /bin/busybox $CLUSTERD_PREPARED/bin/printf"
+}
+process Q = P { exec = ["which", "printf"]  cpu = 0.1 }
+workflow Main() -> [Text] { [P(), Q()] }
+END
+for time in first second; do
+	has "a step in an image finds its environment the $time time" "$(ctl run prepared.flow 2>&1)" \
+		'/bin","/.clusterd-build/env/bin/printf"]'
+done
+
 has "command needs an image" "$(task 'command = ["true"]')" '`command` needs `image`'
 has "an image needs its sandbox" "$(task "$app sandbox = false")" 'needs `sandbox = true`'
 has "a port needs a number" "$(task "$app ports = {a: {too: 80}}")" 'but no `too`'

@@ -72,11 +72,23 @@ def bracketed_row_was_guessed(difference):
     return "one heading" in difference.case.facts and is_refused_for(difference, "could be a record or the heading")
 
 
+def pattern_matched_bytes(difference):
+    """Whether the pattern has `?` or a bracket, and only names in paths that are not ASCII have come or gone."""
+    files = difference.case.files
+    if "result" not in difference.new or not re.search(r'output = .*"[^"]*[?[]', files["outputs.flow"]):
+        return False
+    old, new = (collections.Counter(map(json.loads, re.findall(r'"name":("(?:[^"\\]|\\.)*")', outcome["result"])))
+                for outcome in (difference.old, difference.new))
+    paths = [entry[1:] for entry in json.loads(files["args.json"])["entries"] if not entry.isascii()]
+    return old != new and set((old - new) + (new - old)) <= {name for path in paths for name in path.split("/")}
+
+
 CORRECTIONS = [
     Correction("0.9", "python", "a column that was not loaded arrived as a default", missing_column_got_a_default),
     Correction("0.9", "python", "the JSON of a committed row lacked its columns", expired_columns_were_dropped),
     Correction("0.9", "python", "the File in a step's result lost its mode", mode_was_dropped),
     Correction("0.9", "sheets", "the sections after the samples were read as records", later_sections_were_records),
+    Correction("0.10", "outputs", "`?` and brackets matched one byte of a character", pattern_matched_bytes),
     Correction("0.10", "python", "a column that the query had left out was sent", left_out_column_was_sent),
     Correction("0.10", "sheets", "a row in brackets under a title was taken for a heading or a record without proof",
                bracketed_row_was_guessed),

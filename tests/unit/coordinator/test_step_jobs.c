@@ -65,6 +65,24 @@ static void a_call_waits_without_a_job_and_runs_once_placed(void **state)
 	assert_string_equal(history_after(fixture, 1, 0), "start,call 1,return 1,result");
 }
 
+static void warnings_are_recorded_once_all_servers_know_them(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_STEP_SETUP - 1;
+	started(state, "Two");
+	for (uint32_t ref = 1; ref <= 2; ref++, fixture->version = FEATURE_STEP_SETUP) {
+		admits(fixture, ref, 1);
+		places(fixture, ref, 0, NODE_B);
+		tells_of(fixture, (struct command_allocation){.id = ref,
+		                                              .event = ALLOCATION_EVENT_ENDED,
+		                                              .text = SLICE("one\ntwo\n"),
+		                                              .output = OUTPUT_VALUE,
+		                                              .value = SLICE("2")});
+	}
+	assert_string_equal(history_after(fixture, 1, 0),
+	                    "start,call 1,call 2,return 1,idle,step_warning 2,step_warning 2,return 2,result");
+}
+
 static void retries_are_those_of_the_process_and_get_more_memory(void **state)
 {
 	struct machine_fixture *fixture = started(state, "One");
@@ -183,6 +201,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(a_call_waits_without_a_job_and_runs_once_placed),
+		MACHINE_TEST(warnings_are_recorded_once_all_servers_know_them),
 		MACHINE_TEST(retries_are_those_of_the_process_and_get_more_memory),
 		MACHINE_TEST(a_fatal_exit_code_is_not_retried),
 		MACHINE_TEST(with_replaces_the_request),

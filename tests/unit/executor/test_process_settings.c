@@ -100,6 +100,33 @@ static void an_output_must_fit_the_result(void **state)
 	}
 }
 
+static void stdin_and_prepare_are_checked(void **state)
+{
+	static const char *const rows[][2] = {
+		{"exec = [\"a\"] stdin = id", "`stdin` takes `arguments`, `none`, or a parameter of type File"},
+		{"exec = [\"a\"] stdin = \"data\"", "`stdin` takes"},
+		{"exec = [\"a\"] stdin = all", "`stdin` takes"},
+		{"exec = [\"a\"] stdin = maybe", "may be null"},
+		{"exec = [\"a\"] stdin = date", "did you mean `data`?"},
+		{"exec = [\"a\"] stdin = none", "rename the parameter"},
+		{"pool = [\"a\"] stdin = data", "`stdin` needs `exec`"},
+		{"exec = [\"a\"] stdin = data } process Q = P { pool = [\"a\"]", "`stdin` needs `exec`"},
+		{"prepare = \"a\"", "`prepare` needs `exec` or `pool`"},
+		{"exec = [\"a\"] prepare = \"\"", "`prepare` must have 1 to"},
+		{"exec = [\"a\"] prepare = [\"a\"]", "a shell command in quotes"},
+	};
+	(void)state;
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		char *source = mem_format("import File process P(id: Text, data: File, all: [File], maybe: File?, "
+		                          "none: File) -> Text { %s }",
+		                          rows[i][0]);
+		const char *found = registry_fixture_diagnose(&fixture, source);
+		if (strstr(found, rows[i][1]) == NULL)
+			fail_msg("%s: %s", source, found);
+		mem_free(source);
+	}
+}
+
 static void rates_have_several_spellings(void **state)
 {
 	static const struct {
@@ -151,6 +178,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(settings_are_stored, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_variant_replaces_the_fatal_exit_codes, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(stdin_and_prepare_are_checked, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(rates_have_several_spellings, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(an_output_must_fit_the_result, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(bad_values_are_reported, set_up, tear_down),

@@ -65,6 +65,54 @@ static void assert_differences(struct step_key one, struct step_key other, const
 	buffer_finish(&names);
 }
 
+#define PREPARED(settings) EXEC("prepare = \"a\" " settings)
+
+static void an_environment_is_shared_unless_its_ingredients_differ(void **state)
+{
+	/* The first three share an environment. Each of the others has its own, and the last has another run.sh. */
+	static const char *const sources[] = {
+		PREPARED(""),
+		PREPARED("cpu = 1 timeout = 1s stdin = f on = \"gpu\" output = t"),
+		HEAD "{ pool = [\"other\"] prepare = \"a\" }",
+		EXEC("prepare = \"b\""),
+		PREPARED("env = {A: \"1\"}"),
+		PREPARED("env = {A: t}"),
+		PREPARED("image = \"a:1\""),
+		PREPARED("image = \"a:2\""),
+		PREPARED("user = \"daemon\""),
+		PREPARED("sandbox = true"),
+		PREPARED("sandbox = true read_only = [\"/a\"]"),
+		PREPARED("files = [\"run.sh\"]"),
+		PREPARED("files = [\"run.sh\"]"),
+	};
+	enum { COUNT = sizeof sources / sizeof *sources };
+	const char *hashes[COUNT];
+	struct arena arena = {0};
+	(void)state;
+	for (size_t i = 0; i < COUNT; i++) {
+		const struct definition *process = process_of(sources[i], i + 1 < COUNT ? HASH : OTHER_HASH);
+		assert_non_null(process);
+		hashes[i] = step_prepare_hash(process, slice_of(i == 1 ? ARGS("b", HASH, "", "y") : USUAL),
+		                              WORDS_NORMAL, &arena);
+		for (size_t k = 0; k < i; k++)
+			assert_int_equal(strcmp(hashes[i], hashes[k]) == 0, i < 3);
+	}
+	arena_finish(&arena);
+}
+
+static void a_program_on_the_host_is_named_only_on_request(void **state)
+{
+	const struct step_key_input input = {SLICE("W"), process_of(HEAD "{ exec = [\"/opt/tool\", f] }", HASH),
+	                                     SLICE(USUAL), WORDS_NORMAL, 0};
+	struct buffer path = BUFFER_EMPTY;
+	(void)state;
+	step_find_host_path(&input, false, &path);
+	assert_int_equal(path.size, 0);
+	step_find_host_path(&input, true, &path);
+	assert_string_equal(buffer_string(&path), "/opt/tool");
+	buffer_finish(&path);
+}
+
 static void every_setting_is_in_the_key_or_left_out(void **state)
 {
 	(void)state;
@@ -91,6 +139,11 @@ static void only_what_can_change_a_result_changes_the_key(void **state)
 		{EXEC("image = \"a:1\""), EXEC("image = \"a:2\""), "image"},
 		{EXEC("image = \"a:1\""), EXEC("image = \"a:same\""), ""},
 		{EXEC(""), EXEC("stdout = text"), "settings"},
+		{EXEC(""), EXEC("stdin = arguments"), ""},
+		{EXEC(""), EXEC("stdin = none"), "settings"},
+		{EXEC("stdin = none"), EXEC("stdin = f"), "settings"},
+		{EXEC(""), EXEC("prepare = \"a\""), "environment"},
+		{EXEC("prepare = \"a\""), EXEC("prepare = \"b\""), "environment"},
 		{EXEC(""), EXEC("result = \"r\""), "settings"},
 		{EXEC(""), EXEC("on = \"gpu\""), "settings"},
 		{EXEC(""), EXEC("user = \"daemon\""), "settings"},
@@ -192,6 +245,8 @@ int main(void)
 		cmocka_unit_test(inputs_change_the_key),
 		cmocka_unit_test(keys_are_a_stored_format),
 		cmocka_unit_test(steps_that_may_depend_on_more_need_cache),
+		cmocka_unit_test(an_environment_is_shared_unless_its_ingredients_differ),
+		cmocka_unit_test(a_program_on_the_host_is_named_only_on_request),
 		cmocka_unit_test(cache_without_effect_is_refused),
 		cmocka_unit_test(paths_and_urls_are_found_in_texts),
 	};

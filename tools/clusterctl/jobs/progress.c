@@ -1,5 +1,6 @@
 #include "ask.h"
 #include "workflows/host_paths.h"
+#include "workflows/step_warnings.h"
 #include "workflows/show_values.h"
 #include "safe_streams.h"
 #include "interrupt.h"
@@ -190,6 +191,7 @@ int await_end(struct context *context, uint64_t id)
 		bool has_started = command->run == run_run || command->run == run_start;
 		if (!has_started || flag_given(context->arguments, "--resume"))
 			host_paths_warn_of_instance(context, id);
+		step_warnings_print(context, id);
 		return code;
 	}
 	int exit_code = code == ERR_TIMEOUT ? EXIT_TIME : report(context);

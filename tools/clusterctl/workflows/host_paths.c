@@ -34,7 +34,7 @@ void host_paths_warn_of_forecast(const struct forecast *forecast)
 		buffer_clear(&path);
 		step_find_host_path(
 			&(struct step_key_input){SLICE(""), step->process, text_slice(step->args), WORDS_NORMAL, 0},
-			&path);
+			true, &path);
 		if (path.size != 0 && name_map_add(&warned, step->process->name, step))
 			warn_of(step->process->name, buffer_string(&path));
 	}

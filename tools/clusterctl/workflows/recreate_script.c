@@ -4,6 +4,7 @@
 #include "base/json_reader.h"
 #include "base/shell_word.h"
 #include "executor/calls/command_line.h"
+#include "executor/calls/prepared.h"
 
 #include <inttypes.h>
 
@@ -46,20 +47,36 @@ static void write_environment(const struct recreation *recreation, struct arena 
 	}
 }
 
+/* The environment is prepared as on a node, in the directory "prepared" beside the script. */
+static void write_prepare(const char *prepare, struct buffer *out)
+{
+	buffer_append_string(out, NEXT_LINE PREPARED_VARIABLE "=\"${PWD%/*}/prepared/env\" /bin/sh -c ");
+	shell_word_append(out, prepared_step_script);
+	buffer_append_string(out, " prepare \"${PWD%/*}/prepared\"" NEXT_LINE);
+	shell_word_append(out, prepare);
+}
+
 void recreate_write_script(const struct recreation *recreation, struct buffer *out)
 {
 	struct arena *arena = &recreation->context->arena;
 	const char *output = json_keep(arena, json_get(recreation->call, "stdout"));
+	const char *input = json_keep(arena, json_get(recreation->call, "stdin_path"));
+	const char *prepare = json_keep(arena, json_get(recreation->call, "prepare"));
 	buffer_format(out, "#!/bin/sh\n# Runs call %u of workflow %" PRIu64 ".\n", recreation->ref,
 	              recreation->instance);
 	buffer_append_string(out, "cd -- \"$(dirname -- \"$0\")/work\" >/dev/null || exit\n");
+	if (prepare[0] != '\0')
+		buffer_append_string(out, "mkdir -p ../prepared || exit\n");
 	write_environment(recreation, arena, out);
+	if (prepare[0] != '\0')
+		write_prepare(prepare, out);
 	buffer_append_string(out, NEXT_LINE);
 	JSON_EACH (word, json_get(recreation->call, "argv")) {
 		shell_word_append(out, json_keep(arena, word));
 		buffer_append_char(out, ' ');
 	}
-	buffer_append_string(out, "<../stdin.json");
+	buffer_append_char(out, '<');
+	shell_word_append(out, input[0] != '\0' ? input : "../stdin.json");
 	if (output[0] != '\0') {
 		buffer_append_string(out, " >");
 		shell_word_append(out, output);

@@ -1,5 +1,6 @@
 #include "coordinator/state/instances/control.h"
 
+#include "coordinator/state/instances/step_warnings.h"
 #include "records/node_faults.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
@@ -401,7 +402,10 @@ static int take_returned(struct machine *machine, struct running *running, const
 	}
 	running->pending = true;
 	int code = step_has_keys(call->process) ? reuse_record(machine, call, returned) : 0;
-	return code != 0 ? code : call_return(machine, call, text_create(returned->value), returned->metadata);
+	struct slice metadata = returned->metadata;
+	if (code == 0)
+		code = step_warnings_take(machine, call, &metadata);
+	return code != 0 ? code : call_return(machine, call, text_create(returned->value), metadata);
 }
 
 /* A run whose worker could not reach it in a replay has not been attempted. Nor has a step that it could not decode. */

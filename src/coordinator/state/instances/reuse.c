@@ -189,7 +189,7 @@ static int record_hit(struct machine *machine, const struct call *call, const st
 	struct buffer path = BUFFER_EMPTY;
 	if (machine->version >= FEATURE_REUSE_WARNINGS &&
 	    json_get_bool(reuse_options_of(machine, call->owner), "resume"))
-		step_find_host_path(&input, &path);
+		step_find_host_path(&input, machine->version >= FEATURE_STEP_SETUP, &path);
 	buffer_clear(&machine->detail);
 	json_begin_object(&json, NULL);
 	json_write_uint(&json, "source_instance", source->source_instance);

@@ -1,4 +1,5 @@
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/instances/step_warnings.h"
 #include "coordinator/state/jobs/job_arrays.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/networks.h"
@@ -522,7 +523,10 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation->exit.backup_stop = machine->version >= FEATURE_PROBLEMS && change->backup_stop;
 	bool has_warning = machine->version >= FEATURE_SHARED_CPU && allocation->exit.error != NULL &&
 	                   slice_is(text_slice(allocation->exit.error), STOPPED_FOR_ROOM);
-	if (change->text.size != 0 && !has_warning &&
+	/* The text of a step that has returned a value holds its warnings, and is not an error. */
+	bool warns = machine->version >= FEATURE_STEP_SETUP && job_is_step(job) && change->exit_code == 0 &&
+	             change->output != OUTPUT_NONE;
+	if (change->text.size != 0 && !has_warning && !warns &&
 	    !allocation_is_steered(machine, allocation, STOPPED_ALONE)) { /* else why it was told to */
 		text_release(allocation->exit.error);
 		allocation->exit.error = text_create(change->text);
@@ -542,6 +546,8 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation_dirty(machine, allocation);
 	emit(machine, EFFECT_ALLOCATION_ENDED, allocation);
 	int code = networks_remove_task(machine, allocation);
+	if (code == 0 && warns && job->state != JOB_STOPPING)
+		code = step_warnings_record(machine, job->call.of.instance, (uint32_t)job->call.of.ref, change->text);
 	if (code == 0)
 		code = job_note_completed(machine, allocation);
 	if (code == 0)

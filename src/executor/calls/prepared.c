@@ -1,0 +1,128 @@
+/* See prepared.h. */
+#include "executor/calls/prepared.h"
+
+#include "base/memory.h"
+#include "executor/tasks/volume_files.h"
+#include "sandbox/isolation.h"
+#include "workflow/types/file_value.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The arguments of this script are the shared directory, the command of `prepare`, and the words to run afterwards.
+ * `copy` fills $HOME with the attached files. Once the directory is ready, it may be read-only. */
+#define PREPARE_ONCE(copy, redirections)                                                                             \
+	"shared=$1 prepare=$2; shift 2\n"                                                                            \
+	"[ -e \"$shared/ready\" ] || (\n"                                                                            \
+	"  flock 9 || exit\n"                                                                                        \
+	"  [ -e \"$shared/ready\" ] && exit 0\n"                                                                     \
+	"  export HOME=\"$shared/files\"\n"                                                                          \
+	"  for old in \"$HOME\" \"$shared/env\"; do\n"                                                               \
+	"    [ ! -e \"$old\" ] || { chmod -R u+rwX \"$old\" && rm -rf \"$old\"; } || exit\n"                         \
+	"  done\n"                                                                                                   \
+	"  " copy " && chmod -R u+w \"$HOME\" && cd \"$HOME\" || exit\n"                                             \
+	"  sh -ec \"$prepare\" 9>&- || { code=$?; echo \"prepare failed with exit code $code\" >&2; exit $code; }\n" \
+	"  sync -f . && : >\"$shared/ready\"\n"                                                                      \
+	") 9>\"$shared/lock\" " redirections " || exit\n"
+
+/* clang-format off */
+static const char worker_script[] =
+	PREPARE_ONCE("cp -R . \"$HOME\"", "")
+	"export HOME=\"$shared/files\"\n"
+	"cd \"$HOME\" && exec \"$@\"\n";
+
+/* The inputs, standard input and standard output belong to one call, so `prepare` gets none of them. */
+const char prepared_step_script[] =
+	PREPARE_ONCE("mkdir \"$HOME\" \"$shared/env\" && for name in * .[!.]* ..?*; do\n"
+	             "    case $name in " FILE_INPUTS " | " FILE_INPUTS "-[0-9]*) continue ;; esac\n"
+	             "    [ ! -e \"$name\" ] || cp -R \"./$name\" \"$HOME\" || exit\n"
+	             "  done", "</dev/null >&2")
+	"export PATH=\"$shared/env/bin:$PATH\"\n"
+	"exec \"$@\"\n";
+/* clang-format on */
+
+static const char *keep(struct arena *arena, char *take_text)
+{
+	const char *kept = arena_string(arena, slice_of(take_text));
+	mem_free(take_text);
+	return kept;
+}
+
+/* Returns the `count` words of `first`, followed by those of `rest`, which ends with NULL. */
+static const char **join(const char *const *first, size_t count, const char *const *rest, struct arena *arena)
+{
+	size_t size = 0;
+	while (rest[size] != NULL)
+		size++;
+	const char **all = arena_alloc(arena, (count + size + 1) * sizeof *all);
+	memcpy(all, first, count * sizeof *all);
+	memcpy(all + count, rest, size * sizeof *all);
+	return all;
+}
+
+static const char *const *wrap(const char *script, const char *shared, struct slice prepare, const char *const *words,
+                               struct arena *arena)
+{
+	const char *const start[] = {"/bin/sh", "-c", script, "prepare", shared, arena_string(arena, prepare)};
+	return join(start, sizeof start / sizeof *start, words, arena);
+}
+
+const char *const *prepared_worker_command(const char *shared, struct slice prepare, const char *const *words,
+                                           struct arena *arena)
+{
+	return wrap(worker_script, shared, prepare, words, arena);
+}
+
+void prepared_share(const char *directory, struct isolation_request *request, struct arena *arena)
+{
+	struct slice *paths = arena_alloc(arena, 2 * sizeof *paths);
+	paths[0] = slice_of(directory);
+	paths[1] = SLICE(PREPARED_IN_SANDBOX);
+	request->volume_sources = (struct isolation_paths){paths, 1};
+	request->volume_targets = (struct isolation_paths){paths + 1, 1};
+	request->new_volumes = 1;
+	request->shared_volumes = 1;
+}
+
+void prepared_mark_used(const char *volume_directory, struct slice hash)
+{
+	char *path = mem_format("%s/" PREPARED_STEPS "/%.*s", volume_directory, SLICE_ARGS(hash));
+	utimensat(AT_FDCWD, path, NULL, 0);
+	mem_free(path);
+}
+
+/* A ready environment needs no script, unless the PATH that must be extended is that of an image. */
+int prepared_enter(const char *volume_directory, struct slice prepare, struct slice hash, struct prepared_launch launch,
+                   struct arena *arena, struct error *error)
+{
+	struct isolation_request *isolation = launch.isolation;
+	bool sandbox = isolation != NULL && isolation->sandbox;
+	bool has_image = sandbox && isolation->image.size != 0;
+	struct slice user = sandbox && !has_image ? isolation->user : SLICE("");
+	const char *directory = keep(arena,
+	                             mem_format("%s/" PREPARED_STEPS "/%.*s/%s%.*s", volume_directory, SLICE_ARGS(hash),
+	                                        sandbox ? "sandbox-" : "host", SLICE_ARGS(user)));
+	bool is_ready = access(keep(arena, mem_format("%s/ready", directory)), F_OK) == 0;
+	if (!is_ready && volume_create(directory, error) != 0)
+		return error_prefix(error, "`prepare` needs a directory in the node's volume-dir");
+	prepared_mark_used(volume_directory, hash);
+	if (isolation != NULL) {
+		prepared_share(directory, isolation, arena);
+		isolation->new_volumes = !is_ready;
+		isolation->read_only_volumes = is_ready;
+	}
+	const char *shared = sandbox ? PREPARED_IN_SANDBOX : directory;
+	const char *variable = keep(arena, mem_format(PREPARED_VARIABLE "=%s/env", shared));
+	const char **env = join(&variable, 1, *launch.env, arena);
+	*launch.env = env;
+	if (!is_ready || has_image) {
+		*launch.argv = wrap(prepared_step_script, shared, prepare, *launch.argv, arena);
+		return 0;
+	}
+	for (; *env != NULL; env++) {
+		if (strncmp(*env, "PATH=", strlen("PATH=")) == 0)
+			*env = keep(arena, mem_format("PATH=%s/env/bin:%s", shared, *env + strlen("PATH=")));
+	}
+	return 0;
+}

@@ -1,0 +1,196 @@
+"""The settings `stdin` and `prepare` on a real node, for steps with and without resources."""
+
+import json
+import os
+import subprocess
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+from file_cluster import FileTest
+from harness import CLUSTERCTL, can_sandbox, until
+from test_code import op
+
+# This command makes a program that prints the attached file, and counts its own runs in the log.
+PREPARE = """echo preparing; cat; ls -A >"$CLUSTERD_PREPARED/saw"; mkdir "$CLUSTERD_PREPARED/bin"
+printf '#!/bin/sh\\necho %s' "$(cat recipe)" >"$CLUSTERD_PREPARED/bin/tool"; chmod +x "$CLUSTERD_PREPARED/bin/tool"
+"""
+
+
+class Steps(FileTest):
+    resources = ""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.root.chmod(0o755)  # Steps of other users must reach their environments.
+        cls.node = cls.start("a", "--exec-slots", "4")
+        cls.node.await_ready()
+        os.chdir(cls.root)
+        Path("data").write_text("content\n")
+        Path("recipe").write_text("first")
+
+    def flow(self, source, *arguments, code=0):
+        Path("main.flow").write_text("import File\n" + source.replace("RESOURCES", f"retries = 0 {self.resources}"))
+        done = self.node.ctl("run", "main.flow", *arguments)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done
+
+    def last(self):
+        return self.node.sql("SELECT max(id) FROM pi_instance")[0][0]
+
+    def environments(self):
+        return set(self.root.glob("a-volumes/.prepared/.steps/*"))
+
+    def preparations(self):
+        return self.run_ok("workflow", "logs", self.last()).count("preparing")
+
+    def recreated(self):
+        directory = Path(tempfile.mkdtemp(dir=self.root))
+        self.run_ok("workflow", "recreate", self.last(), directory, "--call", 1)
+        return subprocess.run([directory / "run.sh"], capture_output=True, text=True, check=True).stdout
+
+
+class Stdin(Steps):
+    def test_a_step_chooses_its_input(self):
+        arguments = '{"one":{"file":".inputs/data"},"data":".inputs/data"}'
+        for setting, expected in (("", arguments), ("stdin = arguments", arguments), ("stdin = none", ""),
+                                  ("stdin = data", "content"), ("stdin = one.file", "content")):
+            done = self.flow(f"""
+                process Cat(one: {{file: File}}, data: File) -> Text {{
+                  exec = ["cat"]  stdout = text  {setting}  RESOURCES
+                }}
+                workflow Main(data: File) -> Text {{ Cat({{file: data}}, data) }}""", "data")
+            self.assertEqual(json.loads(done.stdout), expected)
+            self.assertEqual(self.recreated().strip(), expected)
+
+    def test_reading_arguments_that_the_command_has_causes_a_warning(self):
+        steps = {
+            "Reads": 'exec = ["sh", "-c", "cat", ...files, f"{text}"]',
+            "OneByte": 'exec = ["sh", "-c", "dd bs=1 count=1", files]  env = {TEXT: text}',
+            "Opens": 'exec = ["sh", "-c", "cat /dev/stdin", files, text]',
+            "Ignores": 'exec = ["true", files, text]',
+            "NeedsOne": 'exec = ["sh", "-c", "cat", text]',
+            "HasChosen": 'exec = ["sh", "-c", "cat", files, text]  stdin = arguments',
+        }
+        source = "".join(f"process {name}(files: [File], text: Text) -> File "
+                         f'{{ {settings}  stdout = file  output = "out"  RESOURCES }}\n'
+                         for name, settings in steps.items())
+        calls = ", ".join(f"{name}([], {text})" for name in steps for text in ('""', "long"))
+        said = self.flow(f"{source} workflow Main(long: Text) -> [File] {{ [{calls}] }}", "x" * 100_000).stderr
+        self.assertEqual(sorted(said.splitlines()), [
+            f"clusterctl: warning: {name} (2 calls): it has read its standard input, which has its arguments as JSON; "
+            "set `stdin = none`, or `stdin = arguments` if that is intended" for name in ("OneByte", "Opens", "Reads")])
+
+
+class Prepare(Steps):
+    def use(self, script, settings="", count=1, prepare=PREPARE, code=0):
+        return self.flow(f"""
+            process Use(data: File, n: Number) -> Text {{
+              prepare = {json.dumps(prepare)}  files = ["recipe"]
+              exec = ["sh", "-ec", {json.dumps(script)}]  stdout = text  {settings}  RESOURCES
+            }}
+            workflow Main(data: File) -> [Text] {{ each n in {list(range(count))} {{ Use(data, n) }} }}""",
+                         "data", code=code)
+
+    def test_it_runs_once_for_each_hash(self):
+        script = 'test "$HOME" = "$PWD"; echo $(tool) $(cat "$CLUSTERD_PREPARED/saw") $(wc -l) $PWD'
+        results = [line.split() for line in json.loads(self.use(script, count=6).stdout)]
+        self.assertEqual([result[:3] for result in results], [["first", "recipe", "1"]] * 6)
+        self.assertEqual(len({result[3] for result in results}), 6)
+        self.assertEqual(self.preparations(), 1)
+        self.assertEqual(self.use("tool").stdout, '["first"]\n')
+        self.assertEqual(self.preparations(), 0)
+        Path("recipe").write_text("second")
+        self.addCleanup(Path("recipe").write_text, "first")
+        self.assertEqual(self.use("tool").stdout, '["second"]\n')
+        self.assertEqual(self.recreated(), "second\n")
+
+    def test_a_failure_shows_its_output_and_leaves_nothing_for_the_next_attempt(self):
+        prepare = f'mkdir left "$CLUSTERD_PREPARED/left"; echo no such package; cat {self.root}/fixed'
+        said = self.use("echo ran", prepare=prepare, code=1).stderr
+        self.assertIn("no such package", said)
+        self.assertIn("prepare failed with exit code 1", said)
+        Path("fixed").touch()
+        self.assertEqual(self.use("echo ran", prepare=prepare).stdout, '["ran"]\n')
+
+    def test_isolated_steps_have_their_own_environments(self):
+        if not can_sandbox():
+            return
+        script = 'tool; test -O "$CLUSTERD_PREPARED/saw"; touch "$CLUSTERD_PREPARED/x" && echo writable || :'
+        kinds = [("sandbox = true", "first")] + [('user = "daemon"', "first\nwritable")] * (os.getuid() == 0)
+        for settings, later in kinds:
+            self.use(script, settings, count=3)
+            self.assertEqual(self.preparations(), 1)
+            self.assertEqual(json.loads(self.use(script, settings).stdout), [later])
+
+
+class StdinWithResources(Stdin):
+    resources = "cpu = 0.1"
+
+
+class PrepareWithResources(Prepare):
+    resources = "cpu = 0.1"
+
+
+class Warnings(Steps):
+    def test_those_of_children_are_printed_up_to_a_limit(self):
+        self.flow("""
+            process Find(n: Number) -> [File] { exec = ["true"]  output = f"{n}.*" }
+            process Last(all: [[File]]) -> [File] { exec = ["true"]  output = "*.last" }
+            workflow Main(ns: [Number]) -> [File] { Last(each n in ns { Find(n) }) }""", "[]")
+        name = self.declare()
+        worker = self.worker(name)
+        parent = self.run_ok("workflow", "start", name).strip()
+        worker.turn(op("start", 1, "Main", args={"ns": list(range(12))}))
+        worker.turn(op("return", value=0))
+        token = self.node.post("/v1/tokens", {"name": "app", "role": "app", "workflows": "*"})["token"]
+        scoped = subprocess.run([CLUSTERCTL, "--address", self.node.line("endpoint"), "workflow", "wait", parent],
+                                env={**os.environ, "CLUSTERD_TOKEN": token}, capture_output=True, text=True, check=True)
+        for said in (self.node.ctl("workflow", "wait", parent).stderr, scoped.stderr):
+            self.assertEqual(said.count("matches nothing"), 10)
+            self.assertIn('Last: the pattern "*.last"', said)
+            self.assertIn("has 3 more warnings", said)
+
+
+class Environments(Steps):
+    def test_a_pool_has_one_too(self):
+        program = r"""while read -r call; do echo "${call%%,*},\"output\":\"$(tool)\"}"; done"""
+        done = self.flow(f"""
+            process Ask() -> Text {{
+              prepare = {json.dumps(PREPARE)}  files = ["recipe"]  pool = ["sh", "-c", {json.dumps(program)}]
+            }}
+            workflow Main() -> Text {{ Ask() }}""")
+        self.assertEqual(json.loads(done.stdout), "first")
+
+    def test_only_unused_ones_are_deleted(self):
+        def prepare(name, script="true"):
+            before = self.environments()
+            Path("main.flow").write_text(f"""
+                process Step() -> () {{ prepare = ": {name}"  exec = ["sh", "-c", "{script}"]  cpu = 0.1 }}
+                workflow Main() -> () {{ Step() }}""")
+            self.run_ok("process", "register", "main.flow")
+            self.run_ok("workflow", "start", "Main", *(["--wait"] if script == "true" else []))
+            return until(lambda: [path for path in self.environments() - before if any(path.glob("*/ready"))])[0]
+
+        def age(path, days):
+            os.utime(path, (time.time() - days * 86400,) * 2)
+
+        old, recent, used_again = prepare("old"), prepare("recent"), prepare("used again")
+        age(used_again, 8)
+        self.run_ok("workflow", "start", "Main", "--wait")
+        running = prepare("running", "sleep 300")
+        for path, days in ((old, 8), (recent, 6), (running, 8)):
+            age(path, days)
+        self.node.kill()
+        for file in ("endpoint", "http-endpoint"):
+            (self.node.directory / file).unlink()
+        type(self).node = self.start("a")
+        self.node.await_ready()
+        self.assertEqual([path.exists() for path in (old, recent, used_again, running)], [False, True, True, True])
+        self.run_ok("workflow", "terminate", self.last())
+
+
+if __name__ == "__main__":
+    unittest.main()
