@@ -69,6 +69,7 @@
 #define SQL_VALUES_OF_CALLS \
 	"SELECT ref, " SQL_CALL_ARGS ", result FROM pi_call WHERE instance = CAST(?1 AS INTEGER)" \
 	" AND ref IN (SELECT value FROM json_each(?2)) ORDER BY ref"
+#define SQL_ERROR_OF_CALL "SELECT error FROM pi_call WHERE instance = CAST(?1 AS INTEGER) AND ref = CAST(?2 AS INTEGER)"
 /* The calls that the instance's error names, if their process has other calls too. */
 #define SQL_FAILED_ITEMS \
 	"SELECT c.ref, c.process, c.args FROM pi_instance AS i JOIN pi_call AS c ON c.instance = i.id" \

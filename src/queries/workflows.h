@@ -21,13 +21,22 @@
 /* The calls of the instance ?1, counted by process and state. */
 #define CALL_PROGRESS \
 	"SELECT process, count(*), sum(state = 'done'), sum(state = 'running' AND NOT " CALL_AWAITS_JOB ")," \
-	" sum(state = 'backoff'), sum(state IN ('failed', 'cancelled'))," \
-	" sum(state = 'done' AND kind = 'process' AND attempts = 0) FROM pi_call" \
+	" sum(state = 'backoff'), sum(state = 'failed')," \
+	" sum(state = 'done' AND kind = 'process' AND attempts = 0), sum(state = 'cancelled') FROM pi_call" \
 	" WHERE instance = CAST(?1 AS INTEGER) GROUP BY process ORDER BY min(ref)"
 
-#define REUSED_CALL_COUNT \
-	"SELECT count(source_ref), count(*) FROM pi_call LEFT JOIN reused_call USING (instance, ref)" \
-	" WHERE instance = CAST(?1 AS INTEGER) AND kind = 'process'"
+#define CALL_IS_IN_ERROR(call) "instr(coalesce(i.error, ''), ' (call ' || " call ".ref || ') failed')"
+/* Lists the first failed steps that the workflow has handled, each with the number of all of them. A step that fails
+ * after the last failure in the instance's error was only awaited. */
+#define CAUGHT_FAILURES \
+	"SELECT c.ref, c.process, c.args, c.error, count(*) OVER () FROM pi_instance AS i JOIN pi_call AS c ON c.instance = i.id" \
+	" WHERE i.id = CAST(?1 AS INTEGER) AND c.state = 'failed' AND c.kind = 'process' AND c.result IS NOT NULL" \
+	" AND i.state <> 'cancelled' AND NOT " CALL_IS_IN_ERROR("c") " AND c.step <= coalesce((SELECT max(f.step) FROM pi_call AS f" \
+	"  WHERE f.instance = i.id AND f.state = 'failed' AND " CALL_IS_IN_ERROR("f") "), c.step) ORDER BY c.ref LIMIT 20"
+
+#define REUSED_CALL_COUNTS \
+	"SELECT process, count(source_ref), count(*) FROM pi_call LEFT JOIN reused_call USING (instance, ref)" \
+	" WHERE instance = CAST(?1 AS INTEGER) AND kind = 'process' GROUP BY process ORDER BY min(ref)"
 
 /* Each limit, and each queue that is not idle. */
 #define QUEUE_TABLE \

@@ -14,7 +14,7 @@ const REASON = `${"the read is cut off, ".repeat(15)}<b>at its very end</b>`;
 const FLOW = `
 import File
 process Count(sample: Text) -> File {
-  exec = ["sh", "-c", "test $0 != s277 -o -e $1 && echo $0 && exit; echo '${REASON}' >&2; exit 1", sample, "${cluster.directory}/fixed"]
+  exec = ["sh", "-c", "test $0 != s277 -o -e $1 && echo $0 && exit; printf '\\\\033[31m' >&2; echo '${REASON}' >&2; exit 1", sample, "${cluster.directory}/fixed"]
   stdout = file  output = "counts.txt"  retries = 0
 }
 workflow Counts(samples: [Text]) -> [{sample: Text, counts: File}] {
@@ -72,7 +72,11 @@ it("filters the steps, and leads with the whole error of the failed one", async 
   await page.getByLabel("Filter steps").fill("cut off");
   await hasRows(".timeline", 1);
   await shows(".notice", "The workflow failed");
+  assert.doesNotMatch(await page.locator(".lead").first().innerText(), /\[31m/);
   await look("failed");
+  await open("workflows");
+  await shows("tbody tr", /Count \(call \d+\) failed.* … .*at its very end/);
+  await open("workflows/1");
 });
 
 it("sums the usage, and offers the last of 300 files", async () => {

@@ -18,6 +18,11 @@
 
 static bool cells_stay_whole;
 
+size_t output_cell_width(bool is_last)
+{
+	return cells_stay_whole ? SIZE_MAX : is_last ? LAST_CELL_WIDTH_MAX : CELL_WIDTH_MAX;
+}
+
 void output_keep_cells_whole(void)
 {
 	cells_stay_whole = true;

@@ -44,5 +44,7 @@ void output_word(struct buffer *out, struct slice text, unsigned char first);
 size_t text_width(struct slice text);
 /* Colour is wanted on this stream. */
 bool output_colour(FILE *file);
+/* Returns the width at which a list for people cuts a cell, or a cell of its last column. */
+size_t output_cell_width(bool is_last);
 
 #endif

@@ -15,6 +15,26 @@ export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 /** @param {string} text @param {number} length */
 export const shorten = (text, length) => (text.length > length ? `${text.slice(0, length - 1)}…` : text);
 
+/** @param {string} text */
+// eslint-disable-next-line no-control-regex
+export const withoutColors = (text) => text.replace(/\x1b\[[0-9;?]*[A-Za-z]/g, "");
+
+/**
+ * Shortens an error to one line that keeps its end, by the rule of src/base/error_summary.h.
+ * @param {string} error @param {number} length
+ */
+export function errorSummary(error, length = 90) {
+  const line = withoutColors(error)
+    .split(/[\r\n]/)
+    .filter((text) => !/^\s*$|^\s+at /.test(text))
+    .map((text) => text.trim())
+    .join("\n")
+    .replace(/([.:])\n/g, "$1 ")
+    .replaceAll("\n", "; ");
+  const start = Math.floor(length / 3);
+  return line.length > length ? `${line.slice(0, start)} … ${line.slice(start + 3 - length)}` : line;
+}
+
 /** @param {number} ms */
 export function duration(ms) {
   if (ms < 1000) return `${Math.max(0, Math.round(ms))}ms`;

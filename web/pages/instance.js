@@ -2,7 +2,7 @@
 import { cached, getPage, getRow, optional, path } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { isFunction } from "../lib/flow.js";
-import { capitalize, count, elapsed, plural, shorten, sum, timestamp } from "../lib/format.js";
+import { capitalize, count, elapsed, plural, shorten, sum, timestamp, withoutColors } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { codeBlock } from "../components/code.js";
 import { addressed, dependent, live, once } from "../components/live.js";
@@ -102,7 +102,7 @@ function progress(calls) {
 function failure(view, { instance: { state, error }, calls, explanation }, inCode) {
   if (error === "deadline exceeded") return [ui.notice("bad", "The workflow was cancelled at its deadline")];
   if (!error || state === "cancelled") return [];
-  const [message, ...traceback] = inCode ? error.split("\n") : [error];
+  const [message, ...traceback] = inCode ? withoutColors(error).split("\n") : [withoutColors(error)];
   const failed = calls.find((row) => row.progress === "failed");
   return [
     ui.notice(

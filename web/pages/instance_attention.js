@@ -1,7 +1,7 @@
 // The steps of an instance that have failed or wait, with their whole reasons. They come first on its page.
 import { sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { count, plural } from "../lib/format.js";
+import { count, plural, withoutColors } from "../lib/format.js";
 import { table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
 import { argumentValues, CALL_STATE } from "./instance_timeline.js";
@@ -34,7 +34,7 @@ export function attention(view, [failed, waiting], reasons) {
       ],
     ],
     ["Arguments", ({ args }) => argumentValues(args), "note optional"],
-    ["Reason", ({ ref, error }) => [reasons?.get(ref)?.message, error].filter(Boolean).join("\n"), "reason"],
+    ["Reason", ({ ref, error }) => withoutColors([reasons?.get(ref)?.message, error].filter(Boolean).join("\n")), "reason"],
   ];
   /** @param {string} title @param {string} state @param {Row[]} rows */
   const card = (title, state, rows) =>

@@ -1,7 +1,7 @@
 // Counts the instances that match the filter of the list, groups their failures, and applies one action to all of them.
 import { consistency, get, messageOf, newKey, post } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
-import { capitalize, count, plural, shorten } from "../lib/format.js";
+import { capitalize, count, errorSummary, plural } from "../lib/format.js";
 import { field, form, openDialog, toast } from "../components/dialog.js";
 import { checkJson, jsonField } from "../components/fields.js";
 import { live } from "../components/live.js";
@@ -195,7 +195,7 @@ function errorGroups(view, { count: total, groups }) {
       "a",
       { class: "error-group", href: view.link({ state, error: value, after: null, groups: null }), "data-key": value },
       h("strong", {}, count(size)),
-      h("code", { title: value }, shorten(value || "No message", 200)),
+      h("code", { title: value }, errorSummary(value || "No message", 200)),
     ),
   );
   const more = shown.length < groups.length && ui.link(view.link({ groups: "all" }), "Show more");

@@ -1,7 +1,7 @@
 // The panel for one call of an instance: its values, attempts and log.
 import { ApiError, cached, getPage, optional } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { capitalize, duration, elapsed, relative, shorten, timestamp } from "../lib/format.js";
+import { capitalize, duration, elapsed, relative, timestamp, withoutColors } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { codeBlock } from "../components/code.js";
 import { live, once } from "../components/live.js";
@@ -70,7 +70,7 @@ const attempt = ({ attempt: number, cause, message, time_ms }) =>
       h("span", { class: "chip bad" }, cause),
       ui.time(time_ms),
     ),
-    h("code", {}, shorten(message ?? "", 2000)),
+    h("code", {}, withoutColors(message ?? "")),
   );
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
@@ -128,7 +128,7 @@ function render(view, { call, failures, job, child, purpose, reason }) {
       kind !== "sleep" &&
       !traceback &&
       part(state === "failed" ? "Failure" : "Result", codeBlock(result, "json")),
-    error !== null && failures.length === 0 && part("Error", codeBlock(error, "text")),
+    error !== null && failures.length === 0 && part("Error", codeBlock(withoutColors(error), "text")),
     failures.length > 0 && part("Failed attempts", h("ul", { class: "attempts" }, failures.map(attempt))),
   ];
 }

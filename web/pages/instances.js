@@ -1,7 +1,7 @@
 // The list of workflow instances, with filters.
 import { consistency, getAll, getPage, getRow, optional } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { capitalize, elapsed, shorten } from "../lib/format.js";
+import { capitalize, elapsed, errorSummary, shorten } from "../lib/format.js";
 import { entriesOf, withFileNames } from "../lib/json.js";
 import { href } from "../lib/view.js";
 import { addressed, live, once } from "../components/live.js";
@@ -46,7 +46,7 @@ const PERIODS = [
 
 /** @param {Row} instance */
 function summary({ args, error }) {
-  if (error) return h("span", { class: "muted", title: shorten(error, 1000) }, shorten(error, 300));
+  if (error) return h("span", { class: "muted", title: errorSummary(error, 1000) }, errorSummary(error));
   if (args === "null") return ui.muted("Too long to show");
   const text = entriesOf(args).map(([name, value]) => `${name}: ${withFileNames(value)}`);
   return h("code", { class: "muted" }, shorten(text.join(", "), 300));

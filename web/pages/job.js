@@ -2,7 +2,7 @@
 import { get, getRow, hasLeader, optional, path, post, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { settingsOf } from "../lib/flow.js";
-import { capitalize, count, elapsed, plural, shorten, timestamp } from "../lib/format.js";
+import { capitalize, count, elapsed, plural, timestamp, withoutColors } from "../lib/format.js";
 import { href, navigate } from "../lib/view.js";
 import { codeBlock } from "../components/code.js";
 import { confirmAction, field } from "../components/dialog.js";
@@ -229,7 +229,7 @@ function summary(view, data) {
       ui.notice(
         "bad",
         state === "failed" ? "The job failed" : "The job has a problem",
-        h("code", {}, shorten(error, 2000)),
+        h("code", {}, withoutColors(error)),
       ),
     job.verdict_reason &&
       job.verdict_cause !== "complete" &&

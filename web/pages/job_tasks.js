@@ -1,7 +1,7 @@
 // The tasks of a job, and the panel that follows the output of one of them.
 import { consistency, getAll, getPage, getRow } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { bytes, duration, elapsed, shorten } from "../lib/format.js";
+import { bytes, duration, elapsed, errorSummary } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { addressed, dependent, live } from "../components/live.js";
 import { taskLog } from "../components/logs.js";
@@ -30,7 +30,7 @@ function stateOf({ state, healthy, serving, stopping, finished_ms }) {
 
 /** How a task finished. @param {Row} allocation */
 function outcome({ error, exit_code, exit_signal }) {
-  if (error) return shorten(error, 300);
+  if (error) return errorSummary(error, 300);
   return exit_signal > 0
     ? `signal ${exit_signal}`
     : exit_code !== null && exit_code >= 0

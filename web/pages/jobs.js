@@ -1,7 +1,7 @@
 // The list of jobs.
 import { consistency, get, getPage, optional, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { capitalize, count, elapsed, shorten } from "../lib/format.js";
+import { capitalize, count, elapsed, errorSummary } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { addressed, live } from "../components/live.js";
 import { cursorPager, table } from "../components/table.js";
@@ -56,7 +56,7 @@ export const jobsTable = (jobs) =>
       ["State", ({ state, health }) => ui.badge(health ?? state)],
       ["Type", ({ type, version }) => [h("span", { class: "chip" }, type), ui.muted(` v${version}`)], "optional"],
       ["Tasks", taskProgress, "roomy"],
-      ["Note", ({ rollout, error }) => rolloutNote(rollout) ?? ui.muted(shorten(error ?? "", 300)), "fill optional"],
+      ["Note", ({ rollout, error }) => rolloutNote(rollout) ?? ui.muted(errorSummary(error ?? "")), "fill optional"],
       ["Submitted", ({ submitted_ms }) => ui.time(submitted_ms), "number optional"],
       [
         "Duration",

@@ -41,7 +41,7 @@
 	  "  WHERE failed > 0 AND minute_ms >= ?1) AS f" \
 	  " CROSS JOIN workflow_activity AS a INDEXED BY workflow_activity_process" \
 	  " ON a.process = f.process AND minute_ms >= ?1 GROUP BY 1 ORDER BY 1") \
-	X(STATEMENT_LAST_FAILED_INSTANCE, "SELECT process, id, substr(error, 1, 1000), 1, 0, 0" \
+	X(STATEMENT_LAST_FAILED_INSTANCE, "SELECT process, id, error, 1, 0, 0" \
 	  " FROM pi_instance INDEXED BY pi_instance_failed" \
 	  " WHERE process = ?2 AND (state = 'failed' OR state = 'stuck') ORDER BY id DESC LIMIT 1") \
 	X(STATEMENT_FAILED_JOBS, "WITH failure AS (SELECT name, " ARGUMENTS_OF_JOB " AS args, id, finished_ms" \
@@ -53,12 +53,12 @@
 	  "  CROSS JOIN job AS j ON j.name = f.name AND j.parent IS NULL AND j.id > oldest AND j.state = 'completed')," \
 	  " unrepeated AS (SELECT name, max(id * bad) AS last, sum(bad) AS failed FROM run GROUP BY name, args" \
 	  "  HAVING max(id * bad) = max(id) OR max(finished_ms * bad) > max(finished_ms * (1 - bad)))" \
-	  " SELECT name, last, (SELECT substr(error, 1, 1000) FROM job WHERE id = f.last), failed, 0, 0" \
+	  " SELECT name, last, (SELECT error FROM job WHERE id = f.last), failed, 0, 0" \
 	  " FROM (SELECT name, max(last) AS last, sum(failed) AS failed FROM unrepeated GROUP BY name) AS f" \
 	  " WHERE NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.last AND type <> 'batch')" \
 	  " AND NOT EXISTS (SELECT 1 FROM project_service WHERE job_name = f.name AND step = 'remove' AND job >= f.last)" \
 	  " ORDER BY 1") \
-	X(STATEMENT_FAILED_SERVICES, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM job AS f" \
+	X(STATEMENT_FAILED_SERVICES, "SELECT name, id, error, 1, 0, 0 FROM job AS f" \
 	  " INDEXED BY job_failed_service WHERE state = 'failed' AND parent IS NULL AND type NOT IN ('batch', 'step')" \
 	  " AND id > ?1" \
 	  " AND NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.id)" \
@@ -68,21 +68,22 @@
 	X(STATEMENT_BLOCKED_PROJECTS, "SELECT project, ?1, min(service || ': ' || coalesce(reason, '')), count(*), 0, 0" \
 	  " FROM project_service WHERE state = 'blocked' OR reason IS NOT NULL AND step NOT IN ('up', 'recreate')" \
 	  " GROUP BY project ORDER BY 1") \
-	X(STATEMENT_CRASHES, "SELECT finished_ms, coalesce(substr(error, 1, 1000), 'signal ' || nullif(exit_signal, 0)," \
+	X(STATEMENT_CRASHES, "SELECT finished_ms, coalesce(iif(length(error) > 1000," \
+	  " substr(error, 1, 300) || ' … ' || substr(error, -700), error), 'signal ' || nullif(exit_signal, 0)," \
 	  " 'exit code ' || exit_code, '') FROM allocation INDEXED BY allocation_ended" \
 	  " WHERE job = ?1 AND finished_ms > ?2 AND state = 'failed' AND NOT backup_stop ORDER BY finished_ms DESC") \
 	X(STATEMENT_TASK_EXITED_WITH_0, "SELECT state = 'failed' AND NOT backup_stop AND version = ?3 AND " EXITED_WITH_0 \
 	  " FROM allocation INDEXED BY allocation_job WHERE job = ?1 AND task = ?2 AND finished_ms IS NOT NULL" \
 	  " ORDER BY id DESC LIMIT 1") \
-	X(STATEMENT_FAILING_TASK, "SELECT (SELECT name FROM job WHERE id = ?1), ?1, coalesce(substr(error, 1, 1000)," \
+	X(STATEMENT_FAILING_TASK, "SELECT (SELECT name FROM job WHERE id = ?1), ?1, coalesce(error," \
 	  " 'signal ' || exit_signal), count(*), 0, 0, max(id) FROM allocation INDEXED BY allocation_job" \
 	  " WHERE job = ?1 AND state = 'failed' AND NOT backup_stop AND task IN (SELECT task FROM job_task WHERE job = ?1" \
 	  "  UNION SELECT task FROM allocation INDEXED BY allocation_finished WHERE finished_ms IS NULL AND job = ?1)" \
 	  " GROUP BY task HAVING count(*) >= 3 LIMIT 1") \
-	X(STATEMENT_FAILED_LAST_IN_QUEUE, "SELECT process, id, substr(error, 1, 1000), 1, 0, 0 FROM (SELECT * FROM pi_instance" \
+	X(STATEMENT_FAILED_LAST_IN_QUEUE, "SELECT process, id, error, 1, 0, 0 FROM (SELECT * FROM pi_instance" \
 	  " INDEXED BY pi_instance_queue WHERE queue = ?2 AND state IN ('completed', 'failed', 'stuck')" \
 	  " ORDER BY id DESC LIMIT 1) WHERE state <> 'completed'") \
-	X(STATEMENT_FAILED_LAST_RUN, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM (SELECT * FROM job" \
+	X(STATEMENT_FAILED_LAST_RUN, "SELECT name, id, error, 1, 0, 0 FROM (SELECT * FROM job" \
 	  " WHERE parent = ?1 AND state IN ('completed', 'failed') ORDER BY id DESC LIMIT 1) WHERE state = 'failed'") \
 	X(STATEMENT_BACKUP_STOPS, "SELECT task FROM allocation AS a INDEXED BY allocation_ended" \
 	  " WHERE job = ?1 AND backup_stop AND finished_ms >= (SELECT min(submitted_ms) FROM job" \

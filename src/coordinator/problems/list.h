@@ -13,6 +13,7 @@
 
 #define PROBLEMS_OF_KIND_MAX 100
 #define PROBLEM_OTHERS "(others)" /* the subject that stands for all beyond that limit */
+#define PROBLEM_SUMMARY_MAX 330   /* A cause quotes at most this many bytes of an error. */
 #define PROBLEM_CAUSE_MAX 400     /* bytes; a longer cause is cut */
 
 enum problem_kind {

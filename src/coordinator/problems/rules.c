@@ -1,5 +1,6 @@
 /* See rules.h. */
 #include "coordinator/problems/rules.h"
+#include "base/error_summary.h"
 #include "coordinator/verdict.h"
 
 #include <inttypes.h>
@@ -11,6 +12,15 @@ static const char *plural(uint64_t count)
 }
 
 /* --- workflows --- */
+
+static const char *summary_of(struct problem_list *list, struct slice error)
+{
+	struct buffer summary = BUFFER_EMPTY;
+	error_summary_append(&summary, error, PROBLEM_SUMMARY_MAX);
+	const char *kept = arena_string(&list->arena, buffer_slice(&summary));
+	buffer_finish(&summary);
+	return kept;
+}
 
 bool rule_workflow_fails(const struct catalog_failures *failures)
 {
@@ -25,8 +35,8 @@ void rule_workflow(struct problem_list *list, const struct catalog_failures *fai
 	uint64_t failed = failures->failed - failures->retried;
 	uint64_t all = failed + failures->completed;
 	problem_add(list, PROBLEM_WORKFLOW_FAILING, failures->name,
-	            "%" PRIu64 " of %" PRIu64 " instance%s failed recently: %.*s", failed, all, plural(all),
-	            SLICE_ARGS(failures->error))
+	            "%" PRIu64 " of %" PRIu64 " instance%s failed recently: %s", failed, all, plural(all),
+	            summary_of(list, failures->error))
 		->instance = failures->id;
 }
 
@@ -69,8 +79,8 @@ void rule_failing_process(struct problem_list *list, const struct process_failur
 	    problem_find(list, PROBLEM_STEP_FAILING, failures->name) != NULL)
 		return;
 	struct problem *problem = problem_add(list, PROBLEM_STEP_FAILING, failures->name,
-	                                      "its last %" PRIu64 " attempts have all failed: %.*s", failures->count,
-	                                      SLICE_ARGS(failures->error));
+	                                      "its last %" PRIu64 " attempts have all failed: %s", failures->count,
+	                                      summary_of(list, failures->error));
 	problem->instance = failures->instance;
 	problem->certain = false;
 	problem_remedy(list, problem,
@@ -164,7 +174,7 @@ void rule_crashes(struct problem_list *list, const struct job_facts *job, const 
 		return;
 	problem_add(list, PROBLEM_SERVICE_CRASHING, job->name,
 	            "its tasks have failed %d times or more, most recently: %s", CRASHES_COUNTED,
-	            in_one_line(list, last))
+	            summary_of(list, last))
 		->job = job->id;
 }
 
@@ -178,14 +188,14 @@ void rule_waiting_job(struct problem_list *list, struct slice name, uint64_t id,
 void rule_failed_service(struct problem_list *list, const struct catalog_failures *failures)
 {
 	problem_add(list, PROBLEM_SERVICE_FAILED, failures->name, "the job has failed, and is not restarted: %s",
-	            in_one_line(list, failures->error))
+	            summary_of(list, failures->error))
 		->job = failures->id;
 }
 
 void rule_failing_task(struct problem_list *list, const struct catalog_failures *failures)
 {
 	problem_add(list, PROBLEM_JOB_FAILING, failures->name, "a task of job %" PRIu64 " keeps failing: %s",
-	            failures->id, in_one_line(list, failures->error))
+	            failures->id, summary_of(list, failures->error))
 		->job = failures->id;
 }
 
@@ -195,7 +205,7 @@ void rule_failed_job(struct problem_list *list, const struct catalog_failures *f
 	if (slice_is(failures->name, BACKUP_JOB_NAME "_tool") || slice_is(failures->name, BACKUP_JOB_NAME "_setup"))
 		return;
 	problem_add(list, PROBLEM_JOB_FAILED, failures->name, "job %" PRIu64 " failed: %s", failures->id,
-	            in_one_line(list, failures->error))
+	            summary_of(list, failures->error))
 		->job = failures->id;
 }
 
@@ -217,7 +227,7 @@ static void rule_ingress(struct problem_list *list, uint64_t run, const char *li
 
 void rule_failed_run(struct problem_list *list, const struct catalog_failures *run)
 {
-	const char *error = in_one_line(list, run->error);
+	const char *error = summary_of(list, run->error);
 	struct slice last = run->error; /* a failed backup ends its output with the cause */
 	for (const char *end; (end = memchr(last.data, '\n', last.size > 0 ? last.size - 1 : 0)) != NULL;)
 		last = (struct slice){end + 1, last.size - (size_t)(end + 1 - last.data)};

@@ -497,7 +497,7 @@ const struct route workflow_routes[] = {
 	INSTANCE_ACTIONS(CONTROL_ROUTE, SKIP_ROW)
 	{"GET", "/v1/instances/{id}/waiting", "explainInstance", "Explain why the calls of an instance wait", handle_native,
 	 .request = BODY(EXPLAIN_INSTANCE),
-	 .response = "{calls:[{ref:integer,reason:string,cause?:string,message:string}],no_retry?:string}",
+	 .response = "{calls:[{ref:integer,process:string,reason:string,cause?:string,message:string}],no_retry?:string}",
 	 .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/fork", "forkInstance", "Start a new instance with the arguments of this one", fork_instance,
 	 .request = BODY(FORK), .response = "{id:integer,warning?:string}",

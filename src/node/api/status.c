@@ -3,6 +3,8 @@
 
 #include "base/json.h"
 #include "base/json_writer.h"
+#include "base/memory.h"
+#include "base/name_map.h"
 #include "node/jobs/jobs.h"
 #include "workflow/types/type_json.h"
 
@@ -111,6 +113,36 @@ void status_print(struct node *node, struct buffer *out)
 	buffer_append_char(out, '}');
 }
 
+/* Lists the definition and all that it calls, directly or not. Each name appears once for each of its versions. */
+static void write_uses(struct json_writer *json, const struct definition *definition)
+{
+	struct name_map seen = {0};
+	const struct definition **found = NULL;
+	size_t count = 0, capacity = 0;
+	mem_grow(found, capacity, 1);
+	found[count++] = definition;
+	json_begin_array(json, "uses");
+	for (size_t i = 0; i < count; i++) {
+		const struct definition *used = found[i];
+		char *key = mem_format("%.*s@%u", SLICE_ARGS(used->name), used->version);
+		bool is_new = name_map_add(&seen, slice_of(key), used);
+		mem_free(key);
+		if (!is_new)
+			continue;
+		json_begin_object(json, NULL);
+		json_write_slice(json, "name", used->name);
+		json_write_uint(json, "version", used->version);
+		json_write_slice(json, "file", used->path);
+		json_end_object(json);
+		mem_grow(found, capacity, count + used->bound_count);
+		for (uint32_t k = 0; k < used->bound_count; k++)
+			found[count++] = used->bound[k];
+	}
+	json_end_array(json);
+	name_map_finish(&seen);
+	mem_free(found);
+}
+
 static void write_needs(struct json_writer *json, const struct job_settings *settings)
 {
 	json_begin_array(json, "needs");
@@ -143,8 +175,10 @@ int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *wha
 		json_write_slice(&json, "signature", definition->signature);
 		json_write_raw(&json, "arguments", definition->argument_files);
 		json_write_raw(&json, "result", definition->result_files);
-		if (what->parameters)
+		if (what->parameters) {
 			type_json_write_parameters(&json, "parameters", definition);
+			write_uses(&json, definition);
+		}
 		if (what->next_after_ms != 0 && definition->kind == DEFINITION_JOB)
 			json_write_int(&json, "next_ms",
 			               schedule_next_past_time(node, definition->job, what->next_after_ms));

@@ -2,6 +2,7 @@
  * queues, the active calls that have had trouble, and one call of each troubled queue. */
 #include "node/calls/internal.h"
 
+#include "base/error_summary.h"
 #include "base/memory.h"
 #include "catalog/tables/problems.h"
 #include "coordinator/problems/rules.h"
@@ -123,7 +124,9 @@ static void take_troubled(struct search *search, const struct call *call, size_t
 		calls.by_code = true;
 		calls.why = text_slice(call->error);
 	} else if (keeps_failing(search->node, call)) {
-		calls.why = text_slice(call->error);
+		buffer_clear(&search->why);
+		error_summary_append(&search->why, text_slice(call->error), PROBLEM_SUMMARY_MAX);
+		calls.why = buffer_slice(&search->why);
 	} else {
 		return;
 	}

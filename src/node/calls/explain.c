@@ -339,6 +339,7 @@ void node_calls_explain(const struct node *node, const struct running *running, 
 			continue;
 		json_begin_object(&json, NULL);
 		json_write_uint(&json, "ref", ref_is_activation(call->ref) ? 0 : call->ref);
+		json_write_slice(&json, "process", call->name);
 		json_write_string(&json, "reason", reason);
 		bool lacks_room = strcmp(reason, "job") == 0 || strcmp(reason, "capacity") == 0;
 		const char *cause = lacks_room ? explain_job_of(node, call, explain_job, &message) : NULL;

@@ -1,6 +1,7 @@
 clusterd_unit_test(memory clusterd_base)
 clusterd_unit_test(buffer clusterd_base)
 clusterd_unit_test(error clusterd_base)
+clusterd_unit_test(error_summary clusterd_base)
 clusterd_unit_test(arena clusterd_base)
 clusterd_unit_test(text clusterd_base)
 clusterd_unit_test(traceparent clusterd_base)

@@ -6,6 +6,7 @@
 #include "interrupt.h"
 
 #include "base/memory.h"
+#include "base/name_map.h"
 #include "client/request.h"
 #include "queries/workflows.h"
 #include "workflows/recreate.h"
@@ -48,7 +49,8 @@ static void draw_process(struct screen *screen, const long long *counts, const c
 		safe_streams_control(screen->colour ? "\033[0m" : "");
 		fprintf(stderr, " %lld/%lld", done, total);
 	} else {
-		fputs(done == total ? "done" : counts[2] > 0 ? "running" : "waiting", stderr);
+		bool has_ended = done + counts[4] + counts[6] == total;
+		fputs(done == total ? "done" : has_ended ? "ended" : counts[2] > 0 ? "running" : "waiting", stderr);
 		if (total > 1)
 			fprintf(stderr, " (%lld of %lld done)", done, total);
 	}
@@ -58,6 +60,8 @@ static void draw_process(struct screen *screen, const long long *counts, const c
 		fprintf(stderr, ", %lld waiting to retry", counts[3]);
 	if (counts[4] > 0)
 		fprintf(stderr, ", %lld failed", counts[4]);
+	if (counts[6] > 0)
+		fprintf(stderr, ", %lld cancelled", counts[6]);
 	fputs("\n", stderr);
 	screen->lines++;
 }
@@ -72,10 +76,10 @@ static void draw(struct context *context, struct screen *screen, uint64_t id)
 	screen->lines++;
 	JSON_EACH (row, reply.payload) {
 		struct buffer process = BUFFER_EMPTY;
-		long long counts[6];
+		long long counts[7];
 		if (screen->lines >= LINES_MAX)
 			break;
-		for (size_t i = 0; i < 6; i++)
+		for (size_t i = 0; i < 7; i++)
 			counts[i] = json_number(json_at(row, i + 1));
 		draw_process(screen, counts, json_text(json_at(row, 0), &process));
 		buffer_finish(&process);
@@ -88,8 +92,18 @@ static int ask_end(struct context *context, uint64_t id, msec timeout, struct re
 	return try_ask_within(context, timeout, REQUEST(wait, Wait, .instance = id), ret_reply);
 }
 
-/* Only an operator can end such a wait, so it must not look like a slow step. Returns whether it has warned. */
-static bool warn_of_no_sandbox(struct context *context, struct screen *screen, uint64_t id)
+static bool cannot_start(struct slice call)
+{
+	static const char *const reasons[] = {"no_node", "no_sandbox", "no_worker", "secret_missing", "secret_unreadable", "paused"};
+	for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+		if (json_is(json_get(call, "reason"), reasons[i]) || json_is(json_get(call, "cause"), reasons[i]))
+			return true;
+	}
+	return false;
+}
+
+/* Only a person can end such a wait, so it must not look like a slow step. Each process is named once, in `warned`. */
+static void warn_of_waits(struct context *context, struct screen *screen, uint64_t id, struct name_map *warned)
 {
 	struct buffer message = BUFFER_EMPTY;
 	struct reply reply;
@@ -98,22 +112,20 @@ static bool warn_of_no_sandbox(struct context *context, struct screen *screen, u
 	                      &(struct error){0});
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0)
-		return false;
+		return;
 	JSON_EACH (call, json_get(reply.payload, "calls")) {
-		if (message.size == 0 && json_is(json_get(call, "reason"), "no_sandbox"))
-			json_get_text(call, "message", &message);
-	}
-	bool found = message.size != 0;
-	if (found) {
+		const char *process = cannot_start(call) ? json_keep(&warned->arena, json_get(call, "process")) : NULL;
+		if (process == NULL || !name_map_add(warned, slice_of(process), warned))
+			continue;
 		screen_clear(screen);
-		fprintf(stderr, "clusterctl: warning: workflow %" PRIu64 " is waiting: %s\n", id, buffer_string(&message));
+		fprintf(stderr, "clusterctl: warning: workflow %" PRIu64 " is waiting: %s%s%s\n", id,
+		        json_get_text(call, "message", &message), process[0] != '\0' ? "; the step is " : "", process);
 	}
 	buffer_finish(&message);
 	reply_finish(&reply);
-	return found;
 }
 
-static int wait_quietly(struct context *context, uint64_t id, msec deadline, struct reply *ret_reply)
+static int wait_quietly(struct context *context, uint64_t id, msec deadline, struct name_map *warned, struct reply *ret_reply)
 {
 	for (msec interval = FIRST_CHECK_MS; deadline - client_clock(context->client) > interval + 2 * FIRST_CHECK_MS;
 	     interval = msec_earlier(2 * interval, LAST_CHECK_MS)) {
@@ -121,14 +133,15 @@ static int wait_quietly(struct context *context, uint64_t id, msec deadline, str
 		if (code != ERR_TIMEOUT && code != ERR_BUSY && code != ERR_CLOSED && code != ERR_NOT_LEADER)
 			return code;
 		client_leave(context->client);
-		if (code != ERR_TIMEOUT || warn_of_no_sandbox(context, &(struct screen){0}, id))
+		if (code != ERR_TIMEOUT)
 			break;
+		warn_of_waits(context, &(struct screen){0}, id, warned);
 	}
 	msec left = deadline - client_clock(context->client);
 	return ask_end(context, id, deadline == MSEC_NEVER ? MSEC_NEVER : left > 0 ? left : 1, ret_reply);
 }
 
-static int wait_with_progress(struct context *context, uint64_t id, msec deadline, struct reply *ret_reply)
+static int wait_with_progress(struct context *context, uint64_t id, msec deadline, struct name_map *warned, struct reply *ret_reply)
 {
 	struct screen screen = {.colour = output_colour(stderr)};
 	msec served = client_clock(context->client);
@@ -148,8 +161,10 @@ static int wait_with_progress(struct context *context, uint64_t id, msec deadlin
 		if (serves)
 			draw(context, &screen, id);
 		way = client_clock(context->client) - now;
-		if (serves && now >= check_at)
-			check_at = warn_of_no_sandbox(context, &screen, id) ? MSEC_NEVER : now + FIRST_CHECK_MS;
+		if (serves && now >= check_at) {
+			warn_of_waits(context, &screen, id, warned);
+			check_at = now + FIRST_CHECK_MS;
+		}
 	}
 	screen_clear(&screen);
 	return code;
@@ -182,8 +197,10 @@ int await_end(struct context *context, uint64_t id)
 	              isatty(STDERR_FILENO) ? "\n" : "", id, id);
 	msec timeout = context->timeout_given ? context->timeout : MSEC_NEVER;
 	msec deadline = timeout == MSEC_NEVER ? MSEC_NEVER : loop_now(client_loop(context->client)) + timeout;
-	int code = isatty(STDERR_FILENO) ? wait_with_progress(context, id, deadline, &reply)
-	                                 : wait_quietly(context, id, deadline, &reply);
+	struct name_map warned = {0};
+	int code = isatty(STDERR_FILENO) ? wait_with_progress(context, id, deadline, &warned, &reply)
+	                                 : wait_quietly(context, id, deadline, &warned, &reply);
+	name_map_finish(&warned);
 	if (code == 0) {
 		code = print_end(context, id, &reply);
 		reply_finish(&reply);

@@ -79,6 +79,7 @@ static const struct command_line commands[] = {
 				{"--process", "-p", "NAME", "workflow to start (default: the only one, or Main)"},
 				{"--key", NULL, "KEY", "idempotency key: the workflow starts only once for this key"},
 				RESULT_FLAGS,
+				{"--with", NULL, "FILE", "also register the definitions of FILE; may be repeated"},
 				{"--dry-run", NULL, NULL, "only say which steps would be reused, and which would run"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,

@@ -15,9 +15,9 @@ static int compile(struct dry_run *run, const struct local_unit *unit, bool only
                    struct registration *ret_registration)
 {
 	struct buffer diagnostics = BUFFER_EMPTY;
-	int code = registry_register(forecast_registry(&run->forecast), &unit->source, 1, unit->attachments,
-	                             unit->attachment_count, only_checks, ret_registration, &diagnostics,
-	                             &run->context->error);
+	int code = registry_register(forecast_registry(&run->forecast), unit->sources, unit->source_count,
+	                             unit->attachments, unit->attachment_count, only_checks, ret_registration,
+	                             &diagnostics, &run->context->error);
 	if (code != 0 || !only_checks)
 		fputs(buffer_string(&diagnostics), stderr);
 	buffer_finish(&diagnostics);
@@ -52,14 +52,14 @@ static int pin_images(struct dry_run *run, struct local_unit *unit)
 }
 
 /* Appends the definitions as the response to a registration has them. */
-static int register_locally(struct dry_run *run, const char *path, struct buffer *out)
+static int register_locally(struct dry_run *run, const struct arguments *arguments, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
 	struct registration registration;
 	struct local_unit unit;
-	int code = local_unit_read(run->context, path, &unit);
-	if (code == 0)
-		code = hidden_lines_check(unit.source.path, unit.source.text, &run->context->error);
+	int code = local_unit_read(run->context, arguments, &unit);
+	for (size_t i = 0; i < unit.source_count && code == 0; i++)
+		code = hidden_lines_check(unit.sources[i].path, unit.sources[i].text, &run->context->error);
 	if (code == 0)
 		code = pin_images(run, &unit);
 	if (code == 0)
@@ -154,7 +154,7 @@ static int run_in(struct context *context, struct catalog *catalog, const char *
 	struct dry_run run = {.context = context, .catalog = catalog};
 	struct buffer registered = BUFFER_EMPTY;
 	(void)path;
-	int code = dry_run_open(&run) != 0 || register_locally(&run, arguments->values[0], &registered) != 0
+	int code = dry_run_open(&run) != 0 || register_locally(&run, arguments, &registered) != 0
 	                   ? report(context)
 	                   : forecast_workflow(&run, arguments, buffer_slice(&registered));
 	context->dry_workflow = NULL;

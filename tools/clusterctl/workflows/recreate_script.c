@@ -72,6 +72,10 @@ void recreate_write_script(const struct recreation *recreation, struct buffer *o
 		write_prepare(prepare, out);
 	buffer_append_string(out, NEXT_LINE);
 	JSON_EACH (word, json_get(recreation->call, "argv")) {
+		/* `env` would take a program whose path contains "=" for a variable, so `nice` runs that program. */
+		if (word.data == json_at(json_get(recreation->call, "argv"), 0).data &&
+		    strchr(json_keep(arena, word), '=') != NULL)
+			buffer_append_string(out, "\"$(command -v nice)\" -n 0 -- ");
 		shell_word_append(out, json_keep(arena, word));
 		buffer_append_char(out, ' ');
 	}

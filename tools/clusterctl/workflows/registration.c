@@ -1,7 +1,6 @@
 #include "registration.h"
 
 #include "ask.h"
-#include "dry_run.h"
 #include "parts.h"
 #include "files.h"
 #include "input.h"
@@ -50,7 +49,7 @@ struct parcel {
 	struct item *items; /* by name, in the order in which they were found */
 	bool uploaded;
 	size_t first, end; /* the sources whose attachments are being chosen */
-	bool is_applied;   /* Then that is one source at a time. */
+	bool is_applied;   /* Then that is one source at a time, as also for `run --with`. */
 	struct name_map places; /* of `apply`: the first path that each attachment stands for */
 	bool has_local_names;   /* A name stands for several, so each directory gets its own attachments. */
 	Clusterd__Wire__Register message;
@@ -449,15 +448,36 @@ static int register_paths(struct context *context, const char *const *paths, siz
 	return code;
 }
 
-int local_unit_read(struct context *context, const char *path, struct local_unit *unit)
+/* Each file of `run` gets the attachments of its own directory. */
+static int read_run_files(struct context *context, const struct arguments *arguments, enum registration_mode mode,
+                          struct parcel *parcel)
+{
+	parcel_init(parcel, context, (size_t)arguments->given_count + 1, mode);
+	int code = add_source(parcel, arguments->values[0], &context->error);
+	FLAG_EACH (file, arguments, "--with")
+		code = code != 0 ? code : add_source(parcel, file->value, &context->error);
+	parcel->end = parcel->message.n_files;
+	parcel->is_applied = parcel->end > 1;
+	return code != 0 ? code : add_attachments(parcel, &context->error);
+}
+
+int register_for_run(struct context *context, const struct arguments *arguments, struct buffer *ret_json)
 {
 	struct parcel parcel;
-	parcel_init(&parcel, context, 1, REGISTRATION_CHECK);
-	int code = add_source(&parcel, path, &context->error);
+	int code = read_run_files(context, arguments, REGISTRATION_ONLY, &parcel);
 	if (code == 0)
-		code = add_attachments(&parcel, &context->error);
+		code = send_parcel(context, &parcel, ret_json);
+	arena_finish(&parcel.arena);
+	return code;
+}
+
+int local_unit_read(struct context *context, const struct arguments *arguments, struct local_unit *unit)
+{
+	struct parcel parcel;
+	int code = read_run_files(context, arguments, REGISTRATION_CHECK, &parcel);
 	size_t count = parcel.message.n_attachments;
-	*unit = (struct local_unit){parcel.sources[0], mem_array(count + 1, sizeof *unit->attachments), count, parcel.arena};
+	*unit = (struct local_unit){parcel.sources, parcel.message.n_files,
+	                            mem_array(count + 1, sizeof *unit->attachments), count, parcel.arena};
 	for (size_t i = 0; i < count; i++) {
 		const Clusterd__Wire__Attachment *from = parcel.message.attachments[i];
 		unit->attachments[i] = (struct attachment){
@@ -591,6 +611,21 @@ uint32_t registered_version(struct slice json, const char *name)
 	return 0;
 }
 
+/* Adds the names that a file declares. */
+static void read_names(const char *path, struct name_map *names)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct diagnostics diagnostics = {0};
+	struct syntax syntax = {0};
+	read_source_file(path, REGISTRY_SOURCE_SIZE_MAX, &text, &(struct error){0});
+	parser_parse(&(struct source){.text = buffer_slice(&text)}, 1, &syntax, &diagnostics, NULL);
+	for (uint32_t i = 0; syntax.file_count > 0 && i < syntax.files[0].declaration_count; i++)
+		name_map_add(names, syntax.files[0].declarations[i].name.text, names);
+	syntax_finish(&syntax);
+	diagnostics_finish(&diagnostics);
+	buffer_finish(&text);
+}
+
 /* The workflow that `run` means: the one that was named, the only one, or Main. NULL: said why not. */
 char *choose_workflow(struct slice json, const struct arguments *arguments)
 {
@@ -601,10 +636,14 @@ char *choose_workflow(struct slice json, const struct arguments *arguments)
 	bool main_found = false;
 	bool has_job = false;
 	size_t count = 0;
+	struct name_map further = {0};
+	FLAG_EACH (file, arguments, "--with")
+		read_names(file->value, &further);
 	JSON_EACH (row, json_get(json, "processes")) {
 		struct buffer plain = BUFFER_EMPTY;
 		has_job = has_job || json_is(json_get(row, "kind"), "job");
-		if (!json_is(json_get(row, "kind"), "workflow"))
+		if (!json_is(json_get(row, "kind"), "workflow") ||
+		    name_map_get(&further, slice_of(json_keep(&further.arena, json_get(row, "name")))) != NULL)
 			continue;
 		json_get_text(row, "name", &plain);
 		buffer_format(&list, "%s%s", count > 0 ? ", " : "", buffer_string(&plain));
@@ -614,6 +653,7 @@ char *choose_workflow(struct slice json, const struct arguments *arguments)
 		buffer_finish(&plain);
 		count++;
 	}
+	name_map_finish(&further);
 	if (named != NULL || main_found || count != 1) {
 		mem_free(chosen);
 		chosen = mem_string(named != NULL ? named : main_found ? "Main" : NULL);
@@ -631,39 +671,4 @@ char *choose_workflow(struct slice json, const struct arguments *arguments)
 	char *exact = mem_format("%s@%u", chosen, version);
 	mem_free(chosen);
 	return exact;
-}
-
-static void print_reused_count(struct context *context, uint64_t id)
-{
-	struct slice row;
-	if (try_row(context, SQL(REUSED_CALL_COUNT, DECIMAL(id)), &row) == 0)
-		print_error("%lld of %lld steps were reused", cell_number(row, 0), cell_number(row, 1));
-}
-
-int run_run(struct context *context, const struct arguments *arguments)
-{
-	if (check_result_options(arguments, true) != EXIT_DONE)
-		return EXIT_USAGE;
-	struct buffer json = BUFFER_EMPTY;
-	uint64_t id = 0;
-	int code = need_client(context);
-	if (code != 0)
-		return code;
-	if (flag_given(arguments, "--dry-run"))
-		return run_dry(context, arguments);
-	if (register_files(context, arguments->values, 1, REGISTRATION_ONLY, &json) != 0) {
-		buffer_finish(&json);
-		return report(context);
-	}
-	print_warnings(buffer_slice(&json));
-	char *workflow = choose_workflow(buffer_slice(&json), arguments);
-	buffer_finish(&json);
-	if (workflow == NULL)
-		return EXIT_USAGE;
-	code = start_workflow(context, workflow, arguments, &id);
-	mem_free(workflow);
-	code = code != 0 ? report(context) : await_end_with_files(context, id, arguments);
-	if (code == EXIT_DONE && flag_given(arguments, "--resume"))
-		print_reused_count(context, id);
-	return code;
 }

@@ -23,14 +23,18 @@ int register_project(struct context *context, const char *path, struct slice tex
 /* Sends the files of `apply`. The attachments of each are relative to its own directory. */
 int register_applied(struct context *context, const char *const *paths, size_t count,
                      Clusterd__Wire__ProjectChange *change, struct buffer *ret_json);
-/* A file with its attachments, as a registration would have them. The caller frees the list and the arena. */
+/* Registers the file of `run`, together with those of --with. */
+int register_for_run(struct context *context, const struct arguments *arguments, struct buffer *ret_json);
+/* The same files with their attachments, as a registration would have them. The caller frees the list and the arena. */
 struct local_unit {
-	struct source_file source;
+	const struct source_file *sources;
+	size_t source_count;
 	struct attachment *attachments;
 	size_t attachment_count;
 	struct arena arena;
 };
-int local_unit_read(struct context *context, const char *path, struct local_unit *unit); /* It uploads nothing. */
+/* This uploads nothing. */
+int local_unit_read(struct context *context, const struct arguments *arguments, struct local_unit *unit);
 /* The version that the response to a registration has for a name, or 0. */
 uint32_t registered_version(struct slice json, const char *name);
 /* The workflow that `run` means in such a response, with its @VERSION. Free it. NULL after printing an error. */

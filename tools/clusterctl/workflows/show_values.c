@@ -4,13 +4,17 @@
 
 #include "ask.h"
 
+#include "base/error_summary.h"
 #include "base/utf8.h"
 #include "queries/instance_statements.h"
+#include "queries/workflows.h"
 #include "workflow/types/file_names.h"
 
 #include <unistd.h>
 
 #define SHOWN_MAX 1000 /* bytes of a value */
+#define SUMMARY_MAX 200
+#define CUT_ERROR_MIN 256 /* SQL_SHORT_CALL_VALUES cuts an error at this length. */
 #define CALLS_PER_QUERY 200
 #define ITEMS_TIMEOUT_MS 5000
 
@@ -20,6 +24,15 @@ void write_short_value(struct json_writer *json, const char *value)
 	if (value != NULL)
 		file_names_print(slice_of(value), &text);
 	json_write_string(json, NULL, value != NULL ? buffer_string(&text) : NULL);
+	buffer_finish(&text);
+}
+
+void write_error_summary(struct json_writer *json, const char *error, size_t size_max)
+{
+	struct buffer text = BUFFER_EMPTY;
+	if (error != NULL)
+		error_summary_append(&text, slice_of(error), size_max);
+	json_write_string(json, NULL, error != NULL ? buffer_string(&text) : NULL);
 	buffer_finish(&text);
 }
 
@@ -96,6 +109,14 @@ static size_t reload_calls(struct context *context, struct timeline *timeline, c
 
 void reload_cut_values(struct context *context, struct timeline *timeline, const bool *shown)
 {
+	for (size_t i = 0; i < timeline->count; i++) {
+		struct timeline_call *call = &timeline->calls[i];
+		struct slice row;
+		if (shown[i] && call->error != NULL && strlen(call->error) >= CUT_ERROR_MIN &&
+		    try_row(context, SQL(SQL_ERROR_OF_CALL, DECIMAL(timeline->id), DECIMAL(call->ref)), &row) == 0 &&
+		    row.size != 0)
+			call->error = cell_text(context, row, 0);
+	}
 	for (size_t at = 0; at < timeline->count;) {
 		struct buffer refs = BUFFER_EMPTY;
 		struct json_writer json = {.out = &refs};
@@ -127,4 +148,28 @@ bool print_failed_items(struct context *context, uint64_t id, FILE *file)
 	bool printed = json_count(reply.payload) > 0;
 	reply_finish(&reply);
 	return printed;
+}
+
+void print_caught_failures(struct context *context, uint64_t id)
+{
+	struct buffer summary = BUFFER_EMPTY;
+	struct reply reply;
+	if (try_ask_within(context, timeout_or(context, ITEMS_TIMEOUT_MS), SQL(CAUGHT_FAILURES, DECIMAL(id)), &reply) !=
+	    0)
+		return;
+	JSON_EACH (row, reply.payload) {
+		const char *args = keep_shortened(&context->arena, json_at(row, 2));
+		buffer_clear(&summary);
+		error_summary_append(&summary, slice_of(cell_text(context, row, 3)), SUMMARY_MAX);
+		if (strcmp(args, "{}") != 0)
+			buffer_format(&summary, "; it had the arguments %s", args);
+		print_error("warning: the workflow caught a failure of %s (call %lld): %s", cell_text(context, row, 1),
+		            cell_number(row, 0), buffer_string(&summary));
+	}
+	long long others = cell_number(json_at(reply.payload, 0), 4) - (long long)json_count(reply.payload);
+	if (others > 0)
+		print_error("warning: it caught %lld more; see: clusterctl workflow show %s --all", others,
+		            DECIMAL(id));
+	buffer_finish(&summary);
+	reply_finish(&reply);
 }

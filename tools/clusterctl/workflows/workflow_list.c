@@ -90,12 +90,18 @@ static void print_list(struct context *context, const struct reply *list)
 	JSON_EACH (row, list->payload) {
 		struct slice cell = {0};
 		long long id = cell_number(row, 0);
+		bool has_result = false;
 		buffer_clear(&reason);
 		json_begin_array(&json, NULL);
 		for (size_t i = 0; i < header.n_columns && json_step(row, &cell); i++) {
 			if (asks_left > 0 && strcmp(header.columns[i], "state") == 0 && slice_is(cell, "\"running\""))
 				asks_left = ask_holdup(context, (uint64_t)id, &reason) ? asks_left - 1 : 0;
-			json_write_raw(&json, NULL, cell);
+			has_result |= strcmp(header.columns[i], "state") == 0 && slice_is(cell, "\"completed\"");
+			if (context->form == OUTPUT_TABLE && !has_result && strcmp(header.columns[i], "outcome") == 0 &&
+			    json_kind(cell) == JSON_STRING)
+				write_error_summary(&json, json_keep(&context->arena, cell), output_cell_width(false));
+			else
+				json_write_raw(&json, NULL, cell);
 		}
 		json_write_string(&json, NULL, reason.size != 0 ? buffer_string(&reason) : NULL);
 		if (has_keep_id)

@@ -230,8 +230,10 @@ static void write_row(struct json_writer *json, const struct timeline *timeline,
 	timeline_write_bar(json, timeline, call);
 	json_write_string(json, NULL, call->source_instance != 0 ? source : call->waiting);
 	write_short_value(json, call->args);
-	write_short_value(json,
-	                  call->result != NULL && strcmp(call->state, "failed") != 0 ? call->result : call->error);
+	if (call->result != NULL && strcmp(call->state, "failed") != 0)
+		write_short_value(json, call->result);
+	else
+		write_error_summary(json, call->error, output_cell_width(true));
 	json_end_array(json);
 }
 
