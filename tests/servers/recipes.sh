@@ -20,7 +20,7 @@ END
 settings=$(python3 -c 'import json, os, re
 print(json.dumps({k: v for k, v in os.environ.items() if re.match("(?i)pip_|uv_|ssl_cert|(https?|no)_proxy", k)}))')
 for recipe in Venv Uv Conda; do
-	echo "workflow With$recipe() -> [Json] { each n in [1, 2, 3] { $recipe() with { env = $settings } } }"
+	echo "workflow With$recipe() -> [Json] { each _ in [1, 2, 3] { $recipe() with { env = $settings } } }"
 done >>recipes.flow
 ctl process register recipes.flow >/dev/null || fail "the recipes are refused"
 for recipe in Venv Uv Conda; do
