@@ -232,6 +232,17 @@ class Reuse(FileTest):
                             + worker.turn(op("return", value=0)))
         self.assertEqual([one == other for one, other in zip(*outcomes)], [True, True, False], outcomes)
 
+    def test_function_passes_keep_going_to_its_children(self):
+        self.write("[1][file.size] + [1, 2][file.size + 1]", result="Number")
+        self.run_ok("process", "register", f"{self.name}.flow")
+        name = self.declare()
+        worker = self.worker(name)
+        self.assertIn("is a function", self.node.post(f"/v1/workflows/{name}/start?keep_going=true")["warning"])
+        worker.turn(op("start", 1, self.name, args={"file": self.upload(self.node)}))
+        worker.turn(op("return", value=0))
+        outcome = self.node.ctl("workflow", "list", "-p", self.name, "-o", "json").stdout
+        self.assertEqual(set(re.findall(r"a list of (\d) items", outcome)), {"1", "2"}, outcome)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -63,6 +63,7 @@ static void take_step(struct run *run)
 
 static void end_a_call(struct run *run)
 {
+	assert(run->count > 0);
 	size_t index = random_below(run->random, run->count);
 	while (!is_open(run, index))
 		index = (index + 1) % run->count;

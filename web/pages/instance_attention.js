@@ -34,7 +34,11 @@ export function attention(view, [failed, waiting], reasons) {
       ],
     ],
     ["Arguments", ({ args }) => argumentValues(args), "note optional"],
-    ["Reason", ({ ref, error }) => withoutColors([reasons?.get(ref)?.message, error].filter(Boolean).join("\n")), "reason"],
+    [
+      "Reason",
+      ({ ref, error }) => withoutColors([reasons?.get(ref)?.message, error].filter(Boolean).join("\n")),
+      "reason",
+    ],
   ];
   /** @param {string} title @param {string} state @param {Row[]} rows */
   const card = (title, state, rows) =>

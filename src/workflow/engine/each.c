@@ -13,7 +13,7 @@ static const uint32_t *each_operands(const struct task *task)
 	return &task->frame->program->operands[task->term->first];
 }
 
-static void element_start(struct instance *instance, struct task *task)
+struct element *element_start(struct instance *instance, struct task *task)
 {
 	struct each *each = task->each;
 	const struct program *body = task->frame->program->bodies[task->term->index];
@@ -52,6 +52,7 @@ static void element_start(struct instance *instance, struct task *task)
 	assert(!ground);
 	queue_block(instance, frame, 0);
 	reduce_count(instance);
+	return element;
 }
 
 static void each_end(struct instance *instance, struct task *task)
@@ -97,7 +98,7 @@ void each_go_on(struct instance *instance, struct task *task)
 {
 	struct each *each = task->each;
 	each->queued = false;
-	while (each->next < each->count && each_has_room(each) && !reduce_exhausted(instance))
+	while (each->next < each->count && each->running < each->window && !reduce_exhausted(instance))
 		element_start(instance, task);
 	if (each->running == 0)
 		each_end(instance, task);

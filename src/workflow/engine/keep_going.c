@@ -215,6 +215,11 @@ static struct element *next_to_return(const struct each *each)
 	return first;
 }
 
+static bool each_has_room(const struct each *each)
+{
+	return each->running - each->parked < each->window;
+}
+
 static void fill_window(struct instance *instance, struct each *each)
 {
 	struct element *element;
@@ -226,10 +231,12 @@ static void fill_window(struct instance *instance, struct each *each)
 		element->parked = false;
 		each->parked--;
 	}
-	if (each_has_room(each) && each->next < each->count && !each->queued) {
-		each->queued = true;
-		queue_task(instance, each->task);
-	}
+	/* All further elements may be lost too. Some therefore start parked, so that a long list takes few passes. */
+	uint32_t ahead = each_has_room(each) ? each->parked / 8 : 0;
+	while (each_has_room(each) && each->next < each->count)
+		element_start(instance, each->task);
+	for (; ahead > 0 && each->next < each->count; ahead--, each->parked++)
+		element_start(instance, each->task)->parked = true;
 }
 
 static void continue_task(struct instance *instance, struct task *task)

@@ -200,11 +200,6 @@ struct each {
 	uint32_t parked; /* This many of the running elements are parked. */
 };
 
-static inline bool each_has_room(const struct each *each)
-{
-	return each->running - each->parked < each->window;
-}
-
 /* A value of the type Failure, and the call that it came from (0: none). */
 struct failure {
 	struct text *json; /* NULL: none */
@@ -522,6 +517,7 @@ void evaluate_task(struct instance *instance, struct task *task);
 
 /* each.c */
 void each_begin(struct instance *instance, struct frame *frame, const struct term *term);
+struct element *element_start(struct instance *instance, struct task *task);
 void each_go_on(struct instance *instance, struct task *task);
 void element_ground(struct instance *instance, struct element *element);
 void element_end(struct instance *instance, struct element *element);

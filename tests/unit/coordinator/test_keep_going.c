@@ -162,6 +162,33 @@ static void so_does_one_with_a_timeout(void **state)
 	check_dependent_items(state, "race { y = B(x) -> y\n sleep(1h) -> 9 }");
 }
 
+static void many_lost_items_neither_hide_nor_hasten_the_others(void **state)
+{
+	struct machine_fixture *fixture = running(
+		state, "a = A(0)  sum(each n in range(100) limit 1 { if n < 97 { a } else { B(n) } })");
+	breaks(fixture, "A0");
+	assert_tells(fixture, OPEN, "B97");
+	works(fixture, "B97");
+	assert_tells(fixture, OPEN, "B98");
+	works(fixture, "B98");
+	works(fixture, "B99");
+	retries(fixture, 1);
+	works(fixture, "A0");
+	assert_tells(fixture, OUTCOME, "completed|294");
+}
+
+static void a_fork_repeats_the_failed_steps_and_keeps_going(void **state)
+{
+	struct machine_fixture *fixture = running(state, "sum(each n in range(2) limit 1 { A(n) })");
+	breaks(fixture, "A0");
+	breaks(fixture, "A1");
+	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_FORK, .fork = {.instance = 1, .from = 2}});
+	assert_tells(fixture, OPEN, "A1");
+	fails(fixture, 2, 2, assigns(fixture, 2, 2), "again");
+	completes(fixture, 2, 1, "0");
+	assert_tells(fixture, OUTCOME, "failed|A (call 2) failed: again");
+}
+
 static void a_retry_can_fail_again(void **state)
 {
 	struct machine_fixture *fixture = running(state, "sum(each n in range(2) limit 1 { A(n) })");
@@ -289,6 +316,8 @@ int main(void)
 		MACHINE_TEST(so_does_one_that_branches_on_it),
 		MACHINE_TEST(so_does_one_with_try),
 		MACHINE_TEST(so_does_one_with_a_timeout),
+		MACHINE_TEST(many_lost_items_neither_hide_nor_hasten_the_others),
+		MACHINE_TEST(a_fork_repeats_the_failed_steps_and_keeps_going),
 		MACHINE_TEST(a_retry_can_fail_again),
 		MACHINE_TEST(try_and_race_take_their_failures_at_once),
 		MACHINE_TEST(a_race_without_a_winner_is_held),
