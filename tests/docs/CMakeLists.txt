@@ -21,10 +21,16 @@ endforeach()
 # Programs of this document are compiled: with the library as it is built here.
 set_tests_properties(docs/guides/library docs/guides/extensions PROPERTIES ENVIRONMENT
   "PKG_CONFIG_PATH=${CMAKE_BINARY_DIR}/src/client;LD_LIBRARY_PATH=${CMAKE_BINARY_DIR}/src/client")
-# This page installs packages into three virtual environments, which is slow while other tests run.
-set_tests_properties(docs/tutorials/function PROPERTIES ENVIRONMENT RUN_DOCS_SECONDS=300 TIMEOUT 330)
-# The README has fixed ports, and sdk/python runs it too. Only root gives each a network of its own.
-set_tests_properties(docs/README PROPERTIES RESOURCE_LOCK readme_ports)
+# A reader can follow each path of the index, page after page, on one state.
+function(add_path_test name heading first_page)
+  add_test(NAME docs/paths/${name} COMMAND ${own_network} ${CMAKE_CURRENT_SOURCE_DIR}/run_docs.sh
+    ${CMAKE_SOURCE_DIR}/docs/${first_page}.md ${CMAKE_SOURCE_DIR} ${programs})
+  set_tests_properties(docs/paths/${name} PROPERTIES SKIP_RETURN_CODE 77 ENVIRONMENT RUN_DOCS_PATH=${heading})
+endfunction()
+add_path_test(services Services guides/services)
+add_path_test(laboratories Laboratories tutorials/pipeline)
+# This page installs packages into three virtual environments, which is slow. Its own test therefore goes on with its path.
+set_tests_properties(docs/tutorials/function PROPERTIES ENVIRONMENT "RUN_DOCS_SECONDS=300;RUN_DOCS_PATH=Applications" TIMEOUT 330)
 add_test(NAME docs/runner COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_run_docs.sh)
 add_test(NAME docs/pages_listed COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_index.sh ${CMAKE_SOURCE_DIR})
 add_test(NAME docs/messages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_messages.sh

@@ -21,6 +21,10 @@
 #
 # If RUN_DOCS_DEPLOY is set, a command "python3 NAME.py &" deploys that worker instead, with the variables that are named there.
 #
+# RUN_DOCS_PATH names a heading of docs/index.md whose numbered list begins with the document. The commands of the list's other
+# pages then follow in the same shell and directory. Where pages start a node unseen, only the first does, with `clusterctl dev`
+# as the index says. A later page that is run by a script has machines of its own, and is left to that script.
+#
 # Links to files of the source tree, and to headings in them, must resolve.
 set -euo pipefail
 
@@ -29,8 +33,17 @@ source=$(realpath "$2")
 shift 2
 limit=$((${RUN_DOCS_SECONDS:-100} * ${CLUSTERD_TEST_SLOWNESS:-1}))
 
+pages=("$document")
+if [ -n "${RUN_DOCS_PATH:-}" ]; then
+	mapfile -t listed < <(sed -n "/^## $RUN_DOCS_PATH\$/,/^## /s|^[0-9]\. [^(]*(\([^)]*\)).*|$source/docs/\1|p" "$source/docs/index.md")
+	[ "${listed[0]:-}" = "$document" ] || { echo "the path $RUN_DOCS_PATH does not begin with $document" && exit 1; }
+	for page in "${listed[@]:1}"; do
+		if grep -q '^<!-- run by: ' "$page"; then echo "left to its script: $page"; else pages+=("$page"); fi
+	done
+fi
+
 . "$(dirname "$0")/../unpacked_servers.sh"
-needs=$(sed -n 's/^<!-- needs: \(.*\) -->$/\1/p' "$document")
+needs=$(sed -n 's/^<!-- needs: \(.*\) -->$/\1 || exit 1/p' "${pages[@]}")
 if ! PATH=$PATH:$(dirname "$0")/.. sh -ec "$needs" >/dev/null 2>&1; then
 	echo "skipped: this fails here: $needs"
 	exit 77
@@ -62,8 +75,8 @@ if ! grep -qxF '<!-- starts in an empty directory -->' "$document"; then
 	done
 fi
 
-# Steps: N.command, N.expected, N.line. Also refuses a block that does not end.
-awk -v steps="$scratch/steps" '
+# Steps: N.command, N.expected, N.place. Also refuses a block that does not end.
+awk -v steps="$scratch/steps" -v path="${RUN_DOCS_PATH:-}" '
 function end_step() {
 	if (step != "") {
 		close(step ".command")
@@ -74,15 +87,15 @@ function end_step() {
 function begin_step() {
 	end_step()
 	step = sprintf("%s/%04d", steps, ++count)
-	print NR > (step ".line")
-	close(step ".line")
+	print FILENAME ":" FNR > (step ".place")
+	close(step ".place")
 	printf "" > (step ".expected")
 }
 /^[ \t]*```/ {
 	fence = $0
 	sub(/^[ \t]*/, "", fence)
 	if (!inside) {
-		inside = NR
+		inside = FNR
 		console = fence ~ /^```[ \t]*console[ \t]*$/
 		indent = length($0) - length(fence)
 		if (match(fence, / file=[A-Za-z0-9_.-]+$/)) {
@@ -101,6 +114,11 @@ function begin_step() {
 	next
 }
 saved != "" { print substr($0, indent + 1) > saved }
+path != "" && $0 == "<!-- run: clusterd & clusterctl status --wait -->" {
+	if (FNR != NR)
+		next
+	$0 = "<!-- run: clusterctl dev >../dev.log 2>&1 & until clusterctl status --wait; do sleep 0.1; done -->"
+}
 !inside && /^<!-- run: .* -->$/ {
 	begin_step()
 	print substr($0, 11, length($0) - 14) > (step ".command")
@@ -123,7 +141,7 @@ line ~ /^\$ / {
 	next
 }
 step == "" {
-	print FILENAME ":" NR ": output without a command: " line
+	print FILENAME ":" FNR ": output without a command: " line
 	bad = 1
 	exit
 }
@@ -143,7 +161,7 @@ END {
 		bad = 1
 	}
 	exit bad
-}' "$document"
+}' "${pages[@]}"
 
 if [ -n "${RUN_DOCS_DEPLOY+set}" ]; then
 	options=
@@ -185,7 +203,8 @@ compare() { # STEP STATUS
 		sed -i '$d' "$1.expected"
 	fi
 	local place
-	place="${document#"$source"/}:$(cat "$1.line")"
+	place=$(cat "$1.place")
+	place=${place#"$source"/}
 	if [ "$2" -ne "$expected_status" ]; then
 		echo "$place: \"$(cat "$1.command")\" ended with code $2, not $expected_status. It printed:"
 		cat "$1.output"

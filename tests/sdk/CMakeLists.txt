@@ -46,7 +46,6 @@ endforeach()
 # The longest tests start first, so that none of them runs alone at the end.
 set_tests_properties(sdk/python_code sdk/typescript_code sdk/test_disposable.py sdk/python_scenarios sdk/typescript_scenarios
   sdk/test_full_disk.py PROPERTIES COST 100)
-set_tests_properties(sdk/python PROPERTIES RESOURCE_LOCK readme_ports)
 
 set(coordination ${CMAKE_CURRENT_SOURCE_DIR}/coordination)
 add_executable(lock_holder coordination/holder.c)

@@ -17,6 +17,11 @@ trap 'rm -rf "$site"' EXIT
 PYTHONDONTWRITEBYTECODE=1 mkdocs build --site-dir "$site"
 if [ "$1" = links ]; then
 	python3 tests/site/check_links.py "$site"
+	# llms.txt lists every page of the manual, and the site has each as Markdown, without the comments for the tests.
+	while IFS= read -r page; do
+		grep -qF "]($page)" "$site/llms.txt" || { echo "llms.txt does not list $page" && exit 1; }
+		grep -q '^# ' "$site/$page" && ! grep '^<!-- run: ' "$site/$page" || exit 1
+	done < <(find docs -name '*.md' ! -path docs/index.md -printf '%P\n')
 else
 	SITE=$site node --test-reporter=spec tests/site/browser.test.js
 fi

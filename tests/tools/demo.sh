@@ -12,6 +12,7 @@ nothing_is_left() { [ -z "$(find "$work" -name 'clusterd-demo.*'; find /proc/[0-
 same "an unknown option is refused" $? 2
 
 CLUSTERD_CONTEXT=production CLUSTERD_ROLE=agent "${demo[@]}" --keep >"$work/demo.log" 2>&1 || fail "the demo fails"
+same "it replaces no definition" "$(grep 'warning: .* replace' "$work/demo.log")" ""
 files=$(find /usr/share/common-licenses -type f | wc -l)
 same "the job ran on two nodes" "$(grep -o 'hello from n.' "$work/demo.log" | sort -u | wc -l)" 2
 has "the report is complete" "$(cat "$work/demo.log")" "{\"files\":$files,"

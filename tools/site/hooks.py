@@ -118,7 +118,11 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
     name = page.file.src_uri
-    origin = origins.get(name, "docs/" + name)
+    return for_site(markdown, origins.get(name, "docs/" + name), name)
+
+
+def for_site(markdown: str, origin: str, name: str) -> str:
+    """Adapts the links and fences of the repository's file `origin` to its place `name` in the site."""
 
     def link(match: re.Match[str]) -> str:
         target = posixpath.relpath(page_of(target_of(origin, match[1])), posixpath.dirname(name) or ".")
@@ -137,9 +141,28 @@ def on_page_content(html: str, page: Page, config: MkDocsConfig, files: Files) -
     return re.sub(r"<table>.*?</table>", lambda table: table[0].replace("\\|", "|"), html, flags=re.S)
 
 
+def write_llms_txt(site: Path) -> None:
+    """Writes the index as llms.txt, and each page as Markdown beside its HTML, for language models to read."""
+    docs = ROOT / "docs"
+    titles = {}
+    pages = {page.relative_to(docs).as_posix(): page for page in docs.rglob("*.md")}
+    pages.update({name: Path(staging.name, name) for name in origins if name.endswith(".md")})
+    for name, page in pages.items():
+        text = page.read_text(encoding="utf-8")
+        titles[name] = text.partition("\n")[0].lstrip("# ")
+        (site / name).write_text(for_site(text, origins.get(name, "docs/" + name), name), encoding="utf-8")
+    introduction, *sections = (docs / "index.md").read_text(encoding="utf-8").split("\n## ")
+    lines = ["# clusterd", "", "> " + introduction.split("\n\n")[1]]
+    for section in sections:
+        lines += ["", "## " + section.partition("\n")[0], ""]
+        lines += [f"- [{titles[link]}]({link})" for link, anchor in LINK.findall(section) if not anchor]
+    (site / "llms.txt").write_text("\n".join(lines) + "\n", encoding="utf-8")
+
+
 def on_post_build(config: MkDocsConfig) -> None:
     """Writes the searchable text as a script, because a page that is opened as a file cannot fetch JSON."""
     site = Path(config["site_dir"])
+    write_llms_txt(site)
     index = site / "search/search_index.json"
     entries = json.loads(index.read_text(encoding="utf-8"))["docs"]
     titles = {entry["location"]: entry["title"] for entry in entries}
