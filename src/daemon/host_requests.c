@@ -21,8 +21,8 @@ static uint64_t allocation_of(const Clusterd__Wire__Request *request)
 	}
 }
 
-/* Refuses the request of a personal token unless it is about a task of that token's user. An exec session may outlast its
- * task, so guests.c checks who continues one. */
+/* Refuses the request of a personal token unless it is about a task of that token's user. A session may outlast its
+ * task, so guests.c checks who continues one, and who attaches to a task. */
 static bool admits_person(struct host *host, uint64_t connection, uint32_t stream,
                           const Clusterd__Wire__Request *request)
 {
@@ -31,6 +31,7 @@ static bool admits_person(struct host *host, uint64_t connection, uint32_t strea
 	struct error error;
 	if (request->caller == NULL || request->caller->user[0] == '\0' ||
 	    request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC ||
+	    request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK ||
 	    allocations_check_person(host->allocations, allocation_of(request), slice_of(request->caller->user),
 	                             &error) == 0)
 		return true;

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define INTERPRETER_LINE_MAX 256 /* Linux reads no more of a #! line either. */
 #define FILE_NAME "script"
 
 int script_copy_choose_path(char ret_path[SCRIPT_COPY_PATH_SIZE])
@@ -57,4 +58,31 @@ void script_copy_remove(const char *path)
 		rmdir(name);
 	}
 	close(directory);
+}
+
+char *const *script_copy_command(char *const *argv, struct arena *arena)
+{
+	char *line = arena_alloc(arena, INTERPRETER_LINE_MAX + 1);
+	int file = open(argv[0], O_RDONLY | O_CLOEXEC);
+	if (file < 0)
+		return NULL;
+	ssize_t size = file_read_all(file, line, INTERPRETER_LINE_MAX);
+	close(file);
+	size_t end = strcspn(line, "\n"), count = 0, words = 0;
+	while (end > 0 && (line[end - 1] == ' ' || line[end - 1] == '\t'))
+		end--;
+	line[end] = '\0';
+	if (strncmp(line, "#!", 2) != 0 || end == 2) {
+		errno = size < 0 ? errno : ENOEXEC;
+		return NULL;
+	}
+	while (argv[words] != NULL)
+		words++;
+	char **all = arena_alloc(arena, (words + 3) * sizeof *all);
+	char *rest = line + 2 + strspn(line + 2, " \t");
+	all[count++] = strsep(&rest, " \t");
+	if (rest != NULL)
+		all[count++] = rest + strspn(rest, " \t");
+	memcpy(all + count, argv, words * sizeof *all);
+	return all;
 }

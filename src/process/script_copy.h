@@ -6,7 +6,7 @@
 #ifndef CLUSTERD_PROCESS_SCRIPT_COPY_H
 #define CLUSTERD_PROCESS_SCRIPT_COPY_H
 
-#include "base/slice.h"
+#include "base/arena.h"
 
 #define SCRIPT_COPY_PATH_SIZE 64
 
@@ -15,5 +15,8 @@ int script_copy_choose_path(char ret_path[SCRIPT_COPY_PATH_SIZE]);
 int script_copy_write(const char *path, struct slice script);
 /* Removes the copy and its directory. The path may be empty, and the copy may be gone. */
 void script_copy_remove(const char *path);
+/* Returns the command that runs the script `argv[0]` by its #! line, as Linux would. The kernel itself would refuse if
+ * /tmp is mounted with noexec. Returns NULL with errno set. */
+char *const *script_copy_command(char *const *argv, struct arena *arena);
 
 #endif

@@ -123,13 +123,18 @@ bool unix_user_find(const char *name, struct arena *arena, struct unix_user *ret
 	return true;
 }
 
-const char *unix_user_own_name(struct arena *arena)
+const char *unix_user_name_of(uid_t id, struct arena *arena)
 {
 	struct passwd entry, *found = NULL;
 	struct unix_user user;
 	char uid[16];
-	if (getpwuid_r(geteuid(), &entry, arena_alloc(arena, ENTRY_SIZE), ENTRY_SIZE, &found) == 0 && found != NULL)
+	if (getpwuid_r(id, &entry, arena_alloc(arena, ENTRY_SIZE), ENTRY_SIZE, &found) == 0 && found != NULL)
 		return entry.pw_name;
-	snprintf(uid, sizeof uid, "%u", geteuid());
+	snprintf(uid, sizeof uid, "%u", id);
 	return self_contained() && ask_passwd(uid, arena, &user) ? user.name : NULL;
+}
+
+const char *unix_user_own_name(struct arena *arena)
+{
+	return unix_user_name_of(geteuid(), arena);
 }

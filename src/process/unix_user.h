@@ -23,5 +23,6 @@ bool unix_user_find(const char *name, struct arena *arena, struct unix_user *ret
 bool unix_user_ask_getent(const char *name, struct arena *arena, struct unix_user *ret_user);
 /* Returns the name of this process's effective user, or NULL if that user has none. */
 const char *unix_user_own_name(struct arena *arena);
+const char *unix_user_name_of(uid_t id, struct arena *arena); /* This does the same for any user. */
 
 #endif

@@ -1,10 +1,12 @@
 /* See person_statements.h. A public statement may give the nodes, and the id, name, label, owner, resources, times and
- * state of any work. It must give no errors, arguments, inputs, definitions, keys or values of workflows. */
+ * state of any work, and the settings and exit codes of personal jobs. It must give no errors, arguments, inputs,
+ * definitions, keys or values of workflows. */
 #include "queries/person_statements.h"
 
 #include "queries/cluster.h"
 #include "queries/instance_statements.h"
 #include "queries/people.h"
+#include "queries/personal_listing.h"
 #include "queries/personal_tasks.h"
 #include "queries/task_listing.h"
 #include "queries/workload.h"
@@ -31,6 +33,10 @@ static const char *const public_statements[] = {
 	WORK_IS_KNOWN,
 	WORKLOAD_TABLE,
 	WORKLOAD_JSON,
+	PERSONAL_JOBS,
+	PERSONAL_ATTEMPTS,
+	UNFINISHED_JOBS,
+	NODES_WITH_ROOM,
 	WITH_JOBS PUBLIC_JOBS JOBS_FOR_PEOPLE,
 	WITH_JOBS PUBLIC_JOBS JOBS_AS_JSON,
 	WITH_JOBS PUBLIC_JOBS JOBS_AS_TABLE(""),

@@ -76,8 +76,8 @@ struct isolation_person {
 	bool has_script;  /* The first word of the command is the daemon's copy of a script. */
 	bool appends;     /* The output files are not emptied. */
 	uint32_t umask;
-	struct slice node; /* Messages name this node. */
-	struct slice output;
+	struct slice node;   /* Messages name this node. */
+	struct slice output; /* If this is empty, the command keeps the streams of its client. */
 	struct slice errors;
 };
 

@@ -7,6 +7,7 @@
  * Other people can read why a task has failed, so no report from here quotes a path or a word of the command. */
 #include "sandbox/internal.h"
 
+#include "process/script_copy.h"
 #include "process/terminal.h"
 #include "process/unix_user.h"
 
@@ -19,8 +20,6 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define INTERPRETER_LINE_MAX 256 /* Linux reads no more of a #! line either. */
 
 /* Reports the cause with the node's name, and exits. `failure` is an errno value, or 0. */
 static _Noreturn __attribute__((format(printf, 3, 4))) void fail(const struct isolated *isolated, int failure,
@@ -92,30 +91,6 @@ static void redirect(const struct isolated *isolated, struct slice path, int str
 		     isolated->account.name, stream == STDOUT_FILENO ? "output" : "error");
 }
 
-/* Applies the script's #! line as Linux would. The kernel itself would refuse if /tmp is mounted with noexec. */
-static char *const *with_interpreter(struct isolated *isolated, char *const *argv)
-{
-	char *line = arena_alloc(&isolated->arena, INTERPRETER_LINE_MAX + 1);
-	int file = open(argv[0], O_RDONLY | O_CLOEXEC);
-	if (file < 0 || read(file, line, INTERPRETER_LINE_MAX) < 0)
-		fail(isolated, errno, "cannot read the copy of the script");
-	size_t end = strcspn(line, "\n"), count = 0, words = 0;
-	while (end > 0 && (line[end - 1] == ' ' || line[end - 1] == '\t'))
-		end--;
-	line[end] = '\0';
-	if (strncmp(line, "#!", 2) != 0 || end == 2)
-		fail(isolated, 0, "the script does not begin with a #! line");
-	while (argv[words] != NULL)
-		words++;
-	char **all = arena_alloc(&isolated->arena, (words + 3) * sizeof *all);
-	char *rest = line + 2 + strspn(line + 2, " \t");
-	all[count++] = strsep(&rest, " \t");
-	if (rest != NULL)
-		all[count++] = rest + strspn(rest, " \t");
-	memcpy(all + count, argv, words * sizeof *all);
-	return all;
-}
-
 void personal_execute(struct isolated *isolated)
 {
 	const struct isolation_person *person = &isolated->request.person;
@@ -127,19 +102,19 @@ void personal_execute(struct isolated *isolated)
 		give_script(isolated);
 	become_owner(isolated);
 	umask(person->umask);
-	if (isolated->request.beside == 0)
+	if (person->output.size != 0)
 		dprintf(STDOUT_FILENO, "clusterd: this is a personal job; `job logs` names its output files\n");
 	if (chdir(isolated->request.directory.data) != 0)
 		fail(isolated, errno, "user \"%s\" cannot enter the directory in which the job was submitted",
 		     isolated->account.name);
-	if (isolated->request.beside == 0) {
+	if (person->output.size != 0) {
 		redirect(isolated, person->output, STDOUT_FILENO);
 		redirect(isolated, person->errors, STDERR_FILENO);
 	}
 	if (isolated->launch->terminal && (failure = terminal_attach()) != 0)
 		fail(isolated, failure, "cannot open a terminal");
-	if (person->has_script)
-		argv = with_interpreter(isolated, argv);
+	if (person->has_script && (argv = script_copy_command(argv, &isolated->arena)) == NULL)
+		fail(isolated, errno, "cannot read the #! line of the script");
 	failure = launch_execute(argv, isolated->launch->env);
 	launch_describe(cause, sizeof cause, argv[0], NULL, failure);
 	dprintf(STDERR_FILENO, "clusterd: the job %s\n", cause);

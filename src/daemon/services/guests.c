@@ -403,9 +403,13 @@ static struct guest *guest_create(struct guests *guests, uint64_t id, uint64_t c
 	return guest;
 }
 
-static int attach(struct guests *guests, const Clusterd__Wire__ContinueExec *body, struct guest **ret_guest,
-                  struct error *error)
+static int attach(struct guests *guests, const Clusterd__Wire__ContinueExec *body, const char *person,
+                  struct guest **ret_guest, struct error *error)
 {
+	/* The node may not know the task yet. The client then gets ERR_NOT_FOUND below, and asks again. */
+	if (person[0] != '\0' && !allocations_has_ended(guests->allocations, body->allocation) &&
+	    allocations_check_person(guests->allocations, body->allocation, slice_of(person), error) != 0)
+		return error->code;
 	struct supervised_streams streams = {{-1, -1, -1}, body->terminal != NULL};
 	int ours[3] = {-1, -1, -1};
 	int code = child_open_streams(streams.terminal, ours, streams.descriptors)
@@ -417,6 +421,7 @@ static int attach(struct guests *guests, const Clusterd__Wire__ContinueExec *bod
 	}
 	if (code == 0) {
 		*ret_guest = guest_create(guests, body->exec, 0, body->allocation);
+		snprintf((*ret_guest)->person, sizeof(*ret_guest)->person, "%s", person);
 		connect_command(*ret_guest, body->terminal, ours);
 	}
 	return code;
@@ -485,11 +490,12 @@ static void go_on(struct guests *guests, uint64_t connection, uint32_t stream, c
 	const Clusterd__Wire__ContinueExec *body = attaches ? request->attach_task : request->continue_exec;
 	struct error error = {0};
 	struct guest *guest = find(guests, body->exec);
-	if (attaches && guest == NULL && attach(guests, body, &guest, &error) != 0) {
+	if (attaches && guest == NULL && attach(guests, body, person_of(request), &guest, &error) != 0) {
 		refuse(guests, connection, stream, &error);
 		return;
 	}
-	if (guest == NULL || (guest->allocation != 0) != attaches || (!attaches && !is_own_session(guest, connection, request))) {
+	if (guest == NULL || (guest->allocation != 0) != attaches ||
+	    !is_own_session(guest, attaches ? guest->connection : connection, request)) {
 		error_set(&error, ERR_NOT_FOUND,
 		          "the exec session no longer exists: its node has restarted, the connection was lost, "
 		          "or the client did not poll it in time");
@@ -497,8 +503,10 @@ static void go_on(struct guests *guests, uint64_t connection, uint32_t stream, c
 		return;
 	}
 	guest->heard = loop_now(guests->loop);
-	if (attaches)
+	if (attaches) {
+		allocations_hear_client(guests->allocations, guest->allocation);
 		guest->exited = allocations_has_ended(guests->allocations, guest->allocation);
+	}
 	if (body->terminal != NULL && guest->has_terminal && guest->out.stream != NULL)
 		resize(guest, body->terminal);
 	take_input(guest, body, payload);

@@ -140,6 +140,9 @@ int task_personal_beside(const struct task *task, struct isolation_request *ret_
 /* The other functions do nothing for a task that is not personal. */
 void task_personal_load(struct task *task);       /* This follows task_record_load. */
 void task_personal_save(const struct task *task); /* This encrypts the input with the current key. */
+/* A personal token has no lease that could end an attached task. So the node stops such a task unless this function is
+ * called for it again in time. */
+void task_personal_expect_client(struct task *task);
 void task_personal_remove(struct task *task);     /* This deletes the input and the copy of the script. */
 
 /* ---- task_network.c ---- */
@@ -322,6 +325,7 @@ struct task {
 	const char *program;              /* where it is, when it has come */
 	bool wants;                       /* it has not */
 	bool awaits_client;               /* it is `attached`, and lacks nothing else */
+	struct loop_timer *client_gone;   /* This stops an attached personal task. It is NULL for other tasks. */
 	struct supervised_streams *streams; /* those of its client, until it has started */
 	struct supervised *supervised;
 	struct health *health;

@@ -197,6 +197,7 @@ void task_begin(void *context, struct task_start *start)
 		return;
 	task->awaits_client = task->order->attached && task->streams == NULL;
 	if (task->awaits_client) {
+		task_personal_expect_client(task);
 		task_starts_done(allocations->starts, start);
 		return;
 	}

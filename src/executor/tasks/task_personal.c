@@ -23,6 +23,7 @@
 
 #define INPUT_FILE "input"
 #define INPUT_FILE_MAX (2 * PERSONAL_INPUT_MAX)
+#define CLIENT_GONE_MS 30000 /* This leaves a client the time to find another node after its own has failed. */
 
 #define EACH_ENTRY(entry, list)                                                                       \
 	for (const char *entry = (const char *)(list).data, *end_ = entry + (list).len; entry < end_; \
@@ -234,8 +235,11 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 	*request = request_of(task);
 	request->person.has_script = input->script.len != 0;
 	request->person.appends = input->appends || task->order->attempt > 1;
-	code = name_output(task, input->output, false, arena, &request->person.output, error);
-	code = code != 0 ? code : name_output(task, input->errors, true, arena, &request->person.errors, error);
+	how->streams = task->streams;
+	if (!task->order->attached) {
+		code = name_output(task, input->output, false, arena, &request->person.output, error);
+		code = code != 0 ? code : name_output(task, input->errors, true, arena, &request->person.errors, error);
+	}
 	if (code == 0 && request->person.has_script)
 		code = name_script(task, &script, error);
 	code = code != 0 ? code : task_files_make_work(task, work, error);
@@ -246,6 +250,32 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 	how->argv = entries_of(script, input->words, arena);
 	how->isolation = request;
 	return code;
+}
+
+/* ---- The client of an attached task ---- */
+
+static void on_client_gone(void *context)
+{
+	struct task *task = context;
+	if (task->state != ALLOCATION_ENDED)
+		task_stop_because(task, "its client is gone", "the node has not heard from it for 30 seconds");
+}
+
+void task_personal_expect_client(struct task *task)
+{
+	struct loop *loop = task->allocations->loop;
+	if (task->order == NULL || task->order->personal == NULL || !task->order->attached)
+		return;
+	if (task->client_gone == NULL)
+		task->client_gone = loop_timer_create(loop, on_client_gone, task);
+	loop_timer_set(task->client_gone, loop_now(loop) + CLIENT_GONE_MS);
+}
+
+void allocations_hear_client(struct allocations *allocations, uint64_t id)
+{
+	struct task *task = task_find(allocations, id);
+	if (task != NULL)
+		task_personal_expect_client(task);
 }
 
 /* ---- Commands beside the task ---- */

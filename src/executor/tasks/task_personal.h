@@ -10,5 +10,7 @@
 int allocations_check_person(struct allocations *allocations, uint64_t id, struct slice user, struct error *error);
 /* Returns the environment with which a personal task has started, or NULL for any other task. The list borrows from the task. */
 const char *const *allocations_personal_environment(struct allocations *allocations, uint64_t id, struct arena *arena);
+/* Notes that the client of an attached task has asked for its output. */
+void allocations_hear_client(struct allocations *allocations, uint64_t id);
 
 #endif

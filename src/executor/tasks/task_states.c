@@ -83,6 +83,7 @@ void task_release(struct task *task)
 	end_checks(task);
 	loop_timer_destroy(task->timeout);
 	loop_timer_destroy(task->again);
+	loop_timer_destroy(task->client_gone);
 	task_files_destroy(task);
 	task_templates_destroy(task);
 	supervised_release(task->supervised);
@@ -259,6 +260,7 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 	task->pid = pid;
 	task->started_ms = started_ms;
 	task_enforce_limits(task);
+	task_personal_expect_client(task);
 	if (!task->stopping) {
 		task->state = ALLOCATION_RUNNING;
 		task->health = health_create(task, task->order->check, since, &handler);

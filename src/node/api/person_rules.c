@@ -63,8 +63,9 @@ int person_check_request(const Clusterd__Wire__Request *message, struct person_c
 	case BODY(EXPLAIN_JOB): /* The handlers of these two give only the kind of reason for other people's work. */
 	case BODY(EXPLAIN_WORKLOAD):
 		return 0;
-	case BODY(BEGIN_EXEC): /* An agent has no catalog, so the task's own node checks the owner for these four. */
+	case BODY(BEGIN_EXEC): /* An agent has no catalog, so the task's own node checks the owner for these five. */
 	case BODY(CONTINUE_EXEC):
+	case BODY(ATTACH_TASK):
 	case BODY(SIGNAL_TASK):
 	case BODY(READ_OUTPUT):
 		return 0;

@@ -98,7 +98,7 @@
 	OTHER(hosts, job_hosts, FEATURE_CONTAINERS, ANY_JOB) \
 	OTHER(project, job_project, FEATURE_CONTAINERS, ANY_JOB) \
 	TASK(attached, BOOLEAN, 0, 1, false, FEATURE_ATTACHED_JOBS, \
-	     ONLY_JOBS(1U << JOB_BATCH, "a client attaches to a single command")) \
+	     ONLY_JOBS(1U << JOB_BATCH, "a client attaches to a single command"), .flags = FOR_PEOPLE) \
 	SCALAR(end_alone, BOOLEAN, 0, 1, false, FEATURE_ATTACHED_JOBS, \
 	       ONLY_JOBS(1U << JOB_SERVICE, "only the tasks of a service can"), .apply = job_end_alone, .flags = NOT_FOR_RUN) \
 	SCALAR(restart_on_success, BOOLEAN, 0, 1, true, FEATURE_CONTAINERS, \

@@ -65,6 +65,7 @@ guide() { awk -v wanted="$1" '/^```/ { block += $0 == "```sh"; inside = $0 == "`
 	mkdir experiment && chown carol carol.token experiment) || fail "the guide's token is refused"
 commands=$({ guide 3 && guide 4; } | sed "s/alice/carol/g; s/10.0.0.1[^ ]*/$(address_of a)/")
 has "the guide's first job runs" "$(run carol env -u CLUSTERD_TOKEN -u CLUSTERD_ADDRESS sh -ec "$commands")" "carol on "
+has "the guide's commands of Slurm work" "$(run carol env -u CLUSTERD_TOKEN -u CLUSTERD_ADDRESS sh -ec ". ./.profile; $(guide 5)")" "sample 3"
 
 # --- A job has its owner's rights, and no others.
 of a secret put password <<<cluster-password >/dev/null || fail "the secret is refused"
@@ -94,12 +95,13 @@ declare -A allowed=(
 	[cpu_limit]=1 [memory]=256MiB [processes]=100 [ports]='["web"]' [retries]=1 [backoff]=1s [backoff_max]=1m [timeout]=5m
 	[stop_signal]='"INT"' [stop_grace]=1s [workers]=2 [lost_after]=1m [on_lost]=fail [gpus]=1 [resources]='{license: 1}' [max_failures]=1
 	[timeout_signal]=$'{signal: "USR1", before: 1m}\ntimeout = 5m' [indexes]='"1,3"' [max_running]=1 [paused]=false
+	[attached]=false
 	[after]="{end: $mine}"
 )
 refused=(type parameters exec command files program env secrets disk user sandbox read_only writable image image_secret network
 	aliases outbound route metrics retries_within health serves group register_timeout schedule timezone overlap catch_up workflow
 	args update fence needs volumes templates on_change prepare move idle workflows init stop_children root_disk read_only_root
-	directory host_name hosts project attached end_alone restart_on_success file_modes mounts backup capabilities allow_calls
+	directory host_name hosts project end_alone restart_on_success file_modes mounts backup capabilities allow_calls
 	ulimits sysctls keys)
 same "every job setting has a decision" "$(bin/as_person settings | sort)" "$(printf '%s\n' "${!allowed[@]}" "${refused[@]}" | sort)"
 for setting in "${refused[@]}"; do
