@@ -31,6 +31,7 @@ const struct command_topic *const command_topics[] = {
 	&commands_jobs,
 	&commands_projects,
 	&commands_compose,
+	&commands_slurm,
 	&commands_volumes,
 	&commands_ingress,
 	&commands_keys,

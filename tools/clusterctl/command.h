@@ -98,6 +98,7 @@ struct command_topic {
 #include "problems/commands_problems.h"
 #include "data/commands_secrets.h"
 #include "commands_shell.h"
+#include "slurm/commands_slurm.h"
 #include "data/commands_store.h"
 #include "data/commands_topics.h"
 #include "workflows/commands_workflows.h"

@@ -502,5 +502,6 @@ int main(int argc, char **argv)
 	child_shim_main(argc, argv);
 	safe_streams_install();
 	typed_command_keep(argc, argv);
-	return end_output(run(argc, argv));
+	int code;
+	return end_output(slurm_main(argc, argv, &code) ? code : run(argc, argv));
 }

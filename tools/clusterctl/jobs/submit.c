@@ -74,7 +74,8 @@ static void warn_of_slurm_lines(const char *path, bool is_here)
 	for (int first; !has_any && (first = getc(file)) > 0 && strchr("# \t\r\n", first) != NULL;)
 		has_any = first == '#' && getline(&line, &capacity, file) > 0 && strncmp(line, "SBATCH", strlen("SBATCH")) == 0;
 	if (has_any)
-		print_error("warning: the #SBATCH lines of %s have no effect; give options such as --cpu and --time-limit%s", path,
+		print_error("warning: the #SBATCH lines of %s have no effect; use sbatch from `clusterctl slurm install`, or give options "
+		            "such as --cpu and --time-limit%s", path,
 		            is_here ? "" : ". The job runs in a temporary directory, which is deleted with its results; "
 		                           "to run it in this directory, add --here");
 	free(line);

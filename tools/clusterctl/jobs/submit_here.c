@@ -134,10 +134,43 @@ static int check_pattern(const struct arguments *arguments, const char *option, 
 
 /* --- The request --- */
 
-static int pack_input(struct context *context, const struct arguments *arguments, const struct command_parts *parts,
-                      struct buffer *out)
+/* The request is a write in the client's session, so the cluster applies it once, however many nodes it is sent to. */
+int submit_personal(struct context *context, const char *label, const char *settings,
+                    Clusterd__Wire__PersonalInput *input, uint64_t *ret_job)
 {
-	Clusterd__Wire__PersonalInput input = CLUSTERD__WIRE__PERSONAL_INPUT__INIT, *checked;
+	Clusterd__Wire__PersonalInput *checked;
+	struct buffer packed = BUFFER_EMPTY;
+	/* A personal token names the owner itself, so it also works for a caller whose uid has no name here. */
+	const char *owner = unix_user_own_name(&context->arena);
+	input->umask = umask(0);
+	umask(input->umask);
+	message_append(&packed, &input->base);
+	int code = personal_input_unpack(buffer_slice(&packed), &context->arena, &checked, &context->error);
+	code = code != 0 ? code : personal_check_label(slice_of(label), &context->error);
+	if (code == 0)
+		code = try_send(context,
+		                REQUEST(submit_job, SubmitJob,
+		                        .owner = unconst(owner != NULL ? owner : DECIMAL(geteuid())),
+		                        .label = unconst(label), .settings = unconst(settings)),
+		                buffer_slice(&packed));
+	buffer_finish(&packed);
+	if (code != 0)
+		return code;
+	const Clusterd__Wire__Response *response = context->last_reply.response;
+	if (response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
+		return error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected a job id)");
+	if (response->started->warning[0] != '\0')
+		fprintf(stderr, "warning: %s\n", response->started->warning);
+	*ret_job = response->started->instance;
+	return 0;
+}
+
+static int send_job(struct context *context, const struct arguments *arguments, const struct submitted_program *program,
+                    const struct command_parts *parts)
+{
+	Clusterd__Wire__PersonalInput input = CLUSTERD__WIRE__PERSONAL_INPUT__INIT;
+	struct buffer settings = BUFFER_EMPTY;
+	uint64_t id = 0;
 	char *directory = getcwd(NULL, 0);
 	if (directory == NULL)
 		return FAIL_WITH(EXIT_FAILED, "cannot find the current directory: %s", strerror(errno));
@@ -148,42 +181,19 @@ static int pack_input(struct context *context, const struct arguments *arguments
 	input.output = to_bytes(slice_of(flag_or(arguments, "--stdout", "")));
 	input.errors = to_bytes(slice_of(flag_or(arguments, "--stderr", "")));
 	input.appends = flag_given(arguments, "--append");
-	input.umask = umask(0);
-	umask(input.umask);
-	message_append(out, &input.base);
-	free(directory);
-	if (personal_input_unpack(buffer_slice(out), &context->arena, &checked, &context->error) != 0)
-		return FAIL_WITH(EXIT_FAILED, "%s", context->error.text);
-	return 0;
-}
-
-/* The request is a write in the client's session, so the cluster applies it once, however many nodes it is sent to. */
-static int send_job(struct context *context, const struct submitted_program *program, struct slice input)
-{
-	struct buffer settings = BUFFER_EMPTY;
-	/* A personal token names the owner itself, so it also works for a caller whose uid has no name here. */
-	const char *owner = unix_user_own_name(&context->arena);
 	submit_write_settings(program, &settings);
-	int code = try_send(context,
-	                    REQUEST(submit_job, SubmitJob, .owner = unconst(owner != NULL ? owner : DECIMAL(geteuid())),
-	                            .label = unconst(program->name), .settings = unconst(buffer_string(&settings))),
-	                    input);
+	int code = submit_personal(context, program->name, buffer_string(&settings), &input, &id);
 	buffer_finish(&settings);
+	free(directory);
 	if (code != 0)
 		return report(context);
-	const Clusterd__Wire__Response *response = context->last_reply.response;
-	if (response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
-		return FAIL_WITH(EXIT_FAILED, "unexpected response from the node (expected a job id)");
-	if (response->started->warning[0] != '\0')
-		fprintf(stderr, "warning: %s\n", response->started->warning);
-	printf("%" PRIu64 "\n", response->started->instance);
+	printf("%" PRIu64 "\n", id);
 	return 0;
 }
 
 int submit_here(struct context *context, const struct arguments *arguments, const struct submitted_program *program)
 {
 	struct command_parts parts = {BUFFER_EMPTY, BUFFER_EMPTY, BUFFER_EMPTY};
-	struct buffer input = BUFFER_EMPTY;
 	if (personal_check_label(slice_of(program->name), &context->error) != 0)
 		return FAIL_WITH(EXIT_USAGE, "%s; give --name", context->error.text);
 	int code = check_pattern(arguments, "--stdout", flag_value(arguments, "--stdout"), program->tasks);
@@ -194,9 +204,7 @@ int submit_here(struct context *context, const struct arguments *arguments, cons
 	code = code != 0 ? code : read_program(arguments->values[0], &parts);
 	for (size_t i = 0; i < program->argument_count; i++)
 		append_entry(&parts.words, program->arguments[i]);
-	code = code != 0 ? code : pack_input(context, arguments, &parts, &input);
-	code = code != 0 ? code : send_job(context, program, buffer_slice(&input));
-	buffer_finish(&input);
+	code = code != 0 ? code : send_job(context, arguments, program, &parts);
 	buffer_finish(&parts.variables);
 	buffer_finish(&parts.words);
 	buffer_finish(&parts.script);

@@ -1,0 +1,378 @@
+/* See request.h. The job's variables that are known now go into its private input, and runner.c adds the others. */
+#include "request.h"
+
+#include "jobs/submit_here.h"
+#include "jobs.h"
+#include "runner.h"
+
+#include "apps/job_text.h"
+#include "wire/bytes.h"
+#include "workflow/jobs/job_outcomes.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define DEFAULT_PATH "/usr/local/bin:/usr/bin:/bin"
+#define WARNING_SECONDS 60 /* This is Slurm's default for --signal. */
+
+static void describe(struct slurm_request *request, const char *name, const char *value)
+{
+	if (value != NULL)
+		list_add(&request->variables, slurm_text("%s=%s", name, value));
+}
+
+static void describe_count(struct slurm_request *request, const char *name, uint64_t count)
+{
+	describe(request, name, count != 0 ? DECIMAL(count) : NULL);
+}
+
+static bool has_prefix(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* --- Settings --- */
+
+static int write_array(struct slurm_request *request, const char *array)
+{
+	const char *list = slurm_text("%.*s", (int)strcspn(array, "%"), array), *limit = strchr(array, '%');
+	struct job_indexes indexes;
+	struct error error = {.text = "the limit after % must be a number"};
+	uint64_t running = 0;
+	if (list[0] == '[' && list[strlen(list) - 1] == ']')
+		list = slurm_text("%.*s", (int)strlen(list) - 2, list + 1);
+	if (job_indexes_parse(slice_of(list), JOB_COUNT_MAX, &slurm_arena, &indexes, &error) != 0 ||
+	    (limit != NULL && !slurm_read_number(limit + 1, JOB_COUNT_MAX, &running))) {
+		slurm_error("--array: %s", error.text);
+		return slurm_error(SUBMISSION_FAILED "Invalid job array specification");
+	}
+	job_text_set(request->settings, "indexes", "%s", job_text_quote(request->settings, list));
+	job_text_set(request->settings, "max_failures", "%u",
+	             indexes.tasks < JOB_FAILURES_MAX ? indexes.tasks : JOB_FAILURES_MAX);
+	if (running != 0)
+		job_text_set(request->settings, "max_running", "%" PRIu64, running);
+	describe_count(request, "SLURM_ARRAY_TASK_COUNT", indexes.tasks);
+	describe(request, "SLURM_ARRAY_TASK_MIN", DECIMAL(job_index_of(&indexes, 0)));
+	describe(request, "SLURM_ARRAY_TASK_MAX", DECIMAL(job_index_of(&indexes, indexes.tasks - 1)));
+	describe_count(request, "SLURM_ARRAY_TASK_STEP",
+	               indexes.run_count == 1 && indexes.tasks > 1 ? indexes.runs[0].step : 1);
+	return 0;
+}
+
+static int find_namesakes(struct context *context, const char *name, struct slurm_list *ids)
+{
+	struct job_filter filter = {.ended_since = MSEC_NEVER};
+	struct slurm_rows rows = {0};
+	list_add(&filter.names, name);
+	int code = job_filter_add_caller(context, &filter);
+	code = code != 0 ? code : slurm_rows_load(context, &filter, &rows);
+	for (size_t i = 0; i < rows.count; i++) {
+		if (i == 0 || rows.all[i].job != rows.all[i - 1].job)
+			list_add(ids, slurm_text("%" PRIu64, rows.all[i].job->id));
+	}
+	return code;
+}
+
+static int read_condition(const char *condition, struct slurm_list ids[OUTCOME_COUNT])
+{
+	struct slurm_list parts = list_split(condition, ":");
+	size_t outcome = 0;
+	uint64_t id;
+	if (slurm_read_number(condition, UINT32_MAX, &id)) {
+		list_add(&ids[AFTER_END], slurm_text("%" PRIu64, id));
+		return 0;
+	}
+	while (parts.count > 1 && outcome < OUTCOME_COUNT && strcmp(parts.all[0], slurm_dependency_names[outcome]) != 0)
+		outcome++;
+	bool is_valid = parts.count > 1 && outcome < OUTCOME_COUNT;
+	for (size_t i = 1; is_valid && i < parts.count; i++) {
+		is_valid = slurm_read_number(parts.all[i], UINT32_MAX, &id) && id > 0;
+		list_add(&ids[outcome], slurm_text("%" PRIu64, id));
+	}
+	return is_valid ? 0
+	                : slurm_error("--dependency=%s is not supported: use afterok, afternotok or afterany with the "
+	                              "ids of "
+	                              "whole jobs, or singleton, and join them with commas",
+	                              condition);
+}
+
+static int write_dependencies(struct context *context, struct slurm_request *request, const char *text)
+{
+	struct slurm_list ids[OUTCOME_COUNT] = {0}, members = {0};
+	const char *type = NULL;
+	LIST_EACH (condition, list_split(text, ",")) {
+		if (strchr(condition, ':') != NULL)
+			type = slurm_text("%.*s", (int)strcspn(condition, ":"), condition);
+		else if (type != NULL && strcmp(condition, "singleton") != 0)
+			condition = slurm_text("%s:%s", type,
+			                       condition); /* In afterok:1,2 the type applies to both ids. */
+		if (strcmp(condition, "singleton") == 0 ? find_namesakes(context, request->name, &ids[AFTER_END]) != 0
+		                                        : read_condition(condition, ids) != 0)
+			return slurm_error(SUBMISSION_FAILED "Job dependency problem");
+	}
+	for (size_t i = 0; i < OUTCOME_COUNT; i++) {
+		if (ids[i].count > 0)
+			list_add(&members, slurm_text("%s: [%s]", job_outcome_names[i], list_join(ids[i], ", ")));
+	}
+	if (members.count > 0)
+		job_text_set(request->settings, "after", "{%s}", list_join(members, ", "));
+	return 0;
+}
+
+static void write_resources(struct slurm_request *request)
+{
+	const struct slurm_resources *resources = &request->resources;
+	struct slurm_list members = {0};
+	job_text_set(request->settings, "cpu", "%" PRIu64, resources->cpus);
+	if (resources->megabytes != 0)
+		job_text_set(request->settings, "memory", "%" PRIu64, resources->megabytes * MEBIBYTE);
+	if (resources->gpus != 0)
+		job_text_set(request->settings, "gpus", "%" PRIu64, resources->gpus);
+	if (resources->minutes != 0)
+		job_text_set(request->settings, "timeout", "%" PRIu64 "m", resources->minutes);
+	for (size_t i = 0; i < resources->other_names.count;
+	     i++) /* A node has each of these names, so they are valid. */
+		list_add(&members, slurm_text("%s: %s", resources->other_names.all[i], resources->other_counts.all[i]));
+	if (members.count > 0)
+		job_text_set(request->settings, "resources", "{%s}", list_join(members, ", "));
+	job_text_set(request->settings, "stop_grace", "%ds", KILL_WAIT_SECONDS);
+}
+
+/* The two options replace each other, and --no-requeue wins if they come from the same source. */
+static void write_flags(struct slurm_request *request)
+{
+	enum option_source never = slurm_option_source(request->arguments, "no-requeue");
+	if (slurm_option_source(request->arguments, "requeue") > never)
+		job_text_set(request->settings, "on_lost", "restart");
+	else if (never != NOT_GIVEN)
+		describe(request, VARIABLE_ONCE, "1");
+	if (slurm_option(request->arguments, "hold") != NULL)
+		job_text_set(request->settings, "paused", "true");
+	if (request->script.size == 0)
+		job_text_set(request->settings, "attached", "true");
+}
+
+/* --- Variables --- */
+
+static int describe_warning(struct slurm_request *request, const char *text)
+{
+	const char *colon = strchr(text, ':'), *start = colon != NULL ? colon + 1 : text, *at = strchr(start, '@');
+	uint64_t seconds = WARNING_SECONDS;
+	int number;
+	if ((colon != NULL && text + strspn(text, "BR") != colon) ||
+	    (at != NULL && !slurm_read_number(at + 1, 65535, &seconds)) ||
+	    !slurm_read_signal(slurm_text("%.*s", (int)strcspn(start, "@"), start), &number))
+		return slurm_error("Invalid --signal specification");
+	bool is_for_script = colon != NULL && strchr(text, 'B') != NULL && strchr(text, 'B') < colon;
+	describe(request, VARIABLE_WARNING,
+	         slurm_text("%d %d %" PRIu64, is_for_script ? TO_SCRIPT : TO_STEPS, number, seconds));
+	return 0;
+}
+
+static void describe_job(struct slurm_request *request, const char *directory)
+{
+	const struct slurm_resources *resources = &request->resources;
+	char host[HOST_NAME_MAX + 1] = "";
+	gethostname(host, sizeof host - 1);
+	describe(request, "SLURM_SUBMIT_DIR", directory);
+	describe(request, "SLURM_SUBMIT_HOST", host);
+	describe(request, "SLURM_JOB_PARTITION", request->partition);
+	describe_count(request, "SLURM_NTASKS", resources->has_tasks ? resources->tasks : 0);
+	describe_count(request, "SLURM_NPROCS", resources->has_tasks ? resources->tasks : 0);
+	describe_count(request, "SLURM_TASKS_PER_NODE",
+	               resources->has_tasks
+	                       ? resources->tasks
+	                       : resources->cpus / (resources->cpus_per_task != 0 ? resources->cpus_per_task : 1));
+	describe_count(request, "SLURM_CPUS_PER_TASK", resources->cpus_per_task);
+	describe_count(request, "SLURM_MEM_PER_CPU", resources->megabytes_per_cpu);
+	describe_count(request, "SLURM_MEM_PER_NODE", resources->megabytes_per_cpu == 0 ? resources->megabytes : 0);
+	describe_count(request, "SLURM_GPUS_ON_NODE", resources->gpus);
+	static const char *const copied[][2] = {
+		{"SLURM_NTASKS_PER_NODE", "ntasks-per-node"},
+		{"SLURM_NTASKS_PER_GPU", "ntasks-per-gpu"},
+		{"SLURM_CPUS_PER_GPU", "cpus-per-gpu"},
+		{"SLURM_GPUS", "gpus"},
+		{"SLURM_GPUS_PER_NODE", "gpus-per-node"},
+		{"SLURM_GPUS_PER_TASK", "gpus-per-task"},
+		{"SLURM_JOB_DEPENDENCY", "dependency"},
+		{VARIABLE_COMMENT, "comment"},
+		{"SLURM_OPEN_MODE", "open-mode"},
+	};
+	for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
+		describe(request, copied[i][0], slurm_option(request->arguments, copied[i][1]));
+	describe(request, VARIABLE_INPUT, request->script.size != 0 ? slurm_option(request->arguments, "input") : NULL);
+	describe(request, VARIABLE_COMMAND, request->command);
+	describe(request, VARIABLE_MINUTES, DECIMAL(resources->minutes));
+}
+
+/* Removes the variables for which `is_kept` returns false. */
+static void filter_variables(bool (*is_kept)(const char *name, struct slurm_list), struct slurm_list names)
+{
+	struct slurm_list unwanted = {0};
+	for (char **entry = environ; *entry != NULL; entry++) {
+		const char *name = slurm_text("%.*s", (int)strcspn(*entry, "="), *entry);
+		if (!is_kept(name, names))
+			list_add(&unwanted, name);
+	}
+	LIST_EACH (name, unwanted)
+		unsetenv(name);
+}
+
+/* A job always keeps what a login would give it, and its connection, so that Slurm's commands work inside it. */
+static bool is_exported(const char *name, struct slurm_list names)
+{
+	return list_has(names, name) || has_prefix(name, "SLURM") || has_prefix(name, "CLUSTERD_") ||
+	       is_among(name, "HOME,USER,LOGNAME,SHELL,XDG_CONFIG_HOME,CUDA_VISIBLE_DEVICES");
+}
+
+static bool is_not_of_a_job(const char *name, struct slurm_list unused)
+{
+	(void)unused;
+	return !has_prefix(name, "CLUSTERD_SLURM_") && (!has_prefix(name, "SLURM_") || getenv(VARIABLE_STEPS) == NULL);
+}
+
+/* Returns the directory in which the caller has found this command. */
+static const char *find_commands(const char *program)
+{
+	const char *slash = strrchr(program, '/');
+	LIST_EACH (
+		directory,
+		list_split(slash != NULL ? slurm_text("%.*s", (int)(slash - program), program) : getenv("PATH"), ":")) {
+		char path[PATH_MAX];
+		if (access(slurm_text("%s/%s", directory, slurm_name), X_OK) == 0 && realpath(directory, path) != NULL)
+			return slurm_text("%s:", path);
+	}
+	return "";
+}
+
+void slurm_export(const struct slurm_arguments *arguments)
+{
+	struct slurm_list names = list_split(slurm_option(arguments, "export"), ",");
+	const char *path = getenv("PATH") != NULL ? slurm_text("%s", getenv("PATH")) : NULL;
+	if (names.count > 0 && !list_has(names, "ALL") && !list_has(names, "all")) {
+		path = list_has(names, "PATH") ? path
+		                               : slurm_text("%s" DEFAULT_PATH, find_commands(arguments->argv[0]));
+		filter_variables(is_exported, names);
+		setenv("PATH", path != NULL ? path : DEFAULT_PATH, 1);
+	}
+	LIST_EACH (entry, names) {
+		if (strchr(entry, '=') != NULL)
+			putenv(unconst(entry));
+	}
+}
+
+/* --- The request --- */
+
+static int name_files(const struct slurm_request *request, Clusterd__Wire__PersonalInput *input)
+{
+	const struct slurm_arguments *arguments = request->arguments;
+	const char *output = slurm_option(arguments, "output"), *errors = slurm_option(arguments, "error");
+	const char *mode = slurm_option(arguments, "open-mode");
+	bool is_array = slurm_option(arguments, "array") != NULL;
+	const struct file_fields fields = {.job = is_array ? "%j_%t" : "%j",
+	                                   .array_job = "%j",
+	                                   .array_task = is_array ? "%t" : NO_ARRAY_TASK,
+	                                   .step = "batch",
+	                                   .rank = "0",
+	                                   .node = "%N",
+	                                   .user = "%u",
+	                                   .name = "%x",
+	                                   .for_node = true};
+	if (mode != NULL && (mode[0] == '\0' || strchr("aAtT", mode[0]) == NULL))
+		return slurm_error("Invalid --open-mode specification");
+	output = output == NULL || output[0] == '\0' ? "slurm-%j.out" : output;
+	errors = errors == NULL || errors[0] == '\0' ? output : errors;
+	input->output = to_bytes(
+		slice_of(strcmp(output, "none") == 0 ? "/dev/null" : slurm_file_name(output, &fields)));
+	input->errors = to_bytes(
+		slice_of(strcmp(errors, "none") == 0 ? "/dev/null" : slurm_file_name(errors, &fields)));
+	input->appends = mode != NULL && strchr("aA", mode[0]) != NULL;
+	return 0;
+}
+
+static struct slice pack_list(char *const *entries)
+{
+	struct buffer list = BUFFER_EMPTY;
+	for (; *entries != NULL; entries++)
+		buffer_append(&list, *entries, strlen(*entries) + 1);
+	struct slice packed = {arena_string(&slurm_arena, (struct slice){buffer_string(&list), list.size}), list.size};
+	buffer_finish(&list);
+	return packed;
+}
+
+/* The node starts the runner through a #! line before the user's script. The runner removes that line again. */
+static void describe_command(const struct slurm_request *request, Clusterd__Wire__PersonalInput *input)
+{
+	const struct slurm_arguments *arguments = request->arguments;
+	struct slurm_list words = {0};
+	if (request->script.size != 0) {
+		input->script = to_bytes(
+			slice_of(slurm_text("#!%s " RUNNER_ARGUMENT "\n%s", slurm_program(), request->script.data)));
+		input->words = to_bytes(pack_list(arguments->words + (arguments->word_count > 0 ? 1 : 0)));
+		return;
+	}
+	list_add(&words, slurm_program());
+	list_add(&words, RUNNER_ARGUMENT);
+	list_add(&words, "srun");
+	for (char **word = arguments->argv + 1; *word != NULL; word++)
+		list_add(&words, *word);
+	input->words = to_bytes(pack_list(unconst(words.all)));
+}
+
+static int send_request(struct context *context, struct slurm_request *request, const char *settings, uint64_t *ret_job)
+{
+	Clusterd__Wire__PersonalInput input = CLUSTERD__WIRE__PERSONAL_INPUT__INIT;
+	const char *directory = request->script.size != 0 ? slurm_option(request->arguments, "chdir") : NULL;
+	char here[PATH_MAX];
+	if (getcwd(here, sizeof here) == NULL)
+		return slurm_error("cannot find the current directory");
+	if (strpbrk(slurm_program(), " \t\n") != NULL)
+		return slurm_error(
+			"the path %s has white space, so the nodes cannot start it; install clusterctl elsewhere",
+			slurm_program());
+	if (name_files(request, &input) != 0)
+		return EXIT_FAILED;
+	input.directory = to_bytes(slice_of(directory == NULL     ? here
+	                                    : directory[0] == '/' ? directory
+	                                                          : slurm_text("%s/%s", here, directory)));
+	describe_job(request, here);
+	describe_command(request, &input);
+	filter_variables(is_not_of_a_job, (struct slurm_list){0});
+	slurm_export(request->arguments);
+	LIST_EACH (entry, request->variables)
+		putenv(unconst(entry));
+	input.variables = to_bytes(pack_list(environ));
+	*ret_job = 0;
+	if (slurm_option(request->arguments, "test-only") != NULL)
+		fprintf(stderr, "%s: the job would use %" PRIu64 " processors in partition %s\n", slurm_name,
+		        request->resources.cpus, request->partition);
+	else if (submit_personal(context, request->name, settings, &input, ret_job) != 0)
+		return slurm_error(SUBMISSION_FAILED "%s%s",
+		                   context->error.code == ERR_NOT_FOUND ? "Job dependency problem: " : "",
+		                   context->error.text);
+	return 0;
+}
+
+int slurm_request_submit(struct context *context, struct slurm_request *request, uint64_t *ret_job)
+{
+	const struct slurm_arguments *arguments = request->arguments;
+	const char *array = slurm_option(arguments, "array"), *warning = slurm_option(arguments, "signal");
+	const char *name = slurm_option(arguments, "job-name");
+	struct buffer settings = BUFFER_EMPTY;
+	request->name = name != NULL && name[0] != '\0' ? name : request->name;
+	request->settings = job_text_begin("personal");
+	int code = slurm_options_check(arguments);
+	code = code != 0 ? code : slurm_resources_read(arguments, 1, &request->resources);
+	code = code != 0 || array == NULL ? code : write_array(request, array);
+	code = code != 0 || warning == NULL ? code : describe_warning(request, warning);
+	code = code != 0 ? code : slurm_request_place(context, request);
+	code = code != 0 ? code : write_dependencies(context, request, slurm_option(arguments, "dependency"));
+	write_resources(request);
+	write_flags(request);
+	job_text_end_settings(request->settings, &settings);
+	const char *text = slurm_keep(&settings);
+	return code != 0 ? code : send_request(context, request, text, ret_job);
+}

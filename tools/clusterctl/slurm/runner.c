@@ -1,0 +1,272 @@
+/* See runner.h. The script has a process group of its own, so that the node's stop signal reaches only the runner, which
+ * then signals each process once. */
+#include "runner.h"
+
+#include "os/clock.h"
+#include "os/file.h"
+#include "process/descendants.h"
+#include "process/launch.h"
+#include "process/processes.h"
+#include "process/script_copy.h"
+#include "process/unix_user.h"
+#include "records/personal_job.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define FIRST_REQUEST 35 /* The C libraries keep the real-time signals below this one for themselves. */
+#define START_MS 2000    /* The node's clock for the time limit starts at most this long before the runner's. */
+
+static const int passed_signals[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2,
+                                     SIGALRM, SIGTERM, SIGCONT, SIGSTOP, SIGTSTP};
+#define PASSED_COUNT (int)(sizeof passed_signals / sizeof *passed_signals)
+
+struct runner {
+	pid_t script; /* This is 0 once the script has ended. */
+	int status;
+	int steps;    /* This is the file of VARIABLE_STEPS. */
+	bool is_step; /* The runner's child is `srun`. */
+	bool is_stopping;
+	msec end; /* This is the time limit on the monotonic clock, or MSEC_NEVER. */
+};
+
+int runner_encode_signal(int number, enum runner_recipients recipients)
+{
+	for (int i = 0; i < PASSED_COUNT; i++) {
+		if (passed_signals[i] == number)
+			return FIRST_REQUEST + (int)recipients * PASSED_COUNT + i;
+	}
+	return 0;
+}
+
+const char *runner_variable(const char *name, const char *otherwise)
+{
+	return getenv(name) != NULL ? getenv(name) : otherwise;
+}
+
+const char *runner_file_name(const char *pattern, const char *step, const char *rank)
+{
+	const char *job = runner_variable("SLURM_JOB_ID", "");
+	return slurm_file_name(
+		pattern, &(struct file_fields){.job = job,
+	                                       .array_job = runner_variable("SLURM_ARRAY_JOB_ID", job),
+	                                       .array_task = runner_variable("SLURM_ARRAY_TASK_ID", NO_ARRAY_TASK),
+	                                       .step = step,
+	                                       .rank = rank,
+	                                       .node = runner_variable("CLUSTERD_NODE", ""),
+	                                       .user = runner_variable("SLURM_JOB_USER", ""),
+	                                       .name = runner_variable("CLUSTERD_JOB_NAME", "")});
+}
+
+/* --- Starting --- */
+
+void runner_set(const char *names, const char *value)
+{
+	LIST_EACH (name, list_split(value != NULL ? names : NULL, " "))
+		setenv(name, value, 1);
+}
+
+static void describe_task(int steps)
+{
+	const char *job = runner_variable("CLUSTERD_JOB", ""), *task = runner_variable("CLUSTERD_TASK", "");
+	long attempt = strtol(runner_variable("CLUSTERD_ATTEMPT", "1"), NULL, 10);
+	bool is_array = getenv("SLURM_ARRAY_TASK_COUNT") != NULL;
+	runner_set("SLURM_JOB_ID SLURM_JOBID", is_array ? slurm_text("%s_%s", job, task) : job);
+	runner_set("SLURM_ARRAY_JOB_ID", is_array ? job : NULL);
+	runner_set("SLURM_ARRAY_TASK_ID", is_array ? task : NULL);
+	runner_set("SLURM_JOB_NAME", getenv("CLUSTERD_JOB_NAME"));
+	runner_set("SLURM_JOB_NODELIST SLURM_NODELIST SLURMD_NODENAME", getenv("CLUSTERD_NODE"));
+	runner_set("SLURM_CPUS_ON_NODE SLURM_JOB_CPUS_PER_NODE", getenv("CLUSTERD_CPUS"));
+	runner_set("SLURM_JOB_GPUS", getenv("CLUSTERD_RESOURCE_GPU"));
+	runner_set("SLURM_JOB_NUM_NODES SLURM_NNODES", "1");
+	runner_set("SLURM_NODEID SLURM_PROCID SLURM_LOCALID SLURM_GTIDS", "0");
+	runner_set("SLURM_CLUSTER_NAME", CLUSTER_NAME);
+	runner_set("SLURM_JOB_USER", unix_user_own_name(&slurm_arena));
+	runner_set("SLURM_JOB_UID", DECIMAL(getuid()));
+	runner_set("SLURM_JOB_GID", DECIMAL(getgid()));
+	runner_set("SLURM_RESTART_COUNT", attempt > 1 ? DECIMAL(attempt - 1) : NULL);
+	runner_set(VARIABLE_STEPS, slurm_text("/proc/%d/fd/%d", getpid(), steps));
+	char host[256] = "";
+	gethostname(host, sizeof host - 1);
+	runner_set("HOSTNAME", host);
+	if (access(runner_variable("TMPDIR", ""), W_OK) !=
+	    0) /* The submitter's directory may not exist on this node. */
+		runner_set("TMPDIR", "/tmp");
+}
+
+/* The copy belongs to the job's owner, and the node deletes it afterwards. */
+static bool remove_first_line(const char *path)
+{
+	char *text = arena_alloc(&slurm_arena, PERSONAL_INPUT_MAX + 1);
+	int file = chmod(path, 0700) == 0 ? open(path, O_RDWR | O_CLOEXEC) : -1;
+	const char *rest = file >= 0 && file_read_all(file, text, PERSONAL_INPUT_MAX) > 0 ? strchr(text, '\n') : NULL;
+	bool is_done = rest != NULL && lseek(file, 0, SEEK_SET) == 0 && file_write_all(file, slice_of(rest + 1)) == 0 &&
+	               ftruncate(file, (off_t)strlen(rest + 1)) == 0;
+	return file >= 0 && close(file) == 0 && is_done;
+}
+
+static int run_script(char **argv)
+{
+	const char *input = runner_file_name(runner_variable(VARIABLE_INPUT, "/dev/null"), "batch", "0");
+	int file = open(input, O_RDONLY | O_CLOEXEC);
+	if (file < 0 || dup2(file, STDIN_FILENO) < 0)
+		return slurm_error("cannot open the input file %s: %s", input, strerror(errno));
+	char *const *command = remove_first_line(argv[0]) ? script_copy_command(argv, &slurm_arena) : NULL;
+	if (command == NULL)
+		return slurm_error("cannot read the copy of the script: %s", strerror(errno));
+	runner_set("SLURM_TASK_PID", DECIMAL(getpid()));
+	runner_set("ENVIRONMENT", "BATCH");
+	int failure = launch_execute(command, environ);
+	slurm_error("execve(): %s: %s", command[0], strerror(failure));
+	return failure;
+}
+
+static int run_step(char **argv)
+{
+	struct slurm_arguments arguments = {.command = SRUN};
+	int argc = 0;
+	while (argv[argc] != NULL)
+		argc++;
+	slurm_name = "srun";
+	prctl(PR_SET_NAME, slurm_name);
+	int code = slurm_options_read(&arguments, FROM_COMMAND_LINE, argc, argv);
+	return code != 0 ? code : step_run(&arguments);
+}
+
+static pid_t start(char **argv, bool is_step)
+{
+	sigset_t none;
+	pid_t pid = fork();
+	if (pid != 0)
+		return pid;
+	setpgid(0, 0);
+	if (isatty(STDIN_FILENO))
+		tcsetpgrp(STDIN_FILENO, getpid());
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	_exit(is_step ? run_step(argv) : run_script(argv));
+}
+
+/* --- Signals --- */
+
+static bool is_in_step(const struct processes *processes, const struct process *process)
+{
+	for (size_t i = 0; i < processes->count && (process = processes_find(processes, process->parent)) != NULL;
+	     i++) {
+		if (strcmp(process->name, "srun") == 0)
+			return true;
+	}
+	return false;
+}
+
+/* `srun` itself gets no signal, because it would pass that on to its tasks a second time. */
+static void pass_on(const struct runner *runner, int number, enum runner_recipients recipients)
+{
+	struct processes processes = {0};
+	if (recipients == TO_SCRIPT && !runner->is_step) {
+		if (runner->script != 0)
+			kill(runner->script, number);
+		return;
+	}
+	descendants_list(&processes);
+	for (const struct process *process = processes.all; process < processes.all + processes.count; process++) {
+		if (strcmp(process->name, "srun") != 0 &&
+		    (recipients == TO_WHOLE_JOB || is_in_step(&processes, process)))
+			kill(process->pid, number);
+	}
+	processes_finish(&processes);
+}
+
+static void stop(struct runner *runner)
+{
+	char date[32];
+	struct tm fields;
+	strftime(date, sizeof date, "%FT%T", localtime_r(&(time_t){time(NULL)}, &fields));
+	slurm_error("*** JOB %s ON %s CANCELLED AT %s%s ***", getenv("SLURM_JOB_ID"), getenv("CLUSTERD_NODE"), date,
+	            monotonic_ms() + START_MS >= runner->end ? " DUE TO TIME LIMIT" : "");
+	runner->is_stopping = true;
+	if (ftruncate(runner->steps, STEPS_CLOSED) != 0)
+		slurm_error("cannot end the waiting steps: %s", strerror(errno));
+	pass_on(runner, SIGCONT, TO_WHOLE_JOB);
+	pass_on(runner, SIGTERM, TO_WHOLE_JOB);
+	if (isatty(STDIN_FILENO)) /* An interactive shell ignores SIGTERM. */
+		pass_on(runner, SIGHUP, TO_WHOLE_JOB);
+}
+
+static void note_end(void *context, pid_t pid, int status)
+{
+	struct runner *runner = context;
+	if (pid == runner->script) {
+		runner->script = 0;
+		runner->status = status;
+	}
+}
+
+/* After a stop, every process gets the whole grace period. Otherwise the node kills what the script leaves behind. */
+static void supervise(struct runner *runner, const sigset_t *signals)
+{
+	struct slurm_list warning = list_split(runner->end != MSEC_NEVER ? getenv(VARIABLE_WARNING) : NULL, " ");
+	msec warn_at = warning.count == 3 ? runner->end - strtoll(warning.all[2], NULL, 10) * 1000 : MSEC_NEVER;
+	/* Slurm never signals a job in the moment of its start, when it cannot have a handler yet. */
+	warn_at = warn_at < monotonic_ms() + 5000 ? monotonic_ms() + 5000 : warn_at;
+	while (!descendants_reap(note_end, runner) && (runner->script != 0 || runner->is_stopping)) {
+		msec left = warn_at - monotonic_ms();
+		if (left <= 0) {
+			pass_on(runner, (int)strtol(warning.all[1], NULL, 10),
+			        (enum runner_recipients)strtol(warning.all[0], NULL, 10));
+			warn_at = MSEC_NEVER;
+			continue;
+		}
+		int number = sigtimedwait(signals, NULL,
+		                          warn_at != MSEC_NEVER ? &(struct timespec){left / 1000, left % 1000 * 1000000}
+		                                                : NULL);
+		if (number >= FIRST_REQUEST)
+			pass_on(runner, passed_signals[(number - FIRST_REQUEST) % PASSED_COUNT],
+			        (enum runner_recipients)((number - FIRST_REQUEST) / PASSED_COUNT));
+		else if (number == SIGTERM && !runner->is_stopping)
+			stop(runner);
+		else if (number > 0 && number != SIGCHLD && number != SIGPIPE && number != SIGCONT)
+			pass_on(runner, number, TO_SCRIPT);
+	}
+}
+
+int runner_main(char **argv)
+{
+	struct runner runner = {.is_step = strcmp(argv[0], "srun") == 0};
+	msec limit = strtoll(runner_variable(VARIABLE_MINUTES, "0"), NULL, 10) * 60000;
+	sigset_t signals;
+	sigfillset(&signals);
+	sigprocmask(SIG_SETMASK, &signals, NULL);
+	slurm_name = "slurmstepd";
+	if (getenv(VARIABLE_MINUTES) == NULL || getenv("CLUSTERD_ALLOCATION") == NULL)
+		return slurm_error(RUNNER_ARGUMENT " is only for the jobs that sbatch and srun submit");
+	if (getenv(VARIABLE_ONCE) != NULL && strcmp(runner_variable("CLUSTERD_ATTEMPT", "1"), "1") != 0)
+		return slurm_error("the job was interrupted, and does not start again because of --no-requeue");
+	runner.end = limit != 0 ? monotonic_ms() + limit : MSEC_NEVER;
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	runner.steps = memfd_create("steps", MFD_CLOEXEC);
+	describe_task(runner.steps);
+	runner.script = start(argv, runner.is_step);
+	if (runner.script < 0)
+		return slurm_error("cannot start the job: %s", strerror(errno));
+	supervise(&runner, &signals);
+	/* A script that was stopped has not completed, even if it has handled the signal and exited with 0. */
+	int number = runner.is_stopping ? SIGTERM : WIFSIGNALED(runner.status) ? WTERMSIG(runner.status) : 0;
+	if (number != 0) {
+		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+		signal(number, SIG_DFL);
+		sigdelset(&signals, number);
+		sigprocmask(SIG_SETMASK, &signals, NULL);
+		raise(number);
+	}
+	return WEXITSTATUS(runner.status);
+}

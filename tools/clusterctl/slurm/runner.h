@@ -1,0 +1,40 @@
+/* The first process of a job from `sbatch` or `srun`, which the node starts as `clusterctl --slurm-job`.
+ *
+ * The node can signal only that process, but Slurm's signals have three kinds of recipients. A real-time signal
+ * therefore tells the runner which signal to pass on, and to whom. Waiting jobs outlive an upgrade, so those numbers and
+ * the variables below must keep their meaning. */
+#ifndef CLUSTERCTL_SLURM_RUNNER_H
+#define CLUSTERCTL_SLURM_RUNNER_H
+
+#include "options.h"
+
+#define RUNNER_ARGUMENT "--slurm-job"
+#define RUNNER_SIGNAL_NAMES "HUP, INT, QUIT, USR1, USR2, ALRM, TERM, CONT, STOP and TSTP"
+
+/* The submitter sets these. */
+#define VARIABLE_MINUTES "CLUSTERD_SLURM_MINUTES" /* This has the time limit. Every job with a runner has it. */
+#define VARIABLE_WARNING "CLUSTERD_SLURM_WARNING" /* This has the recipients, the signal and the seconds of --signal. */
+#define VARIABLE_INPUT "CLUSTERD_SLURM_INPUT"
+#define VARIABLE_ONCE "CLUSTERD_SLURM_ONCE" /* It is set for --no-requeue. */
+#define VARIABLE_COMMENT "CLUSTERD_SLURM_COMMENT"
+#define VARIABLE_COMMAND "CLUSTERD_SLURM_COMMAND"
+/* The runner sets this to the path of a file in which the steps count themselves, and lock the job's CPUs and GPUs. */
+#define VARIABLE_STEPS "CLUSTERD_SLURM_STEPS"
+#define STEPS_CLOSED (1L << 30) /* The file gets this size when the job is stopped, so that no further step starts. */
+
+enum runner_recipients { TO_STEPS, TO_SCRIPT, TO_WHOLE_JOB };
+
+/* `argv` has the script's copy and its arguments, or else the command line of `srun`. */
+int runner_main(char **argv);
+/* Returns the real-time signal for that request, or 0 if the signal is not one of RUNNER_SIGNAL_NAMES. */
+int runner_encode_signal(int number, enum runner_recipients recipients);
+/* Gives the file name that a pattern means inside a job. */
+const char *runner_file_name(const char *pattern, const char *step, const char *rank);
+const char *runner_variable(const char *name, const char *otherwise);
+/* Gives the value to each of the variables, whose names are separated by spaces. NULL leaves them as they are. */
+void runner_set(const char *names, const char *value);
+
+/* step.c: starts the tasks of `srun` inside a job, and returns the exit code. */
+int step_run(const struct slurm_arguments *arguments);
+
+#endif

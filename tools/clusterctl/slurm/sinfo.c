@@ -1,0 +1,211 @@
+/* `sinfo` lists the partitions and their nodes. Nodes share a line if all of its fields that are not sums are equal. */
+#include "columns.h"
+#include "nodes.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+/* The values from NODE_NAMES on are summed over the nodes of a line. */
+/* clang-format off */
+enum node_value {
+	NODE_PARTITION, NODE_PARTITION_NAME, NODE_AVAILABLE, NODE_LIMIT, NODE_STATE, NODE_LONG_STATE, NODE_NAME, NODE_CPUS, NODE_MEMORY,
+	NODE_USED_MEMORY, NODE_FEATURES, NODE_GRES, NODE_REASON, NODE_NAMES, NODE_COUNT, NODE_COUNTS, NODE_SHORT_COUNTS, NODE_CPU_COUNTS,
+};
+
+const struct slurm_field sinfo_fields[] = {
+	{"Partition", 'P', "PARTITION", NODE_PARTITION, 0},
+	{"PartitionName", 'R', "PARTITION", NODE_PARTITION_NAME, 0},
+	{"Available", 'a', "AVAIL", NODE_AVAILABLE, 0},
+	{"Time", 'l', "TIMELIMIT", NODE_LIMIT, 0},
+	{"StateCompact", 't', "STATE", NODE_STATE, 0},
+	{"StateLong", 'T', "STATE", NODE_LONG_STATE, 0},
+	{"NodeHost", 'n', "HOSTNAMES", NODE_NAME, 0},
+	{"CPUs", 'c', "CPUS", NODE_CPUS, 0},
+	{"Memory", 'm', "MEMORY", NODE_MEMORY, 0},
+	{"AllocMem", 0, "ALLOCMEM", NODE_USED_MEMORY, 0},
+	{"Features", 'f', "AVAIL_FEATURES", NODE_FEATURES, 0},
+	{"Gres", 'G', "GRES", NODE_GRES, 0},
+	{"Reason", 'E', "REASON", NODE_REASON, 0},
+	{"NodeList", 'N', "NODELIST", NODE_NAMES, 0},
+	{"Nodes", 'D', "NODES", NODE_COUNT, 0},
+	{"NodeAIOT", 'F', "NODES(A/I/O/T)", NODE_COUNTS, 0},
+	{"NodeAI", 'A', "NODES(A/I)", NODE_SHORT_COUNTS, 0},
+	{"CPUsState", 'C', "CPUS(A/I/O/T)", NODE_CPU_COUNTS, 0},
+	{0},
+};
+/* clang-format on */
+
+enum { ALLOCATED, IDLE, OTHER };
+
+struct line {
+	const char *key, *partition;
+	const struct slurm_node *first;
+	struct slurm_list names;
+	uint64_t nodes[3], cpus[3];
+};
+
+struct lines {
+	struct line *all;
+	size_t count;
+};
+
+static const char *state_of(const struct slurm_node *node, bool is_long)
+{
+	static const char *const names[][2] = {{"down*", "down*"}, {"drain", "drained"},   {"drng", "draining"},
+	                                       {"idle", "idle"},   {"alloc", "allocated"}, {"mix", "mixed"}};
+	bool is_used = node->used_cpus > 0;
+	return names[!node->is_up                    ? 0
+	             : !node->takes_work             ? 1 + is_used
+	             : !is_used                      ? 3
+	             : node->used_cpus >= node->cpus ? 4
+	                                             : 5][is_long];
+}
+
+static const char *list_resources(struct slice object)
+{
+	struct slurm_list list = {0};
+	struct json_iterator members;
+	struct slice name, ids;
+	for (json_iterate(&members, object); json_next(&members, &name, &ids);)
+		list_add(&list, slurm_text("%.*s:%zu", SLICE_ARGS(name), json_count(ids)));
+	return list.count > 0 ? list_join(list, ",") : "(null)";
+}
+
+static const char *value_of(const struct line *line, const struct slurm_field *field)
+{
+	const struct slurm_node *node = line->first;
+	const uint64_t *sums = field != NULL && field->value == NODE_CPU_COUNTS ? line->cpus : line->nodes;
+	switch (field != NULL ? field->value : -1) {
+	case NODE_PARTITION:
+		return strcmp(line->partition, DEFAULT_PARTITION) == 0 ? DEFAULT_PARTITION "*" : line->partition;
+	case NODE_PARTITION_NAME:
+		return line->partition;
+	case NODE_AVAILABLE:
+		return "up";
+	case NODE_LIMIT:
+		return "infinite";
+	case NODE_STATE:
+	case NODE_LONG_STATE:
+		return state_of(node, field->value == NODE_LONG_STATE);
+	case NODE_NAME:
+		return node->name;
+	case NODE_CPUS:
+		return slurm_text("%" PRIu64, node->cpus);
+	case NODE_MEMORY:
+	case NODE_USED_MEMORY:
+		return slurm_text("%" PRIu64, field->value == NODE_MEMORY ? node->megabytes : node->used_megabytes);
+	case NODE_FEATURES:
+		return node->tags.count > 0 ? list_join(node->tags, ",") : "(null)";
+	case NODE_GRES:
+		return list_resources(node->resources);
+	case NODE_REASON:
+		return !node->is_up ? "Not responding" : !node->takes_work ? "Drained" : "none";
+	case NODE_NAMES:
+		return list_join(line->names, ",");
+	case NODE_COUNT:
+		return slurm_text("%zu", line->names.count);
+	case NODE_SHORT_COUNTS:
+		return slurm_text("%" PRIu64 "/%" PRIu64, sums[ALLOCATED], sums[IDLE]);
+	case NODE_COUNTS:
+	case NODE_CPU_COUNTS:
+		return slurm_text("%" PRIu64 "/%" PRIu64 "/%" PRIu64 "/%" PRIu64, sums[ALLOCATED], sums[IDLE],
+		                  sums[OTHER], sums[ALLOCATED] + sums[IDLE] + sums[OTHER]);
+	default:
+		return "";
+	}
+}
+
+static void add_node(struct lines *lines, const struct slurm_columns *columns, struct line own, bool is_alone)
+{
+	const struct slurm_node *node = own.first;
+	own.key = is_alone ? slurm_text("%s\n%s", node->name, own.partition) : "";
+	for (size_t i = 0; i < columns->count; i++) {
+		if (columns->all[i].field != NULL && columns->all[i].field->value < NODE_NAMES)
+			own.key = slurm_text("%s\n%s", own.key, value_of(&own, columns->all[i].field));
+	}
+	size_t at = 0;
+	while (at < lines->count && strcmp(lines->all[at].key, own.key) != 0)
+		at++;
+	if (at == lines->count) {
+		lines->all = slurm_grow(lines->all, lines->count, sizeof *lines->all);
+		lines->all[lines->count++] = own;
+	}
+	struct line *line = &lines->all[at];
+	if (list_has(line->names, node->name))
+		return;
+	bool is_usable = node->is_up && node->takes_work;
+	uint64_t used = node->used_cpus < node->cpus ? node->used_cpus : node->cpus;
+	list_add(&line->names, node->name);
+	line->nodes[used > 0 && node->is_up ? ALLOCATED : is_usable ? IDLE : OTHER]++;
+	line->cpus[ALLOCATED] += used;
+	line->cpus[is_usable ? IDLE : OTHER] += node->cpus - used;
+}
+
+static bool has_state(const struct slurm_node *node, struct slurm_list states)
+{
+	LIST_EACH (state, states) {
+		if (strcasecmp(state, "all") == 0 || strncasecmp(state, state_of(node, true), strlen(state)) == 0 ||
+		    strcasecmp(state, state_of(node, false)) == 0)
+			return true;
+	}
+	return states.count == 0;
+}
+
+/* The default formats make the columns of names as wide as the longest name. */
+static const char *default_format(const struct slurm_arguments *arguments, const struct slurm_node *nodes,
+                                  struct slurm_list partitions)
+{
+	size_t node_width = strlen("NODELIST"), width = strlen("PARTITION");
+	bool is_long = slurm_option(arguments, "long") != NULL;
+	for (; nodes->name != NULL; nodes++)
+		node_width = strlen(nodes->name) > node_width ? strlen(nodes->name) : node_width;
+	LIST_EACH (name, partitions)
+		width = strlen(name) > width ? strlen(name) : width;
+	if (slurm_option(arguments, "Node") != NULL)
+		return slurm_text("%%%zuN %%.7D %%.%zuP %s", node_width, width,
+		                  is_long ? "%.11T %4c %.6m %.8f %20E" : "%6t");
+	return slurm_text("%%%zuP %%.5a %%.10l %s %%N", width,
+	                  slurm_option(arguments, "summarize") != NULL ? "%.16F"
+	                  : is_long                                    ? "%.6D %.11T"
+	                                                               : "%.6D %.6t");
+}
+
+int run_sinfo(struct context *context, const struct slurm_arguments *arguments)
+{
+	struct slurm_list partitions = {0}, named, wanted = list_split(slurm_option(arguments, "partition"), ",");
+	struct slurm_columns columns;
+	struct lines lines = {0};
+	if (arguments->word_count > 0 || !slurm_read_hosts(slurm_option(arguments, "nodes"), &named))
+		return slurm_error("Invalid argument: %s", arguments->word_count > 0 ? arguments->words[0] : "--nodes");
+	const struct slurm_node *nodes = slurm_nodes_load(context);
+	list_add(&partitions, DEFAULT_PARTITION);
+	for (const struct slurm_node *node = nodes; node != NULL && node->name != NULL; node++) {
+		LIST_EACH (tag, node->tags) {
+			const char *name = slurm_text("%.*s", (int)strcspn(tag, "="), tag);
+			if (!list_has(partitions, name))
+				list_add(&partitions, name);
+		}
+	}
+	if (nodes == NULL ||
+	    columns_read(arguments, sinfo_fields, default_format(arguments, nodes, partitions), &columns) != 0)
+		return EXIT_FAILED;
+	LIST_EACH (partition, wanted.count > 0 ? wanted : partitions) {
+		for (const struct slurm_node *node = nodes; node->name != NULL; node++) {
+			if ((strcmp(partition, DEFAULT_PARTITION) == 0 ? !node->only_selected
+			                                               : slurm_node_has(node, partition)) &&
+			    (named.count == 0 || list_has(named, node->name)) &&
+			    has_state(node, list_split(slurm_option(arguments, "states"), ",")))
+				add_node(&lines, &columns, (struct line){.partition = partition, .first = node},
+				         slurm_option(arguments, "Node") != NULL);
+		}
+	}
+	columns_print_header(arguments, &columns);
+	for (size_t i = 0; i < lines.count; i++) {
+		struct buffer text = BUFFER_EMPTY;
+		for (size_t j = 0; j < columns.count; j++)
+			columns_append(&columns, j, value_of(&lines.all[i], columns.all[j].field), &text);
+		puts(slurm_keep(&text));
+	}
+	return 0;
+}
