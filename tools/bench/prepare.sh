@@ -3,10 +3,10 @@
 #   prepare.sh CLUSTERD CLUSTERCTL [STEPS [RUNS]]
 #
 # One node runs the same short steps with and without the setting, in turns. It does so for plain steps and for steps with
-# resources. The medians count. The script exits with 1 if the steps with `prepare` take more than 1.1 times as long.
+# resources. The script exits with 1 if the median ratio of a pair of runs is above 1.1. It needs two idle cores.
 # shellcheck disable=SC2034,SC2154 # variables of the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2
-steps=${3:-600} runs=${4:-9}
+steps=${3:-600} runs=${4:-21}
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../../tests/cluster/lib/node.sh"
 
@@ -28,7 +28,7 @@ measure() { # PROCESS
 	ctl workflow start --wait "All$1" "[$(seq -s , "$steps")]" >/dev/null || fail "the workflow fails"
 	echo $(((${EPOCHREALTIME/[.,]/} - began) / 1000)) >>"$work/$1.ms"
 }
-median() { sort -n "$work/$1.ms" | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }'; }
+median() { sort -n | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }'; }
 
 slowest=0
 for name in Plain Reserving; do
@@ -37,9 +37,10 @@ for name in Plain Reserving; do
 		measure "${order[run % 2]}"
 		measure "${order[1 - run % 2]}"
 	done
-	percent=$((100 * $(median "${name}Prepared") / $(median "$name")))
-	echo "$steps steps of $name: $(median "$name") ms, with prepare $(median "${name}Prepared") ms," \
-		"which is $percent % (target: at most 110 %)"
+	without=$work/$name.ms with=$work/${name}Prepared.ms
+	percent=$(paste "$with" "$without" | awk '{ printf "%.0f\n", 100 * $1 / $2 }' | median)
+	echo "$steps steps of $name: $(median <"$without") ms, with prepare $(median <"$with") ms;" \
+		"the median ratio is $percent % (target: at most 110 %)"
 	slowest=$((percent > slowest ? percent : slowest))
 done
 stop_node
