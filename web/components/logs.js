@@ -1,7 +1,7 @@
 // Displays the output of steps and tasks, and follows it as it grows.
 import { consistency, get, isTransient, messageOf, path } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
-import { bytes, capitalize, withoutColors } from "../lib/format.js";
+import { bytes, capitalize } from "../lib/format.js";
 
 /** @typedef {import("../lib/view.js").View} View */
 /** @typedef {{source: string, text: string}} Piece `source` is a heading, displayed whenever it changes. */
@@ -9,6 +9,8 @@ import { bytes, capitalize, withoutColors } from "../lib/format.js";
 
 const KEPT_CHARACTERS = 400_000;
 const KEPT_PIECES = 1000;
+// eslint-disable-next-line no-control-regex
+const TERMINAL_STYLE = /\x1b\[[0-9;?]*[A-Za-z]/g;
 
 /** An element that shows the newest pieces that were appended. `summary` adds what it lacks to a status. */
 export function logOutput() {
@@ -20,7 +22,7 @@ export function logOutput() {
     dropped ||= pieces.length > KEPT_PIECES;
     for (const piece of pieces.slice(-KEPT_PIECES)) {
       dropped ||= piece.text.length > KEPT_CHARACTERS;
-      const text = withoutColors(piece.text.slice(-KEPT_CHARACTERS));
+      const text = piece.text.slice(-KEPT_CHARACTERS).replace(TERMINAL_STYLE, "");
       const element = h("span", {}, piece.source !== source && h("b", {}, piece.source), text);
       source = piece.source;
       size += element.textContent?.length ?? 0;

@@ -17,13 +17,13 @@ export const shorten = (text, length) => (text.length > length ? `${text.slice(0
 
 /** @param {string} text */
 // eslint-disable-next-line no-control-regex
-export const withoutColors = (text) => text.replace(/\x1b\[[0-9;?]*[A-Za-z]/g, "");
+export const withoutColors = (text) => text.replace(/\x1b\[[0-9;]*[mK]/g, "");
 
 /**
  * Shortens an error to one line that keeps its end, by the rule of src/base/error_summary.h.
  * @param {string} error @param {number} length
  */
-export function errorSummary(error, length = 90) {
+export function errorSummary(error, length = 160) {
   const line = withoutColors(error)
     .split(/[\r\n]/)
     .filter((text) => !/^\s*$|^\s+at /.test(text))
