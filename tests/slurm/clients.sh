@@ -6,10 +6,10 @@
 . "$(dirname "$0")/lib.sh"
 
 clients=(snakemake dask submitit psij)
-# Alice may be unable to enter the directories above the checkout.
-mkdir "$work/python" && mount --bind "$3" "$work/python" && cp "$slurm_tests/clients.py" "$work" || exit 1
+# Alice may be unable to enter the directories above the checkout. The mount is not below $work, which is deleted.
+mount --bind -o ro "$3" /mnt && cp "$slurm_tests/clients.py" "$work" || exit 1
 printf '#!/bin/sh\nexec python3 -m snakemake "$@"\n' >"$work/bin/snakemake" && chmod +x "$work/bin/snakemake"
-more_path=$work/python/bin:
+more_path=/mnt/bin:
 offers=(--offer-cpus 8 --offer-memory 8G)
 start_cluster a b c
 declare -A client_pid
@@ -17,7 +17,8 @@ for name in "${clients[@]}"; do
 	become_alice sh -c "mkdir $name && cd $name && exec timeout $((600 * slowness)) python3 $work/clients.py $name" &>"$work/$name.log" &
 	client_pid[$name]=$!
 done
-for name in "${clients[@]}"; do patience=180 until_true "a job of $name runs" test -e "$work/home/alice/$name/busy"; done
+has_begun() { [ -e "$work/home/alice/$1/busy" ] || { ! kill -0 "${client_pid[$1]}" && fail "$1 has ended"; }; }
+for name in "${clients[@]}"; do patience=180 until_true "a job of $name runs" has_begun "$name"; done
 until_true "the nodes agree on a leader" agree a b c
 killed=$leader
 kill_member "$killed"
