@@ -25,13 +25,16 @@ submit() { id=$(sbatch --parsable "$@"); }
 await() { until eval "$*" >/dev/null 2>&1; do sleep 0.1; done; }
 running() { await "squeue -h -j $id -o %T | grep RUNNING"; }
 count() { "$@" -j "$id" | grep -c .; }
-recorded() { ! sacct -nP -j "$id" -o State,User | grep -E 'PENDING|RUNNING|root' && [ "$(count sacct -nX)" = "$(count squeue -ht all)" ]; }
+recorded() {
+    ! sacct -nP -j "$id" -o State,User | grep -E 'PENDING|RUNNING|root' &&
+        [ "$(count sacct -nX)" = "$(count squeue -ht all)" ]
+}
 ended() { await "[ \$(count squeue -h) = 0 ] && recorded"; }
 run() { submit -o out "$@" && ended && cat out; }
 states() { sacct -nXP -j "$id" -o "${1:-State,ExitCode}" | sed "s/^$id/ID/; s/ by [0-9]*//" | sort; }
 anonymous() { sed -E "s/(^|[^0-9])$id([^0-9]|$)/\1ID\2/g"; }
 files() { ls | anonymous | sort; }
-fails() { "$@" 2>&1 | grep -v 'queued and waiting\|has been allocated' | tail -n "${lines:-1}"; echo "exit ${PIPESTATUS[0]}"; }
+fails() { "$@" 2>&1 | tail -n "${lines:-1}"; echo "exit ${PIPESTATUS[0]}"; }
 script() { { echo '#!/bin/bash'; printf '%s\n' "$@"; } >job.sh; }
 variables() { for name; do printf 'echo %s=${%s-unset};' "$name" "$name"; done; }
 """
@@ -65,7 +68,8 @@ def main(system, homes, commands, pattern="*"):
     def check(case):
         name, script, expected = case
         got = run_as("alice", homes, commands, script)
-        difference = "\n".join(difflib.unified_diff(expected.split("\n"), got.split("\n"), "expected", system, lineterm=""))
+        lines = difflib.unified_diff(expected.split("\n"), got.split("\n"), "expected", system, lineterm="")
+        difference = "\n".join(lines)
         print(f"ok - {name}" if got == expected else f"FAILED - {name}\n{difference}", flush=True)
         return got == expected
 

@@ -111,7 +111,8 @@ def psij():
         executor.submit(job)
         return job
 
-    ranks = submit(GATE + "; echo $SLURM_PROCID", launcher="srun", resources=ResourceSpecV1(process_count=2), stdout_path=HERE / "ranks")
+    two = ResourceSpecV1(process_count=2)
+    ranks = submit(GATE + "; echo $SLURM_PROCID", launcher="srun", resources=two, stdout_path=HERE / "ranks")
     failed, cancelled = submit(GATE + "; exit 3"), submit("sleep 1000")
     assert ranks.wait().state == JobState.COMPLETED and sorted((HERE / "ranks").read_text().split()) == ["0", "1"]
     assert (failed.wait().state, failed.status.exit_code) == (JobState.FAILED, 3)

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Snakemake, Dask, submitit and PSI/J run on three nodes at once, and the leader is killed while their jobs run.
 #   clients.sh CLUSTERD CLUSTERCTL VIRTUAL_ENVIRONMENT
-# shellcheck disable=SC2034,SC2154 # variables of the sourced file
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for eval; variables of the sourced file
 # shellcheck source=/dev/null
 . "$(dirname "$0")/lib.sh"
 
@@ -22,7 +22,6 @@ for name in "${clients[@]}"; do patience=180 until_true "a job of $name runs" ha
 until_true "the nodes agree on a leader" agree a b c
 killed=$leader
 kill_member "$killed"
-# shellcheck disable=SC2046 # two names
 patience=60 until_true "another node leads" eval 'agree $(others_of "$killed") && [ "$leader" != "$killed" ]'
 restart "$killed" --http off "${offers[@]}"
 for name in "${clients[@]}"; do touch "$work/home/alice/$name/killed"; done

@@ -38,7 +38,7 @@ CLUSTERD_ADDRESS=$(address_of "$leader"),$(address_of "$first"),$(address_of "$s
 batch=$(alice sbatch --parsable -w "$second" -J batch --wrap 'touch batch; until [ -e over ]; do sleep 0.1; done')
 become_alice sbatch -Q -W -w "$second" -J awaited --wrap 'until [ -e over ]; do sleep 0.1; done; exit 5' &
 waiter=$!
-become_alice srun -Q -w "$second" -J relayed sh -c 'echo before; until [ -e over ]; do sleep 0.1; done; echo after; exit 3' \
+become_alice srun -Q -w "$second" -J relay sh -c 'echo before; until [ -e over ]; do sleep 0.1; done; echo after; exit 3' \
 	</dev/null >relayed 2>/dev/null &
 relay=$!
 until_true "the jobs run" eval 'test -e batch && grep -q before relayed && state_is awaited RUNNING'
