@@ -54,10 +54,10 @@ int personal_output_name(struct slice pattern, bool is_errors, const struct pers
 bool personal_describes_task(struct slice name)
 {
 	static const char *const names[] = {
-		"CLUSTERD_ALLOCATION", "CLUSTERD_ATTEMPT",     "CLUSTERD_CPUS",     "CLUSTERD_DIRECTORY",
-		"CLUSTERD_HOSTS",      "CLUSTERD_JOB",         "CLUSTERD_JOB_NAME", "CLUSTERD_MEMORY_MB",
-		"CLUSTERD_NODE",       "CLUSTERD_TASK",        "CLUSTERD_TASKS",    "CLUSTERD_VERSION",
-		"CLUSTERD_WORKERS",    "CUDA_VISIBLE_DEVICES",
+		"CLUSTERD_ALLOCATION", "CLUSTERD_ATTEMPT",     "CLUSTERD_CPUS",       "CLUSTERD_DIRECTORY",
+		"CLUSTERD_HOSTS",      "CLUSTERD_JOB",         "CLUSTERD_JOB_NAME",   "CLUSTERD_MEMORY_MB",
+		"CLUSTERD_NODE",       "CLUSTERD_TASK",        "CLUSTERD_TASKS",      "CLUSTERD_VERSION",
+		"CLUSTERD_WORKERS",    "CUDA_VISIBLE_DEVICES", "CLUSTERD_TIMEOUT_MS",
 	};
 	static const char *const prefixes[] = {"CLUSTERD_PORT_", "CLUSTERD_RESOURCE_"};
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {

@@ -61,6 +61,7 @@ same "sbatch --wait has the exit code" $? 5
 wait $relay
 same "srun has the exit code and all output" "$? $(xargs <relayed)" "3 before after"
 
+until_true "sinfo names the lost node" eval 'alice sinfo -hR | grep "^Not responding *$leader\$"'
 patience=60 until_true "the job of a lost client is stopped" state_is lost CANCELLED
 patience=60 until_true "and so is one that it never attached to" state_is unstarted CANCELLED
 same "their CPUs are free" "$(alice sinfo -h -n "$first" -o %C)" 0/4/0/4

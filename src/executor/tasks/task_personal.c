@@ -163,7 +163,7 @@ static const char *const *environment_of(const struct task *task, const Clusterd
                                          struct arena *arena)
 {
 	const char **own = task_environment(&task->allocations->options, task->order, "", arena);
-	size_t most = count_entries(input->variables) + 2;
+	size_t most = count_entries(input->variables) + 3;
 	for (size_t i = 0; own[i] != NULL; i++)
 		most++;
 	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
@@ -173,6 +173,10 @@ static const char *const *environment_of(const struct task *task, const Clusterd
 		set_entry(&variables, *own, true);
 	variables_set(&variables, SLICE("CLUSTERD_JOB_NAME"), to_slice(task->order->personal->label));
 	variables_set(&variables, SLICE("PWD"), to_slice(input->directory));
+	char limit[24];
+	snprintf(limit, sizeof limit, "%" PRIu64, task->order->timeout_ms);
+	if (task->order->timeout_ms != 0)
+		variables_set(&variables, SLICE("CLUSTERD_TIMEOUT_MS"), slice_of(limit));
 	return variables.list;
 }
 

@@ -80,6 +80,11 @@ int columns_read(const struct slurm_arguments *arguments, const struct slurm_fie
 	*ret_columns = (struct slurm_columns){0};
 	if (slurm_option_source(arguments, "Format") > slurm_option_source(arguments, "format"))
 		return read_names(slurm_option(arguments, "Format"), fields, ret_columns);
+	if (letters != NULL && strcmp(letters, "%all") == 0) {
+		for (; fields->name != NULL; fields++)
+			columns_add(ret_columns, (struct slurm_column){fields, 0, fields[1].name != NULL ? "|" : ""});
+		return 0;
+	}
 	return read_letters(letters != NULL ? letters : otherwise, fields, ret_columns);
 }
 

@@ -146,6 +146,8 @@ static struct slurm_row read_attempt(const struct listing *listing, struct slice
 		attempt.state = attempt.job->is_ending ? STATE_CANCELLED : STATE_PENDING;
 		return attempt;
 	}
+	if (attempt.state == STATE_RUNNING && attempt.job->is_ending)
+		attempt.state = STATE_COMPLETING;
 	attempt.restarts--;
 	attempt.allocation = (uint64_t)json_number(cells[2]);
 	attempt.node_id = (uint64_t)json_number(cells[4]);
@@ -269,9 +271,13 @@ static size_t add_job(struct listing *listing, struct slurm_job *job, size_t nex
 	mark_tasks(job, job->waiting, false, unstarted, marks);
 	mark_tasks(job, job->stopped, true, MARK_STOPPED, marks);
 	for (; next < listing->attempts.count && listing->attempts.all[next].job == job; next++) {
-		const struct slurm_row *row = &listing->attempts.all[next];
+		struct slurm_row *row = &listing->attempts.all[next];
 		uint32_t task = job_task_at(&job->settings->indexes, row->indexes[0]);
-		marks[task < count ? task : 0] = MARK_LISTED;
+		task = task < count ? task : 0;
+		if (row->state == STATE_NODE_FAIL &&
+		    marks[task] == MARK_STOPPED) /* It was cancelled before it was lost. */
+			row->state = STATE_CANCELLED;
+		marks[task] = MARK_LISTED;
 		job->active_tasks += row->state <= STATE_COMPLETING;
 		if (job_filter_has_task(listing->filter, job->id, row->indexes[0]))
 			add_row(listing, *row);

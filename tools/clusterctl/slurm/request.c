@@ -172,6 +172,16 @@ static int describe_warning(struct slurm_request *request, const char *text)
 	return 0;
 }
 
+static void describe_limits(struct slurm_request *request)
+{
+	const char *which = slurm_option(request->arguments, "propagate");
+	struct slurm_list values = {0};
+	struct rlimit limit;
+	for (size_t i = 0; i < RUNNER_LIMIT_COUNT && getrlimit(runner_limits[i], &limit) == 0; i++)
+		list_add(&values, slurm_text("%" PRIu64, (uint64_t)limit.rlim_cur));
+	describe(request, VARIABLE_LIMITS, which == NULL || strcmp(which, "NONE") != 0 ? list_join(values, " ") : NULL);
+}
+
 static void describe_job(struct slurm_request *request, const char *directory)
 {
 	const struct slurm_resources *resources = &request->resources;
@@ -188,8 +198,6 @@ static void describe_job(struct slurm_request *request, const char *directory)
 	                       : resources->cpus / (resources->cpus_per_task != 0 ? resources->cpus_per_task : 1));
 	describe_count(request, "SLURM_CPUS_PER_TASK", resources->cpus_per_task);
 	describe_count(request, "SLURM_MEM_PER_CPU", resources->megabytes_per_cpu);
-	describe_count(request, "SLURM_MEM_PER_NODE", resources->megabytes_per_cpu == 0 ? resources->megabytes : 0);
-	describe_count(request, "SLURM_GPUS_ON_NODE", resources->gpus);
 	static const char *const copied[][2] = {
 		{"SLURM_NTASKS_PER_NODE", "ntasks-per-node"},
 		{"SLURM_NTASKS_PER_GPU", "ntasks-per-gpu"},
@@ -200,12 +208,15 @@ static void describe_job(struct slurm_request *request, const char *directory)
 		{"SLURM_JOB_DEPENDENCY", "dependency"},
 		{VARIABLE_COMMENT, "comment"},
 		{"SLURM_OPEN_MODE", "open-mode"},
+		{"SLURM_JOB_ACCOUNT", "account"},
+		{"SLURM_JOB_QOS", "qos"},
 	};
 	for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
 		describe(request, copied[i][0], slurm_option(request->arguments, copied[i][1]));
 	describe(request, VARIABLE_INPUT, request->script.size != 0 ? slurm_option(request->arguments, "input") : NULL);
 	describe(request, VARIABLE_COMMAND, request->command);
-	describe(request, VARIABLE_MINUTES, DECIMAL(resources->minutes));
+	describe(request, VARIABLE_CPUS, DECIMAL(resources->cpus));
+	describe_limits(request);
 }
 
 /* Removes the variables for which `is_kept` returns false. */
@@ -248,9 +259,25 @@ static const char *find_commands(const char *program)
 	return "";
 }
 
+/* As in Slurm, a comma between quotation marks belongs to the value, and so do those marks. */
+static struct slurm_list split_exports(const char *text)
+{
+	struct slurm_list entries = {0};
+	for (const char *at = text; at != NULL && *at != '\0'; at += *at == ',') {
+		const char *start = at;
+		for (; *at != '\0' && *at != ','; at++) {
+			if ((*at == '"' || *at == '\'') && strchr(at + 1, *at) != NULL)
+				at = strchr(at + 1, *at);
+		}
+		if (at > start)
+			list_add(&entries, slurm_text("%.*s", (int)(at - start), start));
+	}
+	return entries;
+}
+
 void slurm_export(const struct slurm_arguments *arguments)
 {
-	struct slurm_list names = list_split(slurm_option(arguments, "export"), ",");
+	struct slurm_list names = split_exports(slurm_option(arguments, "export"));
 	const char *path = getenv("PATH") != NULL ? slurm_text("%s", getenv("PATH")) : NULL;
 	if (names.count > 0 && !list_has(names, "ALL") && !list_has(names, "all")) {
 		path = list_has(names, "PATH") ? path
@@ -307,19 +334,13 @@ static struct slice pack_list(char *const *entries)
 static void describe_command(const struct slurm_request *request, Clusterd__Wire__PersonalInput *input)
 {
 	const struct slurm_arguments *arguments = request->arguments;
-	struct slurm_list words = {0};
 	if (request->script.size != 0) {
 		input->script = to_bytes(
 			slice_of(slurm_text("#!%s " RUNNER_ARGUMENT "\n%s", slurm_program(), request->script.data)));
 		input->words = to_bytes(pack_list(arguments->words + (arguments->word_count > 0 ? 1 : 0)));
 		return;
 	}
-	list_add(&words, slurm_program());
-	list_add(&words, RUNNER_ARGUMENT);
-	list_add(&words, "srun");
-	for (char **word = arguments->argv + 1; *word != NULL; word++)
-		list_add(&words, *word);
-	input->words = to_bytes(pack_list(unconst(words.all)));
+	input->words = to_bytes(pack_list(unconst(runner_step_command(arguments).all)));
 }
 
 static int send_request(struct context *context, struct slurm_request *request, const char *settings, uint64_t *ret_job)

@@ -17,7 +17,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -48,6 +47,17 @@ int runner_encode_signal(int number, enum runner_recipients recipients)
 	return 0;
 }
 
+struct slurm_list runner_step_command(const struct slurm_arguments *arguments)
+{
+	struct slurm_list words = {0};
+	list_add(&words, slurm_program());
+	list_add(&words, RUNNER_ARGUMENT);
+	list_add(&words, "srun");
+	for (char **word = arguments->argv + 1; *word != NULL; word++)
+		list_add(&words, *word);
+	return words;
+}
+
 const char *runner_variable(const char *name, const char *otherwise)
 {
 	return getenv(name) != NULL ? getenv(name) : otherwise;
@@ -75,6 +85,40 @@ void runner_set(const char *names, const char *value)
 		setenv(name, value, 1);
 }
 
+static uint64_t number_of(const char *name, const char *otherwise)
+{
+	return strtoull(runner_variable(name, otherwise), NULL, 10);
+}
+
+/* The node knows the task's resources, which `clusterctl job retry` may have changed since the submission. */
+static void describe_resources(void)
+{
+	uint64_t cpus = number_of("CLUSTERD_CPUS", "1"), tasks = number_of("SLURM_NTASKS", "1");
+	struct slurm_list gpus = list_split(getenv("CLUSTERD_RESOURCE_GPU"), ",");
+	runner_set("SLURM_CPUS_ON_NODE SLURM_JOB_CPUS_PER_NODE", DECIMAL(cpus));
+	if (cpus != number_of(VARIABLE_CPUS, "1"))
+		runner_set("SLURM_CPUS_PER_TASK", DECIMAL(tasks != 0 && cpus > tasks ? cpus / tasks : 1));
+	if (number_of("SLURM_MEM_PER_CPU", "0") * cpus != number_of("CLUSTERD_MEMORY_MB", "0")) {
+		unsetenv("SLURM_MEM_PER_CPU");
+		runner_set("SLURM_MEM_PER_NODE", getenv("CLUSTERD_MEMORY_MB"));
+	}
+	runner_set("SLURM_JOB_GPUS", getenv("CLUSTERD_RESOURCE_GPU"));
+	runner_set("SLURM_GPUS_ON_NODE", gpus.count > 0 ? DECIMAL(gpus.count) : NULL);
+}
+
+/* A limit cannot exceed the node's hard one. */
+static void take_limits(void)
+{
+	struct slurm_list values = list_split(getenv(VARIABLE_LIMITS), " ");
+	struct rlimit limit;
+	for (size_t i = 0; i < values.count && i < RUNNER_LIMIT_COUNT && getrlimit(runner_limits[i], &limit) == 0;
+	     i++) {
+		rlim_t wanted = strtoull(values.all[i], NULL, 10);
+		limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
+		setrlimit(runner_limits[i], &limit);
+	}
+}
+
 static void describe_task(int steps)
 {
 	const char *job = runner_variable("CLUSTERD_JOB", ""), *task = runner_variable("CLUSTERD_TASK", "");
@@ -85,8 +129,7 @@ static void describe_task(int steps)
 	runner_set("SLURM_ARRAY_TASK_ID", is_array ? task : NULL);
 	runner_set("SLURM_JOB_NAME", getenv("CLUSTERD_JOB_NAME"));
 	runner_set("SLURM_JOB_NODELIST SLURM_NODELIST SLURMD_NODENAME", getenv("CLUSTERD_NODE"));
-	runner_set("SLURM_CPUS_ON_NODE SLURM_JOB_CPUS_PER_NODE", getenv("CLUSTERD_CPUS"));
-	runner_set("SLURM_JOB_GPUS", getenv("CLUSTERD_RESOURCE_GPU"));
+	describe_resources();
 	runner_set("SLURM_JOB_NUM_NODES SLURM_NNODES", "1");
 	runner_set("SLURM_NODEID SLURM_PROCID SLURM_LOCALID SLURM_GTIDS", "0");
 	runner_set("SLURM_CLUSTER_NAME", CLUSTER_NAME);
@@ -98,8 +141,8 @@ static void describe_task(int steps)
 	char host[256] = "";
 	gethostname(host, sizeof host - 1);
 	runner_set("HOSTNAME", host);
-	if (access(runner_variable("TMPDIR", ""), W_OK) !=
-	    0) /* The submitter's directory may not exist on this node. */
+	/* The submitter's directory may not exist on this node. */
+	if (access(runner_variable("TMPDIR", ""), W_OK) != 0)
 		runner_set("TMPDIR", "/tmp");
 }
 
@@ -151,6 +194,7 @@ static pid_t start(char **argv, bool is_step)
 	setpgid(0, 0);
 	if (isatty(STDIN_FILENO))
 		tcsetpgrp(STDIN_FILENO, getpid());
+	take_limits();
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	_exit(is_step ? run_step(argv) : run_script(argv));
@@ -158,11 +202,25 @@ static pid_t start(char **argv, bool is_step)
 
 /* --- Signals --- */
 
-static bool is_in_step(const struct processes *processes, const struct process *process)
+static bool is_srun(const struct process *process)
+{
+	return strcmp(process->name, "srun") == 0;
+}
+
+static bool reads_pipe(const struct process *process)
+{
+	struct stat input;
+	return !is_srun(process) && stat(slurm_text("/proc/%d/fd/0", process->pid), &input) == 0 &&
+	       S_ISFIFO(input.st_mode);
+}
+
+/* Returns whether an ancestor within the job passes the test. */
+static bool is_below(const struct processes *processes, const struct process *process,
+                     bool (*test)(const struct process *))
 {
 	for (size_t i = 0; i < processes->count && (process = processes_find(processes, process->parent)) != NULL;
 	     i++) {
-		if (strcmp(process->name, "srun") == 0)
+		if (test(process))
 			return true;
 	}
 	return false;
@@ -179,8 +237,7 @@ static void pass_on(const struct runner *runner, int number, enum runner_recipie
 	}
 	descendants_list(&processes);
 	for (const struct process *process = processes.all; process < processes.all + processes.count; process++) {
-		if (strcmp(process->name, "srun") != 0 &&
-		    (recipients == TO_WHOLE_JOB || is_in_step(&processes, process)))
+		if (!is_srun(process) && (recipients == TO_WHOLE_JOB || is_below(&processes, process, is_srun)))
 			kill(process->pid, number);
 	}
 	processes_finish(&processes);
@@ -239,26 +296,50 @@ static void supervise(struct runner *runner, const sigset_t *signals)
 	}
 }
 
+/* After `exec > >(gzip >log.gz)`, a reader of a pipe still has work when the script ends. The other processes that
+ * remain are killed, so that each pipe ends. */
+static void await_readers(struct runner *runner)
+{
+	struct processes processes = {0};
+	if (descendants_reap(note_end, runner))
+		return;
+	descendants_list(&processes);
+	for (const struct process *process = processes.all; process < processes.all + processes.count; process++) {
+		if (!is_below(&processes, process, reads_pipe) && !reads_pipe(process))
+			kill(process->pid, SIGKILL);
+	}
+	processes_finish(&processes);
+	if (!descendants_await(KILL_WAIT_SECONDS * 1000, note_end, runner))
+		slurm_error("processes that read from a pipe have not ended %d s after the script, and are killed",
+		            KILL_WAIT_SECONDS);
+}
+
 int runner_main(char **argv)
 {
 	struct runner runner = {.is_step = strcmp(argv[0], "srun") == 0};
-	msec limit = strtoll(runner_variable(VARIABLE_MINUTES, "0"), NULL, 10) * 60000;
+	msec limit = (msec)number_of("CLUSTERD_TIMEOUT_MS", "0");
 	sigset_t signals;
 	sigfillset(&signals);
 	sigprocmask(SIG_SETMASK, &signals, NULL);
 	slurm_name = "slurmstepd";
-	if (getenv(VARIABLE_MINUTES) == NULL || getenv("CLUSTERD_ALLOCATION") == NULL)
+	if (getenv("CLUSTERD_ALLOCATION") == NULL)
 		return slurm_error(RUNNER_ARGUMENT " is only for the jobs that sbatch and srun submit");
-	if (getenv(VARIABLE_ONCE) != NULL && strcmp(runner_variable("CLUSTERD_ATTEMPT", "1"), "1") != 0)
+	if (!runner.is_step && getenv(VARIABLE_ONCE) != NULL &&
+	    strcmp(runner_variable("CLUSTERD_ATTEMPT", "1"), "1") != 0)
 		return slurm_error("the job was interrupted, and does not start again because of --no-requeue");
 	runner.end = limit != 0 ? monotonic_ms() + limit : MSEC_NEVER;
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	runner.steps = memfd_create("steps", MFD_CLOEXEC);
 	describe_task(runner.steps);
+	if (!runner.is_step && getenv("SLURM_RESTART_COUNT") != NULL)
+		fprintf(stderr, "slurmstepd: *** JOB %s WAS REQUEUED, AND STARTS AGAIN ON %s ***\n",
+		        getenv("SLURM_JOB_ID"), getenv("CLUSTERD_NODE"));
 	runner.script = start(argv, runner.is_step);
 	if (runner.script < 0)
 		return slurm_error("cannot start the job: %s", strerror(errno));
 	supervise(&runner, &signals);
+	if (!runner.is_step && !runner.is_stopping)
+		await_readers(&runner);
 	/* A script that was stopped has not completed, even if it has handled the signal and exited with 0. */
 	int number = runner.is_stopping ? SIGTERM : WIFSIGNALED(runner.status) ? WTERMSIG(runner.status) : 0;
 	if (number != 0) {

@@ -8,11 +8,14 @@
 
 #include "options.h"
 
+#include <sys/resource.h>
+
 #define RUNNER_ARGUMENT "--slurm-job"
 #define RUNNER_SIGNAL_NAMES "HUP, INT, QUIT, USR1, USR2, ALRM, TERM, CONT, STOP and TSTP"
 
 /* The submitter sets these. */
-#define VARIABLE_MINUTES "CLUSTERD_SLURM_MINUTES" /* This has the time limit. Every job with a runner has it. */
+#define VARIABLE_CPUS "CLUSTERD_SLURM_CPUS"       /* This has the CPUs at submission. Every job with a runner has it. */
+#define VARIABLE_LIMITS "CLUSTERD_SLURM_LIMITS"   /* This has the submitter's soft value for each of runner_limits. */
 #define VARIABLE_WARNING "CLUSTERD_SLURM_WARNING" /* This has the recipients, the signal and the seconds of --signal. */
 #define VARIABLE_INPUT "CLUSTERD_SLURM_INPUT"
 #define VARIABLE_ONCE "CLUSTERD_SLURM_ONCE" /* It is set for --no-requeue. */
@@ -22,10 +25,15 @@
 #define VARIABLE_STEPS "CLUSTERD_SLURM_STEPS"
 #define STEPS_CLOSED (1L << 30) /* The file gets this size when the job is stopped, so that no further step starts. */
 
+static const int runner_limits[] = {RLIMIT_STACK, RLIMIT_NOFILE, RLIMIT_CORE};
+#define RUNNER_LIMIT_COUNT (sizeof runner_limits / sizeof *runner_limits)
+
 enum runner_recipients { TO_STEPS, TO_SCRIPT, TO_WHOLE_JOB };
 
 /* `argv` has the script's copy and its arguments, or else the command line of `srun`. */
 int runner_main(char **argv);
+/* Returns the command that runs this command line of `srun` below a runner. */
+struct slurm_list runner_step_command(const struct slurm_arguments *arguments);
 /* Returns the real-time signal for that request, or 0 if the signal is not one of RUNNER_SIGNAL_NAMES. */
 int runner_encode_signal(int number, enum runner_recipients recipients);
 /* Gives the file name that a pattern means inside a job. */

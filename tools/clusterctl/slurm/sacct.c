@@ -66,6 +66,14 @@ static const struct slurm_field *find_field(const char *name)
 	return found;
 }
 
+static struct slurm_list all_names(void)
+{
+	struct slurm_list names = {0};
+	for (const struct slurm_field *field = sacct_fields; field->name != NULL; field++)
+		list_add(&names, field->name);
+	return names;
+}
+
 static int read_columns(const struct slurm_arguments *arguments, struct slurm_columns *ret_columns)
 {
 	const char *format = slurm_option(arguments, "format"), *delimiter = slurm_option(arguments, "delimiter");
@@ -76,6 +84,8 @@ static int read_columns(const struct slurm_arguments *arguments, struct slurm_co
 		         : slurm_option(arguments, "long") != NULL ? LONG_FORMAT
 		                                                   : format;
 	*ret_columns = (struct slurm_columns){.marks_cuts = true};
+	if (format != NULL && strcasecmp(format, "all") == 0)
+		format = list_join(all_names(), ",");
 	LIST_EACH (item, list_split(format != NULL ? format : FORMAT, ", ")) {
 		const char *name = slurm_text("%.*s", (int)strcspn(item, "%"), item);
 		const struct slurm_field *field = find_field(name);
@@ -138,6 +148,8 @@ int run_sacct(struct context *context, const struct slurm_arguments *arguments)
 	struct slurm_columns columns;
 	struct slurm_rows rows;
 	msec end = MSEC_NEVER;
+	if (slurm_option(arguments, "helpformat") != NULL)
+		return puts(list_join(all_names(), "\n")) < 0;
 	if (arguments->word_count > 0)
 		return slurm_error("Unknown arguments: %s", arguments->words[0]);
 	if (read_columns(arguments, &columns) != 0 || read_filter(context, arguments, &filter, &end) != 0 ||

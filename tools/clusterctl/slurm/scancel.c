@@ -48,7 +48,7 @@ static int stop_rows(struct context *context, const struct slurm_row *rows, size
 static int signal_rows(struct context *context, const struct slurm_row *rows, size_t count, int number,
                        enum runner_recipients recipients)
 {
-	bool has_runner = slurm_job_variable(context, rows->job, VARIABLE_MINUTES) != NULL, has_any = false;
+	bool has_runner = slurm_job_variable(context, rows->job, VARIABLE_CPUS) != NULL, has_any = false;
 	if (rows->job->input == NULL)
 		return tell_failure(context, rows->job->id);
 	for (const struct slurm_row *row = rows; row < rows + count; row++) {

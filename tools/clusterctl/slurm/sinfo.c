@@ -162,6 +162,8 @@ static const char *default_format(const struct slurm_arguments *arguments, const
 		node_width = strlen(nodes->name) > node_width ? strlen(nodes->name) : node_width;
 	LIST_EACH (name, partitions)
 		width = strlen(name) > width ? strlen(name) : width;
+	if (slurm_option(arguments, "list-reasons") != NULL)
+		return "%20E %N";
 	if (slurm_option(arguments, "Node") != NULL)
 		return slurm_text("%%%zuN %%.7D %%.%zuP %s", node_width, width,
 		                  is_long ? "%.11T %4c %.6m %.8f %20E" : "%6t");
@@ -194,6 +196,7 @@ int run_sinfo(struct context *context, const struct slurm_arguments *arguments)
 		for (const struct slurm_node *node = nodes; node->name != NULL; node++) {
 			if ((strcmp(partition, DEFAULT_PARTITION) == 0 ? !node->only_selected
 			                                               : slurm_node_has(node, partition)) &&
+			    (slurm_option(arguments, "list-reasons") == NULL || !node->is_up || !node->takes_work) &&
 			    (named.count == 0 || list_has(named, node->name)) &&
 			    has_state(node, list_split(slurm_option(arguments, "states"), ",")))
 				add_node(&lines, &columns, (struct line){.partition = partition, .first = node},

@@ -58,6 +58,27 @@ static int follow(struct context *context, const struct slurm_arguments *argumen
 	return EXIT_FAILED;
 }
 
+/* The step runs beside the job's runner, as a command of `clusterctl exec` does. */
+static int enter_job(struct context *context, const struct slurm_arguments *arguments, const char *id)
+{
+	struct job_filter filter = {.states = 1U << STATE_RUNNING, .ended_since = MSEC_NEVER};
+	struct slurm_list words = runner_step_command(arguments);
+	struct slurm_rows rows = {0};
+	if (slurm_options_check(arguments) != 0 || job_filter_add_ids(&filter, id) != 0 ||
+	    (filter.id_count == 1 && slurm_rows_load(context, &filter, &rows) != 0))
+		return EXIT_FAILED;
+	if (rows.count != 1)
+		return slurm_error("Unable to confirm allocation for job %s: --jobid needs one running job or task",
+		                   id);
+	return exec_run(context, &(struct exec_call){.allocation = rows.all->allocation,
+	                                             .node = rows.all->node_id,
+	                                             .argv = words.all,
+	                                             .argc = words.count,
+	                                             .terminal = slurm_option(arguments, "pty") != NULL,
+	                                             .input = STDIN_FILENO,
+	                                             .output = STDOUT_FILENO});
+}
+
 int run_srun(struct context *context, const struct slurm_arguments *arguments)
 {
 	uint64_t id;
@@ -67,6 +88,9 @@ int run_srun(struct context *context, const struct slurm_arguments *arguments)
 		if (strcmp(arguments->words[i], ":") == 0)
 			return slurm_error("heterogeneous jobs are not supported; run each part with its own srun");
 	}
+	const char *job = slurm_option(arguments, "jobid");
+	if (job != NULL && (getenv(VARIABLE_STEPS) == NULL || strcmp(job, runner_variable("SLURM_JOB_ID", "")) != 0))
+		return enter_job(context, arguments, job);
 	if (getenv("SLURM_JOB_ID") != NULL && getenv(VARIABLE_STEPS) != NULL)
 		return slurm_options_check(arguments) != 0 ? EXIT_FAILED : step_run(arguments);
 	struct slurm_request request = {

@@ -339,6 +339,6 @@ int step_run(const struct slurm_arguments *arguments)
 		return code;
 	describe_step(&step);
 	/* The node enforces a limit that is not shorter than the job's, and then reports TIMEOUT. */
-	uint64_t limit = strtoull(runner_variable(VARIABLE_MINUTES, "0"), NULL, 10);
+	uint64_t limit = strtoull(runner_variable("CLUSTERD_TIMEOUT_MS", "0"), NULL, 10) / 60000;
 	return run_tasks(&step, limit == 0 || step.resources.minutes < limit ? step.resources.minutes : 0);
 }
