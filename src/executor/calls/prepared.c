@@ -10,34 +10,51 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* clang-format off */
 /* The arguments of this script are the shared directory, the command of `prepare`, and the words to run afterwards.
- * `copy` fills $HOME with the attached files. Once the directory is ready, it may be read-only. */
-#define PREPARE_ONCE(copy, redirections)                                                                             \
-	"shared=$1 prepare=$2; shift 2\n"                                                                            \
-	"[ -e \"$shared/ready\" ] || (\n"                                                                            \
-	"  flock 9 || exit\n"                                                                                        \
-	"  [ -e \"$shared/ready\" ] && exit 0\n"                                                                     \
-	"  export HOME=\"$shared/files\"\n"                                                                          \
-	"  for old in \"$HOME\" \"$shared/env\"; do\n"                                                               \
-	"    [ ! -e \"$old\" ] || { chmod -R u+rwX \"$old\" && rm -rf \"$old\"; } || exit\n"                         \
-	"  done\n"                                                                                                   \
-	"  " copy " && chmod -R u+w \"$HOME\" && cd \"$HOME\" || exit\n"                                             \
-	"  sh -ec \"$prepare\" 9>&- || { code=$?; echo \"prepare failed with exit code $code\" >&2; exit $code; }\n" \
-	"  sync -f . && : >\"$shared/ready\"\n"                                                                      \
+ * `lock` takes the lock, `copy` fills $HOME with the attached files, and `run` runs the command. Once the directory is
+ * ready, it may be read-only. */
+#define PREPARE_ONCE(lock, copy, run, redirections) \
+	"shared=$1 prepare=$2; shift 2\n" \
+	"report() { echo \"prepare failed with exit code $1\" >&2; exit \"$1\"; }\n" \
+	"[ -e \"$shared/ready\" ] || (\n" \
+	"  " lock "\n" \
+	"  [ -e \"$shared/ready\" ] && exit 0\n" \
+	"  export HOME=\"$shared/files\"\n" \
+	"  for old in \"$HOME\" \"$shared/env\"; do\n" \
+	"    [ ! -e \"$old\" ] || { chmod -R u+rwX \"$old\" && rm -rf \"$old\"; } || exit\n" \
+	"  done\n" \
+	"  " copy " && chmod -R u+w \"$HOME\" && cd \"$HOME\" || exit\n" \
+	"  " run "\n" \
+	"  sync -f . && : >\"$shared/ready\"\n" \
 	") 9>\"$shared/lock\" " redirections " || exit\n"
 
-/* clang-format off */
 static const char worker_script[] =
-	PREPARE_ONCE("cp -R . \"$HOME\"", "")
+	PREPARE_ONCE("flock 9 || exit", "cp -R . \"$HOME\"", "sh -ec \"$prepare\" 9>&- || report $?", "")
 	"export HOME=\"$shared/files\"\n"
 	"cd \"$HOME\" && exec \"$@\"\n";
 
-/* The inputs, standard input and standard output belong to one call, so `prepare` gets none of them. */
+/* The inputs, standard input and standard output belong to one call, so `prepare` gets none of them.
+ *
+ * Each failure appends its exit code to a file. If that file has grown while a step waited for the lock, the step repeats
+ * the output of that failure instead of running the command. Each process has its own files, because its secrets may
+ * decide the outcome, and only its steps can mask them. The output passes through a named pipe, so that a success does
+ * not wait for programs that the command has left in the background. */
 const char prepared_step_script[] =
-	PREPARE_ONCE("mkdir \"$HOME\" \"$shared/env\" && for name in * .[!.]* ..?*; do\n"
+	PREPARE_ONCE("own=$shared/of-$CLUSTERD_PROCESS; seen=$(cat \"$own.codes\" 2>/dev/null)\n"
+	             "  flock 9 || exit\n"
+	             "  if [ ! -e \"$shared/ready\" ] && [ \"$seen\" != \"$(cat \"$own.codes\" 2>/dev/null)\" ]; then\n"
+	             "    tail -n 40 \"$own.log\"; report \"$(tail -n 1 \"$own.codes\")\"\n"
+	             "  fi",
+	             "mkdir \"$HOME\" \"$shared/env\" && for name in * .[!.]* ..?*; do\n"
 	             "    case $name in " FILE_INPUTS " | " FILE_INPUTS "-[0-9]*) continue ;; esac\n"
 	             "    [ ! -e \"$name\" ] || cp -R \"./$name\" \"$HOME\" || exit\n"
-	             "  done", "</dev/null >&2")
+	             "  done",
+	             "rm -f \"$own.pipe\" && mkfifo -m 600 \"$own.pipe\" || exit\n"
+	             "  (umask 077; exec tee \"$own.log\" <\"$own.pipe\" 9>&-) &\n"
+	             "  sh -ec \"$prepare\" >\"$own.pipe\" 2>&1 9>&- ||\n"
+	             "    { code=$?; wait; echo $code >>\"$own.codes\"; report $code; }\n"
+	             "  rm -f \"$shared\"/of-*", "</dev/null >&2")
 	"export PATH=\"$shared/env/bin:$PATH\"\n"
 	"exec \"$@\"\n";
 /* clang-format on */
