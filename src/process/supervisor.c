@@ -415,7 +415,7 @@ static void start_command(struct supervisor *supervisor)
 			not_started(supervisor, errno, "could not be executed: cannot create its standard input");
 			return;
 		}
-		if (order->awaits_group && supervisor->command.input.size != 0)
+		if (supervisor->command.input.size != 0)
 			watch_input(supervisor, launch.standard[0]);
 		launch.standard[1] = output_open(&supervisor->outputs[OUT], &supervisor->times[OUT], false, order);
 		launch.standard[2] = output_open(&supervisor->outputs[COMPLAINTS], &supervisor->times[COMPLAINTS], true, order);

@@ -118,8 +118,11 @@ int outputs_evaluate(const struct definition *process, struct slice args, enum w
                      struct slice *ret_json, struct error *error)
 {
 	const struct process_settings *settings = &process->settings;
+	bool stdin_is_redundant = settings->stdin_form == STDIN_UNSET && command_names_every_param(process);
 	if (settings->output == NULL) {
-		*ret_json = SLICE("");
+		enum stdout_form printed = settings->result_path.size == 0 ? process_output_form(process) : STDOUT_NONE;
+		bool prints_text = printed == STDOUT_TEXT || printed == STDOUT_LINES;
+		*ret_json = slice_of(stdin_is_redundant && prints_text ? OUTPUTS_ONLY_STDIN : "");
 		return 0;
 	}
 	struct buffer out = BUFFER_EMPTY;
@@ -128,7 +131,7 @@ int outputs_evaluate(const struct definition *process, struct slice args, enum w
 	int code = write_rule(&evaluation, "result", settings->output);
 	if (code == 0 && settings->stdout_to_file) /* The compiler has checked that there is only one path. */
 		json_write_slice(&evaluation.json, "stdout", evaluation.last_path);
-	if (settings->stdin_form == STDIN_UNSET && command_names_every_param(process))
+	if (stdin_is_redundant)
 		json_write_bool(&evaluation.json, "stdin_is_redundant", true);
 	json_begin_array(&evaluation.json, "attached");
 	for (uint32_t i = 0; i < settings->file_count; i++)

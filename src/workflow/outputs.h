@@ -11,6 +11,9 @@
 
 #include "workflow/definition.h"
 
+/* This is the whole JSON of a process without `output` that is watched, because it prints its result as text. */
+#define OUTPUTS_ONLY_STDIN "{\"stdin_is_redundant\":true}"
+
 enum output_kind { OUTPUT_PATH, OUTPUT_PATTERN, OUTPUT_MEMBERS, OUTPUT_ITEMS };
 
 struct output_rule {
@@ -28,7 +31,8 @@ struct output_rule {
 struct slice outputs_normal_path(struct slice path);
 /* Whether a normal path is one of the directories of a step's inputs, or lies in one. */
 bool outputs_path_is_input(struct slice path);
-/* The JSON is in the arena, and empty for a process without `output`. ERR_INVALID: the arguments give no valid path. */
+/* The JSON is in the arena, and empty or OUTPUTS_ONLY_STDIN for a process without `output`. ERR_INVALID: the arguments
+ * give no valid path. */
 int outputs_evaluate(const struct definition *process, struct slice args, enum word_form form, struct arena *arena,
                      struct slice *ret_json, struct error *error);
 

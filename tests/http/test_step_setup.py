@@ -83,6 +83,14 @@ class Stdin(Steps):
             f"clusterctl: warning: {name} (2 calls): it has read its standard input, which has its arguments as JSON; "
             "set `stdin = none`, or `stdin = arguments` if that is intended" for name in ("OneByte", "Opens", "Reads")])
 
+    def test_so_does_reading_them_for_a_result_that_is_text(self):
+        done = self.flow("""
+            process Join(files: [File]) -> Text { exec = ["cat", ...files]  stdout = text  RESOURCES }
+            process Leave() -> Text { exec = ["sh", "-c", "sleep 600 >/dev/null 2>&1 &"]  stdout = text  RESOURCES }
+            workflow Main() -> [Text] { [Join([]), Leave()] }""")
+        self.assertEqual(json.loads(done.stdout), ['{"files":[]}', ""])
+        self.assertRegex(done.stderr, r"\Aclusterctl: warning: Join: it has read its standard input.*\n\Z")
+
 
 class Prepare(Steps):
     def use(self, script, settings="", count=1, prepare=PREPARE, code=0):
@@ -114,6 +122,17 @@ class Prepare(Steps):
         self.assertIn("prepare failed with exit code 1", said)
         Path("fixed").touch()
         self.assertEqual(self.use("echo ran", prepare=prepare).stdout, '["ran"]\n')
+
+    def test_the_steps_that_waited_for_a_failure_do_not_repeat_it(self):
+        waiters = 'grep -c -e "-> FLOCK .*:$(stat -c %i ../lock) " /proc/locks'
+        runs = Path(tempfile.mkdtemp(dir=self.root)) / "runs"
+        prepare = f'echo >>{runs}; until [ "$({waiters})" = 2 ]; do sleep 0.1; done; echo misspelt; exit 7'
+        said = self.flow(f"""
+            process Use(n: Number) -> () {{ prepare = {json.dumps(prepare)}  exec = ["true"]  timeout = 20s  RESOURCES }}
+            workflow Main() -> [()] {{ each n in range(3) {{ Use(n) }} }}""", "--keep-going", code=1).stderr
+        self.assertEqual(runs.read_text(), "\n")
+        for ref in (1, 2, 3):
+            self.assertRegex(said, rf"Use \(call {ref}\) failed: exit code 7\W+misspelt")
 
     def test_isolated_steps_have_their_own_environments(self):
         if not can_sandbox():

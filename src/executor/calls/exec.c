@@ -215,7 +215,6 @@ static int choose_stdin(const struct exec_call *call, struct child_options *opti
 	const char *path = "";
 	int code = command_stdin_path(call->call.process, text_slice(call->call.args), call->words, arena, &path,
 	                              error);
-	options->watches_stdin = settings->output != NULL && settings->stdin_form == STDIN_UNSET;
 	if (settings->stdin_form == STDIN_NONE)
 		options->stdin_path = "/dev/null";
 	if (path[0] != '\0') {
@@ -258,8 +257,9 @@ static int execute(struct exec_call *call, struct error *error)
 		                               error);
 	options.isolation = isolation;
 	struct slice outputs = SLICE("");
-	if (result == 0 && settings->output != NULL)
+	if (result == 0)
 		result = outputs_evaluate(call->call.process, args, call->words, &arena, &outputs, error);
+	options.watches_stdin = outputs.size != 0 && settings->stdin_form == STDIN_UNSET;
 	options.awaits_group = settings->output != NULL;
 	options.outputs = output_files_list(outputs, &arena);
 	if (isolation != NULL) {

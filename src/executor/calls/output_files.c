@@ -384,12 +384,13 @@ bool output_files_find(struct slice outputs, const char *directory, bool has_rea
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct search search = {.directory = directory, .json = {.out = &text}};
-	if (json_kind(json_get(outputs, "result")) != JSON_OBJECT)
-		return true;
+	bool has_files = json_kind(json_get(outputs, "result")) == JSON_OBJECT;
 	if (has_read_stdin && json_get_bool(outputs, "stdin_is_redundant"))
-		buffer_append_string(&search.warnings,
+		buffer_append_string(has_files ? &search.warnings : warnings,
 		                     "it has read its standard input, which has its arguments as JSON; set "
 		                     "`stdin = none`, or `stdin = arguments` if that is intended\n");
+	if (!has_files)
+		return true;
 	list_given(&search, outputs);
 	find(&search, json_get(outputs, "result"), buffer_slice(value));
 	bool found = search.failure.size == 0;

@@ -6,6 +6,7 @@
 #include "executor/calls/output_files.h"
 #include "executor/images/health_check.h"
 #include "executor/tasks/task_backup.h"
+#include "workflow/outputs.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -135,7 +136,8 @@ static int execute(struct task *task, struct error *error)
 		how.streams = task->streams;
 		how.input = to_slice(order->call->input);
 		how.stdout_path = stdout_path;
-		how.awaits_group = order->call->outputs.len != 0;
+		how.awaits_group = order->call->outputs.len != 0 &&
+		                   !slice_is(to_slice(order->call->outputs), OUTPUTS_ONLY_STDIN);
 		how.outputs = output_files_list(to_slice(order->call->outputs), &arena);
 		how.expendable = order->call->instance != 0;
 		task_isolate(task, &how, &arena);

@@ -24,7 +24,7 @@ int step_warnings_record(struct machine *machine, uint64_t instance, uint32_t re
 
 int step_warnings_take(struct machine *machine, const struct call *call, struct slice *metadata)
 {
-	if (metadata->size == 0 || machine->version < FEATURE_STEP_SETUP || call->process->settings.output == NULL ||
+	if (metadata->size == 0 || machine->version < FEATURE_STEP_SETUP || call->process->settings.exec_count == 0 ||
 	    json_check(*metadata, NULL) != 0)
 		return 0;
 	struct buffer lines = BUFFER_EMPTY;
