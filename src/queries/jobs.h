@@ -232,16 +232,6 @@
 	"SELECT id FROM job INDEXED BY job_finished WHERE finished_ms IS NULL AND name = ?1" \
 	" AND state = 'pending' AND type <> 'build' AND id < CAST(?2 AS INTEGER) LIMIT 1"
 
-/* For the retry ?1: the version of the job that it repeats, and the token that registered its own version, unless that
- * token also started the retry. Only the audit table has that token, in a row with the time of the registration. The row
- * of a project names the project, and not its jobs. Needs FEATURE_STEERING. */
-#define ORIGIN_OF_RETRY \
-	"SELECT (SELECT version FROM job WHERE id < j.id AND retried_by = j.id ORDER BY id DESC LIMIT 1)," \
-	" nullif((SELECT token FROM audit WHERE time_ms = p.registered_ms" \
-	" AND (action IN ('apply', 'project revert', 'compose up', 'compose revert') OR action IN ('register', 'job run')" \
-	" AND instr(', ' || object || ',', ', ' || j.name || ',')) ORDER BY id DESC LIMIT 1), j.started_by)" \
-	" FROM job AS j JOIN process AS p ON p.name = j.name AND p.version = j.version WHERE j.id = CAST(?1 AS INTEGER)"
-
 /* The active job that has taken the place of the job ?1, and their name. Batch jobs do not replace each other. */
 #define SUCCESSOR_OF_JOB \
 	"SELECT j.id, j.name FROM job AS old CROSS JOIN job AS j INDEXED BY job_finished" \

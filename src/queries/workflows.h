@@ -25,6 +25,16 @@
 	" sum(state = 'done' AND kind = 'process' AND attempts = 0), sum(state = 'cancelled') FROM pi_call" \
 	" WHERE instance = CAST(?1 AS INTEGER) GROUP BY process ORDER BY min(ref)"
 
+#define ANY_RUNNING_STEP \
+	"SELECT 1 FROM pi_call WHERE instance = CAST(?1 AS INTEGER) AND kind = 'process' AND state = 'running'" \
+	" AND started_ms IS NOT NULL LIMIT 1"
+
+/* This finds the newest earlier instance of the same workflow as the instance ?1 that is still running. */
+#define EARLIER_RUNNING_INSTANCE \
+	"SELECT o.id FROM pi_instance AS i JOIN pi_instance AS o ON o.process = i.process AND o.id < i.id" \
+	" WHERE i.id = CAST(?1 AS INTEGER) AND o.finished_ms IS NULL AND o.state = 'running' AND o.phase IS NULL" \
+	" ORDER BY o.id DESC LIMIT 1"
+
 #define CALL_IS_IN_ERROR(call) "instr(coalesce(i.error, ''), ' (call ' || " call ".ref || ') failed')"
 /* Lists the first failed steps that the workflow has handled, each with the number of all of them. A step that fails
  * after the last failure in the instance's error was only awaited. */

@@ -2,6 +2,7 @@
 #include "files.h"
 
 #include "ask.h"
+#include "input.h"
 #include "records/lost_file.h"
 #include "transfer_progress.h"
 
@@ -286,6 +287,48 @@ int download_into(struct context *context, const char *hash, int descriptor, con
 	return code;
 }
 
+static bool has_content(struct context *context, const char *path, const char *hash)
+{
+	struct file_id file;
+	struct upload upload = {.context = context, .path = path, .file = &file};
+	if ((upload.descriptor = open_regular_file(path, &file.size, &context->error)) < 0)
+		return false;
+	bool is_equal = compute_hash(&upload) == 0 && strcmp(file.hash, hash) == 0;
+	close(upload.descriptor);
+	buffer_finish(&upload.piece);
+	return is_equal;
+}
+
+/* Renames the file at `path` if it is an input of the command or is read-only, unless its content has that hash. */
+static int keep_old_file(struct context *context, const char *path, const char *hash)
+{
+	struct stat status;
+	if (lstat(path, &status) != 0 || !S_ISREG(status.st_mode))
+		return 0;
+	bool is_input = is_remembered_input(&status);
+	bool is_writable = (status.st_mode & 0222) != 0 && access(path, W_OK) == 0;
+	if ((!is_input && is_writable) || has_content(context, path, hash))
+		return 0;
+	char *kept = mem_format("%s.old", path);
+	int reserved, code = 0;
+	for (unsigned number = 2;
+	     (reserved = open(kept, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) < 0 && errno == EEXIST; number++) {
+		mem_free(kept);
+		kept = mem_format("%s.old-%u", path, number);
+	}
+	if (reserved < 0 || rename(path, kept) != 0)
+		code = error_set(&context->error, ERR_IO, "cannot keep %s as %s: %s", path, kept, strerror(errno));
+	else
+		print_error("warning: the download replaces %s, which is %s; the old file is kept as %s", path,
+		            is_input ? "an input of this command" : "read-only", kept);
+	if (reserved >= 0 && code != 0)
+		unlink(kept);
+	if (reserved >= 0)
+		close(reserved);
+	mem_free(kept);
+	return code;
+}
+
 int download_file(struct context *context, const char *hash, const char *path, mode_t mode)
 {
 	const char *slash = strrchr(path, '/');
@@ -294,6 +337,8 @@ int download_file(struct context *context, const char *hash, const char *path, m
 	umask(mask);
 	int descriptor = mkostemp(partial, O_CLOEXEC);
 	int code = descriptor >= 0 ? download_into(context, hash, descriptor, path) : 0;
+	if (code == 0 && descriptor >= 0)
+		code = keep_old_file(context, path, hash);
 	if (code == 0 && (descriptor < 0 || fchmod(descriptor, mode & ~mask) != 0 || fsync(descriptor) != 0 ||
 	                  rename(partial, path) != 0))
 		code = error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
@@ -309,11 +354,11 @@ int make_directories(const char *path, struct error *error)
 {
 	struct stat status;
 	char *inside = mem_format("%s/", path);
-	file_make_parents(AT_FDCWD, inside, 0777);
+	int failure = file_make_parents(AT_FDCWD, inside, 0777) != 0 ? errno : EEXIST;
 	mem_free(inside);
 	if (stat(path, &status) == 0 && S_ISDIR(status.st_mode))
 		return 0;
-	return error_set(error, ERR_IO, "cannot create the directory %s: %s", path, strerror(errno));
+	return error_set(error, ERR_IO, "cannot create the directory %s: %s", path, strerror(failure));
 }
 
 /* ---- Referring to files ---- */

@@ -2,6 +2,7 @@
 #include "input.h"
 
 #include "base/json.h"
+#include "base/name_map.h"
 #include "base/text_file.h"
 #include "lang/diagnostic.h"
 
@@ -10,6 +11,23 @@
 #include <string.h>
 
 #define VALUE_SIZE_MAX (8u << 20) /* the largest value that the setting value_max can allow */
+
+static struct name_map inputs; /* Each key consists of a device and an inode. */
+
+void remember_input(const char *path)
+{
+	struct stat status;
+	if (stat(path, &status) != 0)
+		return;
+	const uint64_t key[] = {status.st_dev, status.st_ino};
+	name_map_add(&inputs, (struct slice){(const char *)key, sizeof key}, &inputs);
+}
+
+bool is_remembered_input(const struct stat *status)
+{
+	const uint64_t key[] = {status->st_dev, status->st_ino};
+	return name_map_get(&inputs, (struct slice){(const char *)key, sizeof key}) != NULL;
+}
 
 int read_stream(FILE *file, const char *name, size_t limit, struct buffer *out, struct error *error)
 {
@@ -29,6 +47,7 @@ int read_file_or_stdin(const char *path, size_t limit, struct buffer *out, struc
 	FILE *file = fopen(path, "re");
 	if (file == NULL)
 		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
+	remember_input(path);
 	int code = read_stream(file, path, limit, out, error);
 	fclose(file);
 	return code;

@@ -7,6 +7,7 @@
 #include "base/error.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 
 /* The bytes as they are. */
 int read_stream(FILE *file, const char *name, size_t limit, struct buffer *out, struct error *error);
@@ -19,5 +20,9 @@ int read_text_file(const char *path, size_t limit, struct buffer *out, struct er
 int read_json(const char *path, struct buffer *out, struct error *error);
 /* JSON on the command line: the word itself, or for "-", standard input on one line. */
 int read_json_word(const char *word, struct buffer *out, struct error *error);
+
+/* The command remembers which files it has read or uploaded, so that a download cannot destroy one of them. */
+void remember_input(const char *path);
+bool is_remembered_input(const struct stat *status);
 
 #endif

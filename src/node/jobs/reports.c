@@ -130,7 +130,11 @@ static void set_serving(struct placing *placing, const struct allocation *alloca
 
 void placing_cannot_order(struct placing *placing, uint64_t id)
 {
-	const struct slice text = SLICE("what a node has to be told of it is too much for one message");
+	_Static_assert(TASK_ORDER_ELEMENTS_MAX == 9000, "The message names this limit.");
+	const struct slice text = SLICE(
+		"it exceeds the limit of 9,000 words, variables and files together, or of 3 MiB with "
+		"its arguments; a file in the command counts twice, so pass many files as one "
+		"Directory or archive");
 	change(placing,
 	       &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_ENDED, .exit_code = -1, .text = text});
 }

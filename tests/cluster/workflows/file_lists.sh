@@ -11,6 +11,8 @@ mkdir books other
 for name in books/{b,a,é}.txt books/.hidden.txt other/a.txt 'other/[1].md' 7 8; do echo "$name" >"$name"; done
 cat >lists.flow <<'F'
 import File
+import Directory
+workflow Folders(folders: [Directory]) -> [Text] { each folder in folders { folder.name } }
 workflow Last(n: Number, books: [File]) -> [Text] { each book in books { book.name } }
 workflow First(books: [File], title: Text = "") -> Number { len(books) }
 workflow Back(books: [File]) -> {all: [File], parts: [{id: Text, copies: [File]}]} {
@@ -48,8 +50,30 @@ same "--name-by still names its lists" "$(files named)" "./all/7 ./all/8 ./parts
 has "equal names are refused" "$(result Back 7 '*/a.txt' --output-tree twice --flat-lists)" "would have the path all/a.txt"
 same "before anything is written" "$(files twice)" ""
 
+has "--output-dir says that it numbers equal names" "$(result Back ./7 --output-dir numbered)" "numbered in their order, as in numbered/7-2"
+count=$(ctl workflow count)
+has "a directory that cannot be created is refused with its cause" "$(result Back ./7 --output-dir 7)" "directory 7: File exists"
+same "before the start" "$(ctl workflow count)" "$count"
+has "--args with a path names --set" "$(result Last 7 --args /dev/null)" "--set NAME=VALUE"
+for words in 'books other' '[bo]*[sr]/' '--set folders=[bo]*[sr]'; do
+	read -ra list <<<"$words"
+	same "a list of directories takes $words" "$(result Folders "${list[@]}")" '["books","other"]'
+done
+
+mkdir raw && printf 'good\nbad\n' >raw/out && echo taken >raw/out.old
+has "a download over an input warns" "$(result Main raw/out --output-dir raw)" "is kept as raw/out.old-2"
+same "and loses nothing" "$(cat raw/out raw/out.old raw/out.old-2 | xargs)" "good taken good bad"
+result Main raw/out --output-dir raw >/dev/null
+result Main ./7 --output-dir raw >/dev/null
+same "an equal input, or another file, is simply replaced" "$(files raw)" "./out ./out.old ./out.old-2"
+chmod 444 raw/out
+result Main ./8 --output-dir raw >/dev/null
+same "a read-only file is kept" "$(cat raw/out raw/out.old-3 | xargs)" "8 7"
+
 echo bad | tee books/a.txt >books/b.txt
-output=$(ctl run lists.flow books/*.txt --keep-going 2>&1)
+output=$(ctl run lists.flow books/*.txt --keep-going --key partly --output-dir none 2>&1)
+has "a failure says how to get the files" "$output" "nothing was downloaded, because there is no result; \`clusterctl file list"
+has "and that list has those of the finished step" "$(ctl file list partly | grep -w out)" "$(sha256sum <books/é.txt | cut -c 1-64)"
 for ref in 1 2; do has "--keep-going names failure $ref" "$output" "Check (call $ref) failed: exit code 1"; done
 echo A >books/a.txt && echo B >books/b.txt
 has "--resume has only the failed steps to do" "$(ctl run lists.flow books/*.txt --resume 2>&1)" "1 of 3 steps were reused"

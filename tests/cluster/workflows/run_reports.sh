@@ -71,5 +71,35 @@ touch go
 ctl workflow wait stuck 2>/dev/null
 same "and not as failed" "$(grep -c 'Away .* failed' screen)" 0
 same "each process is named once" "$(grep -c 'the step is Away' screen)" 1
+
+cat >full.flow <<'F'
+process Hold() -> () { exec = ["sh", "-c", "echo >>$0/held; until [ -e $0/free ]; do sleep 0.1; done", "WORK"] }
+workflow Main() -> [()] { [Hold(), Hold()] }
+F
+sed -i "s|WORK|$work|" full.flow
+ctl run full.flow --key first >/dev/null &
+slots_are_taken() { [ "$(grep -sc '' held)" = 2 ]; }
+until_true "a workflow takes all slots" slots_are_taken
+ctl run full.flow --resume --key second >/dev/null 2>notes &
+until_true "run says that the cluster is full" grep -qs 'workflow [0-9]* is waiting: no free slot' notes
+has "--resume warns of the instance that is still running" "$(grep 'is still running' notes)" "workflow wait"
+touch free
+ctl workflow wait second >/dev/null 2>&1
+
+as() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file "$1.token" "${@:2}" 2>&1; }
+tag() { echo "process Tag() -> () { exec = [\"$1\"]  retries = 0 } workflow Tags() -> () { Tag() }" >tag.flow; }
+for name in ann bob; do ctl token create $name --role write >$name.token; done
+tag false && as ann run tag.flow --key ann >/dev/null
+tag true && has "run warns that it replaces another token's process" "$(as bob run tag.flow)" \
+	"Tag@2 replaces @1 (registered by another token, ann)"
+has "a retry names the other token" "$(as ann workflow retry ann)" "Tag@2 was registered by another token, bob"
+tag /bin/false && same "a token replaces its own process silently" "$(as bob run tag.flow --key bob | grep -c token)" 0
+tag /bin/true && as bob run tag.flow >/dev/null
+same "and retries with it" "$(as bob workflow retry bob | grep -c token)" 0
+
+echo 'import File
+process Join(all: [File]) -> () { exec = ["true", ...all]  cpu = 0.1  retries = 0 }
+workflow Many(one: File) -> () { Join(each n in range(4600) { {name: f"{n}", size: one.size, sha256: one.sha256} }) }' >many.flow
+has "a step with too many files names the limit" "$(ctl run many.flow say 2>&1 | grep Directory)" "limit of 9,000"
 stop_node
 finish

@@ -11,6 +11,7 @@
 #include "records/version.h"
 #include "queries/jobs.h"
 #include "queries/cluster.h"
+#include "queries/registrations.h"
 #include "queries/workload.h"
 #include "queries/personal_tasks.h"
 

@@ -92,17 +92,20 @@ static int ask_end(struct context *context, uint64_t id, msec timeout, struct re
 	return try_ask_within(context, timeout, REQUEST(wait, Wait, .instance = id), ret_reply);
 }
 
-static bool cannot_start(struct slice call)
+/* Returns the code of the reason why a call cannot start, or NULL. A lack of room counts only if `is_idle` says that no
+ * step of the workflow is running, because it is normal for the steps of one workflow to wait for each other. */
+static const char *why_cannot_start(struct slice call, bool is_idle)
 {
 	static const char *const reasons[] = {"no_node", "no_sandbox", "no_worker", "secret_missing", "secret_unreadable", "paused"};
 	for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
 		if (json_is(json_get(call, "reason"), reasons[i]) || json_is(json_get(call, "cause"), reasons[i]))
-			return true;
+			return reasons[i];
 	}
-	return false;
+	bool lacks_room = json_is(json_get(call, "reason"), "capacity") || json_is(json_get(call, "cause"), "capacity");
+	return lacks_room && is_idle ? "capacity" : NULL;
 }
 
-/* Only a person can end such a wait, so it must not look like a slow step. Each process is named once, in `warned`. */
+/* Such a wait must not look like a slow step. `warned` has the pairs of a reason and a process that were printed. */
 static void warn_of_waits(struct context *context, struct screen *screen, uint64_t id, struct name_map *warned)
 {
 	struct buffer message = BUFFER_EMPTY;
@@ -110,13 +113,20 @@ static void warn_of_waits(struct context *context, struct screen *screen, uint64
 	client_set_timeout(context->client, FIRST_CHECK_MS);
 	int code = client_ask(context->client, REQUEST(explain_instance, ExplainInstance, .instance = id), SLICE(""), &reply,
 	                      &(struct error){0});
+	struct slice running;
+	bool is_idle = code == 0 && try_row(context, SQL(ANY_RUNNING_STEP, DECIMAL(id)), &running) == 0 && running.size == 0;
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0)
 		return;
 	JSON_EACH (call, json_get(reply.payload, "calls")) {
-		const char *process = cannot_start(call) ? json_keep(&warned->arena, json_get(call, "process")) : NULL;
-		if (process == NULL || !name_map_add(warned, slice_of(process), warned))
+		const char *reason = why_cannot_start(call, is_idle);
+		if (reason == NULL)
 			continue;
+		buffer_clear(&message);
+		buffer_format(&message, "%s %.*s", reason, SLICE_ARGS(json_get(call, "process")));
+		if (!name_map_add(warned, buffer_slice(&message), warned))
+			continue;
+		const char *process = json_keep(&warned->arena, json_get(call, "process"));
 		screen_clear(screen);
 		fprintf(stderr, "clusterctl: warning: workflow %" PRIu64 " is waiting: %s%s%s\n", id,
 		        json_get_text(call, "message", &message), process[0] != '\0' ? "; the step is " : "", process);
@@ -186,6 +196,9 @@ static int print_end(struct context *context, uint64_t id, const struct reply *r
 		print_failed_items(context, id, stderr);
 	if (strcmp(finished->state, "failed") == 0)
 		print_recreate_hint(context, id, stderr);
+	if (flag_given(context->arguments, "--output-dir") || flag_given(context->arguments, "--output-tree"))
+		print_error("nothing was downloaded, because there is no result; `clusterctl file list %" PRIu64
+		            "` lists the files of the finished steps, and `clusterctl file get HASH PATH` saves one", id);
 	fprintf(stderr, "See: clusterctl workflow history %" PRIu64 "\n", id);
 	return EXIT_FAILED;
 }

@@ -5,6 +5,7 @@
 #include "ask.h"
 #include "file_lists.h"
 #include "files.h"
+#include "input.h"
 #include "pack/pack.h"
 #include "workflow/types/type_json.h"
 
@@ -84,6 +85,7 @@ static int upload_path(struct context *context, const char *path, struct buffer 
 	const char *slash = strrchr(path, '/');
 	struct slice name = slice_of(slash != NULL ? slash + 1 : path);
 	pack_warn_of_file(context, path);
+	remember_input(path);
 	int code = upload_file(context, path, context->dry_workflow != NULL, &file);
 	if (code == 0)
 		file_value_write_mode(out, name, &file,
@@ -225,6 +227,12 @@ static int upload_word(struct context *context, const struct listed_word *word, 
 	return code;
 }
 
+static bool is_list_of_paths(struct slice shape)
+{
+	return slice_is(shape, "[true]") ||
+	       (json_kind(shape) == JSON_ARRAY && json_count(shape) == 1 && shape_is_directory(json_at(shape, 0)));
+}
+
 /* Replaces the words for lists of files by JSON. If `ret_count` is not NULL, the last parameter may take several words. */
 static int expand_lists(struct slice arguments, char ***words, size_t count, size_t *ret_count, struct arena *arena,
                         struct error *error)
@@ -238,7 +246,7 @@ static int expand_lists(struct slice arguments, char ***words, size_t count, siz
 		struct buffer list = BUFFER_EMPTY;
 		bool is_last = i + 1 == parameter_count;
 		size_t taken = is_last && ret_count != NULL ? count - i : 1;
-		if (!slice_is(shape, "[true]"))
+		if (!is_list_of_paths(shape))
 			continue;
 		code = file_list_write((const char *const *)given + i, taken, is_last, &list, error);
 		(*words)[i] = arena_string(arena, buffer_slice(&list));

@@ -26,7 +26,8 @@ struct saving {
 	struct name_map saved; /* the paths of all files and directories */
 	struct slice *made;    /* those of the directories */
 	size_t made_count, made_capacity;
-	const char *tree; /* the path of the Directory that is being saved */
+	const char *tree;      /* the path of the Directory that is being saved */
+	bool has_named_number; /* A warning has shown a numbered name. */
 };
 
 static const char *keep(struct saving *saving, char *take_text)
@@ -84,10 +85,25 @@ static void warn_of_numbering(struct saving *saving, const struct layout_file *f
 		print_error("warning: %s is not part of this result, but continues its numbered names",
 		            on_disk(saving, next));
 	if (file->number != first->number ||
-	    (file->number > 1 && !slice_equal(without_extension(file->name), without_extension(first->name))))
+	    (file->number > 1 && !slice_equal(without_extension(file->name), without_extension(first->name)))) {
+		saving->has_named_number = true;
 		print_error(
 			"warning: %s%s belongs to %s%s, but their names no longer match; --output-tree keeps the names",
 			saving->directory, file->path, saving->directory, first->path);
+	}
+}
+
+static void warn_of_equal_names(const struct saving *saving)
+{
+	for (size_t i = 0; i < saving->layout.count; i++) {
+		const struct layout_file *file = &saving->layout.all[i];
+		if (file->number > 1) {
+			print_error("warning: equal names in the result are numbered in their order, as in %s%s; "
+			            "--output-tree with --name-by keeps the names",
+			            saving->directory, file->path);
+			return;
+		}
+	}
 }
 
 static void warn_of_other_entries(struct saving *saving, struct slice path)
@@ -214,6 +230,8 @@ static int save_result(struct context *context, struct slice shape, struct slice
 		warn_of_other_entries(&saving, saving.made[i]);
 	for (size_t i = 0; i < saving.layout.count && code == 0 && !mirrors; i++)
 		warn_of_numbering(&saving, &saving.layout.all[i]);
+	if (code == 0 && !mirrors && !saving.has_named_number)
+		warn_of_equal_names(&saving);
 	struct buffer warning = BUFFER_EMPTY;
 	if (code == 0 && file_layout_warn(&saving.layout, &warning))
 		print_error("%s", buffer_string(&warning));

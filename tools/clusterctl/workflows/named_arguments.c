@@ -132,7 +132,7 @@ static int assign_members(struct assignment *assignment, struct slice object)
 static bool is_file_list(const struct assignment *assignment, uint32_t index)
 {
 	const struct type *type = type_required(assignment->parameters->members[index].type);
-	return type->kind == TYPE_LIST && type_is_file(type->parts[0]);
+	return type->kind == TYPE_LIST && type_is_stored(type->parts[0]);
 }
 
 static int assign_at(struct assignment *assignment, uint32_t index, struct slice word)

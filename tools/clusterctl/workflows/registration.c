@@ -139,6 +139,7 @@ static int add_image(struct parcel *parcel, const char *name, const char *path)
 
 static int add_item(struct parcel *parcel, const struct item *item)
 {
+	remember_input(item->path);
 	if (image_archive_path(slice_of(item->name)).data != NULL)
 		return add_image(parcel, item->name, item->path);
 	if (parcel->message.n_attachments == ATTACHMENTS_MAX)

@@ -7,7 +7,10 @@
 #include "show_values.h"
 
 #include "base/memory.h"
+#include "queries/registrations.h"
 #include "queries/workflows.h"
+
+#include <inttypes.h>
 
 /* A node before release 0.10 does not list what a definition uses. */
 static void warn_of_other_definitions(struct context *context, const char *workflow, struct slice registered)
@@ -26,6 +29,33 @@ static void warn_of_other_definitions(struct context *context, const char *workf
 			print_error("using %s@%lld from the cluster%s%s", name, json_get_number(used, "version"),
 			            file[0] != '\0' ? "; to register it again, add --with " : "", file);
 	}
+}
+
+static void warn_of_replaced_definitions(struct context *context, struct slice registered)
+{
+	JSON_EACH (definition, json_get(registered, "processes")) {
+		const char *name = json_keep(&context->arena, json_get(definition, "name"));
+		long long version = json_get_number(definition, "version");
+		struct slice row;
+		if (json_get_bool(definition, "is_new") && version > 1 &&
+		    try_row(context, SQL(TOKEN_OF_REPLACED_VERSION, name, DECIMAL(version)), &row) == 0 &&
+		    row.size != 0)
+			print_error(
+				"warning: %s@%lld replaces @%lld (registered by another token, %s); all tokens share "
+				"the names of definitions, so rename yours if it is a different program",
+				name, version, version - 1, cell_text(context, row, 0));
+	}
+}
+
+static void warn_of_running_instance(struct context *context, uint64_t id)
+{
+	struct slice row;
+	if (try_row(context, SQL(EARLIER_RUNNING_INSTANCE, DECIMAL(id)), &row) == 0 && row.size != 0)
+		print_error("warning: workflow %lld is still running, and --resume reuses only its finished steps, so "
+		            "others "
+		            "may run twice; to wait for it instead, run `clusterctl workflow cancel %" PRIu64 "` and "
+		            "`clusterctl workflow wait %lld`",
+		            cell_number(row, 0), id, cell_number(row, 0));
 }
 
 static void print_reused(struct context *context, uint64_t id, bool resumes)
@@ -59,6 +89,7 @@ int run_run(struct context *context, const struct arguments *arguments)
 		return report(context);
 	}
 	print_warnings(buffer_slice(&json));
+	warn_of_replaced_definitions(context, buffer_slice(&json));
 	char *workflow = choose_workflow(buffer_slice(&json), arguments);
 	if (workflow != NULL)
 		warn_of_other_definitions(context, workflow, buffer_slice(&json));
@@ -69,6 +100,8 @@ int run_run(struct context *context, const struct arguments *arguments)
 	mem_free(workflow);
 	if (code != 0)
 		return report(context);
+	if (flag_given(arguments, "--resume"))
+		warn_of_running_instance(context, id);
 	code = await_end_with_files(context, id, arguments);
 	if (code == EXIT_DONE || code == EXIT_FAILED)
 		print_caught_failures(context, id);

@@ -7,6 +7,7 @@
 #include "workflow_filter.h"
 
 #include "base/json_writer.h"
+#include "queries/registrations.h"
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -36,6 +37,19 @@ static void clear_progress(struct run *run)
 	run->shows_progress = false;
 }
 
+static void warn_of_other_tokens(struct context *context, uint64_t id)
+{
+	struct slice rows;
+	if (try_json(context, SQL(VERSIONS_OF_OTHER_TOKENS, DECIMAL(id)), &rows) != 0)
+		return;
+	JSON_EACH (row, rows)
+		print_error("warning: workflow %" PRIu64
+		            ": %s@%lld was registered by another token, %s; if you did not "
+		            "mean that version, run `clusterctl workflow cancel %" PRIu64 "` and then your own file "
+		            "with `run --resume`; a first retry with --same-versions keeps the old version",
+		            id, cell_text(context, row, 0), cell_number(row, 1), cell_text(context, row, 2), id);
+}
+
 static void print_warning_of(const struct run *run, uint64_t id, const struct reply *reply)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -47,6 +61,8 @@ static void print_warning_of(const struct run *run, uint64_t id, const struct re
 		print_error("warning: workflow %" PRIu64 ": %s", id, buffer_string(&text));
 	else if (text.size != 0)
 		print_error("warning: %s", buffer_string(&text));
+	if (text.size != 0 && run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY)
+		warn_of_other_tokens(run->context, id);
 	buffer_finish(&text);
 }
 

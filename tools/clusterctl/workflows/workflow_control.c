@@ -105,7 +105,8 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 		return error_set(error, ERR_INVALID, "--priority must be an integer, not \"%s\"", priority_text);
 	if (path != NULL && arguments->value_count > 1)
 		return error_set(error, ERR_INVALID,
-		                 "pass the arguments either on the command line or with --args, not both");
+		                 "pass the arguments either on the command line or with --args, not both; "
+		                 "--set NAME=VALUE adds an argument to those of --args");
 	if (each_path(arguments) != NULL &&
 	    (path != NULL || flag_given(arguments, "--sheet") || flag_given(arguments, "--set") ||
 	     arguments->value_count > 1 || flag_given(arguments, "--wait")))
@@ -179,6 +180,14 @@ int prepare_start(struct context *context, const char *name, const struct argume
 	return code;
 }
 
+/* A directory that cannot be created must not be noticed only after the start. */
+static int make_output_directories(const struct arguments *arguments, struct error *error)
+{
+	const char *flat = flag_value(arguments, "--output-dir"), *tree = flag_value(arguments, "--output-tree");
+	int code = flat != NULL ? make_directories(flat, error) : 0;
+	return code == 0 && tree != NULL ? make_directories(tree, error) : code;
+}
+
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
@@ -186,6 +195,8 @@ int start_workflow(struct context *context, const char *name, const struct argum
 	struct slice payload;
 	struct reply reply;
 	int code = prepare_start(context, name, arguments, &body, &payload);
+	if (code == 0)
+		code = make_output_directories(arguments, &context->error);
 	start_attach(&request, &body);
 	const char *each = each_path(arguments);
 	if (code == 0)
