@@ -20,11 +20,11 @@ END
 settings=$(python3 -c 'import json, os, re
 print(json.dumps({k: v for k, v in os.environ.items() if re.match("(?i)pip_|uv_|ssl_cert|(https?|no)_proxy", k)}))')
 for recipe in Venv Uv Conda; do
-	echo "workflow With$recipe() -> [Json] { each _ in [1, 2, 3] { $recipe() with { env = $settings } } }"
+	echo "workflow With$recipe(script: File) -> [Json] { each _ in [1, 2, 3] { $recipe(script) with { env = $settings } } }"
 done >>recipes.flow
 ctl process register recipes.flow >/dev/null || fail "the recipes are refused"
 for recipe in Venv Uv Conda; do
-	same "$recipe installs the package" "$(ctl --timeout 10m workflow start --wait "With$recipe" 2>&1)" \
+	same "$recipe installs the package" "$(ctl --timeout 10m workflow start --wait "With$recipe" step.py 2>&1)" \
 		'["1,000","1,000","1,000"]'
 done
 finish
