@@ -41,8 +41,8 @@
 /* The nodes that take tasks, with what they offer and what is reserved of it. */
 #define NODES_WITH_ROOM \
 	"SELECT n.name, n.state IN ('alive', 'suspect'), n.eligible AND coalesce(n.drain, '') = '', n.cpu, n.memory," \
-	" r.reserved_cpu, r.reserved_memory, n.tags, n.resources FROM node AS n JOIN node_room AS r ON r.node = n.id" \
-	" WHERE n.cpu > 0 ORDER BY n.name"
+	" r.reserved_cpu, r.reserved_memory, n.tags, n.resources, r.free_resources FROM node AS n" \
+	" JOIN node_room AS r ON r.node = n.id WHERE n.cpu > 0 ORDER BY n.name"
 /* clang-format on */
 
 #endif

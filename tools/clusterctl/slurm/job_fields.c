@@ -14,6 +14,8 @@
 #include <string.h>
 #include <time.h>
 
+#define DATE_SIZE 256
+
 static const char *reason_of(const struct slurm_row *row)
 {
 	const struct slurm_job *job = row->job;
@@ -241,11 +243,22 @@ static void append_duration(int64_t seconds, bool is_short, struct buffer *out)
 		buffer_format(out, "%0*d:%02d:%02d", is_short ? 1 : 2, hours, minutes, rest);
 }
 
+/* Slurm's named formats get the standard one. */
+static void append_date(time_t time, struct buffer *out)
+{
+	const char *format = runner_variable("SLURM_TIME_FORMAT", "");
+	struct tm date;
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral" /* strftime takes no arguments by its format. */
+	out->size += strftime(buffer_reserve(out, DATE_SIZE), DATE_SIZE, strchr(format, '%') != NULL ? format : "%FT%T",
+	                      localtime_r(&time, &date));
+#pragma GCC diagnostic pop
+}
+
 static const char *spell_number(const struct slurm_arguments *arguments, const struct slurm_row *row,
                                 enum job_value value, int64_t number, struct buffer *out)
 {
 	bool is_squeue = arguments->command == SQUEUE, is_sacct = arguments->command == SACCT;
-	struct tm date;
 	if (value >= VALUE_SUBMITTED && (number < 0 || (is_sacct && value == VALUE_ENDED && row->finished == 0)))
 		return is_squeue ? "N/A" : "Unknown";
 	if (number < 0)
@@ -253,13 +266,14 @@ static const char *spell_number(const struct slurm_arguments *arguments, const s
 		       : is_sacct                                                              ? ""
 		                                                                               : "N/A";
 	if (value >= VALUE_SUBMITTED)
-		out->size += strftime(buffer_reserve(out, 32), 32, "%FT%T", localtime_r(&(time_t){number}, &date));
+		append_date(number, out);
 	else if (value == VALUE_USED_CPU && number < 3600 && row->cpu_ms > 0)
 		buffer_format(out, "%02d:%02d.%03d", (int)(number / 60), (int)(number % 60), (int)(row->cpu_ms % 1000));
 	else if (value >= VALUE_ELAPSED)
 		append_duration(number, is_squeue, out);
 	else if (value >= VALUE_MEMORY)
-		append_size((uint64_t)number, slurm_option(arguments, "units"), out);
+		append_size((uint64_t)number,
+		            slurm_option(arguments, "noconvert") != NULL ? "M" : slurm_option(arguments, "units"), out);
 	else
 		buffer_append_decimal(out, number);
 	return NULL;

@@ -38,7 +38,8 @@ const struct slurm_node *slurm_nodes_load(struct context *context)
 		                            .megabytes = (uint64_t)cell_number(row, 4) / MEBIBYTE,
 		                            .used_cpus = ((uint64_t)cell_number(row, 5) + 999) / 1000,
 		                            .used_megabytes = (uint64_t)cell_number(row, 6) / MEBIBYTE,
-		                            .resources = object_in(context, row, 8)};
+		                            .resources = object_in(context, row, 8),
+		                            .free_resources = object_in(context, row, 9)};
 		read_tags(object_in(context, row, 7), node++);
 	}
 	return nodes;

@@ -122,6 +122,15 @@ static bool is_selected(const struct job_filter *filter, uint64_t job, const cha
 	return filter->id_count == 0;
 }
 
+/* With --starttime, a job also counts as running or waiting if it has done so at some time in the period. */
+static bool has_been_in(const struct slurm_row *row, unsigned states, msec start, msec end)
+{
+	bool has_run = start != MSEC_NEVER && row->started != 0 && row->started <= end;
+	bool has_waited = start != MSEC_NEVER && (row->started == 0 || row->started >= start);
+	return states == 0 || (states & (1U << row->state | (has_run ? 1U << STATE_RUNNING : 0) |
+	                                 (has_waited ? 1U << STATE_PENDING : 0))) != 0;
+}
+
 static int read_filter(struct context *context, const struct slurm_arguments *arguments, struct job_filter *filter,
                        msec *ret_end)
 {
@@ -152,8 +161,12 @@ int run_sacct(struct context *context, const struct slurm_arguments *arguments)
 		return puts(list_join(all_names(), "\n")) < 0;
 	if (arguments->word_count > 0)
 		return slurm_error("Unknown arguments: %s", arguments->words[0]);
-	if (read_columns(arguments, &columns) != 0 || read_filter(context, arguments, &filter, &end) != 0 ||
-	    slurm_rows_load(context, &filter, &rows) != 0)
+	if (read_columns(arguments, &columns) != 0 || read_filter(context, arguments, &filter, &end) != 0)
+		return EXIT_FAILED;
+	unsigned states = filter.states;
+	msec start = slurm_option(arguments, "starttime") != NULL ? filter.ended_since : MSEC_NEVER;
+	filter.states = 0;
+	if (slurm_rows_load(context, &filter, &rows) != 0)
 		return EXIT_FAILED;
 	columns_print_header(arguments, &columns);
 	if (slurm_option(arguments, "noheader") == NULL && columns.count > 0 && columns.all[0].width != 0)
@@ -163,8 +176,10 @@ int run_sacct(struct context *context, const struct slurm_arguments *arguments)
 		struct slurm_row row = rows.all[i];
 		if (row.job->submitted > end)
 			continue;
-		row.state = row.state == STATE_COMPLETING ? STATE_RUNNING
-		                                          : row.state; /* Slurm's accounting lacks that state. */
+		if (row.state == STATE_COMPLETING) /* Slurm's accounting lacks that state. */
+			row.state = row.job->is_ending ? STATE_CANCELLED : STATE_RUNNING;
+		if (!has_been_in(&row, states, start, end))
+			continue;
 		if (is_selected(&filter, row.job->id, NULL))
 			job_row_print(context, arguments, &columns, &row);
 		row.step = row.job->settings->attached ? "0" : "batch";

@@ -1,5 +1,6 @@
-/* `scontrol` shows jobs, the configuration and lists of hosts, and holds, releases and requeues jobs. */
+/* `scontrol` shows jobs, nodes, the configuration and lists of hosts, and holds, releases and requeues jobs. */
 #include "job_fields.h"
+#include "nodes.h"
 #include "runner.h"
 
 #include "os/clock.h"
@@ -109,9 +110,10 @@ static int show(struct context *context, const struct slurm_arguments *arguments
 		return show_config();
 	if (is_keyword(what, "hostnames", 5))
 		return show_hosts(which);
-	fprintf(stderr,
-	        "invalid entity:%s for keyword:show; there are job, config and hostnames, and sinfo shows nodes and "
-	        "partitions\n",
+	if (is_keyword(what, "nodes", 1) || is_keyword(what, "partitions", 2))
+		return slurm_nodes_show(context, is_keyword(what, "nodes", 1), which,
+		                        slurm_option(arguments, "oneliner") != NULL);
+	fprintf(stderr, "invalid entity:%s for keyword:show; there are job, node, partition, config and hostnames\n",
 	        what);
 	return EXIT_FAILED;
 }

@@ -2,6 +2,7 @@
 #include "columns.h"
 #include "nodes.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
@@ -10,7 +11,8 @@
 /* clang-format off */
 enum node_value {
 	NODE_PARTITION, NODE_PARTITION_NAME, NODE_AVAILABLE, NODE_LIMIT, NODE_STATE, NODE_LONG_STATE, NODE_NAME, NODE_CPUS, NODE_MEMORY,
-	NODE_USED_MEMORY, NODE_FEATURES, NODE_GRES, NODE_REASON, NODE_NAMES, NODE_COUNT, NODE_COUNTS, NODE_SHORT_COUNTS, NODE_CPU_COUNTS,
+	NODE_USED_MEMORY, NODE_FEATURES, NODE_GRES, NODE_USED_GRES, NODE_REASON,
+	NODE_NAMES, NODE_COUNT, NODE_COUNTS, NODE_SHORT_COUNTS, NODE_CPU_COUNTS,
 };
 
 const struct slurm_field sinfo_fields[] = {
@@ -26,6 +28,7 @@ const struct slurm_field sinfo_fields[] = {
 	{"AllocMem", 0, "ALLOCMEM", NODE_USED_MEMORY, 0},
 	{"Features", 'f', "AVAIL_FEATURES", NODE_FEATURES, 0},
 	{"Gres", 'G', "GRES", NODE_GRES, 0},
+	{"GresUsed", 0, "GRES_USED", NODE_USED_GRES, 0},
 	{"Reason", 'E', "REASON", NODE_REASON, 0},
 	{"NodeList", 'N', "NODELIST", NODE_NAMES, 0},
 	{"Nodes", 'D', "NODES", NODE_COUNT, 0},
@@ -62,13 +65,16 @@ static const char *state_of(const struct slurm_node *node, bool is_long)
 	                                             : 5][is_long];
 }
 
-static const char *list_resources(struct slice object)
+static const char *list_resources(const struct slurm_node *node, bool only_used)
 {
 	struct slurm_list list = {0};
 	struct json_iterator members;
-	struct slice name, ids;
-	for (json_iterate(&members, object); json_next(&members, &name, &ids);)
-		list_add(&list, slurm_text("%.*s:%zu", SLICE_ARGS(name), json_count(ids)));
+	struct slice key, ids;
+	for (json_iterate(&members, node->resources); json_next(&members, &key, &ids);) {
+		const char *name = arena_string(&slurm_arena, key);
+		long long unused = only_used ? json_get_number(node->free_resources, name) : 0;
+		list_add(&list, slurm_text("%s:%lld", name, (long long)json_count(ids) - unused));
+	}
 	return list.count > 0 ? list_join(list, ",") : "(null)";
 }
 
@@ -98,7 +104,8 @@ static const char *value_of(const struct line *line, const struct slurm_field *f
 	case NODE_FEATURES:
 		return node->tags.count > 0 ? list_join(node->tags, ",") : "(null)";
 	case NODE_GRES:
-		return list_resources(node->resources);
+	case NODE_USED_GRES:
+		return list_resources(node, field->value == NODE_USED_GRES);
 	case NODE_REASON:
 		return !node->is_up ? "Not responding" : !node->takes_work ? "Drained" : "none";
 	case NODE_NAMES:
@@ -173,14 +180,9 @@ static const char *default_format(const struct slurm_arguments *arguments, const
 	                                                               : "%.6D %.6t");
 }
 
-int run_sinfo(struct context *context, const struct slurm_arguments *arguments)
+static struct slurm_list list_partitions(const struct slurm_node *nodes)
 {
-	struct slurm_list partitions = {0}, named, wanted = list_split(slurm_option(arguments, "partition"), ",");
-	struct slurm_columns columns;
-	struct lines lines = {0};
-	if (arguments->word_count > 0 || !slurm_read_hosts(slurm_option(arguments, "nodes"), &named))
-		return slurm_error("Invalid argument: %s", arguments->word_count > 0 ? arguments->words[0] : "--nodes");
-	const struct slurm_node *nodes = slurm_nodes_load(context);
+	struct slurm_list partitions = {0};
 	list_add(&partitions, DEFAULT_PARTITION);
 	for (const struct slurm_node *node = nodes; node != NULL && node->name != NULL; node++) {
 		LIST_EACH (tag, node->tags) {
@@ -189,13 +191,88 @@ int run_sinfo(struct context *context, const struct slurm_arguments *arguments)
 				list_add(&partitions, name);
 		}
 	}
+	return partitions;
+}
+
+static bool is_in(const struct slurm_node *node, const char *partition)
+{
+	return strcmp(partition, DEFAULT_PARTITION) == 0 ? !node->only_selected : slurm_node_has(node, partition);
+}
+
+static void show_node(const struct slurm_node *node, const char *next)
+{
+	struct slurm_list partitions = {0};
+	char *state = unconst(slurm_text("%s", node->is_up ? state_of(node, true) : "down"));
+	for (char *at = state; *at != '\0'; at++)
+		*at = (char)toupper((unsigned char)*at);
+	LIST_EACH (name, list_partitions((struct slurm_node[]){*node, {0}})) {
+		if (is_in(node, name))
+			list_add(&partitions, name);
+	}
+	printf("NodeName=%s%sCPUAlloc=%" PRIu64 " CPUTot=%" PRIu64
+	       "%sAvailableFeatures=%s%sGres=%s%sGresUsed=%s%sRealMemory=%" PRIu64 " AllocMem=%" PRIu64
+	       "%sState=%s%sPartitions=%s\n",
+	       node->name, next, node->used_cpus, node->cpus, next,
+	       node->tags.count > 0 ? list_join(node->tags, ",") : "(null)", next, list_resources(node, false), next,
+	       list_resources(node, true), next, node->megabytes, node->used_megabytes, next, state, next,
+	       list_join(partitions, ","));
+}
+
+static bool show_partition(const struct slurm_node *nodes, const char *name, const char *next)
+{
+	struct slurm_list members = {0};
+	uint64_t cpus = 0;
+	for (; nodes->name != NULL; nodes++) {
+		if (is_in(nodes, name)) {
+			list_add(&members, nodes->name);
+			cpus += nodes->cpus;
+		}
+	}
+	if (members.count > 0)
+		printf("PartitionName=%s%sDefault=%s%sMaxNodes=1 MaxTime=UNLIMITED%sNodes=%s%sState=UP "
+		       "TotalCPUs=%" PRIu64 " TotalNodes=%zu\n",
+		       name, next, strcmp(name, DEFAULT_PARTITION) == 0 ? "YES" : "NO", next, next,
+		       list_join(members, ","), next, cpus, members.count);
+	return members.count > 0;
+}
+
+int slurm_nodes_show(struct context *context, bool by_node, const char *names, bool is_one_line)
+{
+	const struct slurm_node *nodes = slurm_nodes_load(context);
+	const char *next = is_one_line ? " " : "\n   ";
+	struct slurm_list wanted;
+	if (nodes == NULL || !slurm_read_hosts(names, &wanted))
+		return nodes == NULL ? EXIT_FAILED : slurm_error("Invalid hostlist: %s", names);
+	for (const struct slurm_node *node = nodes; by_node && names == NULL && node->name != NULL; node++)
+		list_add(&wanted, node->name);
+	LIST_EACH (name, by_node || names != NULL ? wanted : list_partitions(nodes)) {
+		const struct slurm_node *node = nodes;
+		while (node->name != NULL && strcmp(node->name, name) != 0)
+			node++;
+		if (by_node && node->name != NULL)
+			show_node(node, next);
+		else if (by_node || !show_partition(nodes, name, next))
+			return slurm_error("%s %s not found", by_node ? "Node" : "Partition", name);
+		fputs(is_one_line ? "" : "\n", stdout);
+	}
+	return 0;
+}
+
+int run_sinfo(struct context *context, const struct slurm_arguments *arguments)
+{
+	struct slurm_list named, wanted = list_split(slurm_option(arguments, "partition"), ",");
+	struct slurm_columns columns;
+	struct lines lines = {0};
+	if (arguments->word_count > 0 || !slurm_read_hosts(slurm_option(arguments, "nodes"), &named))
+		return slurm_error("Invalid argument: %s", arguments->word_count > 0 ? arguments->words[0] : "--nodes");
+	const struct slurm_node *nodes = slurm_nodes_load(context);
+	struct slurm_list partitions = list_partitions(nodes);
 	if (nodes == NULL ||
 	    columns_read(arguments, sinfo_fields, default_format(arguments, nodes, partitions), &columns) != 0)
 		return EXIT_FAILED;
 	LIST_EACH (partition, wanted.count > 0 ? wanted : partitions) {
 		for (const struct slurm_node *node = nodes; node->name != NULL; node++) {
-			if ((strcmp(partition, DEFAULT_PARTITION) == 0 ? !node->only_selected
-			                                               : slurm_node_has(node, partition)) &&
+			if (is_in(node, partition) &&
 			    (slurm_option(arguments, "list-reasons") == NULL || !node->is_up || !node->takes_work) &&
 			    (named.count == 0 || list_has(named, node->name)) &&
 			    has_state(node, list_split(slurm_option(arguments, "states"), ",")))
