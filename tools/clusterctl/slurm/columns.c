@@ -88,6 +88,12 @@ int columns_read(const struct slurm_arguments *arguments, const struct slurm_fie
 	return read_letters(letters != NULL ? letters : otherwise, fields, ret_columns);
 }
 
+static void append_spaces(size_t count, struct buffer *line)
+{
+	memset(buffer_reserve(line, count), ' ', count);
+	line->size += count;
+}
+
 void columns_append(const struct slurm_columns *columns, size_t index, const char *text, struct buffer *line)
 {
 	const struct slurm_column *column = &columns->all[index];
@@ -95,8 +101,11 @@ void columns_append(const struct slurm_columns *columns, size_t index, const cha
 	bool is_marked = columns->marks_cuts && width != 0 && size > width;
 	struct slice shown = width != 0 ? utf8_cut(slice_of(text), width - is_marked) : slice_of(text);
 	size_t padding = width != 0 ? width - is_marked - shown.size : 0;
-	buffer_format(line, "%*s%.*s%s%*s%s", column->width > 0 ? (int)padding : 0, "", SLICE_ARGS(shown),
-	              is_marked ? "+" : "", column->width < 0 ? (int)padding : 0, "", column->suffix);
+	append_spaces(column->width > 0 ? padding : 0, line);
+	buffer_append_slice(line, shown);
+	buffer_append_string(line, is_marked ? "+" : "");
+	append_spaces(column->width < 0 ? padding : 0, line);
+	buffer_append_string(line, column->suffix);
 }
 
 void columns_print_header(const struct slurm_arguments *arguments, const struct slurm_columns *columns)
