@@ -340,8 +340,7 @@ int runner_main(char **argv)
 	supervise(&runner, &signals);
 	if (!runner.is_step && !runner.is_stopping)
 		await_readers(&runner);
-	/* A script that was stopped has not completed, even if it has handled the signal and exited with 0. */
-	int number = runner.is_stopping ? SIGTERM : WIFSIGNALED(runner.status) ? WTERMSIG(runner.status) : 0;
+	int number = WIFSIGNALED(runner.status) ? WTERMSIG(runner.status) : 0;
 	if (number != 0) {
 		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
 		signal(number, SIG_DFL);
