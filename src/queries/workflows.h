@@ -2,6 +2,8 @@
 #ifndef CLUSTERD_QUERIES_WORKFLOWS_H
 #define CLUSTERD_QUERIES_WORKFLOWS_H
 
+#include "queries/people.h"
+
 /* clang-format off */
 
 /* All versions of all definitions, and only the newest version of each. `paused` is "0" for a server without that table. */
@@ -29,11 +31,12 @@
 	"SELECT 1 FROM pi_call WHERE instance = CAST(?1 AS INTEGER) AND kind = 'process' AND state = 'running'" \
 	" AND started_ms IS NOT NULL LIMIT 1"
 
-/* This finds the newest earlier instance of the same workflow as the instance ?1 that is still running. */
+/* This finds the newest earlier instance of the same workflow as the instance ?1 that is still running, and that
+ * the same token has started. */
 #define EARLIER_RUNNING_INSTANCE \
 	"SELECT o.id FROM pi_instance AS i JOIN pi_instance AS o ON o.process = i.process AND o.id < i.id" \
 	" WHERE i.id = CAST(?1 AS INTEGER) AND o.finished_ms IS NULL AND o.state = 'running' AND o.phase IS NULL" \
-	" ORDER BY o.id DESC LIMIT 1"
+	" AND " CALLER_OF("o.started_by") " IS " CALLER_OF("i.started_by") " ORDER BY o.id DESC LIMIT 1"
 
 #define CALL_IS_IN_ERROR(call) "instr(coalesce(i.error, ''), ' (call ' || " call ".ref || ') failed')"
 /* Lists the first failed steps that the workflow has handled, each with the number of all of them. A step that fails

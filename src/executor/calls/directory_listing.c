@@ -84,7 +84,8 @@ static int read_names(struct listing *listing, struct arena *arena, struct buffe
 		char *name = arena_string(arena, slice_of(entry->d_name));
 		buffer_append(names, &name, sizeof name);
 		if (!file_name_is_valid(slice_of(name)))
-			code = refuse(listing, ERR_INVALID, "the name of one of its entries is not UTF-8 text");
+			code = refuse(listing, ERR_INVALID,
+			              "the name of one of its entries is not UTF-8 text; rename that entry");
 		else if (++listing->entry_count > DIRECTORY_ENTRIES_MAX)
 			code = error_set(listing->error, ERR_LIMIT,
 			                 "the directories have more than %u entries; pass them as an archive",

@@ -264,6 +264,9 @@ static bool has_changed(const struct search *search, const char *given)
 
 static void take_match(struct search *search, const char *path, struct paths *found)
 {
+	if (!utf8_is_text(slice_of(path)))
+		buffer_format(&search->failure, "the name of the output %s is not UTF-8; make the step rename it",
+		              path);
 	if (name_map_get(&search->attached, slice_of(path)) != NULL && search->warnings.size < WARNINGS_SIZE_MAX &&
 	    has_changed(search, path))
 		buffer_format(

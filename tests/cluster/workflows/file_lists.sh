@@ -19,6 +19,10 @@ workflow Back(books: [File]) -> {all: [File], parts: [{id: Text, copies: [File]}
   {all: books, parts: each book in books { {id: f"of-{book.name}", copies: [book]} }}
 }
 process Check(book: File) -> File { exec = ["grep", "-v", "bad", book]  stdout = file  output = "out"  retries = 0 }
+process Latin() -> [File] { exec = ["sh", "-c", "touch $(printf 'caf\\351')"]  output = "caf*"  retries = 0 }
+job reads { parameters = {book: File}  exec = ["cat", book] }
+workflow Writes() -> [File] { Latin() }
+workflow One(book: File, rows: [{id: Text}] = []) -> Text { book.name }
 workflow Main(books: [File]) -> [File] { each book in books limit 1 { Check(book) } }
 F
 ctl process register lists.flow >/dev/null 2>&1
@@ -37,9 +41,25 @@ has "also a number" "$(result Last 1 7)" "expected"
 count=$(ctl workflow count)
 has "a pattern without matches is refused" "$(result Last 1 'books/*.csv')" "no file matches books/*.csv"
 has "and so is a missing path" "$(result Last 1 7 9)" "no file matches 9"
+has "and **, which would miss deeper files" "$(result Last 1 '**/a.txt')" "one pattern for each depth"
+latin=$'caf\351.wav' && touch "$latin"
+for words in 'Last 1 *.wav' "Last 1 $latin"; do
+	read -ra list <<<"$words"
+	has "a name that is not UTF-8 is refused as such" "$(result "${list[@]}" | grep -a 'is not UTF-8')" "rename the file"
+done
+has "also for a job" "$(ctl job dispatch reads "$latin" 2>&1)" "is not UTF-8 text; rename the file"
+printf 'PK\3\4\24\0\0\0' >s.xlsx && printf '\320\317\21\340\241\261\32\341' >s.xls
+for name in s.xlsx s.xls; do
+	has "$name is named as a workbook" "$(result One 7 --sheet rows=$name --sheet-encoding windows-1252)" "$name is a workbook"
+done
 has "a download needs --wait" "$(ctl workflow start Back 7 8 --output-dir out 2>&1)" "need --wait"
 has "--flat-lists needs a tree" "$(result Back 7 8 --flat-lists)" "needs --output-tree"
 same "none of those has started" "$(ctl workflow count)" "$count"
+has "an output's name must be UTF-8 too" "$(result Writes)" "is not UTF-8; make the step rename it"
+run_last() { ctl run lists.flow -p Last 1 "$@" 2>&1; }
+has "--exclude applies to matches and their directories" "$(run_last '*/?.txt' --exclude b.txt --exclude other)" '["a.txt","é.txt"]'
+has "and to expanded paths" "$(run_last "$PWD"/books/[ab].txt --exclude books/a.txt)" '["b.txt"]'
+has "but it must leave something" "$(run_last '*.wav' --exclude 'caf*')" "--exclude leaves nothing of *.wav"
 
 files() { (cd "$1" && find . -type f | LC_ALL=C sort | xargs); }
 result Back 7 8 --key back --output-tree flat --flat-lists --output-dir side >/dev/null
@@ -73,6 +93,7 @@ same "a read-only file is kept" "$(cat raw/out raw/out.old-3 | xargs)" "8 7"
 echo bad | tee books/a.txt >books/b.txt
 output=$(ctl run lists.flow books/*.txt --keep-going --key partly --output-dir none 2>&1)
 has "a failure says how to get the files" "$output" "nothing was downloaded, because there is no result; \`clusterctl file list"
+has "and that equal files are listed once" "$output" "equal files once"
 has "and that list has those of the finished step" "$(ctl file list partly | grep -w out)" "$(sha256sum <books/é.txt | cut -c 1-64)"
 for ref in 1 2; do has "--keep-going names failure $ref" "$output" "Check (call $ref) failed: exit code 1"; done
 echo A >books/a.txt && echo B >books/b.txt

@@ -89,6 +89,12 @@ ctl workflow wait second >/dev/null 2>&1
 as() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file "$1.token" "${@:2}" 2>&1; }
 tag() { echo "process Tag() -> () { exec = [\"$1\"]  retries = 0 } workflow Tags() -> () { Tag() }" >tag.flow; }
 for name in ann bob; do ctl token create $name --role write >$name.token; done
+echo 'process Never() -> () { exec = ["true"]  on = "nowhere" }
+workflow Shared(waits: Number) -> [()] { each n in range(waits) { Never() } }' >shared.flow
+ctl process register shared.flow >/dev/null 2>&1
+as ann workflow start Shared 1 >/dev/null
+warnings_of() { as "$1" run shared.flow 0 --resume | grep -c 'is still running'; }
+same "--resume warns only the token that started the running instance" "$(warnings_of ann) $(warnings_of bob)" "1 0"
 tag false && as ann run tag.flow --key ann >/dev/null
 tag true && has "run warns that it replaces another token's process" "$(as bob run tag.flow)" \
 	"Tag@2 replaces @1 (registered by another token, ann)"

@@ -198,7 +198,8 @@ static int print_end(struct context *context, uint64_t id, const struct reply *r
 		print_recreate_hint(context, id, stderr);
 	if (flag_given(context->arguments, "--output-dir") || flag_given(context->arguments, "--output-tree"))
 		print_error("nothing was downloaded, because there is no result; `clusterctl file list %" PRIu64
-		            "` lists the files of the finished steps, and `clusterctl file get HASH PATH` saves one", id);
+		            "` lists the files of the finished steps (equal files once, under one of their names), "
+		            "and `clusterctl file get HASH PATH` saves one", id);
 	fprintf(stderr, "See: clusterctl workflow history %" PRIu64 "\n", id);
 	return EXIT_FAILED;
 }

@@ -84,5 +84,7 @@ void pack_warn_of_file(const struct context *context, const char *path);
 /* For an entry of a directory that the caller lists itself: whether it must be left out. It names a credential.
  * The patterns of --exclude are relative to the working directory. */
 bool pack_leaves_out(const struct context *context, const char *path);
+/* Tells whether --exclude matches the path or a directory in it. */
+bool pack_excludes_path(const struct context *context, const char *path);
 
 #endif

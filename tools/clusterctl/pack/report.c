@@ -82,6 +82,11 @@ static bool is_excluded(const struct context *context, const char *path)
 	return exclude_covers(context, name, (size_t)(own - name));
 }
 
+bool pack_excludes_path(const struct context *context, const char *path)
+{
+	return exclude_covers(context, from_here(pack_trim(path).data), 0);
+}
+
 bool pack_leaves_out(const struct context *context, const char *path)
 {
 	const char *likeness;

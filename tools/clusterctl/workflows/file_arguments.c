@@ -129,6 +129,8 @@ static int list_word(struct context *context, struct slice shape, struct slice w
 {
 	struct buffer quoted = BUFFER_EMPTY;
 	if ((json_kind(shape) == JSON_TRUE || shape_is_directory(shape)) && word_is_path(word)) {
+		if (check_path_is_text(word, &context->error) != 0)
+			return ERR_INVALID;
 		json_quote(&quoted, word);
 		word = buffer_slice(&quoted);
 	} else if (json_check(word, NULL) != 0 || json_kind(shape) == JSON_NULL) {
@@ -234,8 +236,8 @@ static bool is_list_of_paths(struct slice shape)
 }
 
 /* Replaces the words for lists of files by JSON. If `ret_count` is not NULL, the last parameter may take several words. */
-static int expand_lists(struct slice arguments, char ***words, size_t count, size_t *ret_count, struct arena *arena,
-                        struct error *error)
+static int expand_lists(struct context *context, struct slice arguments, char ***words, size_t count, size_t *ret_count,
+                        struct arena *arena)
 {
 	char **given = *words;
 	struct slice shape = {0};
@@ -248,7 +250,7 @@ static int expand_lists(struct slice arguments, char ***words, size_t count, siz
 		size_t taken = is_last && ret_count != NULL ? count - i : 1;
 		if (!is_list_of_paths(shape))
 			continue;
-		code = file_list_write((const char *const *)given + i, taken, is_last, &list, error);
+		code = file_list_write(context, (const char *const *)given + i, taken, is_last, &list);
 		(*words)[i] = arena_string(arena, buffer_slice(&list));
 		if (taken > 1)
 			*ret_count = parameter_count;
@@ -273,7 +275,7 @@ static int upload_words(struct context *context, const char *name, uint32_t vers
 			allow_time_for_files(context, i < count ? slice_of((*words)[i]) : *json);
 		return 0;
 	}
-	if (count > 0 && (code = expand_lists(arguments, words, count, ret_count, arena, &context->error)) != 0)
+	if (count > 0 && (code = expand_lists(context, arguments, words, count, ret_count, arena)) != 0)
 		return code;
 	count = ret_count != NULL ? *ret_count : count;
 	char **replaced = arena_alloc(arena, (count + 1) * sizeof *replaced);

@@ -29,6 +29,7 @@ struct assignment {
 	struct buffer *values;
 	struct error *error;
 	const char *encoding; /* of the sheets; NULL: UTF-8 */
+	struct context *context;
 };
 
 static int resolve_path(void *sheet, const char *path, bool is_directory, struct buffer *out, struct error *error)
@@ -41,9 +42,18 @@ static int resolve_path(void *sheet, const char *path, bool is_directory, struct
 		code = error_set(error, ERR_INVALID, "cannot read %s: %s", whole, strerror(errno));
 	else if (S_ISDIR(status.st_mode) != is_directory)
 		code = error_set(error, ERR_INVALID, "%s is not a %s", whole, is_directory ? "directory" : "file");
+	else
+		code = check_path_is_text(slice_of(whole), error);
 	json_quote(out, slice_of(strcmp(whole, "-") == 0 ? "./-" : whole));
 	mem_free(whole);
 	return code;
+}
+
+/* A file of the type .xlsx or .ods begins as a zip file does, and one of the type .xls as a compound file does. */
+static bool is_workbook(struct slice bytes)
+{
+	return bytes.size >= 8 &&
+	       (memcmp(bytes.data, "PK\3\4", 4) == 0 || memcmp(bytes.data, "\xD0\xCF\x11\xE0\xA1\xB1\x1A\xE1", 8) == 0);
 }
 
 static int read_sheet(const struct type *row_type, const char *path, const char *encoding, struct buffer *out,
@@ -54,6 +64,10 @@ static int read_sheet(const struct type *row_type, const char *path, const char 
 	const struct sheet_paths paths = {resolve_path, unconst(path)};
 	const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
 	int code = read_file_or_stdin(path, SHEET_SIZE_MAX, &bytes, error);
+	if (code == 0 && is_workbook(buffer_slice(&bytes)))
+		code = error_set(error, ERR_INVALID,
+		                 "%s is a workbook (.xlsx, .ods or .xls) or a zip file; save the sheet as CSV in UTF-8",
+		                 name);
 	if (code == 0 && encoding != NULL) {
 		size_t size = bytes.size;
 		bool is_utf8 = utf8_is_text(buffer_slice(&bytes));
@@ -166,8 +180,8 @@ static int assign_words(struct assignment *assignment, char **words, size_t coun
 	bool is_last = index + 1 == assignment->parameters->member_count;
 	*ret_taken = is_last && is_file_list(assignment, index) ? count : 1;
 	if (is_file_list(assignment, index))
-		return file_list_write((const char *const *)words, *ret_taken, is_last, &assignment->values[index],
-		                       assignment->error);
+		return file_list_write(assignment->context, (const char *const *)words, *ret_taken, is_last,
+		                       &assignment->values[index]);
 	return assign_at(assignment, index, word);
 }
 
@@ -179,7 +193,7 @@ static int assign_setting(struct assignment *assignment, const char *option)
 	int index = find_unassigned(assignment, name);
 	const char *value = option + name.size + 1;
 	if (index >= 0 && is_file_list(assignment, (uint32_t)index))
-		return file_list_write(&value, 1, true, &assignment->values[index], assignment->error);
+		return file_list_write(assignment->context, &value, 1, true, &assignment->values[index]);
 	return index < 0 ? index : assign_at(assignment, (uint32_t)index, slice_of(value));
 }
 
@@ -212,7 +226,7 @@ int add_named_arguments(struct context *context, const struct arguments *argumen
 	if (parameters == NULL)
 		return context->error.code;
 	struct buffer *values = arena_alloc(&context->arena, (parameters->member_count + 1) * sizeof *values);
-	struct assignment assignment = {start->process, parameters, values, &context->error, encoding};
+	struct assignment assignment = {start->process, parameters, values, &context->error, encoding, context};
 	int code = 0;
 	FLAG_EACH (setting, arguments, "--set")
 		code = code != 0 ? code : assign_setting(&assignment, setting->value);

@@ -97,7 +97,9 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 	long long priority = 0;
 	for (int i = 1; i < arguments->value_count; i++) {
 		if (!utf8_is_text(slice_of(arguments->values[i])))
-			return error_set(error, ERR_INVALID, "argument %d is not UTF-8 text", i);
+			return error_set(
+				error, ERR_INVALID,
+				"argument %d is not UTF-8 text; if it is a path, rename the file or its directory", i);
 	}
 	if (key != NULL && !utf8_is_text(slice_of(key)))
 		return error_set(error, ERR_INVALID, "--key is not UTF-8 text");
