@@ -26,6 +26,7 @@
 #define SQL_INSTANCE_MAY_LOG \
 	SQL_INSTANCE_EXISTS " AND finished_ms IS NULL AND NOT EXISTS (SELECT 1 FROM pi_call WHERE instance = id" \
 	" AND ref = CAST(?2 AS INTEGER) AND returned_ms IS NOT NULL)"
+#define SQL_HAS_ARGUMENT "SELECT 1 FROM pi_instance WHERE id = CAST(?1 AS INTEGER) AND instr(args, ?2)"
 #define SQL_INSTANCE_RESULT "SELECT process, version, coalesce(result, '') FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
 #define SQL_EVENTS_AFTER " FROM pi_event WHERE instance = CAST(?1 AS INTEGER) AND seq > CAST(?2 AS INTEGER) ORDER BY seq"
 #define SQL_HISTORY "SELECT seq, instance, time_ms, kind, ref, process, args, result, detail" SQL_EVENTS_AFTER

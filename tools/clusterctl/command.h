@@ -61,6 +61,7 @@ struct context {
 	struct error error;
 	struct slice last_json;       /* of try_json */
 	struct reply last_reply;      /* of try_send */
+	uint64_t joined_instance;     /* The command waits for this instance, which it has not started. It is 0 otherwise. */
 	struct parts *parts;          /* see parts.h; NULL: each write is a request of its own */
 	const struct definition *dry_workflow; /* of a dry run: the cluster does not have it, and gets none of its files */
 };

@@ -11,6 +11,7 @@
 #include "executor/files/file_io.h"
 #include "os/clock.h"
 #include "queries/files.h"
+#include "queries/instance_statements.h"
 #include "wire/crypto/digest.h"
 
 #include <errno.h>
@@ -287,27 +288,38 @@ int download_into(struct context *context, const char *hash, int descriptor, con
 	return code;
 }
 
-static bool has_content(struct context *context, const char *path, const char *hash)
+static bool hash_local_file(struct context *context, const char *path, struct file_id *ret_file)
 {
-	struct file_id file;
-	struct upload upload = {.context = context, .path = path, .file = &file};
-	if ((upload.descriptor = open_regular_file(path, &file.size, &context->error)) < 0)
+	struct upload upload = {.context = context, .path = path, .file = ret_file};
+	if ((upload.descriptor = open_regular_file(path, &ret_file->size, &context->error)) < 0)
 		return false;
-	bool is_equal = compute_hash(&upload) == 0 && strcmp(file.hash, hash) == 0;
+	bool is_known = compute_hash(&upload) == 0;
 	close(upload.descriptor);
 	buffer_finish(&upload.piece);
-	return is_equal;
+	return is_known;
 }
 
-/* Renames the file at `path` if it is an input of the command or is read-only, unless its content has that hash. */
+/* Renames the file at `path` if it is an input or is read-only, unless its content has that hash. A command that has not
+ * uploaded the inputs itself knows them by the hashes in the instance's arguments. */
 static int keep_old_file(struct context *context, const char *path, const char *hash)
 {
 	struct stat status;
+	struct file_id old;
+	struct slice row = {0};
 	if (lstat(path, &status) != 0 || !S_ISREG(status.st_mode))
 		return 0;
 	bool is_input = is_remembered_input(&status);
 	bool is_writable = (status.st_mode & 0222) != 0 && access(path, W_OK) == 0;
-	if ((!is_input && is_writable) || has_content(context, path, hash))
+	if (!is_input && is_writable && context->joined_instance == 0)
+		return 0;
+	bool is_known = hash_local_file(context, path, &old);
+	if (is_known && strcmp(old.hash, hash) == 0)
+		return 0;
+	if (is_known && !is_input && context->joined_instance != 0) /* Without an answer, the file is kept. */
+		is_input = try_row(context, SQL(SQL_HAS_ARGUMENT, DECIMAL(context->joined_instance), old.hash), &row) !=
+		                   0 ||
+		           row.size != 0;
+	if (!is_input && is_writable)
 		return 0;
 	char *kept = mem_format("%s.old", path);
 	int reserved, code = 0;
@@ -320,7 +332,7 @@ static int keep_old_file(struct context *context, const char *path, const char *
 		code = error_set(&context->error, ERR_IO, "cannot keep %s as %s: %s", path, kept, strerror(errno));
 	else
 		print_error("warning: the download replaces %s, which is %s; the old file is kept as %s", path,
-		            is_input ? "an input of this command" : "read-only", kept);
+		            is_input ? "an input" : "read-only", kept);
 	if (reserved >= 0 && code != 0)
 		unlink(kept);
 	if (reserved >= 0)

@@ -89,6 +89,10 @@ same "an equal input, or another file, is simply replaced" "$(files raw)" "./out
 chmod 444 raw/out
 result Main ./8 --output-dir raw >/dev/null
 same "a read-only file is kept" "$(cat raw/out raw/out.old-3 | xargs)" "8 7"
+mkdir later && printf 'fine\nbad\n' >later/out && result Main later/out --key later >/dev/null
+has "a later download knows the inputs too" "$(ctl workflow wait later --output-dir later 2>&1)" "is kept as later/out.old"
+echo other >later/out && ctl workflow wait later --output-dir later >/dev/null
+same "and keeps nothing else" "$(cat later/* | xargs)" "fine fine bad"
 
 echo bad | tee books/a.txt >books/b.txt
 output=$(ctl run lists.flow books/*.txt --keep-going --key partly --output-dir none 2>&1)

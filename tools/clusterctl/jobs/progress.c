@@ -216,10 +216,11 @@ int await_end(struct context *context, uint64_t id)
 	                                 : wait_quietly(context, id, deadline, &warned, &reply);
 	name_map_finish(&warned);
 	if (code == 0) {
-		code = print_end(context, id, &reply);
-		reply_finish(&reply);
 		const struct command_line *command = context->arguments->command;
 		bool has_started = command->run == run_run || command->run == run_start;
+		context->joined_instance = has_started ? 0 : id;
+		code = print_end(context, id, &reply);
+		reply_finish(&reply);
 		if (!has_started || flag_given(context->arguments, "--resume"))
 			host_paths_warn_of_instance(context, id);
 		step_warnings_print(context, id);
