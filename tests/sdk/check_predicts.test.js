@@ -1,6 +1,7 @@
 // Zod values arrive as they were sent, and `check` predicts what a worker does after a schema has been edited.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { Worker } from "clusterd";
 import { TestCluster, startNode } from "clusterd/testing";
 import { z } from "zod";
@@ -109,7 +110,10 @@ test("check predicts the worker", async (t) => {
   const predicted = (await edited.check({ strict: true })).map(({ workflow }) => workflow);
   const warnings = t.mock.method(console, "error", () => {}).mock;
   const certain = (await edited.check()).map(({ workflow }) => workflow);
-  const doubtful = warnings.calls.map((call) => call.arguments[0].split(" ")[1]);
+  const warned = (pattern) =>
+    warnings.calls.flatMap(({ arguments: [text] }) => (pattern.test(text) ? [text.split(" ")[1]] : []));
+  const doubtful = warned(/a strict check fails/);
+  assert.deepEqual(warned(/^(?!.*a strict check fails)/).sort(), ["RequiredArgument", "RequiredSignal"]);
   warnings.restore();
   assert.deepEqual(doubtful.sort(), ["OptionalDelayed", "RenamedDelayed"]);
   assert.deepEqual([...certain, ...doubtful].sort(), [...predicted].sort());
@@ -171,4 +175,81 @@ test("unchanged code passes, although a caller has sent an unknown member and le
   const warnings = t.mock.method(console, "error", () => {}).mock;
   assert.deepEqual(await worker.check(), []);
   assert.equal(warnings.callCount(), 3);
+});
+
+const [text, list] = [z.string(), z.array(z.string())];
+let ticks = 0;
+const DRAWN = {
+  to: text.transform((to) => to + ticks++),
+  off: cents.transform((off) => (ticks % 2 ? off : null)),
+  at: z.date().default(() => new Date(ticks)),
+};
+const SENT = { to: "ann", off: 500, on: "2020-01-02", box: {} };
+// Each row has the old and the new fields, the fields that the function should get, and the verdict of `check`.
+const CHANGES = {
+  Unchanged: [DRAWN, DRAWN, {}],
+  Widened: [{ to: text }, { to: z.union([list, text]) }, { to: "ann" }],
+  Coerced: [{ off: z.coerce.string() }, { off: text }, { off: "500" }],
+  Preprocessed: [{ to: text }, { to: z.preprocess((to) => [to].flat(), list) }, { to: ["ann"] }, "fails"],
+  Retyped: [{ to: text }, { to: list }, { to: ["ann"] }, "fails"],
+  Nested: [{ off: cents, box: z.object({}) }, { box: z.object({ off: zero }) }, { box: { off: 500 } }, "fails"],
+  Narrowed: [{ to: z.union([list, text]) }, { to: z.union([list, cents]) }, { to: ["ann"] }, "warns"],
+  Dated: [{ on: text }, { on: z.coerce.date() }, { on: new Date(SENT.on) }, "warns"],
+  Scaled: [{ off: cents }, { off: cents.transform((off) => off / 100), tax: zero }, { off: 5 }, "warns"],
+  Required: [{ tax: cents.optional() }, { tax: cents }, { tax: 0 }, "warns"],
+};
+const WRAPPERS = [
+  [(schema) => schema, (data) => data, (value) => value],
+  [(schema) => z.object({ all: z.array(schema) }), (data) => ({ all: [data] }), (value) => value.all[0]],
+  [(schema) => z.record(schema), (data) => ({ key: data }), (value) => value.key],
+];
+
+test("an edit gives the recorded data in its new type, or is reported", async (t) => {
+  const { client, stop } = await startNode();
+  t.after(stop);
+  let state = first;
+  const cases = Object.entries(CHANGES).flatMap(([change, row]) =>
+    ["Argument", "Signal"].map((place) => {
+      const [wrap, send, unwrap] = WRAPPERS[(state = (state * 48271) % 0x7fffffff) % WRAPPERS.length];
+      return { name: change + place, place, row, wrap, send, unwrap };
+    }),
+  );
+  const [old, edited] = [0, 1].map((version) => {
+    const worker = new Worker({ client });
+    for (const { name, place, row, wrap, unwrap } of cases) {
+      const schema = wrap(z.object(row[version]));
+      const body = async (ctx, args) => {
+        const mail = unwrap(place === "Signal" ? await ctx.signal("mail", { schema }) : args);
+        ctx.publish("waits", true);
+        await ctx.signal("go");
+        return Object.entries(row[2]).every(([field, value]) => isDeepStrictEqual(mail[field], value));
+      };
+      worker.workflow(name, body, place === "Signal" ? {} : { schema });
+    }
+    return worker;
+  });
+  await old.declare();
+  await serving(old, async () => {
+    for (const each of cases) {
+      each.id = await client.start(each.name, each.send(SENT));
+      if (each.place === "Signal") await client.signal(each.id, "mail", each.send(SENT));
+    }
+    for (const { id } of cases) await until(async () => (await client.published(id)).waits);
+  });
+  for (const each of cases) each.logged = await logOf(client, each.id);
+  const warnings = t.mock.method(console, "error", () => {}).mock;
+  assert.deepEqual([await old.check({ strict: true }), warnings.callCount()], [[], 0]);
+  const failed = await edited.check();
+  assert.deepEqual(await edited.check({ strict: true }), failed);
+  await serving(edited, async () => {
+    for (const { id, name, row, logged } of cases) {
+      const failure = failed.find(({ instance }) => instance === id)?.message;
+      const warning = warnings.calls.map((call) => call.arguments[0].split(`${name} ${id}: `)[1]).find(Boolean);
+      await client.signal(id, "go");
+      assert.ok((await client.wait(id)) || failure || warning, `${name} is silently wrong`);
+      assert.equal(failure ? "fails" : warning && "warns", row[3], `${name}: ${failure ?? warning}`);
+      if (row[3]) await until(async () => (await logOf(client, id)).includes(failure ?? warning));
+      else assert.equal(await logOf(client, id), logged);
+    }
+  });
 });

@@ -121,6 +121,15 @@ def test_a_trial_refuses_a_renamed_field_but_not_a_new_or_removed_one(kind, requ
     assert trial(run, Journal({}).operation("run", "look").result(1, tagged)) == reason
 
 
+def test_a_trial_does_not_refuse_what_only_check_fails_for():
+    async def hook(ctx, price: Price):
+        await ctx.signal("go")
+
+    journal = Journal({"price": {"item": "tea"}}).operation("run", "clusterd:defaults")
+    journal.operation("signal", "go").result(1, {"for": "start", "filled": [[[0], "amount", "free"]]})
+    assert trial(hook, journal) is None
+
+
 def test_a_default_that_the_first_build_filled_in_is_not_a_renamed_field():
     async def hook(ctx, price: Price):
         await ctx.signal("go")

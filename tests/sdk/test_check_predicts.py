@@ -2,10 +2,16 @@
 
 import contextlib
 import dataclasses
+import datetime
+import enum
+import itertools
 import os
 import random
 import sys
 import threading
+import time
+import uuid
+from typing import Dict, List, Optional, Union
 
 import clusterd
 import pydantic
@@ -13,6 +19,7 @@ import pytest
 from clusterd.testing import Node
 from support import until
 
+FIRST, LAST = map(int, os.environ.get("SEEDS", "1-1").split("-"))
 OLD = {"cents": ..., "discount": 0}
 EDITS = {
     "same": OLD, "added": {**OLD, "tax": 0}, "dropped": {"cents": ...}, "renamed": {"cents": ..., "rebate": 0},
@@ -64,8 +71,7 @@ def serving(worker):
 
 
 def test_check_predicts_the_worker():
-    first, last = map(int, os.environ.get("SEEDS", "1-1").split("-"))
-    for seed in range(first, last + 1):
+    for seed in range(FIRST, LAST + 1):
         chance = random.Random(seed)
         # The cluster itself checks the fields of a dataclass in a signature.
         cases = {
@@ -150,3 +156,181 @@ def is_unharmed(client, instance):
     if row["state"] == "completed" and row["result"]:
         until(lambda: "would lose the recorded field discount" in str(list(client.logs(instance))))
     return row["state"] == "completed" and not row["result"]
+
+
+V2 = pydantic.VERSION >= "2"
+TICKS = itertools.count()
+
+
+def before(function):
+    if V2:
+        return pydantic.model_validator(mode="before")(classmethod(lambda _, data: function(data)))
+    return pydantic.root_validator(pre=True, allow_reuse=True)(lambda cls, data: function(data))
+
+
+def listed(data):
+    return {**data, "to": [data["to"]] if isinstance(data["to"], str) else data["to"]}
+
+
+def alias(name, default=0):
+    return int, pydantic.Field(default, alias=name)
+
+
+class State(enum.Enum):
+    OPEN = "open"
+
+
+class Box(pydantic.BaseModel):
+    pass
+
+
+class TaxedBox(pydantic.BaseModel):
+    tax: int = 0
+
+
+TO, TOS, CUT, ACCEPT = (str, ...), (List[str], ...), (int, 0), before(dict)
+DRAWN = {
+    "to": TO, "at": (float, pydantic.Field(default_factory=time.time)), "tick": (int, 0), "none": (int, None),
+    "id": (uuid.UUID, pydantic.Field(default_factory=uuid.uuid4)), "off": alias("rebate"),
+    "before": before(lambda data: {**data, "tick": next(TICKS)}),
+}
+SENT = {"to": "ann", "off": 500, "cc": ["bo"], "box": {}}
+PLAIN = {"to": TO, "off": CUT}
+# Each row has the old and the new fields, the fields that the function should get, and the verdict of `check`.
+CHANGES = {
+    "Unchanged": (DRAWN, DRAWN, {"to": "ann"}, None),
+    "Alias": (PLAIN, {"to": TO, "off": alias("Off")}, {"off": 500}, "fails"),
+    "Widened": (PLAIN, {"to": TO, "off": (Union[int, str], 0)}, {"off": 500}, None),
+    "Narrowed": ({"to": (Union[str, List[str]], ...)}, {"to": TOS}, {"to": ["ann"]}, "fails"),
+    "Retyped": (PLAIN, {"to": TOS, "off": CUT}, {"to": ["ann"]}, "fails"),
+    "Preprocessed": (PLAIN, {"to": TOS, "off": CUT, "before": before(listed)}, {"to": ["ann"]}, None),
+    "Kept": ({"to": TO, "cc": TOS, "before": ACCEPT}, {"to": TOS, "cc": TOS, "before": before(listed)},
+             {"to": ["ann"]}, "fails"),
+    "Refused": ({"to": TO, "cc": TOS, "before": ACCEPT}, {"to": TOS, "cc": TOS, "before": ACCEPT},
+                {"to": ["ann"]}, "fails"),
+    "Default": ({"bcc": (str, "cy")}, {"bcc": (List[str], ["cy"])}, {"bcc": ["cy"]}, "fails"),
+    "Dated": ({"on": (str, "2020-01-02")}, {"on": (datetime.date, datetime.date(2020, 1, 2))},
+              {"on": datetime.date(2020, 1, 2)}, "warns"),
+    "Nested": ({**PLAIN, "box": (Box, ...)}, {"to": TO, "box": (TaxedBox, ...)}, {"off": 500}, "fails"),
+    "Required": (PLAIN, {**PLAIN, "tax": (int, ...)}, {"tax": 0}, "fails"),
+}
+WRAPPERS = [
+    (lambda kind: kind, lambda data: data, lambda value: value),
+    (lambda kind: List[kind], lambda data: [data], lambda value: value[0]),
+    (lambda kind: Dict[str, kind], lambda data: {"key": data}, lambda value: value["key"]),
+]
+
+
+def define_change(worker, name, place, fields, wanted, wrapper):
+    """The result says whether the function has got the wanted fields."""
+    fields = dict(fields)
+    validators = {"before": fields.pop("before")} if "before" in fields else {}
+    kind = pydantic.create_model(f"{name}Mail", __module__=__name__, __validators__=validators, **fields)
+    setattr(sys.modules[__name__], kind.__name__, kind)
+    hint = wrapper[0](kind)
+
+    async def given(ctx, mail):
+        ctx.publish("waits", True)
+        await ctx.signal("go")
+        return all(getattr(wrapper[2](mail), field, None) == value for field, value in wanted.items())
+
+    async def received(ctx):
+        if place == "Signal":
+            return await given(ctx, await ctx.signal("mail", hint))
+        if place == "Run":
+            return await given(ctx, await ctx.run("make", lambda: wrapper[1](kind(**SENT))))
+        return await given(ctx, await ctx.run("make", lambda: wrapper[1](SENT), type=hint))
+
+    given.__annotations__ = {"mail": hint}
+    worker.workflow(name)(given if place == "Argument" else received)
+
+
+@pytest.mark.parametrize("seed", range(FIRST, LAST + 1))
+def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, caplog):
+    chance = random.Random(seed)
+    cases = {
+        change + place: (change, place, chance.choice(WRAPPERS))
+        for change in CHANGES for place in ("Argument", "Signal", "Result", "Run")
+        # A run without a type records its whole result, so no default or accepted value is kept for it.
+        if place != "Run" or change in ("Unchanged", "Alias", "Widened", "Retyped", "Nested", "Required")
+    }
+    with Node() as node:
+        client, ids = node.client, {}
+        old, new = clusterd.Worker(client), clusterd.Worker(client)
+        for name, (change, place, wrapper) in cases.items():
+            define_change(old, name, place, CHANGES[change][0], {}, wrapper)
+        old.register()
+        for name, (_, place, wrapper) in cases.items():
+            ids[name] = client.start(name, {"mail": wrapper[1](SENT)} if place == "Argument" else {})
+            if place == "Signal":
+                client.signal(ids[name], "mail", wrapper[1](SENT))
+        with serving(old):
+            for instance in ids.values():
+                until(lambda: client.published(instance))
+        logged = {name: list(client.logs(instance)) for name, instance in ids.items()}
+        caplog.clear()
+        assert (old.check(strict=True), caplog.text) == ([], "")
+        for name, (change, place, wrapper) in cases.items():
+            define_change(new, name, place, *CHANGES[change][1:3], wrapper)
+        failed = {each.workflow: each.message for each in new.check()}
+        warned = {name: each.args[2] for name in cases for each in caplog.records if each.args[0] == name}
+        assert {each.workflow for each in new.check(strict=True)} == failed.keys()
+        with serving(new):
+            for name, (change, place, _) in cases.items():
+                client.signal(ids[name], "go")
+                said = failed.get(name) or warned.get(name)
+                verdict = "fails" if name in failed else "warns" if said else None
+                if said and ("cannot convert" in said or "cannot be rebuilt" in said or "operation" in said):
+                    assert CHANGES[change][3] == "fails"
+                    continue  # The instance waits for other code.
+                is_right = client.wait(ids[name], 20)
+                assert is_right or said, name
+                assert verdict == (None if is_right else CHANGES[change][3]), (name, said)
+                if said:
+                    until(lambda: said in str(list(client.logs(ids[name]))))
+                else:
+                    assert list(client.logs(ids[name])) == logged[name], name
+
+
+def test_check_looks_inside_a_root_model(caplog):
+    line = pydantic.create_model("Line", off=alias("Off"))
+    lines = Dict[str, line]
+    with Node() as node:
+        worker = clusterd.Worker(node.client)
+        kind = pydantic.RootModel[lines] if V2 else pydantic.create_model("Lines", __root__=(lines, ...))
+        define(worker, "Case", "task", kind)
+        worker.register()
+        node.client.start("Case", {"order": {"tea": {"off": 500}}})
+        assert worker.check(strict=True) == [] and "Line would ignore the recorded member off" in caplog.text
+
+
+def test_unchanged_code_passes_although_its_validator_refuses_the_value_by_now(caplog):
+    class Offer(pydantic.BaseModel, use_enum_values=True):
+        state: State
+        cents: pydantic.conint(gt=0)
+        note: Optional[str]
+        check = before(lambda data: data if is_open else int("late"))
+
+    is_open, Offer.__qualname__, globals()["Offer"] = True, "Offer", Offer
+    with Node() as node:
+        worker = clusterd.Worker(node.client)
+        define(worker, "Case", "argument", Offer)
+        worker.register()
+        instance = node.client.start("Case", {"order": {"state": "open", "cents": 1, "note": None}})
+        with serving(worker):
+            until(lambda: node.client.published(instance))
+        is_open = False
+        assert (worker.check(strict=True), caplog.text) == ([], "")
+
+
+@pytest.mark.parametrize("place", ["delayed", "task"])
+def test_an_alias_only_warns_in_arguments_that_no_worker_has_read(place, caplog):
+    with Node() as node:
+        worker = clusterd.Worker(node.client)
+        define(worker, "Case", place, pydantic.create_model("Order", off=alias("Off")))
+        worker.register()
+        instance = node.client.start("Case", {"order": {"off": 500}})
+        text = "Order would ignore the recorded member off, and use a default for off"
+        assert worker.check(strict=True) == [] and text in caplog.text
+        with serving(worker):
+            until(lambda: text in str(list(node.client.logs(instance))))

@@ -129,7 +129,15 @@ if importlib.util.find_spec("sqlmodel"):
         line = Line(price=decimal.Decimal("1.10"), row=Row(id=1))
         for way in WAYS:
             got, said = way(line, Line)
-            assert (got.id, got.price, got.row, said) == (line.id, line.price, None, "")
+            assert (got.id, got.price, got.row) == (line.id, line.price, None)
+            assert "has loaded relationships that are not sent, so they will read as empty: row;" in said
+
+    def test_only_a_relationship_that_holds_rows_is_reported(session):
+        session.add_all([Row(id=1, lines=[Line()]), Row(id=2)])
+        session.commit()
+        full, empty = session.get(Row, 1), session.get(Row, 2)
+        assert empty.lines == [] and {way(row, Row)[1] for way in WAYS for row in (full, empty)} == {""}
+        assert len(full.lines) == 1 and all("read as empty: lines;" in way([full], List[Row])[1] for way in WAYS)
 
 if importlib.util.find_spec("attrs"):
     import attrs

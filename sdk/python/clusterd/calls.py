@@ -24,9 +24,9 @@ from . import directories, failures
 from .attempt_context import keep_decimals_or_warn, separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
-from .comparison import renamed_field
 from .definitions import Definition
 from .directories import Directory
+from .differences import lost_argument
 from .errors import (
     MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, RetryableError, UnreadableValueError,
     describe, leaves, storable,
@@ -263,7 +263,7 @@ def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any],
     """Returns the function with its arguments and middleware, and the function that encodes its result."""
     arguments = definition.decode(data := call._assignment["input"])
     if not (definition.takes_json or ATOMS.issuperset(map(type, data.values())) or is_plain(arguments)):
-        if renamed := renamed_field(data, arguments, ()):
+        if renamed := lost_argument(data, arguments):
             call.log.warn(renamed)
     function = functools.partial(definition.function, **arguments)
     convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)

@@ -9,12 +9,13 @@ decoded yet, the sender may instead have added an unknown member and left out an
 from __future__ import annotations
 
 import json
-from typing import Any, Mapping
+from typing import Any, Mapping, NamedTuple
 
 from .activations import read_journal
 from .client import Client
-from .comparison import renamed_field
+from .comparison import records_with_data, renamed_field
 from .definitions import Definition
+from .differences import ignored_member
 from .errors import APIError, UnreadableValueError, is_absent
 from .execution import Blocked, replay
 from .transport import with_query
@@ -22,9 +23,14 @@ from .transport import with_query
 END = 1 << 52  # No entry of a journal comes after it.
 
 
-def check_instance(client: Client, definition: Definition, row: Mapping[str, Any], doubts: list[str]) -> str | None:
-    """Returns the reason why it could not, or None. Adds the fields that may have been renamed to `doubts`."""
-    return _check_values(client, definition, row, doubts) or _check_parameters(client, definition, row)
+class Warnings(NamedTuple):
+    doubts: list[str]  # These fields may have been renamed. A strict check fails for them.
+    notes: list[str]  # No check fails for these differences.
+
+
+def check_instance(client: Client, definition: Definition, row: Mapping[str, Any], found: Warnings) -> str | None:
+    """Returns the reason why it could not, or None. Adds what is less certain or less harmful to `found`."""
+    return _check_values(client, definition, row, found) or _check_parameters(client, definition, row)
 
 
 def _check_parameters(client: Client, definition: Definition, row: Mapping[str, Any]) -> str | None:
@@ -39,9 +45,9 @@ def _check_parameters(client: Client, definition: Definition, row: Mapping[str, 
     return None
 
 
-def _check_values(client: Client, definition: Definition, row: Mapping[str, Any], doubts: list[str]) -> str | None:
+def _check_values(client: Client, definition: Definition, row: Mapping[str, Any], found: Warnings) -> str | None:
     if definition.kind == "task":
-        return _check_arguments(client, definition, row, doubts)
+        return _check_arguments(client, definition, row, found)
     try:
         journal, answered = read_journal(client, f"/v1/instances/{row['id']}/journal", 0)
     except UnreadableValueError as error:
@@ -52,9 +58,9 @@ def _check_values(client: Client, definition: Definition, row: Mapping[str, Any]
         raise
     execution, outcomes = replay(definition, row["id"], journal, answered)
     if not outcomes:  # It is queued or delayed.
-        return _check_arguments(client, definition, row, doubts)
+        return _check_arguments(client, definition, row, found)
     execution.is_trial = execution.refuses_losses = True
-    execution.doubts = doubts
+    execution.doubts, execution.notes = found
     try:
         definition.signature.bind(**outcomes[0]["args"])
         execution.deliver(*outcomes)
@@ -68,7 +74,7 @@ def _check_values(client: Client, definition: Definition, row: Mapping[str, Any]
     return None
 
 
-def _check_arguments(client: Client, definition: Definition, row: Mapping[str, Any], doubts: list[str]) -> str | None:
+def _check_arguments(client: Client, definition: Definition, row: Mapping[str, Any], found: Warnings) -> str | None:
     try:
         data = client._coder.open({"args": row["args"]})["args"]
         arguments = definition.decode(data)
@@ -76,6 +82,9 @@ def _check_arguments(client: Client, definition: Definition, row: Mapping[str, A
     except Exception as error:  # A validator may raise anything.
         what = "task" if definition.kind == "task" else "function"
         return f"the {what} does not accept the instance's arguments: {error}"
-    if renamed := renamed_field(data, arguments, ()):
-        doubts.append(renamed)
+    matches = records_with_data(data, arguments)
+    if renamed := renamed_field(matches, ()):
+        found.doubts.append(renamed)
+    elif ignored := ignored_member(matches):
+        found.notes.append(ignored)
     return None

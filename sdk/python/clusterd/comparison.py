@@ -10,14 +10,26 @@ that, and a worker warns of it.
 from __future__ import annotations
 
 import json
-from typing import Any, Collection, Iterator, Mapping, Sequence
+from typing import Any, Collection, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
 from . import records
 from .converters import converter_for
-from .records import ATOMS, TAG, UNREADABLE
+from .records import ATOMS, TAG, UNREADABLE, Path
 from .values import DICTIONARIES
 
 Entry = Mapping[str, Any]
+
+
+class Match(NamedTuple):
+    """A record inside a decoded value, together with the JSON object that it came from."""
+
+    where: str
+    path: Path
+    record: Any
+    given: dict[str, Any]
+    fields: Mapping[str, list[str]]  # Each field may have several names in JSON.
+    unknown: set[str]  # No field has the name of these members.
+    is_decoded: bool  # If this is false, the record was rebuilt from its attributes.
 
 
 class Comparison:
@@ -54,12 +66,12 @@ class Comparison:
         return None
 
 
-def renamed_field(data: Any, value: Any, defaulted: Collection[str]) -> str:
-    """Describes a record in `value`, which was decoded from `data`, that has lost a member and got a default.
+def renamed_field(matches: Iterable[Match], defaulted: Collection[str]) -> str:
+    """Describes a record that has lost a member and got a default.
 
     `defaulted` names the fields that had their defaults in the first delivery too. Returns "" if there is none.
     """
-    for _, record, lost, absent in _unknown_members(data, value, ""):
+    for _, record, lost, absent in unknown_members(matches):
         filled = records.given_fields(record) if records.is_model(type(record)) else ()
         readable = records.parts_of(record) if records.is_record(record) else absent
         if new := [field for field in absent if field in readable and field not in filled and field not in defaulted]:
@@ -69,7 +81,7 @@ def renamed_field(data: Any, value: Any, defaulted: Collection[str]) -> str:
 
 def dropped_member(data: Any, value: Any) -> str:
     """Gives the path of a member of `data` that is missing from `value`, which was decoded from it, or else ""."""
-    for path, record, lost, _ in _unknown_members(data, value, ""):
+    for path, record, lost, _ in unknown_members(records_with_data(data, value)):
         fields = records.model_fields(type(record)).values() if records.is_model(type(record)) else ()
         if all(isinstance(getattr(each, "validation_alias", None) or "", str) for each in fields):  # Not a path.
             for name in lost:
@@ -78,30 +90,48 @@ def dropped_member(data: Any, value: Any) -> str:
     return ""
 
 
-def _unknown_members(data: Any, value: Any, path: str) -> Iterator[tuple[str, Any, list[str], list[str]]]:
-    """Yields each record whose data has other members than its fields: its path, itself, those, and absent fields."""
+def records_with_data(data: Any, value: Any) -> list[Match]:
+    """Returns each record in `value` that has an object in `data`."""
+    found: list[Match] = []
+    _match(data, value, "", (), found)
+    return found
+
+
+def _match(data: Any, value: Any, where: str, path: Path, found: list[Match]) -> None:
     if type(data) not in (list, dict) or converter_for(type(value)) or records.is_plain(value):
         return
     given = _untagged(data)
-    fields = _names_in_json(value) if isinstance(given, dict) else None
-    if fields is None:
+    fields = _names_in_json(value)
+    if fields and [] in fields.values():  # A root model has no object of its own.
+        _match(given, getattr(value, *fields), where, (*path, *fields), found)
+        return
+    if fields is None or not isinstance(given, dict):
         parts = records.parts_of(value)
         for key, item in records.parts_of(given).items():
-            yield from _unknown_members(item, parts.get(key), f"{path}[{key}]") if key in parts else ()
+            if key in parts:
+                _match(item, parts[key], f"{where}[{key}]", (*path, key), found)
         return
     known = {name: field for field, names in fields.items() for name in names}
-    unknown = [name for name in given if name not in known and name != UNREADABLE]
-    if lost := [name for name in unknown if name not in getattr(type(value), "model_computed_fields", ())]:
-        yield path, value, lost, [field for field, names in fields.items() if given.keys().isdisjoint(names)]
-    for name in filter(given.__contains__, known):
-        if type(given[name]) not in ATOMS:
-            yield from _unknown_members(given[name], getattr(value, known[name], None), f"{path}.{name}")
+    is_decoded = data.get(TAG) != "attributes"
+    found.append(Match(where, path, value, given, fields, given.keys() - known.keys(), is_decoded))
+    for name, field in known.items():
+        if type(given.get(name)) not in ATOMS:
+            part, step = getattr(value, field, None), field if records.is_record(value) else list(fields).index(field)
+            _match(given[name], part, f"{where}.{name}", (*path, step), found)
+
+
+def unknown_members(matches: Iterable[Match]) -> Iterator[tuple[str, Any, list[str], list[str]]]:
+    """Yields each record whose data has other members than its fields: its path, itself, those, and absent fields."""
+    for where, _, record, given, fields, unknown, _ in matches:
+        harmless = [UNREADABLE, *getattr(type(record), "model_computed_fields", ())] if unknown else ()
+        if unknown and (lost := [name for name in given if name in unknown and name not in harmless]):
+            yield where, record, lost, [field for field, names in fields.items() if given.keys().isdisjoint(names)]
 
 
 def _names_in_json(value: Any) -> Mapping[str, list[str]] | None:
     """The names that each field of a record may have in JSON. Returns None for any other value."""
     if records.is_record(value):
-        return {name: names or [name] for name, names in records.names_in_json(value.__class__).items()}
+        return records.names_in_json(value.__class__)
     names = getattr(value, "_fields", None) if isinstance(value, tuple) else None
     return {name: [name] for name in names} if names else None
 

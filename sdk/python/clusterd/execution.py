@@ -18,11 +18,11 @@ import traceback
 import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import defaults, failures, mistakes, verdicts
+from . import defaults, differences, failures, mistakes, verdicts
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
-from .comparison import Comparison, dropped_member, renamed_field
+from .comparison import Comparison, dropped_member, records_with_data, renamed_field
 from .context import Context
 from .definitions import Definition
 from .errors import NondeterminismError, SignalTimeout, describe, leaves, storable
@@ -112,6 +112,7 @@ class Execution:
         self.is_strict = False  # A value that does not fit its type blocks it, instead of being refused.
         self.refuses_losses = False  # It is blocked by a renamed field, and by a failure in what it has replayed.
         self.doubts: list[str] | None = None  # In `check`, it gets the losses in values that no worker has decoded.
+        self.notes: list[str] | None = None  # In `check`, it gets the differences that only cause a warning.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
         self.takes_details = True  # The cluster has protocol 2.
         self.cancelled = False
@@ -325,7 +326,8 @@ class Execution:
         value = decode(data) if hints is None or (is_json and not record) else self._decode(data, decode, hints)
         if is_json or (hints is None and not self._has_journal) or is_plain(value):  # It has no fields, or is new.
             return value
-        if renamed := renamed_field(data, value, [each[1] for each in record["filled"]] if record else ()):
+        matches = records_with_data(data, value)
+        if renamed := renamed_field(matches, [each[1] for each in record["filled"]] if record else ()):
             if self.doubts is not None and hints is not None and self.seq > self.after:
                 self.doubts.append(renamed)
             elif self.refuses_losses:
@@ -333,7 +335,20 @@ class Execution:
                 raise Blocked("error", f"cannot convert {what}: {renamed}")
             elif self.is_new_warning(renamed):  # Also in a replay, because new code may be the cause.
                 self.log.write(f"warning: {renamed}")
+        elif hints is None or self.seq <= self.after:
+            for found in differences.find(data, value, matches, decode, record, self.definition.scope, hints is None):
+                self._note(*found)
+        elif ignored := differences.ignored_member(matches):  # The sender may have used a wrong name.
+            self._note(ignored, fails=False)
         return value
+
+    def _note(self, text: str, fails: bool) -> None:
+        if self.notes is not None and fails:
+            raise Blocked("error", text)
+        if self.notes is not None:
+            self.notes.append(text)
+        elif self.is_new_warning(text):
+            self.log.write(f"warning: {text}")
 
     def _decode(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any]) -> Any:
         """Decodes the current outcome with the defaults, and the verdict of `hints`, of its first delivery."""
@@ -492,6 +507,9 @@ class Execution:
                 if isinstance(operation, Wait):
                     if not is_json_type(operation.hint) and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
+                    unclear = differences.ambiguity(data, value, operation.hint, f"the signal {name}")
+                    if unclear and self.is_new_warning(unclear):  # A replay warns too, because the union may be new.
+                        self.log.write(f"warning: {unclear}")
                     self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
                     operation.request = outcome.get("request")
                     value = Request(self, outcome, value, name) if operation.replies else value

@@ -143,14 +143,14 @@ def read(text: str, **options: Any) -> Any:
     })
 
 
-def _parts(value: Any, data: Any) -> tuple[Any, dict[Any, tuple[Any, str]]]:
+def parts_with_data(value: Any, data: Any) -> tuple[Any, dict[Any, tuple[Any, str]]]:
     """Returns what `data` stands for, and for each of its names or positions that part and the name of its field."""
     if not records.is_record(value):
         parts, keys = records.parts_of(value).values(), data if type(data) is dict else range(len(data))
         return value, {key: (part, "") for key, part in zip(keys, parts)} if len(parts) == len(data) else {}
     known = records.names_in_json(value.__class__)
     if [] in known.values():  # A root model.
-        return _parts(getattr(value, *known), data)
+        return parts_with_data(getattr(value, *known), data)
     names = {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}
     fields = vars(value) if records.is_model(type(value)) else records.field_values(value)
     return value, {key: (fields.get(names[key]), names[key]) for key in data if type(data) is dict and key in names}
@@ -175,7 +175,7 @@ def mark(value: Any, data: Any, marks_unset: bool = True) -> Any:
     """Returns `data`, which is the JSON of `value`, with marks for the models in it."""
     if type(data) not in (list, dict) or converter_for(type(value)) or is_plain(value) or _needs_none(value):
         return data
-    value, parts = _parts(value, data)
+    value, parts = parts_with_data(value, data)
     if type(data) is list:
         return [mark(part, data[index], marks_unset) for index, (part, _) in parts.items()] or data
     kind: type = type(value)
@@ -208,7 +208,7 @@ def restore(value: Any, data: Any, has_list: bool) -> None:
     if not (type(data) in (list, dict) if has_list else has_marks(data)):
         return
     fields, listed = split_list(data) if type(data) is dict else (data, [])
-    value, parts = _parts(value, fields)
+    value, parts = parts_with_data(value, fields)
     is_model = records.is_model(type(value))
     for key, (part, name) in parts.items():
         if is_model and isinstance(key, Unset):

@@ -27,6 +27,7 @@ HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydant
 OWN_HOOKS = ("pydantic", f"{__package__}.")  # The modules whose hooks only check types.
 LISTS = ("__validators__", "__pre_root_validators__", "__post_root_validators__")  # In pydantic 1.
 DECORATORS = ("validators", "field_validators", "root_validators", "model_validators")  # In pydantic 2.
+BY_NAME = ("populate_by_name", "validate_by_name")  # These settings let a field with an alias keep its name too.
 CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
 
 
@@ -136,6 +137,44 @@ def names_in_json(kind: Any) -> dict[str, list[str]]:
     }
 
 
+def field_of(kind: Any, name: str) -> Any:
+    return model_fields(kind).get(name) if is_model(kind) else None
+
+
+def reads_member(kind: Any, name: str, member: str) -> bool:
+    """Whether a model takes the value of the field `name` from this member of its JSON."""
+    field = model_fields(kind)[name]
+    if hasattr(kind, "model_construct"):
+        alias, by_name = field.validation_alias, any(map(kind.model_config.get, BY_NAME))
+    else:
+        alias, by_name = field.alias, kind.__config__.allow_population_by_field_name
+    return member in _first_members(alias or name) or (by_name and member == name)
+
+
+def reads_path(kind: Any, member: str) -> bool:
+    """Whether an AliasPath or AliasChoices of a model's field begins with this member."""
+    fields = model_fields(kind).values() if is_model(kind) else ()
+    return any(member in _first_members(getattr(each, "validation_alias", None)) for each in fields)
+
+
+def _first_members(alias: Any) -> list[Any]:
+    return [getattr(each, "path", [each])[0] for each in getattr(alias, "choices", [alias])]
+
+
+def has_discriminator(declared: Any) -> bool:
+    """Whether an annotation or a model's field tells pydantic how to choose among the alternatives of a union."""
+    parts = [declared, *getattr(declared, "__metadata__", ())]
+    parts += declared.metadata if type(declared).__name__ == "FieldInfo" and hasattr(declared, "metadata") else ()
+    return any(not isinstance(each, type) and getattr(each, "discriminator", None) for each in parts)
+
+
+def may_convert(kind: Any, name: str) -> bool:
+    """Whether a record may accept a value for this field that does not have the declared type."""
+    return is_model(kind) and (may_skip_validation(kind) or _is_decorated(kind, name, ("field_validators",)) or any(
+        each.__name__ in ("PlainValidator", "WrapValidator") for each in _annotations(kind, name)
+    ))
+
+
 def validates(kind: type) -> bool:
     """Whether the program's code or the clock may refuse a value. If pydantic does not tell, that is assumed."""
     if kind.__module__.startswith("pydantic") and not is_model(kind):
@@ -240,6 +279,13 @@ def _left_out_columns(record: Any) -> Collection[str]:
             )
         )
     ]
+
+
+def loaded_relationships(record: Any, fields: Collection[str]) -> list[str]:
+    """Returns the relationships of a SQLAlchemy row that hold other rows, and are not among its `fields`."""
+    state = getattr(record, "__dict__", {}).get("_sa_instance_state")
+    names = [name for name in state.mapper.relationships.keys() if name not in fields] if state else []
+    return [name for name in names if vars(record).get(name) not in (None, [], {}, set())]
 
 
 def _query_defers(state: Any, column: Any) -> bool:

@@ -54,7 +54,7 @@ def always() -> bool:
 
 
 def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> bool:
-    """Reads the declared fields of all records in a value. Warns and returns False if some cannot be read.
+    """Reads the declared fields of all records in a value. Warns and returns False if a part will not be sent.
 
     Raises TypeError if encoding the value would load a column that a query has left out.
     """
@@ -94,6 +94,9 @@ def _unreadable(value: Any, path: Path, in_model: bool) -> Iterator[Difference]:
     elif errors and (names := records.unreadable_fields(value)):
         text = f" has fields that cannot be read, so they are not sent: {', '.join(names)}"
         yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); {ADVICE}", False)
+    if names := records.loaded_relationships(value, found):
+        text = f" has loaded relationships that are not sent, so they will read as empty: {', '.join(names)}"
+        yield Difference(path, f"{text}; send those rows beside it, or use a model that has them as fields", False)
     for name, part in found.items():
         if type(part) not in ATOMS and not is_plain(part) and name not in records.excluded_fields(type(value)):
             yield from _unreadable(part, (*path, name), in_model or is_model)
@@ -208,7 +211,7 @@ def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:
         return
     if typing.get_origin(hint) is type(data) and (typing.get_args(hint) or (Any,))[-1] in UNCHANGING:
         return
-    choices = [each for each in _alternatives(hint) if each is not values.NONE]
+    choices = [each for each in alternatives(hint) if each is not values.NONE]
     kind, parts = typing.get_origin(choices[0]) or choices[0] if choices else None, _type_arguments(type(data), hint)
     if len(choices) != 1:
         with contextlib.suppress(TypeError):
@@ -330,7 +333,7 @@ def _masked(sent: Any, got: Any, path: Path) -> Iterator[Difference]:
 def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Difference]:
     kind, other = type(sent), type(got)
     text = f" would arrive as {other.__name__} instead of {kind.__name__}"
-    choices = [typing.get_origin(each) or each for each in _alternatives(hint)]
+    choices = [typing.get_origin(each) or each for each in alternatives(hint)]
     if got is not None and kind in choices and other in choices:
         yield Difference(path, text + ", because both have the same JSON form; add a field that tells them apart", True)
     elif is_record(sent) and is_record(got):
@@ -363,16 +366,16 @@ def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Differe
             yield Difference(path, text, got is None or hint is SAME)
 
 
-def _alternatives(hint: Any) -> tuple[Any, ...]:
+def alternatives(hint: Any) -> tuple[Any, ...]:
     kind, parts = typing.get_origin(hint), typing.get_args(hint)
     if kind is typing.Annotated:
-        return _alternatives(parts[0])
-    return tuple(each for part in parts for each in _alternatives(part)) if kind in values.UNIONS else (hint,)
+        return alternatives(parts[0])
+    return tuple(each for part in parts for each in alternatives(part)) if kind in values.UNIONS else (hint,)
 
 
 def _type_arguments(kind: Any, hint: Any) -> tuple[Any, ...]:
     """Those of the alternative that a value of this class belongs to."""
-    choices = [each for each in _alternatives(hint) if typing.get_args(each)]
+    choices = [each for each in alternatives(hint) if typing.get_args(each)]
     return typing.get_args(next((each for each in choices if typing.get_origin(each) is kind), (*choices, None)[0]))
 
 
@@ -441,7 +444,7 @@ def _compare_items(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Diffe
         return
     parts = tuple(_field_hint(type(got), name, hint) for name in getattr(got, "_fields", ()))
     parts = parts or _type_arguments(type(got), hint)
-    keyed = next((each for each in _alternatives(hint) if hasattr(each, "__required_keys__")), None)  # A TypedDict.
+    keyed = next((each for each in alternatives(hint) if hasattr(each, "__required_keys__")), None)  # A TypedDict.
     parts = (SAME,) if hint is SAME else tuple(part for part in parts if part is not Ellipsis) or (object,)
     if is_mapping:
         for (key, value), position in zip(sent.items(), got):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple,
 
 from . import logs, retirement, signals
 from .attempt_context import share_decimals
-from .checking import check_instance
+from .checking import Warnings, check_instance
 from .client import Client
 from .context import optional_ms
 from .definitions import Definition, Schedule, attach, derive_name, guarded, loose_declaration, plain_declaration
@@ -328,8 +328,10 @@ class Worker:
         for definition in [each for each in self.definitions.values() if each.kind in ("workflow", "task")]:
             for state in "running", "paused":
                 for row in client.instances(workflow=definition.name, state=state):
-                    doubts: list[str] = []
-                    message = check_instance(client, definition, row, doubts)
+                    doubts, notes = warnings = Warnings([], [])
+                    message = check_instance(client, definition, row, warnings)
+                    for note in dict.fromkeys(notes):
+                        logs.log.warning("warning: %s %d: %s", definition.name, row["id"], note)
                     if message or (strict and doubts):
                         found.append(Mismatch(row["id"], definition.name, message or doubts[0]))
                     elif doubts:

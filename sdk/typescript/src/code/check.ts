@@ -84,10 +84,12 @@ export async function check(client: Client, functions: Functions, strict: boolea
     else if (doubts[0]) console.error(`warning: ${workflow} ${instance}: ${doubts[0]}; ${ADVICE}`);
   };
   const checkSome = async () => {
-    for await (const [execution, args] of executions)
-      await judge(execution.instance, execution.workflow, (doubts) =>
-        mismatchOf(client.transport, execution, args, doubts),
-      );
+    for await (const [execution, args] of executions) {
+      const { instance, workflow } = execution;
+      execution.notes = [];
+      await judge(instance, workflow, (doubts) => mismatchOf(client.transport, execution, args, doubts));
+      for (const note of new Set(execution.notes)) console.error(`warning: ${workflow} ${instance}: ${note}`);
+    }
   };
   for (const workflow of tasks.keys()) {
     const { schema } = settings.get(workflow) as { schema?: Schema };

@@ -20,6 +20,7 @@ import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js
 import { lostMember, NO_OUTPUT, renamedMember, type Comparison } from "./comparison.js";
 import { Context } from "./context.js";
 import { outline } from "./defaults.js";
+import { findDifferences, type Difference } from "./differences.js";
 import { Draws } from "./draws.js";
 import type { Journal, Outcome, Recorded } from "./journal.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
@@ -66,6 +67,8 @@ export class Execution {
    * the fields that may have been renamed in a value without a verdict.
    */
   doubts?: string[];
+  /** In `check`, it gets the differences that only cause a warning. */
+  notes?: string[];
   origin: Origin = {};
   outgoingTrace?: string; // The trace context that the function passes on, instead of that of its origin.
   outbox?: Outbox; // The chunks that the function has written.
@@ -357,8 +360,10 @@ export class Execution {
     const given = outline(value); // A validator may fill in the object that it is given.
     let output: unknown;
     let failure: { error: unknown } | undefined;
+    let issues: readonly object[] = [];
     try {
       const result = await schema["~standard"].validate(value);
+      issues = result.issues ?? [];
       if (result.issues) throw new TypeError(describeIssues(what, result.issues));
       output = result.value;
     } catch (error) {
@@ -396,12 +401,19 @@ export class Execution {
       const verdict = unpackExact(recorded.value) as Verdict;
       if (verdict.error !== undefined) throw new TypeError(verdict.error);
       const kept = verdict.output ? fromPart(verdict.output, output) : outline(given);
-      if (isUnchanged(kept, output) || verdict.fields === fields()) return kept as T;
+      if (isUnchanged(kept, output)) return kept as T;
+      const hasOtherFields = verdict.fields !== fields();
+      const differences = findDifferences(given, kept, failure ? { issues } : { output }, hasOtherFields, read);
+      if (!hasOtherFields) return (this.#noteDifferences(what, differences), kept as T);
       const lost = this.trial ? lostMember(given, kept, output) : undefined;
+      const renamed = renamedMember(given, failure ? NO_OUTPUT : output, kept, read);
       if (lost) this.#block("error", `the schema of ${what} no longer has the recorded field ${lost.slice(1)}`);
-      else this.#noteRenamed(what, renamedMember(given, failure ? NO_OUTPUT : output, kept, read));
+      else if (renamed) this.#noteRenamed(what, renamed);
+      else this.#noteDifferences(what, differences);
       if (failure) {
-        this.warn(`new fields may be missing, because the schema now finds ${describe(failure.error).message}`, false);
+        const text = `new fields may be missing, because the schema now finds ${describe(failure.error).message}`;
+        if (!renamed && differences.length === 0) this.notes?.push(text);
+        this.warn(text, false);
       } else if (addNewMembers(kept, output)) {
         this.#hasNewFields = true;
         accepted(kept);
@@ -416,6 +428,15 @@ export class Execution {
   #noteRenamed(what: string, renamed: string | undefined): void {
     if (renamed && (this.trial || this.doubts)) this.#block("error", `the schema of ${what} ${renamed}`);
     else if (renamed) this.warn(`the schema of ${what} ${renamed}`, false);
+  }
+
+  #noteDifferences(what: string, differences: Difference[]): void {
+    for (const { text, fails } of differences) {
+      const message = `the schema of ${what} ${text}`;
+      if (fails && this.notes) return void this.#block("error", message);
+      this.notes?.push(message);
+      this.warn(message, false);
+    }
   }
 
   #record(verdict: () => Verdict): void {
