@@ -4,6 +4,7 @@
 #include "process/init.h"
 #include "daemon/notify.h"
 #include "daemon/signals.h"
+#include "daemon/storage/catalog_name.h"
 #include "store/room.h"
 #include "process/unix_user.h"
 #include "records/node_tags.h"
@@ -237,7 +238,6 @@ static enum ending live(struct daemon_state *state, struct error *error)
 	struct host host = {.config = config, .signals = state->signals, .lock = -1, .node_due_at = MSEC_NEVER};
 	enum ending ending = ENDED_UNOPENED;
 	host.fillers = &state->fillers;
-	host.catalog_path = mem_format("%s/catalog.db", config->data_dir);
 	host.socket_path = mem_format("%s/clusterd.sock", config->data_dir);
 	error->code = host_open(&host, error);
 	if (error->code == 0) {
@@ -272,7 +272,7 @@ static enum ending live(struct daemon_state *state, struct error *error)
 /* Who makes room may move the directory, or unmount it. A start would make a new node there, and maybe a new cluster. */
 static int check_still_there(struct daemon_state *state, struct error *error)
 {
-	char *path = mem_format("%s/catalog.db", state->config->data_dir);
+	char *path = catalog_name_path(state->config->data_dir);
 	char *log = mem_format("%s/log", state->config->data_dir); /* with it, a start repairs a lost catalog */
 	int code = 0;
 	if (access(log, F_OK) == 0 || access(path, F_OK) == 0)

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "daemon/storage/patrol.h"
 #include "daemon/services/node_isolation.h"
+#include "daemon/storage/catalog_name.h"
 #include "daemon/storage/damage.h"
 #include "store/lock.h"
 
@@ -18,6 +19,7 @@ static int open_store(struct host *host, struct node_config *node, struct error 
 	allocations_make_room(tasks);
 	mem_free(tasks);
 	int code = data_dir_open(host->config, &host->data, error);
+	host->catalog_path = catalog_name_path(host->config->data_dir);
 	host->disk = host->data.disk; /* to be closed, also when it has failed */
 	host->catalog = host->data.catalog;
 	if (code != 0)

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "catalog/file/page_sums.h"
+#include "daemon/storage/catalog_name.h"
 #include "daemon/storage/remains.h"
 #include "daemon/storage/repair.h"
 #include "os/log.h"
@@ -66,7 +67,8 @@ static int set_aside(const char *directory, const char *name, struct error *erro
 
 int damage_set_catalog_aside(const char *directory, struct error *error)
 {
-	static const char *const names[] = {"catalog.db", "catalog.db-wal", "catalog.db-shm", "catalog.db-sums"};
+	static const char *const names[] = {"catalog.db", "catalog.db-wal", "catalog.db-shm", "catalog.db-sums",
+	                                    "agent.db",   "agent.db-wal",   "agent.db-shm",   "agent.db-sums"};
 	int code = 0;
 	for (size_t i = 0; i < sizeof names / sizeof names[0] && code == 0; i++)
 		code = set_aside(directory, names[i], error);
@@ -194,7 +196,11 @@ int damage_check_catalog(const struct witness *witness, const char *path, struct
 {
 	off_t size = size_of(path, "");
 	if (witness->catalog_hash != 0 && hash_catalog(path) != witness->catalog_hash && !is_deliberate(path))
-		return error_set(error, ERR_CORRUPT, "catalog.db differs from what the node left when it stopped");
+		return error_set(
+			error, ERR_CORRUPT,
+			"%s differs from what the node left when it stopped: it is damaged, or another program such "
+			"as sqlite3 has run ANALYZE, VACUUM or CREATE INDEX on it",
+			strrchr(path, '/') + 1);
 	if (page_sums_check(path, witness->suspect || size <= HASHED_BYTES_MAX, error) != 0)
 		return ERR_CORRUPT;
 	bool unverified = witness->catalog_hash == 0 && size + size_of(path, "-wal") <= CHECKED_BYTES_MAX;
@@ -215,7 +221,8 @@ int damage_mend_catalog(const struct config *config, struct data_dir *data, cons
 		return code;
 	return error_set(error, ERR_CONFLICT,
 	                 "%s, and the Raft log cannot rebuild it. If other servers have the data, start with --join. "
-	                 "Otherwise restore a backup, or run clusterd --salvage FILE to save what can be read. " MANUAL,
+	                 "Otherwise run clusterd --salvage FILE, which saves all that can be read, and restore FILE or "
+	                 "a backup. " MANUAL,
 	                 cause.text);
 }
 
@@ -235,7 +242,7 @@ void damage_note_stop(const char *directory, int code)
 	struct fs *fs;
 	if ((code != 0 && code != ERR_CORRUPT) || fs_posix_create(directory, &fs) != 0)
 		return;
-	char *path = mem_format("%s/catalog.db", directory);
+	char *path = catalog_name_path(directory);
 	witness_load(&witness, fs);
 	witness.suspect = code == ERR_CORRUPT;
 	/* The directory is synced so that the WAL, which SQLite has just removed, cannot return. */

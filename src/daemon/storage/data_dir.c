@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
+#include "daemon/storage/catalog_name.h"
 #include "daemon/storage/damage.h"
 #include "daemon/storage/repair.h"
 #include "daemon/storage/servers.h"
@@ -402,6 +403,10 @@ int data_dir_open(const struct config *config, struct data_dir *data, struct err
 	*data = (struct data_dir){0};
 	int code = lock_take_directory(config->data_dir, &data->lock, error);
 	data->locked = code == 0;
+	if (code == 0) /* A server's catalog keeps its name, and fit_role refuses it to an agent. */
+		code = catalog_name_fit(config->data_dir, config->agent && !has_applied_entries(path), error);
+	mem_free(path);
+	path = catalog_name_path(config->data_dir);
 	if (code == 0)
 		code = open_repaired_disk(config, data, path, error);
 	if (code == 0)

@@ -216,6 +216,7 @@ static void run(struct job *job)
 	if (count_user(survey, measure_data(survey, "programs")))
 		describe_stored_files(survey);
 	if (count_user(survey, measure_data(survey, "catalog.db") + measure_data(survey, "catalog.db-wal") +
+	                               measure_data(survey, "agent.db") + measure_data(survey, "agent.db-wal") +
 	                               measure_data(survey, "log")))
 		describe_catalog(survey);
 	statvfs(survey->disk, &disk);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "daemon/storage/disk_internal.h"
 #include "catalog/file/page_sums.h"
+#include "daemon/storage/catalog_name.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +20,8 @@ static const char *const needed[] = {
 	"allocations", "allocations/ended", "programs", "snapshot", "step-logs",     "witness",
 };
 
+static const char *const needed_by_agent[] = {"agent.db", "agent.db-wal"}; /* These replace the first two. */
+
 struct patrol {
 	struct job job; /* first */
 	struct loop *loop;
@@ -28,6 +31,7 @@ struct patrol {
 	void *context;
 	char *directory;
 	char *catalog_path;
+	bool is_of_agent;
 	int catalog;
 	int wal;
 	bool condemned;
@@ -45,11 +49,12 @@ struct patrol {
 static const char *find_missing(const struct patrol *patrol)
 {
 	for (size_t i = 0; i < sizeof needed / sizeof needed[0]; i++) {
-		char *path = mem_format("%s/%s", patrol->directory, needed[i]);
+		const char *name = patrol->is_of_agent && i < 2 ? needed_by_agent[i] : needed[i];
+		char *path = mem_format("%s/%s", patrol->directory, name);
 		bool missing = access(path, F_OK) != 0 && errno == ENOENT;
 		mem_free(path);
 		if (missing)
-			return needed[i];
+			return name;
 	}
 	return NULL;
 }
@@ -131,7 +136,8 @@ struct patrol *patrol_create(struct loop *loop, struct disk *disk, const char *d
 	patrol->alarm = alarm;
 	patrol->context = context;
 	patrol->directory = mem_string(directory);
-	patrol->catalog_path = mem_format("%s/catalog.db", directory);
+	patrol->catalog_path = catalog_name_path(directory);
+	patrol->is_of_agent = strcmp(strrchr(patrol->catalog_path, '/') + 1, needed_by_agent[0]) == 0;
 	patrol->catalog = open(patrol->catalog_path, O_RDONLY | O_CLOEXEC);
 	char *wal = mem_format("%s-wal", patrol->catalog_path);
 	patrol->wal = open(wal, O_RDONLY | O_CLOEXEC);

@@ -2,6 +2,7 @@
 #include "daemon/storage/remains.h"
 
 #include "base/memory.h"
+#include "daemon/storage/catalog_name.h"
 #include "coordinator/state/machine.h"
 #include "node/node.h"
 
@@ -10,7 +11,7 @@
 
 static int read_catalog(const char *directory, struct remains *remains, struct error *error)
 {
-	char *path = mem_format("%s/catalog.db", directory);
+	char *path = catalog_name_path(directory);
 	int code = catalog_facts_read(path, &remains->catalog, error);
 	mem_free(path);
 	if (code != 0)

@@ -9,7 +9,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/nodes.sh"
 : "${work:?}" "${secret:?}" "${CLUSTERCTL:?}"
 
-edit() { sqlite3 -cmd ".timeout 10000" "$work/$1/catalog.db" "$2" >/dev/null || fail "sqlite3 cannot run: $2"; }
+edit() { sqlite3 -cmd ".timeout 10000" "$work/$1/${3:-catalog.db}" "$2" >/dev/null || fail "sqlite3 cannot run: $2"; }
 on_disk() { [ "$(sqlite3 -readonly "$work/$1/catalog.db" "SELECT value FROM kv WHERE key = 'db'" 2>&1)" = prod ]; }
 logged() { grep -q "$2" "$work/$1.log"; }
 # serves NAME COMMAND...: the command fails while the node is down, but a wrong value fails the test.
@@ -65,11 +65,15 @@ done
 
 start agent --role agent --join "$(address_of a)"
 of agent status --wait >/dev/null
+has "an agent has no file that could answer a query wrongly" \
+	"$(sqlite3 -readonly "$work/agent/catalog.db" "SELECT count(*) FROM kv" 2>&1)" "unable to open"
 stop_member agent
-edit agent "INSERT INTO setting VALUES ('a', 'b')"
+edit agent "INSERT INTO setting VALUES ('a', 'b')" agent.db
+mv "$work/agent/agent.db" "$work/agent/catalog.db" # An earlier release has left it under this name.
 restart agent --role agent --join "$(address_of a)"
 until_true "an agent discards its changed catalog" logged agent "discarding this node's copy"
 until_true "and carries on" serves agent kv get db
+same "under the name for agents" "$(cd "$work/agent" && echo ./*.db)" ./agent.db
 
 start lone
 of lone kv put db prod >/dev/null
@@ -84,4 +88,13 @@ same "salvaging keeps the change" "$(of kept kv get db)" oops
 rm "$work"/lone/catalog.db*
 restart lone
 until_true "rebuilding from the log undoes it" serves lone kv get db
+stop_member lone
+edit lone "CREATE INDEX report ON kv (value); ANALYZE; VACUUM"
+"$CLUSTERD" --data-dir "$work/lone" --salvage "$work/tuned.db" >/dev/null || fail "a tuned catalog cannot be salvaged"
+restart lone
+until_true "maintenance of a stopped server is named as a cause" logged lone "another program such as sqlite3 has run ANALYZE"
+of tuned snapshot restore "$work/tuned.db" >/dev/null 2>&1 || fail "that file cannot be restored"
+start tuned
+same "salvaging is the way back" "$(of tuned kv get db)" prod
+has "sql --help names the file" "$("$CLUSTERCTL" sql --help | xargs -0)" catalog.db
 finish

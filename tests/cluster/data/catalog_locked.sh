@@ -11,7 +11,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 # lock NAME: starts a transaction that changes rows, and keeps it open until unlock rolls it back.
 lock() {
 	rm -f "$work/held" "$work/release"
-	sqlite3 -cmd ".timeout 10000" "$work/$1/catalog.db" "BEGIN IMMEDIATE; UPDATE kv SET value = 'oops'" \
+	sqlite3 -cmd ".timeout 10000" "$work/$1/${2:-catalog.db}" "BEGIN IMMEDIATE; UPDATE kv SET value = 'oops'" \
 		".shell touch '$work/held'; until [ -e '$work/release' ]; do sleep 0.02; done" ROLLBACK &
 	locker=$!
 	until_true "another program locks the catalog of $1" test -e "$work/held"
@@ -57,7 +57,7 @@ same "the locked server catches up" "$(of "$locked" kv get color)" blue
 never_restarted "$locked"
 
 stop_member agent
-lock agent
+lock agent agent.db
 echo 'process Echo(n: Number) -> Number { exec = ["echo", "1"] }' >"$work/echo.flow"
 of "$other" process register "$work/echo.flow" >/dev/null || fail "cannot register a process"
 restart agent --role agent --join "$(address_of "$other")"

@@ -6,7 +6,9 @@ static const struct command_line commands[] = {
 	{
 		.words = "sql",
 		.usage = "[STATEMENT]",
-		.summary = "run a read-only SQL query on the catalog, by default from standard input",
+		.summary = "run a read-only SQL query on the catalog, by default from standard input; `sqlite3 "
+			   "-readonly` can also open "
+			   "a server's catalog.db",
 		.example = "clusterctl sql \"SELECT state, count(*) FROM pi_instance GROUP BY state\"",
 		.values_max = 1,
 		.flags =

@@ -48,7 +48,7 @@ static bool contains(struct slice directory, const char *name)
 
 static bool is_data_directory(struct slice path)
 {
-	return contains(path, "catalog.db") && contains(path, "lock");
+	return (contains(path, "catalog.db") || contains(path, "agent.db")) && contains(path, "lock");
 }
 
 static bool ends_with(const char *text, const char *end)
