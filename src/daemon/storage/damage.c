@@ -221,8 +221,8 @@ int damage_mend_catalog(const struct config *config, struct data_dir *data, cons
 		return code;
 	return error_set(error, ERR_CONFLICT,
 	                 "%s, and the Raft log cannot rebuild it. If other servers have the data, start with --join. "
-	                 "Otherwise run clusterd --salvage FILE, which saves all that can be read, and restore FILE or "
-	                 "a backup. " MANUAL,
+	                 "Otherwise restore a backup, or run clusterd --salvage FILE to save all that can be read, and "
+	                 "restore FILE. " MANUAL,
 	                 cause.text);
 }
 
