@@ -207,6 +207,8 @@ enum {
 	FEATURE_PEOPLE = 11,            /* The cluster has personal tokens and jobs, and jobs can be steered. */
 	FEATURE_GROWING_GROUPS = 11,    /* `job scale` leaves it to the leader to stop a group that grows. */
 	FEATURE_STEP_SETUP = 11,        /* A process has `stdin` and `prepare`, and a step can leave warnings. */
+	FEATURE_UNHANDLED_SIGNALS = 11, /* An accepted signal that no function handles is reported. */
+	FEATURE_CHANGED_KINDS = 11,     /* The limits of a task end when its name becomes a workflow. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

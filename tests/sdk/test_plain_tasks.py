@@ -98,6 +98,42 @@ def test_limits_apply_and_a_cancellation_ends_a_task_at_once(client: clusterd.Cl
     assert client.wait(second) == "b"
 
 
+def test_limits_end_when_a_name_changes_its_kind() -> None:
+    as_task, as_workflow, as_task_again = clusterd.Worker(), clusterd.Worker(), clusterd.Worker()
+
+    def report() -> str:
+        return "task"
+
+    @as_workflow.workflow("Report")
+    async def function(ctx: clusterd.Context) -> str:
+        await ctx.signal("go")
+        return await ctx.run("send", lambda: "workflow", rate="1/h")
+
+    as_task.task(rate="1/h")(report)
+    as_task_again.task(rate="1/2h")(report)
+    with Node() as node:
+        client = node.client
+
+        def reasons(instance: int) -> list[str]:
+            return [each["reason"] for each in client.waiting(instance)]
+
+        node.serve(as_task)
+        assert client.run("Report", timeout=60) == "task"
+        held = client.start("Report")
+        until(lambda: reasons(held) == ["rate"])
+        node.serve(as_workflow)
+        assert client.wait(held, 60) == "task"
+        first, second = client.start("Report"), client.start("Report")
+        until(lambda: reasons(first) == reasons(second) == ["signal"])
+        node.serve(as_task_again)
+        _, held = client.start("Report"), client.start("Report")
+        until(lambda: reasons(held) == ["rate"])
+        client.signal(first, "go")
+        assert client.wait(first, 60) == "workflow"
+        client.signal(second, "go")
+        until(lambda: reasons(second) == ["rate"])
+
+
 def test_a_task_can_have_a_schedule() -> None:
     scheduled = clusterd.Worker()
 

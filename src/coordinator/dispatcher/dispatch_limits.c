@@ -6,6 +6,7 @@
  * a dispatch costs the same however many values are at their limits. An unused bucket is freed when its last start
  * has left the rate window.
  *
+ * The activations and runs of a function do not share the limits of a process that has or had its name.
  * A run brings its limits with it, so its bucket has settings of its own: those of the run that came last. */
 #include "coordinator/dispatcher/dispatch_internal.h"
 
@@ -32,7 +33,7 @@ struct limits {
 	TAILQ_HEAD(, bucket) idle; /* kept only for their rate windows */
 	LIST_HEAD(, dispatch_share) shares;
 	bool has_starts;
-	char *group; /* its key, if it is of runs */
+	char *group; /* This is the key, unless the limits are those of a process. */
 	UT_hash_handle hh;
 };
 
@@ -59,15 +60,14 @@ static const struct process_settings *bucket_settings(const struct bucket *bucke
 	return bucket->own != NULL ? bucket->own : &bucket->limits->process->settings;
 }
 
-static struct limits *limits_of_runs(struct dispatch *dispatch, const struct definition *duty,
-                                     const struct run_limits *run)
+static struct limits *limits_of_group(struct dispatch *dispatch, const struct definition *duty, const char *group)
 {
 	struct limits *limits;
-	HASH_FIND(hh, dispatch->limits, run->group, strlen(run->group), limits);
+	HASH_FIND(hh, dispatch->limits, group, strlen(group), limits);
 	if (limits == NULL) {
 		limits = mem_zero(sizeof *limits);
 		limits->process = duty;
-		limits->group = mem_string(run->group);
+		limits->group = mem_string(group);
 		TAILQ_INIT(&limits->idle);
 		HASH_ADD_KEYPTR(hh, dispatch->limits, limits->group, strlen(limits->group), limits);
 	}
@@ -87,7 +87,7 @@ static void bucket_wake(struct dispatch *dispatch, const struct bucket *bucket)
 static struct bucket *bucket_of_run(struct dispatch *dispatch, const struct definition *duty,
                                     const struct run_limits *run)
 {
-	struct bucket *bucket = bucket_of(limits_of_runs(dispatch, duty, run), run->value);
+	struct bucket *bucket = bucket_of(limits_of_group(dispatch, duty, run->group), run->value);
 	if (bucket->own == NULL)
 		bucket->own = mem_zero(sizeof *bucket->own);
 	if (bucket->own->concurrency != run->settings.concurrency ||
@@ -288,7 +288,7 @@ static const struct bucket *find_buckets(const struct dispatch *dispatch, const 
 	struct slice name = run != NULL ? slice_of(run->group) : process->name;
 	const struct limits *limits;
 	HASH_FIND(hh, dispatch->limits, name.data, name.size, limits);
-	return limits != NULL ? limits->buckets : NULL;
+	return limits != NULL && (run != NULL || process->duty == DUTY_CALL) ? limits->buckets : NULL;
 }
 
 enum dispatch_obstacle dispatch_limit_obstacle(const struct dispatch *dispatch, msec now,
@@ -377,7 +377,7 @@ bool dispatch_has_starts(struct dispatch *dispatch, const struct definition *pro
 void dispatch_note_run_start(struct dispatch *dispatch, const struct definition *duty, const struct run_limits *run,
                              uint64_t value, msec time)
 {
-	struct bucket *bucket = bucket_of(limits_of_runs(dispatch, duty, run), value);
+	struct bucket *bucket = bucket_of(limits_of_group(dispatch, duty, run->group), value);
 	if (bucket->own == NULL)
 		*(bucket->own = mem_zero(sizeof *bucket->own)) = run->settings;
 	bucket_note_start(bucket, time);
@@ -386,14 +386,15 @@ void dispatch_note_run_start(struct dispatch *dispatch, const struct definition 
 
 bool dispatch_has_run_starts(struct dispatch *dispatch, const struct definition *duty, const struct run_limits *run)
 {
-	return limits_of_runs(dispatch, duty, run)->has_starts;
+	return limits_of_group(dispatch, duty, run->group)->has_starts;
 }
 
 /* --- the limits of each process name --- */
 
 static const struct definition *current_limits(const struct dispatch *dispatch, const struct definition *process)
 {
-	return dispatch->source.limits != NULL ? dispatch->source.limits(dispatch->source.context, process) : process;
+	bool asks = dispatch->source.limits != NULL && process->duty == DUTY_CALL;
+	return asks ? dispatch->source.limits(dispatch->source.context, process) : process;
 }
 
 void limits_init(struct dispatch *dispatch)
@@ -411,7 +412,11 @@ void limits_attach(struct dispatch *dispatch, struct waiting *queue)
 	struct slice name = queue->process->name;
 	struct limits *limits;
 	HASH_FIND(hh, dispatch->limits, name.data, name.size, limits);
-	if (limits == NULL) {
+	if (queue->process->duty != DUTY_CALL) {
+		char *group = mem_format("%.*s/", SLICE_ARGS(name));
+		limits = limits_of_group(dispatch, queue->process, group);
+		mem_free(group);
+	} else if (limits == NULL) {
 		limits = mem_zero(sizeof *limits);
 		limits->process = current_limits(dispatch, queue->process);
 		TAILQ_INIT(&limits->idle);

@@ -550,6 +550,11 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		machine->last_old_job = machine->next_job - 1;
 	if (machine->version < FEATURE_CONTAINERS && command->machine_version >= FEATURE_CONTAINERS)
 		machine->last_old_unit = machine->next_unit - 1;
+	if (machine->version < FEATURE_CHANGED_KINDS && command->machine_version >= FEATURE_CHANGED_KINDS &&
+	    machine->next_unit > 1) { /* Limits may end now, as they do after a registration. */
+		machine->queues.units_seen = 0;
+		effect_add(machine, EFFECT_REGISTERED, 0);
+	}
 	if (command->machine_version > machine->version)
 		machine->version = command->machine_version;
 	catalog_recent_at(machine->catalog, index);

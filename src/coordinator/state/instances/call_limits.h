@@ -4,13 +4,19 @@
 
 #include "coordinator/limit_value.h"
 #include "coordinator/state/machine.h"
+#include "records/version.h"
 
-/* The definition whose limits apply to the calls of `process`: the newest version of its name. */
+/* The definition whose limits apply to the calls of `process`: the newest version of its name. If that is a workflow,
+ * there are no limits. The activations and runs of a function never have those of a process that has taken its name. */
 static inline const struct definition *machine_limiting_version(struct machine *machine,
                                                                 const struct definition *process)
 {
 	const struct definition *newest = definition_to_call(
 		registry_find(machine_registry(machine), process->name, 0));
+	if (machine_version(machine) >= FEATURE_CHANGED_KINDS && process->duty != DUTY_CALL)
+		return process;
+	if (machine_version(machine) >= FEATURE_CHANGED_KINDS && newest != NULL && newest->kind == DEFINITION_WORKFLOW)
+		return newest;
 	return newest != NULL && newest->kind == DEFINITION_PROCESS ? newest : process;
 }
 
