@@ -30,9 +30,9 @@ const cart = worker.workflow("Cart", async (ctx) => {
       if (error instanceof TimeoutError) return [];
       throw error;
     }
-    const { action, item } = request.value ?? {};
+    const { action, item } = /** @type {any} */ (request.value ?? {});
     if (action === "checkout" && items.length > 0) {
-      const cents = items.reduce((sum, each) => sum + PRICES.get(each), 0);
+      const cents = items.reduce((sum, each) => sum + Number(PRICES.get(each)), 0);
       request.reply(await ctx.run("charge", (call) => charge(call, cents)));
       return items;
     }

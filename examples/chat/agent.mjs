@@ -57,6 +57,7 @@ async function respond(request) {
     return [200, type, await readFile(new URL(name, import.meta.url))];
   }
   if (request.method !== "POST" || path !== "/chats") return [404, "text/plain", "not found"];
+  /** @type {any} */
   const body = request.headers["content-length"] <= BODY_BYTES ? await json(request).catch(() => null) : null;
   if (typeof body?.question !== "string") return [400, "text/plain", "expected a question of at most 64 KiB"];
   const id = await client.start(chat, { question: body.question });
@@ -70,7 +71,7 @@ const server = createServer(async (request, response) => {
 
 await worker.declare();
 server.listen(Number(process.env.PORT ?? 8000), "127.0.0.1", () =>
-  console.log(`http://127.0.0.1:${server.address().port}`),
+  console.log(`http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`),
 );
 await worker.run();
 server.close();

@@ -22,5 +22,5 @@ export const model = {
   provider: "example",
   modelId: "librarian",
   supportedUrls: {},
-  doStream: async (request) => ({ stream: ReadableStream.from(respond(request)) }),
+  doStream: async (request) => ({ stream: /** @type {any} */ (ReadableStream).from(respond(request)) }),
 };

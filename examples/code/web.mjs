@@ -45,7 +45,7 @@ app.get(
     response.type("text/event-stream");
     for await (const { kind, detail } of client.events({ instance })) {
       if (response.closed) break;
-      if (kind === "published") response.write(`data: ${JSON.stringify(detail.value)}\n\n`);
+      if (kind === "published") response.write(`data: ${JSON.stringify(/** @type {any} */ (detail).value)}\n\n`);
     }
     response.end();
   }),

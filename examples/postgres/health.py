@@ -154,8 +154,9 @@ def watch_primary(ha: Ha) -> None:
 
 
 def start(ha: Ha) -> None:
-    for function, arguments in (run_checks, []), (report_readiness, [ha]), (watch_primary, [ha]):
-        threading.Thread(target=function, args=arguments, daemon=True).start()
+    threading.Thread(target=run_checks, daemon=True).start()
+    for function in report_readiness, watch_primary:
+        threading.Thread(target=function, args=[ha], daemon=True).start()
 
 
 def trouble(ha: Ha, status: dict[str, Any]) -> str:

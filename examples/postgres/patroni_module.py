@@ -12,7 +12,7 @@ import threading
 import time
 import urllib.parse
 from contextlib import closing, suppress
-from typing import Any, Callable, Mapping, NamedTuple
+from typing import Any, Callable, Mapping, NamedTuple, cast
 
 from patroni.dcs import (
     AbstractDCS, Cluster, ClusterConfig, Failover, Leader, Member, Status, SyncState, TimelineHistory,
@@ -82,12 +82,12 @@ class Keys:
 
         The first key gets the lease. Returns the new version, or 0 if a version differs or the lease has ended.
         """
-        attached = {next(iter(values)): {"lease": lease}} if lease else {}
+        attached: dict[str, dict[str, Any]] = {next(iter(values)): {"lease": lease}} if lease else {}
         response = self.request("POST", "transactions", {
             "if": [{"key": self.prefix + key, "version": v} for key, v in (versions or {}).items() if v is not None],
             "then": [
-                {"key": self.prefix + key, **attached.get(key, {})}
-                | ({"delete": True} if value is None else {"value": value})
+                attached.get(key, {}) | {"key": self.prefix + key}
+                | cast("dict[str, Any]", {"delete": True} if value is None else {"value": value})
                 for key, value in values.items()
             ],
         })
@@ -171,7 +171,7 @@ class Clusterd(AbstractDCS):
         """Returns this replica's lease with its whole TTL, or a new one if it has ended."""
         if not self._lease or not self._keys.request("POST", f"leases/{self._lease}/renew"):
             self._lease = self._keys.request("POST", "leases", {"ttl": f"{LEASE_SECONDS}s", "owner": self._name})["id"]
-        return self._lease
+        return cast(int, self._lease)
 
     def _put(self, key: str, value: str | None, version: int | None = None) -> int:
         """For the writes that Patroni repeats in its next cycle if they fail."""

@@ -134,7 +134,7 @@ def advance(entries: dict[str, Entry]) -> str:
         return f"waiting for a primary; the data may be on {', '.join(current)}"
     if restored[:1] == [NAME]:
         directory = CURRENT if CURRENT.exists() else RESTORED
-        keys.write({**dict.fromkeys(entries), "initialize": system_id(directory)})
+        keys.write(dict(dict.fromkeys(entries), initialize=system_id(directory)))
         volume.rename_to_current(directory, keys)
         return "starting from the restored backup"
     if restored:

@@ -97,3 +97,9 @@ async def tasks(ctx: clusterd.Context, client: clusterd.Client, other: clusterd.
     text = client.run(total, order)  # wrong
     ctx.call(total, "order")  # wrong
     client.start(charge, order)  # wrong
+
+
+def outputs(call: clusterd.Call) -> tuple[clusterd.File, clusterd.Directory, "clusterd.File | str", str]:
+    file = call.output_file("a")
+    print(call.output_file("a") + 1)  # wrong
+    return file, call.output_directory("b"), file, file if isinstance(file, str) else file["name"]

@@ -9,6 +9,13 @@ extract_guide
 compile typescript_types.ts checkout.ts serve.ts buy.ts checkout.test.ts check.ts cart.ts shop.ts traced.ts
 ok "tsc accepts the guide's programs, and refuses each misuse of types"
 
+# tests/postgres checks the program that needs the types of pg.
+python3 "$tests/programs.py" programs
+echo 'declare module "ai"; declare module "@sentry/node";' >programs/not_installed.d.ts
+mapfile -t programs < <(find programs -name '*.mjs' -o -name '*.ts' ! -path '*/docs_guides_postgres/*')
+compile --noEmit --allowJs --checkJs --noImplicitAny false "${programs[@]}"
+ok "tsc accepts the programs of the manual and the examples"
+
 mkdir examples
 cp "$root"/examples/code/*.mjs "$root"/examples/cart/cart.mjs examples/
 node --test functions.test.js checkout.test.js code.test.js examples.test.js || fail "node --test"

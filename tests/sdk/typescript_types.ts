@@ -1,5 +1,13 @@
 // Compiled, never run. tsc fails if it accepts a line after @ts-expect-error, or refuses any other.
-import { Client, registerConverter, Worker, type Call, type Context } from "clusterd";
+import {
+  Client,
+  registerConverter,
+  Worker,
+  type Call,
+  type Context,
+  type DirectoryValue,
+  type FileValue,
+} from "clusterd";
 import { TestCluster } from "clusterd/testing";
 import { z } from "zod";
 
@@ -115,4 +123,9 @@ export function outputs(call: Call, paths: string[]) {
   // @ts-expect-error The option is a Boolean.
   void call.outputFile("a", { keepMode: 1 });
   return Promise.all([...paths.map(call.outputFile), call.outputFile("a", { keepMode: true })]);
+}
+
+export async function declaredOutputs(call: Call): Promise<[FileValue, DirectoryValue, FileValue | string, number]> {
+  const [file, directory] = [await call.outputFile("a"), await call.outputDirectory("b")];
+  return [file, directory, file, typeof file === "string" ? file.length : file.size];
 }

@@ -151,9 +151,10 @@ class Call:
             raise NonRetryableError("the argument is not of type File")
         return self._client.download(argument, self._new_path(directories.local_name(argument)))
 
-    def output_file(self, path: StrPath, *, keep_mode: bool = False) -> File | str:
+    def output_file(self, path: StrPath, *, keep_mode: bool = False) -> File | Any:
         """Returns the value that stands for a local file in a result, after uploading it if necessary.
 
+        A pool program gets a `str`, which it may return as a File. Any stands for that case in the annotation.
         `keep_mode` is as for Client.upload. A pool program's files always keep their modes.
         """
         if self._client is not None:
@@ -170,7 +171,7 @@ class Call:
             raise NonRetryableError("the argument is not of type Directory")
         return self._client.download_directory(argument, self._new_path(directories.check_name(argument["name"])))
 
-    def output_directory(self, path: StrPath) -> Directory | str:
+    def output_directory(self, path: StrPath) -> Directory | Any:
         """Returns the value that stands for a local directory in a result, after uploading it if necessary."""
         if self._client is not None:
             return self._client.upload_directory(path)

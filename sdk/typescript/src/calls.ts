@@ -67,14 +67,21 @@ export interface Call {
   /** Returns the local path of a File argument, after downloading it if necessary. */
   inputFile(argument: FileValue | string): Promise<string>;
   /** Returns the value that stands for a local file in a result, after uploading it if necessary. */
-  outputFile(path: string): Promise<FileValue | string>;
+  outputFile(path: string): Promise<OutputValue>;
   /** This form takes options. It is a second signature, so that `paths.map(call.outputFile)` compiles. */
-  outputFile(path: string, options?: FileOptions): Promise<FileValue | string>;
+  outputFile(path: string, options?: FileOptions): Promise<OutputValue>;
   /** The same as `inputFile` for a Directory. */
   inputDirectory(argument: DirectoryValue | string): Promise<string>;
   /** The same as `outputFile` for a directory of at most 5,000 entries. */
-  outputDirectory(path: string): Promise<DirectoryValue | string>;
+  outputDirectory(path: string): Promise<OutputValue>;
 }
+
+/**
+ * A worker gets a FileValue or a DirectoryValue, and a pool program gets a string. Only `any` lets both return the value
+ * as their declared result, and also lets a caller test which it has.
+ */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any
+type OutputValue = any;
 
 /** Gets the process's parameters as one object. An exception fails the attempt. */
 export type Handler<Input = never> = (input: Input, call: Call) => unknown;
