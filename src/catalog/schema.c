@@ -524,6 +524,9 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 12. The same holds for version 11. In the view, a step has waited since it last became ready. */
 	SCHEMA_12_PEOPLE
+	"CREATE TABLE unhandled_signal (" /* tables/requests.h */
+	"  process TEXT PRIMARY KEY, instance INTEGER NOT NULL, time_ms INTEGER NOT NULL"
+	") STRICT, WITHOUT ROWID;"
 	"DROP VIEW workload;"
 	WORKLOAD_VIEW("coalesce((SELECT nullif(ready_ms, 0) FROM call_entry"
 	              " WHERE instance = c.instance AND ref = c.ref), c.called_ms)")

@@ -183,6 +183,8 @@ static void respond(struct worker *worker)
 		json_write_bool(json, "retry_times", true);
 	if (node_has_feature(worker->http->node, FEATURE_KEPT_OUTPUTS))
 		json_write_bool(json, "keeping", true);
+	if (node_has_feature(worker->http->node, FEATURE_UNHANDLED_SIGNALS))
+		json_write_bool(json, "drops", true);
 	json_write_bool(json, "successors", true);
 	json_write_bool(json, "sequences", true);
 	offers_write_advice(&worker->offers, json);
@@ -659,7 +661,7 @@ const struct route worker_routes[] = {
 	             "lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
 	             "timed_out?:[string],taken:[string],reset:boolean,"
 	             "protocol?:integer,retry_times?:boolean,keeping?:boolean,successors?:boolean,sequences?:boolean,"
-	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
+	             "drops?:boolean,warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
 		MEMBER("processes", AS_ARRAY, "What it serves: names, or objects with a name and a signature", .required = true,

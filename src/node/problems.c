@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "catalog/tables/control.h"
+#include "catalog/tables/requests.h"
 #include "catalog/tables/retention.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
@@ -71,6 +72,13 @@ static void take_early_expiry(void *list, struct slice workflow)
 	problem_add(list, PROBLEM_KEYS_EXPIRING, workflow,
 	            "`retention_count` has deleted instances with an idempotency key before `retention` had passed, "
 	            "so a repeated start would run again");
+}
+
+static void take_unhandled(void *list, struct slice workflow, uint64_t instance)
+{
+	problem_add(list, PROBLEM_SIGNAL_UNHANDLED, workflow,
+	            "workflow %" PRIu64 " has completed without handling a signal that it had accepted", instance)
+		->instance = instance;
 }
 
 /* Leaves the notice empty if the receiver cannot take it. */
@@ -149,6 +157,8 @@ static int find_all(struct look *look)
 		code = find_outboxes(node, &look->found);
 	if (code == 0)
 		code = catalog_early_expiries(node->catalog, since, take_early_expiry, &look->found);
+	if (code == 0)
+		code = catalog_unhandled_since(node->catalog, since, take_unhandled, &look->found);
 	if (code == 0) /* Workflows are counted by the minute. */
 		code = catalog_failed_workflows(node->catalog, since - since % 60000, take_failed_workflow, look);
 	if (code == 0 && look->receiver.size != 0)

@@ -18,6 +18,8 @@ import clusterd
 import pytest
 import test_property
 import test_simulation
+from clusterd.definitions import definition_of
+from clusterd.execution import Blocked, Execution
 from clusterd.testing import Node
 from support import SLOWNESS, until
 
@@ -644,6 +646,52 @@ def test_a_function_that_never_yields_waits_with_a_reason(client, monkeypatch):
         assert "in misbehave" in reason(client, instance, "stalled")
         assert client.run(misbehave, "fine", timeout=60 * SLOWNESS) == "fine"
         client.terminate(instance)
+
+
+def test_a_signal_for_a_type_without_a_json_form_is_reported(client):
+    async def deaf(ctx):
+        await ctx.race(ctx.signal("opaque", threading.Event), ctx.signal("go", bool))
+
+    with serving(worker_of(client, None, deaf)):
+        instance = client.start(deaf)
+        for name, value in ("opaque", {}), ("go", "yes"):
+            client.signal(instance, name, value)
+            until(lambda: f"ignored a signal: the signal {name}" in logs(client, instance))
+        client.signal(instance, "go", True)
+        client.wait(instance, 60)
+    events = "SELECT detail ->> 'name' AS name FROM pi_history WHERE kind = 'signal_unhandled'"
+    assert client.sql(events) == [{"name": "opaque"}]
+    problems = until(lambda: client.sql("SELECT subject, instance FROM problem WHERE kind = 'signal_unhandled'"))
+    assert problems == [{"subject": "Deaf", "instance": instance}]
+
+
+@dataclasses.dataclass
+class Slow:
+    seconds: float
+    padding: str
+
+    def __post_init__(self):
+        end = time.monotonic() + self.seconds
+        while time.monotonic() < end:
+            pass
+
+
+@pytest.mark.parametrize("size", [0, 100_000])
+def test_a_conversion_has_a_time_limit_that_grows_with_the_value(monkeypatch, size):
+    async def load(ctx, slow: Slow):
+        return clusterd.watchdog._watched[threading.get_ident()].ticks
+
+    monkeypatch.setattr(clusterd.watchdog, "TICKS", 1)
+    monkeypatch.setattr(clusterd.watchdog, "BYTES_PER_TICK", 1000)
+    execution = Execution(definition_of(load, "workflow"), 1)
+    start = {"type": "start", "seq": 1, "time_ms": 1, "first_ref": 1, "seed": ""}
+    start["args"] = {"slow": {"seconds": 1.2 if size else 60, "padding": "x" * size}}
+    if size:
+        execution.deliver(start)
+        assert execution.ending["value"] <= 1, "the function begins with all of its own time"
+    else:
+        with pytest.raises(Blocked, match="(?s)converting a value to its type took more than 0.5 s.*__post_init__"):
+            execution.deliver(start)
 
 
 def test_invalid_commands_and_a_second_answer_change_nothing(client):

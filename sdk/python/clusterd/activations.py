@@ -117,6 +117,7 @@ class Workflows:
     def __init__(self, runner: Runner, client: Client, read_journal: JournalReader, cache: int) -> None:
         self.unclaimed: dict[tuple[int, int], Attempt] = {}  # The runs that began before the cluster knew of them.
         self.takes_details = False  # The cluster takes the details and causes of errors.
+        self.takes_drops = False  # It takes `dropped` in the command of a wait.
         self.may_keep = False  # It takes `kept` in the command of a run.
         self._runner = runner
         self._thread = SerialThread()
@@ -178,6 +179,7 @@ class Workflows:
         Raises Blocked, and leaves the thread behind, if the watchdog cannot interrupt the function.
         """
         job.execution, execution.schedule, execution.takes_details = execution, self._thread.call, self.takes_details
+        execution.takes_drops = self.takes_drops
         for first in range(0, len(outcomes) or 1, OUTCOMES_PER_TURN):
             if execution.instance in self._stuck:
                 raise Blocked("stalled", self._stuck[execution.instance])

@@ -292,6 +292,13 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     raise TypeError(f"{name} has no JSON form; use a dataclass, plain data or register_converter")
 
 
+def has_json_form(hint: Any) -> bool:
+    try:
+        return bool(_type(hint, ()))
+    except (TypeError, ValueError, NameError):
+        return False
+
+
 def loose_declaration(declared: dict[str, Any]) -> dict[str, Any]:
     """A File is a TypedDict, so a program may give it any name, and may pass one whose content is gone."""
     return declared if plain_declaration(declared) == declared else {**declared, "loose_files": True}

@@ -24,7 +24,7 @@ from .calls import running_call
 from .cancellation import Cancellation
 from .comparison import Comparison, dropped_member, records_with_data, renamed_field
 from .context import Context
-from .definitions import Definition
+from .definitions import Definition, has_json_form
 from .errors import NondeterminismError, SignalTimeout, describe, leaves, storable
 from .json_text import encode, encode_value
 from .logs import Log, current_log
@@ -39,7 +39,7 @@ from .settings import InitialDecimals
 from .streams import Written
 from .transport import milliseconds
 from .values import is_json_type
-from .watchdog import Interrupted, Watch
+from .watchdog import Interrupted, Watch, with_own_limit
 
 Entry = Mapping[str, Any]
 
@@ -115,6 +115,7 @@ class Execution:
         self.notes: list[str] | None = None  # In `check`, it gets the differences that only cause a warning.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
         self.takes_details = True  # The cluster has protocol 2.
+        self.takes_drops = False  # The cluster takes `dropped` in the command of a wait.
         self.cancelled = False
         self.interrupted: list[str] = []
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
@@ -318,6 +319,7 @@ class Execution:
 
     # The function's life
 
+    @with_own_limit
     def _convert(
         self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None, step: str | None, is_json: bool
     ) -> Any:
@@ -522,7 +524,7 @@ class Execution:
                     raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
                 self.write(f"{'refused a request' if 'request' in outcome else 'ignored a signal'}: {mistake}")
                 self.reply(outcome.get("request"), {"error": describe(mistake)["error"], "type": "TypeError"})
-                self._wait_again(operation)
+                self._wait_again(operation, "request" not in outcome and not has_json_form(operation.hint))
                 return
         else:
             failure = outcome["error"]
@@ -547,9 +549,11 @@ class Execution:
         if operation.op in ("run", "call") and operation.name not in self.interrupted:
             self.interrupted.append(operation.name)
 
-    def _wait_again(self, wait: Operation[Any]) -> None:
+    def _wait_again(self, wait: Operation[Any], reports_drop: bool = False) -> None:
         """Continues a wait for a signal as a new operation, for the rest of its time."""
         members = dict(wait.members)
+        if reports_drop and self.takes_drops:
+            members["dropped"] = True
         if "timeout_ms" in members:
             members["timeout_ms"] = max(1, wait.issued_ms + members["timeout_ms"] - self.time_ms)
         wait.recorded = {}

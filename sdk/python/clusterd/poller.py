@@ -474,6 +474,7 @@ class Poller:
             self._takes_retiring = self._runner.may_give_back = response.get("successors", False)
             self._takes_sequence = response.get("sequences", False)
             self._workflows.takes_details = self._protocol == 2
+            self._workflows.takes_drops = response.get("drops", False)
             self._workflows.may_keep = response.get("keeping", False)
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))

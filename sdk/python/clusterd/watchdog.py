@@ -6,15 +6,22 @@ Python. The worker then leaves that thread behind, and runs the other functions 
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import os
 import sys
 import threading
 import time
 import traceback
-from typing import Callable
+from typing import Any, Callable, TypeVar
+
+from .json_text import encode
+
+T = TypeVar("T")
 
 TICK_SECONDS = 0.5
 TICKS = 10  # Counting ticks, unlike reading a clock, does not blame the function when the whole process is suspended.
+BYTES_PER_TICK = 50_000  # A conversion gets TICKS, and one more tick for this much JSON.
 
 
 class Interrupted(BaseException):
@@ -25,6 +32,9 @@ class Watch:
     """One stretch of a function's execution. `stack` is set when it has been interrupted."""
 
     ticks = 0
+    extra_ticks: int | None = None  # The watchdog sets this when a conversion has used up TICKS.
+    converting: tuple[Any, ...] = ()  # During a conversion, this holds the value.
+    cause = ""
 
     def __init__(self, halt: Callable[[], None]) -> None:
         self.stack: traceback.StackSummary | None = None
@@ -35,8 +45,14 @@ class Watch:
 
     def describe(self) -> str:
         lines = "".join(self.stack.format()[-3:]).rstrip() if self.stack else ""
-        seconds = TICKS * TICK_SECONDS
-        return f"the function did not yield for {seconds:g} s; do long work inside ctx.run. It was at:\n{lines}"
+        return f"{self.cause}. It was at:\n{lines}"
+
+    def limit(self) -> int:
+        """Returns the ticks that the present work may take. Only a slow conversion pays for measuring its value."""
+        if self.ticks > TICKS and (values := self.converting) and self.extra_ticks is None:
+            with contextlib.suppress(Exception):  # A validator may have changed the value.
+                self.extra_ticks = len(encode(values[0])) // BYTES_PER_TICK
+        return TICKS + (self.converting and self.extra_ticks or 0)
 
     def run(self, function: Callable[..., None], *args: object) -> None:
         global _thread
@@ -65,6 +81,20 @@ _watched: dict[int, Watch] = {}
 _thread: threading.Thread | None = None
 
 
+def with_own_limit(convert: Callable[..., T]) -> Callable[..., T]:
+    """Decorates a method that converts its first argument, so that its time does not count as the function's."""
+    @functools.wraps(convert)
+    def timed(self: object, data: Any, *args: Any, **named: Any) -> T:
+        watch = _watched.get(threading.get_ident()) or Watch(lambda: None)
+        used, watch.ticks, watch.extra_ticks, watch.converting = watch.ticks, 0, None, (data,)
+        try:
+            return convert(self, data, *args, **named)
+        finally:
+            watch.ticks, watch.converting = used, ()
+
+    return timed
+
+
 def _raise_in(thread: int, kind: type[BaseException] | None) -> None:
     """None withdraws an exception that has not been raised yet."""
     try:
@@ -80,7 +110,7 @@ def _watch() -> None:
         time.sleep(TICK_SECONDS)
         for thread, watch in _watched.copy().items():
             watch.ticks += 1
-            if watch.ticks <= TICKS:
+            if watch.limit() >= watch.ticks:
                 continue
             lock = watch.lock = watch.lock or threading.RLock()
             if lock.acquire(blocking=False):
@@ -96,6 +126,11 @@ def _interrupt(thread: int, watch: Watch) -> None:
     if any(os.path.basename(frame.filename).startswith(("bdb.py", "pydevd")) for frame in stack):  # A debugger.
         watch.ticks = 0
     else:
+        seconds = watch.limit() * TICK_SECONDS
+        watch.cause = watch.cause or (
+            f"converting a value to its type took more than {seconds:g} s; look for a slow validator or converter"
+            if watch.converting else f"the function did not yield for {seconds:g} s; do long work inside ctx.run"
+        )
         watch.stack = watch.stack or stack
         watch.halt()
         _raise_in(thread, Interrupted)

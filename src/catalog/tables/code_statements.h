@@ -35,6 +35,9 @@
 	X(STATEMENT_REQUEST_READ, "SELECT " ROW_NAMES(REQUEST_COLUMNS) " FROM request WHERE id = ?1") \
 	X(STATEMENT_REQUEST_OF_SIGNAL, "SELECT " ROW_NAMES(REQUEST_COLUMNS) " FROM request WHERE instance = ?1 AND seq = ?2") \
 	X(STATEMENT_REQUESTS_OPEN, "SELECT id" OPEN_REQUESTS " AND received = ?2 ORDER BY seq") \
+	X(STATEMENT_UNHANDLED_PUT, "INSERT OR REPLACE INTO unhandled_signal" \
+	  " SELECT process, id, finished_ms FROM pi_instance WHERE id = ?1 AND state = 'completed'") \
+	X(STATEMENT_UNHANDLED_SINCE, "SELECT process, instance FROM unhandled_signal WHERE time_ms >= ?1 ORDER BY 1") \
 	X(STATEMENT_REQUESTS_COUNT_OPEN, "SELECT count(*)" OPEN_REQUESTS) \
 	X(STATEMENT_REQUESTS_TRIM, "DELETE FROM request WHERE instance = ?1 AND seq <= ?2 AND finished_ms < ?3") \
 	X(STATEMENT_REQUESTS_DELETE, \

@@ -106,3 +106,18 @@ int catalog_start_detail(struct catalog *catalog, uint64_t instance, struct buff
 	int result = STATEMENT_BIND(catalog, STATEMENT_FIRST_EVENT, &statement, sql_number(instance));
 	return result != 0 ? result : append_column(catalog, statement, out);
 }
+
+int catalog_unhandled_put(struct catalog *catalog, uint64_t instance)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_UNHANDLED_PUT, sql_number(instance));
+}
+
+int catalog_unhandled_since(struct catalog *catalog, msec since,
+                            void (*each)(void *context, struct slice workflow, uint64_t instance), void *context)
+{
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_UNHANDLED_SINCE, &statement, sql_number(since));
+	while (statement_next(catalog, statement, &result))
+		each(context, column_text(statement, 0), column_number(statement, 1));
+	return result;
+}

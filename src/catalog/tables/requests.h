@@ -46,4 +46,10 @@ int catalog_request_take_signal(struct catalog *catalog, const struct catalog_re
 /* Appends the detail of an instance's event `start`, which retention keeps as long as the instance. */
 int catalog_start_detail(struct catalog *catalog, uint64_t instance, struct buffer *out);
 
+/* The table unhandled_signal has, for each workflow, the last instance that completed without handling a signal.
+ * The first function does nothing unless the instance has completed. */
+int catalog_unhandled_put(struct catalog *catalog, uint64_t instance);
+int catalog_unhandled_since(struct catalog *catalog, msec since,
+                            void (*each)(void *context, struct slice workflow, uint64_t instance), void *context);
+
 #endif

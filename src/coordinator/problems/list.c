@@ -29,6 +29,9 @@ static const struct kind {
 	[PROBLEM_KEYS_EXPIRING] = {"keys_expiring", false, true,
 		"Raise the setting `retention_count`, or lower `retention` to the time for which keys must last. "
 		"See: clusterctl setting list"},
+	[PROBLEM_SIGNAL_UNHANDLED] = {"signal_unhandled", false, true,
+		"Correct the workflow, and send the signals again. For their names and the causes, see the events "
+		"signal_unhandled in: clusterctl workflow history $I"},
 	[PROBLEM_NO_WORKER] = {"no_worker", true, false,
 		"Start a worker that serves $S. See: clusterctl worker list"},
 	[PROBLEM_STEP_UNPLACEABLE] = {"step_unplaceable", true, false,

@@ -23,7 +23,7 @@ enum {
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
-	VALUE_TYPE, KEPT, MEMBERS
+	VALUE_TYPE, KEPT, DROPPED, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -32,7 +32,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup",
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
-	"jitter", "retry_after_ms", "value_type", "kept", NULL,
+	"jitter", "retry_after_ms", "value_type", "kept", "dropped", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -50,7 +50,7 @@ static const struct {
 	              HAS(KEPT)},
 	[CODE_CALL] = {HAS(REF) | HAS(NAME), 0, HAS(ARGS) | HAS(CLEANUP)},
 	[CODE_SLEEP] = {HAS(REF), HAS(MS) | HAS(UNTIL), HAS(NAME)},
-	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT) | HAS(VALUE_TYPE)},
+	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT) | HAS(VALUE_TYPE) | HAS(DROPPED)},
 	[CODE_START] = {HAS(REF) | HAS(NAME), 0,
 	                HAS(ARGS) | HAS(KEY) | HAS(QUEUE) | HAS(DELAY) | HAS(PRIORITY) | HAS(DETACHED) | HAS(TRACEPARENT) |
 	                HAS(LABELS) | HAS(DEADLINE)},
@@ -210,11 +210,11 @@ static int read_numbers(const struct slice *values, struct code_command *command
 
 static int read_flags(const struct slice *values, struct code_command *command, struct error *error)
 {
-	static const int members[] = {DETACHED, STARTED,   RETRY,         TIMED_OUT, COMPENSATED,
-	                              CLEANUP,  REDELIVER, INTERRUPTIBLE, JITTER,    KEPT};
+	static const int members[] = {DETACHED,  STARTED,       RETRY,  TIMED_OUT, COMPENSATED, CLEANUP,
+	                              REDELIVER, INTERRUPTIBLE, JITTER, KEPT,      DROPPED};
 	bool *const flags[] = {&command->detached,    &command->started, &command->retry,     &command->timed_out,
 	                       &command->compensated, &command->cleanup, &command->redeliver, &command->interruptible,
-	                       &command->jitter,      &command->kept};
+	                       &command->jitter,      &command->kept,    &command->dropped};
 	int code = 0;
 	for (size_t i = 0; i < sizeof members / sizeof members[0] && code == 0; i++)
 		code = member_flag(member_names[members[i]], values[members[i]], flags[i], error);
@@ -339,6 +339,8 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 	                               .backoff_max_ms = -1,
 	                               .retry = true};
 	memcpy(names, member_names, sizeof names);
+	if (version < FEATURE_UNHANDLED_SIGNALS)
+		names[DROPPED] = NULL;
 	if (version < FEATURE_KEPT_OUTPUTS)
 		names[KEPT] = NULL;
 	if (version < FEATURE_RETRY_TIMES)

@@ -77,6 +77,7 @@ struct code_command {
 	struct slice workflow;     /* that a `send` or an `ask` starts if no instance has that key; empty: none */
 	struct slice args;         /* JSON, for that start */
 	bool redeliver;
+	bool dropped;             /* This wait repeats one that dropped a signal, because its type has no JSON form. */
 	struct slice traceparent; /* not checked; empty: none */
 	uint64_t request;         /* of `reply`, which has `failed` and `error` if it is a refusal */
 	int32_t priority;

@@ -210,6 +210,50 @@ static void what_was_not_received_goes_to_a_new_instance_once(void **state)
 	assert_tells(*state, "SELECT max(id) FROM pi_instance", "3");
 }
 
+#define assert_unhandled(fixture, events, completed)                                                                \
+	assert_tells(fixture, "SELECT instance, detail ->> 'name' FROM pi_history WHERE kind = 'signal_unhandled'", \
+	             events);                                                                                       \
+	assert_tells(fixture, "SELECT process, instance FROM unhandled_signal", completed)
+
+static void a_signal_that_is_left_over_twice_is_reported(void **state)
+{
+	function_starts(*state);
+	sends_with_start(*state, false, "1");
+	instance_answers(*state, 2, RETURN);
+	assert_unhandled(*state, "", "");
+	instance_answers(*state, 3, FAIL);
+	assert_unhandled(*state, "3|add", "");
+	sends_with_start(*state, false, "2");
+	instance_answers(*state, 4, RETURN);
+	signals(*state, 5, "plain", "null", "0");
+	instance_answers(*state, 5, RETURN);
+	assert_unhandled(*state, "3|add,5|add", "Child|5");
+	assert_tells(*state, "SELECT max(id) FROM pi_instance", "5");
+}
+
+static void a_redelivery_that_fails_is_reported(void **state)
+{
+	function_starts(*state);
+	sends_with_start(*state, false, "1");
+	char large[1100];
+	snprintf(large, sizeof large, "\"%01024d\"", 0);
+	sends_with_start(*state, false, large);
+	sets(*state, "value_max", "1024");
+	instance_answers(*state, 2, RETURN);
+	assert_unhandled(*state, "2|add", "Child|2");
+}
+
+static void a_dropped_signal_is_reported_at_once_and_again_at_the_end(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, "{'op':'signal','ref':1,'name':'add','dropped':true}");
+	assert_unhandled(*state, "1|add", "");
+	machine_fixture_reload(*state);
+	signals(*state, 1, "add", "null", "0");
+	function_answers(*state, RETURN);
+	assert_unhandled(*state, "1|add", "Main|1");
+}
+
 static void a_signal_that_was_received_is_not_redelivered(void **state)
 {
 	function_starts(*state);
@@ -333,6 +377,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(an_instance_has_room_for_a_limited_number, machine_setup,
 	                                        machine_teardown),
 		MACHINE_TEST(what_was_not_received_goes_to_a_new_instance_once),
+		MACHINE_TEST(a_signal_that_is_left_over_twice_is_reported),
+		MACHINE_TEST(a_redelivery_that_fails_is_reported),
+		MACHINE_TEST(a_dropped_signal_is_reported_at_once_and_again_at_the_end),
 		MACHINE_TEST(a_signal_that_was_received_is_not_redelivered),
 		MACHINE_TEST(a_failed_instance_remembers_the_key_that_a_redelivery_took),
 		MACHINE_TEST(a_function_asks_by_key_and_with_a_start),

@@ -60,6 +60,8 @@ struct code_numbers {
 	uint64_t moved_seq;     /* of its last move to another build */
 	uint64_t held;          /* it has been paused since it began, so no worker has seen it */
 	uint64_t unreadable;    /* version 6: the first call whose last attempt could not decode a value */
+	uint64_t
+		has_dropped; /* Since version 11, this is 1 if a wait whose type has no JSON form has dropped a signal. */
 };
 
 struct code_state {

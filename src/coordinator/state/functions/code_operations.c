@@ -284,6 +284,10 @@ int operation_open(struct machine *machine, struct running *running, const struc
                    struct call **ret_call)
 {
 	struct json_writer detail = {.out = &machine->detail};
+	running->code->is.has_dropped |= command->dropped;
+	int code = command->dropped ? signal_unhandled(machine, running->id, command->name,
+	                                               "the type of its wait has no JSON form")
+	                            : 0;
 	*ret_call = operation_create(machine, running, command->ref, command->op, command->name);
 	(*ret_call)->cleanup = command->cleanup;
 	buffer_clear(detail.out);
@@ -294,7 +298,7 @@ int operation_open(struct machine *machine, struct running *running, const struc
 	if (command->draws != 0)
 		json_write_int(&detail, "draws", command->draws);
 	json_end_object(&detail);
-	return history(machine, running->id, "call", command->ref, buffer_slice(detail.out));
+	return code != 0 ? code : history(machine, running->id, "call", command->ref, buffer_slice(detail.out));
 }
 
 struct row_copy {

@@ -173,6 +173,23 @@ static int add_event(struct machine *machine, const char *kind, const struct cat
 	return history(machine, row->instance, kind, 0, buffer_slice(json.out));
 }
 
+/* This is deferred, because the catalog does not yet have the final state while an instance is ending. */
+static int note_problem(struct machine *machine, uint64_t instance, struct error *error)
+{
+	return code_catalog_error(machine, catalog_unhandled_put(machine->catalog, instance), error);
+}
+
+int signal_unhandled(struct machine *machine, uint64_t instance, struct slice name, const char *why)
+{
+	struct error text;
+	if (machine->version < FEATURE_UNHANDLED_SIGNALS)
+		return 0;
+	error_set(&text, ERR_CONFLICT, "the signal was not received, because %s", why);
+	const struct catalog_request row = {.instance = instance, .name = name};
+	code_defer(machine, note_problem, instance);
+	return add_event(machine, "signal_unhandled", &row, slice_of(text.text));
+}
+
 static void note_closed(struct running *running)
 {
 	assert(running->knows_requests && running->open_requests > 0);
@@ -317,8 +334,12 @@ static int abandon(struct machine *machine, struct running *running, struct cata
 		code_defer(machine, redelivery_settle, row->id);
 		return add_event(machine, "redelivered", row, SLICE(""));
 	}
+	/* A signal stays in the queue, like any that no wait has consumed. Only a redelivery gives a row a new `seq`. */
+	if (!row->wants_reply && row->seq != row->id)
+		return signal_unhandled(machine, running->id, row->name,
+		                        "the workflow ended first, and a signal is redelivered only once");
 	if (!row->wants_reply)
-		return 0; /* It stays in the queue, like any signal that no wait has consumed. */
+		return 0;
 	int code = row->received ? 0 : catalog_request_take_signal(machine->catalog, row, &unused);
 	buffer_finish(&unused);
 	error_set(&why, ERR_CONFLICT, "workflow %" PRIu64 " %s %s", running->id, how,
@@ -360,5 +381,7 @@ int requests_end(struct machine *machine, struct running *running, const char *s
 	                  : strcmp(state, "stuck") == 0   ? "got stuck"
 	                                                  : state;
 	int code = abandon_all(machine, running, true, how);
+	if (running->code != NULL && running->code->is.has_dropped)
+		code_defer(machine, note_problem, running->id);
 	return code != 0 ? code : abandon_all(machine, running, false, how);
 }

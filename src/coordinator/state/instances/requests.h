@@ -43,6 +43,9 @@ int requests_end(struct machine *machine, struct running *running, const char *s
 int request_settle_error(struct machine *machine, struct catalog_request *row, enum request_state state,
                          struct code_error error);
 
+/* Records an event for a signal that no wait has handled, and notes a problem if the instance has completed. */
+int signal_unhandled(struct machine *machine, uint64_t instance, struct slice name, const char *why);
+
 /* redelivery.c */
 void redelivery_describe(const struct command *start, struct buffer *out); /* appends the `start` of a row */
 /* Sends the signal of a row, whose instance has finished without receiving it, to the next instance with its key. */
