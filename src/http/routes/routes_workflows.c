@@ -25,12 +25,12 @@
 	" summary_size FROM (SELECT iif(json_valid(CAST(own.state AS TEXT)), CAST(own.state AS TEXT), '[]') AS"   \
 	" saved FROM pi_checkpoint AS own WHERE own.instance = pi_instance.id AND pi_instance.state = 'failed'))" \
 	" WHERE summary_size > 0)"
-#define INSTANCE_SHAPE                                                                               \
-	"Instance{id:integer,key:string?,process:string,version:integer,state:" INSTANCE_STATE_SHAPE \
-	",args:any,result:any,error:string?,"                                                        \
-	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:" PHASE_SHAPE  \
-	"?,due_ms:integer?,"                                                                         \
-	"parent:integer?,labels:{*:string},deadline_ms:integer?,forked_from:integer?,"               \
+#define INSTANCE_SHAPE                                                                                   \
+	"Instance{id:integer,key:string?,process:string,version:integer,state:" INSTANCE_STATE_SHAPE     \
+	",args:any,result:any,error:string?,"                                                            \
+	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:" PHASE_SHAPE      \
+	"?,due_ms:integer?,"                                                                             \
+	"parent:integer?,labels:{*:string},deadline_ms:integer?,forked_from:integer?,keep_id?:integer?," \
 	"build:string?,not_moved:string?,failure?:{type:string,message:string,details?:any,caused_by?:any}?}"
 #define CALL_SHAPE                                                                                               \
 	"Call{ref:integer,instance:integer,process:string,state:" CALL_STATE_SHAPE                               \
@@ -236,6 +236,7 @@ static const char *instance_columns(struct exchange *exchange)
 	                      ", worker_job || '@' || build AS build, refusal AS not_moved"
 	                                          : "'{}' AS labels, NULL AS deadline_ms, NULL AS forked_from,"
 	                                            " NULL AS build, NULL AS not_moved");
+	buffer_format(&text, ", %s AS keep_id", INSTANCE_NEWER_COLUMN("keep_id"));
 	if (!parameter_number(exchange, "brief"))
 		buffer_format(&text, ", %s AS \"$failure\"",
 		              node_has_functions(exchange->http->node) ? FAILURE_COLUMN : "NULL");
