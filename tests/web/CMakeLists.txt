@@ -24,7 +24,7 @@ set_tests_properties(cluster/web_builds PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 
 add_test(NAME cluster/web_operator
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> operator)
 set_tests_properties(cluster/web_operator PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
-# A pipeline of 300 samples, the workload, and the retry of an array.
+# A pipeline of 300 samples, the workload, and the control of an array.
 add_test(NAME cluster/web_pipeline
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> pipeline)
 set_tests_properties(cluster/web_pipeline PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)

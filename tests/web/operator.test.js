@@ -26,7 +26,8 @@ worker = clusterd.Worker()
 
 @worker.workflow
 async def order(ctx: clusterd.Context) -> int:
-    return await ctx.signal("amount", int)
+    amount = await ctx.signal("amount", int)
+    return amount if await ctx.signal("approved", bool) else 0
 
 worker.run()
 `;
@@ -98,6 +99,9 @@ it("finds an instance by a part of its key, and refuses a signal that its functi
   await look("signal");
   await page.getByLabel("Value").fill("10");
   await button("Send signal").click();
+  await shows(".notice", "Waiting for the signal approved");
+  await button("Send it").click();
+  await button("Send true").click();
   assert.equal(await run("workflow", "wait", id), "10");
 });
 

@@ -445,7 +445,7 @@ describe("the pages of the web UI", () => {
       ["/workflows", "Start workflow", "Act on all that match"],
       ["/queues", "Limit a queue"],
       [`/workflows/${ids.review}`, "Signal", "Pause", "Cancel", "Send it"],
-      [`/workflows/${ids.function}`, "Delete", "Run again", "Fork"],
+      [`/workflows/${ids.function}`, "Delete", "Keep", "Run again", "Fork"],
       [`/jobs/${LONG_JOB}`, "Scale", "Restart", "Stop"],
       ["/schedules", "Run now", "Pause"],
       [`/keys?key=${LONG_TEXT}`, "New key", "Edit", "Delete"],

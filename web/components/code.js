@@ -3,19 +3,20 @@
 import { download } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { tokenize } from "../lib/flow.js";
-import { bytes, count } from "../lib/format.js";
+import { bytes, count, shorten } from "../lib/format.js";
+import { replaceFiles } from "../lib/json.js";
 import { perform } from "./dialog.js";
 import { button, iconButton } from "./widgets.js";
 
+/** @typedef {import("../lib/json.js").StoredFile} StoredFile */
+
 const SHOWN_CHARACTERS = 20_000;
 const HIGHLIGHTED_CHARACTERS = 8000;
-const SHOWN_FILES = 20;
 const KEYWORDS = new Set(
   "process workflow type job import case each in limit race try else fail undo after with as if do finally left right sleep signal".split(
     " ",
   ),
 );
-const FILE_VALUE = /\{\s*"name":\s*("(?:[^"\\]|\\.)*"),\s*"size":\s*(\d+),\s*"sha256":\s*"([0-9a-f]{64})"\s*[,}]/g;
 
 /** @param {string} name @param {Blob} blob */
 export function saveFile(name, blob) {
@@ -24,9 +25,62 @@ export function saveFile(name, blob) {
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }
 
-/** @param {string} name @param {string} sha256 */
-export const saveStoredFile = (name, sha256) =>
-  perform(async () => saveFile(name, await download(sha256)), `Downloaded ${name}`);
+/** @param {StoredFile} file */
+const fileLabel = ({ name, size }) => `${name} (${bytes(size)})`;
+
+/** The browser shows a download only when all of it has arrived, so the page announces it until then. @param {StoredFile} file */
+export const saveStoredFile = (file) =>
+  perform(
+    async () => saveFile(file.name, await download(file.sha256)),
+    `Downloaded ${file.name}`,
+    `Downloading ${fileLabel(file)}…`,
+  );
+
+/**
+ * Replaces each File in JSON text by a word such as `F3____`, which valid JSON cannot have outside a string. The word has
+ * the file's index in `files`, and is as long as the file's label, so that the text can be indented and shortened.
+ * @param {string} json
+ */
+function markFiles(json) {
+  /** @type {StoredFile[]} */
+  const files = [];
+  return {
+    files,
+    marked: replaceFiles(json, (file) => `F${files.push(file) - 1}_`.padEnd(fileLabel(file).length, "_")),
+  };
+}
+
+/**
+ * Turns the words of `markFiles` into links that download the files.
+ * @param {string} marked @param {StoredFile[]} files @param {(text: string) => import("../lib/dom.js").Leaf[]} show Displays the rest.
+ */
+function linkFiles(marked, files, show) {
+  /** @type {import("../lib/dom.js").Leaf[]} */
+  const parts = [];
+  let from = 0;
+  for (const { text, at } of files.length > 0 ? tokenize(marked) : []) {
+    const file = files[Number(/^F(\d+)_/.exec(text)?.[1])];
+    if (!file) continue;
+    const link = h(
+      "button",
+      { type: "button", class: "file-link", onclick: () => saveStoredFile(file) },
+      fileLabel(file),
+    );
+    parts.push(...show(marked.slice(from, at)), link);
+    from = at + text.length;
+  }
+  return [...parts, ...show(marked.slice(from))];
+}
+
+/** Shows the start of a JSON value in one line of a table. @param {string} json */
+export function jsonCell(json) {
+  const { files, marked } = markFiles(json);
+  return h(
+    "code",
+    { title: shorten(json, 2000) },
+    linkFiles(shorten(marked, 300), files, (text) => [text]),
+  );
+}
 
 /**
  * Indents JSON text. An array or object stays on one line if it has at most `width` characters or only tiny items.
@@ -72,30 +126,27 @@ export function highlight(text) {
  * @param {string} text @param {"json" | "source" | "text"} syntax @param {number} [width] As for `formatJson`.
  */
 export function codeBlock(text, syntax, width) {
-  const shown = text.slice(0, SHOWN_CHARACTERS);
+  const { files, marked } = syntax === "json" ? markFiles(text) : { files: [], marked: text };
+  const shown = marked.slice(0, SHOWN_CHARACTERS);
+  const isCut = shown.length < marked.length;
   const formatted = syntax === "json" ? formatJson(shown, width) : shown;
-  const content = syntax === "text" || shown.length > HIGHLIGHTED_CHARACTERS ? formatted : highlight(formatted);
+  const isPlain = syntax === "text" || shown.length > HIGHLIGHTED_CHARACTERS;
+  const content = linkFiles(formatted, files, isPlain ? (part) => [part] : highlight);
   const saveAll = () => saveFile(syntax === "json" ? "value.json" : "value.txt", new Blob([text]));
-  const extras = syntax === "json" ? fileButtons(shown) : [];
-  if (shown.length < text.length)
-    extras.push(button(`Download all ${count(text.length)} characters`, "download", saveAll, "small"));
   return h(
     "div",
     { class: `code ${syntax}` },
-    h("pre", { tabindex: 0 }, content, shown.length < text.length && "…"),
+    h("pre", { tabindex: 0 }, content, isCut && "…"),
     copyButton("Copy", text),
-    extras.length > 0 && h("div", { class: "actions" }, extras),
+    isCut &&
+      h(
+        "div",
+        { class: "actions" },
+        button(`Download all ${count(text.length)} characters`, "download", saveAll, "small"),
+      ),
   );
 }
 
 /** Browsers give only a secure page the clipboard. @param {string} label @param {string} text */
 export const copyButton = (label, text) =>
   isSecureContext && iconButton(label, "copy", () => perform(() => navigator.clipboard.writeText(text), "Copied"));
-
-/** Download buttons for the File values in JSON text. @param {string} text */
-function fileButtons(text) {
-  return [...text.matchAll(FILE_VALUE)].slice(0, SHOWN_FILES).map(([, quoted, size, sha256]) => {
-    const name = JSON.parse(quoted);
-    return button(`${name} (${bytes(Number(size))})`, "download", () => saveStoredFile(name, sha256), "small");
-  });
-}

@@ -10,22 +10,33 @@ import { button, notice } from "./widgets.js";
 /** Holds the messages of `toast`. */
 export const toasts = h("div", { class: "toasts", role: "status" });
 
+/** @param {string} message @param {"good" | "bad" | "waiting" | "active"} tone */
+const addToast = (message, tone) => toasts.appendChild(h("div", { class: `toast ${tone}` }, icon(tone), message));
+
 /** @param {string} message @param {"good" | "bad" | "waiting"} [tone] */
 export function toast(message, tone = "good") {
-  const element = h("div", { class: `toast ${tone}` }, icon(tone), message);
-  toasts.append(element);
+  const element = addToast(message, tone);
   setTimeout(() => element.remove(), tone === "good" ? 3000 : 8000);
+}
+
+/** Reports a success, and the `warning` of its result if there is one. @param {string} success @param {any} result */
+function report(success, result) {
+  toast(success);
+  if (result?.warning) toast(capitalize(result.warning), "waiting");
 }
 
 /**
  * Runs an action that needs no confirmation, and reports its outcome.
- * @param {() => Promise<unknown>} action @param {string} success
+ * @param {() => Promise<unknown>} action @param {string} success @param {string} [meanwhile] Stays until the action ends.
  */
-export const perform = (action, success) =>
-  action().then(
-    () => toast(success),
+export async function perform(action, success, meanwhile) {
+  const element = meanwhile ? addToast(meanwhile, "active") : null;
+  await action().then(
+    (result) => report(success, result),
     (error) => toast(capitalize(messageOf(error)), "bad"),
   );
+  element?.remove();
+}
 
 /** @param {string} label @param {HTMLElement} control @param {Content} [hint] */
 export const field = (label, control, hint) =>
@@ -86,8 +97,7 @@ export function confirmAction(view, { title, body, label, action, success, dange
     const submit = async () => {
       const result = await action();
       close();
-      toast(success);
-      if (result?.warning) toast(capitalize(result.warning), "waiting");
+      report(success, result);
       view.refresh();
     };
     return form({ body, label, danger, submit, others: button("Close", null, close) });

@@ -249,6 +249,23 @@ export function valueField(type, label) {
   return { element: field.element, read: () => required(field, type, label) };
 }
 
+/** Offers true and false as two buttons, each of which submits the form with its value. @returns {Field} */
+export function answerField() {
+  let pressed = "";
+  const answer = (/** @type {string} */ value) => () => {
+    pressed = value;
+    element.closest("form")?.requestSubmit();
+    pressed = "";
+  };
+  const buttons = ["true", "false"].map((value) => button(`Send ${value}`, null, answer(value), "primary"));
+  const element = h("div", { class: "actions answers" }, buttons);
+  const read = () => {
+    if (pressed === "") throw new Error("Choose true or false.");
+    return pressed;
+  };
+  return { element, read };
+}
+
 /** An empty field means null, unless it has another default: then a check box does. @param {Type} type @param {Options} options @returns {Field} */
 function optionalField(type, { label, value, fallback }) {
   const inner = fieldFor(

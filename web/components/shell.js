@@ -10,28 +10,40 @@ import { button, iconButton, notice } from "./widgets.js";
 
 /** @typedef {import("../lib/view.js").View} View */
 
-/** @type {{path: string, label: string, icon: import("./icons.js").IconName, key: string}[]} */
-const SECTIONS = [
-  { path: "", label: "Overview", icon: "overview", key: "o" },
-  { path: "workflows", label: "Workflows", icon: "workflow", key: "w" },
-  { path: "charts", label: "Charts", icon: "chart", key: "c" },
-  { path: "queues", label: "Queues", icon: "queue", key: "u" },
-  { path: "workers", label: "Workers", icon: "worker", key: "r" },
-  { path: "jobs", label: "Jobs", icon: "job", key: "j" },
-  { path: "workload", label: "Workload", icon: "queue", key: "a" },
-  { path: "projects", label: "Projects", icon: "project", key: "p" },
-  { path: "usage", label: "Usage", icon: "gauge", key: "m" },
-  { path: "logs", label: "Logs", icon: "search", key: "l" },
-  { path: "routes", label: "Routes", icon: "route", key: "h" },
-  { path: "networks", label: "Networks", icon: "network", key: "e" },
-  { path: "schedules", label: "Schedules", icon: "calendar", key: "s" },
-  { path: "volumes", label: "Volumes", icon: "volume", key: "v" },
-  { path: "backups", label: "Backups", icon: "backup", key: "b" },
-  { path: "definitions", label: "Definitions", icon: "code", key: "d" },
-  { path: "coordination", label: "Coordination", icon: "lock", key: "i" },
-  { path: "keys", label: "Keys", icon: "key", key: "k" },
-  { path: "sql", label: "SQL", icon: "database", key: "q" },
-];
+/**
+ * The sidebar shows these entries, by the title of their group.
+ * @type {Record<string, {path: string, label: string, icon: import("./icons.js").IconName, key: string}[]>}
+ */
+const GROUPS = {
+  "": [{ path: "", label: "Overview", icon: "overview", key: "o" }],
+  Work: [
+    { path: "workflows", label: "Workflows", icon: "workflow", key: "w" },
+    { path: "jobs", label: "Jobs", icon: "job", key: "j" },
+    { path: "workload", label: "Workload", icon: "queue", key: "a" },
+    { path: "schedules", label: "Schedules", icon: "calendar", key: "s" },
+    { path: "queues", label: "Queues", icon: "queue", key: "u" },
+    { path: "workers", label: "Workers", icon: "worker", key: "r" },
+    { path: "definitions", label: "Definitions", icon: "code", key: "d" },
+  ],
+  Services: [
+    { path: "projects", label: "Projects", icon: "project", key: "p" },
+    { path: "routes", label: "Routes", icon: "route", key: "h" },
+    { path: "networks", label: "Networks", icon: "network", key: "e" },
+  ],
+  Data: [
+    { path: "volumes", label: "Volumes", icon: "volume", key: "v" },
+    { path: "backups", label: "Backups", icon: "backup", key: "b" },
+    { path: "keys", label: "Keys", icon: "key", key: "k" },
+    { path: "coordination", label: "Coordination", icon: "lock", key: "i" },
+  ],
+  Monitoring: [
+    { path: "charts", label: "Charts", icon: "chart", key: "c" },
+    { path: "usage", label: "Usage", icon: "gauge", key: "m" },
+    { path: "logs", label: "Logs", icon: "search", key: "l" },
+    { path: "sql", label: "SQL", icon: "database", key: "q" },
+  ],
+};
+const SECTIONS = Object.values(GROUPS).flat();
 
 /** @type {[keys: string[], meaning: string][]} */
 const SHORTCUTS = [
@@ -131,10 +143,13 @@ export function shell(view) {
   const markSection = () => {
     const [first = ""] = currentAddress().parts;
     const current = first === "start" ? "workflows" : first;
-    const links = SECTIONS.map(({ path, label, icon: name }) =>
-      h("a", { href: href([path]), "aria-current": path === current && "page" }, icon(name), label),
-    );
-    patch(navigation, links);
+    const groups = Object.entries(GROUPS).map(([title, sections]) => {
+      const links = sections.map(({ path, label, icon: name }) =>
+        h("a", { href: href([path]), "aria-current": path === current && "page" }, icon(name), label),
+      );
+      return title ? h("div", { role: "group", "aria-label": title }, h("span", {}, title), links) : links;
+    });
+    patch(navigation, groups);
     // On a phone the links are one row that scrolls.
     requestAnimationFrame(() => {
       const link = /** @type {HTMLElement | null} */ (navigation.querySelector("[aria-current]"));

@@ -1,6 +1,18 @@
 // Takes JSON apart without parsing its values, so that numbers keep their exact text.
 
 const STRUCTURE = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
+const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
+const FILE_RECORD = RegExp(String.raw`\{(?:\s*"(?:name|size|sha256|mode)":\s*(?:${STRING}|\d+)\s*,?){3,4}\}`, "g");
+
+/** @typedef {{name: string, size: number, sha256: string}} StoredFile */
+
+/** @param {any} value */
+const isFile = ({ name, size, sha256 }) =>
+  typeof name === "string" && typeof size === "number" && /^[0-9a-f]{64}$/.test(sha256);
+
+/** Replaces each File in JSON text by what `show` returns for it. @param {string} text @param {(file: StoredFile) => string} show */
+export const replaceFiles = (text, show) =>
+  text.replace(FILE_RECORD, (record) => (isFile(JSON.parse(record)) ? show(JSON.parse(record)) : record));
 
 /** Splits a JSON array or object into its [key, JSON text] entries; other JSON has none. @param {string} [text] */
 export function entriesOf(text = "") {
@@ -51,8 +63,7 @@ export function filesOf(value, path = "", label = "") {
   if (value === null || typeof value !== "object") return [];
   if (Array.isArray(value)) return value.flatMap((item, i) => filesOf(item, `${path}[${i}]`, label));
   const { name, size, sha256 } = value;
-  if (typeof name === "string" && typeof size === "number" && /^[0-9a-f]{64}$/.test(sha256))
-    return [{ place: path + label, name, size, sha256 }];
+  if (isFile(value)) return [{ place: path + label, name, size, sha256 }];
   const texts = Object.values(value).filter((member) => typeof member === "string");
   const own = texts.map((text) => ` ${text.slice(0, 80)}`).join("");
   return Object.entries(value).flatMap(([key, member]) => filesOf(member, path ? `${path}.${key}` : key, label + own));

@@ -4,7 +4,7 @@ import { h } from "../lib/dom.js";
 import { isFunction } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, shorten, sum, timestamp, withoutColors } from "../lib/format.js";
 import { href } from "../lib/view.js";
-import { codeBlock } from "../components/code.js";
+import { codeBlock, jsonCell } from "../components/code.js";
 import { addressed, dependent, live, once } from "../components/live.js";
 import { stepLogs } from "../components/logs.js";
 import { cursorPager, table } from "../components/table.js";
@@ -22,7 +22,7 @@ import {
   moveButton,
 } from "./instance_build.js";
 import { callPanel } from "./instance_call.js";
-import { resultFiles } from "./instance_files.js";
+import { downloadCommand, resultFiles } from "./instance_files.js";
 import { labelChips } from "./instance_filter.js";
 import { instanceGraph } from "./instance_graph.js";
 import { links } from "./instance_links.js";
@@ -158,9 +158,6 @@ const awaitedSignal = (view, instance, call) =>
     ui.changeButton("Send it", "send", () => signalDialog(view, instance, call), "small"),
   );
 
-/** @param {string} json */
-const jsonCell = (json) => h("code", { title: shorten(json, 2000) }, shorten(json, 300));
-
 /** @param {{items: Row[], next: unknown}} signals */
 const unconsumedSignals = ({ items, next }) =>
   items.length > 0 &&
@@ -189,8 +186,9 @@ const forkLinks = (id, forks) =>
 function summary(view, data, inCode) {
   const { instance, calls, waits, signals, explanation, forks, moves } = data;
   const reasons = [...(explanation?.reasons.values() ?? [])];
-  const { labels, deadline_ms, forked_from } = instance;
+  const { labels, deadline_ms, forked_from, keep_id } = instance;
   const { id, key, process, version, state, phase, queue, parent, args, result, started_ms, finished_ms } = instance;
+  const hasFiles = state === "completed" && result.includes('"sha256"');
   return [
     ui.pageHeader(`${process} #${id}`, {
       parent: ["Workflows", href(["workflows"])],
@@ -206,6 +204,7 @@ function summary(view, data, inCode) {
       ["Labels", Object.keys(labels).length > 0 && h("span", { class: "names" }, labelChips(labels))],
       ["Fork of", forked_from !== null && ui.link(href(["workflows", forked_from]), `#${forked_from}`)],
       ["Forks", forkLinks(id, forks)],
+      ["Kept", keep_id === id ? "Yes" : keep_id > 0 && ui.link(href(["workflows", keep_id]), `With #${keep_id}`)],
       ["Priority", instance.priority || null],
       ["Started", timestamp(started_ms).slice(0, 19)],
       ["Deadline", deadline_ms !== null && timestamp(deadline_ms).slice(0, 19)],
@@ -227,8 +226,8 @@ function summary(view, data, inCode) {
       state === "completed" &&
         ui.card(
           "Result",
-          codeBlock(result, "json", SUMMARY_WIDTH),
-          result.includes('"sha256"') && ui.link(view.link({ tab: "files", page: null, search: null }), "All files"),
+          [codeBlock(result, "json", SUMMARY_WIDTH), hasFiles && downloadCommand(id)],
+          hasFiles && ui.link(view.link({ tab: "files", page: null, search: null }), "All files"),
         ),
     ),
     unconsumedSignals(signals),

@@ -5,7 +5,7 @@ import { isFunction, parseType } from "../lib/flow.js";
 import { shorten } from "../lib/format.js";
 import { href, navigate } from "../lib/view.js";
 import { confirmAction, field, perform, toast } from "../components/dialog.js";
-import { checkJson, jsonField, valueField } from "../components/fields.js";
+import { answerField, checkJson, jsonField, valueField } from "../components/fields.js";
 import { loadGraph } from "../components/graph.js";
 import * as ui from "../components/widgets.js";
 import { loadDefinition } from "./definitions.js";
@@ -78,10 +78,16 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
   const key = h("input", { value: awaited?.args === "null" ? "" : awaited?.args, autocomplete: "off" });
   const slot = h("div", { class: "contents" });
   let [value, keyed] = [/** @type {import("../components/fields.js").Field} */ (jsonField({ label: "Value" })), true];
+  let hasAnswers = false;
+  const isBool = () =>
+    signals.length > 0
+      ? signals.some((one) => one.name === name.value && one.type === "Bool")
+      : name.value === awaited?.process && awaitedType === "bool";
   const build = () => {
     const signal = signals.find((one) => one.name === name.value);
     const type = signal && parseType(signal.type);
-    value = type ? valueField(type, "Value") : jsonField({ label: "Value" });
+    hasAnswers = isBool();
+    value = hasAnswers ? answerField() : type ? valueField(type, "Value") : jsonField({ label: "Value" });
     keyed = signal?.keyed ?? true;
     replace(
       slot,
@@ -95,7 +101,12 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
           h(
             "span",
             { class: "type" },
-            signal?.type ?? (name.value === awaited?.process && awaitedType ? `${awaitedType}, as JSON` : "JSON"),
+            signal?.type ??
+              (hasAnswers
+                ? "bool"
+                : name.value === awaited?.process && awaitedType
+                  ? `${awaitedType}, as JSON`
+                  : "JSON"),
           ),
         ),
         value.element,
@@ -104,6 +115,7 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
     );
   };
   if (signals.length > 0) name.onchange = build;
+  else name.oninput = () => hasAnswers !== isBool() && build();
   build();
   const action = async () => {
     const query = { key: keyed && key.value.trim() ? checkJson(key.value.trim(), "the key") : null };
@@ -198,10 +210,21 @@ export const control = (view, id, verb, success) => () =>
 
 /** @param {View} view @param {Row} instance @param {Row | undefined} awaited @param {boolean | undefined} retriable */
 export function actions(view, instance, awaited, retriable) {
-  const { id, process, state, finished_ms } = instance;
+  const { id, process, state, finished_ms, keep_id } = instance;
+  // An instance that is kept with an ancestor has no button, because only that ancestor can end the keeping.
+  const keep =
+    keep_id === id
+      ? ui.changeButton(
+          "Stop keeping",
+          "backup",
+          control(view, id, "unkeep", "Retention may delete the workflow again"),
+        )
+      : !keep_id &&
+        ui.changeButton("Keep", "backup", control(view, id, "keep", "Retention will not delete the workflow"));
   if (finished_ms !== null)
     return [
-      ui.changeButton("Delete", "trash", () => deleteDialog(view, id), "danger"),
+      !keep_id && ui.changeButton("Delete", "trash", () => deleteDialog(view, id), "danger"),
+      keep,
       ui.changeLink("Run again", href(["start", process], { from: id })),
       ui.changeButton(
         "Fork",
@@ -212,6 +235,7 @@ export function actions(view, instance, awaited, retriable) {
       state === "failed" && retriable && ui.changeButton("Retry", "retry", () => retryDialog(view, id), "primary"),
     ];
   return [
+    keep,
     ui.changeButton("Signal", "send", () => signalDialog(view, instance, awaited)),
     state === "paused"
       ? ui.changeButton("Resume", "play", control(view, id, "resume", "Workflow resumed"), "primary")

@@ -11,10 +11,22 @@ const PAGE_SIZE = 100;
 
 /** @type {import("../components/table.js").Column[]} */
 const COLUMNS = [
-  ["File", ({ name, sha256 }) => ui.button(name, "download", () => saveStoredFile(name, sha256), "small")],
+  [
+    "File",
+    ({ name, size, sha256 }) => ui.button(name, "download", () => saveStoredFile({ name, size, sha256 }), "small"),
+  ],
   ["Place in the result", ({ place }) => h("code", {}, place), "fill"],
   ["Size", ({ size }) => bytes(size), "number optional"],
 ];
+
+/** Shows the command that downloads every file of an instance's result. @param {number} id */
+export const downloadCommand = (id) =>
+  h(
+    "p",
+    { class: "download-all" },
+    ui.muted("Download all: "),
+    ui.command(`clusterctl workflow wait ${id} --output-tree results`),
+  );
 
 /** @param {import("../lib/view.js").View} view @param {() => Promise<string>} loadResult */
 export function resultFiles(view, loadResult) {

@@ -2,6 +2,7 @@
 import { getPage } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { elapsed, shorten } from "../lib/format.js";
+import { jsonCell } from "../components/code.js";
 import { live } from "../components/live.js";
 import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
@@ -12,7 +13,7 @@ import { signalDialog } from "./instance_actions.js";
 /** @param {Row} request */
 function outcome({ state, received, value, error }) {
   if (error) return h("span", { title: shorten(error.message, 2000) }, shorten(error.message, 300));
-  if (state === "replied") return h("code", { title: shorten(value, 2000) }, shorten(value, 300));
+  if (state === "replied") return jsonCell(value);
   return ui.muted(received ? "Received" : "Not received yet");
 }
 

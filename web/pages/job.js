@@ -14,12 +14,17 @@ import { buildNotices, buildPanel, builds, loadBuilds } from "./job_builds.js";
 import { taskPanel, tasks } from "./job_tasks.js";
 import { jobsTable, loadJobs, taskProgress } from "./jobs.js";
 import { problemRow } from "./problems.js";
-import { loadSchedule, scheduleButtons, skippedTimes } from "./schedules.js";
+import { loadSchedule, pauseButton, scheduleButtons, skippedTimes } from "./schedules.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
 const PROBLEM = "SELECT * FROM problem_record WHERE ended_ms IS NULL AND kind = ? AND subject = ?";
+/** A job's `health` does not tell whether it is paused, because a problem takes precedence there. */
+const PAUSE = "SELECT 1 FROM schedule WHERE job = ? AND paused";
+
+/** Only an active batch job that is not a workflow's step can be paused or get another priority. @param {Row} job */
+const isSteerable = ({ type, instance, finished_ms }) => type === "batch" && instance === null && finished_ms === null;
 
 /** The API decides which job a name means. @param {string | number} word An id or a name. @returns {Promise<Row>} */
 async function loadJob(word) {
@@ -33,7 +38,7 @@ async function load(id) {
   const job = await loadJob(id);
   const active = job.finished_ms === null;
   const short = active && job.type !== "periodic" && job.running + job.completed < job.count;
-  const [rollout, schedule, waiting, buildRows, problems] = await Promise.all([
+  const [rollout, schedule, waiting, buildRows, problems, pauses] = await Promise.all([
     active && ["service", "system", "worker"].includes(job.type)
       ? optional(getRow("", `jobs/${id}/rollout`))
       : undefined,
@@ -41,8 +46,9 @@ async function load(id) {
     short && hasLeader() ? optional(get(`jobs/${id}/explain`)) : undefined,
     loadBuilds(job),
     job.problem ? sql(PROBLEM, job.problem, job.name) : [],
+    isSteerable(job) ? optional(sql(PAUSE, id)) : undefined,
   ]);
-  return { job, rollout, schedule, waiting, buildRows, problems };
+  return { job, rollout, schedule, waiting, buildRows, problems, paused: Boolean(schedule?.paused || pauses?.length) };
 }
 
 /** @param {View} view @param {Row} job */
@@ -58,6 +64,18 @@ function scaleDialog(view, { id, name, count: current }) {
     label: "Scale job",
     success: `Scaling ${name}`,
     action: () => post(`jobs/${id}/scale`, JSON.stringify({ count: input.valueAsNumber })),
+  });
+}
+
+/** @param {View} view @param {Row} job */
+function priorityDialog(view, { id, name, label, priority }) {
+  const input = h("input", { type: "number", min: 1, max: 100, step: 1, required: true, value: priority });
+  confirmAction(view, {
+    title: `Change the priority of ${label ?? name}`,
+    body: field("Priority", input, "From 1 to 100. It applies to the waiting and the running tasks."),
+    label: "Set priority",
+    success: `Changed the priority of ${label ?? name}`,
+    action: () => post(`jobs/${id}/priority`, JSON.stringify({ priority: input.valueAsNumber })),
   });
 }
 
@@ -117,7 +135,7 @@ function retryDialog(view, { id, name, version, count: wanted, completed }) {
 }
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
-function actions(view, { job, rollout, schedule, buildRows }) {
+function actions(view, { job, rollout, schedule, buildRows, paused }) {
   const { id, name, type, version, state, finished_ms } = job;
   const isOwn = job.parent === null && job.instance === null;
   const isRetriable = type === "batch" && job.instance === null && job.completed < job.count;
@@ -140,6 +158,8 @@ function actions(view, { job, rollout, schedule, buildRows }) {
   const stopText = type === "periodic" ? "No more runs are started." : "All of its tasks are stopped.";
   return [
     ...scheduleButtons(view, job, schedule),
+    isSteerable(job) && pauseButton(view, job, paused, paused ? "primary" : ""),
+    isSteerable(job) && ui.changeButton("Priority", "scale", () => priorityDialog(view, job)),
     rollout?.state === "paused" &&
       ui.changeButton(
         "Promote",
@@ -191,7 +211,7 @@ function rolloutCard(
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
 function summary(view, data) {
-  const { job, rollout, schedule, waiting, buildRows, problems } = data;
+  const { job, rollout, schedule, waiting, buildRows, problems, paused } = data;
   const { id, name, version, type, state, error, parent, instance, ref, submitted_ms, started_ms, finished_ms } = job;
   const periodic = type === "periodic";
   const usage = ui.linkButton("Show usage", "gauge", href(["usage"], { job: name }));
@@ -201,7 +221,7 @@ function summary(view, data) {
   return [
     ui.pageHeader(`${job.label ?? name} #${id}`, {
       parent: list,
-      beside: ui.badge(schedule?.paused ? "paused" : (job.health ?? state)),
+      beside: ui.badge(paused ? "paused" : (job.health ?? state)),
       actions: [
         usage,
         ui.linkButton("Logs", "search", href(["logs"], { job: parent || job.label ? id : name })),
@@ -212,6 +232,7 @@ function summary(view, data) {
       ["Definition", !job.label && ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
       ["Owner", job.owner],
       ["Type", capitalize(type)],
+      ["Priority", job.priority],
       ["Verdict", job.verdict && capitalize(job.verdict)],
       ["Schedule", periodic && [h("code", {}, settings.get("schedule")), ` ${settings.get("timezone") ?? "UTC"}`]],
       ["Next run", job.next_ms !== null && finished_ms === null && !schedule?.paused && ui.time(job.next_ms)],
@@ -237,7 +258,11 @@ function summary(view, data) {
     problems.length > 0 && ui.card(null, problems.map(problemRow)),
     buildNotices(view, buildRows),
     waiting?.waiting > 0 &&
-      ui.notice("waiting", `${plural(waiting?.waiting, "task")} waiting`, capitalize(waiting?.why ?? "")),
+      ui.notice(
+        "waiting",
+        `${plural(waiting?.waiting, "task")} waiting`,
+        paused ? "The job is paused. Its running tasks go on." : capitalize(waiting?.why ?? ""),
+      ),
     rollout && !(rollout.kind === "start" && rollout.state === "completed") && rolloutCard(job, rollout),
   ];
 }

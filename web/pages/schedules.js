@@ -19,12 +19,19 @@ const RECENT_RUNS = 12;
 /** Whether the schedule is paused. It is undefined while the cluster is too old for that. @param {Row} job */
 export const loadSchedule = ({ id }) => optional(getRow("The schedule has stopped.", `jobs/${id}/schedule`));
 
+/** Pauses or resumes a schedule or a batch job. @param {View} view @param {Row} job @param {boolean} paused @param {string} [style] */
+export function pauseButton(view, { id, name, label }, paused, style) {
+  /** @param {string} verb @param {string} done */
+  const control = (verb, done) => () =>
+    perform(() => post(`jobs/${id}/${verb}`), `${done} ${label ?? name}`).then(() => view.refresh());
+  return paused
+    ? ui.changeButton("Resume", "play", control("resume", "Resumed"), style)
+    : ui.changeButton("Pause", "pause", control("pause", "Paused"), style);
+}
+
 /** @param {View} view @param {Row} job @param {Row | undefined} schedule @param {string} [style] */
 export function scheduleButtons(view, { id, name }, schedule, style) {
   if (!schedule) return [];
-  /** @param {string} verb @param {string} success */
-  const control = (verb, success) => () =>
-    perform(() => post(`jobs/${id}/${verb}`), success).then(() => view.refresh());
   const runNow = () =>
     confirmAction(view, {
       title: `Run ${name} now?`,
@@ -33,12 +40,7 @@ export function scheduleButtons(view, { id, name }, schedule, style) {
       success: `Started a run of ${name}`,
       action: () => post(`jobs/${id}/run`),
     });
-  return [
-    ui.changeButton("Run now", "play", runNow, style),
-    schedule.paused
-      ? ui.changeButton("Resume", "play", control("resume", `Resumed ${name}`), style)
-      : ui.changeButton("Pause", "pause", control("pause", `Paused ${name}`), style),
-  ];
+  return [ui.changeButton("Run now", "play", runNow, style), pauseButton(view, { id, name }, schedule.paused, style)];
 }
 
 /** @param {View} view @param {number} id */

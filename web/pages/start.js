@@ -2,6 +2,7 @@
 import { EMPTY, canChange, messageOf, optional, path, post } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
 import { isFunction, parametersOf } from "../lib/flow.js";
+import { capitalize } from "../lib/format.js";
 import { href, navigate } from "../lib/view.js";
 import { codeBlock } from "../components/code.js";
 import { field, form, toast } from "../components/dialog.js";
@@ -57,17 +58,22 @@ function startForm(definition, earlier) {
     placeholder: "Optional, such as customer=4711, region=eu",
     value: formatLabels(earlier?.labels ?? {}),
   });
+  const resume = h("input", { type: "checkbox" });
   const submit = async () => {
     const route = isJob ? path`jobs/${name}/dispatch` : path`workflows/${name}/start`;
     /** @type {import("../lib/api.js").Query} */
     const options = { version, key: key.value.trim() || EMPTY, queue: queue.value.trim(), delay: delay.value.trim() };
     Object.assign(options, { deadline: deadline.value.trim(), labels: parseLabels(labels.value) });
-    const { id } = await post(route, editor.read(), options);
+    if (resume.checked) options.resume = true;
+    const { id, warning } = await post(route, editor.read(), options);
+    if (warning) toast(capitalize(warning), "waiting");
     navigate(href([isJob ? "jobs" : "workflows", id]));
   };
   const hint = "Starting again with the same key returns the first run instead of creating another.";
   const body = [
     editor.element,
+    !isJob &&
+      h("label", { class: "check" }, resume, "Resume: reuse the earlier results of steps that take and return files"),
     h("hr"),
     field("Idempotency key", key, hint),
     !isJob && field("Queue", queue, "Instances with the same queue begin in order, by default one at a time."),

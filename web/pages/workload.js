@@ -16,6 +16,13 @@ const STATES = [
   ["running", "Running"],
 ];
 
+/** Each filter is a parameter of the route, and matches a whole name. */
+const FILTERS = [
+  ["name", "Job, workflow or process"],
+  ["owner", "Owner"],
+  ["node", "Node"],
+];
+
 /** @param {Row} row */
 function resourcesOf({ cpu, memory, resources, resource_ids }) {
   const counted = resource_ids
@@ -35,7 +42,7 @@ const COLUMNS = [
   ],
   ["State", ({ state }) => ui.badge(state)],
   ["Count", (row) => count(row.count), "number optional"],
-  ["Started by", ({ owner, started_by }) => ui.clip(owner ?? started_by ?? "–"), "optional"],
+  ["Owner", ({ owner }) => (owner ? ui.link(href(["workload"], { owner }), ui.clip(owner)) : "–"), "optional"],
   ["Priority", ({ priority }) => priority, "number optional"],
   ["Resources", resourcesOf, "optional"],
   ["Node, or why it waits", ({ node, why }) => node ?? why, "reason"],
@@ -53,12 +60,23 @@ export const workloadPage = (view) => [
     "div",
     { class: "toolbar" },
     addressed(view, () => ui.choiceLinks(view, "segments", "state", STATES, ["after"])),
+    FILTERS.map(([name, label]) => ui.searchBox(view, name, label, ["after"])),
   ),
   live(
     view,
-    () => getPage("workload", { state: view.get("state"), after: view.get("after") }),
+    () =>
+      getPage("workload", {
+        ...Object.fromEntries(FILTERS.map(([name]) => [name, view.get(name).trim()])),
+        state: view.get("state"),
+        after: view.get("after"),
+      }),
     ({ items, next }) => [
-      ui.card(null, items.length > 0 ? table(items, COLUMNS, { address }) : ui.empty("job", "There is no such work")),
+      ui.card(
+        null,
+        items.length > 0
+          ? table(items, COLUMNS, { address })
+          : ui.empty("job", "There is no such work", "A filter matches only a whole name."),
+      ),
       cursorPager(view, next),
     ],
     3000,
