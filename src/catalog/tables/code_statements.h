@@ -35,6 +35,9 @@
 	X(STATEMENT_REQUEST_READ, "SELECT " ROW_NAMES(REQUEST_COLUMNS) " FROM request WHERE id = ?1") \
 	X(STATEMENT_REQUEST_OF_SIGNAL, "SELECT " ROW_NAMES(REQUEST_COLUMNS) " FROM request WHERE instance = ?1 AND seq = ?2") \
 	X(STATEMENT_REQUESTS_OPEN, "SELECT id" OPEN_REQUESTS " AND received = ?2 ORDER BY seq") \
+	X(STATEMENT_REDELIVERY_FAILED, "UPDATE pi_history SET kind = 'signal_unhandled', detail = ?3" \
+	  " WHERE instance = ?1 AND seq = (SELECT seq FROM pi_history WHERE instance = ?1 AND kind = 'redelivered'" \
+	  " AND detail ->> 'name' = ?2 AND detail ->> 'request' IS NULL ORDER BY seq DESC LIMIT 1)") \
 	X(STATEMENT_UNHANDLED_PUT, "INSERT OR REPLACE INTO unhandled_signal" \
 	  " SELECT process, id, finished_ms FROM pi_instance WHERE id = ?1 AND state = 'completed'") \
 	X(STATEMENT_UNHANDLED_SINCE, "SELECT process, instance FROM unhandled_signal WHERE time_ms >= ?1 ORDER BY 1") \

@@ -107,6 +107,12 @@ int catalog_start_detail(struct catalog *catalog, uint64_t instance, struct buff
 	return result != 0 ? result : append_column(catalog, statement, out);
 }
 
+int catalog_redelivery_failed(struct catalog *catalog, const struct catalog_request *row, struct slice detail)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_REDELIVERY_FAILED, sql_number(row->instance), sql_name(row->name),
+	                     sql_name(detail));
+}
+
 int catalog_unhandled_put(struct catalog *catalog, uint64_t instance)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_UNHANDLED_PUT, sql_number(instance));

@@ -46,6 +46,8 @@ int catalog_request_take_signal(struct catalog *catalog, const struct catalog_re
 /* Appends the detail of an instance's event `start`, which retention keeps as long as the instance. */
 int catalog_start_detail(struct catalog *catalog, uint64_t instance, struct buffer *out);
 
+/* Replaces an event `redelivered` of the row's signal with the event `signal_unhandled`, which gets this detail. */
+int catalog_redelivery_failed(struct catalog *catalog, const struct catalog_request *row, struct slice detail);
 /* The table unhandled_signal has, for each workflow, the last instance that completed without handling a signal.
  * The first function does nothing unless the instance has completed. */
 int catalog_unhandled_put(struct catalog *catalog, uint64_t instance);

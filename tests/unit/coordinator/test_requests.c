@@ -241,6 +241,8 @@ static void a_redelivery_that_fails_is_reported(void **state)
 	sets(*state, "value_max", "1024");
 	instance_answers(*state, 2, RETURN);
 	assert_unhandled(*state, "2|add", "Child|2");
+	assert_tells(*state, "SELECT kind FROM pi_history WHERE instance = 2 ORDER BY seq DESC LIMIT 3",
+	             "result,signal_unhandled,redelivered");
 }
 
 static void a_dropped_signal_is_reported_at_once_and_again_at_the_end(void **state)

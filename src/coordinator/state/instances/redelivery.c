@@ -92,8 +92,7 @@ static int give_up(struct machine *machine, struct catalog_request *row, struct 
 	if (!row->wants_reply) {
 		row->start = (struct slice){NULL, 0};
 		int code = catalog_signal_push(machine->catalog, row->instance, row->name, row->key, row->seq, value);
-		error_set(&why, ERR_CONFLICT, "its redelivery failed: %.*s", SLICE_ARGS(reason));
-		code = code != 0 ? code : signal_unhandled(machine, row->instance, row->name, why.text);
+		code = code != 0 ? code : signal_not_redelivered(machine, row, reason);
 		return code != 0 ? code : catalog_request_put(machine->catalog, row);
 	}
 	error_set(&why, ERR_CONFLICT,

@@ -159,7 +159,7 @@ static int request_settle(struct machine *machine, struct catalog_request *row, 
 	return catalog_request_update(machine->catalog, row);
 }
 
-static int add_event(struct machine *machine, const char *kind, const struct catalog_request *row, struct slice message)
+static struct slice event_detail(struct machine *machine, const struct catalog_request *row, struct slice message)
 {
 	struct json_writer json = {.out = &machine->detail};
 	buffer_clear(json.out);
@@ -170,7 +170,12 @@ static int add_event(struct machine *machine, const char *kind, const struct cat
 	if (message.size != 0)
 		json_write_slice(&json, "message", message);
 	json_end_object(&json);
-	return history(machine, row->instance, kind, 0, buffer_slice(json.out));
+	return buffer_slice(json.out);
+}
+
+static int add_event(struct machine *machine, const char *kind, const struct catalog_request *row, struct slice message)
+{
+	return history(machine, row->instance, kind, 0, event_detail(machine, row, message));
 }
 
 /* This is deferred, because the catalog does not yet have the final state while an instance is ending. */
@@ -188,6 +193,18 @@ int signal_unhandled(struct machine *machine, uint64_t instance, struct slice na
 	const struct catalog_request row = {.instance = instance, .name = name};
 	code_defer(machine, note_problem, instance);
 	return add_event(machine, "signal_unhandled", &row, slice_of(text.text));
+}
+
+/* The instance has ended, and no event may follow its last one. So this corrects the event `redelivered`. */
+int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason)
+{
+	struct error text;
+	if (machine->version < FEATURE_UNHANDLED_SIGNALS)
+		return 0;
+	error_set(&text, ERR_CONFLICT, "the signal was not received, and could not be redelivered: %.*s",
+	          SLICE_ARGS(reason));
+	code_defer(machine, note_problem, row->instance);
+	return catalog_redelivery_failed(machine->catalog, row, event_detail(machine, row, slice_of(text.text)));
 }
 
 static void note_closed(struct running *running)

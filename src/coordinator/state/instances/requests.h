@@ -43,7 +43,8 @@ int requests_end(struct machine *machine, struct running *running, const char *s
 int request_settle_error(struct machine *machine, struct catalog_request *row, enum request_state state,
                          struct code_error error);
 
-/* Records an event for a signal that no wait has handled, and notes a problem if the instance has completed. */
+/* These two record an event for a signal that no wait has handled, and note a problem if the instance completes. */
+int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason);
 int signal_unhandled(struct machine *machine, uint64_t instance, struct slice name, const char *why);
 
 /* redelivery.c */
