@@ -25,9 +25,13 @@ import clusterd
 worker = clusterd.Worker()
 
 @worker.workflow
+async def invoice(ctx: clusterd.Context, amount: int) -> int:
+    return amount
+
+@worker.workflow
 async def order(ctx: clusterd.Context) -> int:
     amount = await ctx.signal("amount", int)
-    return amount if await ctx.signal("approved", bool) else 0
+    return await ctx.start(invoice, amount) if await ctx.signal("approved", bool) else 0
 
 worker.run()
 `;
@@ -103,6 +107,15 @@ it("finds an instance by a part of its key, and refuses a signal that its functi
   await button("Send it").click();
   await button("Send true").click();
   assert.equal(await run("workflow", "wait", id), "10");
+});
+
+it("shows that a child is kept with its parent", async () => {
+  await button("Keep").click();
+  await button("Stop keeping").waitFor();
+  await link("Children").click();
+  await page.locator("a.row-link", { hasText: "Invoice" }).click();
+  await shows(".facts", /Kept\s*With #1/);
+  assert.deepEqual(await page.locator(".page-header button").allInnerTexts(), ["Fork"]);
 });
 
 it("shows which service was killed for memory, and since which deployment", async () => {
