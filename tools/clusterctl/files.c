@@ -41,13 +41,15 @@ static int ask_program(struct context *context, Clusterd__Wire__Request *request
 
 int open_regular_file(const char *path, uint64_t *ret_size, struct error *error)
 {
-	struct stat status;
+	struct stat status = {0};
 	int descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	if (descriptor < 0)
 		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
 	if (fstat(descriptor, &status) != 0 || !S_ISREG(status.st_mode)) {
 		close(descriptor);
-		return error_set(error, ERR_INVALID, "%s is not a regular file", path);
+		return error_set(error, ERR_INVALID, "%s is not a regular file%s", path,
+		                 S_ISDIR(status.st_mode) ? "; a list of files takes a pattern such as 'DIRECTORY/*'"
+		                                         : "");
 	}
 	*ret_size = (uint64_t)status.st_size;
 	return descriptor;
