@@ -113,7 +113,8 @@ test("check predicts the worker", async (t) => {
   const warned = (pattern) =>
     warnings.calls.flatMap(({ arguments: [text] }) => (pattern.test(text) ? [text.split(" ")[1]] : []));
   const doubtful = warned(/a strict check fails/);
-  assert.deepEqual(warned(/^(?!.*a strict check fails)/).sort(), ["RequiredArgument", "RequiredSignal"]);
+  const noted = ["MovedArgument", "MovedSignal", "RequiredArgument", "RequiredSignal"];
+  assert.deepEqual(warned(/^(?!.*a strict check fails)/).sort(), noted);
   warnings.restore();
   assert.deepEqual(doubtful.sort(), ["OptionalDelayed", "RenamedDelayed"]);
   assert.deepEqual([...certain, ...doubtful].sort(), [...predicted].sort());
@@ -184,7 +185,7 @@ const DRAWN = {
   off: cents.transform((off) => (ticks % 2 ? off : null)),
   at: z.date().default(() => new Date(ticks)),
 };
-const SENT = { to: "ann", off: 500, on: "2020-01-02", box: {} };
+const SENT = { to: "ann", off: 500, on: "2020-01-02", box: {}, paid: { qty: 7 } };
 // Each row has the old and the new fields, the fields that the function should get, and the verdict of `check`.
 const CHANGES = {
   Unchanged: [DRAWN, DRAWN, {}],
@@ -196,6 +197,12 @@ const CHANGES = {
   Narrowed: [{ to: z.union([list, text]) }, { to: z.union([list, cents]) }, { to: ["ann"] }, "warns"],
   Dated: [{ on: text }, { on: z.coerce.date() }, { on: new Date(SENT.on) }, "warns"],
   Scaled: [{ off: cents }, { off: cents.transform((off) => off / 100), tax: zero }, { off: 5 }, "warns"],
+  Migrated: [
+    { paid: z.object({ qty: cents }) },
+    { paid: z.preprocess((old) => ("qty" in old ? { count: old.qty } : old), z.object({ count: cents })) },
+    { paid: { count: 7 } },
+    "warns",
+  ],
   Required: [{ tax: cents.optional() }, { tax: cents }, { tax: 0 }, "warns"],
 };
 const WRAPPERS = [

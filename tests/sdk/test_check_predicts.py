@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import datetime
 import enum
+import importlib.util
 import itertools
 import os
 import random
@@ -188,14 +189,24 @@ class TaxedBox(pydantic.BaseModel):
     tax: int = 0
 
 
+class Charge(pydantic.BaseModel):
+    cents: int
+
+
+def payment(**fields):
+    refund = pydantic.create_model("Refund", cents=(int, ...), why=(str, ...), **fields)
+    return {"paid": (Union[refund, Charge], ...)}
+
+
 TO, TOS, CUT, ACCEPT = (str, ...), (List[str], ...), (int, 0), before(dict)
 DRAWN = {
     "to": TO, "at": (float, pydantic.Field(default_factory=time.time)), "tick": (int, 0), "none": (int, None),
     "id": (uuid.UUID, pydantic.Field(default_factory=uuid.uuid4)), "off": alias("rebate"),
     "before": before(lambda data: {**data, "tick": next(TICKS)}),
 }
-SENT = {"to": "ann", "off": 500, "cc": ["bo"], "box": {}}
+SENT = {"to": "ann", "off": 500, "cc": ["bo"], "box": {}, "paid": {"cents": 5, "why": "broken"}}
 PLAIN = {"to": TO, "off": CUT}
+WHOLE = {name: (type(value), ...) for name, value in SENT.items()}
 # Each row has the old and the new fields, the fields that the function should get, and the verdict of `check`.
 CHANGES = {
     "Unchanged": (DRAWN, DRAWN, {"to": "ann"}, None),
@@ -213,7 +224,14 @@ CHANGES = {
               {"on": datetime.date(2020, 1, 2)}, "warns"),
     "Nested": ({**PLAIN, "box": (Box, ...)}, {"to": TO, "box": (TaxedBox, ...)}, {"off": 500}, "fails"),
     "Required": (PLAIN, {**PLAIN, "tax": (int, ...)}, {"tax": 0}, "fails"),
+    "Switched": (payment(), payment(by=(str, ...)), {"paid": "a refund"}, "warns"),
+    "Dropped": (PLAIN, {"to": TO}, {"off": 500}, "warns"),
+    "Random": (WHOLE, {**WHOLE, "id": DRAWN["id"]}, {"id": "the same in each replay"}, "warns"),
+    "Tightened": (PLAIN, {"to": TO, "off": (int, pydantic.Field(0, le=10))}, {"off": 500}, "warns"),
 }
+# A run without a type records its whole result, so no default or accepted value is kept for it.
+IN_RUN = ("Unchanged", "Alias", "Widened", "Retyped", "Nested", "Required", "Random")
+ONLY_IN = {"Dropped": ["Run"], "Tightened": ["Loop"]}
 WRAPPERS = [
     (lambda kind: kind, lambda data: data, lambda value: value),
     (lambda kind: List[kind], lambda data: [data], lambda value: value[0]),
@@ -237,6 +255,12 @@ def define_change(worker, name, place, fields, wanted, wrapper):
     async def received(ctx):
         if place == "Signal":
             return await given(ctx, await ctx.signal("mail", hint))
+        if place == "Loop":
+            mails = []
+            while (mail := await ctx.signal("go", Union[hint, None, bool])) is not None:
+                mails.append(mail)
+                ctx.publish("waits", True)
+            return bool(mails)
         if place == "Run":
             return await given(ctx, await ctx.run("make", lambda: wrapper[1](kind(**SENT))))
         return await given(ctx, await ctx.run("make", lambda: wrapper[1](SENT), type=hint))
@@ -249,10 +273,8 @@ def define_change(worker, name, place, fields, wanted, wrapper):
 def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, caplog):
     chance = random.Random(seed)
     cases = {
-        change + place: (change, place, chance.choice(WRAPPERS))
-        for change in CHANGES for place in ("Argument", "Signal", "Result", "Run")
-        # A run without a type records its whole result, so no default or accepted value is kept for it.
-        if place != "Run" or change in ("Unchanged", "Alias", "Widened", "Retyped", "Nested", "Required")
+        change + place: (change, place, chance.choice(WRAPPERS)) for change in CHANGES
+        for place in ONLY_IN.get(change, ["Argument", "Signal", "Result", *["Run"] * (change in IN_RUN)])
     }
     with Node() as node:
         client, ids = node.client, {}
@@ -262,8 +284,8 @@ def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, ca
         old.register()
         for name, (_, place, wrapper) in cases.items():
             ids[name] = client.start(name, {"mail": wrapper[1](SENT)} if place == "Argument" else {})
-            if place == "Signal":
-                client.signal(ids[name], "mail", wrapper[1](SENT))
+            if place in ("Signal", "Loop"):
+                client.signal(ids[name], "mail" if place == "Signal" else "go", wrapper[1](SENT))
         with serving(old):
             for instance in ids.values():
                 until(lambda: client.published(instance))
@@ -281,15 +303,64 @@ def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, ca
                 said = failed.get(name) or warned.get(name)
                 verdict = "fails" if name in failed else "warns" if said else None
                 if said and ("cannot convert" in said or "cannot be rebuilt" in said or "operation" in said):
-                    assert CHANGES[change][3] == "fails"
+                    assert CHANGES[change][3] == "fails", (name, said)
+                    assert change != "Required" or "tax" in said, name
                     continue  # The instance waits for other code.
                 is_right = client.wait(ids[name], 20)
                 assert is_right or said, name
                 assert verdict == (None if is_right else CHANGES[change][3]), (name, said)
                 if said:
-                    until(lambda: said in str(list(client.logs(ids[name]))))
+                    until(lambda: said in "".join(piece["text"] for piece in client.logs(ids[name])))
                 else:
                     assert list(client.logs(ids[name])) == logged[name], name
+
+
+def test_unchanged_code_passes_although_it_has_ignored_or_misread_a_signal(caplog):
+    with Node() as node:
+        client, worker = node.client, clusterd.Worker(node.client)
+        define_change(worker, "Case", "Signal", payment(by=(str, ...)), {}, WRAPPERS[0])
+        worker.register()
+        with serving(worker):
+            instance = client.start("Case")
+            for mail in {}, SENT:
+                client.signal(instance, "mail", mail)
+            until(lambda: "which Refund declares" in str(list(client.logs(instance))))
+            until(lambda: client.published(instance))
+        caplog.clear()
+        assert (worker.check(strict=True), caplog.text) == ([], "")
+
+
+@pytest.mark.skipif(not importlib.util.find_spec("sqlmodel"), reason="SQLModel is not installed")
+@pytest.mark.parametrize("is_typed", [True, False])
+def test_check_warns_of_a_new_required_column(is_typed, caplog):
+    import sqlmodel
+
+    def worker_with(*columns):
+        class Table(sqlmodel.SQLModel, registry=sqlmodel.main.registry()):
+            pass
+
+        members = {"__annotations__": dict.fromkeys(["id", *columns], int), "id": sqlmodel.Field(primary_key=True)}
+        row = globals()["Row"] = type(Table)("Row", (Table,), {**members, "__module__": __name__}, table=True)
+
+        async def load(ctx):
+            await ctx.run("load", lambda: row(id=1), **({"type": row} if is_typed else {}))
+            ctx.publish("waits", True)
+            await ctx.signal("go")
+
+        worker = clusterd.Worker(node.client)
+        worker.workflow("Load")(load)
+        return worker
+
+    with Node() as node:
+        old = worker_with("unset")
+        old.register()
+        instance = node.client.start("Load")
+        with serving(old):
+            until(lambda: node.client.published(instance))
+        caplog.clear()
+        assert (old.check(strict=True), caplog.text) == ([], "")
+        assert worker_with("unset", "tenant").check(strict=True) == []
+        assert ("Row.tenant is required, but was not recorded" in caplog.text) == is_typed
 
 
 def test_check_looks_inside_a_root_model(caplog):

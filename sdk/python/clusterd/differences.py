@@ -13,12 +13,12 @@ import contextlib
 import enum
 import functools
 import typing
-from typing import Any, Callable, Iterator, Mapping, NamedTuple
+from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import defaults, marks, records, values
+from . import defaults, marks, records, values, verdicts
 from .comparison import Match, records_with_data, renamed_field, unknown_members
 from .records import Path
-from .roundtrip import alternatives
+from .roundtrip import alternatives, is_same
 
 NOTHING: Any = object()  # It stands for a value that was refused, or that has no JSON form.
 JSON_KINDS = {type(None): "null", bool: "boolean", int: "number", float: "number", str: "string", list: "array"}
@@ -27,6 +27,13 @@ JSON_KINDS = {type(None): "null", bool: "boolean", int: "number", float: "number
 class Difference(NamedTuple):
     text: str
     fails: bool  # If this is false, `check` only warns.
+
+
+class Misfit(NamedTuple):
+    """A replay has ignored or misread a value, and the first delivery may have done the same."""
+
+    mark: str  # If it has, a line of the instance's log begins with this.
+    text: str  # It is empty if the journal shows that it has.
 
 
 @functools.lru_cache(maxsize=1024)
@@ -72,11 +79,11 @@ def lost_argument(data: Any, arguments: Any) -> str:
     return renamed_field(matches, ()) or ignored_member(matches)
 
 
-def lost_member(matches: list[Match], value: Any, filled: list[Any], fill: Callable[[], list[Any]] | None) -> str:
-    """Describes a recorded member that `value` has lost, if a field anywhere in `value` has a new default.
+def _old_defaults(value: Any, filled: list[Any], fill: Callable[[], list[Any]] | None) -> Callable[[Path, str], bool]:
+    """Returns a function that tells whether a field of `value` may have had its default in the first delivery too.
 
     `filled` lists the defaults of the first delivery. `fill` lists those that a first delivery would record now, and
-    is None for a value whose defaults are never recorded. Returns "" if there is no such member.
+    is None for a value whose defaults are never recorded.
     """
     old = {(tuple(path), name) for path, name, _ in filled}
     recordable: set[tuple[Path, str]] | None = None
@@ -91,21 +98,76 @@ def lost_member(matches: list[Match], value: Any, filled: list[Any], fill: Calla
             recordable = {(tuple(path), name) for path, name, _ in fill()}
         return (path, name) not in recordable
 
-    if ignored := ignored_member(matches, is_old):
-        return ignored
-    lost = next((
-        f"{type(record).__name__} would lose the recorded field {name}"
-        for _, record, names, _ in unknown_members(matches) for name in names
-        if name not in records.parts_of(record) and not records.reads_path(type(record), name)
-    ), "")
-    for _, path, record, given, fields, _, _ in matches if lost else ():
+    return is_old
+
+
+def _lost(matches: list[Match]) -> Iterator[tuple[Any, str]]:
+    """Yields each member that no field has read, with its record."""
+    for _, record, names, _ in unknown_members(matches):
+        for name in names:
+            if name not in records.parts_of(record) and not records.reads_path(type(record), name):
+                yield record, name
+
+
+def _absent(matches: list[Match]) -> Iterator[tuple[Path, Any, str, Any]]:
+    """Yields each field for which the data has no member: the path and class of its record, its name, and its value."""
+    for _, path, record, given, fields, _, _ in matches:
         kind = record.__class__
-        for name in records.parts_of(record) if records.is_record(record) else ():
-            is_given = name in records.given_fields(record) if records.is_model(kind) else False
-            if not is_given and given.keys().isdisjoint(fields.get(name, ())):
-                if not is_old(path, name):
-                    return f"{lost}, and {kind.__name__} would use a default for {name}"
+        for name, part in records.parts_of(record).items() if records.is_record(record) else ():
+            if given.keys().isdisjoint(fields.get(name, ())):
+                if not (records.is_model(kind) and name in records.given_fields(record)):
+                    yield path, kind, name, part
+
+
+def lost_member(matches: list[Match], is_old: Callable[[Path, str], bool], is_tagged: bool) -> Iterator[Difference]:
+    """Yields a recorded member that is lost. That fails if a field anywhere in the value has a new default."""
+    if ignored := ignored_member(matches, is_old):
+        yield Difference(ignored, True)
+        return
+    for record, member in _lost(matches):
+        lost = f"{type(record).__name__} would lose the recorded field {member}"
+        for path, kind, name, _ in _absent(matches):
+            if not is_old(path, name):
+                yield Difference(f"{lost}, and {kind.__name__} would use a default for {name}", True)
+                return
+        if not is_tagged:  # The sender may have added a member that the class has never had.
+            return
+        if type(written := _json(record)) is dict and member not in written:  # A serializer may add members.
+            yield Difference(lost, False)
+            return
+
+
+def lost_in_union(matches: list[Match], hints: Sequence[Any]) -> str:
+    """Describes a lost member that belongs to another class of a union, if no Literal field tells the classes apart."""
+    unions = None
+    for record, member in _lost(matches):
+        if unions is None:
+            unions = [choices for each in verdicts.all_hints(hints) if len(choices := alternatives(each)) > 1]
+        for rival in (each for choices in unions if type(record) in choices for each in choices):
+            fields = _declared(rival) if isinstance(rival, type) else {}
+            if member in fields and typing.Literal not in map(typing.get_origin, fields.values()):
+                return f"a value was read as {type(record).__name__}, without {member}, which {rival.__name__} declares"
     return ""
+
+
+def new_fields(
+    matches: list[Match], filled: list[Any], is_old: Callable[[Path, str], bool], decode: Callable[[], Any],
+    is_tagged: bool,
+) -> Iterator[Difference]:
+    """Yields the fields that nothing was recorded for, and that have no default which every replay would share."""
+    again, old = None, {(tuple(path), name) for path, name, _ in filled}
+    for path, kind, name, part in _absent(matches):
+        if (path, name) in old:
+            continue
+        # A tagged row also lacks a required column that the program has never set.
+        if part is None and not is_tagged and records.is_required(kind, name) and not is_old(path, name):
+            yield Difference(f"{kind.__name__}.{name} is required, but was not recorded, and reads as None", False)
+        if again is None:
+            again = NOTHING
+            with contextlib.suppress(Exception):  # A validator may raise anything.
+                again = decode()
+        if not is_same(part, records.parts_of(records.find(again, path)).get(name, part)) and not is_old(path, name):
+            yield Difference(f"{kind.__name__}.{name} was not recorded, and gets another default in each replay", False)
 
 
 def _has_type(value: Any, hint: Any) -> bool:
@@ -183,8 +245,9 @@ def find(
             return defaults.filled_in(value, data, decode, scope, lambda _: None)
         return []
 
-    if text := lost_member(matches, value, filled, None if is_tagged else fill):
-        yield Difference(text, True)
+    is_old = _old_defaults(value, filled, None if is_tagged else fill)
+    yield from lost_member(matches, is_old, is_tagged)
+    yield from new_fields(matches, filled, is_old, lambda: defaults.decode_again(data, decode, filled), is_tagged)
     if record:
         yield from kept_differences(matches, lambda: defaults.decode_again(data, decode, filled))
 

@@ -113,6 +113,7 @@ class Execution:
         self.refuses_losses = False  # It is blocked by a renamed field, and by a failure in what it has replayed.
         self.doubts: list[str] | None = None  # In `check`, it gets the losses in values that no worker has decoded.
         self.notes: list[str] | None = None  # In `check`, it gets the differences that only cause a warning.
+        self.misfits: list[differences.Misfit] = []  # These values of the replay do not fit their types.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
         self.takes_details = True  # The cluster has protocol 2.
         self.takes_drops = False  # The cluster takes `dropped` in the command of a wait.
@@ -321,19 +322,22 @@ class Execution:
 
     @with_own_limit
     def _convert(
-        self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None, step: str | None, is_json: bool
+        self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None, source: Operation[Any] | None,
+        is_json: bool,
     ) -> Any:
-        """`hints` is None for data without an annotation, and `step` for the arguments. See is_json_type."""
+        """`hints` is None for data without an annotation, and `source` for the arguments. See is_json_type."""
         record = self._defaults.get(self._source)
         value = decode(data) if hints is None or (is_json and not record) else self._decode(data, decode, hints)
         if is_json or (hints is None and not self._has_journal) or is_plain(value):  # It has no fields, or is new.
             return value
         matches = records_with_data(data, value)
+        if hints is not None and (misread := differences.lost_in_union(matches, [source.hint] if source else hints)):
+            self._misfit(misread, misread, f"in a replay, {misread}")
         if renamed := renamed_field(matches, [each[1] for each in record["filled"]] if record else ()):
             if self.doubts is not None and hints is not None and self.seq > self.after:
                 self.doubts.append(renamed)
             elif self.refuses_losses:
-                what = "the recorded arguments" if step is None else f"the result of {step}"
+                what = "the recorded arguments" if source is None else f"the result of {source.name}"
                 raise Blocked("error", f"cannot convert {what}: {renamed}")
             elif self.is_new_warning(renamed):  # Also in a replay, because new code may be the cause.
                 self.log.write(f"warning: {renamed}")
@@ -343,6 +347,14 @@ class Execution:
         elif ignored := differences.ignored_member(matches):  # The sender may have used a wrong name.
             self._note(ignored, fails=False)
         return value
+
+    def _misfit(self, mark: str, first: str, again: str) -> None:
+        """Logs `first` in a first delivery, and `again` in a replay. `mark` is how `first` begins."""
+        if self.seq > self.after:
+            return self.write(first)
+        self.misfits.append(differences.Misfit(mark, again))
+        if again and self.is_new_warning(again):
+            self.log.write(again)
 
     def _note(self, text: str, fails: bool) -> None:
         if self.notes is not None and fails:
@@ -499,13 +511,14 @@ class Execution:
             if "traceparent" in outcome and not self.replaying:
                 for listener in self.on_traced_message:
                     listener(name, outcome["traceparent"])
+            has_verdict = self._source in self._defaults
             try:
                 value = data = outcome.get("value")
                 if operation.hint is not Any:
                     hints = [operation.hint] if operation.op == "signal" else []
-                    value = self._convert(data, operation.convert, hints, operation.name, is_json_type(operation.hint))
+                    value = self._convert(data, operation.convert, hints, operation, is_json_type(operation.hint))
                 elif type(data) not in ATOMS and not (operation.op == "run" and "is_plain" in outcome):
-                    value = self._convert(data, operation.convert, None, operation.name, operation.op != "run")
+                    value = self._convert(data, operation.convert, None, operation, operation.op != "run")
                 if isinstance(operation, Wait):
                     if not is_json_type(operation.hint) and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
@@ -522,7 +535,8 @@ class Execution:
             except Exception as mistake:
                 if operation.op != "signal" or self.is_strict or outcome.get("strict"):
                     raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
-                self.write(f"{'refused a request' if 'request' in outcome else 'ignored a signal'}: {mistake}")
+                mark = "refused a request: " if "request" in outcome else "ignored a signal: "
+                self._misfit(mark, f"{mark}{mistake}", "" if has_verdict else f"the replay {mark}{mistake}")
                 self.reply(outcome.get("request"), {"error": describe(mistake)["error"], "type": "TypeError"})
                 self._wait_again(operation, "request" not in outcome and not has_json_form(operation.hint))
                 return
@@ -718,6 +732,7 @@ class Execution:
         if recorded is None:
             return Blocked("mismatch", f"the journal has the outcome of an unknown operation; the function {instead}")
         position = recorded["ref"] - self._first_ref + 1
+        instead += "".join(f"; before that, {each.text}" for each in self.misfits[-1:] if each.text)
         return Blocked("mismatch", f"operation {position} is {_label(recorded)}, but the function {instead}")
 
     def _ending(self) -> str:

@@ -141,6 +141,12 @@ def field_of(kind: Any, name: str) -> Any:
     return model_fields(kind).get(name) if is_model(kind) else None
 
 
+def is_required(kind: Any, name: str) -> bool:
+    """Whether a model has this field, and no default for it."""
+    field = field_of(kind, name)
+    return bool(field.is_required() if hasattr(field, "is_required") else getattr(field, "required", False))
+
+
 def reads_member(kind: Any, name: str, member: str) -> bool:
     """Whether a model takes the value of the field `name` from this member of its JSON."""
     field = model_fields(kind)[name]

@@ -24,7 +24,7 @@ def field_hints(kind: Any) -> dict[str, list[Any]]:
     }
 
 
-def _parts(hints: Iterable[Any]) -> list[Any]:
+def all_hints(hints: Iterable[Any]) -> list[Any]:
     """The annotations, and all the types and metadata inside them."""
     found: dict[int, Any] = {}
     pending = list(hints)
@@ -41,13 +41,14 @@ def _parts(hints: Iterable[Any]) -> list[Any]:
 def has_validators(hints: Sequence[Any]) -> bool:
     for hint in hints:
         if type(hint) is not type or hint not in records.ATOMS:
-            return any(records.validates(each if isinstance(each, type) else type(each)) for each in _parts(hints))
+            return any(records.validates(each if isinstance(each, type) else type(each)) for each in all_hints(hints))
     return False
 
 
 def _shape(hints: Iterable[Any]) -> str:
     """Changes when the code gets other classes or fields, which a kept value would not fit."""
-    names = {" ".join([kind.__name__, *sorted(field_hints(kind))]) for kind in _parts(hints) if isinstance(kind, type)}
+    kinds = [kind for kind in all_hints(hints) if isinstance(kind, type)]
+    names = {" ".join([kind.__name__, *sorted(field_hints(kind))]) for kind in kinds}
     return hashlib.sha256(repr(sorted(names)).encode()).hexdigest()[:12]
 
 

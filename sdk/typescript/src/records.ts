@@ -45,6 +45,8 @@ export interface Instance {
   failure?: { type: string; message: string; details?: unknown; caused_by?: SentCause } | null;
   /** Its build of a worker job, such as "shop@3". A node of release 0.4 leaves it out. */
   build?: string | null;
+  /** The id that was given to `workflow keep`: its own, or an ancestor's. Nodes before release 0.10 leave it out. */
+  keep_id?: number | null;
 }
 
 /** A value of a stream. For one `ref`, the chunks of a higher `attempt` replace those of the lower ones. */

@@ -1,6 +1,6 @@
 // Compares the kept output of a schema, which a replay gives to the function, with what the present schema makes of the
 // recorded input. An unchanged schema may read the clock, and then give another value, give none, or refuse the input.
-// So a difference counts only if it concerns a type, or if the schema now looks for other fields.
+// So a difference counts only if it concerns a type, if a value has moved, or if the schema now looks for other fields.
 import { isDeepStrictEqual } from "node:util";
 import { isObject } from "./defaults.js";
 
@@ -24,6 +24,9 @@ const memberOf = (value: unknown, key: PropertyKey): unknown =>
   isObject(value) && Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined;
 
 const lengthOf = (value: unknown) => (Array.isArray(value) ? value.length : -1);
+
+const holds = (outer: unknown, inner: unknown) =>
+  [outer, ...(isObject(outer) ? Object.values(outer) : [])].some((each) => isDeepStrictEqual(each, inner));
 
 function jsonKind(value: unknown): string {
   if (value instanceof Date || value instanceof URL) return "string";
@@ -64,12 +67,15 @@ export function findDifferences(
   if ("issues" in result) return refusals(given, kept, result.issues);
   const found: Difference[] = [];
   const seen = new Set<unknown>();
+  const [gone, gained] = [new Map<string, unknown>(), new Map<string, unknown>()];
   let lost: string | undefined, added: string | undefined;
   const compare = (input: unknown, old: unknown, fresh: unknown, path: string): void => {
     const place = path.replace(/^\./, "") || "the value";
     if (old === undefined || fresh === undefined) {
       if (input === undefined && fresh !== undefined) added ??= place;
       if (input !== undefined && old !== undefined && !read().has(path)) lost ??= place;
+      if (input !== undefined && old !== undefined) gone.set(place, old);
+      if (input === undefined && fresh !== undefined) gained.set(place, fresh);
     } else if (typeName(old) !== typeName(fresh)) {
       // A schema that reads the clock may replace a value with null, as for a coupon that has expired.
       if (fresh === null || (old === null && input !== null)) return;
@@ -92,5 +98,11 @@ export function findDifferences(
   compare(given, kept, result.output, "");
   if (hasOtherFields && lost && added)
     found.push({ text: `would lose the field ${lost}, and use a default for ${added}`, fails: true });
+  // A schema that looks for other fields adds its new members to the kept value, so the function gets those.
+  for (const [from, old] of hasOtherFields ? [] : gone) {
+    const to = [...gained].find(([, fresh]) => holds(fresh, old))?.[0];
+    if (to === undefined) continue;
+    return [...found, { text: `now moves ${from} to ${to}, but the function gets the recorded ${from}`, fails: false }];
+  }
   return found;
 }
