@@ -206,6 +206,14 @@ describe("the pages of the web UI", () => {
     assert.equal(await button("Retry 1").count(), 0);
   });
 
+  it("says that an action on all matches of a number goes by key", async () => {
+    await finish("Fail", "x", "--key", "numbered/987");
+    await open("/workflows?key=987");
+    await button("Act on all that match").click();
+    await shows("dialog", "not on workflow #987");
+    await button("Close").last().click();
+  });
+
   it("retries a selection oldest first, and shows the warning of a signal to a clean-up", async () => {
     const failed = [await finish("Fail", "x", "--key", "turn/1"), await finish("Fail", "x", "--key", "turn/2")];
     await open("/workflows");

@@ -182,7 +182,10 @@ function bulkDialog(view) {
     };
     select.onchange = choose;
     choose();
-    return [field("Action", select), slot];
+    // The list also shows the instance that has this number, but the filter selects only by key.
+    const number = /^#?(\d+)$/.exec(view.get("key").trim())?.[1];
+    const caution = `This acts on the workflows whose key contains “${view.get("key")}”, not on workflow #${number}.`;
+    return [number !== undefined && ui.notice("waiting", caution), field("Action", select), slot];
   });
 }
 
