@@ -128,7 +128,8 @@ class Prepare(Steps):
         runs = Path(tempfile.mkdtemp(dir=self.root)) / "runs"
         prepare = f'echo >>{runs}; until [ "$({waiters})" = 2 ]; do sleep 0.1; done; echo misspelt; exit 7'
         said = self.flow(f"""
-            process Use(n: Number) -> () {{ prepare = {json.dumps(prepare)}  exec = ["true"]  timeout = 20s  RESOURCES }}
+            process Use(n: Number) -> () {{ prepare = {json.dumps(prepare)}  exec = ["true"]
+                timeout = 20s  RESOURCES }}
             workflow Main() -> [()] {{ each n in range(3) {{ Use(n) }} }}""", "--keep-going", code=1).stderr
         self.assertEqual(runs.read_text(), "\n")
         for ref in (1, 2, 3):
