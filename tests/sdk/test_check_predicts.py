@@ -330,37 +330,38 @@ def test_unchanged_code_passes_although_it_has_ignored_or_misread_a_signal(caplo
         assert (worker.check(strict=True), caplog.text) == ([], "")
 
 
-@pytest.mark.skipif(not importlib.util.find_spec("sqlmodel"), reason="SQLModel is not installed")
-@pytest.mark.parametrize("is_typed", [True, False])
-def test_check_warns_of_a_new_required_column(is_typed, caplog):
+# Debian has no SQLModel. `tools/check values` installs it, and runs this file.
+if importlib.util.find_spec("sqlmodel"):
     import sqlmodel
 
-    def worker_with(*columns):
-        class Table(sqlmodel.SQLModel, registry=sqlmodel.main.registry()):
-            pass
+    @pytest.mark.parametrize("is_typed", [True, False])
+    def test_check_warns_of_a_new_required_column(is_typed, caplog):
+        def worker_with(*columns):
+            class Table(sqlmodel.SQLModel, registry=sqlmodel.main.registry()):
+                pass
 
-        members = {"__annotations__": dict.fromkeys(["id", *columns], int), "id": sqlmodel.Field(primary_key=True)}
-        row = globals()["Row"] = type(Table)("Row", (Table,), {**members, "__module__": __name__}, table=True)
+            members = {"__annotations__": dict.fromkeys(["id", *columns], int), "id": sqlmodel.Field(primary_key=True)}
+            row = globals()["Row"] = type(Table)("Row", (Table,), {**members, "__module__": __name__}, table=True)
 
-        async def load(ctx):
-            await ctx.run("load", lambda: row(id=1), **({"type": row} if is_typed else {}))
-            ctx.publish("waits", True)
-            await ctx.signal("go")
+            async def load(ctx):
+                await ctx.run("load", lambda: row(id=1), **({"type": row} if is_typed else {}))
+                ctx.publish("waits", True)
+                await ctx.signal("go")
 
-        worker = clusterd.Worker(node.client)
-        worker.workflow("Load")(load)
-        return worker
+            worker = clusterd.Worker(node.client)
+            worker.workflow("Load")(load)
+            return worker
 
-    with Node() as node:
-        old = worker_with("unset")
-        old.register()
-        instance = node.client.start("Load")
-        with serving(old):
-            until(lambda: node.client.published(instance))
-        caplog.clear()
-        assert (old.check(strict=True), caplog.text) == ([], "")
-        assert worker_with("unset", "tenant").check(strict=True) == []
-        assert ("Row.tenant is required, but was not recorded" in caplog.text) == is_typed
+        with Node() as node:
+            old = worker_with("unset")
+            old.register()
+            instance = node.client.start("Load")
+            with serving(old):
+                until(lambda: node.client.published(instance))
+            caplog.clear()
+            assert (old.check(strict=True), caplog.text) == ([], "")
+            assert worker_with("unset", "tenant").check(strict=True) == []
+            assert ("Row.tenant is required, but was not recorded" in caplog.text) == is_typed
 
 
 def test_check_looks_inside_a_root_model(caplog):
