@@ -24,8 +24,8 @@ from .closures import Copies
 from .coding import has_encoded
 from .comparison import Comparison
 from .definitions import Definition
-from .errors import MESSAGE_CHARACTERS, Error, UnreadableValueError, storable
-from .execution import Blocked, Command, Entry, Execution, replay
+from .errors import MESSAGE_CHARACTERS, Blocked, Error, UnreadableValueError, storable
+from .execution import Command, Entry, Execution, replay
 from .json_text import encode, encode_plain, encode_value
 from .logs import Log, log, warn
 from .middleware import around_step

@@ -18,8 +18,8 @@ from .client import Client
 from .comparison import records_with_data, renamed_field
 from .definitions import Definition
 from .differences import Misfit, ignored_member
-from .errors import APIError, UnreadableValueError, is_absent
-from .execution import Blocked, replay
+from .errors import APIError, Blocked, UnreadableValueError, is_absent
+from .execution import replay
 from .transport import with_query
 
 END = 1 << 52  # No entry of a journal comes after it.

@@ -21,6 +21,14 @@ class Error(Exception):
         return _restore, (type(self), self.args), self.__dict__
 
 
+class Blocked(Exception):
+    """The function cannot continue with this code. The instance waits for another worker."""
+
+    def __init__(self, reason: str, message: str) -> None:
+        super().__init__(message)
+        self.reason = reason
+
+
 def _restore(kind: type[Error], args: tuple[Any, ...]) -> Error:
     error = kind.__new__(kind)
     error.args = args

@@ -18,28 +18,28 @@ import traceback
 import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import defaults, differences, failures, mistakes, verdicts
+from . import decoding, defaults, differences, failures, mistakes
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
-from .comparison import Comparison, dropped_member, records_with_data, renamed_field
+from .comparison import Comparison, dropped_member
 from .context import Context
 from .definitions import Definition, has_json_form
-from .errors import NondeterminismError, SignalTimeout, describe, leaves, storable
+from .errors import Blocked, NondeterminismError, SignalTimeout, describe, leaves
 from .json_text import encode, encode_value
 from .logs import Log, current_log
 from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, note_handling
 from .messages import checked_message
 from .middleware import around_workflow
 from .operations import Operation, Wait, encode_command
-from .records import ATOMS, is_plain
+from .records import ATOMS
 from .requests import Request
 from .roundtrip import to_checked_json
 from .settings import InitialDecimals
 from .streams import Written
 from .transport import milliseconds
 from .values import is_json_type
-from .watchdog import Interrupted, Watch, with_own_limit
+from .watchdog import Interrupted, Watch
 
 Entry = Mapping[str, Any]
 
@@ -55,14 +55,6 @@ class Command(NamedTuple):
     ref: int
     seq: int  # The outcome during which it was issued.
     text: bytes
-
-
-class Blocked(Exception):
-    """The function cannot continue with this code. The instance waits for another worker."""
-
-    def __init__(self, reason: str, message: str) -> None:
-        super().__init__(message)
-        self.reason = reason
 
 
 def _line_of(frames: Iterable[Any]) -> str:
@@ -125,7 +117,7 @@ class Execution:
         self.schedule: Callable[[Callable[[], None]], object] = lambda unwind: unwind()
         self._recorded: dict[int, Entry] = {}  # The operations of the journal that it has not issued yet.
         self._optional: set[int] = set()
-        self._defaults: dict[str, Entry] = {}
+        self.first_deliveries: dict[str, Entry] = {}  # What was recorded when each source was first decoded.
         self._cancellation: Cancellation | None = None
         for entry in journal:
             if entry["type"] == "operation":
@@ -133,10 +125,10 @@ class Execution:
                 self._optional.update([entry["ref"]] if _is_optional(entry) else [])
         for position, entry in enumerate(journal):
             if entry["type"] == "result" and entry["ref"] in self._optional:
-                self._defaults[entry["value"]["for"]] = entry["value"]
+                self.first_deliveries[entry["value"]["for"]] = entry["value"]
             elif entry["type"] == "cancel" and "since" in entry and not self._cancellation:
                 self._cancellation = Cancellation(journal[:position], entry, self._optional)
-        self._has_journal = bool(journal)
+        self.has_journal = bool(journal)
         self._cancel_comes = self._cancellation is not None
         self._stopped_seq = 0  # The last outcome in which the function has cancelled work that may have begun.
         self._moved_on = True  # It has begun ordinary work since then.
@@ -146,7 +138,7 @@ class Execution:
         self._stretch: Watch | None = None
         self._first_ref = self.next_ref = self._started_ms = self._settled = self._draws = 0
         self._last_draw = 0  # The number of the last random value since the previous operation.
-        self._seed = self._source = ""
+        self._seed = self.source = ""
         self._changes: dict[str, bool] = {}
         self._main: asyncio.Task[None] | None = None
         self._blocked: Blocked | None = None
@@ -195,7 +187,7 @@ class Execution:
         if self.ended:
             return
         self.seq, self.time_ms, self._draws = outcome["seq"], max(outcome["time_ms"], self.time_ms), 0
-        self._source = str(outcome.get("ref", outcome["type"]))
+        self.source = str(outcome.get("ref", outcome["type"]))
         if self.kept:
             self.kept.pop(outcome.get("ref", 0), None)
         self._started_ms = self._started_ms or self.time_ms
@@ -239,7 +231,7 @@ class Execution:
 
     def conclude(self) -> None:
         """To be called after the last outcome. Raises Blocked."""
-        if self._has_journal:
+        if self.has_journal:
             self._end_replay()
         if not self.ended and not self.open:
             self._fail(NondeterminismError(
@@ -254,7 +246,7 @@ class Execution:
             if not _is_optional(recorded):
                 raise self._mismatch(recorded, self._ending() if self.ended else f"waits at {self._waiting_line()}")
             self.next_ref = max(self.next_ref, recorded["ref"] + 1)
-        self._recorded, self._has_journal = {}, False
+        self._recorded, self.has_journal = {}, False
         for operation in () if self.ended else self.open.values():
             if operation.recorded.get("cancelled"):
                 where = f"still waits for it at {self._waiting_line()}, although it was cancelled"
@@ -320,89 +312,13 @@ class Execution:
 
     # The function's life
 
-    @with_own_limit
-    def _convert(
-        self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None, source: Operation[Any] | None,
-        is_json: bool,
-    ) -> Any:
-        """`hints` is None for data without an annotation, and `source` for the arguments. See is_json_type."""
-        record = self._defaults.get(self._source)
-        value = decode(data) if hints is None or (is_json and not record) else self._decode(data, decode, hints)
-        if is_json or (hints is None and not self._has_journal) or is_plain(value):  # It has no fields, or is new.
-            return value
-        matches = records_with_data(data, value)
-        if hints is not None and (misread := differences.lost_in_union(matches, [source.hint] if source else hints)):
-            self._misfit(misread, misread, f"in a replay, {misread}")
-        if renamed := renamed_field(matches, [each[1] for each in record["filled"]] if record else ()):
-            if self.doubts is not None and hints is not None and self.seq > self.after:
-                self.doubts.append(renamed)
-            elif self.refuses_losses:
-                what = "the recorded arguments" if source is None else f"the result of {source.name}"
-                raise Blocked("error", f"cannot convert {what}: {renamed}")
-            elif self.is_new_warning(renamed):  # Also in a replay, because new code may be the cause.
-                self.log.write(f"warning: {renamed}")
-        elif hints is None or self.seq <= self.after:
-            for found in differences.find(data, value, matches, decode, record, self.definition.scope, hints is None):
-                self._note(*found)
-        elif ignored := differences.ignored_member(matches):  # The sender may have used a wrong name.
-            self._note(ignored, fails=False)
-        return value
+    def may_record_defaults(self) -> bool:
+        """Whether the current outcome is new, and the journal has no later operation that a replay needs."""
+        return self.seq > self.after and self._optional.issuperset(self._recorded)
 
-    def _misfit(self, mark: str, first: str, again: str) -> None:
-        """Logs `first` in a first delivery, and `again` in a replay. `mark` is how `first` begins."""
-        if self.seq > self.after:
-            return self.write(first)
-        self.misfits.append(differences.Misfit(mark, again))
-        if again and self.is_new_warning(again):
-            self.log.write(again)
-
-    def _note(self, text: str, fails: bool) -> None:
-        if self.notes is not None and fails:
-            raise Blocked("error", text)
-        if self.notes is not None:
-            self.notes.append(text)
-        elif self.is_new_warning(text):
-            self.log.write(f"warning: {text}")
-
-    def _decode(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any]) -> Any:
-        """Decodes the current outcome with the defaults, and the verdict of `hints`, of its first delivery."""
-        if self._source in self._defaults:
-            return self._decode_again(data, decode, hints, self._defaults.pop(self._source))
-        if self.seq <= self.after or not self._optional.issuperset(self._recorded):
-            return decode(data)
-        scope, validates = self.definition.scope, verdicts.has_validators(hints)
-        try:
-            value = decode(data)
-            filled = [] if is_plain(value) else defaults.filled_in(value, data, decode, scope, self.warn)
-        except Exception as error:
-            if validates and self._source != "start":  # Refused arguments end the instance.
-                self._record_defaults([], refused=storable(str(error), 1000))
-            raise
-        if validates:
-            self._record_defaults(filled, accepted=verdicts.keep(value, hints, scope))
-        elif filled:
-            self._record_defaults(filled)
-        return value
-
-    def _decode_again(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any], record: Entry) -> Any:
-        if "refused" in record:
-            raise TypeError(record["refused"])
-        try:
-            value = defaults.decode_again(data, decode, record["filled"])
-        except Exception as error:
-            try:
-                return verdicts.rebuild(record.get("accepted", {}), hints, self.definition.scope)
-            except Exception as reason:
-                raise Blocked("error", (
-                    f"a value that was accepted is now refused: {error}; it cannot be rebuilt ({reason}), so deploy "
-                    "types that accept it; validators must not read the clock, so compare with ctx.now() instead"
-                )) from error
-        defaults.restore(value, record["filled"], self.definition.scope)
-        return verdicts.with_same_classes(value, record.get("accepted", {}), hints, self.definition.scope)
-
-    def _record_defaults(self, filled: list[Any], **verdict: Any) -> None:
+    def record_defaults(self, filled: list[Any], **verdict: Any) -> None:
         ref = max([self.next_ref - 1, *self._recorded]) + 1
-        output = {"for": self._source, "filled": filled, **verdict}
+        output = {"for": self.source, "filled": filled, **verdict}
         text = encode_value({"ref": ref, "op": "run", "name": defaults.RUN_NAME, "output": output})
         self.commands.append(Command("defaults", ref, self.seq, text))
         self._optional.add(ref)
@@ -414,7 +330,8 @@ class Execution:
         self._seed = start["seed"]
         try:
             hints = [hint for name, hint in self.definition.hints.items() if name in start["args"]]
-            arguments = self._convert(start["args"], self.definition.decode, hints, None, self.definition.takes_json)
+            decode, is_json = self.definition.decode, self.definition.takes_json
+            arguments = decoding.convert(self, start["args"], decode, hints, None, is_json)
             if self.is_strict:
                 self.definition.signature.bind(**arguments)
         except Blocked:
@@ -511,14 +428,15 @@ class Execution:
             if "traceparent" in outcome and not self.replaying:
                 for listener in self.on_traced_message:
                     listener(name, outcome["traceparent"])
-            has_verdict = self._source in self._defaults
+            has_verdict = self.source in self.first_deliveries
             try:
                 value = data = outcome.get("value")
                 if operation.hint is not Any:
                     hints = [operation.hint] if operation.op == "signal" else []
-                    value = self._convert(data, operation.convert, hints, operation, is_json_type(operation.hint))
+                    is_json = is_json_type(operation.hint)
+                    value = decoding.convert(self, data, operation.convert, hints, operation, is_json)
                 elif type(data) not in ATOMS and not (operation.op == "run" and "is_plain" in outcome):
-                    value = self._convert(data, operation.convert, None, operation, operation.op != "run")
+                    value = decoding.convert(self, data, operation.convert, None, operation, operation.op != "run")
                 if isinstance(operation, Wait):
                     if not is_json_type(operation.hint) and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
@@ -536,7 +454,7 @@ class Execution:
                 if operation.op != "signal" or self.is_strict or outcome.get("strict"):
                     raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
                 mark = "refused a request: " if "request" in outcome else "ignored a signal: "
-                self._misfit(mark, f"{mark}{mistake}", "" if has_verdict else f"the replay {mark}{mistake}")
+                decoding.misfit(self, mark, f"{mark}{mistake}", "" if has_verdict else f"the replay {mark}{mistake}")
                 self.reply(outcome.get("request"), {"error": describe(mistake)["error"], "type": "TypeError"})
                 self._wait_again(operation, "request" not in outcome and not has_json_form(operation.hint))
                 return
@@ -716,7 +634,7 @@ class Execution:
         The outcome is named by its ref, because its position is another when it is recorded again after a restore.
         """
         self._last_draw = self._draws = self._draws + 1
-        return self.digest(f"{self._source} {self._draws}")
+        return self.digest(f"{self.source} {self._draws}")
 
     def digest(self, text: str) -> bytes:
         return hashlib.sha256(f"{self._seed} {text}".encode()).digest()

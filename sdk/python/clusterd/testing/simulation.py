@@ -25,8 +25,8 @@ from ..client import Client
 from ..context import EPOCH
 from ..defaults import RUN_NAME
 from ..definitions import ATTRIBUTE, Definition, Target, definition_of
-from ..errors import Error, NondeterminismError, StepError
-from ..execution import Blocked, Entry, Execution, replay
+from ..errors import Blocked, Error, NondeterminismError, StepError
+from ..execution import Entry, Execution, replay
 from ..json_text import parse_json
 from ..logs import collecting, log
 from ..middleware import around_step
