@@ -77,8 +77,9 @@ def lowest_rise(samples: list[dict[str, int]]) -> dict[str, float]:
 
 
 def argument(values: str) -> Any:
-    code = "import json, payloads; print(json.dumps(payloads.pack(1), default=vars))"
-    return json.loads(subprocess.check_output([sys.executable, "-Bc", code], cwd=PAYLOADS, env={"VALUES": values}))
+    code = "import payloads; from clusterd.json_text import encode; print(encode(payloads.pack(1)).decode())"
+    environment = {**os.environ, "VALUES": values}
+    return json.loads(subprocess.check_output([sys.executable, "-Bc", code], cwd=PAYLOADS, env=environment))
 
 
 def measure(program: str, language: str, values: str) -> Counts:

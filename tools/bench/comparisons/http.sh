@@ -26,7 +26,7 @@ start_postgres() {
 	wait_for "PostgreSQL accepts connections" "$postgres_bin/pg_isready" -h 127.0.0.1 -U bench -d postgres
 }
 
-start_python_worker() { # [sdk-0.5]
+start_python_worker() { # [sdk-0.9]
 	PYTHONPATH=$(python_sdk "$@") "${client_host[@]}" python3 "$programs/clusterd_function.py" >>node.log 2>&1 &
 }
 
@@ -52,18 +52,18 @@ start_restate() { # mjs|py default|tuned
 	wait_for "Restate accepts the service" restate_accepts
 }
 
-start_http() { # clusterd|sdk-0.5|restate|dbos mjs|py [SETTINGS]: sets url. The worker is the last process that it starts.
+start_http() { # clusterd|sdk-0.9|restate|dbos mjs|py [SETTINGS]: sets url. The worker is the last process that it starts.
 	export TOKEN=none
 	url=http://127.0.0.1:8080/Three/run
 	case $1 in
 	restate) start_restate "${@:2}" ;;
 	dbos) start_dbos "${@:2}" ;;
-	clusterd | sdk-0.5)
+	clusterd | sdk-0.9)
 		use_build build
 		start_node
 		export CLUSTERD_DATA_DIR=$data
 		case $2 in
-		mjs) node "$programs/clusterd-function.mjs" >>node.log 2>&1 & ;;
+		mjs) node "$(node_programs "$1")/clusterd-function.mjs" >>node.log 2>&1 & ;;
 		py) start_python_worker "$1" ;;
 		esac
 		TOKEN=$(cat "$data/token") url="$(head -n 1 "$data/http-endpoint")/v1/workflows/Three/start?wait=30s"
@@ -75,7 +75,7 @@ start_http() { # clusterd|sdk-0.5|restate|dbos mjs|py [SETTINGS]: sets url. The 
 measure_http() { # the arguments of start_http
 	local url all worker loaded single
 	# In TypeScript, only arguments have a schema. In Python, the result of each step is a model.
-	[ "$2-${VALUES:-}" != mjs-models ] || BODY=$(cd "$programs" && node -e 'import("./payloads.mjs").then(({ pack }) => console.log(JSON.stringify(pack(1))))')
+	[ "$2-${VALUES:-}" != mjs-models ] || BODY=$(cd "$programs" && node -e 'import("./payloads.mjs").then(({ input }) => console.log(JSON.stringify(input(1))))')
 	start_http "$@"
 	local worker_pid=$!
 	wait_for "the workflow returns the right result" gives_result "$url"
@@ -101,11 +101,16 @@ prepare_node() { # COMPARISON PROGRAM...
 	prepare_programs "$@" node "$root/node_modules/.bin/tsc" || return
 	(($(node -p 'parseInt(process.versions.node)') >= 22)) || { echo "Skipping $1: it needs Node.js 22" && return 1; }
 	[ ! -d "$programs/node_modules" ] || return 0
-	mkdir -p "$programs/node_modules/clusterd"
+	mkdir -p "$programs/node_modules"
 	ln -s "$modules/@restatedev" "$modules/@dbos-inc" "$root/node_modules/zod" "$programs/node_modules/"
-	cp "$root/sdk/typescript/package.json" "$programs/node_modules/clusterd/"
-	"$root/node_modules/.bin/tsc" --project "$root/sdk/typescript" --outDir "$programs/node_modules/clusterd/dist" ||
+	build_typescript_sdk "$root" "$programs"
+}
+
+build_typescript_sdk() { # SOURCE_TREE PROGRAMS
+	rm -rf "$2/node_modules/clusterd"
+	"$root/node_modules/.bin/tsc" --project "$1/sdk/typescript" --outDir "$2/node_modules/clusterd/dist" ||
 		fail "cannot build the TypeScript SDK"
+	cp "$1/sdk/typescript/package.json" "$2/node_modules/clusterd/"
 }
 
 http_ratios() { # TITLE SERIES OTHER_SERIES

@@ -5,11 +5,11 @@
 celery_python=${CLUSTERD_PYTHON:-/usr/bin/python3}
 
 # The third argument is the number of clients that start tasks singly. The latencies are those of a start.
-measure_plain_tasks() { # py|mjs clusterd|sdk-0.5|celery|bullmq CLIENTS|bulk [durable|volatile default|tuned|wide]
-	local system=${2/sdk-0.5/clusterd} sync=() all worker loaded
+measure_plain_tasks() { # py|mjs clusterd|celery|bullmq CLIENTS|bulk [durable|volatile default|tuned|wide]
+	local system=$2 sync=() all worker loaded
 	local program=(node "${programs:-}/queues.mjs" "$system")
 	[ "$1" = mjs ] || program=("$celery_python" -B "$root/tools/bench/plain_tasks/queues.py" "$system")
-	PYTHONPATH=$(python_sdk "$2"):$root/tools/bench/restate
+	PYTHONPATH=$root/sdk/python:$root/tools/bench/restate
 	export PYTHONPATH C_FORCE_ROOT=1 STARTS=$3 STORAGE=${4:-} SETTINGS=${5:-}
 	if [ "$system" = clusterd ]; then
 		use_build build

@@ -2,13 +2,13 @@
 // clients share one process, and each has its own connection.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pack, schema } from "./payloads.mjs";
+import { input, schema } from "./payloads.mjs";
 
 const [system, mode] = process.argv.slice(2);
 const isBulk = process.env.STARTS === "bulk";
 const CLIENTS = isBulk ? 1 : Number(process.env.STARTS);
 const BATCH = Math.floor(500 / CLIENTS);
-const all = Array.from({ length: BATCH }, (_, n) => ({ ...Object(pack(n)), n }));
+const all = Array.from({ length: BATCH }, (_, n) => ({ ...Object(input(n)), n }));
 const latencies = [];
 
 async function timed(start, data) {
