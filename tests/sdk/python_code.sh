@@ -5,6 +5,6 @@
 python=${CLUSTERD_PYTHON:-/usr/bin/python3}
 "$python" -c 'import pytest' 2>/dev/null || skip "run tools/bootstrap --python"
 export CLUSTERD_PROGRAM=$CLUSTERD PYTHONPATH=$root/sdk/python PYTHONDONTWRITEBYTECODE=1
-"$python" -m pytest -q -p no:cacheprovider "$tests"/test_{simulation,property,types,code,examples}.py || fail "pytest"
+"$python" -m pytest -q -p no:cacheprovider "$tests"/test_{simulation,property,types,code,bad_functions,examples}.py || fail "pytest"
 ok "workflow functions work"
 finish
