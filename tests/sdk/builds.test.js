@@ -35,6 +35,7 @@ const program = (effects) => `
   define("Arguments", first, { schema: z.object({ n: build > 1 ? z.string() : z.number() }) });
   define("Signal", first);
   define("Field", first, { schema: z.object({ [build > 1 ? "m" : "n"]: z.number().optional() }) });
+  define("Retyped", first, { schema: z.object({ n: build > 1 ? z.coerce.string() : z.number() }) });
   define("Added", first, { schema: z.object({ n: z.number(), ...(build > 1 && { m: z.number().default(0) }) }) });
   const echo = worker.step("Echo", (args) => args);
   define("Calls", (ctx) => ctx.call(echo, { id: ctx.uuid(), list: [{ n: 1, ...(build > 1 && { m: 0 }) }] }));
@@ -58,7 +59,7 @@ const program = (effects) => `
 
 const EXPECTED = {
   ...{ Same: 2, Pinned: 1, Renamed: 1, Throws: 1, Arguments: 1, Signal: 1, Field: 1, Added: 2 },
-  ...{ Calls: 2, Swapped: 1, Member: 1, Draws: 1, Never: 1 },
+  ...{ Calls: 2, Swapped: 1, Member: 1, Draws: 1, Never: 1, Retyped: 1 },
 };
 
 test("the option move of a workflow is checked", () => {

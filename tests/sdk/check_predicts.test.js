@@ -204,6 +204,23 @@ const CHANGES = {
     "warns",
   ],
   Required: [{ tax: cents.optional() }, { tax: cents }, { tax: 0 }, "warns"],
+  RenamedDefault: [{ fee: cents.default(450) }, { cost: zero }, { cost: 450 }, "fails"],
+  OptionalDefault: [{ fee: cents.default(450) }, { cost: cents.optional() }, { cost: 450 }, "fails"],
+  SameDefault: [{ fee: cents.default(450) }, { cost: cents.default(450) }, { cost: 450 }],
+  Merged: [{ off: cents, tax: zero }, { tax: zero }, { tax: 500 }, "fails"],
+  Dropped: [{ off: cents, to: text }, { to: text }, { to: "ann" }],
+  Passed: [
+    { paid: z.object({ qty: cents }).passthrough() },
+    { paid: z.object({ count: zero }).passthrough() },
+    { paid: { count: 7 } },
+    "warns",
+  ],
+  Extended: [
+    { paid: z.object({ qty: cents }).passthrough() },
+    { paid: z.object({ qty: cents, count: zero }).passthrough() },
+    { paid: { qty: 7, count: 0 } },
+  ],
+  Upper: [{ to: text }, { to: text.toUpperCase() }, { to: "ann" }],
 };
 const WRAPPERS = [
   [(schema) => schema, (data) => data, (value) => value],
@@ -259,4 +276,29 @@ test("an edit gives the recorded data in its new type, or is reported", async (t
       else assert.equal(await logOf(client, id), logged);
     }
   });
+});
+
+test("a signal that was ignored stays so under a looser schema, and is reported without one", async (t) => {
+  const { client, stop } = await startNode();
+  t.after(stop);
+  const [old, looser, untyped] = [cents.max(10), cents, undefined].map((schema) => {
+    const worker = new Worker({ client });
+    worker.workflow("Sum", async (ctx) => {
+      for (let sum = 0; ;) {
+        const amount = await ctx.signal("add", { schema });
+        if (amount === 0) return sum;
+        ctx.publish("sum", (sum += amount));
+      }
+    });
+    return worker;
+  });
+  await old.declare();
+  const id = await client.start("Sum");
+  for (const amount of [500, 5]) await client.signal(id, "add", amount);
+  await serving(old, () => until(async () => (await client.published(id)).sum));
+  const warnings = t.mock.method(console, "error", () => {}).mock;
+  assert.deepEqual([await old.check(), await looser.check(), warnings.callCount()], [[], [], 0]);
+  assert.match((await untyped.check())[0]?.message ?? "", /would now take a signal that it has ignored/);
+  await client.signal(id, "add", 0);
+  await serving(looser, async () => assert.equal(await client.wait(id), 5));
 });

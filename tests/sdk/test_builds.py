@@ -20,7 +20,7 @@ from support import Journal, until
 
 def trial(function, journal, after=None, forced=False):
     """Returns the reason for which the instance cannot move, or None. There is no runner, so no step can start."""
-    until = len(journal.entries)
+    until = max(entry.get("seq", 0) for entry in journal.entries)
     activation = {"after": until if after is None else after, "until": until, "check": True, "forced": forced}
     assignment = {"process": "W", "instance": 1, "ref": 0, "attempt": 2, "input": {"activation": activation}}
 
@@ -121,13 +121,13 @@ def test_a_trial_refuses_a_renamed_field_but_not_a_new_or_removed_one(kind, requ
     assert trial(run, Journal({}).operation("run", "look").result(1, tagged)) == reason
 
 
-def test_a_trial_does_not_refuse_what_only_check_fails_for():
+def test_a_trial_refuses_what_check_fails_for():
     async def hook(ctx, price: Price):
         await ctx.signal("go")
 
     journal = Journal({"price": {"item": "tea"}}).operation("run", "clusterd:defaults")
     journal.operation("signal", "go").result(1, {"for": "start", "filled": [[[0], "amount", "free"]]})
-    assert trial(hook, journal) is None
+    assert trial(hook, journal) == "error"
 
 
 def test_a_default_that_the_first_build_filled_in_is_not_a_renamed_field():

@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import datetime
+import decimal
 import enum
 import importlib.util
 import itertools
@@ -17,8 +18,11 @@ from typing import Dict, List, Optional, Union
 import clusterd
 import pydantic
 import pytest
+from clusterd.activations import read_journal
+from clusterd.definitions import Definition
 from clusterd.testing import Node
-from support import until
+from support import Journal, until
+from test_builds import trial
 
 FIRST, LAST = map(int, os.environ.get("SEEDS", "1-1").split("-"))
 OLD = {"cents": ..., "discount": 0}
@@ -161,6 +165,7 @@ def is_unharmed(client, instance):
 
 V2 = pydantic.VERSION >= "2"
 TICKS = itertools.count()
+DAYS = []  # This clock does not advance between two readings of a value.
 
 
 def before(function):
@@ -171,6 +176,16 @@ def before(function):
 
 def listed(data):
     return {**data, "to": [data["to"]] if isinstance(data["to"], str) else data["to"]}
+
+
+def after(name, function):
+    if V2:
+        return pydantic.field_validator(name)(classmethod(lambda _, value: function(value)))
+    return pydantic.validator(name, allow_reuse=True)(lambda cls, value: function(value))
+
+
+def migrated(data):
+    return {"rebate" if name == "off" else name: value for name, value in data.items()}
 
 
 def alias(name, default=0):
@@ -187,6 +202,10 @@ class Box(pydantic.BaseModel):
 
 class TaxedBox(pydantic.BaseModel):
     tax: int = 0
+
+
+class Open(pydantic.BaseModel, extra="allow"):
+    pass
 
 
 class Charge(pydantic.BaseModel):
@@ -206,6 +225,8 @@ DRAWN = {
 }
 SENT = {"to": "ann", "off": 500, "cc": ["bo"], "box": {}, "paid": {"cents": 5, "why": "broken"}}
 PLAIN = {"to": TO, "off": CUT}
+FEE, MONEY, UPPER = (int, 450), (decimal.Decimal, ...), after("to", str.upper)
+CLOCKED = {**PLAIN, "tax": CUT, "before": after("off", lambda off: off + len(DAYS))}
 WHOLE = {name: (type(value), ...) for name, value in SENT.items()}
 # Each row has the old and the new fields, the fields that the function should get, and the verdict of `check`.
 CHANGES = {
@@ -228,10 +249,29 @@ CHANGES = {
     "Dropped": (PLAIN, {"to": TO}, {"off": 500}, "warns"),
     "Random": (WHOLE, {**WHOLE, "id": DRAWN["id"]}, {"id": "the same in each replay"}, "warns"),
     "Tightened": (PLAIN, {"to": TO, "off": (int, pydantic.Field(0, le=10))}, {"off": 500}, "warns"),
+    "Loosened": ({"to": TO, "off": (int, pydantic.Field(0, le=10))}, PLAIN, {}, None),
+    "Clocked": (CLOCKED, CLOCKED, {"to": "ann"}, None),
+    "RenamedDefault": ({**WHOLE, "fee": FEE}, {**WHOLE, "cost": CUT}, {"cost": 450}, "fails"),
+    "SameDefault": ({**WHOLE, "fee": FEE}, {**WHOLE, "cost": FEE}, {"cost": 450}, None),
+    "MergedDefault": ({"fee": FEE, "tax": CUT}, {"tax": CUT}, {"tax": 450}, "fails"),
+    "Merged": ({**PLAIN, "tax": CUT, "before": ACCEPT}, {"to": TO, "tax": CUT, "before": ACCEPT},
+               {"tax": 500}, "fails"),
+    "Migrated": ({**PLAIN, "tax": CUT, "before": ACCEPT},
+                 {"to": TO, "rebate": CUT, "tax": CUT, "before": before(migrated)}, {"rebate": 500}, None),
+    "Extra": ({**PLAIN, "__base__": Open}, {"to": TO, "rebate": CUT, "__base__": Open}, {"rebate": 500}, "fails"),
+    "ExtraDefault": ({"fee": FEE, "__base__": Open}, {"fee2": CUT, "__base__": Open}, {"fee2": 450}, "fails"),
+    "Upper": (PLAIN, {**PLAIN, "before": UPPER}, {"to": "ann"}, "warns"),
+    "Scaled": ({"off": MONEY}, {"off": MONEY, "before": after("off", lambda off: off / 100)}, {"off": 500}, "warns"),
+    "Checked": ({"off": MONEY}, {"off": MONEY, "before": after("off", abs)}, {"off": 500}, None),
+    "UpperToo": ({**WHOLE, "before": ACCEPT}, {**WHOLE, "tax": CUT, "before": UPPER}, {"to": "ann"}, "warns"),
 }
 # A run without a type records its whole result, so no default or accepted value is kept for it.
 IN_RUN = ("Unchanged", "Alias", "Widened", "Retyped", "Nested", "Required", "Random")
-ONLY_IN = {"Dropped": ["Run"], "Tightened": ["Loop"]}
+# Only the arguments and signals record what validators have accepted.
+ONLY_IN = {
+    "Dropped": ["Run"], "Tightened": ["Loop"], "Loosened": ["Loop"], "Merged": ["Argument", "Signal", "Run"],
+    **dict.fromkeys(["Upper", "Scaled", "UpperToo"], ["Argument", "Signal"]),
+}
 WRAPPERS = [
     (lambda kind: kind, lambda data: data, lambda value: value),
     (lambda kind: List[kind], lambda data: [data], lambda value: value[0]),
@@ -257,10 +297,10 @@ def define_change(worker, name, place, fields, wanted, wrapper):
             return await given(ctx, await ctx.signal("mail", hint))
         if place == "Loop":
             mails = []
+            ctx.publish("waits", True)
             while (mail := await ctx.signal("go", Union[hint, None, bool])) is not None:
                 mails.append(mail)
-                ctx.publish("waits", True)
-            return bool(mails)
+            return len(mails) == len(wanted)
         if place == "Run":
             return await given(ctx, await ctx.run("make", lambda: wrapper[1](kind(**SENT))))
         return await given(ctx, await ctx.run("make", lambda: wrapper[1](SENT), type=hint))
@@ -289,6 +329,9 @@ def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, ca
         with serving(old):
             for instance in ids.values():
                 until(lambda: client.published(instance))
+            for name in [name for name in cases if name.endswith("Loop")]:
+                until(lambda: [call["kind"] for call in client.calls(ids[name])].count("signal") == 2)
+        DAYS.append(seed)
         logged = {name: list(client.logs(instance)) for name, instance in ids.items()}
         caplog.clear()
         assert (old.check(strict=True), caplog.text) == ([], "")
@@ -297,6 +340,11 @@ def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, ca
         failed = {each.workflow: each.message for each in new.check()}
         warned = {name: each.args[2] for name in cases for each in caplog.records if each.args[0] == name}
         assert {each.workflow for each in new.check(strict=True)} == failed.keys()
+        for name, (change, _, _) in cases.items():
+            journal = Journal()
+            journal.entries, answered = read_journal(client, f"/v1/instances/{ids[name]}/journal", 0)
+            stays = trial(new.definitions[name].function, journal, answered) is not None
+            assert stays == (name in failed or change == "Tightened"), name  # A move accepts no dropped signal.
         with serving(new):
             for name, (change, place, _) in cases.items():
                 client.signal(ids[name], "go")
@@ -315,7 +363,7 @@ def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, ca
                     assert list(client.logs(ids[name])) == logged[name], name
 
 
-def test_unchanged_code_passes_although_it_has_ignored_or_misread_a_signal(caplog):
+def test_unchanged_code_passes_although_it_has_ignored_or_misread_a_signal(caplog, monkeypatch):
     with Node() as node:
         client, worker = node.client, clusterd.Worker(node.client)
         define_change(worker, "Case", "Signal", payment(by=(str, ...)), {}, WRAPPERS[0])
@@ -326,7 +374,56 @@ def test_unchanged_code_passes_although_it_has_ignored_or_misread_a_signal(caplo
                 client.signal(instance, "mail", mail)
             until(lambda: "which Refund declares" in str(list(client.logs(instance))))
             until(lambda: client.published(instance))
+        monkeypatch.setattr(clusterd.Client, "logs", lambda *_: [])  # The log has been lost.
         caplog.clear()
+        assert (worker.check(strict=True), caplog.text) == ([], "")
+
+
+@pytest.mark.parametrize("is_dataclass", [True, False])
+@pytest.mark.parametrize("order, count", [({"cents": 9, "discount": 5}, 1), ({"cents": 9}, 2)])
+def test_a_value_is_decoded_again_only_if_a_part_of_it_may_be_made_up(is_dataclass, order, count, monkeypatch):
+    kind = model("Order", OLD, is_dataclass)
+
+    async def bill(ctx, order: kind):
+        pass
+
+    decoded, decode = [], Definition.decode
+    monkeypatch.setattr(Definition, "decode", lambda self, data: decoded.append(data) or decode(self, data))
+    assert len(Journal({"order": order}).replay(bill)) == len(decoded) == count
+
+
+@dataclasses.dataclass
+class Stamp:
+    cents: int = 1
+
+    def __post_init__(self):
+        self.tick, self._seen = next(TICKS), True
+
+
+class Label(pydantic.BaseModel):
+    text: str = "fragile"
+    _tick: int = pydantic.PrivateAttr(default_factory=lambda: next(TICKS))
+
+
+@dataclasses.dataclass
+class Parcel:
+    stamp: Stamp = dataclasses.field(default_factory=Stamp)
+    label: Label = dataclasses.field(default_factory=Label)
+
+
+def test_unchanged_code_passes_although_its_records_have_other_attributes_than_fields(caplog):
+    async def post(ctx, parcel: Parcel):
+        await ctx.run("pack", Parcel)
+        ctx.publish("waits", True)
+        await ctx.signal("go")
+
+    with Node() as node:
+        worker = clusterd.Worker(node.client)
+        worker.workflow(post)
+        worker.register()
+        with serving(worker):
+            for instance in [node.client.start("Post", {"parcel": data}) for data in ({}, {"stamp": {}, "label": {}})]:
+                until(lambda: node.client.published(instance))
         assert (worker.check(strict=True), caplog.text) == ([], "")
 
 

@@ -35,7 +35,8 @@ def test_a_plain_signal_gets_no_reply():
 
 
 def test_a_value_of_another_type_is_refused_and_the_wait_continues():
-    refusal, wait = asked("four").replay(doubling)
+    record, refusal, wait = asked("four").replay(doubling)
+    assert record["output"]["refused"] == refusal["error"]
     assert (refusal["request"], refusal["type"], wait["op"]) == (77, "TypeError", "signal")
     assert "the request ask" in refusal["error"]
 

@@ -8,8 +8,6 @@ decoded yet, the sender may instead have added an unknown member and left out an
 
 from __future__ import annotations
 
-import collections
-import contextlib
 import json
 from typing import Any, Mapping, NamedTuple
 
@@ -17,7 +15,7 @@ from .activations import read_journal
 from .client import Client
 from .comparison import records_with_data, renamed_field
 from .definitions import Definition
-from .differences import Misfit, ignored_member
+from .differences import ignored_member
 from .errors import APIError, Blocked, UnreadableValueError, is_absent
 from .execution import replay
 from .transport import with_query
@@ -73,19 +71,7 @@ def _check_values(client: Client, definition: Definition, row: Mapping[str, Any]
         return str(error)
     finally:
         execution.drop()
-    found.notes.extend(_new_misfits(client, row["id"], execution.misfits))
     return None
-
-
-def _new_misfits(client: Client, instance: int, misfits: list[Misfit]) -> list[str]:
-    """The journal does not say whether such a value fitted in its first delivery, but the instance's log does."""
-    if not any(each.text for each in misfits):
-        return []
-    unexplained = collections.Counter(each.mark for each in misfits)
-    with contextlib.suppress(APIError):  # A log that cannot be read explains nothing.
-        for line in "".join(piece["text"] for piece in client.logs(instance)).splitlines():
-            unexplained.subtract([mark for mark in unexplained if line.startswith(mark)])
-    return [each.text for each in misfits if each.text and unexplained[each.mark] > 0]
 
 
 def _check_arguments(client: Client, definition: Definition, row: Mapping[str, Any], found: Warnings) -> str | None:

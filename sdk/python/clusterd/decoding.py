@@ -10,8 +10,7 @@ from typing import TYPE_CHECKING, Any, Callable, Sequence
 
 from . import defaults, differences, verdicts
 from .comparison import Entry, records_with_data, renamed_field
-from .errors import Blocked, storable
-from .records import is_plain
+from .errors import Blocked
 from .watchdog import with_own_limit
 
 if TYPE_CHECKING:
@@ -25,13 +24,20 @@ def convert(
     source: Operation[Any] | None, is_json: bool,
 ) -> Any:
     """`hints` is None for data without an annotation, and `source` for the arguments. See is_json_type."""
-    record = execution.first_deliveries.get(execution.source)
-    value = decode(data) if hints is None or (is_json and not record) else _decode(execution, data, decode, hints)
-    if is_json or (hints is None and not execution.has_journal) or is_plain(value):  # It has no fields, or is new.
+    record = None if hints is None else execution.first_deliveries.pop(execution.source, None)
+    value = _decode_again(execution, data, decode, hints or (), record) if record else decode(data)
+    if is_json or (hints is None and not execution.has_journal):  # It has no fields, or is new.
         return value
-    matches = records_with_data(data, value)
-    if hints is not None and (misread := differences.lost_in_union(matches, [source.hint] if source else hints)):
-        misfit(execution, misread, misread, f"in a replay, {misread}")
+    matches, declared = records_with_data(data, value), [source.hint] if source else hints or ()
+    misread = "" if hints is None else differences.lost_in_union(matches, declared)
+    if hints is not None and not record and execution.may_record_defaults():
+        _record(execution, data, value, decode, hints, verdicts.may_fill(matches, declared), bool(misread))
+    if misread and execution.seq > execution.after:
+        execution.write(misread)
+    elif misread and differences.was_read_whole(value, record or {}, hints or ()):
+        note_misfit(execution, f"in a replay, {misread}")
+    if not matches:
+        return value
     if renamed := renamed_field(matches, [each[1] for each in record["filled"]] if record else ()):
         if execution.doubts is not None and hints is not None and execution.seq > execution.after:
             execution.doubts.append(renamed)
@@ -42,24 +48,21 @@ def convert(
             execution.log.write(f"warning: {renamed}")
     elif hints is None or execution.seq <= execution.after:
         scope = execution.definition.scope
-        for found in differences.find(data, value, matches, decode, record, scope, hints is None):
+        for found in differences.find(data, value, matches, decode, record or {}, scope, hints):
             _note(execution, *found)
     elif ignored := differences.ignored_member(matches):  # The sender may have used a wrong name.
         _note(execution, ignored, fails=False)
     return value
 
 
-def misfit(execution: Execution, mark: str, first: str, again: str) -> None:
-    """Logs `first` in a first delivery, and `again` in a replay. `mark` is how `first` begins."""
-    if execution.seq > execution.after:
-        return execution.write(first)
-    execution.misfits.append(differences.Misfit(mark, again))
-    if again and execution.is_new_warning(again):
-        execution.log.write(again)
+def note_misfit(execution: Execution, text: str) -> None:
+    """Reports a value that a replay has ignored or misread, although its first delivery has not recorded that."""
+    execution.misfit = text
+    _note(execution, text, fails=False)
 
 
 def _note(execution: Execution, text: str, fails: bool) -> None:
-    if execution.notes is not None and fails:
+    if fails and execution.refuses_losses:
         raise Blocked("error", text)
     if execution.notes is not None:
         execution.notes.append(text)
@@ -67,32 +70,24 @@ def _note(execution: Execution, text: str, fails: bool) -> None:
         execution.log.write(f"warning: {text}")
 
 
-def _decode(execution: Execution, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any]) -> Any:
-    """Decodes the current outcome with the defaults, and the verdict of `hints`, of its first delivery."""
-    if execution.source in execution.first_deliveries:
-        return _decode_again(execution, data, decode, hints, execution.first_deliveries.pop(execution.source))
-    if not execution.may_record_defaults():
-        return decode(data)
-    scope, validates = execution.definition.scope, verdicts.has_validators(hints)
-    try:
-        value = decode(data)
-        filled = [] if is_plain(value) else defaults.filled_in(value, data, decode, scope, execution.warn)
-    except Exception as error:
-        if validates and execution.source != "start":  # Refused arguments end the instance.
-            execution.record_defaults([], refused=storable(str(error), 1000))
-        raise
-    if validates:
+def _record(
+    execution: Execution, data: Any, value: Any, decode: Callable[[Any], Any], hints: Sequence[Any], may_fill: bool,
+    is_misread: bool,
+) -> None:
+    """Records the defaults of a first delivery, and the value that the validators of `hints` have accepted."""
+    scope = execution.definition.scope
+    filled = defaults.filled_in(value, data, decode, scope, execution.warn) if may_fill else []
+    if verdicts.has_validators(hints):
         execution.record_defaults(filled, accepted=verdicts.keep(value, hints, scope))
+    elif is_misread:
+        execution.record_defaults(filled, accepted={})
     elif filled:
         execution.record_defaults(filled)
-    return value
 
 
 def _decode_again(
     execution: Execution, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any], record: Entry
 ) -> Any:
-    if "refused" in record:
-        raise TypeError(record["refused"])
     try:
         value = defaults.decode_again(data, decode, record["filled"])
     except Exception as error:

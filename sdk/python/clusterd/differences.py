@@ -2,7 +2,7 @@
 
 A journal keeps the input, the defaults of the first delivery, and the value that validators have accepted. New types
 may ignore a part of the input, or may not fit what was kept. Defaults and validators may read the clock, so a value
-that merely differs from the first one is no evidence of new code, and is not reported.
+that differs from the first one is reported only if the journal shows that the code has changed.
 
 The module also finds the values that fit several classes of a union equally.
 """
@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import enum
 import functools
+import itertools
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
@@ -27,13 +28,6 @@ JSON_KINDS = {type(None): "null", bool: "boolean", int: "number", float: "number
 class Difference(NamedTuple):
     text: str
     fails: bool  # If this is false, `check` only warns.
-
-
-class Misfit(NamedTuple):
-    """A replay has ignored or misread a value, and the first delivery may have done the same."""
-
-    mark: str  # If it has, a line of the instance's log begins with this.
-    text: str  # It is empty if the journal shows that it has.
 
 
 @functools.lru_cache(maxsize=1024)
@@ -119,22 +113,110 @@ def _absent(matches: list[Match]) -> Iterator[tuple[Path, Any, str, Any]]:
                     yield path, kind, name, part
 
 
-def lost_member(matches: list[Match], is_old: Callable[[Path, str], bool], is_tagged: bool) -> Iterator[Difference]:
-    """Yields a recorded member that is lost. That fails if a field anywhere in the value has a new default."""
+def lost_member(matches: list[Match], is_old: Callable[[Path, str], bool]) -> Iterator[Difference]:
+    """Yields a member of the input that is lost while a field anywhere in the value has a new default.
+
+    Beside an old default, the member is no evidence: the sender may have added one that the class has never had.
+    """
     if ignored := ignored_member(matches, is_old):
         yield Difference(ignored, True)
-        return
-    for record, member in _lost(matches):
-        lost = f"{type(record).__name__} would lose the recorded field {member}"
+    for record, member in itertools.islice(_lost(matches), 1):
         for path, kind, name, _ in _absent(matches):
             if not is_old(path, name):
-                yield Difference(f"{lost}, and {kind.__name__} would use a default for {name}", True)
+                yield Difference(_replaced(record, member, kind, name), True)
                 return
-        if not is_tagged:  # The sender may have added a member that the class has never had.
-            return
-        if type(written := _json(record)) is dict and member not in written:  # A serializer may add members.
-            yield Difference(lost, False)
-            return
+
+
+def _replaced(record: Any, member: str, kind: Any, name: str) -> str:
+    lost = f"{type(record).__name__} would lose the recorded field {member}"
+    return f"{lost}, and {kind.__name__} would use a default for {name}"
+
+
+def _former_fields(tagged: list[Match]) -> Iterator[tuple[Match, str]]:
+    """Yields the fields that records had when they were recorded with their classes, and have no more."""
+    for match in tagged:
+        for record, member in _lost([match]):
+            if type(written := _json(record)) is dict and member not in written:  # A serializer may add members.
+                yield match, member
+
+
+def _former_defaults(value: Any, filled: list[Any]) -> Iterator[tuple[Any, str, Any]]:
+    """Yields each recorded default that has no field any more: its record, its name, and its data."""
+    for path, name, data in filled:
+        if records.is_record(record := records.find(value, tuple(path))) and not name.startswith("_"):
+            if name not in records.names_in_json(record.__class__) and name not in getattr(record, "__dict__", {}):
+                yield record, name, data
+
+
+def lost_field(
+    value: Any, matches: list[Match], tagged: list[Match], filled: list[Any], scope: Mapping[str, Any]
+) -> Iterator[Difference]:
+    """Yields a field that the first delivery certainly had, and that is lost. That fails if any field has its default.
+
+    `matches` pairs the records with their input, and `tagged` with the values that the first delivery has recorded.
+    """
+    former, gone = list(_former_fields(tagged)), list(_former_defaults(value, filled))
+    old = {(tuple(path), name) for path, name, _ in filled}
+    new_defaults: list[tuple[Any, str, Any]] = []
+    old_defaults, migrated = [], set()
+    for _, path, record, given, fields, _, _ in matches if former or gone else ():
+        kind = record.__class__
+        for name, part in records.parts_of(record).items() if records.is_record(record) else ():
+            is_sent = not given.keys().isdisjoint(fields.get(name, [name]))
+            if (path, name) in old:
+                old_defaults += [] if is_sent else [(kind, name, part)]
+            elif not (name in records.given_fields(record) if records.is_model(kind) else is_sent):
+                (old_defaults if is_sent else new_defaults).append((kind, name, part))
+            elif not is_sent:  # A validator has set this field, so it may have moved the lost member there.
+                migrated.add(id(record))
+    taken = new_defaults or old_defaults
+    lost = [(match.record, member) for match, member in former if id(match.record) not in migrated]
+    for record, name, data in gone:
+        with contextlib.suppress(Exception):  # The class of the default may be gone too.
+            default = values.from_tagged(data, scope)
+            if any(is_same(default, part) for _, _, part in taken):
+                continue
+        lost.append((record, name))
+    if lost and taken:
+        yield Difference(_replaced(*lost[0], *taken[0][:2]), True)
+
+
+def was_read_whole(value: Any, record: Mapping[str, Any], hints: Sequence[Any]) -> bool:
+    """Whether the first delivery had the members that a union now loses. If it had not, it has recorded a verdict."""
+    kept = verdicts.under_other_types(record.get("accepted", {}), hints)
+    return "accepted" not in record or any(_former_fields(records_with_data(kept, value)))
+
+
+def changed_values(matches: list[Match], first: Callable[[Any, str, Any], Any]) -> Iterator[Difference]:
+    """Yields the fields that validators give another value than they had.
+
+    `first` gives that earlier value, from the class of the record, the name of the field, and the field's data.
+    """
+    for _, _, record, given, fields, _, _ in matches:
+        kind = record.__class__
+        for name, part in records.parts_of(record).items() if records.is_record(record) else ():
+            sent = [given[key] for key in fields.get(name, ()) if key in given]
+            validates = records.validates_field(kind, name) if records.is_model(kind) else records.validates(kind)
+            if not sent or not validates:
+                continue
+            try:
+                old = first(kind, name, sent[0])
+            except Exception:  # A validator that converts data of an earlier type is a migration.
+                continue
+            if any(records.is_record(each) for _, each in records.walk(part)):  # Each record has its own match.
+                is_changed = not records.is_record(part) and len(records.parts_of(old)) != len(records.parts_of(part))
+            else:
+                is_changed = _json(old) != _json(part)
+            if is_changed:
+                yield Difference(f"a validator now gives {kind.__name__}.{name} another value than it had", False)
+
+
+def _without_validators(kind: Any, name: str, data: Any) -> Any:
+    """Plain data that fits is returned as it is, because an annotation may have a validator inside it."""
+    hint = _declared(kind)[name]
+    if _has_type(data, hint):
+        return data
+    return records.as_declared(kind, name, data) if records.is_model(kind) else values.from_json(data, hint)
 
 
 def lost_in_union(matches: list[Match], hints: Sequence[Any]) -> str:
@@ -234,11 +316,14 @@ def _accepts(kind: Any, name: str, part: Any) -> bool:
 
 
 def find(
-    data: Any, value: Any, matches: list[Match], decode: Callable[[Any], Any], record: Mapping[str, Any] | None,
-    scope: Mapping[str, Any], is_tagged: bool,
+    data: Any, value: Any, matches: list[Match], decode: Callable[[Any], Any], record: Mapping[str, Any],
+    scope: Mapping[str, Any], hints: Sequence[Any] | None,
 ) -> Iterator[Difference]:
-    """`value` is what the function receives for `data`, and `record` is what its first delivery has recorded."""
-    filled = record["filled"] if record else []
+    """`value` is what the function receives for `data`, and `record` is what its first delivery has recorded.
+
+    `hints` has the types whose verdict a first delivery records. It is None if `data` was recorded with its classes.
+    """
+    filled, is_tagged = record.get("filled", []), hints is None
 
     def fill() -> list[Any]:
         with contextlib.suppress(Exception):  # A validator may refuse the value by now.
@@ -246,10 +331,21 @@ def find(
         return []
 
     is_old = _old_defaults(value, filled, None if is_tagged else fill)
-    yield from lost_member(matches, is_old, is_tagged)
+    yield from lost_member(matches, is_old)
+    kept = records_with_data(verdicts.under_other_types(record.get("accepted", {}), hints or ()), value)
+    inner = [  # These records are inside a recorded default.
+        each._replace(path=(*path, name, *each.path)) for path, name, part in filled if type(part) not in records.ATOMS
+        for each in records_with_data(part, records.find(value, (*path, name)))
+    ]
+    yield from lost_field(value, matches + inner, matches if is_tagged else kept + inner, filled, scope)
+    for match, member in itertools.islice(_former_fields(matches if is_tagged else []), 1):
+        yield Difference(f"{type(match.record).__name__} would lose the recorded field {member}", False)
     yield from new_fields(matches, filled, is_old, lambda: defaults.decode_again(data, decode, filled), is_tagged)
     if record:
         yield from kept_differences(matches, lambda: defaults.decode_again(data, decode, filled))
+    yield from changed_values(kept, lambda kind, name, part: values.from_tagged(part, scope))
+    if hints and "accepted" not in record and verdicts.has_validators(hints):  # The first types had no validators.
+        yield from changed_values(matches, _without_validators)
 
 
 def _fit(data: Any, value: Any) -> tuple[bool, int]:

@@ -25,7 +25,7 @@ from .cancellation import Cancellation
 from .comparison import Comparison, dropped_member
 from .context import Context
 from .definitions import Definition, has_json_form
-from .errors import Blocked, NondeterminismError, SignalTimeout, describe, leaves
+from .errors import Blocked, NondeterminismError, SignalTimeout, describe, leaves, storable
 from .json_text import encode, encode_value
 from .logs import Log, current_log
 from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, note_handling
@@ -102,10 +102,10 @@ class Execution:
         self.on_recorded_end: list[Callable[[Entry], None]] = []
         self.is_trial = False  # Nothing that it does will be recorded.
         self.is_strict = False  # A value that does not fit its type blocks it, instead of being refused.
-        self.refuses_losses = False  # It is blocked by a renamed field, and by a failure in what it has replayed.
+        self.refuses_losses = False  # It is blocked by a lost value, and by a failure in what it has replayed.
         self.doubts: list[str] | None = None  # In `check`, it gets the losses in values that no worker has decoded.
         self.notes: list[str] | None = None  # In `check`, it gets the differences that only cause a warning.
-        self.misfits: list[differences.Misfit] = []  # These values of the replay do not fit their types.
+        self.misfit = ""  # Describes the last value of the replay that has not fitted its type.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
         self.takes_details = True  # The cluster has protocol 2.
         self.takes_drops = False  # The cluster takes `dropped` in the command of a wait.
@@ -428,8 +428,10 @@ class Execution:
             if "traceparent" in outcome and not self.replaying:
                 for listener in self.on_traced_message:
                     listener(name, outcome["traceparent"])
-            has_verdict = self.source in self.first_deliveries
+            refusal = self.first_deliveries.get(self.source, {}).get("refused")
             try:
+                if refusal is not None:  # A looser type must not take what the function has done without.
+                    raise TypeError(refusal)
                 value = data = outcome.get("value")
                 if operation.hint is not Any:
                     hints = [operation.hint] if operation.op == "signal" else []
@@ -451,10 +453,14 @@ class Execution:
             except Blocked:
                 raise
             except Exception as mistake:
-                if operation.op != "signal" or self.is_strict or outcome.get("strict"):
+                if operation.op != "signal" or (refusal is None and (self.is_strict or outcome.get("strict"))):
                     raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
                 mark = "refused a request: " if "request" in outcome else "ignored a signal: "
-                decoding.misfit(self, mark, f"{mark}{mistake}", "" if has_verdict else f"the replay {mark}{mistake}")
+                self.write(f"{mark}{mistake}")
+                if refusal is None and self.may_record_defaults():
+                    self.record_defaults([], refused=storable(str(mistake), 1000))
+                elif refusal is None and self.seq <= self.after:
+                    decoding.note_misfit(self, f"the replay {mark}{mistake}")
                 self.reply(outcome.get("request"), {"error": describe(mistake)["error"], "type": "TypeError"})
                 self._wait_again(operation, "request" not in outcome and not has_json_form(operation.hint))
                 return
@@ -650,7 +656,7 @@ class Execution:
         if recorded is None:
             return Blocked("mismatch", f"the journal has the outcome of an unknown operation; the function {instead}")
         position = recorded["ref"] - self._first_ref + 1
-        instead += "".join(f"; before that, {each.text}" for each in self.misfits[-1:] if each.text)
+        instead += self.misfit and f"; before that, {self.misfit}"
         return Blocked("mismatch", f"operation {position} is {_label(recorded)}, but the function {instead}")
 
     def _ending(self) -> str:

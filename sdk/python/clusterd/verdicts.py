@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import dataclasses
 import hashlib
 import typing
 from typing import Any, Iterable, Mapping, Sequence
 
 from . import records, values
+from .comparison import Match
+from .converters import converter_for
 from .defaults import RECORD_BYTES
 from .json_text import encode_value
 from .roundtrip import try_tags
@@ -45,6 +48,26 @@ def has_validators(hints: Sequence[Any]) -> bool:
     return False
 
 
+def may_fill(matches: Sequence[Match], hints: Sequence[Any]) -> bool:
+    """Whether decoding may have made up a part of a value. It has not if every field was sent, and no code has run."""
+    for _, _, record, given, fields, _, _ in matches:
+        if not fields.keys() <= given.keys() and any(map(given.keys().isdisjoint, fields.values())):
+            return True
+        if records.is_model(type(record)) and not fields.keys() <= records.given_fields(record):
+            return True
+    return any(_runs_code(each if isinstance(each, type) else type(each)) for each in all_hints(hints))
+
+
+def _runs_code(kind: Any) -> bool:
+    if records.validates(kind) or converter_for(kind) or getattr(kind, "__private_attributes__", None):
+        return True
+    if not hasattr(kind, "__dataclass_fields__"):
+        return False
+    methods = [getattr(kind, name) for name in ("__new__", "__init__", "__setattr__")]
+    is_generated = all(each.__code__.co_filename == "<string>" for each in methods if hasattr(each, "__code__"))
+    return not is_generated or not all(field.init for field in dataclasses.fields(kind))
+
+
 def _shape(hints: Iterable[Any]) -> str:
     """Changes when the code gets other classes or fields, which a kept value would not fit."""
     kinds = [kind for kind in all_hints(hints) if isinstance(kind, type)]
@@ -60,6 +83,11 @@ def keep(value: Any, hints: Iterable[Any], scope: Mapping[str, Any]) -> dict[str
         return kept if not difference and len(encode_value(kept)) <= RECORD_BYTES else {}
     except (TypeError, ValueError, RecursionError):
         return {}
+
+
+def under_other_types(kept: Mapping[str, Any], hints: Iterable[Any]) -> Any:
+    """Returns the data of a kept value if the classes or their fields have changed since, and otherwise None."""
+    return kept["value"] if kept and kept["shape"] != _shape(hints) else None
 
 
 def rebuild(kept: Mapping[str, Any], hints: Iterable[Any], scope: Mapping[str, Any]) -> Any:

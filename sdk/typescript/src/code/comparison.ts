@@ -63,7 +63,7 @@ export function lostMember(given: unknown, kept: unknown, fresh: unknown): strin
 export const NO_OUTPUT = {};
 
 /** A validator also asks each object whether it is a promise. */
-const isMember = (inner: string, path: string) =>
+export const isMember = (inner: string, path: string) =>
   inner.startsWith(`${path}.`) && /^(?!(then|catch)$)[^.[]+$/.test(inner.slice(path.length + 1));
 
 /**

@@ -2,6 +2,7 @@
 // recorded input. An unchanged schema may read the clock, and then give another value, give none, or refuse the input.
 // So a difference counts only if it concerns a type, if a value has moved, or if the schema now looks for other fields.
 import { isDeepStrictEqual } from "node:util";
+import { isMember } from "./comparison.js";
 import { isObject } from "./defaults.js";
 
 export interface Difference {
@@ -18,10 +19,17 @@ interface Issue {
   code?: string;
 }
 
+interface Field {
+  place: string;
+  value: unknown;
+}
+
 const WRONG_CHOICE = /^invalid_(union|union_discriminator|literal|enum_value|value)$/;
 
 const memberOf = (value: unknown, key: PropertyKey): unknown =>
   isObject(value) && Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined;
+
+const placeOf = (path: string) => path.replace(/^\./, "") || "the value";
 
 const lengthOf = (value: unknown) => (Array.isArray(value) ? value.length : -1);
 
@@ -56,6 +64,7 @@ function refusals(given: unknown, kept: unknown, issues: readonly Issue[]): Diff
 /**
  * @param hasOtherFields The schema looks for other fields than the recorded one did, so it has certainly changed.
  * @param read Gives the paths that the schema reads. A transform may have moved such a member, so it is not lost.
+ * @param declares Whether the schema looks for a member even if the input lacks it.
  */
 export function findDifferences(
   given: unknown,
@@ -63,17 +72,42 @@ export function findDifferences(
   result: { output: unknown } | { issues: readonly Issue[] },
   hasOtherFields: boolean,
   read: () => Set<string>,
+  declares: (path: string) => boolean,
 ): Difference[] {
   if ("issues" in result) return refusals(given, kept, result.issues);
   const found: Difference[] = [];
   const seen = new Set<unknown>();
   const [gone, gained] = [new Map<string, unknown>(), new Map<string, unknown>()];
-  let lost: string | undefined, added: string | undefined;
+  // These are the recorded members that the schema has no field for, and the fields that the input has no member for.
+  const lost: (Field & { isSent: boolean })[] = [];
+  const defaults: (Field & { isNew: boolean })[] = [];
+  const probed = new Set<string>();
+  const findDefaults = (input: unknown, old: unknown, fresh: object, path: string) => {
+    const declared = [...read()]
+      .filter((each) => isMember(each, path))
+      .map((each) => each.slice(path.length + 1))
+      .filter((key) => key !== "constructor"); // A validator asks for it to recognize a plain object.
+    let added: string | undefined;
+    for (const key of new Set([...Object.keys(fresh), ...declared])) {
+      const [before, value] = [memberOf(old, key), memberOf(fresh, key)];
+      const isNew = before === undefined && value !== undefined;
+      if (memberOf(input, key) !== undefined || !(isNew || declared.includes(key))) continue;
+      defaults.push({ place: placeOf(`${path}.${key}`), value: before ?? value, isNew });
+      if (isNew) added ??= placeOf(`${path}.${key}`);
+    }
+    // A schema that passes unknown members on reads them too, so the verdict does not show whether one was a field.
+    for (const key of added && isObject(input) ? Object.keys(fresh) : []) {
+      const inside = `${path}.${key}`;
+      if (memberOf(input, key) === undefined || probed.has(inside) || !probed.add(inside) || declares(inside)) continue;
+      found.push({ text: `has no field for ${placeOf(inside)}, and would use a default for ${added}`, fails: false });
+      break;
+    }
+  };
   const compare = (input: unknown, old: unknown, fresh: unknown, path: string): void => {
-    const place = path.replace(/^\./, "") || "the value";
+    const place = placeOf(path);
     if (old === undefined || fresh === undefined) {
-      if (input === undefined && fresh !== undefined) added ??= place;
-      if (input !== undefined && old !== undefined && !read().has(path)) lost ??= place;
+      if (hasOtherFields && old !== undefined && !read().has(path))
+        lost.push({ place, value: old, isSent: input !== undefined });
       if (input !== undefined && old !== undefined) gone.set(place, old);
       if (input === undefined && fresh !== undefined) gained.set(place, fresh);
     } else if (typeName(old) !== typeName(fresh)) {
@@ -84,6 +118,7 @@ export function findDifferences(
     } else if (isObject(old) && isObject(fresh) && jsonKind(old) !== "string" && lengthOf(old) === lengthOf(fresh)) {
       if (seen.has(old)) return;
       seen.add(old);
+      if (hasOtherFields && !Array.isArray(old)) findDefaults(input, old, fresh, path);
       for (const key of new Set([...Object.keys(old), ...Object.keys(fresh)])) {
         const inside = Array.isArray(old) ? `${path}[]` : `${path}.${key}`;
         compare(memberOf(input, key), memberOf(old, key), memberOf(fresh, key), inside);
@@ -96,8 +131,16 @@ export function findDifferences(
     }
   };
   compare(given, kept, result.output, "");
-  if (hasOtherFields && lost && added)
-    found.push({ text: `would lose the field ${lost}, and use a default for ${added}`, fails: true });
+  const taken = defaults.some(({ isNew }) => isNew) ? defaults.filter(({ isNew }) => isNew) : defaults;
+  // A recorded default is not lost if the field that replaces it has the same one.
+  const replaced = lost.find(
+    ({ isSent, value }) => isSent || !taken.some((each) => isDeepStrictEqual(each.value, value)),
+  );
+  if (replaced && taken[0])
+    found.push({
+      text: `would lose the field ${replaced.place}, and use a default for ${taken[0].place}`,
+      fails: true,
+    });
   // A schema that looks for other fields adds its new members to the kept value, so the function gets those.
   for (const [from, old] of hasOtherFields ? [] : gone) {
     const to = [...gained].find(([, fresh]) => holds(fresh, old))?.[0];

@@ -22,7 +22,7 @@ import { Context } from "./context.js";
 import { outline } from "./defaults.js";
 import { findDifferences, type Difference } from "./differences.js";
 import { Draws } from "./draws.js";
-import type { Journal, Outcome, Recorded } from "./journal.js";
+import type { Journal, Outcome, Recorded, Success } from "./journal.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
 import type { Command, Issue, Open, Origin } from "./operations.js";
 import type { Run } from "./run.js";
@@ -42,6 +42,7 @@ const WARNINGS_MAX = 100;
 const REJECTIONS_MAX = 1000;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
 const LOST_VERDICT = "a replay may get another value, because the output of a schema was not recorded: ";
+const IGNORED = "is gone, so the function would now take a signal that it has ignored";
 const NOT_DURABLE =
   "the function awaits something that is not durable, such as a timer, a file or fetch(); use ctx.sleep() to wait, " +
   "and put I/O inside ctx.run()";
@@ -83,7 +84,7 @@ export class Execution {
   readonly #context = new AsyncResource("clusterd.workflow"); // `enterWith` in the function changes only this.
   #recorded?: Map<number, Recorded>;
   #settledRefs?: Set<number>; // The operations whose outcome the replay will deliver.
-  #verdicts?: Map<unknown, { ref: number; value: unknown }>; // The last recorded one of each validation.
+  #verdicts?: Map<unknown, Success>; // The last recorded one of each validation.
   #unrecorded: string[] = []; // Verdicts that wait for a free ref, which a replay has only at its end.
   #hasNewFields = false;
   #hasRefusedVerdict = false;
@@ -207,6 +208,10 @@ export class Execution {
       else if (recorded.cancelled && !this.over && this.#open.has(recorded.ref))
         this.#differ(recorded.ref, "still waits for it", ", which was then cancelled");
     }
+    // The replay has removed the verdict of each signal that it has validated.
+    for (const { seq, value } of this.#verdicts?.values() ?? [])
+      if (seq <= this.position && (Object(value) as Verdict).error !== undefined)
+        this.#noteDifferences("a signal", [{ text: IGNORED, fails: true }]);
     this.#recorded = this.#settledRefs = undefined;
   }
 
@@ -375,7 +380,8 @@ export class Execution {
     const mustFit = this.trial ? (Object(recorded?.value) as Verdict).error === undefined : isStrict && !recorded;
     if (failure && isAlive && mustFit) this.#block("error", describe(failure.error).message);
     let paths: Set<string> | undefined;
-    const read = () => (paths ??= scopes.run({ player: this, isProbe: true }, () => pathsRead(schema, given)));
+    const probe = (without?: string) => scopes.run({ player: this, isProbe: true }, pathsRead, schema, given, without);
+    const read = () => (paths ??= probe());
     const fields = () => fieldsOf(read());
     const accepted = (kept: unknown) =>
       this.#record(() => ({
@@ -397,13 +403,15 @@ export class Execution {
       throw error;
     }
     if (recorded.ref === this.#nextRef) this.#nextRef++;
+    if (of !== "start") this.#verdicts?.delete(of);
     try {
       const verdict = unpackExact(recorded.value) as Verdict;
       if (verdict.error !== undefined) throw new TypeError(verdict.error);
       const kept = verdict.output ? fromPart(verdict.output, output) : outline(given);
       if (isUnchanged(kept, output)) return kept as T;
       const hasOtherFields = verdict.fields !== fields();
-      const differences = findDifferences(given, kept, failure ? { issues } : { output }, hasOtherFields, read);
+      const result = failure ? { issues } : { output };
+      const differences = findDifferences(given, kept, result, hasOtherFields, read, (path) => probe(path).has(path));
       if (!hasOtherFields) return (this.#noteDifferences(what, differences), kept as T);
       const lost = this.trial ? lostMember(given, kept, output) : undefined;
       const renamed = renamedMember(given, failure ? NO_OUTPUT : output, kept, read);
@@ -433,7 +441,7 @@ export class Execution {
   #noteDifferences(what: string, differences: Difference[]): void {
     for (const { text, fails } of differences) {
       const message = `the schema of ${what} ${text}`;
-      if (fails && this.notes) return void this.#block("error", message);
+      if (fails && (this.notes || this.trial)) return void this.#block("error", message);
       this.notes?.push(message);
       this.warn(message, false);
     }

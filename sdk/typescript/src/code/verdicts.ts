@@ -78,13 +78,18 @@ export function addNewMembers(kept: unknown, fresh: unknown): boolean {
   return added.length > 0;
 }
 
-/** The paths of the fields that a schema looks for in a value. A Standard Schema does not list them, so this watches it. */
-export function pathsRead(schema: Schema, value: unknown): Set<string> {
+/**
+ * The paths of the fields that a schema looks for in a value. A Standard Schema does not list them, so this watches it.
+ * @param without The schema does not get the members at this path. It then looks for one only if it declares it.
+ */
+export function pathsRead(schema: Schema, value: unknown, without?: string): Set<string> {
   const paths = new Set<string>();
   const watched = (target: unknown, path: string): unknown => {
     if (Array.isArray(target)) return target.map((member) => watched(member, `${path}[]`));
     if (!isRecord(target)) return target;
-    const members = Object.entries(target).map(([key, member]) => [key, watched(member, `${path}.${key}`)]);
+    const members = Object.entries(target)
+      .filter(([key]) => `${path}.${key}` !== without)
+      .map(([key, member]) => [key, watched(member, `${path}.${key}`)]);
     const note = (key: string | symbol) => typeof key === "string" && paths.add(`${path}.${key}`);
     return new Proxy(Object.fromEntries(members) as object, {
       get: (object, key) => (note(key), Reflect.get(object, key) as unknown),
