@@ -90,6 +90,30 @@ def test_a_step_that_blocks_the_event_loop_is_named_and_others_go_on(client, mon
         assert client.wait(instance, 60)
 
 
+@pytest.mark.parametrize("later_steps", [0, 1])
+def test_a_step_that_blocks_the_event_loop_holds_back_no_result_of_its_batch(client, later_steps):
+    release = threading.Event()
+
+    async def quick():
+        return 7
+
+    async def blocks():
+        return release.wait(120 * SLOWNESS)
+
+    async def batch(ctx):
+        runs = [ctx.run("step", each) for each in [quick, blocks] + [quick] * later_steps]
+        ctx.log("the first result is", await runs[0])
+        return await asyncio.gather(*runs)
+
+    with serving(worker_of(client, None, batch)):
+        instance = client.start(batch)
+        try:
+            until(lambda: "the first result is 7" in logs(client, instance))
+        finally:
+            release.set()
+        assert client.wait(instance, 60 * SLOWNESS) == [7, True] + [7] * later_steps
+
+
 def test_a_thread_that_has_timed_out_is_named_and_its_slot_is_not_offered(client, monkeypatch):
     release = threading.Event()
 

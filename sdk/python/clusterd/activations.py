@@ -14,10 +14,10 @@ import itertools
 import logging
 import time
 import uuid
-from typing import Any, Callable, Mapping
+from typing import Any, Awaitable, Callable, Mapping
 
 from . import failures
-from .calls import Attempt, Call, Job, Result, Runner, failure, origin_of, resumption
+from .calls import RESUMPTION, Attempt, Call, Job, Result, Runner, failure
 from .cancellation import is_delayed
 from .client import Client
 from .closures import Copies
@@ -51,15 +51,16 @@ class _Turns(Job):
     """Serves one call of a workflow function, whose code takes turns with that of others in the functions' thread."""
 
     execution: Execution
-    outcomes: list[Entry]  # Those of the present turn.
-    last: Callable[[], None] | None  # Is called after them.
+    outcomes: list[Entry]  # Those that it has not been given yet.
+    last: Callable[[], None]  # Is called after them.
     started: tuple[Attempt, ...] = ()  # The runs that it has started.
     awaited = 0  # The number of them for which its answer waits.
     waits_since = 0.0
 
     def work(self) -> None:
-        self.execution.deliver(*self.outcomes)
-        if self.last:
+        outcomes, self.outcomes = self.outcomes[:OUTCOMES_PER_TURN], self.outcomes[OUTCOMES_PER_TURN:]
+        self.execution.deliver(*outcomes)
+        if not self.outcomes:
             self.last()
 
     def report(self, run: Attempt) -> None:
@@ -69,6 +70,11 @@ class _Turns(Job):
             self.awaited -= 1
             if not self.awaited:
                 self.resume()
+
+
+def origin_of(assignment: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns what a call says about the start of its instance."""
+    return {name: assignment[name] for name in ("traceparent", "started_ms", "lineage") if name in assignment}
 
 
 def function_of(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[], Any]:
@@ -82,7 +88,7 @@ def function_of(execution: Execution, operation: Operation[Any], call: Call) -> 
 def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[Any], bytes]:
     """Gives the call the context of its `ctx.run`, until it is closed. Returns the function that encodes its result."""
     execution.users.append(call)
-    call._run, call._draws, call._kept = operation, itertools.count(1), []
+    call._run, call._kept = operation, []
     return functools.partial(_encode_result, execution, operation, call._kept)
 
 
@@ -171,33 +177,33 @@ class Workflows:
         while len(self._cache) > (self._capacity or bool(execution.token and execution.commands)):
             self._cache.popitem(last=False)[1].drop()
 
-    async def _deliver(
+    def _deliver(
         self, job: _Turns, execution: Execution, outcomes: list[Entry], last: Callable[[], None]
-    ) -> None:
+    ) -> Awaitable[None]:
         """Other instances get a turn between the parts of a long replay.
 
         Raises Blocked, and leaves the thread behind, if the watchdog cannot interrupt the function.
         """
-        job.execution, execution.schedule, execution.takes_details = execution, self._thread.call, self.takes_details
+        if execution.instance in self._stuck:
+            raise Blocked("stalled", self._stuck[execution.instance])
+        job.execution, job.outcomes, job.last = execution, outcomes, last
+        execution.schedule, execution.takes_details = self._thread.call, self.takes_details
         execution.takes_drops = self.takes_drops
-        for first in range(0, len(outcomes) or 1, OUTCOMES_PER_TURN):
-            if execution.instance in self._stuck:
-                raise Blocked("stalled", self._stuck[execution.instance])
-            self._turns.add(job)
-            self._stall_check = self._stall_check or self._loop.call_later(STALL_CHECK_SECONDS, self._check_stalls, [])
-            execution.users.append(job)
-            end = first + OUTCOMES_PER_TURN
-            job.outcomes, job.last = outcomes[first:end], last if end >= len(outcomes) else None
-            self._thread.call(job.work, functools.partial(self._end_turn, job))
-            if error := await resumption():
-                raise error if isinstance(error, Exception) else Blocked("error", f"the function raised {error!r}")
+        execution.users.append(job)
+        self._turns.add(job)
+        self._stall_check = self._stall_check or self._loop.call_later(STALL_CHECK_SECONDS, self._check_stalls, [])
+        self._thread.call(job.work, functools.partial(self._end_turn, job))
+        return RESUMPTION
 
     def _end_turn(self, job: _Turns, error: BaseException | None) -> None:
+        if job.outcomes and error is None and job.result is None:
+            return self._thread.call(job.work, functools.partial(self._end_turn, job))
         self._turns.remove(job)
         if self._stuck:
             self._stuck.pop(job.execution.instance, None)
         job.execution.release(job)
-        job.resume(error)
+        is_usual = error is None or isinstance(error, Exception)
+        job.resume(error if is_usual else Blocked("error", f"the function raised {error!r}"))  # type: ignore[arg-type]
 
     def _check_stalls(self, suspects: list[_Turns]) -> None:
         """Gives up the functions that the watchdog had interrupted at the last check, and that still run."""
@@ -223,13 +229,17 @@ class Workflows:
                     outcome["is_plain"] = True
             elif has_encoded(activation):
                 await self._runner.decode(activation)
-            if execution is not None and token and execution.token == token and not _add_kept(execution, outcomes):
-                outcomes = [each for each in (await self._journal(assignment, after))[0] if each["type"] != "operation"]
-            delayed = is_delayed(outcomes or [], execution.seq if execution and execution.token == token else 0)
-            if execution is not None and (not token or execution.token != token or delayed):
+            if execution and token and execution.token == token:
+                if not _add_kept(execution, outcomes):
+                    entries = (await self._journal(assignment, after))[0]
+                    outcomes = [each for each in entries if each["type"] != "operation"]
+                if is_delayed(outcomes, execution.seq):
+                    execution.drop()
+                    execution = None
+            elif execution:
                 execution.drop()
                 execution = None
-            if execution is None and outcomes and outcomes[0]["type"] == "start" and not token and not delayed:
+            if not token and outcomes and outcomes[0]["type"] == "start" and not is_delayed(outcomes, 0):
                 execution = Execution(definition, instance)
             elif execution is None:
                 execution, outcomes = replay(definition, instance, (await self._journal(assignment, 0))[0], after)
@@ -245,7 +255,9 @@ class Workflows:
             if execution.open or self.unclaimed:
                 # A run may have crashed an earlier attempt's worker. Recording it first lets its retries limit that.
                 may_start = call.attempt == 1 and execution.may_start and not activation.get("queue_runs")
-                await self._start_runs(job, execution, commands, may_start)
+                runs = self._new_runs(execution, commands)
+                if runs and may_start and (self._runner.take_slot() or await self._runner.wait_for_slot(True)):
+                    await self._start_runs(job, execution, runs)
             answer = self._answer(execution, commands, assignment["call"])
             if execution.on_recorded_end and execution.ending and not execution.commands:
                 self.endings[assignment["call"]] = execution.ending, execution.on_recorded_end
@@ -258,6 +270,7 @@ class Workflows:
         finally:
             if execution is not None:
                 execution.drop()
+            self._waits.remove(job, None)
             for run in job.started:
                 if self.unclaimed.get(key := (instance, run.call.ref)) is run:
                     self._expiries.add(key, time.monotonic() + UNCLAIMED_SECONDS)
@@ -293,26 +306,32 @@ class Workflows:
     async def _journal(self, assignment: Mapping[str, Any], after: int) -> tuple[list[Entry], int]:
         return await in_thread(functools.partial(self._read_journal, assignment, after))
 
-    async def _start_runs(self, job: _Turns, execution: Execution, commands: list[Command], may_start: bool) -> None:
+    def _new_runs(self, execution: Execution, commands: list[Command]) -> list[Operation[Any]]:
+        """Returns the runs that have not begun and need no call, and stops those that the commands do not want."""
+        runs = []
         for command in commands:
             key = execution.instance, command.ref
             if command.op == "cancel":
                 self._give_up(key)
             elif command.op == "run" and command.ref in execution.open and not execution.ended:
                 operation = execution.open[command.ref]
-                if key in self.unclaimed and self.unclaimed[key].call.process != operation.name:
+                if key in self.unclaimed:
+                    if self.unclaimed[key].call.process == operation.name:
+                        continue
                     self._give_up(key)
-                if key not in self.unclaimed and may_start and not operation.awaits_call:
-                    may_start = self._runner.take_slot() or not job.started and await self._runner.wait_for_slot(True)
-                    if may_start:
-                        self._start(job, execution, operation)
-        if job.started:
-            job.awaited, job.waits_since = len(job.started), time.monotonic()
-            self._waits.add(job, job.waits_since + INLINE_SECONDS)
-            try:
-                await resumption()
-            finally:
-                self._waits.remove(job, None)
+                if not operation.awaits_call:
+                    runs.append(operation)
+        return runs
+
+    def _start_runs(self, job: _Turns, execution: Execution, runs: list[Operation[Any]]) -> Awaitable[None]:
+        """Starts as many as get a slot, and waits briefly for their ends. The caller has taken the first slot."""
+        for operation in runs:
+            if job.started and not self._runner.take_slot():
+                break
+            self._start(job, execution, operation)
+        job.awaited, job.waits_since = len(job.started), time.monotonic()
+        self._waits.add(job, job.waits_since + INLINE_SECONDS)
+        return RESUMPTION
 
     def _stop_waiting(self, job: _Turns) -> None:
         """A run that misses the answer costs a call of its own, which would make a busy worker busier still."""

@@ -19,11 +19,14 @@ from .settings import copy_settings, have_same_settings
 DJANGO_HANDLERS = (("django.core.cache", "caches"), ("django.tasks", "task_backends"))
 
 _shared: contextvars.ContextVar[tuple[decimal.Context, ...]] = contextvars.ContextVar("clusterd_decimals", default=())
+_probe = contextvars.Context()
+_probe.run(decimal.getcontext)
+_current = next(iter(_probe), None)  # The variable of `decimal`. Python can be built to keep its context in the thread.
 
 
 def share_decimals() -> None:
     """Lets the attempts that start from the current context use its decimal context itself."""
-    _shared.set((decimal.getcontext(),))  # In a tuple, so that `separate` does not take it for decimal's own variable.
+    _shared.set((decimal.getcontext(),))
 
 
 def shares_decimals() -> bool:
@@ -31,7 +34,8 @@ def shares_decimals() -> bool:
 
 
 def keep_decimals_or_warn(initial: decimal.Context, step: str) -> None:
-    if have_same_settings(decimal.getcontext(), initial):
+    """Most attempts have no decimal context, and `getcontext` would create one."""
+    if (_current and _current.get(None) is None) or have_same_settings(decimal.getcontext(), initial):
         return
     if initial in _shared.get():  # The attempt has replaced it with `setcontext`.
         copy_settings(decimal.getcontext(), initial)
@@ -54,6 +58,8 @@ def separate() -> decimal.Context:
     has_django_locals = False
     decimals = decimal.DefaultContext
     for variable, value in contextvars.copy_context().items():
+        if variable.name.startswith("clusterd_"):
+            continue
         kind = type(value)  # `isinstance` would evaluate a lazy proxy.
         if issubclass(kind, decimal.Context) and value in _shared.get():
             decimals = value

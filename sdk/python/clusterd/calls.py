@@ -18,7 +18,7 @@ import threading
 import time
 import types
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Union
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Mapping, Union
 
 from . import directories, failures
 from .attempt_context import keep_decimals_or_warn, separate
@@ -60,11 +60,6 @@ Result = Union[bytes, "dict[str, Any]"]  # The output as JSON, or the members th
 running_call: contextvars.ContextVar[Call | None] = contextvars.ContextVar("clusterd_call", default=None)
 
 
-def origin_of(assignment: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns what a call says about the start of its instance."""
-    return {name: assignment[name] for name in ("traceparent", "started_ms", "lineage") if name in assignment}
-
-
 class Call:
     """One attempt of a call.
 
@@ -83,7 +78,6 @@ class Call:
     _chunks = Output(None)
     # Only a run has these:
     _run: Operation[Any] | None = None
-    _draws: Iterator[int]  # Numbers its random values.
     _kept: list[Any]  # A copy of its result, if that is plain.
     _began_at = math.inf  # On the monotonic clock.
 
@@ -280,21 +274,21 @@ def failure_of_arguments(error: Exception, call: Call) -> Result:
     return {**failure_of(error), "retry": False}
 
 
-@types.coroutine
-def resumption() -> Generator[None, Any, Any]:
-    """Suspends a Job until its `resume` is called, and returns the argument of that."""
-    return (yield)
+class _Resumption:
+    __await__: Any = (None,).__iter__  # It yields once, and costs much less than a generator.
+
+
+RESUMPTION: Awaitable[None] = _Resumption()  # Suspends a Job until its `resume` is called.
 
 
 class Work:
     """Something that is done for a call, and ends with a result. `on_end` gets this object as soon as it has one."""
 
-    _future: asyncio.Future[Result] | None = None
-
     def __init__(self, call: Call) -> None:
         self.call = call
         self.result: Result | None = None
         self.on_end: Callable[[Any], None] | None = None
+        self._future: asyncio.Future[Result] | None = None
 
     def finish(self, result: Result) -> None:
         if self.result is None:
@@ -318,7 +312,7 @@ class Work:
 class Job(Work):
     """Serves a call by driving a coroutine directly. Unlike a task, it needs no turn of the loop to continue.
 
-    The coroutine may await futures and `resumption()`, and must not await anything after it has been cancelled. An
+    The coroutine may await futures and RESUMPTION, and must not await anything after it has been cancelled. An
     exception and a cancellation become failures.
     """
 
@@ -327,17 +321,22 @@ class Job(Work):
         self.resume()
         return self
 
-    def resume(self, value: Any = None) -> None:
+    def resume(self, error: Exception | None = None) -> None:
+        """Raises `error`, if there is one, in the coroutine."""
+        if self.result is not None:
+            return
         try:
-            self._awaited = self._coroutine.send(value)
+            self._awaited = self._coroutine.send(None) if error is None else self._coroutine.throw(error)
             if self._awaited is not None:
-                self._awaited.add_done_callback(lambda _: self.resume())
+                self._awaited.add_done_callback(self._wake)
         except StopIteration as end:
             self.finish(end.value)
-        except Exception as error:
-            if self.result is None:  # Otherwise the coroutine has ended already.
-                log.exception("cannot serve %s in workflow %d", self.call.process, self.call.instance)
-                self.finish(failure_of(error))
+        except Exception as mistake:
+            log.exception("cannot serve %s in workflow %d", self.call.process, self.call.instance)
+            self.finish(failure_of(mistake))
+
+    def _wake(self, _: object) -> None:
+        self.resume()
 
     def cancel(self) -> None:
         if self.result is None:
@@ -374,7 +373,8 @@ class Code:
 
     async def work_async(self) -> Result:
         self.call.enter()
-        self.call._began_at = min(self.call._began_at, time.monotonic())
+        if self.awaitable is None:
+            self.call._began_at = time.monotonic()
         try:
             self._decimals = separate()
             output = await (self.function() if self.awaitable is None else self.awaitable)
@@ -514,9 +514,8 @@ class Runner:
         job.future().add_done_callback(lambda _: self.reporter.attempt_ended(job.call, job.result or b""))
 
     def _report(self, job: Job) -> None:
-        call_id = job.call._assignment["call"]
         assert job.result is not None
-        self._finished(call_id, job.result)
+        self._finished(call_id := job.call._assignment["call"], job.result)
         del self.running[call_id]
 
     def cancel(self, call_id: Any, timed_out: bool = False) -> None:
@@ -695,6 +694,7 @@ class Runner:
 def _is_async(function: Any) -> bool:
     """The first test only saves time."""
     inner = function.func if type(function) is functools.partial else function
-    if isinstance(inner, types.FunctionType) and (inner.__code__.co_flags & inspect.CO_COROUTINE or not inner.__dict__):
-        return bool(inner.__code__.co_flags & inspect.CO_COROUTINE)
+    if isinstance(inner, types.FunctionType):
+        if (is_async := inner.__code__.co_flags & inspect.CO_COROUTINE != 0) or not inner.__dict__:
+            return is_async
     return inspect.iscoroutinefunction(function)

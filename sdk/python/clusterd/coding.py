@@ -23,6 +23,7 @@ MARK = "$encoded"
 MARKER = "$codec"  # An encrypted argument in place of none, so that a worker without the key cannot run the function.
 HIDDEN = "(encoded)"  # In place of the message of a failure.
 UNREADABLE = "cannot decode a value"
+DOLLAR = ord("$")  # The search for one byte is much faster than that for a sequence.
 USUAL_BYTES = 1 << 20  # The default of value_max. Only for a larger value is the cluster asked for the setting.
 DETAILS_BYTES = 16 << 10
 REFERENCE_BYTES = 256
@@ -118,7 +119,7 @@ class Coder:
 
     def changes(self, text: bytes) -> bool:
         """Whether `seal` may change the message that has this JSON."""
-        return self.codec is not None or len(text) > USUAL_BYTES or (b"$" in text and b'"$encoded"' in text)
+        return self.codec is not None or len(text) > USUAL_BYTES or (DOLLAR in text and b'"$encoded"' in text)
 
     def wrap(self, value: Any) -> Any:
         if self.codec is None:

@@ -6,6 +6,7 @@ import asyncio
 import contextvars
 import datetime
 import inspect
+import itertools
 import os
 import threading
 import uuid
@@ -117,7 +118,8 @@ class Context:
             caller = (running_loop() and asyncio.current_task()) or threading.current_thread()
             if vars(step).setdefault("_first_to_draw", caller) is not caller:
                 step.log.warn(UNORDERED)
-            return self._execution.digest(f"step {step.ref} {next(step._draws)}")
+            number = next(vars(step).setdefault("_draws", itertools.count(1)))
+            return self._execution.digest(f"step {step.ref} {number}")
         return self._execution.draw() if running_loop() is self._execution.loop else os.urandom(16)
 
     def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Pending[Any]:

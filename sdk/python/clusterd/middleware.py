@@ -154,9 +154,10 @@ def _around_client(middleware: Sequence[Middleware], operation: str, name: str) 
 
 def around_step(middleware: Sequence[Middleware], call: Call, function: Callable[[], Any]) -> Callable[[], Any]:
     """Returns a function of the same kind."""
-    if not middleware:
-        return releasing(function)
+    return releasing(_within(middleware, call, function) if middleware else function)
 
+
+def _within(middleware: Sequence[Middleware], call: Call, function: Callable[[], Any]) -> Callable[[], Any]:
     async def run_async() -> Any:
         with _enter(middleware, "step", call):
             return await function()
@@ -183,4 +184,4 @@ def around_step(middleware: Sequence[Middleware], call: Call, function: Callable
         context.run(stack.close)
         return result
 
-    return releasing(run_async if inspect.iscoroutinefunction(function) else run)
+    return run_async if inspect.iscoroutinefunction(function) else run

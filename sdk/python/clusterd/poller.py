@@ -481,18 +481,11 @@ class Poller:
         # A lost response may have had `reset`. The delay keeps frequent errors from doubling the results that are sent.
         if self._pinned.may_have_lost_response(WAIT_SECONDS) or response["reset"]:
             self._send_results_again()
-        for call_id in response["taken"] + response["cancel"]:
-            held = self._held.pop(call_id, None)
-            self._heartbeats.pop(call_id, None)
-            self._unsent.pop(call_id, None)
-            if held and (held.result is None or isinstance(held.result, dict) and held.result.get("timed_out")):
-                self._stopping[call_id] = held.step
-            if held and held.result is None:
-                self._runner.cancel(call_id, call_id in response.get("timed_out", ()))
-            if held and held.answer and call_id in response["taken"]:
-                self._runner.reporter.answer_taken(*held.answer)
-            if call_id in self._workflows.endings:
-                self._workflows.settle(call_id, call_id in response["taken"])
+        for call_id in response["taken"]:
+            self._forget(call_id, response, is_taken=True)
+        for call_id in response["cancel"]:
+            if call_id in self._held:  # Most of them were taken too.
+                self._forget(call_id, response, is_taken=False)
         if poll.pauses != self._pauses.count():
             return  # The response may be old. The node sends its calls again if they are still this worker's.
         if not response["reset"]:
@@ -512,6 +505,20 @@ class Poller:
         if poll.may_be_last and not self._polls and not response["calls"]:
             self._drained = self._stops > 0
             self._finish_move()
+
+    def _forget(self, call_id: str, response: Any, is_taken: bool) -> None:
+        if (held := self._held.pop(call_id, None)) is None:
+            return
+        self._heartbeats.pop(call_id, None)
+        self._unsent.pop(call_id, None)
+        if held.result is None or isinstance(held.result, dict) and held.result.get("timed_out"):
+            self._stopping[call_id] = held.step
+        if held.result is None:
+            self._runner.cancel(call_id, call_id in response.get("timed_out", ()))
+        if held.answer and is_taken:
+            self._runner.reporter.answer_taken(*held.answer)
+        if call_id in self._workflows.endings:
+            self._workflows.settle(call_id, is_taken)
 
     def _finish_move(self) -> None:
         target, self._target = self._target, None

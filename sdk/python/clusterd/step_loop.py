@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import contextvars
 import functools
 import sys
 import threading
@@ -18,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Callable, Coroutine, Iterator, TypeVar
 from .asyncio_private import catch_exits, running_loop
 from .logs import Public, log, warn
 from .signals import is_from_handler, may_be_ctrl_c
-from .step_threads import StepThreads, separate_threads
+from .step_threads import StepThreads, current_threads, separate_threads
 from .threads import Mailbox, in_thread, notify
 from .worker_loop import WorkerLoop
 
@@ -29,8 +28,7 @@ T = TypeVar("T")
 
 TICK_SECONDS = 0.5
 BLOCKED_TICKS = 4
-
-_in_step = contextvars.ContextVar("clusterd_in_step", default=False)
+PATIENCE_SECONDS = 0.01  # The longest time for which a step that blocks can hold back the results of its batch.
 
 
 async def _without_exit(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -46,7 +44,7 @@ async def _without_exit(coroutine: Coroutine[Any, Any, T]) -> T:
 
 def _log_exit_of_step(error: SystemExit) -> bool:
     """No attempt fails, because the callback may belong to a connection that another attempt is using by now."""
-    if not _in_step.get() or is_from_handler(error):
+    if not current_threads.get() or is_from_handler(error):
         return False
     warn(f"a callback of the step called sys.exit({error.code!r}), which ends only that callback")
     log.error("a callback of a step called sys.exit, and the worker goes on", exc_info=error)
@@ -62,7 +60,7 @@ class _TaskFactory:
 
     def __call__(self, loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> Any:
         create = self.previous or (lambda loop, given, **options: asyncio.Task(given, loop=loop, **options))
-        if not (_in_step.get() and asyncio.iscoroutine(coroutine)):
+        if not (current_threads.get() and asyncio.iscoroutine(coroutine)):
             return create(loop, coroutine, **options)
         task = create(loop, _without_exit(coroutine), **options)
         task.add_done_callback(lambda _: coroutine.close())  # It may have been cancelled before it began.
@@ -87,22 +85,30 @@ def containing_exits() -> Iterator[None]:
     """For a step that does not run on a StepLoop."""
     loop = asyncio.get_running_loop()
     factory = _TaskFactory.use(loop)
-    _in_step.set(True)
+    current_threads.set(threads := StepThreads())
     try:
         yield
     finally:
+        threads.end()
         factory.release(loop)
 
 
 class StepLoop:
-    """Create it on the program's loop, and use it on the worker's."""
+    """Create it on the program's loop, and use it on the worker's.
+
+    Waking a thread costs more than a quick step. So the steps that start in one turn of the worker's loop go to the
+    program's loop as a batch, and those of them that end without waiting come back together.
+    """
 
     def __init__(self, worker_loop: asyncio.AbstractEventLoop) -> None:
         self.blocked_by: str | None = None
         self._loop = asyncio.get_running_loop()
         separate_threads(self._loop, is_new=False)
         catch_exits(self._loop, _log_exit_of_step)
-        self._to_program, self._to_worker = Mailbox(self._loop), Mailbox(worker_loop)
+        self._worker_loop, self._to_worker = worker_loop, Mailbox(worker_loop)
+        self._batch: list[Attempt] = []
+        self._is_in_batch = False  # The program's loop is beginning the steps of a batch.
+        self._timer: asyncio.TimerHandle | None = None
         self._thread = threading.get_ident()
         self._tasks: dict[Call, asyncio.Task[Any] | None] = {}
         self._factory: _TaskFactory | None = None  # It is installed while there are tasks.
@@ -113,11 +119,32 @@ class StepLoop:
         """Resumes the attempt on the worker's loop when its code has ended, with None if that was cancelled."""
         self._tasks[attempt.call] = None
         self.starting.add(attempt.call)
-        self._to_program.send(self._create_task, attempt)
+        if not self._batch:
+            self._worker_loop.call_soon(self._hand_over)
+        self._batch.append(attempt)
 
-    def _create_task(self, attempt: Attempt) -> None:
+    def _hand_over(self) -> None:
+        batch, self._batch = self._batch, []
+        self._timer = self._timer or self._worker_loop.call_later(PATIENCE_SECONDS, self._collect)
+        notify(self._loop, self._begin_batch, batch)
+
+    def _collect(self) -> None:
+        is_due_again = self.starting or self._is_in_batch
+        self._timer = self._worker_loop.call_later(PATIENCE_SECONDS, self._collect) if is_due_again else None
+        self._to_worker.flush()
+
+    def _begin_batch(self, batch: list[Attempt]) -> None:
+        self._is_in_batch = True
         create: Callable[[Any], object] = self._loop.create_task
-        attempt.runner.context.copy().run(create, self._run(attempt))
+        try:
+            for attempt in batch:
+                attempt.runner.context.copy().run(create, self._run(attempt))
+        finally:
+            self._loop.call_soon(self._end_batch)
+
+    def _end_batch(self) -> None:
+        self._is_in_batch = False
+        self._to_worker.flush()
 
     async def _run(self, attempt: Attempt) -> None:
         call, loop, result, threads = attempt.call, self._loop, None, StepThreads()
@@ -128,23 +155,28 @@ class StepLoop:
             if self._factory is None or loop.get_task_factory() is not self._factory:
                 self._release_factory()
                 self._factory = _TaskFactory.use(loop)
-            _in_step.set(True)
+            current_threads.set(threads)
             if not call._is_cancelled:
-                with threads:
-                    result = await attempt.work_async()
+                result = await attempt.work_async()
         finally:
+            threads.end()
             del self._tasks[call]
             if not self._tasks:
                 self._release_factory()
             call._is_executing = call._is_cancelled and bool(threads.running)
             if call._is_executing:
-                threads.when_done(lambda: setattr(call, "_is_executing", False))
-                threads.when_done(lambda: self._to_worker.send(attempt.resume, result))
+                threads.when_done(functools.partial(self._end_late, attempt, result))
+            elif self._is_in_batch:
+                self._to_worker.post((attempt.resume, result))
             elif self._tasks:
                 self._to_worker.send(attempt.resume, result)
             else:
                 self._to_worker.post((attempt.resume, result))
                 self._to_worker.flush()
+
+    def _end_late(self, attempt: Attempt, result: Any) -> None:
+        attempt.call._is_executing = False
+        self._to_worker.send(attempt.resume, result)
 
     def _release_factory(self) -> None:
         if self._factory is not None:
@@ -152,7 +184,7 @@ class StepLoop:
             self._factory = None
 
     def cancel(self, call: Call) -> None:
-        self._to_program.send(lambda _: (task := self._tasks.get(call)) and task.cancel(), None)
+        notify(self._loop, lambda: (task := self._tasks.get(call)) and task.cancel())
 
     async def watch(self) -> None:
         while True:

@@ -15,32 +15,31 @@ from .asyncio_private import default_executor, is_made_by_asyncio
 
 T = TypeVar("T")
 
-_current: contextvars.ContextVar[StepThreads | None] = contextvars.ContextVar("clusterd_threads", default=None)
+# It is set in an async attempt, and in the tasks and callbacks that the attempt starts.
+current_threads: contextvars.ContextVar[StepThreads | None] = contextvars.ContextVar("clusterd_threads", default=None)
 
 
 class StepThreads:
-    """Enter it in the task of an attempt."""
+    """Most attempts use no thread, so `submit` creates what they need."""
 
-    def __init__(self) -> None:
-        self.running: set[Future[Any]] = set()
-        self.pool: ThreadPoolExecutor | None = None
-        self.idle: list[ThreadPoolExecutor] = []  # The pool returns to this list.
-        self.has_ended = False
+    running: set[Future[Any]] | None = None
+    pool: ThreadPoolExecutor | None = None
+    idle: list[ThreadPoolExecutor]  # The pool returns to this list.
+    has_ended = False
 
-    def __enter__(self) -> StepThreads:
-        _current.set(self)
-        return self
+    def _pending(self) -> Future[Any] | None:
+        return next((each for each in tuple(self.running or ()) if not each.done()), None)
 
-    def __exit__(self, *_: object) -> None:
+    def end(self) -> None:
         self.has_ended = True
-        if self.pool and all(each.done() for each in self.running.copy()):
-            self.idle.append(self.pool)
-        elif self.pool:
+        if self.pool and self._pending():
             self.pool.shutdown(wait=False)
+        elif self.pool:
+            self.idle.append(self.pool)
 
     def when_done(self, callback: Callable[[], None]) -> None:
         """Calls back once, in any thread, when all calls have returned."""
-        if pending := next((each for each in self.running.copy() if not each.done()), None):
+        if pending := self._pending():
             pending.add_done_callback(lambda _: self.when_done(callback))
         else:
             callback()
@@ -55,13 +54,15 @@ class _Executor(ThreadPoolExecutor):
         self._idle: list[ThreadPoolExecutor] = []
 
     def submit(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
-        step = _current.get()
+        step = current_threads.get()
         if step is None or step.has_ended:
             return self._shared.submit(function, *args, **kwargs)
         if step.pool is None and is_made_by_asyncio(self._shared):  # A program's own executor keeps getting all calls.
             step.idle = self._idle
             step.pool = self._idle.pop() if self._idle else ThreadPoolExecutor(thread_name_prefix="asyncio")
         future = (step.pool or self._shared).submit(function, *args, **kwargs)
+        if step.running is None:
+            step.running = set()
         step.running.add(future)
         future.add_done_callback(step.running.discard)
         return future

@@ -42,7 +42,7 @@ from ..middleware import with_failure_hook
 from ..reporting import failure_of_attempt, report_and_wait
 from ..retirement import Limits
 from ..step_loop import containing_exits
-from ..step_threads import StepThreads, separate_threads
+from ..step_threads import separate_threads
 from ..streams import Stream
 from ..transport import Transport
 from .changes import declared, imported_files
@@ -216,7 +216,7 @@ def _ending_timers(log: _Channel) -> Iterator[None]:
 
 async def _finish(code: Code) -> Result:
     try:
-        with containing_exits(), StepThreads():
+        with containing_exits():
             return await code.work_async()
     except asyncio.CancelledError:
         return failure(CANCELLED)
