@@ -1,26 +1,22 @@
-"""Plain data takes a shorter path than other values. Generated values must fare as in release 0.8. SEEDS=FIRST-LAST."""
+"""Plain data takes a shorter path than other values. Generated values must fare as in 0.8 and 0.9. SEEDS=FIRST-LAST."""
 
 import collections
 import dataclasses
 import datetime
 import enum
-import importlib
 import json
 import os
 import random
-import subprocess
-import sys
 import threading
-import types
-from pathlib import Path
 from typing import Any, Dict, List, Optional
 
 import clusterd
 import pytest
 from clusterd.testing import Node
+from released_sdk import fate, import_release, record
 from support import until
 
-RELEASE = os.environ.get("RELEASE", "5d0b83dc7fea47f0da46fe091322f12cd68b715c")
+RELEASES = ["5d0b83dc7fea47f0da46fe091322f12cd68b715c", "a088b1380d170e7056304de1d5c08f271c84efcf"]
 
 
 class Level(enum.IntEnum):
@@ -64,34 +60,9 @@ def generated():
         yield seed, value, chance.choice(HINTS)
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    directory = tmp_path_factory.mktemp("sdk")
-    root = Path(__file__).parents[2]
-    extract = 'git -C "$0" archive --prefix=released/ "$1":sdk/python/clusterd | tar -x'
-    subprocess.run(["sh", "-c", extract, root, RELEASE], cwd=directory, check=True)
-    sys.path.insert(0, str(directory))
-    yield importlib.import_module("released")
-    sys.path.remove(str(directory))
-
-
-def fate(sdk, action):
-    """What the action returns or raises, and its warnings."""
-    warnings = []
-    with pytest.MonkeyPatch.context() as patch:
-        for module in sdk.roundtrip, sdk.activations:
-            patch.setattr(module, "warn", warnings.append)
-        try:
-            return action(sdk), warnings
-        except (TypeError, ValueError) as error:
-            return (type(error), str(error)), warnings
-
-
-def record(sdk, value, hint=Any):
-    """Encodes the result of a run. Returns the text, and the call."""
-    definition, call = types.SimpleNamespace(scope={}), types.SimpleNamespace()
-    execution = types.SimpleNamespace(users=[], definition=definition, is_new_warning=bool)
-    return sdk.activations.prepare_run(execution, types.SimpleNamespace(hint=hint, name="run"), call)(value), call
+@pytest.fixture(scope="module", params=RELEASES)
+def released(request, tmp_path_factory):
+    return import_release(request.param, tmp_path_factory.mktemp("sdk"))
 
 
 def test_values_are_written_refused_and_warned_about_as_before(released):
@@ -118,7 +89,7 @@ def test_what_the_release_has_recorded_is_decoded_as_before(released):
             assert fate(clusterd, action) == fate(released, action), seed
         for copy in fate(clusterd, lambda sdk: record(sdk, value)[1]._kept)[0]:
             copies += 1
-            assert repr(copy) == repr(json.loads(text)), seed
+            assert repr(copy) == repr(released.values.from_tagged(json.loads(text), {})), seed
     assert copies > 0
 
 
@@ -150,7 +121,7 @@ def test_a_function_gets_its_own_copy_of_a_result_and_a_replay_gets_the_same(cac
         got = await ctx.run("read", lambda: shared)
         got["rows"][0].append(2)
         day = await ctx.run("day", lambda: [datetime.date(2030, 1, 1)])
-        return [got, day[0].year]
+        return [got, day[0].year, len(await ctx.run("set", lambda: {1}))]
 
     monkeypatch.setattr(clusterd.activations, "_add_kept", watch)
     monkeypatch.setattr(clusterd.activations, "INLINE_SECONDS", 30)
@@ -161,12 +132,12 @@ def test_a_function_gets_its_own_copy_of_a_result_and_a_replay_gets_the_same(cac
         thread.start()
         try:
             until(node.client.workers)
-            assert node.client.run("Main", timeout=60) == [{"rows": [[1, 2], [1]]}, 2030]
+            assert node.client.run("Main", timeout=60) == [{"rows": [[1, 2], [1]]}, 2030, 1]
         finally:
             worker.stop()
             thread.join()
     assert shared == {"rows": [[1], [1]]}
-    assert [each & {"kept", "value"} for each in entries] == ([{"kept"}, {"value"}] if cache else [])
+    assert [each & {"kept", "value"} for each in entries] == ([{"kept"}, {"kept"}, {"value"}] if cache else [])
 
 
 @pytest.mark.parametrize("key", ["$encoded", r"\u0024encoded", r"$\u0065ncoded"])

@@ -30,6 +30,7 @@ from .json_text import encode, encode_plain, encode_value
 from .logs import Log, log, warn
 from .middleware import around_step
 from .operations import Operation
+from .plans import encode_tagged
 from .roundtrip import to_checked_result, to_checked_tags
 from .streams import Output, Written
 from .threads import SerialThread, in_thread
@@ -93,12 +94,12 @@ def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> 
 
 
 def _encode_result(execution: Execution, operation: Operation[Any], kept: list[Any], value: Any) -> bytes:
-    """Adds a copy of a plain value to `kept`, which spares the cluster and this worker the decoding of its outcome."""
+    """Adds a copy of the value to `kept` if it can, which spares the cluster and this worker the outcome's JSON."""
     if operation.hint is Any and type(value) in NUMBERS:
         return encode(value)
-    if operation.hint is Any and (plain := encode_plain(value)):
-        kept.append(plain[1])
-        return plain[0]
+    if operation.hint is Any and (encoded := encode_plain(value) or encode_tagged(value, execution.definition.scope)):
+        kept.append(encoded[1])
+        return encoded[0]
 
     def warn_once(text: str) -> None:
         if execution.is_new_warning(f"{operation.name} {text}"):

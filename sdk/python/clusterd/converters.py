@@ -14,6 +14,7 @@ class Converter(NamedTuple):
 
 
 _registered: dict[type, Converter] = {}
+on_register: list[Callable[[], None]] = []  # These clear the caches that depend on the converters.
 
 
 def register_converter(cls: type[T], encode: Callable[[T], Any], decode: Callable[[Any], T]) -> None:
@@ -34,6 +35,8 @@ def register_converter(cls: type[T], encode: Callable[[T], Any], decode: Callabl
     if not (callable(encode) and callable(decode)):
         raise TypeError(f"the converter for {cls.__qualname__} needs two functions, encode and decode")
     _registered[cls] = Converter(f"{cls.__module__}:{cls.__qualname__}", encode, decode)
+    for clear in on_register:
+        clear()
 
 
 def converter_for(kind: Any) -> Converter | None:

@@ -15,6 +15,7 @@ the list instead, so that it survives a copy such as `{**row}`, and is sent agai
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import re
 from typing import Any, Callable, Mapping
@@ -143,15 +144,22 @@ def read(text: str, **options: Any) -> Any:
     })
 
 
+@functools.lru_cache(maxsize=1024)
+def _fields_by_member(kind: Any) -> dict[str, str] | None:
+    """Returns the field that each member of a record's JSON stands for, or None for a root model."""
+    known = records.names_in_json(kind)
+    if [] in known.values():
+        return None
+    return {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}
+
+
 def parts_with_data(value: Any, data: Any) -> tuple[Any, dict[Any, tuple[Any, str]]]:
     """Returns what `data` stands for, and for each of its names or positions that part and the name of its field."""
     if not records.is_record(value):
         parts, keys = records.parts_of(value).values(), data if type(data) is dict else range(len(data))
         return value, {key: (part, "") for key, part in zip(keys, parts)} if len(parts) == len(data) else {}
-    known = records.names_in_json(value.__class__)
-    if [] in known.values():  # A root model.
-        return parts_with_data(getattr(value, *known), data)
-    names = {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}
+    if (names := _fields_by_member(value.__class__)) is None:
+        return parts_with_data(getattr(value, *records.names_in_json(value.__class__)), data)
     fields = vars(value) if records.is_model(type(value)) else records.field_values(value)
     return value, {key: (fields.get(names[key]), names[key]) for key in data if type(data) is dict and key in names}
 
@@ -188,7 +196,8 @@ def mark(value: Any, data: Any, marks_unset: bool = True) -> Any:
             part, name = parts[key]
             is_unset = given is not None and name not in given
             is_typed = skips and _has_declared_type(value, name, part, item)
-            key, item = KINDS[is_unset + 2 * is_typed](key), mark(part, item, marks_unset)
+            key = KINDS[is_unset + 2 * is_typed](key)
+            item = item if type(item) in ATOMS else mark(part, item, marks_unset)
         marked[key] = item
     if is_model and not records.model_fields(type(value)).keys() <= vars(value).keys():
         if names := records.unreadable_fields(value):
@@ -215,7 +224,8 @@ def restore(value: Any, data: Any, has_list: bool) -> None:
             records.given_fields(value).discard(name)
         if is_model and isinstance(key, Typed) and is_plain(part):
             part = vars(value)[name] = records.as_declared(type(value), name, only_fields(data[key]))
-        restore(part, data[key], has_list)
+        if type(data[key]) not in ATOMS:
+            restore(part, data[key], has_list)
     if is_model and type(data) is dict and UNREADABLE in data:
         replayed = () if listed else records.recorded_defaults.get()
         names = records.listed_fields(type(value), data)

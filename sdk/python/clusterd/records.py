@@ -10,11 +10,13 @@ import contextlib
 import contextvars
 import dataclasses
 import functools
+import inspect
 import itertools
 import json
+import operator
 import sys
 import typing
-from typing import Any, Collection, Iterable, Iterator, Mapping, Tuple
+from typing import Any, Callable, Collection, Iterable, Iterator, Mapping, Tuple
 
 from .errors import Error
 
@@ -233,6 +235,58 @@ def validates_field(kind: Any, name: str) -> bool:
         or getattr(model_fields(kind).get(name), "class_validators", None)
         or any(getattr(kind, each, None) for each in LISTS if "root" in each)
     )
+
+
+def model_text(model: Any) -> str:
+    text: str = (getattr(model, "model_dump_json", None) or model.json)(by_alias=True)
+    return text
+
+
+def read_model(kind: Any, text: str) -> Any:
+    return (getattr(kind, "model_validate_json", None) or kind.parse_raw)(text)
+
+
+def is_ordinary_model(kind: Any) -> bool:
+    """Whether it validates its fields, has nothing but those, and leaves their JSON to pydantic."""
+    if hasattr(kind, "model_construct"):
+        writers = kind.model_dump_json, kind.model_dump
+        decorators = kind.__pydantic_decorators__
+        has_own_json = decorators.computed_fields or decorators.model_serializers
+    else:
+        writers, has_own_json = (kind.json, kind.dict), kind.__config__.json_dumps is not json.dumps
+    return not (
+        has_own_json or may_skip_validation(kind) or kind.__private_attributes__ or excluded_fields(kind)
+        or any(not each.__module__.startswith("pydantic") for each in writers)
+        or any(serializes_field(kind, name) for name in model_fields(kind))
+    )
+
+
+def is_ordinary_dataclass(kind: Any) -> bool:
+    """Whether its constructor takes all its fields and checks none, and reading them runs no code."""
+    if not dataclasses.is_dataclass(kind) or _has_hooks(kind) or kind.__getattribute__ is not object.__getattribute__:
+        return False
+    return all(
+        field.init and (not _has_descriptor(kind, field.name) or inspect.ismemberdescriptor(getattr(kind, field.name)))
+        for field in dataclasses.fields(kind)
+    )
+
+
+def _fields_and_extras(model: Any) -> Mapping[str, Any]:
+    fields: dict[str, Any] = model.__dict__
+    return {**fields, **extras} if (extras := model.__pydantic_extra__) else fields
+
+
+def model_readers(kind: Any) -> tuple[Callable[[Any], Mapping[str, Any]], Callable[[Any], set[str]]]:
+    """Returns faster forms of `field_values` and `given_fields` for an ordinary model."""
+    if hasattr(kind, "model_construct"):
+        return _fields_and_extras, operator.attrgetter("__pydantic_fields_set__")
+    return vars, operator.attrgetter("__fields_set__")
+
+
+def attributes_of(record: Any) -> Mapping[str, Any]:
+    """All attributes of an ordinary dataclass, whether it keeps them in slots or not."""
+    kind: Any = type(record)
+    return {**{name: getattr(record, name) for name in _dataclass_fields(kind)}, **getattr(record, "__dict__", {})}
 
 
 def given_fields(model: Any) -> set[str]:

@@ -16,7 +16,7 @@ import operator
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple
 
-from . import marks, records, scalars, values
+from . import marks, plans, records, scalars, values
 from .converters import converter_for
 from .logs import warn
 from .records import ATOMS, Path, generic_parts, is_plain, is_record, is_secret
@@ -112,10 +112,16 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
         return value
     if is_plain(value, finite=True):
         return _as_it_is(value, hint, where)
-    load_fields(value, where, warn)
+    if not (outline := plans.outline(value)):
+        load_fields(value, where, warn)
     data = marks.mark(value, to_json(value))
+    if outline and hint is Any:  # It has no secret, and nothing else matters to a receiver of plain JSON.
+        return data
     try:
-        found = _worst(_compare(value, from_json(data, hint, where), hint, (), hint is not Any))
+        got = from_json(data, hint, where)
+        if outline and plans.is_unchanged(outline, got):
+            return data
+        found = _worst(_compare(value, got, hint, (), hint is not Any))
     except Exception as error:
         found = Difference((), f" cannot be read back: {error}", True)
     if found and (found.loses_data or hint is not Any):
@@ -185,7 +191,8 @@ def _record_changes(value: Any, path: Path) -> Iterator[Difference]:
             yield Difference(path, f"{text}: {error}", False)
             return
         with contextlib.suppress(Exception):
-            yield from list(_compare(value, got, type(value), path, True))
+            if not ((outline := plans.outline(value)) and plans.is_unchanged(outline, got)):
+                yield from list(_compare(value, got, type(value), path, True))
     elif scalars.has_nanoseconds(value) and not converter_for(type(value)):
         yield _lost_nanoseconds(value, path)
     elif isinstance(value, CONTAINERS) and not converter_for(type(value)):

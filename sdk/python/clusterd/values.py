@@ -158,14 +158,14 @@ def _unset_fields(model: Any) -> list[Any]:
     return [each for each in found if each[1]]
 
 
-def _class_name(kind: type, tagged: int) -> str:
+def class_name(kind: type, tagged: int) -> str:
     if tagged and "<locals>" in kind.__qualname__:
         raise TypeError(f"a replay cannot find the class {kind.__qualname__}; define it at the top level of a module")
     return f"{kind.__module__}:{kind.__qualname__}"
 
 
 def _dump(model: Any) -> Any:
-    return json.loads((getattr(model, "model_dump_json", None) or model.json)(by_alias=True))
+    return json.loads(records.model_text(model))
 
 
 def _convert(value: Any, tagged: int) -> tuple[str, Any]:
@@ -184,18 +184,18 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
             if not is_model(kind):  # A model can write more types than this module, such as URLs.
                 raise
     if isinstance(value, enum.Enum):
-        return _class_name(kind, tagged), to_json(value.value, tagged)
+        return class_name(kind, tagged), to_json(value.value, tagged)
     if is_model(kind):
         value = scalars.without_missing(value)
         try:
             data = _dump(value)
         except (TypeError, ValueError):
             data = _dump(value := scalars.with_builtins(value))
-        return _class_name(kind, tagged), marks.mark(value, data, marks_unset=False) if tagged else data
+        return class_name(kind, tagged), marks.mark(value, data, marks_unset=False) if tagged else data
     if dataclasses.is_dataclass(kind):
-        return _class_name(kind, tagged), _members(value, tagged)
+        return class_name(kind, tagged), _members(value, tagged)
     if tagged and _is_named_tuple(kind):
-        return _class_name(kind, tagged), {name: to_json(getattr(value, name), tagged) for name in kind._fields}
+        return class_name(kind, tagged), {name: to_json(getattr(value, name), tagged) for name in kind._fields}
     if tagged and isinstance(value, datetime.datetime) and isinstance(value.tzinfo, zoneinfo.ZoneInfo):
         if value.tzinfo.key:  # An offset alone would be wrong after adding days across a change of daylight saving.
             return "zoned", [value.isoformat(), value.tzinfo.key, value.fold]
@@ -242,7 +242,7 @@ def _class_path(kind: Any) -> list[Any]:
     """A class's name, followed by the paths of its type arguments if they are all classes."""
     origin, arguments = records.generic_parts(kind)
     named = all(isinstance(each, type) and not typing.get_args(each) for each in arguments)
-    return [_class_name(origin, TAGGED), *map(_class_path, arguments if named else ())]
+    return [class_name(origin, TAGGED), *map(_class_path, arguments if named else ())]
 
 
 def _attributes(record: Any) -> list[Any]:
@@ -255,7 +255,7 @@ def _attributes(record: Any) -> list[Any]:
 
 def _from_attributes(content: list[Any], unreadable: list[str], scope: Mapping[str, Any]) -> Any:
     path, members, others = content
-    kind = _find_generic(path, _find_class(path[0], scope), scope)
+    kind = _find_generic(path, find_class(path[0], scope), scope)
     if is_model(kind):
         record, members = records.blank_model(kind, from_tagged(members, scope)), {}
     else:
@@ -316,7 +316,7 @@ def _build(kind: Any, members: dict[str, Any], is_tagged: bool = True) -> Any:
 
 def _load_model(kind: Any, data: Any) -> Any:
     text = json.dumps(marks.only_fields(data))
-    model = (getattr(kind, "model_validate_json", None) or kind.parse_raw)(text)
+    model = records.read_model(kind, text)
     marks.restore(model, data, has_list=UNREADABLE in text)
     return model
 
@@ -348,7 +348,7 @@ def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
         return converter_named(content[0]).decode(from_tagged(content[1], scope))
     if name == "attributes":
         value = _from_attributes(content, data.get(UNREADABLE, []), scope)
-    elif is_model(kind := _find_class(name, scope)):
+    elif is_model(kind := find_class(name, scope)):
         value = _load_model(kind, content)
     else:
         value = kind(from_tagged(content, scope)) if _is_enum(kind) else _build(kind, from_tagged(content, scope))
@@ -367,7 +367,7 @@ def _classes(name: str, scope: Mapping[str, Any]) -> Iterator[Any]:
             yield kind
 
 
-def _find_class(name: str, scope: Mapping[str, Any]) -> Any:
+def find_class(name: str, scope: Mapping[str, Any]) -> Any:
     """Imports nothing, and finds only classes that hold data."""
     for kind in _classes(name, scope):
         if dataclasses.is_dataclass(kind) or _is_enum(kind) or _is_named_tuple(kind) or is_model(kind):
