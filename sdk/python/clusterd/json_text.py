@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import decimal
+import importlib
 import json
 from typing import Any
 
@@ -19,16 +20,28 @@ _plain_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separator
 _AS_BRACKETS = bytes.maketrans(b"{}", b"[]")
 _NOT_STRUCTURE = bytes(set(range(256)).difference(b'[]{}"'))
 
+try:  # Its functions give None for a value that is not plain, or that a node would refuse.
+    speedups: Any = importlib.import_module("clusterd_speedups")
+except ModuleNotFoundError:
+    speedups = None
+
 
 def encode(value: Any) -> bytes:
     if type(value) is int:  # The encoder takes several times as long to set itself up.
         return b"%d" % value
+    return speedups and speedups.encode(value, VALUE_DEPTH, VALUE_BYTES) or _encode(value)
+
+
+def _encode(value: Any) -> bytes:
     return (marks.write(value, _encoder.encode) if marks.Marked.exists else _encoder.encode(value)).encode()
 
 
 def encode_value(value: Any) -> bytes:
     """Also refuses what would make a node refuse the whole request that carries the value."""
-    text = _sendable(encode(value))
+    text: bytes = speedups and speedups.encode(value, VALUE_DEPTH, VALUE_BYTES)
+    if text:
+        return text
+    text = _sendable(b"%d" % value if type(value) is int else _encode(value))
     if len(text) > 2 * VALUE_DEPTH and _is_too_deep(text):
         raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
     return text
@@ -36,6 +49,9 @@ def encode_value(value: Any) -> bytes:
 
 def encode_plain(value: Any) -> tuple[bytes, Any] | None:
     """Returns the same JSON and a copy of the value, or None unless it needs no conversion and a node accepts it."""
+    encoded: tuple[bytes, Any] | None = speedups and speedups.encode_and_copy(value, VALUE_DEPTH, VALUE_BYTES)
+    if encoded:
+        return encoded
     try:
         copy = plain_copy(value, VALUE_DEPTH)
         return _sendable(_plain_encoder.encode(copy).encode()), copy

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
+import gc
 import inspect
 import multiprocessing
 import os
@@ -93,14 +94,18 @@ class Worker:
             functions and `ctx.run` stay in this process, and `concurrency` applies only to them.
         share_decimal_context: The attempts in a process use one `decimal` context instead of copies, so that a change
             lasts. It also reaches the attempts that are running; that of `setcontext` does when its attempt ends.
+        gc_threshold: Raises the first threshold of this process's garbage collector to this number when the worker
+            starts. Large values then cost less time, but reference cycles are freed later. Default: no change.
     """
 
     def __init__(
         self, client: Client | None = None, *, concurrency: int = 16, cache: int = 1000,
         middleware: Sequence[Middleware] = (), max_calls: int | None = None, max_memory: int | None = None,
         exit_when_stuck: bool | None = None, processes: int | None = None, share_decimal_context: bool = False,
+        gc_threshold: int | None = None,
     ) -> None:
-        for name, limit in ("max_calls", max_calls), ("max_memory", max_memory), ("processes", processes):
+        limits = dict(max_calls=max_calls, max_memory=max_memory, processes=processes, gc_threshold=gc_threshold)
+        for name, limit in limits.items():
             if limit is not None and (type(limit) is not int or limit < 1):
                 raise ValueError(f"{name} must be a whole number of at least 1, but is {limit!r:.100}")
         if concurrency < 1:
@@ -115,6 +120,7 @@ class Worker:
         self._cache = cache
         self._processes = processes
         self._shares_decimals = share_decimal_context
+        self._gc_threshold = gc_threshold
         self._loader: Loader | None = None  # A framework may have its own way to load the program in a child.
         self._middleware = checked(middleware)
         self._stop: Callable[[], object] | None = None
@@ -394,6 +400,8 @@ class Worker:
     async def _take_calls(self, steps: StepLoop) -> None:
         if self._shares_decimals:
             share_decimals()
+        if self._gc_threshold and 0 < gc.get_threshold()[0] < self._gc_threshold:  # 0 means that it never collects.
+            gc.set_threshold(min(self._gc_threshold, 2 ** 31 - 1))
         if _in_pool():
             if any(self._limits):
                 logs.log.warning("max_calls, max_memory and exit_when_stuck have no effect in a pool program")

@@ -1,8 +1,13 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
 # The CPU time of a worker with this tree's SDK against that with the SDK of release 0.9. Both use this build's node.
+# The same with and without the extension of the Python SDK.
 
-python_sdk() { # sdk-0.9|ANOTHER_SYSTEM: prints the directory
-	[ "${1:-}" = sdk-0.9 ] && echo "$results/0.9/sdk/python" || echo "$root/sdk/python"
+python_sdk() { # sdk-0.9|speedups|ANOTHER_SYSTEM: prints the search path
+	case ${1:-} in
+	sdk-0.9) echo "$results/0.9/sdk/python" ;;
+	speedups) echo "$root/sdk/python:$results/speedups" ;;
+	*) echo "$root/sdk/python" ;;
+	esac
 }
 
 node_programs() { # sdk-0.9|ANOTHER_SYSTEM: prints the directory in which the programs import that SDK
@@ -27,4 +32,16 @@ plan_sdk-typescript() {
 	cp -r "$programs" "$results/0.9/programs"
 	build_typescript_sdk "$results/0.9" "$results/0.9/programs"
 	sdk_ratios TypeScript mjs
+}
+
+plan_speedups() {
+	local tuned="http speedups py 50000"
+	prepare_programs speedups python3 || return
+	cp -r "$root/sdk/python-speedups" "$results/source"
+	/usr/bin/python3 -m pip install --quiet --root-user-action ignore --no-index --no-build-isolation \
+		--target "$results/speedups" "$results/source" ||
+		{ echo "Skipping speedups: run tools/bootstrap --python" && return 1; }
+	ratios_with_values "With the extension and without: worker's microseconds" worker "http "{speedups,clusterd}" py"
+	has_python_restate || return
+	http_ratios "Restate, Python with extension and threshold:" "$tuned" "$(with_settings "http restate py" tuned default)"
 }

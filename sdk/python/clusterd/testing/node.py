@@ -79,7 +79,7 @@ class Node:
         """
         copy = Worker(self.client, concurrency=worker._concurrency, cache=worker._cache)
         copy.definitions = dict(worker.definitions)
-        copy._shares_decimals = worker._shares_decimals
+        copy._shares_decimals, copy._gc_threshold = worker._shares_decimals, worker._gc_threshold
         copy.register()
         _, loop = self._stack.enter_context(shared_loop())
         serving = loop.create_task(copy._run(lambda: None))
