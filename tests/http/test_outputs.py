@@ -79,10 +79,28 @@ class Outputs(FileTest):
         output = 'output = {top: "*.txt", deep: "lib/*", trees: "l*", none: f"{id}.*", optional: "*.png"}'
         self.assertEqual(self.warnings("[File] * [Directory]", "mkdir d; cat lib/* attached.txt >a.txt",
                                        'output = ["*.txt", "*"]'), [])
-        script = "printf attached.txt >attached.txt; touch a.txt lib/new"
+        script = "printf ATTACHED.TXT >attached.txt; touch a.txt lib/new"
         self.assertEqual(self.warnings(files, script, output),
                          ["it has changed attached.txt", "it has changed lib", 'the pattern "x.*" matches nothing'])
         self.assertEqual(self.node.sql("SELECT count(*) FROM allocation WHERE error LIKE '%pattern%'"), [[0]])
+
+    def test_a_pattern_leaves_the_times_of_what_was_given(self):
+        script = 'test -z "$(find attached.txt lib -mmin +60)"; mkdir d; touch a.txt'
+        self.assertEqual(self.made("[File] * [Directory]", script, 'output = ["*.txt", "*"]'), [["a.txt"], ["d"]])
+
+    def test_the_content_decides_whether_a_given_file_has_changed(self):
+        step = "[File]? * [Directory]?", 'output = ["*.txt", "l*"]'
+        same = "touch attached.txt lib/code.txt lib/new; rm lib/new"
+        self.assertEqual(self.warnings(step[0], same, step[1]), [])
+        hidden = 'for f in attached.txt lib/code.txt; do tr t T <$f >x; touch -r $f x; cp -p x $f; done'
+        self.assertEqual(self.warnings(step[0], hidden, step[1]), ["it has changed attached.txt", "it has changed lib"])
+
+    def test_a_large_given_file_has_changed_if_it_was_written(self):
+        (self.root / "lib/large").write_bytes(bytes(3 << 20))
+        self.addCleanup((self.root / "lib/large").unlink)
+        self.assertEqual(self.warnings("[File]?", "cat lib/large >copy", 'output = "lib/*"'), [])
+        self.assertEqual(self.warnings("[File]?", "printf x 1<>lib/large", 'output = "lib/*"'),
+                         ["it has changed lib/large"])
 
     def test_an_argument_is_no_pattern(self):
         for name in ("*", "s[1]", "s?", "s\\1"):

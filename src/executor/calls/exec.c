@@ -28,6 +28,7 @@ struct exec_call {
 	bool urgent;
 	struct buffer printed;
 	struct buffer outputs; /* its evaluated `output`, while it runs */
+	struct buffer digests; /* These come from output_files_begin. */
 	bool too_much;
 	char *name;              /* in the log */
 	struct complaints complaints;
@@ -79,8 +80,8 @@ static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct s
 	struct buffer warnings = BUFFER_EMPTY;
 	if (scratch->size == 0)
 		buffer_append_slice(scratch, *value);
-	bool found = output_files_find(buffer_slice(&call->outputs), call->call.directory, piped_has_read(call->child),
-	                               secret_values_mask(call->call.secrets), scratch, &warnings);
+	bool found = output_files_find(buffer_slice(&call->outputs), call->call.directory, buffer_slice(&call->digests),
+	                               piped_has_read(call->child), secret_values_mask(call->call.secrets), scratch, &warnings);
 	*value = buffer_slice(scratch);
 	if (warnings.size != 0) {
 		struct json_writer json = {.out = metadata};
@@ -133,6 +134,8 @@ static void stop_running(struct exec_call *call)
 	buffer_finish(&call->complaints.line);
 	if (call->outputs.size != 0)
 		buffer_finish(&call->outputs);
+	if (call->digests.size != 0)
+		buffer_finish(&call->digests);
 	mem_free(call->name);
 	call->child = NULL;
 	call->call.running_in = NULL;
@@ -267,7 +270,7 @@ static int execute(struct exec_call *call, struct error *error)
 		isolation->outputs = options.outputs;
 	}
 	if (result == 0 && settings->output != NULL)
-		result = output_files_begin(outputs, call->call.directory, &arena, &options.stdout_path, error);
+		result = output_files_begin(outputs, call->call.directory, &arena, &call->digests, &options.stdout_path, error);
 	if (result == 0)
 		result = choose_stdin(call, &options, &arena, error);
 	const struct process_variable *env = NULL;

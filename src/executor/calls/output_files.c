@@ -10,19 +10,23 @@
 #include "executor/calls/output.h"
 #include "executor/files/file_io.h"
 #include "process/open_outputs.h"
+#include "wire/content.h"
 #include "workflow/outputs.h"
 #include "workflow/types/file_value.h"
 
 #include <errno.h>
 #include <fts.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
-#define LISTED_MAX 30            /* names in the message about a missing output */
-#define LISTED_SIZE_MAX 2000     /* bytes, after which no further name is added */
-#define WARNINGS_SIZE_MAX 1000   /* All warnings of one step must fit into the report of a task. */
-#define UNCHANGED_TIME 946684800 /* A file that is no newer than the start of 2000 has not been written by the step. */
+#define LISTED_MAX 30           /* names in the message about a missing output */
+#define LISTED_SIZE_MAX 2000    /* bytes, after which no further name is added */
+#define WARNINGS_SIZE_MAX 1000  /* All warnings of one step must fit into the report of a task. */
+#define READ_SIZE_MAX (1 << 20) /* A larger given file is not read to find out whether it has changed. */
+#define TICK_MAX_NS 20000000    /* The clock that dates files advances at least this often. */
 
 struct paths {
 	const char **all;
@@ -33,6 +37,7 @@ struct search {
 	const char *directory;
 	struct name_map attached; /* the attached files, and the directories that they are in */
 	struct paths given;       /* This lists the keys of `attached`. */
+	struct name_map before;   /* This has the digests that output_files_begin has taken. */
 	bool enters_inputs;       /* the current pattern begins in their directory, and `attached` has the inputs too */
 	struct arena arena;
 	struct json_writer json;
@@ -111,16 +116,70 @@ static void search_finish(struct search *search)
 	buffer_finish(&search->failure);
 	buffer_finish(&search->warnings);
 	name_map_finish(&search->attached);
+	name_map_finish(&search->before);
 	arena_finish(&search->arena);
 	mem_free(search->given.all);
 }
 
-/* A clock is too coarse to tell whether a file was written just before or just after the start of the step. So each
- * given file that a pattern covers gets an old time first. A hard link to a stored file has an older time already. */
-static void backdate_given(struct slice outputs, const char *directory, struct arena *arena)
+/* Returns once a further write would give the file a later time. */
+static void await_tick(struct timespec modified)
 {
-	static const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = UNCHANGED_TIME}};
-	struct search search = {0};
+	for (struct timespec now; clock_gettime(CLOCK_REALTIME_COARSE, &now) == 0; poll(NULL, 0, 1)) {
+		double ahead = difftime(modified.tv_sec, now.tv_sec) * 1e9 + (double)(modified.tv_nsec - now.tv_nsec);
+		if (ahead < 0 || ahead > TICK_MAX_NS)
+			return;
+	}
+}
+
+/* Reading inputs and large files would hold up the node, so any write to one of those counts as a change. */
+static void describe_file(const FTSENT *entry, const char *path, struct buffer *out)
+{
+	const struct stat *status = entry->fts_statp;
+	if (entry->fts_info != FTS_F || status->st_size > READ_SIZE_MAX || outputs_path_is_input(slice_of(path))) {
+		await_tick(status->st_mtim);
+		buffer_format(out, "%llu %lld %lld.%ld", (unsigned long long)status->st_ino, (long long)status->st_size,
+		              (long long)status->st_mtim.tv_sec, status->st_mtim.tv_nsec);
+		return;
+	}
+	int file = open(entry->fts_path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	if (file < 0)
+		return;
+	ssize_t size = file_read_all(file, buffer_reserve(out, (size_t)status->st_size + 1), (size_t)status->st_size);
+	out->size += size > 0 ? (size_t)size : 0;
+	close(file);
+}
+
+static int compare_entries(const FTSENT **left, const FTSENT **right)
+{
+	return strcmp((*left)->fts_name, (*right)->fts_name);
+}
+
+/* The digest covers the names and the contents of a given file or tree. It ends at an entry that was not given. */
+static void take_digest(const struct search *search, const char *given, char ret_digest[CONTENT_HASH_SIZE])
+{
+	struct buffer state = BUFFER_EMPTY;
+	char *whole = mem_format("%s/%s", search->directory, given);
+	FTS *walk = fts_open((char *const[]){whole, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, compare_entries);
+	bool is_given = true;
+	ret_digest[0] = '\0';
+	for (const FTSENT *entry; is_given && walk != NULL && (entry = fts_read(walk)) != NULL;) {
+		const char *path = entry->fts_path + strlen(search->directory) + 1;
+		is_given = name_map_get(&search->attached, slice_of(path)) != NULL;
+		buffer_clear(&state);
+		buffer_format(&state, "%s %d %s/", ret_digest, entry->fts_info, path);
+		if (is_given && (entry->fts_info == FTS_F || entry->fts_info == FTS_SL))
+			describe_file(entry, path, &state);
+		content_hash(buffer_slice(&state), ret_digest);
+	}
+	if (walk != NULL)
+		fts_close(walk);
+	mem_free(whole);
+	buffer_finish(&state);
+}
+
+static void record_given(struct slice outputs, const char *directory, struct arena *arena, struct buffer *digests)
+{
+	struct search search = {.directory = directory};
 	struct slice list = output_files_list(outputs, arena);
 	for (const char *entry = list.data; entry < list.data + list.size; entry += strlen(entry) + 1) {
 		if (entry[0] == OPEN_OUTPUTS_PATH)
@@ -128,23 +187,21 @@ static void backdate_given(struct slice outputs, const char *directory, struct a
 		if (search.given.count == 0)
 			list_given(&search, outputs);
 		for (size_t i = 0; i < search.given.count; i++) {
-			struct stat status;
+			char digest[CONTENT_HASH_SIZE];
 			const char *rest = wildcard_match_path(entry + 1, search.given.all[i]);
-			if (rest == NULL || (*rest != '\0' && entry[0] == OPEN_OUTPUTS_FILES))
+			if (rest == NULL || *rest != '\0')
 				continue;
-			char *path = mem_format("%s/%s", directory, search.given.all[i]);
-			if (lstat(path, &status) == 0 && (S_ISDIR(status.st_mode) || status.st_nlink == 1))
-				utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW);
-			mem_free(path);
+			take_digest(&search, search.given.all[i], digest);
+			buffer_append_string(digests, digest);
 		}
 	}
 	search_finish(&search);
 }
 
-int output_files_begin(struct slice outputs, const char *directory, struct arena *arena, const char **ret_stdout_path,
-                       struct error *error)
+int output_files_begin(struct slice outputs, const char *directory, struct arena *arena, struct buffer *digests,
+                       const char **ret_stdout_path, struct error *error)
 {
-	backdate_given(outputs, directory, arena);
+	record_given(outputs, directory, arena, digests);
 	return create_stdout(outputs, directory, arena, ret_stdout_path, error);
 }
 
@@ -245,21 +302,12 @@ static void find_path(struct search *search, struct slice rule)
 	mem_free(whole);
 }
 
-/* A given directory has changed if it has gained or lost an entry, or if a given file in it has changed. */
+/* A step that an older release has started has no digests. */
 static bool has_changed(const struct search *search, const char *given)
 {
-	bool changed = false;
-	size_t size = strlen(given);
-	for (size_t i = 0; i < search->given.count && !changed; i++) {
-		struct stat status;
-		const char *path = search->given.all[i];
-		if (strncmp(path, given, size) != 0 || (path[size] != '\0' && path[size] != '/'))
-			continue;
-		char *whole = mem_format("%s/%s", search->directory, path);
-		changed = lstat(whole, &status) == 0 && status.st_mtime > UNCHANGED_TIME;
-		mem_free(whole);
-	}
-	return changed;
+	char digest[CONTENT_HASH_SIZE];
+	take_digest(search, given, digest);
+	return search->before.entries != NULL && name_map_get(&search->before, slice_of(digest)) == NULL;
 }
 
 static void take_match(struct search *search, const char *path, struct paths *found)
@@ -382,8 +430,8 @@ static void append_masked(struct buffer *out, struct slice text, struct mask *ma
 	buffer_finish(&masked);
 }
 
-bool output_files_find(struct slice outputs, const char *directory, bool has_read_stdin, struct mask *mask,
-                       struct buffer *value, struct buffer *warnings)
+bool output_files_find(struct slice outputs, const char *directory, struct slice digests, bool has_read_stdin,
+                       struct mask *mask, struct buffer *value, struct buffer *warnings)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct search search = {.directory = directory, .json = {.out = &text}};
@@ -395,6 +443,8 @@ bool output_files_find(struct slice outputs, const char *directory, bool has_rea
 	if (!has_files)
 		return true;
 	list_given(&search, outputs);
+	for (size_t at = 0, size = CONTENT_HASH_SIZE - 1; at + size <= digests.size; at += size)
+		name_map_add(&search.before, (struct slice){digests.data + at, size}, &search);
 	find(&search, json_get(outputs, "result"), buffer_slice(value));
 	bool found = search.failure.size == 0;
 	buffer_clear(value);

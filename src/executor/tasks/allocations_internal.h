@@ -252,6 +252,9 @@ int task_files_install(struct task *task, const char *work,
                        struct error *error);
 /* As task_output_value, into an empty buffer. TASK_OUTCOME_NONE: its files are still being collected. */
 enum task_outcome task_result(struct task *task, struct buffer *ret_value);
+/* Calls output_files_begin for a task that has declared outputs. */
+int task_files_begin_outputs(struct task *task, const char *work, struct arena *arena, const char **ret_stdout_path,
+                             struct error *error);
 struct slice task_warnings(const struct task *task); /* These are the warnings of output_files_find in task_result. */
 /* Appends a line to the stderr of a task that has ended, unless it is the last one already. */
 void task_output_add_line(const char *directory, struct slice line);

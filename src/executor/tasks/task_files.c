@@ -9,12 +9,15 @@
 #include "executor/calls/output_files.h"
 #include "executor/calls/workdir.h"
 #include "executor/tasks/allocations_internal.h"
+#include "os/file.h"
 #include "process/launch.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define DIGESTS_FILE "digests" /* It keeps those of output_files_begin for a daemon that has restarted. */
 
 struct task_files {
 	struct transfer *transfer;
@@ -101,6 +104,29 @@ int task_files_install(struct task *task, const char *work, struct error *error)
 	                         error);
 }
 
+int task_files_begin_outputs(struct task *task, const char *work, struct arena *arena, const char **ret_stdout_path,
+                             struct error *error)
+{
+	struct buffer digests = BUFFER_EMPTY;
+	int code = output_files_begin(to_slice(task->order->call->outputs), work, arena, &digests, ret_stdout_path,
+	                              error);
+	if (code == 0 && digests.size != 0)
+		code = task_write_file(task->directory, DIGESTS_FILE, buffer_slice(&digests), error);
+	buffer_finish(&digests);
+	return code;
+}
+
+static void read_digests(const struct task *task, struct buffer *digests)
+{
+	char *path = mem_format("%s/" DIGESTS_FILE, task->directory);
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	for (ssize_t size; file >= 0 && (size = file_read_all(file, buffer_reserve(digests, BUFSIZ), BUFSIZ)) > 0;)
+		digests->size += (size_t)size;
+	if (file >= 0)
+		close(file);
+	mem_free(path);
+}
+
 static void on_collected(void *owner, const char *failure, struct slice value)
 {
 	struct task *task = owner;
@@ -133,9 +159,12 @@ static bool find_outputs(struct task *task, const char *work, struct buffer *val
 {
 	char *mark = mem_format("%s/" SUPERVISOR_INPUT_READ, task->directory);
 	struct buffer *warnings = &files_of(task)->warnings;
+	struct buffer digests = BUFFER_EMPTY;
 	buffer_clear(warnings);
-	bool found = output_files_find(to_slice(task->order->call->outputs), work, access(mark, F_OK) == 0,
-	                               secret_values_mask(task->secrets), value, warnings);
+	read_digests(task, &digests);
+	bool found = output_files_find(to_slice(task->order->call->outputs), work, buffer_slice(&digests),
+	                               access(mark, F_OK) == 0, secret_values_mask(task->secrets), value, warnings);
+	buffer_finish(&digests);
 	mem_free(mark);
 	return found;
 }

@@ -127,7 +127,7 @@ static int execute(struct task *task, struct error *error)
 		keep_check_env(task, env);
 	const char *stdout_path = NULL;
 	if ((code = fill_directory(task, work, error)) == 0 && order->call->outputs.len != 0)
-		code = output_files_begin(to_slice(order->call->outputs), work, &arena, &stdout_path, error);
+		code = task_files_begin_outputs(task, work, &arena, &stdout_path, error);
 	if (code == 0) {
 		struct supervised_options how = supervision_of(task);
 		how.argv = task_command(task, &arena);
