@@ -40,6 +40,9 @@ class Steps(FileTest):
     def last(self):
         return self.node.sql("SELECT max(id) FROM pi_instance")[0][0]
 
+    def kept_output(self):
+        return "".join(log.read_text() for path in self.environments() for log in path.glob("*/of-*.log"))
+
     def environments(self):
         return set(self.root.glob("a-volumes/.prepared/.steps/*"))
 
@@ -123,6 +126,10 @@ class Prepare(Steps):
         Path("fixed").touch()
         self.assertEqual(self.use("echo ran", prepare=prepare).stdout, '["ran"]\n')
 
+    def test_the_output_of_a_failure_does_not_stay_on_the_node(self):
+        self.use("true", prepare="echo unmasked; exit 1", code=1)
+        self.assertEqual(self.kept_output(), "")
+
     def test_the_steps_that_waited_for_a_failure_do_not_repeat_it(self):
         waiters = 'grep -c -e "-> FLOCK .*:$(stat -c %i ../lock) " /proc/locks'
         runs = Path(tempfile.mkdtemp(dir=self.root)) / "runs"
@@ -200,6 +207,9 @@ class Environments(Steps):
         old, recent, used_again = prepare("old"), prepare("recent"), prepare("used again")
         age(used_again, 8)
         self.run_ok("workflow", "start", "Main", "--wait")
+        self.flow("""
+            process Step() -> () { prepare = "echo unmasked; sleep 100"  exec = ["true"]  timeout = 1s  RESOURCES }
+            workflow Main() -> () { Step() }""", code=1)
         running = prepare("running", "sleep 300")
         for path, days in ((old, 8), (recent, 6), (running, 8)):
             age(path, days)
@@ -209,6 +219,7 @@ class Environments(Steps):
         type(self).node = self.start("a")
         self.node.await_ready()
         self.assertEqual([path.exists() for path in (old, recent, used_again, running)], [False, True, True, True])
+        self.assertEqual(self.kept_output(), "")
         self.run_ok("workflow", "terminate", self.last())
 
 

@@ -7,6 +7,8 @@
 #include "workflow/types/file_value.h"
 
 #include <fcntl.h>
+#include <glob.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -39,12 +41,15 @@ static const char worker_script[] =
  * Each failure appends its exit code to a file. If that file has grown while a step waited for the lock, the step repeats
  * the output of that failure instead of running the command. Each process has its own files, because its secrets may
  * decide the outcome, and only its steps can mask them. The output passes through a named pipe, so that a success does
- * not wait for programs that the command has left in the background. */
+ * not wait for programs that the command has left in the background. It may contain secrets, so the steps open its
+ * file before they wait, and the step that has failed removes it. */
 const char prepared_step_script[] =
-	PREPARE_ONCE("own=$shared/of-$CLUSTERD_PROCESS; seen=$(cat \"$own.codes\" 2>/dev/null)\n"
+	PREPARE_ONCE("own=$shared/of-$CLUSTERD_PROCESS; mask=$(umask)\n"
+	             "  umask 077; exec 7<>\"$own.log\"; umask \"$mask\"\n"
+	             "  seen=$(cat \"$own.codes\" 2>/dev/null)\n"
 	             "  flock 9 || exit\n"
 	             "  if [ ! -e \"$shared/ready\" ] && [ \"$seen\" != \"$(cat \"$own.codes\" 2>/dev/null)\" ]; then\n"
-	             "    tail -n 40 \"$own.log\"; report \"$(tail -n 1 \"$own.codes\")\"\n"
+	             "    tail -n 40 <&7; report \"$(tail -n 1 \"$own.codes\")\"\n"
 	             "  fi",
 	             "mkdir \"$HOME\" \"$shared/env\" && for name in * .[!.]* ..?*; do\n"
 	             "    case $name in " FILE_INPUTS " | " FILE_INPUTS "-[0-9]*) continue ;; esac\n"
@@ -52,8 +57,8 @@ const char prepared_step_script[] =
 	             "  done",
 	             "rm -f \"$own.pipe\" && mkfifo -m 600 \"$own.pipe\" || exit\n"
 	             "  (umask 077; exec tee \"$own.log\" <\"$own.pipe\" 9>&-) &\n"
-	             "  sh -ec \"$prepare\" >\"$own.pipe\" 2>&1 9>&- ||\n"
-	             "    { code=$?; wait; echo $code >>\"$own.codes\"; report $code; }\n"
+	             "  sh -ec \"$prepare\" >\"$own.pipe\" 2>&1 7>&- 9>&- ||\n"
+	             "    { code=$?; wait; echo $code >>\"$own.codes\"; rm \"$own.log\"; report $code; }\n"
 	             "  rm -f \"$shared\"/of-*", "</dev/null >&2")
 	"export PATH=\"$shared/env/bin:$PATH\"\n"
 	"exec \"$@\"\n";
@@ -107,6 +112,25 @@ void prepared_mark_used(const char *volume_directory, struct slice hash)
 	char *path = mem_format("%s/" PREPARED_STEPS "/%.*s", volume_directory, SLICE_ARGS(hash));
 	utimensat(AT_FDCWD, path, NULL, 0);
 	mem_free(path);
+}
+
+void prepared_remove_output(const char *volume_directory)
+{
+	glob_t found = {0};
+	char *pattern = mem_format("%s/" PREPARED_STEPS "/*/*/of-*.log", volume_directory);
+	glob(pattern, GLOB_NOSORT, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		const char *log = found.gl_pathv[i];
+		char *path = mem_format("%.*s/lock", (int)(strrchr(log, '/') - log), log);
+		int lock = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+		if (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0)
+			unlink(log);
+		if (lock >= 0)
+			close(lock);
+		mem_free(path);
+	}
+	globfree(&found);
+	mem_free(pattern);
 }
 
 /* A ready environment needs no script, unless the PATH that must be extended is that of an image. */

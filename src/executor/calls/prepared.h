@@ -41,5 +41,7 @@ void prepared_share(const char *directory, struct isolation_request *request, st
 int prepared_enter(const char *volume_directory, struct slice prepare, struct slice hash, struct prepared_launch launch,
                    struct arena *arena, struct error *error);
 void prepared_mark_used(const char *volume_directory, struct slice hash);
+/* Removes the output that killed runs of `prepare` have left. */
+void prepared_remove_output(const char *volume_directory);
 
 #endif

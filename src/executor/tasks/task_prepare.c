@@ -113,6 +113,7 @@ void task_prepared_prune(struct allocations *allocations)
 		if (task->order->call->prepare_hash.len != 0)
 			prepared_mark_used(volumes, to_slice(task->order->call->prepare_hash));
 	}
+	prepared_remove_output(volumes);
 	char *root = mem_format("%s/" PREPARED_STEPS, volumes);
 	DIR *directory = opendir(root);
 	for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
