@@ -21,6 +21,8 @@ workflow Back(books: [File]) -> {all: [File], parts: [{id: Text, copies: [File]}
 process Check(book: File) -> File { exec = ["grep", "-v", "bad", book]  stdout = file  output = "out"  retries = 0 }
 process Latin() -> [File] { exec = ["sh", "-c", "touch $(printf 'caf\\351')"]  output = "caf*"  retries = 0 }
 job reads { parameters = {book: File}  exec = ["cat", book] }
+process Trim(folder: Directory) -> File { exec = ["grep", "-rhv", "bad", folder]  stdout = file  output = "out" }
+workflow Inside(folder: Directory) -> File { Trim(folder) }
 workflow Writes() -> [File] { Latin() }
 workflow One(book: File, rows: [{id: Text}] = []) -> Text { book.name }
 workflow Main(books: [File]) -> [File] { each book in books limit 1 { Check(book) } }
@@ -93,6 +95,9 @@ mkdir later && printf 'fine\nbad\n' >later/out && result Main later/out --key la
 has "a later download knows the inputs too" "$(ctl workflow wait later --output-dir later 2>&1)" "is kept as later/out.old"
 echo other >later/out && ctl workflow wait later --output-dir later >/dev/null
 same "and keeps nothing else" "$(cat later/* | xargs)" "fine fine bad"
+mkdir -p tree/deep && printf 'fine\nbad\n' >tree/deep/out && result Inside tree --key inside >/dev/null
+ctl workflow wait inside --output-dir tree/deep >/dev/null 2>&1
+same "it also keeps a file of a Directory argument" "$(cat tree/deep/out tree/deep/out.old | xargs)" "fine fine bad"
 
 echo bad | tee books/a.txt >books/b.txt
 output=$(ctl run lists.flow books/*.txt --keep-going --key partly --output-dir none 2>&1)
