@@ -473,6 +473,7 @@ struct command {
 			uint32_t count;
 		} scale_job;
 		struct {
+			bool fits; /* The leader has found room for a group of that size; since FEATURE_GROWING_GROUPS. */
 			const struct command_placement *placements;
 			size_t count;
 		} place;

@@ -1,8 +1,9 @@
 """Work that cannot run says so: requests that never fit, waits after a retry, skipped runs, and a broken node."""
 
+import json
 import unittest
 
-from harness import NodeTest, receive, until
+from harness import CLUSTERCTL, NodeTest, receive, until
 
 SLEEP = 'exec = ["sleep", "200"]'
 NEVER = "cannot be placed even if nothing else runs; "
@@ -170,6 +171,23 @@ class Cluster(NodeTest):
         self.ctl("job", "stop", "--wait", "first")
         self.a.ctl("job", "wait", "second")
         self.assertIn(self.tasks("second", "a.state = 'failed'"), range(3, 11))
+
+    def test_a_scaled_group_runs_only_when_all_its_tasks_do(self):
+        ready = json.dumps(["sh", "-c", f"{CLUSTERCTL} allocation ready && exec sleep 1000"])
+        self.ctl("job", "run", self.flow(f"job team {{ type = service  group = restart  cpu = 1  exec = {ready} }}"))
+        self.ctl("job", "wait", "--running", "team")
+        self.assertEqual(self.ctl("job", "scale", "team", "2").stderr, "")
+        self.assertEqual(self.tasks("team", "a.attempt = 1 AND a.task = 0 AND a.stopping"), 1)
+        self.ctl("job", "wait", "--running", "team")
+        self.ctl("job", "run", self.flow(f"job filler {{ count = 2  cpu = 1  {SLEEP} }}"))
+        until(lambda: self.tasks("filler", "a.state = 'running'") == 2)
+        self.assertIn("keeps its present tasks until there is room for 3", self.ctl("job", "scale", "team", "3").stderr)
+        self.assertIn("timed out", self.a.ctl("job", "wait", "--running", "--timeout", "1s", "team").stderr)
+        self.assertIn("filler", self.ctl("job", "status", "team").stdout)
+        self.assertEqual(self.tasks("team", "a.state = 'running' AND NOT a.stopping"), 2)
+        self.ctl("job", "stop", "filler")
+        self.ctl("job", "wait", "--running", "team")
+        self.assertEqual(self.tasks("team", "a.registered AND a.finished_ms IS NULL"), 3)
 
     def test_a_system_job_does_not_seem_to_start_on_a_drained_node(self):
         self.ctl("job", "run", self.flow(f"job everywhere {{ type = system  {SLEEP} }}"))

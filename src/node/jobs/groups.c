@@ -37,6 +37,13 @@ bool group_is_outgrown(const struct job *job)
 	return job->state == JOB_RUNNING && job->live > 0 && job->waiting == NULL && !group_is_placed(job);
 }
 
+/* If an update has raised the count instead, the rollout decides whether the group restarts. */
+bool group_awaits_room(const struct job *job)
+{
+	return job != NULL && group_is_outgrown(job) &&
+	       (!allocation_is_outdated(job->allocations) || job->count != job->definition->job->count);
+}
+
 /* When the last one was placed; 0: not all are. */
 static msec placed_at(const struct job *job, uint32_t *ret_registered)
 {

@@ -273,6 +273,23 @@ void plan_warn_of_misfits(const struct node *node, const struct registration *re
 	}
 }
 
+bool plan_growth(const struct node *node, uint64_t id, uint32_t count, struct buffer *out)
+{
+	const struct job *job = machine_job(node->machine, id);
+	if (!job->definition->job->group || job->state != JOB_RUNNING || job->live == 0 || count <= job->live ||
+	    node->placing->scheduler == NULL)
+		return false;
+	struct scheduler_placement *places = mem_array(count, sizeof *places);
+	struct buffer why = BUFFER_EMPTY;
+	bool fits = homes_plan(node, id, job->definition, count, places, count, &why) == count;
+	if (!fits)
+		buffer_format(out, "warning: the group %s until there is room for %u tasks; see `clusterctl job status %" PRIu64 "`\n",
+		              versions_current(node) >= FEATURE_GROWING_GROUPS ? "keeps its present tasks" : "stays down", count, id);
+	buffer_finish(&why);
+	mem_free(places);
+	return fits;
+}
+
 static void warn_if_unplaced(const struct node *node, const struct definition *definition, struct scheduler_placement *places,
                              struct buffer *out)
 {

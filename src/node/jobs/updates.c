@@ -77,13 +77,6 @@ static bool is_draining(const struct allocation *allocation)
 	       allocation->definition->job->volume_count == 0;
 }
 
-/* If an update has raised the count instead, the rollout decides whether the group restarts. */
-static bool is_scaled_up(const struct job *job)
-{
-	return group_is_outgrown(job) &&
-	       (!allocation_is_outdated(job->allocations) || job->count != job->definition->job->count);
-}
-
 /* A task has at most two allocations, so a canary and the old allocation beside it wait for the promotion or revert. */
 static bool is_stale(const struct review *review, const struct allocation *allocation)
 {
@@ -194,7 +187,7 @@ static void review_single(struct review *review, const struct allocation *alloca
 	if (!placing_stays(review->placing, allocation) || !use->alive)
 		review->busy++;
 	else if ((outdated && review->rolling) || is_draining(allocation) || is_stale(review, allocation) ||
-	         is_scaled_up(review->job))
+	         group_awaits_room(review->job))
 		note_candidate(review, allocation, healthy);
 	else if (review->any_stale)
 		review->busy += !is_proven(review->node, review, allocation);
@@ -439,7 +432,7 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		else
 			review_pair(&review, one, one->replacement);
 	}
-	known->lacks_room = known->lacks_room && (review.progress.outdated > 0 || is_scaled_up(job));
+	known->lacks_room = known->lacks_room && (review.progress.outdated > 0 || group_awaits_room(job));
 	bool watched = judge(&review);
 	known->step = REPLACE_NOTHING;
 	if (known->awaited == awaited && !restart_old_task(&review) && !review.progress.lacks_tasks)
@@ -447,7 +440,7 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 	if (known->step == REPLACE_NOTHING || known->step == REPLACE_LACKS_ROOM || known->awaited != awaited)
 		scheduler_withdraw_replacement(node->placing->scheduler, job->id);
 	known->updating = watched || review.in_flux || job_awaits_promotion(job) || review.any_stale ||
-	                  is_scaled_up(job) || (review.rolling && review.progress.outdated > 0);
+	                  group_awaits_room(job) || (review.rolling && review.progress.outdated > 0);
 	known->update_at = known->awaited != awaited ? 0 : now + (review.rolling ? POLL_MS : SLOW_POLL_MS);
 }
 

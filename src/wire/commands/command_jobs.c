@@ -102,6 +102,7 @@ void command_jobs_encode(const struct command *command, struct arena *arena, Clu
 		entry->scale_job->job = command->scale_job.job;
 		entry->scale_job->count = command->scale_job.count;
 		break;
+		entry->scale_job->fits = command->scale_job.fits && command->machine_version >= FEATURE_GROWING_GROUPS;
 	case COMMAND_PLACE:
 		entry->place = encode_place(command, arena);
 		break;
@@ -338,6 +339,7 @@ int command_jobs_decode(const Clusterd__Log__Entry *entry, struct arena *arena, 
 		command->scale_job.count = entry->scale_job->count;
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_PLACE:
+		command->scale_job.fits = entry->scale_job->fits != 0;
 		return decode_place(entry->place, arena, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_ALLOCATIONS:
 		return decode_allocations(entry->allocations, arena, command, error);

@@ -118,7 +118,7 @@ int apply_scale_job(struct machine *machine, const struct command *command, stru
 		return 0;
 	ret_answer->number = job->id;
 	bool resizes_group = job->definition->job->group && count != job->count;
-	if (resizes_group && !may_await_room(machine, job, count))
+	if (resizes_group && (command->scale_job.fits || !may_await_room(machine, job, count)))
 		restart_group(machine, job, count);
 	else if (!resizes_group && count != 0)
 		warn(machine, job, count, ret_answer);

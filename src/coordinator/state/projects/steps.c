@@ -178,8 +178,8 @@ static int run(struct machine *machine, struct project *project, struct project_
 	service->version = definition->version;
 	service->count = project_step_updates(service) ? definition->job->count : service->count;
 	if (code == 0 && job_kind(job) == JOB_SERVICE && job->count != service->count && !project->is_applied)
-		code = change_job(machine,
-		                  &(struct command){.kind = COMMAND_SCALE_JOB, .scale_job = {job->id, service->count}});
+		code = change_job(machine, &(struct command){.kind = COMMAND_SCALE_JOB,
+		                                             .scale_job = {.job = job->id, .count = service->count}});
 	return code;
 }
 

@@ -51,6 +51,8 @@ static void propose_tasks(const struct request *request, struct command *command
 	struct buffer warnings = BUFFER_EMPTY;
 	if (definition != NULL)
 		plan_warn_of_misfit(request->node, definition, count, &warnings);
+	if (definition != NULL && command->kind == COMMAND_SCALE_JOB)
+		command->scale_job.fits = plan_growth(request->node, command->scale_job.job, count, &warnings);
 	request_propose_warning(request, command, buffer_slice(&warnings));
 	buffer_finish(&warnings);
 }
@@ -130,7 +132,7 @@ void request_scale_job(const struct request *request)
 {
 	const Clusterd__Wire__ScaleJob *body = request->message->scale_job;
 	const struct job *job = machine_job(request->node->machine, body->job);
-	struct command command = {.kind = COMMAND_SCALE_JOB, .scale_job = {body->job, body->count}};
+	struct command command = {.kind = COMMAND_SCALE_JOB, .scale_job = {.job = body->job, .count = body->count}};
 	struct error error = {0};
 	if (body->count > JOB_COUNT_MAX)
 		request_refuse(request, ERR_LIMIT, "a job can have at most %u tasks, not %u", JOB_COUNT_MAX,
@@ -294,7 +296,7 @@ void jobs_changed(struct node *node, const struct effect *effect)
 	bool runs = slice_is(slice_of(effect->state), job_state_names[JOB_RUNNING]);
 	bool waits = slice_is(slice_of(effect->state), job_state_names[JOB_PENDING]) ||
 	             slice_is(slice_of(effect->state), job_state_names[JOB_STOPPING]);
-	if (waiters_count(node->waiters) == 0 || waits)
+	if (waiters_count(node->waiters) == 0 || waits || (runs && group_awaits_room(machine_job(node->machine, effect->job))))
 		return;
 	answer_all(node, effect, 1);
 	if (!runs)
@@ -308,7 +310,7 @@ void await_job(const struct request *request, uint64_t id, bool running)
 	struct waiter self = {WAIT_JOB, id, 0, request->connection, request->stream, 0, NULL, 0};
 	struct buffer state = BUFFER_EMPTY;
 	struct buffer error = BUFFER_EMPTY;
-	if (job != NULL && !(running && job->state == JOB_RUNNING)) {
+	if (job != NULL && !(running && job->state == JOB_RUNNING && !group_awaits_room(job))) {
 		request_wait(request, WAIT_JOB, id, running ? 1 : 0, 0);
 		return;
 	}
