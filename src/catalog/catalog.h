@@ -372,7 +372,8 @@ int catalog_jobs_open(struct catalog *catalog, int (*each)(void *context, const 
 	NEXT(struct slice, resources, text) /* a JSON object; NULL: none */ \
 	NEXT(uint32_t, cpu, optional)       /* these two as it asked for them */ \
 	NEXT(uint64_t, memory, optional) \
-	NEXT(struct maybe_number, cpu_ms, maybe) NEXT(uint64_t, peak_memory, optional)
+	NEXT(struct maybe_number, cpu_ms, maybe) NEXT(uint64_t, peak_memory, optional) \
+	NEXT(struct slice, end_cause, text) /* See records/end_cause.h. */
 struct catalog_allocation { ROW_MEMBERS(ALLOCATION_COLUMNS) };
 int catalog_allocation_put(struct catalog *catalog, const struct catalog_allocation *row);
 /* Those that have not finished, by id. */

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_COORDINATOR_ASSIGNMENT_H
 #define CLUSTERD_COORDINATOR_ASSIGNMENT_H
 
+#include "records/end_cause.h"
 #include "records/program_usage.h"
 #include "records/volume_stamp.h"
 #include "workflow/jobs/job.h"
@@ -84,6 +85,7 @@ struct allocation_report {
 	enum task_outcome outcome; /* ENDED with exit code 0, when the order asked for its output */
 	struct slice output;
 	struct program_usage usage; /* ENDED */
+	enum end_cause end_cause;   /* ENDED */
 };
 
 #endif

@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_COORDINATOR_COMMAND_H
 #define CLUSTERD_COORDINATOR_COMMAND_H
 
+#include "records/end_cause.h"
 #include "records/problem_row.h"
 #include "records/program_usage.h"
 #include "base/slice.h"
@@ -235,6 +236,7 @@ struct command_allocation {
 	enum failure_cause cause;   /* OUTPUT_FAULT */
 	struct slice value;         /* JSON of the process's type; OUTPUT_FAULT: a message */
 	struct program_usage usage; /* ENDED; since FEATURE_USAGE */
+	enum end_cause end_cause;   /* ENDED; since FEATURE_PEOPLE */
 };
 
 /* How the data of a topic is spoken. */
@@ -471,9 +473,9 @@ struct command {
 		struct {
 			uint64_t job;
 			uint32_t count;
+			bool fits; /* The leader has found room for a group of that size; since FEATURE_GROWING_GROUPS. */
 		} scale_job;
 		struct {
-			bool fits; /* The leader has found room for a group of that size; since FEATURE_GROWING_GROUPS. */
 			const struct command_placement *placements;
 			size_t count;
 		} place;

@@ -21,13 +21,12 @@
 	" AND " IS_IN_LIST("j.job_label", "?5") " ORDER BY j.id"
 
 /* The newest attempt of each task of the jobs ?1, after the task ?3 of the job ?2, unless it ended before the time ?4.
- * An error can quote private text, so the fourth column has only its kind in place of the state `failed`. */
+ * An error can quote private text, so the fourth column has only `end_cause` in place of the state `failed`. */
 #define PERSONAL_ATTEMPTS \
 	"SELECT a.job, a.task, max(a.id), CASE WHEN EXISTS (SELECT 1 FROM job_task WHERE job = a.job AND task = a.task)" \
 	"  AND a.finished_ms IS NOT NULL THEN 'waiting' WHEN a.finished_ms IS NULL THEN iif(a.stopping, 'stopping', 'running')" \
-	"  WHEN a.state <> 'failed' THEN a.state WHEN a.error GLOB 'timeout:*' THEN 'timeout'" \
-	"  WHEN a.error GLOB 'out of memory*' THEN 'out_of_memory' WHEN a.error GLOB 'its client is gone*' THEN 'stopped'" \
-	"  ELSE 'failed' END," \
+	"  WHEN a.state <> 'failed' THEN a.state WHEN a.end_cause = 'client_gone' THEN 'stopped'" \
+	"  ELSE coalesce(a.end_cause, 'failed') END," \
 	" a.node, (SELECT name FROM node WHERE id = a.node), coalesce(a.started_ms, a.placed_ms), a.finished_ms, a.exit_code," \
 	" a.exit_signal, a.attempt, a.cpu_ms, a.peak_memory FROM allocation AS a INDEXED BY allocation_job" \
 	" WHERE a.job IN (SELECT id FROM job WHERE id IN (SELECT value FROM json_each(?1)) AND job_owner IS NOT NULL)" \
@@ -37,6 +36,12 @@
 /* This has those of the ids in the JSON array ?1 whose jobs have not ended. */
 #define UNFINISHED_JOBS \
 	"SELECT json_group_array(id) FROM job WHERE id IN (SELECT value FROM json_each(?1)) AND finished_ms IS NULL"
+
+/* This has those of the ids in the JSON array ?1 that follow an unfinished job with the same owner and label. */
+#define JOBS_BEHIND_NAMESAKES \
+	"SELECT json_group_array(id) FROM job AS j WHERE id IN (SELECT value FROM json_each(?1)) AND job_owner IS NOT NULL" \
+	" AND EXISTS (SELECT 1 FROM job WHERE name = j.name AND job_label IS j.job_label AND finished_ms IS NULL" \
+	"  AND type = 'batch' AND id < j.id)"
 
 /* The nodes that take tasks, with what they offer and what is reserved of it. */
 #define NODES_WITH_ROOM \

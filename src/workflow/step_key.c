@@ -33,9 +33,11 @@ static const char *const left_out[] = {
 	/* resources and placement */
 	"cpu", "cpu_limit", "memory", "gpus", "resources", "processes", "disk", "root_disk", "ulimits", "placement",
 	"max_per_node", "priority", "concurrency", "rate", "limit_by", "needs", "image_secret", "max_running", "after", "paused",
+	"serial",
 	/* timeouts and retries */
 	"timeout", "start_timeout", "heartbeat", "register_timeout", "retries", "backoff", "backoff_max", "jitter",
 	"timeout_signal", "fatal_exit_codes", "stop_signal", "stop_grace", "stop_children", "lost_after", "on_lost", "fence", "attached",
+	"requeue",
 	/* These do not reach the program. */
 	"cache", "type", "metrics", "project", "backup",
 	/* A job with these is never reused, or cannot be that of a step. */

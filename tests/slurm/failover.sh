@@ -65,4 +65,5 @@ until_true "sinfo names the lost node" eval 'alice sinfo -hR | grep "^Not respon
 patience=60 until_true "the job of a lost client is stopped" state_is lost CANCELLED
 patience=60 until_true "and so is one that it never attached to" state_is unstarted CANCELLED
 same "their CPUs are free" "$(alice sinfo -h -n "$first" -o %C)" 0/4/0/4
+same "the node's reason is stored" "$(of "$first" sql "SELECT count(*) FROM allocation WHERE end_cause = 'client_gone'" | tail -n 1 | xargs)" 2
 finish

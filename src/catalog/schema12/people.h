@@ -8,6 +8,8 @@
 	"ALTER TABLE job ADD COLUMN job_owner TEXT;" \
 	"ALTER TABLE job ADD COLUMN job_label TEXT;" \
 	"ALTER TABLE job ADD COLUMN input_name TEXT;" \
+	"ALTER TABLE allocation ADD COLUMN end_cause TEXT;" \
+	"CREATE INDEX job_namesake ON job (name, job_label) WHERE finished_ms IS NULL AND type = 'batch';" \
 	"CREATE INDEX job_by_owner ON job (job_owner, id) WHERE job_owner IS NOT NULL;" \
 	"CREATE TABLE personal_settings (" /* tables/jobs/personal_jobs.h */ \
 	"  name TEXT NOT NULL, version INTEGER NOT NULL, settings TEXT NOT NULL, confined INTEGER NOT NULL," \

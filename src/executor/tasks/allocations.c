@@ -42,7 +42,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 	struct task *task = task_add(allocations, id);
 	if (!task_record_load(task))
 		log_write(LOG_WARNING, "jobs", "%s/order is incomplete or damaged", task->directory);
-	task->stopping = task_reason_read(task->directory, task->text, sizeof task->text);
+	task_reason_load(task);
 	task->adopted = true;
 	task_call_log_begin(task);
 	task_volumes_check_identity(task);

@@ -42,8 +42,8 @@ const char *const *task_words(const ProtobufCBinaryData *words, size_t count, st
 
 /* That it was told to end (the file `reason`), and why when that was the daemon's own wish, else "": kept beside it until its end is told.
  * false: it was not told. */
-void task_reason_write(const char *directory, const char *text);
-bool task_reason_read(const char *directory, char *ret_text, size_t size);
+void task_reason_write(const char *directory, const char *text, enum end_cause cause);
+void task_reason_load(struct task *task); /* This sets `stopping`, `text` and `end_cause`. */
 
 /* ---- task_starts.c ---- */
 
@@ -275,6 +275,7 @@ bool task_retry_start(struct task *task);
 void task_set_forgotten(struct task *task, bool forgotten);
 void task_stop(struct task *task);
 void task_stop_because(struct task *task, const char *what, const char *why);
+void task_stop_with_cause(struct task *task, enum end_cause cause, const char *what, const char *why);
 void task_exceeded(void *allocations, uint64_t id, bool of_memory, const char *what, const char *why); /* for task_limits_create */
 void task_note_usage(struct task *task, struct program_usage usage); /* it has used at least that much */
 void task_take_exit(struct task *task, const struct supervised_exit *how);
@@ -344,6 +345,7 @@ struct task {
 	bool put_by;              /* its directory is in the retention's hands already */
 	bool lost;
 	bool out_of_memory;
+	enum end_cause end_cause;
 	bool keeps_directory; /* it is a failed step, whose working directory goes to a step log */
 	bool declined; /* it was given back without being started */
 	bool checked;

@@ -26,28 +26,30 @@ int task_write_file(const char *directory, const char *name, struct slice text, 
 
 /* ---- Why it was stopped ---- */
 
-void task_reason_write(const char *directory, const char *text)
+/* The file has the text and its NUL, and then the cause as one byte. Earlier releases wrote only the text. */
+void task_reason_write(const char *directory, const char *text, enum end_cause cause)
 {
 	char path[4096];
 	snprintf(path, sizeof path, "%s/reason", directory);
 	int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	size_t size = strlen(text);
-	if (file < 0 || write(file, text, size) != (ssize_t)size)
+	if (file < 0 || dprintf(file, "%s%c%c", text, '\0', cause) < 0)
 		log_write(LOG_WARNING, "jobs", "cannot write %s: %s", path, strerror(errno));
 	if (file >= 0)
 		close(file);
 }
 
-bool task_reason_read(const char *directory, char *ret_text, size_t size)
+void task_reason_load(struct task *task)
 {
-	char path[4096];
-	snprintf(path, sizeof path, "%s/reason", directory);
+	char path[4096], content[sizeof task->text + 2] = "";
+	snprintf(path, sizeof path, "%s/reason", task->directory);
 	int file = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t got = file >= 0 ? read(file, ret_text, size - 1) : -1;
+	ssize_t got = file >= 0 ? read(file, content, sizeof content - 1) : -1;
+	size_t size = strlen(content);
 	if (file >= 0)
 		close(file);
-	ret_text[got > 0 ? got : 0] = '\0';
-	return file >= 0;
+	task->stopping = file >= 0;
+	snprintf(task->text, sizeof task->text, "%.*s", (int)sizeof task->text - 1, content);
+	task->end_cause = got == (ssize_t)size + 2 ? (enum end_cause)content[size + 1] : END_CAUSE_NONE;
 }
 
 /* ---- What the command is executed with ---- */

@@ -300,7 +300,7 @@ static void end_for_room(const char *directory)
 	char *changes = mem_format("%s/" TASK_ROOT_CHANGES, directory);
 	remove_tree(changes);
 	mem_free(changes);
-	task_reason_write(directory, why);
+	task_reason_write(directory, why, END_CAUSE_NONE);
 	mem_free(work);
 }
 

@@ -262,7 +262,8 @@ static void on_client_gone(void *context)
 {
 	struct task *task = context;
 	if (task->state != ALLOCATION_ENDED)
-		task_stop_because(task, "its client is gone", "the node has not heard from it for 30 seconds");
+		task_stop_with_cause(task, END_CAUSE_CLIENT_GONE, "its client is gone",
+		                     "the node has not heard from it for 30 seconds");
 }
 
 void task_personal_expect_client(struct task *task)

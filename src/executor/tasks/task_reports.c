@@ -81,6 +81,7 @@ static void report(struct task *task)
 		.outcome = outcome,
 		.output = buffer_slice(&output),
 		.usage = task->usage,
+		.end_cause = task->end_cause,
 	};
 	task->allocations->handler.report(task->allocations->context, &report);
 	buffer_finish(&output);
@@ -126,7 +127,7 @@ bool task_report_kept(struct allocations *allocations, uint64_t id)
 	task->put_by = true;
 	task_record_load(task);
 	supervised_read_exit(path, &how);
-	task->stopping = task_reason_read(task->directory, task->text, sizeof task->text);
+	task_reason_load(task);
 	task_take_exit(task, &how);
 	task_note(task);
 	return true;

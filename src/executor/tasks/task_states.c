@@ -148,6 +148,8 @@ void task_take_exit(struct task *task, const struct supervised_exit *how)
 	task->ended_ms = how->ended_ms;
 	task->out_of_memory |= how->out_of_memory;
 	if (task->text[0] == '\0' && how->out_of_memory)
+		task->end_cause = END_CAUSE_OUT_OF_MEMORY;
+	if (task->text[0] == '\0' && how->out_of_memory)
 		snprintf(task->text, sizeof task->text, "out of memory%s%s", how->text[0] != '\0' ? ": " : "",
 		         how->text);
 	else if (task->text[0] == '\0' && how->text[0] == '\0' && how->dropped > 0)
@@ -167,7 +169,7 @@ void task_stop(struct task *task)
 		task_end_unstarted(task, "stopped before it started");
 		return;
 	}
-	task_reason_write(task->directory, task->text);
+	task_reason_write(task->directory, task->text, task->end_cause);
 	if (task->state == ALLOCATION_RUNNING || task->state == ALLOCATION_STARTING) {
 		task->state = ALLOCATION_STOPPING;
 		task_note(task);
@@ -177,12 +179,18 @@ void task_stop(struct task *task)
 		supervised_stop(task->supervised);
 }
 
-void task_stop_because(struct task *task, const char *what, const char *why)
+void task_stop_with_cause(struct task *task, enum end_cause cause, const char *what, const char *why)
 {
 	if (task->stopping)
 		return;
 	snprintf(task->text, sizeof task->text, "%s: %s", what, why);
+	task->end_cause = cause;
 	task_stop(task);
+}
+
+void task_stop_because(struct task *task, const char *what, const char *why)
+{
+	task_stop_with_cause(task, END_CAUSE_NONE, what, why);
 }
 
 /* The file keeps a daemon that restarts from sending the signal again. */
@@ -208,7 +216,7 @@ static void on_timeout(void *context)
 		return;
 	}
 	snprintf(text, sizeof text, "it ran for longer than %lld ms", (long long)task->order->timeout_ms);
-	task_stop_because(task, TASK_TIMEOUT_REASON, text);
+	task_stop_with_cause(task, END_CAUSE_TIMEOUT, TASK_TIMEOUT_REASON, text);
 }
 
 static void on_health(void *context, bool healthy)
@@ -242,7 +250,7 @@ void task_exceeded(void *context, uint64_t id, bool of_memory, const char *what,
 	task->out_of_memory |= of_memory && !task->stopping;
 	if (of_memory)
 		task_note_usage(task, (struct program_usage){.peak_memory = task->order->memory});
-	task_stop_because(task, what, why);
+	task_stop_with_cause(task, of_memory ? END_CAUSE_OUT_OF_MEMORY : END_CAUSE_NONE, what, why);
 	supervised_kill(task->supervised);
 }
 

@@ -74,7 +74,7 @@ void task_step_log_stderr(const struct task *task)
 	buffer_finish(&text);
 }
 
-/* The text is all that the file `reason` keeps for a daemon that has restarted. */
+/* The file `reason` of a task that an earlier release has stopped has only the text. */
 static bool has_timed_out(const struct task *task)
 {
 	return task->stopping && strncmp(task->text, TASK_TIMEOUT_REASON ":", strlen(TASK_TIMEOUT_REASON ":")) == 0;

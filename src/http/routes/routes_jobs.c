@@ -24,7 +24,8 @@
 	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?,registered:integer,stopping:"       \
 	"integer,"                                                                                                    \
 	"failures:integer,window_ms:integer?,backup_stop:integer,serving?:integer?,"                                  \
-	"resources?:{*:[string]}?,cpu?:integer?,memory?:integer?,cpu_ms?:integer?,peak_memory?:integer?}"
+	"resources?:{*:[string]}?,cpu?:integer?,memory?:integer?,cpu_ms?:integer?,peak_memory?:integer?,"             \
+	"end_cause?:string?}"
 #define JOB_MEMBERS                                                                                                \
 	"id, key, name, version, type, state, args, error, count, running, completed, failed, lost, submitted_ms," \
 	" started_ms, finished_ms, next_task, parent, priority, next_ms, instance, ref, attempt, output, "         \

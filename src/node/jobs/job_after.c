@@ -1,9 +1,11 @@
 /* The leader's part in the setting `after`. A job is not placed until each job that it names has ended as it asks, and it
  * fails as soon as one has ended otherwise. The end of a job wakes those that wait for it, so nothing is polled.
+ * With `serial`, a job also waits for the last unfinished job of its name before it, until there is none.
  *
  * A job that `retention` has deleted counts as having met the condition, because otherwise its end would have stopped the
  * job that waits. A request that names an unknown job is refused. */
 #include "base/memory.h"
+#include "catalog/tables/jobs/personal_jobs.h"
 #include "node/jobs/placing_internal.h"
 
 #include <inttypes.h>
@@ -70,31 +72,54 @@ static enum verdict_after judge_all(const struct node *node, const struct job *j
 	return worst != IS_MET && why != NULL ? judge(node, settings->after[worst_at], why) : worst;
 }
 
+/* Returns the job that a serial job waits for, or 0. If the catalog fails, that is the job itself. */
+static uint64_t find_namesake(const struct node *node, const struct job *job)
+{
+	uint64_t id = 0;
+	if (!job->definition->job->serial || job->started_ms != 0)
+		return 0;
+	return catalog_job_namesake(node->catalog, job->id, &id) == 0 ? id : job->id;
+}
+
 bool job_after_explain(const struct node *node, const struct job *job, struct buffer *why)
 {
-	return judge_all(node, job, why) != IS_MET;
+	if (judge_all(node, job, why) != IS_MET)
+		return true;
+	uint64_t namesake = find_namesake(node, job);
+	if (namesake != 0)
+		buffer_format(why, "it starts after job %" PRIu64 ", which has the same name, has ended", namesake);
+	return namesake != 0;
+}
+
+/* Returns false if the job `id` has ended. */
+static bool watch(struct node *node, const struct job *job, uint64_t id)
+{
+	struct awaited *awaited;
+	if (machine_job(node->machine, id) == NULL)
+		return false;
+	HASH_FIND(hh, state_of(node->placing)->awaited, &id, sizeof id, awaited);
+	if (awaited == NULL) {
+		awaited = mem_zero(sizeof *awaited);
+		awaited->job = id;
+		HASH_ADD(hh, state_of(node->placing)->awaited, job, sizeof awaited->job, awaited);
+	}
+	if (awaited->waiting.count == 0 || awaited->waiting.list[awaited->waiting.count - 1] != job->id)
+		ids_add(&awaited->waiting, job->id);
+	return true;
 }
 
 void job_after_watch(struct node *node, const struct job *job)
 {
-	const struct job_settings *settings = job->definition->job;
-	for (uint32_t i = 0; i < settings->after_count; i++) {
-		struct awaited *awaited;
-		if (machine_job(node->machine, settings->after[i].job) == NULL)
-			continue;
-		HASH_FIND(hh, state_of(node->placing)->awaited, &settings->after[i].job, sizeof(uint64_t), awaited);
-		if (awaited == NULL) {
-			awaited = mem_zero(sizeof *awaited);
-			awaited->job = settings->after[i].job;
-			HASH_ADD(hh, state_of(node->placing)->awaited, job, sizeof awaited->job, awaited);
-		}
-		ids_add(&awaited->waiting, job->id);
-	}
+	for (uint32_t i = 0; i < job->definition->job->after_count; i++)
+		watch(node, job, job->definition->job->after[i].job);
 }
 
 bool job_after_holds(struct node *node, const struct job *job)
 {
 	enum verdict_after verdict = judge_all(node, job, NULL);
+	uint64_t namesake = verdict == IS_MET ? find_namesake(node, job) : 0;
+	if (namesake != 0)
+		verdict = namesake != job->id && watch(node, job, namesake) ? IS_ACTIVE : IS_UNKNOWN_YET;
 	if (verdict == IS_UNKNOWN_YET)
 		job_order_poll(node, job->id);
 	if (verdict == IS_NEVER_MET)

@@ -237,6 +237,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		what.exit_signal = report->exit_signal <= INT8_MAX ? (int)report->exit_signal : 0;
 		what.text = report_text(placing, report);
 		what.backup_stop = report->backup_stop != 0;
+		what.end_cause = report->end_cause < END_CAUSES ? (enum end_cause)report->end_cause : END_CAUSE_NONE;
 		what.usage = (struct program_usage){report->cpu_ms, report->peak_memory};
 		struct work_id id = {.job = allocation->job->id, .number = allocation->task};
 		if (job_is_step(allocation->job)) /* Each of its attempts has another job. */

@@ -24,6 +24,7 @@ struct task_report {
 	int exit_code, exit_signal;
 	bool told, declined, backup_stop;
 	struct program_usage usage;
+	enum end_cause end_cause;
 	struct text *text; /* NULL: none */
 	enum task_outcome outcome;
 	struct text *output; /* NULL: none */
@@ -122,6 +123,7 @@ void node_task_report(struct node *node, const struct allocation_report *report)
 				 .declined = report->declined,
 				 .backup_stop = report->backup_stop,
 				 .usage = report->usage,
+				 .end_cause = report->end_cause,
 				 .text = report->text.size != 0 ? text_create(report->text) : NULL,
 				 .outcome = report->outcome,
 				 .output = report->outcome != TASK_OUTCOME_NONE ? text_create(report->output) : NULL,
@@ -252,6 +254,7 @@ static Clusterd__Wire__TaskReport *pack(const struct task_report *report, struct
 	packed->told = report->told;
 	packed->declined = report->declined;
 	packed->backup_stop = report->backup_stop;
+	packed->end_cause = report->end_cause;
 	packed->cpu_ms = report->usage.cpu_ms;
 	packed->peak_memory = report->usage.peak_memory;
 	if (report->text != NULL) {

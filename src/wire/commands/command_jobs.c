@@ -43,6 +43,7 @@ static Clusterd__Log__Allocations *encode_allocations(const struct command *comm
 		to->healthy = from->healthy;
 		to->declined = from->declined && command->machine_version >= FEATURE_CONTAINERS;
 		to->backup_stop = from->backup_stop && command->machine_version >= FEATURE_PROBLEMS;
+		to->end_cause = command->machine_version >= FEATURE_PEOPLE ? from->end_cause : END_CAUSE_NONE;
 		to->exit_code = from->exit_code;
 		to->exit_signal = (uint32_t)from->exit_signal;
 		to->text = to_bytes(from->text);
@@ -101,8 +102,8 @@ void command_jobs_encode(const struct command *command, struct arena *arena, Clu
 		clusterd__log__scale_job__init(entry->scale_job = arena_alloc(arena, sizeof *entry->scale_job));
 		entry->scale_job->job = command->scale_job.job;
 		entry->scale_job->count = command->scale_job.count;
-		break;
 		entry->scale_job->fits = command->scale_job.fits && command->machine_version >= FEATURE_GROWING_GROUPS;
+		break;
 	case COMMAND_PLACE:
 		entry->place = encode_place(command, arena);
 		break;
@@ -196,7 +197,7 @@ static int decode_allocations(const Clusterd__Log__Allocations *allocations, str
 			                 from->event);
 		if (from->text.len > ALLOCATION_TEXT_MAX || from->exit_signal > INT8_MAX)
 			return error_set(error, ERR_CORRUPT, "a log entry has an invalid allocation exit status");
-		if (from->output >= OUTPUT_END || from->cause >= CAUSE_END)
+		if (from->output >= OUTPUT_END || from->cause >= CAUSE_END || from->end_cause >= END_CAUSES)
 			return error_set(error, ERR_VERSION, "a log entry has an unknown output kind or failure cause");
 		changes[i] = (struct command_allocation){
 			.id = from->id,
@@ -211,6 +212,7 @@ static int decode_allocations(const Clusterd__Log__Allocations *allocations, str
 			.cause = (enum failure_cause)from->cause,
 			.value = to_slice(from->value),
 			.usage = {from->cpu_ms, from->peak_memory},
+			.end_cause = (enum end_cause)from->end_cause,
 		};
 	}
 	command->kind = COMMAND_ALLOCATIONS;
@@ -337,9 +339,9 @@ int command_jobs_decode(const Clusterd__Log__Entry *entry, struct arena *arena, 
 		command->kind = COMMAND_SCALE_JOB;
 		command->scale_job.job = entry->scale_job->job;
 		command->scale_job.count = entry->scale_job->count;
+		command->scale_job.fits = entry->scale_job->fits != 0;
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_PLACE:
-		command->scale_job.fits = entry->scale_job->fits != 0;
 		return decode_place(entry->place, arena, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_ALLOCATIONS:
 		return decode_allocations(entry->allocations, arena, command, error);

@@ -140,6 +140,7 @@ JOB_SETTINGS(SETTING_SKIP, SETTING_SKIP, DECLARE)
 void job_fence(struct setting_context *context, const struct syntax_setting *setting);
 void job_timeout_signal(struct setting_context *context, const struct syntax_setting *setting);
 void job_indexes_setting(struct setting_context *context, const struct syntax_setting *setting);
+void job_requeue(struct setting_context *context, const struct syntax_setting *setting);
 void job_max_running(struct setting_context *context, const struct syntax_setting *setting);
 void job_after(struct setting_context *context, const struct syntax_setting *setting);
 void job_max_failures(struct setting_context *context, const struct syntax_setting *setting);

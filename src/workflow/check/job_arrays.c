@@ -1,4 +1,5 @@
-/* Checks the settings that say which tasks a batch job has and when they start: `indexes`, `max_running` and `after`. */
+/* Checks the settings that say which tasks a batch job has and when they start: `indexes`, `max_running`,
+ * `requeue` and `after`. */
 #include "workflow/check/check_settings.h"
 
 #include "workflow/jobs/job_outcomes.h"
@@ -36,6 +37,13 @@ void job_indexes_setting(struct setting_context *context, const struct syntax_se
 void job_max_running(struct setting_context *context, const struct syntax_setting *setting)
 {
 	refuse_beside(context, setting, (const char *const[]){"group", NULL}, JOB_RANDOM);
+}
+
+void job_requeue(struct setting_context *context, const struct syntax_setting *setting)
+{
+	if (settings_get(context, "group") != NULL)
+		diagnostics_error(context->checker->diagnostics, setting->key.span,
+		                  "`requeue` cannot be combined with `group`");
 }
 
 static uint32_t count_ids(const struct syntax_value *value)

@@ -125,7 +125,11 @@
 	OTHER(after, job_after, FEATURE_PEOPLE, ONLY_JOBS(1U << JOB_BATCH, "use `needs`"), \
 	      .flags = YAML_SCALARS | NOT_FOR_RUN | FOR_PEOPLE) \
 	SCALAR(paused, BOOLEAN, 0, 1, false, FEATURE_PEOPLE, ONLY_JOBS(1U << JOB_BATCH, "only a batch job can begin paused"), \
-	       .flags = NOT_FOR_RUN | FOR_PEOPLE)
+	       .flags = NOT_FOR_RUN | FOR_PEOPLE) \
+	SCALAR(serial, BOOLEAN, 0, 1, false, FEATURE_PEOPLE, ONLY_JOBS(1U << JOB_BATCH, "only batch jobs share a name"), \
+	       .flags = NOT_FOR_RUN | FOR_PEOPLE) \
+	SCALAR(requeue, BOOLEAN, 0, 1, true, FEATURE_PEOPLE, BATCH_JOBS("its tasks always start again"), \
+	       .apply = job_requeue, .flags = NOT_FOR_RUN | FOR_PEOPLE)
 
 #define SETTING_SKIP(...)
 

@@ -95,7 +95,7 @@ declare -A allowed=(
 	[cpu_limit]=1 [memory]=256MiB [processes]=100 [ports]='["web"]' [retries]=1 [backoff]=1s [backoff_max]=1m [timeout]=5m
 	[stop_signal]='"INT"' [stop_grace]=1s [workers]=2 [lost_after]=1m [on_lost]=fail [gpus]=1 [resources]='{license: 1}' [max_failures]=1
 	[timeout_signal]=$'{signal: "USR1", before: 1m}\ntimeout = 5m' [indexes]='"1,3"' [max_running]=1 [paused]=false
-	[attached]=false
+	[attached]=false [serial]=true [requeue]=false
 	[after]="{end: $mine}"
 )
 refused=(type parameters exec command files program env secrets disk user sandbox read_only writable image image_secret network

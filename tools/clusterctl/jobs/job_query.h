@@ -67,6 +67,7 @@ long long current_build(struct context *context, const struct job_ref *job);
 void tell_left_behind(struct context *context, const struct job_ref *job, long long build);
 /* job_signal.c: reads a signal's name or number. Returns false after printing the error. */
 bool parse_signal(const char *word, int *ret_number);
+int signal_named(const char *word); /* This prints nothing, and returns 0 if there is no such signal. */
 /* job_usage.c: prints what the running tasks use for `job status`. */
 void print_usage(struct context *context, const struct job_ref *job);
 /* job_rollout.c: warns if batch work has made the last rollout of the job with this id stop a task first. */

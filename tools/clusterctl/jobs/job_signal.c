@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-bool parse_signal(const char *word, int *ret_number)
+int signal_named(const char *word)
 {
 	const char *name = word + (strncasecmp(word, "SIG", 3) == 0 ? 3 : 0);
 	long long number = 0;
@@ -16,9 +16,13 @@ bool parse_signal(const char *word, int *ret_number)
 		if (sigabbrev_np(i) != NULL && strcasecmp(sigabbrev_np(i), name) == 0)
 			number = i;
 	}
-	if (number == 0 && json_integer(slice_of(word), 1, NSIG - 1, &number) != 0)
+	return number != 0 || json_integer(slice_of(word), 1, NSIG - 1, &number) == 0 ? (int)number : 0;
+}
+
+bool parse_signal(const char *word, int *ret_number)
+{
+	if ((*ret_number = signal_named(word)) == 0)
 		return FAIL_WITH(false, "there is no signal %s; give a name such as HUP, or a number", word);
-	*ret_number = (int)number;
 	return true;
 }
 

@@ -22,10 +22,10 @@ static const char *reason_of(const struct slurm_row *row)
 	uint64_t most = job->settings->max_running;
 	switch (row->state) {
 	case STATE_PENDING:
-		return job->is_held                        ? "JobHeldUser"
-		       : job->awaits_others                ? "Dependency"
-		       : most != 0 && job->running >= most ? "JobArrayTaskLimit"
-		                                           : "Resources";
+		return job->is_held                                 ? "JobHeldUser"
+		       : job->awaits_others || job->awaits_namesake ? "Dependency"
+		       : most != 0 && job->running >= most          ? "JobArrayTaskLimit"
+		                                                    : "Resources";
 	case STATE_CANCELLED:
 		return job->is_failed && job->next_task == 0 ? "DependencyNeverSatisfied" : "None";
 	case STATE_FAILED:
@@ -103,6 +103,8 @@ static void append_setting(const struct slurm_row *row, enum job_value value, st
 	for (uint32_t i = 0; value == VALUE_DEPENDENCY && row->job->awaits_others && i < settings->after_count; i++)
 		buffer_format(out, "%s%s:%" PRIu64 "(unfulfilled)", i > 0 ? "," : "",
 		              slurm_dependency_names[settings->after[i].outcome], settings->after[i].job);
+	if (value == VALUE_DEPENDENCY && row->job->awaits_namesake)
+		buffer_format(out, "%ssingleton(unfulfilled)", row->job->awaits_others ? "," : "");
 	if (value == VALUE_TRES) {
 		buffer_format(out, "cpu=%" PRIu64 "%s", ((uint64_t)settings->cpu + 999) / 1000,
 		              settings->memory != 0 ? ",mem=" : "");
@@ -243,11 +245,16 @@ static void append_duration(int64_t seconds, bool is_short, struct buffer *out)
 		buffer_format(out, "%0*d:%02d:%02d", is_short ? 1 : 2, hours, minutes, rest);
 }
 
-/* Slurm's named formats get the standard one. */
 static void append_date(time_t time, struct buffer *out)
 {
 	const char *format = runner_variable("SLURM_TIME_FORMAT", "");
+	static bool has_warned;
 	struct tm date;
+	if (!has_warned && format[0] != '\0' && strchr(format, '%') == NULL && strcmp(format, "standard") != 0) {
+		fprintf(stderr, "%s: warning: SLURM_TIME_FORMAT=%s has no effect; use a format of strftime\n",
+		        slurm_name, format);
+		has_warned = true;
+	}
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wformat-nonliteral" /* strftime takes no arguments by its format. */
 	out->size += strftime(buffer_reserve(out, DATE_SIZE), DATE_SIZE, strchr(format, '%') != NULL ? format : "%FT%T",

@@ -192,29 +192,43 @@ static int load_attempts(struct listing *listing)
 	return 0;
 }
 
+/* Adds those of the ids to the map that the statement selects. */
+static int select_jobs(struct listing *listing, const char *sql, struct slurm_list ids, struct name_map *selected)
+{
+	struct slice row;
+	if (ids.count == 0)
+		return 0;
+	if (ask_row(listing->context, SQL(sql, slurm_text("[%s]", list_join(ids, ","))), &row) != 0)
+		return EXIT_FAILED;
+	JSON_EACH (id, slice_of(cell_text(listing->context, row, 0)))
+		name_map_add(selected, id, listing);
+	return 0;
+}
+
 /* A job whose condition can no longer be met ends at once, so only an unfinished job can hold up another. */
 static int load_dependencies(struct listing *listing)
 {
-	struct slurm_list ids = {0};
-	struct name_map unfinished = {0};
-	struct slice row;
+	struct slurm_list ids = {0}, serial = {0};
+	struct name_map unfinished = {0}, behind = {0};
 	for (const struct slurm_job *job = listing->jobs; job < listing->jobs + listing->job_count; job++) {
-		for (uint32_t i = 0; job->next_task == 0 && !job->is_ending && i < job->settings->after_count; i++)
+		if (job->next_task != 0 || job->is_ending)
+			continue;
+		for (uint32_t i = 0; i < job->settings->after_count; i++)
 			list_add(&ids, slurm_text("%" PRIu64, job->settings->after[i].job));
+		if (job->settings->serial)
+			list_add(&serial, slurm_text("%" PRIu64, job->id));
 	}
-	if (ids.count == 0)
-		return 0;
-	if (ask_row(listing->context, SQL(UNFINISHED_JOBS, slurm_text("[%s]", list_join(ids, ","))), &row) != 0)
-		return EXIT_FAILED;
-	JSON_EACH (id, slice_of(cell_text(listing->context, row, 0)))
-		name_map_add(&unfinished, id, listing);
+	int code = select_jobs(listing, UNFINISHED_JOBS, ids, &unfinished);
+	code = code != 0 ? code : select_jobs(listing, JOBS_BEHIND_NAMESAKES, serial, &behind);
 	for (struct slurm_job *job = listing->jobs; job < listing->jobs + listing->job_count; job++) {
+		job->awaits_namesake = name_map_get(&behind, slice_of(DECIMAL(job->id))) != NULL;
 		for (uint32_t i = 0; i < job->settings->after_count; i++)
 			job->awaits_others |= name_map_get(&unfinished,
 			                                   slice_of(DECIMAL(job->settings->after[i].job))) != NULL;
 	}
 	name_map_finish(&unfinished);
-	return 0;
+	name_map_finish(&behind);
+	return code;
 }
 
 static void add_row(struct listing *listing, struct slurm_row row)

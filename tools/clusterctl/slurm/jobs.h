@@ -33,7 +33,7 @@ struct slurm_job {
 	const struct job_settings *settings;
 	bool is_array, is_held, is_failed;
 	bool is_ending; /* It is stopping, or has ended. */
-	bool awaits_others;
+	bool awaits_others, awaits_namesake;
 	uint32_t priority, next_task, running;
 	msec submitted, finished;
 	const char *waiting, *stopped; /* These are the last two columns of PERSONAL_JOBS. */

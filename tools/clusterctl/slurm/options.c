@@ -156,6 +156,19 @@ int slurm_options_read_script(struct slurm_arguments *arguments, const char *scr
 	return code;
 }
 
+void slurm_warn(const struct slurm_arguments *arguments, const char *text)
+{
+	if (slurm_option(arguments, "quiet") == NULL)
+		fprintf(stderr, "%s: warning: %s\n", slurm_name, text);
+}
+
+static void warn_of(const struct slurm_arguments *arguments, struct slurm_list names, const char *where)
+{
+	if (names.count > 0)
+		slurm_warn(arguments, slurm_text("--%s %s no effect %s", list_join(names, ", --"),
+		                                 names.count == 1 ? "has" : "have", where));
+}
+
 int slurm_options_check(const struct slurm_arguments *arguments)
 {
 	struct slurm_list ignored = {0};
@@ -168,10 +181,19 @@ int slurm_options_check(const struct slurm_arguments *arguments)
 		if (option->treatment == IGNORED)
 			list_add(&ignored, option->name);
 	}
-	if (ignored.count > 0 && slurm_option(arguments, "quiet") == NULL)
-		fprintf(stderr, "%s: warning: --%s %s no effect on clusterd\n", slurm_name, list_join(ignored, ", --"),
-		        ignored.count == 1 ? "has" : "have");
+	warn_of(arguments, ignored, "on clusterd");
 	return 0;
+}
+
+int slurm_options_check_step(const struct slurm_arguments *arguments)
+{
+	struct slurm_list ignored = {0};
+	EACH_OPTION (option, SRUN) {
+		if (option->is_for_job && arguments->sources[option - slurm_options] == FROM_COMMAND_LINE)
+			list_add(&ignored, option->name);
+	}
+	warn_of(arguments, ignored, "inside a job");
+	return slurm_options_check(arguments);
 }
 
 /* --- The reference --- */

@@ -41,6 +41,7 @@ struct slurm_option {
 	const char *
 		harmless; /* These values are neither refused nor warned of, since they describe what happens anyway. */
 	const char *same_as; /* The option is another spelling of this one. */
+	bool is_for_job;     /* It describes a whole job, so it has no effect on a step. */
 	bool repeats;        /* The values of a repeated option form one list. */
 };
 
@@ -61,6 +62,9 @@ int slurm_options_read_script(struct slurm_arguments *arguments, const char *scr
 /* Refuses what cannot be translated, and warns of what has no effect. slurm_options_read does that itself, except for
  * `sbatch`, whose script can add options, and for `srun`. */
 int slurm_options_check(const struct slurm_arguments *arguments);
+/* Does the same for `srun` inside a job. */
+int slurm_options_check_step(const struct slurm_arguments *arguments);
+void slurm_warn(const struct slurm_arguments *arguments, const char *text); /* It prints nothing with --quiet. */
 
 /* Returns NULL if the option was not given, and the empty text for a switch. */
 const char *slurm_option(const struct slurm_arguments *arguments, const char *name);

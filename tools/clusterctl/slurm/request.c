@@ -1,6 +1,7 @@
 /* See request.h. The job's variables that are known now go into its private input, and runner.c adds the others. */
 #include "request.h"
 
+#include "jobs/job_query.h"
 #include "jobs/submit_here.h"
 #include "jobs.h"
 #include "runner.h"
@@ -17,6 +18,7 @@
 
 #define DEFAULT_PATH "/usr/local/bin:/usr/bin:/bin"
 #define WARNING_SECONDS 60 /* This is Slurm's default for --signal. */
+#define HANDLER_SECONDS 5  /* That signal comes no earlier after the start, so that the job can have a handler. */
 
 static void describe(struct slurm_request *request, const char *name, const char *value)
 {
@@ -62,20 +64,6 @@ static int write_array(struct slurm_request *request, const char *array)
 	return 0;
 }
 
-static int find_namesakes(struct context *context, const char *name, struct slurm_list *ids)
-{
-	struct job_filter filter = {.ended_since = MSEC_NEVER};
-	struct slurm_rows rows = {0};
-	list_add(&filter.names, name);
-	int code = job_filter_add_caller(context, &filter);
-	code = code != 0 ? code : slurm_rows_load(context, &filter, &rows);
-	for (size_t i = 0; i < rows.count; i++) {
-		if (i == 0 || rows.all[i].job != rows.all[i - 1].job)
-			list_add(ids, slurm_text("%" PRIu64, rows.all[i].job->id));
-	}
-	return code;
-}
-
 static int read_condition(const char *condition, struct slurm_list ids[OUTCOME_COUNT])
 {
 	struct slurm_list parts = list_split(condition, ":");
@@ -99,7 +87,7 @@ static int read_condition(const char *condition, struct slurm_list ids[OUTCOME_C
 	                              condition);
 }
 
-static int write_dependencies(struct context *context, struct slurm_request *request, const char *text)
+static int write_dependencies(struct slurm_request *request, const char *text)
 {
 	struct slurm_list ids[OUTCOME_COUNT] = {0}, members = {0};
 	const char *type = NULL;
@@ -109,10 +97,11 @@ static int write_dependencies(struct context *context, struct slurm_request *req
 		else if (type != NULL && strcmp(condition, "singleton") != 0)
 			condition = slurm_text("%s:%s", type,
 			                       condition); /* In afterok:1,2 the type applies to both ids. */
-		if (strcmp(condition, "singleton") == 0 ? find_namesakes(context, request->name, &ids[AFTER_END]) != 0
-		                                        : read_condition(condition, ids) != 0)
+		if (strcmp(condition, "singleton") != 0 && read_condition(condition, ids) != 0)
 			return slurm_error(SUBMISSION_FAILED "Job dependency problem");
 	}
+	if (list_has(list_split(text, ","), "singleton"))
+		job_text_set(request->settings, "serial", "true");
 	for (size_t i = 0; i < OUTCOME_COUNT; i++) {
 		if (ids[i].count > 0)
 			list_add(&members, slurm_text("%s: [%s]", job_outcome_names[i], list_join(ids[i], ", ")));
@@ -148,7 +137,7 @@ static void write_flags(struct slurm_request *request)
 	if (slurm_option_source(request->arguments, "requeue") > never)
 		job_text_set(request->settings, "on_lost", "restart");
 	else if (never != NOT_GIVEN)
-		describe(request, VARIABLE_ONCE, "1");
+		job_text_set(request->settings, "requeue", "false");
 	if (slurm_option(request->arguments, "hold") != NULL)
 		job_text_set(request->settings, "paused", "true");
 	if (request->script.size == 0)
@@ -161,25 +150,42 @@ static int describe_warning(struct slurm_request *request, const char *text)
 {
 	const char *colon = strchr(text, ':'), *start = colon != NULL ? colon + 1 : text, *at = strchr(start, '@');
 	uint64_t seconds = WARNING_SECONDS;
-	int number;
+	int number = signal_named(slurm_text("%.*s", (int)strcspn(start, "@"), start));
 	if ((colon != NULL && text + strspn(text, "BR") != colon) ||
-	    (at != NULL && !slurm_read_number(at + 1, 65535, &seconds)) ||
-	    !slurm_read_signal(slurm_text("%.*s", (int)strcspn(start, "@"), start), &number))
+	    (at != NULL && !slurm_read_number(at + 1, 65535, &seconds)) || number == 0)
 		return slurm_error("Invalid --signal specification");
 	bool is_for_script = colon != NULL && strchr(text, 'B') != NULL && strchr(text, 'B') < colon;
-	describe(request, VARIABLE_WARNING,
-	         slurm_text("%d %d %" PRIu64, is_for_script ? TO_SCRIPT : TO_STEPS, number, seconds));
+	if (request->resources.minutes == 0) {
+		slurm_warn(request->arguments, "--signal has no effect without --time");
+		return 0;
+	}
+	uint64_t most = request->resources.minutes * 60 - HANDLER_SECONDS;
+	describe(request, VARIABLE_WARNING, slurm_text("%d %d", is_for_script ? TO_SCRIPT : TO_STEPS, number));
+	job_text_set(request->settings, "timeout_signal", "{signal: \"%s\", before: %" PRIu64 "s}",
+	             sigabbrev_np(RUNNER_WARNING_SIGNAL),
+	             seconds == 0     ? 1
+	             : seconds < most ? seconds
+	                              : most);
 	return 0;
 }
 
 static void describe_limits(struct slurm_request *request)
 {
-	const char *which = slurm_option(request->arguments, "propagate");
-	struct slurm_list values = {0};
+	const char *option = slurm_option(request->arguments, "propagate");
+	struct slurm_list names = list_split(option != NULL && option[0] != '\0' ? option : "ALL", ","), values = {0};
 	struct rlimit limit;
-	for (size_t i = 0; i < RUNNER_LIMIT_COUNT && getrlimit(runner_limits[i], &limit) == 0; i++)
-		list_add(&values, slurm_text("%" PRIu64, (uint64_t)limit.rlim_cur));
-	describe(request, VARIABLE_LIMITS, which == NULL || strcmp(which, "NONE") != 0 ? list_join(values, " ") : NULL);
+	LIST_EACH (name, names) {
+		if (!is_among(name, "ALL,NONE," RUNNER_LIMIT_NAMES))
+			slurm_warn(
+				request->arguments,
+				slurm_text("--propagate=%s has no effect; the limits are " RUNNER_LIMIT_NAMES, name));
+	}
+	LIST_EACH (name, list_split(RUNNER_LIMIT_NAMES, ",")) {
+		bool is_wanted = (list_has(names, name) || list_has(names, "ALL")) &&
+		                 getrlimit(runner_limits[values.count], &limit) == 0;
+		list_add(&values, is_wanted ? slurm_text("%" PRIu64, (uint64_t)limit.rlim_cur) : "-");
+	}
+	describe(request, VARIABLE_LIMITS, list_join(values, " "));
 }
 
 static void describe_job(struct slurm_request *request, const char *directory)
@@ -390,7 +396,7 @@ int slurm_request_submit(struct context *context, struct slurm_request *request,
 	code = code != 0 || array == NULL ? code : write_array(request, array);
 	code = code != 0 || warning == NULL ? code : describe_warning(request, warning);
 	code = code != 0 ? code : slurm_request_place(context, request);
-	code = code != 0 ? code : write_dependencies(context, request, slurm_option(arguments, "dependency"));
+	code = code != 0 ? code : write_dependencies(request, slurm_option(arguments, "dependency"));
 	write_resources(request);
 	write_flags(request);
 	job_text_end_settings(request->settings, &settings);

@@ -2,7 +2,6 @@
  * then signals each process once. */
 #include "runner.h"
 
-#include "os/clock.h"
 #include "os/file.h"
 #include "process/descendants.h"
 #include "process/launch.h"
@@ -23,7 +22,6 @@
 #include <unistd.h>
 
 #define FIRST_REQUEST 35 /* The C libraries keep the real-time signals below this one for themselves. */
-#define START_MS 2000    /* The node's clock for the time limit starts at most this long before the runner's. */
 
 static const int passed_signals[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2,
                                      SIGALRM, SIGTERM, SIGCONT, SIGSTOP, SIGTSTP};
@@ -35,7 +33,6 @@ struct runner {
 	int steps;    /* This is the file of VARIABLE_STEPS. */
 	bool is_step; /* The runner's child is `srun`. */
 	bool is_stopping;
-	msec end; /* This is the time limit on the monotonic clock, or MSEC_NEVER. */
 };
 
 int runner_encode_signal(int number, enum runner_recipients recipients)
@@ -115,7 +112,8 @@ static void take_limits(void)
 	     i++) {
 		rlim_t wanted = strtoull(values.all[i], NULL, 10);
 		limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
-		setrlimit(runner_limits[i], &limit);
+		if (strcmp(values.all[i], "-") != 0)
+			setrlimit(runner_limits[i], &limit);
 	}
 }
 
@@ -180,7 +178,6 @@ static int run_step(char **argv)
 	while (argv[argc] != NULL)
 		argc++;
 	slurm_name = "srun";
-	prctl(PR_SET_NAME, slurm_name);
 	int code = slurm_options_read(&arguments, FROM_COMMAND_LINE, argc, argv);
 	return code != 0 ? code : step_run(&arguments);
 }
@@ -202,25 +199,27 @@ static pid_t start(char **argv, bool is_step)
 
 /* --- Signals --- */
 
-static bool is_srun(const struct process *process)
+static bool is_srun(const struct runner *runner, const struct process *process)
 {
-	return strcmp(process->name, "srun") == 0;
+	struct flock lock = {
+		.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = FIRST_STEP_BYTE + process->pid, .l_len = 1};
+	return fcntl(runner->steps, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
-static bool reads_pipe(const struct process *process)
+static bool reads_pipe(const struct runner *runner, const struct process *process)
 {
 	struct stat input;
-	return !is_srun(process) && stat(slurm_text("/proc/%d/fd/0", process->pid), &input) == 0 &&
+	return !is_srun(runner, process) && stat(slurm_text("/proc/%d/fd/0", process->pid), &input) == 0 &&
 	       S_ISFIFO(input.st_mode);
 }
 
 /* Returns whether an ancestor within the job passes the test. */
-static bool is_below(const struct processes *processes, const struct process *process,
-                     bool (*test)(const struct process *))
+static bool is_below(const struct runner *runner, const struct processes *processes, const struct process *process,
+                     bool (*test)(const struct runner *, const struct process *))
 {
 	for (size_t i = 0; i < processes->count && (process = processes_find(processes, process->parent)) != NULL;
 	     i++) {
-		if (test(process))
+		if (test(runner, process))
 			return true;
 	}
 	return false;
@@ -237,7 +236,8 @@ static void pass_on(const struct runner *runner, int number, enum runner_recipie
 	}
 	descendants_list(&processes);
 	for (const struct process *process = processes.all; process < processes.all + processes.count; process++) {
-		if (!is_srun(process) && (recipients == TO_WHOLE_JOB || is_below(&processes, process, is_srun)))
+		if (!is_srun(runner, process) &&
+		    (recipients == TO_WHOLE_JOB || is_below(runner, &processes, process, is_srun)))
 			kill(process->pid, number);
 	}
 	processes_finish(&processes);
@@ -248,8 +248,7 @@ static void stop(struct runner *runner)
 	char date[32];
 	struct tm fields;
 	strftime(date, sizeof date, "%FT%T", localtime_r(&(time_t){time(NULL)}, &fields));
-	slurm_error("*** JOB %s ON %s CANCELLED AT %s%s ***", getenv("SLURM_JOB_ID"), getenv("CLUSTERD_NODE"), date,
-	            monotonic_ms() + START_MS >= runner->end ? " DUE TO TIME LIMIT" : "");
+	slurm_error("*** JOB %s ON %s CANCELLED AT %s ***", getenv("SLURM_JOB_ID"), getenv("CLUSTERD_NODE"), date);
 	runner->is_stopping = true;
 	if (ftruncate(runner->steps, STEPS_CLOSED) != 0)
 		slurm_error("cannot end the waiting steps: %s", strerror(errno));
@@ -271,24 +270,16 @@ static void note_end(void *context, pid_t pid, int status)
 /* After a stop, every process gets the whole grace period. Otherwise the node kills what the script leaves behind. */
 static void supervise(struct runner *runner, const sigset_t *signals)
 {
-	struct slurm_list warning = list_split(runner->end != MSEC_NEVER ? getenv(VARIABLE_WARNING) : NULL, " ");
-	msec warn_at = warning.count == 3 ? runner->end - strtoll(warning.all[2], NULL, 10) * 1000 : MSEC_NEVER;
-	/* Slurm never signals a job in the moment of its start, when it cannot have a handler yet. */
-	warn_at = warn_at < monotonic_ms() + 5000 ? monotonic_ms() + 5000 : warn_at;
+	struct slurm_list warning = list_split(getenv(VARIABLE_WARNING), " ");
 	while (!descendants_reap(note_end, runner) && (runner->script != 0 || runner->is_stopping)) {
-		msec left = warn_at - monotonic_ms();
-		if (left <= 0) {
-			pass_on(runner, (int)strtol(warning.all[1], NULL, 10),
-			        (enum runner_recipients)strtol(warning.all[0], NULL, 10));
-			warn_at = MSEC_NEVER;
-			continue;
-		}
-		int number = sigtimedwait(signals, NULL,
-		                          warn_at != MSEC_NEVER ? &(struct timespec){left / 1000, left % 1000 * 1000000}
-		                                                : NULL);
+		siginfo_t info;
+		int number = sigwaitinfo(signals, &info);
 		if (number >= FIRST_REQUEST)
 			pass_on(runner, passed_signals[(number - FIRST_REQUEST) % PASSED_COUNT],
 			        (enum runner_recipients)((number - FIRST_REQUEST) / PASSED_COUNT));
+		else if (number == RUNNER_WARNING_SIGNAL && warning.count == 2 && info.si_code != SI_KERNEL)
+			pass_on(runner, (int)strtol(warning.all[1], NULL, 10),
+			        (enum runner_recipients)strtol(warning.all[0], NULL, 10));
 		else if (number == SIGTERM && !runner->is_stopping)
 			stop(runner);
 		else if (number > 0 && number != SIGCHLD && number != SIGPIPE && number != SIGCONT)
@@ -305,7 +296,7 @@ static void await_readers(struct runner *runner)
 		return;
 	descendants_list(&processes);
 	for (const struct process *process = processes.all; process < processes.all + processes.count; process++) {
-		if (!is_below(&processes, process, reads_pipe) && !reads_pipe(process))
+		if (!is_below(runner, &processes, process, reads_pipe) && !reads_pipe(runner, process))
 			kill(process->pid, SIGKILL);
 	}
 	processes_finish(&processes);
@@ -317,17 +308,12 @@ static void await_readers(struct runner *runner)
 int runner_main(char **argv)
 {
 	struct runner runner = {.is_step = strcmp(argv[0], "srun") == 0};
-	msec limit = (msec)number_of("CLUSTERD_TIMEOUT_MS", "0");
 	sigset_t signals;
 	sigfillset(&signals);
 	sigprocmask(SIG_SETMASK, &signals, NULL);
 	slurm_name = "slurmstepd";
 	if (getenv("CLUSTERD_ALLOCATION") == NULL)
 		return slurm_error(RUNNER_ARGUMENT " is only for the jobs that sbatch and srun submit");
-	if (!runner.is_step && getenv(VARIABLE_ONCE) != NULL &&
-	    strcmp(runner_variable("CLUSTERD_ATTEMPT", "1"), "1") != 0)
-		return slurm_error("the job was interrupted, and does not start again because of --no-requeue");
-	runner.end = limit != 0 ? monotonic_ms() + limit : MSEC_NEVER;
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	runner.steps = memfd_create("steps", MFD_CLOEXEC);
 	describe_task(runner.steps);

@@ -8,23 +8,27 @@
 
 #include "options.h"
 
+#include <signal.h>
 #include <sys/resource.h>
 
 #define RUNNER_ARGUMENT "--slurm-job"
+#define RUNNER_WARNING_SIGNAL \
+	SIGWINCH /* This is the job's `timeout_signal`, at which the runner sends that of --signal. */
 #define RUNNER_SIGNAL_NAMES "HUP, INT, QUIT, USR1, USR2, ALRM, TERM, CONT, STOP and TSTP"
 
 /* The submitter sets these. */
 #define VARIABLE_CPUS "CLUSTERD_SLURM_CPUS"       /* This has the CPUs at submission. Every job with a runner has it. */
-#define VARIABLE_LIMITS "CLUSTERD_SLURM_LIMITS"   /* This has the submitter's soft value for each of runner_limits. */
-#define VARIABLE_WARNING "CLUSTERD_SLURM_WARNING" /* This has the recipients, the signal and the seconds of --signal. */
+#define VARIABLE_LIMITS "CLUSTERD_SLURM_LIMITS"   /* This has the soft value, or -, for each of runner_limits. */
+#define VARIABLE_WARNING "CLUSTERD_SLURM_WARNING" /* This has the recipients and the signal of --signal. */
 #define VARIABLE_INPUT "CLUSTERD_SLURM_INPUT"
-#define VARIABLE_ONCE "CLUSTERD_SLURM_ONCE" /* It is set for --no-requeue. */
 #define VARIABLE_COMMENT "CLUSTERD_SLURM_COMMENT"
 #define VARIABLE_COMMAND "CLUSTERD_SLURM_COMMAND"
 /* The runner sets this to the path of a file in which the steps count themselves, and lock the job's CPUs and GPUs. */
 #define VARIABLE_STEPS "CLUSTERD_SLURM_STEPS"
+#define FIRST_STEP_BYTE (1L << 21) /* Each step also locks the byte at this offset plus its process id. */
 #define STEPS_CLOSED (1L << 30) /* The file gets this size when the job is stopped, so that no further step starts. */
 
+#define RUNNER_LIMIT_NAMES "STACK,NOFILE,CORE"
 static const int runner_limits[] = {RLIMIT_STACK, RLIMIT_NOFILE, RLIMIT_CORE};
 #define RUNNER_LIMIT_COUNT (sizeof runner_limits / sizeof *runner_limits)
 

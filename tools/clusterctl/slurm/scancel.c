@@ -1,4 +1,5 @@
 /* `scancel` stops jobs or single tasks of arrays, or signals them through their runner. */
+#include "jobs/job_query.h"
 #include "jobs.h"
 #include "runner.h"
 
@@ -100,9 +101,8 @@ int run_scancel(struct context *context, const struct slurm_arguments *arguments
 	enum runner_recipients recipients = slurm_option(arguments, "full") != NULL    ? TO_WHOLE_JOB
 	                                    : slurm_option(arguments, "batch") != NULL ? TO_SCRIPT
 	                                                                               : TO_STEPS;
-	int number = SIGKILL, code = 0;
-	if (name != NULL &&
-	    (!slurm_read_signal(name, &number) || (number != SIGKILL && runner_encode_signal(number, recipients) == 0)))
+	int number = name != NULL ? signal_named(name) : SIGKILL, code = 0;
+	if (number != SIGKILL && runner_encode_signal(number, recipients) == 0)
 		return slurm_error("Unknown job signal: %s; the signals are KILL, " RUNNER_SIGNAL_NAMES, name);
 	if (read_filter(context, arguments, &filter) != 0 || slurm_rows_load(context, &filter, &rows) != 0)
 		return EXIT_FAILED;

@@ -134,8 +134,7 @@ static const char *act(struct context *context, struct job_selector id, Clusterd
 		               : "Job has already finished";
 	if (is_of_tasks && !requeues)
 		return "Only a whole array can be held or released";
-	if (requeues &&
-	    (rows.all->job->settings->attached || slurm_job_variable(context, rows.all->job, VARIABLE_ONCE) != NULL))
+	if (requeues && (rows.all->job->settings->attached || !rows.all->job->settings->requeue))
 		return "Requested operation is presently disabled";
 	for (const struct slurm_row *row = rows.all; row < rows.all + rows.count && (is_of_tasks || !has_acted);
 	     row++) {

@@ -54,7 +54,6 @@ bool slurm_read_number(const char *text, uint64_t most, uint64_t *ret_number);
 bool slurm_read_minutes(const char *text, uint64_t *ret_minutes); /* 0 means no limit. */
 bool slurm_read_megabytes(const char *text, uint64_t *ret_megabytes);
 bool slurm_read_hosts(const char *text, struct slurm_list *ret_hosts); /* It expands n[01-03,7]. */
-bool slurm_read_signal(const char *text, int *ret_number);
 bool slurm_read_date(const char *text, msec *ret_time); /* It reads the times of `sacct`, in the local zone. */
 
 /* These values replace the fields of a file name. */

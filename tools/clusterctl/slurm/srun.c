@@ -64,7 +64,7 @@ static int enter_job(struct context *context, const struct slurm_arguments *argu
 	struct job_filter filter = {.states = 1U << STATE_RUNNING, .ended_since = MSEC_NEVER};
 	struct slurm_list words = runner_step_command(arguments);
 	struct slurm_rows rows = {0};
-	if (slurm_options_check(arguments) != 0 || job_filter_add_ids(&filter, id) != 0 ||
+	if (job_filter_add_ids(&filter, id) != 0 ||
 	    (filter.id_count == 1 && slurm_rows_load(context, &filter, &rows) != 0))
 		return EXIT_FAILED;
 	if (rows.count != 1)
@@ -89,10 +89,15 @@ int run_srun(struct context *context, const struct slurm_arguments *arguments)
 			return slurm_error("heterogeneous jobs are not supported; run each part with its own srun");
 	}
 	const char *job = slurm_option(arguments, "jobid");
+	bool is_inside = getenv("SLURM_JOB_ID") != NULL && getenv(VARIABLE_STEPS) != NULL;
+	if ((job != NULL || is_inside) && slurm_options_check_step(arguments) != 0)
+		return EXIT_FAILED;
+	if ((job != NULL || is_inside) && slurm_option(arguments, "test-only") != NULL)
+		return 0;
 	if (job != NULL && (getenv(VARIABLE_STEPS) == NULL || strcmp(job, runner_variable("SLURM_JOB_ID", "")) != 0))
 		return enter_job(context, arguments, job);
-	if (getenv("SLURM_JOB_ID") != NULL && getenv(VARIABLE_STEPS) != NULL)
-		return slurm_options_check(arguments) != 0 ? EXIT_FAILED : step_run(arguments);
+	if (is_inside)
+		return step_run(arguments);
 	struct slurm_request request = {
 		.arguments = arguments, .name = basename(arguments->words[0]), .command = arguments->words[0]};
 	int signals = interrupt_open();

@@ -66,8 +66,9 @@ static int take_resources(struct step *step)
 	int file = open(runner_variable(VARIABLE_STEPS, ""), O_RDWR | O_CLOEXEC);
 	const char *failure = step->resources.cpus > cpus         ? "More processors requested than permitted"
 	                      : step->resources.gpus > gpus.count ? "Invalid generic resource (gres) specification"
-	                      : file < 0                          ? "Job/step already completing or completed"
-	                                                          : NULL;
+	                      : !lock(file, FIRST_STEP_BYTE + getpid(), 1, F_WRLCK, F_SETLK)
+	                              ? "Job/step already completing or completed"
+	                              : NULL;
 	for (struct stat status; failure == NULL; poll(NULL, 0, RETRY_MS)) {
 		if (!lock(file, GUARD_BYTE, 1, F_WRLCK, F_SETLKW) || fstat(file, &status) != 0 ||
 		    status.st_size >= STEPS_CLOSED) {
@@ -79,7 +80,7 @@ static int take_resources(struct step *step)
 			lock(file, GUARD_BYTE, 1, F_UNLCK, F_SETLK);
 			return 0;
 		}
-		lock(file, 0, 0, F_UNLCK, F_SETLK);
+		lock(file, 0, FIRST_STEP_BYTE, F_UNLCK, F_SETLK);
 	}
 	return slurm_error("Unable to create step for job %s: %s", getenv("SLURM_JOB_ID"), failure);
 }
@@ -137,6 +138,9 @@ static pid_t start_broadcast(size_t count, int *ret_inputs)
 		close(pid == 0 ? ret_inputs[i] : outputs[i]);
 	if (pid != 0)
 		return pid;
+	sigset_t all;
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, NULL); /* The runner signals this process together with the tasks. */
 	char piece[PIPE_BUF];
 	for (ssize_t size; (size = read(STDIN_FILENO, piece, sizeof piece)) > 0;) {
 		for (size_t i = 0; i < count; i++)
@@ -209,7 +213,6 @@ static _Noreturn void become_task(const struct step *step, size_t rank, const in
 	if (!step->shares_terminal)
 		setpgid(0, 0);
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* The step's locks end with srun, so its tasks must not outlive it. */
-	prctl(PR_SET_NAME, "task");
 	for (int i = STDERR_FILENO; i >= 0; i--)
 		dup2(streams[i], i);
 	runner_set("SLURM_PROCID SLURM_LOCALID", DECIMAL(rank));

@@ -5,7 +5,6 @@
 
 #include <ctype.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -100,16 +99,6 @@ bool slurm_read_hosts(const char *text, struct slurm_list *ret_hosts)
 			return false;
 	}
 	return true;
-}
-
-bool slurm_read_signal(const char *text, int *ret_number)
-{
-	const char *name = text + (strncasecmp(text, "SIG", 3) == 0 ? 3 : 0);
-	for (*ret_number = 1; *ret_number < 32; ++*ret_number) {
-		if (strcasecmp(sigabbrev_np(*ret_number), name) == 0 || strcmp(DECIMAL(*ret_number), text) == 0)
-			return true;
-	}
-	return false;
 }
 
 static bool read_offset(const char *text, msec *ret_time)

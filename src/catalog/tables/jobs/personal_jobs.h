@@ -38,6 +38,9 @@ struct catalog_personal_settings { ROW_MEMBERS(PERSONAL_SETTINGS_COLUMNS) };
 	X(STATEMENT_PERSONAL_INPUT_EXPIRE, "DELETE FROM personal_input WHERE job IN (" EXPIRED_JOBS ")") \
 	X(STATEMENT_PERSONAL_JOB_READ, "SELECT job_owner, job_label, input_name, (SELECT envelope FROM personal_input" \
 	  " WHERE name = input_name AND ?2), name, version FROM job WHERE id = ?1 AND job_owner IS NOT NULL") \
+	X(STATEMENT_JOB_NAMESAKE, "SELECT n.id FROM job AS j CROSS JOIN job AS n INDEXED BY job_namesake WHERE j.id = ?1" \
+	  " AND n.name = j.name AND n.job_label IS j.job_label AND n.finished_ms IS NULL AND n.type = 'batch' AND n.id < ?1" \
+	  " ORDER BY n.id DESC LIMIT 1") \
 	X(STATEMENT_PERSONAL_ENVELOPE_NEXT, "SELECT name, envelope FROM personal_input" \
 	  " WHERE name > ?1 AND substr(envelope, 2, 8) <> ?2 ORDER BY name LIMIT 1") \
 	X(STATEMENT_PERSONAL_ENVELOPE_SET, "UPDATE personal_input SET envelope = ?3" \
@@ -67,6 +70,9 @@ struct catalog_personal_job {
 int catalog_personal_job_read(struct catalog *catalog, uint64_t id, bool with_envelope,
                               struct catalog_personal_job *job);
 void catalog_personal_job_finish(struct catalog_personal_job *job);
+
+/* Finds the last unfinished batch job before this one that has its name and its label, or 0. */
+int catalog_job_namesake(struct catalog *catalog, uint64_t id, uint64_t *ret_id);
 
 /* Call this just before the jobs that finished before this time are deleted, with the same `count`. */
 int catalog_personal_jobs_expire(struct catalog *catalog, msec before, int count);

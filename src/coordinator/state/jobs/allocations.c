@@ -512,6 +512,9 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	bool is_requeued = allocation_is_steered(machine, allocation, STOPPED_TO_REQUEUE);
 	if (is_requeued && allocation->phase == ALLOCATION_COMPLETED) /* A program may exit with 0 once it has asked for that. */
 		allocation->phase = ALLOCATION_STOPPED;
+	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH && !allocation->definition->job->requeue &&
+	    job->state != JOB_STOPPING && !allocation_is_steered(machine, allocation, STOPPED_ALONE))
+		allocation->phase = ALLOCATION_FAILED; /* It was preempted or drained. */
 	if (asks_for_replacement(machine, allocation, change)) {
 		allocation->phase = ALLOCATION_STOPPED;
 		if (allocation->definition->job->retries == JOB_UNLIMITED)
@@ -521,6 +524,7 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation->exit.code = change->exit_code;
 	allocation->exit.signal = change->exit_signal;
 	allocation->exit.backup_stop = machine->version >= FEATURE_PROBLEMS && change->backup_stop;
+	allocation->exit.cause = change->end_cause;
 	bool has_warning = machine->version >= FEATURE_SHARED_CPU && allocation->exit.error != NULL &&
 	                   slice_is(text_slice(allocation->exit.error), STOPPED_FOR_ROOM);
 	/* The text of a step that has returned a value holds its warnings, and is not an error. */

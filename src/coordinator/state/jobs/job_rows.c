@@ -238,6 +238,8 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 		.memory = allocation->exit.memory,
 		.cpu_ms = {allocation->exit.usage.peak_memory != 0, (int64_t)allocation->exit.usage.cpu_ms},
 		.peak_memory = allocation->exit.usage.peak_memory,
+		.end_cause = allocation->exit.cause != END_CAUSE_NONE ? slice_of(end_cause_name(allocation->exit.cause))
+		                                                      : (struct slice){0},
 	};
 	struct buffer resources = BUFFER_EMPTY;
 	if (allocation->resources != NULL) {

@@ -81,6 +81,7 @@ struct allocation {
 	struct { /* how it ended */
 		bool known;
 		bool backup_stop;
+		enum end_cause cause;
 		int code;
 		int signal;
 		struct text *error;

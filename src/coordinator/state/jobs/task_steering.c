@@ -85,6 +85,8 @@ int tasks_steer(struct machine *machine, const struct job_control *control, stru
 		                           job->id, job->call.of.instance);
 	else if (job->state == JOB_STOPPING)
 		*ret_answer = answer_error(ERR_CONFLICT, "job %" PRIu64 " is stopping", job->id);
+	else if (control->action != JOB_ACTION_STOP_TASK && !job->definition->job->requeue)
+		*ret_answer = answer_error(ERR_INVALID, "job %" PRIu64 " has the setting `requeue = false`", job->id);
 	else if (control->action != JOB_ACTION_REQUEUE)
 		return steer_task(machine, job, control, ret_answer);
 	else if (job->allocations == NULL)
