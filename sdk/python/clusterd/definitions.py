@@ -133,7 +133,7 @@ class Definition:
     @functools.cached_property
     def takes_json(self) -> bool:
         """Whether its arguments consist of JSON's own types alone."""
-        return all(values.is_json_type(hint) for name, hint in self.hints.items() if name != "return")
+        return all(values.is_json_type(self.hints.get(name, Any)) for name in self.signature.parameters)
 
     def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:
         """Returns the JSON arguments of a call. `refuses` is as for to_checked_json."""

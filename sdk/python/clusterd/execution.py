@@ -75,6 +75,18 @@ def _label(operation: Entry) -> str:
 
 
 class Execution:
+    # Python keeps at most 30 attributes in an object itself, and the dictionary for more is large and slow.
+    __slots__ = (
+        "definition", "instance", "loop", "commands", "open", "taken", "kept", "abandoned", "failed", "invoked",
+        "after", "seq", "time_ms", "token", "log", "chunks", "written", "ended", "ending", "origin",
+        "passed_traceparent", "on_traced_message", "on_recorded_end", "is_trial", "is_strict", "refuses_losses",
+        "doubts", "notes", "misfit", "comparison", "takes_details", "takes_drops", "cancelled", "interrupted",
+        "may_start", "unconfirmed", "users", "schedule", "_recorded", "_optional", "first_deliveries", "_cancellation",
+        "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
+        "_stretch", "_first_ref", "next_ref", "_started_ms", "_settled", "_draws", "_last_draw", "_seed", "source",
+        "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "__weakref__",
+    )
+
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
         self.definition = definition
         self.instance = instance
@@ -186,16 +198,18 @@ class Execution:
         """Like `deliver`, but whatever its position."""
         if self.ended:
             return
-        self.seq, self.time_ms, self._draws = outcome["seq"], max(outcome["time_ms"], self.time_ms), 0
-        self.source = str(outcome.get("ref", outcome["type"]))
+        self.seq, self._draws, ref = outcome["seq"], 0, outcome.get("ref", 0)
+        if outcome["time_ms"] > self.time_ms:
+            self.time_ms = outcome["time_ms"]
+        self.source = str(ref) if "ref" in outcome else outcome["type"]
         if self.kept:
-            self.kept.pop(outcome.get("ref", 0), None)
+            self.kept.pop(ref, None)
         self._started_ms = self._started_ms or self.time_ms
         self.loop.seconds = (self.time_ms - self._started_ms) / 1000
         if outcome["type"] == "cancel" and self.cancelled:
             return
-        if outcome.get("ref") in self._optional:
-            self.unconfirmed.discard(outcome["ref"])
+        if ref in self._optional:
+            self.unconfirmed.discard(ref)
             if outcome["type"] == "failure":
                 self.warn(f"defaults were not recorded, and may differ in a replay: {outcome['error']['message']}")
             return
