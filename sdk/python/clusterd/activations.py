@@ -1,8 +1,7 @@
 """Serves the activations and runs of workflow functions, and keeps suspended functions in a bounded cache.
 
 An activation takes its function out of the cache and puts it back with a new token, so a function whose answer was not
-recorded is never continued. Only one activation or replay of an instance proceeds at a time. The functions run in a
-thread of their own, so that one that loops or blocks does not stop the worker's polls.
+recorded is never continued. Only one activation or replay of an instance proceeds at a time.
 """
 
 from __future__ import annotations
@@ -33,44 +32,18 @@ from .operations import Operation
 from .plans import encode_tagged
 from .roundtrip import to_checked_result, to_checked_tags
 from .streams import Output, Written
-from .threads import SerialThread, in_thread
+from .threads import in_thread
 from .timeouts import Timeouts
 from .transport import with_query
+from .turns import FunctionThread, Turns
 
 INLINE_SECONDS = 0.02
 QUEUED_SECONDS = 0.5  # How much longer an answer waits for runs that a busy worker has not begun at once.
 UNCLAIMED_SECONDS = 30.0
 ANSWER_COMMANDS = 2000
 ANSWER_BYTES = 3 << 20
-OUTCOMES_PER_TURN = 100
-STALL_CHECK_SECONDS = 1.0
 NUMBERS = (type(None), int, bool)
 JournalReader = Callable[[Mapping[str, Any], int], Any]
-
-
-class _Turns(Job):
-    """Serves one call of a workflow function, whose code takes turns with that of others in the functions' thread."""
-
-    execution: Execution
-    outcomes: list[Entry]  # Those that it has not been given yet.
-    last: Callable[[], None]  # Is called after them.
-    started: tuple[Attempt, ...] = ()  # The runs that it has started.
-    awaited = 0  # The number of them for which its answer waits.
-    waits_since = 0.0
-
-    def work(self) -> None:
-        outcomes, self.outcomes = self.outcomes[:OUTCOMES_PER_TURN], self.outcomes[OUTCOMES_PER_TURN:]
-        self.execution.deliver(*outcomes)
-        if not self.outcomes:
-            self.last()
-
-    def report(self, run: Attempt) -> None:
-        """A run has ended, or has written chunks, which cannot be sent before the answer."""
-        run.on_end = run.call._chunks.on_write = None
-        if self.awaited:
-            self.awaited -= 1
-            if not self.awaited:
-                self.resume()
 
 
 def origin_of(assignment: Mapping[str, Any]) -> dict[str, Any]:
@@ -127,17 +100,13 @@ class Workflows:
         self.takes_drops = False  # It takes `dropped` in the command of a wait.
         self.may_keep = False  # It takes `kept` in the command of a run.
         self._runner = runner
-        self._thread = SerialThread()
-        self._stuck: dict[int, str] = {}  # The instances whose functions still block a thread, and where.
+        self._thread = FunctionThread()
         self._client = client
         self._read_journal = read_journal
         self._capacity = cache
         self._cache: collections.OrderedDict[int, Execution] = collections.OrderedDict()
         self.endings: dict[str, tuple[Entry, list[Callable[[Entry], None]]]] = {}  # By the call of the activation.
         self._busy: dict[int, asyncio.Event | None] = {}  # It has an event if another call waits for the instance.
-        self._loop = asyncio.get_running_loop()
-        self._turns: set[_Turns] = set()  # Those that have work in the functions' thread.
-        self._stall_check: asyncio.TimerHandle | None = None
         self._waits = Timeouts(self._stop_waiting)  # Those of the answers for their runs.
         self._expiries = Timeouts(self._give_up)  # Those of the unclaimed runs.
         self._tokens = map(f"{uuid.uuid4().hex[:16]}-{{}}".format, itertools.count())
@@ -158,7 +127,7 @@ class Workflows:
                 log.exception("cannot report the end of a workflow")
 
     def serve(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Job:
-        job, given = _Turns(call), assignment["input"]
+        job, given = Turns(call, self._thread), assignment["input"]
         serve = self._serve_run if "run" in given else self._try if given["activation"].get("check") else self._activate
         return job.start(serve(job, definition, assignment, call))
 
@@ -178,46 +147,12 @@ class Workflows:
         while len(self._cache) > (self._capacity or bool(execution.token and execution.commands)):
             self._cache.popitem(last=False)[1].drop()
 
-    def _deliver(
-        self, job: _Turns, execution: Execution, outcomes: list[Entry], last: Callable[[], None]
-    ) -> Awaitable[None]:
-        """Other instances get a turn between the parts of a long replay.
-
-        Raises Blocked, and leaves the thread behind, if the watchdog cannot interrupt the function.
-        """
-        if execution.instance in self._stuck:
-            raise Blocked("stalled", self._stuck[execution.instance])
-        job.execution, job.outcomes, job.last = execution, outcomes, last
-        execution.schedule, execution.takes_details = self._thread.call, self.takes_details
-        execution.takes_drops = self.takes_drops
-        execution.users.append(job)
-        self._turns.add(job)
-        self._stall_check = self._stall_check or self._loop.call_later(STALL_CHECK_SECONDS, self._check_stalls, [])
-        self._thread.call(job.work, functools.partial(self._end_turn, job))
-        return RESUMPTION
-
-    def _end_turn(self, job: _Turns, error: BaseException | None) -> None:
-        if job.outcomes and error is None and job.result is None:
-            return self._thread.call(job.work, functools.partial(self._end_turn, job))
-        self._turns.remove(job)
-        if self._stuck:
-            self._stuck.pop(job.execution.instance, None)
-        job.execution.release(job)
-        is_usual = error is None or isinstance(error, Exception)
-        job.resume(error if is_usual else Blocked("error", f"the function raised {error!r}"))  # type: ignore[arg-type]
-
-    def _check_stalls(self, suspects: list[_Turns]) -> None:
-        """Gives up the functions that the watchdog had interrupted at the last check, and that still run."""
-        interrupted = {job: watch for job in self._turns if (watch := job.execution.stretch) and watch.stack}
-        for job in interrupted.keys() & suspects:
-            self._stuck[job.execution.instance] = interrupted[job].describe()
-            job.resume(Blocked("stalled", interrupted[job].describe()))
-        again = functools.partial(self._check_stalls, list(interrupted))
-        self._stall_check = self._loop.call_later(STALL_CHECK_SECONDS, again) if self._turns else None
+    def _tell_features(self, execution: Execution) -> None:
+        execution.takes_details, execution.takes_drops = self.takes_details, self.takes_drops
 
     # Activations
 
-    async def _activate(self, job: _Turns, definition: Definition, assignment: Entry, call: Call) -> bytes:
+    async def _activate(self, job: Turns, definition: Definition, assignment: Entry, call: Call) -> bytes:
         instance, activation = call.instance, assignment["input"]["activation"]
         token, after, outcomes = activation.get("token"), activation["after"], activation.get("entries")
         if instance in self._busy:
@@ -249,7 +184,8 @@ class Workflows:
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
             while outcomes and outcomes[-1]["seq"] > activation["until"]:
                 outcomes.pop()
-            await self._deliver(job, execution, outcomes or [], execution.conclude)
+            self._tell_features(execution)
+            await job.deliver(execution, outcomes or [])
             if execution.chunks:
                 await self._send_chunks(execution.chunks, assignment["call"])
             commands = execution.commands[:ANSWER_COMMANDS]
@@ -277,7 +213,7 @@ class Workflows:
                     self._expiries.add(key, time.monotonic() + UNCLAIMED_SECONDS)
             self._unlock(instance)
 
-    async def _try(self, job: _Turns, definition: Definition, assignment: Mapping[str, Any], call: Call) -> bytes:
+    async def _try(self, job: Turns, definition: Definition, assignment: Mapping[str, Any], call: Call) -> bytes:
         """Finds out, without any effect, whether an instance could move to this build."""
         activation, execution = assignment["input"]["activation"], None
         try:
@@ -287,7 +223,8 @@ class Workflows:
             execution.comparison = Comparison(journal, activation.get("forced", False))
             execution.origin = origin_of(assignment)
             if due := [each for each in outcomes if each["seq"] <= activation["until"]]:
-                await self._deliver(job, execution, due, execution.conclude)
+                self._tell_features(execution)
+                await job.deliver(execution, due)
             return encode({"token": next(self._tokens), "commands": []})
         except (Blocked, Error) as error:
             return _blocked(call, error, logging.INFO)
@@ -310,12 +247,12 @@ class Workflows:
     def _new_runs(self, execution: Execution, commands: list[Command]) -> list[Operation[Any]]:
         """Returns the runs that have not begun and need no call, and stops those that the commands do not want."""
         runs = []
-        for command in commands:
-            key = execution.instance, command.ref
-            if command.op == "cancel":
+        for op, ref, _, _ in commands:
+            key = execution.instance, ref
+            if op == "cancel":
                 self._give_up(key)
-            elif command.op == "run" and command.ref in execution.open and not execution.ended:
-                operation = execution.open[command.ref]
+            elif op == "run" and ref in execution.open and not execution.ended:
+                operation = execution.open[ref]
                 if key in self.unclaimed:
                     if self.unclaimed[key].call.process == operation.name:
                         continue
@@ -324,7 +261,7 @@ class Workflows:
                     runs.append(operation)
         return runs
 
-    def _start_runs(self, job: _Turns, execution: Execution, runs: list[Operation[Any]]) -> Awaitable[None]:
+    def _start_runs(self, job: Turns, execution: Execution, runs: list[Operation[Any]]) -> Awaitable[None]:
         """Starts as many as get a slot, and waits briefly for their ends. The caller has taken the first slot."""
         for operation in runs:
             if job.started and not self._runner.take_slot():
@@ -334,7 +271,7 @@ class Workflows:
         self._waits.add(job, job.waits_since + INLINE_SECONDS)
         return RESUMPTION
 
-    def _stop_waiting(self, job: _Turns) -> None:
+    def _stop_waiting(self, job: Turns) -> None:
         """A run that misses the answer costs a call of its own, which would make a busy worker busier still."""
         now = time.monotonic()
         began_at = min((run.call._began_at for run in job.started if run.on_end), default=0.0)
@@ -347,35 +284,37 @@ class Workflows:
     def _answer(self, execution: Execution, commands: list[Command], call_id: str) -> bytes:
         texts: list[bytes] = []
         size = 0
-        for command in commands:
-            key = execution.instance, command.ref
-            attempt = self.unclaimed.get(key) if command.op == "run" else None
-            result = attempt.result if attempt and not attempt.call._chunks.count else None
-            text = self._render(command, attempt, result) if attempt else command.text
+        for op, ref, _, text in commands:
+            key, result = (execution.instance, ref), None
+            if op == "run" and (attempt := self.unclaimed.get(key)):
+                call = attempt.call
+                result = None if call._chunks.count else attempt.result
+                text = self._with_progress(text, call, result)
             size += len(text)
             if texts and size > ANSWER_BYTES:
                 break
-            if attempt and attempt.call._kept and isinstance(result, bytes) and self.may_keep:
-                execution.kept[command.ref], text = attempt.call._kept[0], b'{"kept":true,' + text[1:]
-            texts.append(text)
             if result:
-                self._claim(key).call.log.send_to({"call": call_id, "ref": command.ref})
+                if call._kept and isinstance(result, bytes) and self.may_keep:
+                    execution.kept[ref], text = call._kept[0], b'{"kept":true,' + text[1:]
+                self._claim(key)
+                call.log.send_to({"call": call_id, "ref": ref})
+            texts.append(text)
         execution.sent(len(texts))
         execution.token = next(self._tokens)
         more = b',"more":true' if execution.commands else b""
         return b'{"token":"%b","commands":[%b]%b}' % (execution.token.encode(), b",".join(texts), more)
 
-    def _render(self, command: Command, attempt: Attempt, result: Result | None) -> bytes:
+    def _with_progress(self, command: bytes, call: Call, result: Result | None) -> bytes:
         """Adds how far a run has got."""
         if isinstance(result, bytes):
-            return b'%b,"output":%b}' % (command.text[:-1], result)
+            return b'%b,"output":%b}' % (command[:-1], result)
         if result and not self.takes_details:
-            result = failures.for_old_cluster(result, attempt.call.log.write)
-        return b"%b,%b" % (command.text[:-1], encode(result or {"started": True})[1:])
+            result = failures.for_old_cluster(result, call.log.write)
+        return b"%b,%b" % (command[:-1], encode(result or {"started": True})[1:])
 
     # Runs
 
-    def _start(self, job: _Turns, execution: Execution, operation: Operation[Any]) -> None:
+    def _start(self, job: Turns, execution: Execution, operation: Operation[Any]) -> None:
         described = {
             **execution.origin, "process": operation.name, "instance": execution.instance, "ref": operation.ref,
             "attempt": 1,
@@ -398,7 +337,7 @@ class Workflows:
         if key in self.unclaimed:
             self._claim(key).cancel()
 
-    async def _serve_run(self, job: _Turns, definition: Definition, assignment: Entry, call: Call) -> Result:
+    async def _serve_run(self, job: Turns, definition: Definition, assignment: Entry, call: Call) -> Result:
         key, call.process = (call.instance, call.ref), assignment["input"]["run"]["name"]
         if key in self.unclaimed and self.unclaimed[key].call.process == call.process:
             attempt = self._claim(key)
@@ -414,12 +353,12 @@ class Workflows:
             self._unlock(call.instance)
         return await attempt.outcome()
 
-    async def _find_run(self, job: _Turns, definition: Definition, assignment: Entry, call: Call) -> Attempt:
+    async def _find_run(self, job: Turns, definition: Definition, assignment: Entry, call: Call) -> Attempt:
         def find(execution: Execution | None) -> Operation[Any] | None:
             operation = execution.open.get(call.ref) if execution else None
             return operation if operation and (operation.op, operation.name) == ("run", call.process) else None
 
-        def go_on() -> None:
+        def go_on(execution: Execution) -> None:
             for outcome in outcomes:
                 if not find(execution):
                     execution.deliver(outcome)
@@ -431,7 +370,8 @@ class Workflows:
         execution, outcomes = replay(definition, call.instance, journal, answered)
         execution.origin, execution.is_trial = origin_of(assignment), True
         try:
-            await self._deliver(job, execution, [each for each in outcomes if each["seq"] <= answered], go_on)
+            self._tell_features(execution)
+            await job.deliver(execution, [each for each in outcomes if each["seq"] <= answered], go_on)
             operation = find(execution)
             if operation is None:
                 raise Blocked("mismatch", f"the function does not reach the run \"{call.process}\" in this worker")

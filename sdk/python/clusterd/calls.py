@@ -220,14 +220,14 @@ def failure_of(error: BaseException, call: Call | None = None) -> dict[str, Any]
     return {**describe(error), "retry": not final, **after, **failures.members_of(error, scope)}
 
 
-def render(call_id: Any, result: Result, detailed: bool) -> bytes:
-    """Pools and the nodes of older releases take no details of a failure."""
+def render(call_id: bytes, result: Result, detailed: bool) -> bytes:
+    """Takes the id as JSON. Pools and the nodes of older releases take no details of a failure."""
     if isinstance(result, bytes):
-        return b'{"call":%b,"output":%b}' % (encode(call_id), result)
+        return b'{"call":%b,"output":%b}' % (call_id, result)
     if not detailed:
         prefix = f"{result['type']}: " if "type" in result else ""
         result = {"error": prefix + result["error"], "retry": result["retry"]}
-    return encode({"call": call_id, **result})
+    return b'{"call":%b,%b' % (call_id, encode(result)[1:])
 
 
 def convert_output(convert: Callable[[Any], bytes], output: Any) -> Result:

@@ -136,10 +136,9 @@ class Copies(Middleware):
 class Capture:
     """`assigned` has the variables that the function must share with the workflow, because it assigns them."""
 
-    has_containers = False  # Its arguments have some, which each attempt copies again.
-
     def __init__(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         self.assigned: dict[int, tuple[str, Any]] = {}  # The name and the cell, by the id of the cell.
+        self.has_containers = False  # Its arguments have some, which each attempt copies again.
         self.arguments = len(arguments)
         call: Any = functools.partial(function, *arguments) if arguments else function
         self.call: Callable[[], Any] = call

@@ -57,7 +57,7 @@ HOLD_SECONDS = 0.25  # Between the polls of a worker that has ended, while code 
 SLOWEST_BYTES_PER_SECOND = 1 << 16
 HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, which an old node names as unknown.
 
-_encode_members = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode  # They have no values.
+_encode_fixed = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode  # For JSON without values.
 _ESCAPED_PRINTABLE = re.compile(rb"\\u00[2-7]")
 
 
@@ -181,22 +181,25 @@ class Poller:
             each.is_retiring = True
 
     def _finished(self, call_id: str, result: Result) -> None:
-        if call_id not in self._held:
+        if (held := self._held.get(call_id)) is None:
             return
-        held = self._held[call_id]
         if self._runner.reporter.hooks and held.kind == "activation" and isinstance(result, bytes):
             held.answer = self._runner.running[call_id].call, result
         if held.kind != "process" and self._coder.changes(result if isinstance(result, bytes) else encode(result)):
             sealing = in_thread(functools.partial(self._seal, call_id, held, result))
-            sealing.add_done_callback(lambda _: self._report(call_id, held, sealing.result()))
+            sealing.add_done_callback(functools.partial(self._report_sealed, call_id, held))
         else:
             self._report(call_id, held, result)
 
-    def _report(self, call_id: str, held: _Held, result: Result) -> None:
+    def _report_sealed(self, call_id: str, held: _Held, sealing: asyncio.Future[Result]) -> None:
         if self._held.get(call_id) is held:
-            held.result = self._unsent[call_id] = result
-            self._has_large = self._has_large or not isinstance(result, bytes) or len(result) > BATCH_BYTES
-            self._wake()
+            self._report(call_id, held, sealing.result())
+
+    def _report(self, call_id: str, held: _Held, result: Result) -> None:
+        held.result = self._unsent[call_id] = result
+        if not isinstance(result, bytes) or len(result) > BATCH_BYTES:
+            self._has_large = True
+        self._wake()
 
     def _seal(self, call_id: str, held: _Held, result: Result) -> Result:
         """Runs in a thread, because it may store files. It outlasts an outage, so that no step has to run again."""
@@ -398,8 +401,8 @@ class Poller:
             members["logs"] = logs
         if self._target:
             members["concurrency"] = 0
-        results = b",".join([render(call_id, self._result(call_id), detailed) for call_id in batch])
-        head = _encode_members(members).encode()[:-1]
+        results = b",".join([render(_encode_fixed(each).encode(), self._result(each), detailed) for each in batch])
+        head = _encode_fixed(members).encode()[:-1]
         body = b'%b,%b,"results":[%b]}' % (head, self._details if detailed else self._names, results)
         may_be_last = draining and not self._polls
         poll = _Poll(self._pinned.node, batch, may_be_last, large, detailed, self._pauses.count(), logging)
@@ -427,10 +430,11 @@ class Poller:
 
     def _result(self, call_id: str) -> Result:
         held = self._held[call_id]
-        if isinstance(held.result, dict) and self._protocol != 2:
-            held.result = failures.for_old_cluster(held.result, Log(self._runner.outbox, {"call": call_id}).write)
-        if isinstance(held.result, dict) and not self._runner.may_give_back:
-            held.result.pop("unstarted", None)
+        if isinstance(held.result, dict):
+            if self._protocol != 2:
+                held.result = failures.for_old_cluster(held.result, Log(self._runner.outbox, {"call": call_id}).write)
+            if not self._runner.may_give_back:
+                held.result.pop("unstarted", None)
         if not self._takes_retry_times and held.result and failures.may_have_retry_times(held.result):
             if held.kind == "activation" or isinstance(held.result, dict):
                 held.result = failures.without_retry_times(held.result)
@@ -490,21 +494,25 @@ class Poller:
             return  # The response may be old. The node sends its calls again if they are still this worker's.
         if not response["reset"]:
             self._pauses.confirmed.set()
-        now = time.monotonic()
-        for assignment in response["calls"]:
-            if (call_id := assignment["call"]) not in self._held:
-                kind = self._kinds.get(assignment["process"], "process")
-                kind = "activation" if kind == "workflow" and "activation" in assignment["input"] else kind
-                self._held[call_id] = _Held((assignment["instance"], assignment["ref"]), kind)
-                if assignment["heartbeat_ms"]:
-                    self._heartbeats[call_id] = every = assignment["heartbeat_ms"] / 3000
-                    if now + every < self._heartbeat_at:
-                        self._heartbeat_at = now + every
-                self._runner.start(assignment)
-                self._linger_until = now + LINGER_SECONDS
+        self._take_calls(response["calls"])
         if poll.may_be_last and not self._polls and not response["calls"]:
             self._drained = self._stops > 0
             self._finish_move()
+
+    def _take_calls(self, assignments: list[Any]) -> None:
+        now, held, heartbeats, start = time.monotonic(), self._held, self._heartbeats, self._runner.start
+        before = len(held)
+        for assignment in assignments:
+            if (call_id := assignment["call"]) not in held:
+                kind = self._kinds.get(assignment["process"], "process")
+                kind = "activation" if kind == "workflow" and "activation" in assignment["input"] else kind
+                held[call_id] = _Held((assignment["instance"], assignment["ref"]), kind)
+                if assignment["heartbeat_ms"]:
+                    heartbeats[call_id] = assignment["heartbeat_ms"] / 3000
+                start(assignment)
+        if len(held) > before:
+            self._heartbeat_at = min(self._heartbeat_at, now + min(heartbeats.values(), default=math.inf))
+            self._linger_until = now + LINGER_SECONDS
 
     def _forget(self, call_id: str, response: Any, is_taken: bool) -> None:
         if (held := self._held.pop(call_id, None)) is None:

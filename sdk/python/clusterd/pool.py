@@ -36,7 +36,7 @@ class PoolServer:
     def _finished(self, call_id: Any, result: Result) -> None:
         if isinstance(result, dict) and "retry_after_ms" in result:
             warn_once("the `after` of a RetryableError has no effect in a pool program; start it as a worker")
-        self._send(render(call_id, result, False))
+        self._send(render(encode(call_id), result, False))
 
     def _receive(self, message: Mapping[str, Any]) -> None:
         if message.get("cancel"):
