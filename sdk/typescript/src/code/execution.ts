@@ -4,16 +4,7 @@ import { AsyncResource } from "node:async_hooks";
 import { scopes, type Scope } from "../ambient.js";
 import { ConversionError } from "../converters.js";
 import { describeIssues, type Schema, type WorkflowCode } from "../definitions.js";
-import {
-  CancelledError,
-  ClusterdError,
-  describe,
-  errorClock,
-  RequestError,
-  StepError,
-  TimeoutError,
-  wasCreatedBefore,
-} from "../errors.js";
+import { CancelledError, ClusterdError, describe, errorClock, StepError, wasCreatedBefore } from "../errors.js";
 import { RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
@@ -25,8 +16,9 @@ import { Draws } from "./draws.js";
 import type { Journal, Outcome, Recorded, Success } from "./journal.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
 import type { Command, Issue, Open, Origin } from "./operations.js";
+import { Rejections } from "./rejections.js";
 import type { Run } from "./run.js";
-import { currentPlayer, isHandled, takeTurns } from "./turns.js";
+import { currentPlayer, takeTurns } from "./turns.js";
 import {
   addNewMembers,
   DEFAULTS,
@@ -39,7 +31,6 @@ import {
 } from "./verdicts.js";
 
 const WARNINGS_MAX = 100;
-const REJECTIONS_MAX = 1000;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
 const LOST_VERDICT = "a replay may get another value, because the output of a schema was not recorded: ";
 const IGNORED = "is gone, so the function would now take a signal that it has ignored";
@@ -91,7 +82,7 @@ export class Execution {
   #defaultRefs?: Set<number>;
   #issues?: Map<number, Issue>;
   #warnings?: Set<string>;
-  #rejections?: Map<Promise<unknown>, unknown>;
+  #rejections?: Rejections;
   #hasNewDefaults = false;
   #cancelComes = false;
   #cancelHasWaited = false;
@@ -159,7 +150,7 @@ export class Execution {
     this.#outcomes = outcomes;
     takeTurns(this, resume, () => {
       this.#outcomes = [];
-      if (this.over) this.#reportRejections();
+      if (this.over) this.#rejections?.reportFailures();
       done();
     });
   }
@@ -482,24 +473,8 @@ export class Execution {
     if (this.isNewWarning(message) && !isOld) this.logged += `warning: ${sendableText(message, 16000)}\n`;
   };
 
-  /** The failure of an operation may well be awaited later, so it is reported only at the end. Any other is a bug. */
   noteRejection(promise: Promise<unknown>, error: unknown): void {
-    if (error instanceof CancelledError) return;
-    if (![StepError, TimeoutError, RequestError].some((type) => error instanceof type))
-      return this.#reportRejection(error);
-    const rejections = (this.#rejections ??= new Map()).set(promise, error);
-    if (rejections.size % REJECTIONS_MAX !== 0) return;
-    for (const one of rejections.keys()) if (isHandled(one)) rejections.delete(one);
-  }
-
-  #reportRejection(error: unknown): void {
-    const { message, traceback } = describe(error);
-    this.warn(`a promise of the function was rejected, and nothing has awaited it: ${traceback || message}`);
-  }
-
-  #reportRejections(): void {
-    for (const [promise, error] of this.#rejections ?? []) if (!isHandled(promise)) this.#reportRejection(error);
-    this.#rejections = undefined;
+    (this.#rejections ??= new Rejections(this.warn)).note(promise, error);
   }
 
   #fail(thrown: unknown, hasStack = true): void {
