@@ -1,31 +1,19 @@
-// Plain data takes a shorter path than other values. Generated values must fare as in release 0.8. SEEDS=FIRST-LAST.
+// Plain data takes shorter paths than other values. Generated values must fare as in earlier releases. SEEDS=FIRST-LAST.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
 import { test } from "node:test";
+import { inspect } from "node:util";
 import { Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
-import { transformSync } from "esbuild";
+import { z } from "zod";
 import { serving } from "./helpers.js";
-import * as current from "./node_modules/clusterd/dist/values.js";
+import { load } from "./released.js";
 
-const RELEASE = "5d0b83dc7fea47f0da46fe091322f12cd68b715c";
 const [first, last] = (process.env.SEEDS ?? "1-3000").split("-").map(Number);
-
-async function importRelease() {
-  const cwd = dirname(dirname(realpathSync("node_modules/esbuild"))); // The source tree.
-  mkdirSync("released");
-  for (const name of ["values", "converters", "secrets"]) {
-    const source = execFileSync("git", ["show", `${RELEASE}:sdk/typescript/src/${name}.ts`], { cwd, encoding: "utf8" });
-    writeFileSync(`released/${name}.js`, transformSync(source, { loader: "ts" }).code);
-  }
-  return import("./released/values.js");
-}
-
-const released = await importRelease();
+const MODULES = ["values", "converters", "code/defaults", "code/verdicts", "code/comparison"];
+const [current, released, previous] = ["today", "0.8", "0.9"].map((release) => load(release, ...MODULES));
 const hidden = (value) => Object.defineProperty(value, "hidden", { value: 1 });
 const PLAIN = [null, true, 0, -7, 1.5, 1e-7, 2 ** 53 - 1, "", "é😀", '"]}', "\\u0000", "\\ud800", "$date", "\u0001"];
+const DATES = [new Date(0), new Date(1), new Date(-8.64e15)];
 // prettier-ignore
 const OTHERS = [
   undefined, -0, NaN, 2 ** 53, 1e21, 5n, "\0", "\ud800", Symbol("a"), () => 1, new Date(0), new Map(), Buffer.from("a"),
@@ -33,6 +21,9 @@ const OTHERS = [
   new Array(2), Object.assign([1], { name: 2 }), Object.assign(new Array(1), { name: 2 }), hidden([]), hidden({}),
   { [Symbol("a")]: 1 }, { $date: "a" }, { $class: "a", value: 1 }, { a: 1, $b: 2 }, { "\0": 1 }, { toJSON: () => 1 },
   { a: undefined }, JSON.parse('{"__proto__":{"a":1}}'), Object.freeze({ a: [1] }), { get a() { return [1]; } },
+  new Date(NaN), new (class Day extends Date {})(0), Object.assign(new Date(0), { a: 1 }), hidden(new Date(0)), [undefined],
+  Object.assign(new Date(0), { [Symbol("a")]: 1 }), Object.assign([], { [Symbol("a")]: 1 }), Object.create(Date.prototype),
+  Object.setPrototypeOf([], Object.prototype), Object.create(Array.prototype),
 ];
 
 function* generated() {
@@ -41,14 +32,14 @@ function* generated() {
     const below = (limit) => (state = (state * 48271) % 0x7fffffff) % limit;
     const choose = (choices) => choices[below(choices.length)];
     const generate = (depth) => {
-      if (depth === 0 || below(5) === 0) return choose(below(15) === 0 ? OTHERS : PLAIN);
+      if (depth === 0 || below(5) === 0) return choose(below(15) === 0 ? OTHERS : below(8) === 0 ? DATES : PLAIN);
       const items = Array.from({ length: below(4) }, () => generate(depth - 1));
       return below(2) ? items : Object.fromEntries(items.map((item) => [choose(["b", "a", "1", "", "toJSON"]), item]));
     };
     let value = generate(3);
     // Around the limit of 120 levels.
     for (let level = seed % 10 ? 0 : 116 + below(6); level > 0; level--) value = below(2) ? [value] : { a: value };
-    yield [seed, value];
+    yield [seed, value, below];
   }
 }
 
@@ -64,7 +55,52 @@ function fate(pack, value, keep) {
 test("values are written, refused and warned about as before", () => {
   for (const [seed, value] of generated())
     for (const name of ["pack", "packExact", "encodePlain"])
-      assert.deepEqual(fate(current[name], value), fate(released[name], value), `${name}, seed ${seed}`);
+      for (const old of [released, previous])
+        assert.deepEqual(fate(current[name], value), fate(old[name], value), `${name}, seed ${seed}`);
+});
+
+/** Two invalid Dates are not equal for `assert`, and it ignores the order of members. */
+const show = (value) => inspect(value, { depth: 130, showHidden: true });
+
+const unreadable = Object.defineProperty({}, "a", { enumerable: true, get: () => assert.fail("unreadable") });
+const REPLACEMENTS = [...PLAIN, ...DATES, ...OTHERS, unreadable];
+
+/** Copies the arrays and objects that the generator makes, and now and then changes a part, as a schema may. */
+function edited(value, below) {
+  if (below(25) === 0) return REPLACEMENTS[below(REPLACEMENTS.length)];
+  if (DATES.includes(value)) return new Date(+value + (below(4) === 0));
+  if (PLAIN.includes(value) || OTHERS.includes(value) || Object(value) !== value) return value;
+  const entries = Object.entries(value).map(([key, member]) => [key, edited(member, below)]);
+  [() => entries.reverse(), () => entries.pop(), () => entries.push(["new", 1])][below(30)]?.();
+  return Array.isArray(value) ? entries.map(([, item]) => item) : Object.fromEntries(entries);
+}
+
+const row = z.object({ a: z.unknown(), c: z.number().default(1) });
+const SCHEMAS = [
+  z.object({ a: row.optional(), b: z.array(row), toJSON: z.unknown() }),
+  z.array(z.union([row.strict(), z.object({ b: row }), z.array(row)])),
+  z.record(z.unknown().refine((value) => value?.b ?? "d" in Object(value?.a))),
+];
+
+test("a verdict is found, written and compared as in release 0.9", () => {
+  const seen = new Set();
+  for (const [seed, given, below] of generated()) {
+    const [output, schema] = [edited(given, below), SCHEMAS[below(3)]];
+    const works = {
+      outline: (sdk) => show(sdk.outline(given)),
+      canBeRecorded: (sdk) => sdk.canBeRecorded(given),
+      isUnchanged: (sdk) => sdk.isUnchanged(given, output),
+      toPart: (sdk, _, warn) => sdk.packExact(sdk.toPart(output, warn), "the output"),
+      pathsRead: (sdk) => [...sdk.pathsRead(schema, given)],
+      renamedMember: (sdk) => sdk.renamedMember(given, output),
+    };
+    for (const [name, work] of Object.entries(works)) {
+      const found = fate(work, current);
+      assert.deepEqual(found, fate(work, previous), `${name}, seed ${seed}`);
+      seen.add(`${name} ${Boolean(found.text)}`);
+    }
+  }
+  assert.ok(["isUnchanged true", "isUnchanged false", "canBeRecorded false"].every((one) => seen.has(one)));
 });
 
 test("what the release has recorded is decoded as before, and a kept copy equals that", () => {
@@ -76,9 +112,11 @@ test("what the release has recorded is decoded as before, and a kept copy equals
     fate(current.packExact, value, (copy) => kept.push(copy));
     copies += kept.length;
     for (const got of [current.unpackExact(current.decode(text)), ...kept])
-      assert.deepEqual(got, released.unpackExact(released.decode(text)), `seed ${seed}`);
+      assert.equal(show(got), show(released.unpackExact(released.decode(text))), `seed ${seed}`);
   }
   assert.ok(copies > 0);
+  current.packExact([DATES[0]], "the value", undefined, (copy) => (copies = copy));
+  assert.ok(copies[0] instanceof Date && copies[0] !== DATES[0]);
 });
 
 for (const cache of [0, 100])
@@ -110,4 +148,13 @@ test("a tag is noticed however it is spelled", async () => {
     const values = await fresh(key);
     assert.deepEqual(values.unpack(values.decode(`{"${key}":"","value":[["a",1]]}`)), { a: 1 }, key);
   }
+});
+
+// This is the last test, because a converter stays registered.
+test("a converter for Date takes precedence", () => {
+  const [now, before] = [current, previous].map((sdk) => {
+    sdk.registerConverter(Date, { name: "Date", encode: Number, decode: (ms) => new Date(ms - (ms % 2)) });
+    return DATES.map((date) => [fate(sdk.packExact, { date }), sdk.canBeRecorded({ date })]);
+  });
+  assert.deepEqual(now, before);
 });

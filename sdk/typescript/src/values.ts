@@ -303,7 +303,7 @@ function writeTop(
   warn?: Warn,
   keep?: Keep,
 ): string {
-  const plain = typeof value === "object" && value !== null && stringifyPlain(value, DEPTH_MAX, keep);
+  const plain = typeof value === "object" && value !== null && stringifyPlain(value, DEPTH_MAX, exact, keep);
   if (plain) return plain;
   const outer = { changes, converts }; // A toJSON method or a converter may encode something itself.
   changes = undefined;

@@ -86,14 +86,16 @@ export function renamedMember(
   // An optional field has the default undefined, so only its path shows it.
   const optional = () =>
     [...(read?.() ?? [])].find((each) => isMember(each, path) && isNew(each.slice(path.length + 1)));
-  const dropped = Object.keys(given).filter((key) => !(key in fresh) && Object.hasOwn(kept, key));
+  const keys = Object.keys(given);
+  const dropped = keys.filter((key) => !(key in fresh) && Object.hasOwn(kept, key));
   const added = dropped.length > 0 ? (Object.keys(fresh).find(isNew) ?? optional()?.slice(path.length + 1)) : undefined;
   const lost = added === undefined ? undefined : dropped.find((key) => !read?.().has(`${path}.${key}`));
   if (lost !== undefined) return `would lose the field ${lost}, and use a default for ${added}`;
-  for (const [key, member] of Object.entries(given)) {
+  for (const key of keys) {
+    const member = given[key];
+    if (!isObject(member)) continue;
     const inside = Array.isArray(given) ? `${path}[]` : `${path}.${key}`;
-    const inner =
-      isObject(member) && renamedMember(member, fresh === NO_OUTPUT ? fresh : fresh[key], kept[key], read, inside);
+    const inner = renamedMember(member, fresh === NO_OUTPUT ? fresh : fresh[key], kept[key], read, inside);
     if (inner) return inner;
   }
   return undefined;

@@ -1,5 +1,6 @@
 // Finds what a schema has filled into a value.
 import { isDeepStrictEqual } from "node:util";
+import { comparePlain } from "../plain.js";
 import { decode, encodeExact, restoreExact } from "../values.js";
 
 /** A place in the output of a schema, and the value there. */
@@ -9,11 +10,20 @@ export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null;
 }
 
+/** Adds a member to a new object, even if objects inherit one of that name, such as `__proto__`. */
+export function setMember(object: Record<string, unknown>, key: string, value: unknown): void {
+  if (key in Object.prototype)
+    Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
+  else object[key] = value;
+}
+
 /** Copies the arrays and plain objects of a value. */
 export function outline(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(outline);
   if (!isObject(value) || Object.getPrototypeOf(value) !== Object.prototype) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, outline(member)]));
+  const copy: Record<string, unknown> = {};
+  for (const key of Object.keys(value)) setMember(copy, key, outline(value[key]));
+  return copy;
 }
 
 /** Whether `output` has another value than `input` in some place where that has one. */
@@ -27,7 +37,7 @@ function isTransformed(input: unknown, output: unknown): boolean {
 
 export function canBeRecorded(value: unknown): boolean {
   try {
-    return isDeepStrictEqual(restoreExact(decode(encodeExact(value))), value);
+    return comparePlain(value, value) || isDeepStrictEqual(restoreExact(decode(encodeExact(value))), value);
   } catch {
     return false;
   }

@@ -3,8 +3,9 @@
 import { createHash } from "node:crypto";
 import type { Schema } from "../definitions.js";
 import { ConversionError } from "../converters.js";
+import { comparePlain } from "../plain.js";
 import { encodeExact, type Warn } from "../values.js";
-import { canBeRecorded, isObject } from "./defaults.js";
+import { canBeRecorded, isObject, setMember } from "./defaults.js";
 
 /** The name of the run that records a verdict. */
 export const DEFAULTS = "clusterd:defaults";
@@ -30,6 +31,12 @@ function isRecord(value: unknown): value is Record<string, unknown> {
 
 /** Whether two values are the same, also in the order of their members. */
 export function isUnchanged(input: unknown, output: unknown): boolean {
+  try {
+    const isSame = comparePlain(input, output);
+    if (isSame !== undefined) return isSame;
+  } catch {
+    return false; // A getter has thrown, so the value cannot be recorded.
+  }
   return canBeRecorded(output) && canBeRecorded(input) && encodeExact(input) === encodeExact(output);
 }
 
@@ -78,25 +85,64 @@ export function addNewMembers(kept: unknown, fresh: unknown): boolean {
   return added.length > 0;
 }
 
+/** A path in a value. It is the handler of the proxies of all objects at that path, such as the rows of a list. */
+class Place implements ProxyHandler<object> {
+  readonly #members = new Map<string, Place>();
+  #items?: Place;
+  #isNoted = false;
+
+  constructor(
+    private readonly path: string,
+    private readonly paths: Set<string>,
+    private readonly without: string | undefined,
+  ) {}
+
+  #member(key: string): Place {
+    let place = this.#members.get(key);
+    if (!place) this.#members.set(key, (place = new Place(`${this.path}.${key}`, this.paths, this.without)));
+    return place;
+  }
+
+  #note(key: string | symbol): void {
+    const place = typeof key === "string" && this.#member(key);
+    if (!place || place.#isNoted) return;
+    place.#isNoted = true;
+    this.paths.add(place.path);
+  }
+
+  /** Returns a copy of a value, whose objects note the keys that are looked up in them. */
+  watch(value: unknown): unknown {
+    if (Array.isArray(value)) {
+      const items = (this.#items ??= new Place(`${this.path}[]`, this.paths, this.without));
+      return value.map((item) => items.watch(item));
+    }
+    if (!isRecord(value)) return value;
+    const copy: Record<string, unknown> = {};
+    for (const key of Object.keys(value)) {
+      const place = this.#member(key);
+      if (place.path !== this.without) setMember(copy, key, place.watch(value[key]));
+    }
+    return new Proxy(copy, this);
+  }
+
+  get(object: object, key: string | symbol): unknown {
+    this.#note(key);
+    return (object as Record<string | symbol, unknown>)[key];
+  }
+
+  has(object: object, key: string | symbol): boolean {
+    this.#note(key);
+    return key in object;
+  }
+}
+
 /**
  * The paths of the fields that a schema looks for in a value. A Standard Schema does not list them, so this watches it.
  * @param without The schema does not get the members at this path. It then looks for one only if it declares it.
  */
 export function pathsRead(schema: Schema, value: unknown, without?: string): Set<string> {
   const paths = new Set<string>();
-  const watched = (target: unknown, path: string): unknown => {
-    if (Array.isArray(target)) return target.map((member) => watched(member, `${path}[]`));
-    if (!isRecord(target)) return target;
-    const members = Object.entries(target)
-      .filter(([key]) => `${path}.${key}` !== without)
-      .map(([key, member]) => [key, watched(member, `${path}.${key}`)]);
-    const note = (key: string | symbol) => typeof key === "string" && paths.add(`${path}.${key}`);
-    return new Proxy(Object.fromEntries(members) as object, {
-      get: (object, key) => (note(key), Reflect.get(object, key) as unknown),
-      has: (object, key) => (note(key), Reflect.has(object, key)),
-    });
-  };
-  (async () => schema["~standard"].validate(watched(value, "")))().catch(() => {});
+  (async () => schema["~standard"].validate(new Place("", paths, without).watch(value)))().catch(() => {});
   return paths;
 }
 
