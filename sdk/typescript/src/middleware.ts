@@ -12,6 +12,9 @@ export const RECEIVED = Symbol("received");
 /** The member of `ctx` from which the tracing module derives the ids of an instance. */
 export const ORIGIN = Symbol("origin");
 
+/** Marks a `workflow` method that does nothing after it has called `proceed`. */
+export const ONLY_PROCEEDS = Symbol("only proceeds");
+
 export interface Ending extends Origin {
   workflow: string;
   instance: number;
@@ -83,6 +86,11 @@ export function checkMiddleware(list: readonly Middleware[]): readonly Middlewar
   if (!Array.isArray(list) || !list.every(isValid))
     throw new TypeError("middleware must be an array of objects with a method workflow, step, client or failed");
   return [...list];
+}
+
+/** Whether it is certain that no code of a middleware runs beside the body of a workflow function. */
+export function leavesBodyAlone({ workflow }: Middleware): boolean {
+  return !workflow || ONLY_PROCEEDS in workflow;
 }
 
 /** Calls `inner` through the middleware. If none has this method, it adds no promise and no delay. */

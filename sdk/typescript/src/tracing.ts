@@ -9,7 +9,7 @@ import type { Context, Span, SpanContext, Tracer, TracerProvider } from "@opente
 import type { Attempt } from "./calls.js";
 import type { Origin } from "./code/operations.js";
 import { describe } from "./errors.js";
-import { ENDED, ORIGIN, RECEIVED, type Middleware, type Proceed } from "./middleware.js";
+import { ENDED, ONLY_PROCEEDS, ORIGIN, RECEIVED, type Middleware, type Proceed } from "./middleware.js";
 import { checkCall } from "./signatures.js";
 
 function digest(text: string, length: number): string {
@@ -83,7 +83,7 @@ export function tracing(provider: TracerProvider = trace.getTracerProvider()): M
     return { traceId, spanId: digest(`${traceId} ${instance}`, 16), traceFlags, isRemote: true };
   }
 
-  return {
+  const middleware: Middleware = {
     client({ operation, name, headers }, proceed) {
       const span = tracer.startSpan(`${operation} ${name}`, { kind: SpanKind.CLIENT });
       if (trace.isSpanContextValid(span.spanContext())) headers.traceparent = format(span.spanContext());
@@ -144,4 +144,6 @@ export function tracing(provider: TracerProvider = trace.getTracerProvider()): M
       span.end(Date.now());
     },
   };
+  Object.assign(middleware.workflow!, { [ONLY_PROCEEDS]: true });
+  return middleware;
 }

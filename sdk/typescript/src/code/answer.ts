@@ -36,5 +36,6 @@ export function takeAnswer(execution: Execution, token: string, protocol: number
     texts += count > 0 ? `,${text}` : text;
   }
   execution.commands = commands.slice(count);
-  return `{"token":"${token}","commands":[${texts}]${commands.length > count ? ',"more":true' : ""}}`;
+  const hasMore = commands.length > count || execution.holdsBody;
+  return `{"token":"${token}","commands":[${texts}]${hasMore ? ',"more":true' : ""}}`;
 }

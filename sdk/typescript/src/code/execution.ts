@@ -5,7 +5,7 @@ import { scopes, type Scope } from "../ambient.js";
 import { ConversionError } from "../converters.js";
 import { describeIssues, type Schema, type WorkflowCode } from "../definitions.js";
 import { CancelledError, ClusterdError, describe, errorClock, StepError, wasCreatedBefore } from "../errors.js";
-import { RECEIVED, through } from "../middleware.js";
+import { leavesBodyAlone, RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
 import { lostMember, NO_OUTPUT, renamedMember, type Comparison } from "./comparison.js";
@@ -51,6 +51,7 @@ export class Execution {
   checkedRuns = 0;
   kept?: Map<number, unknown>; // The results of runs, from their answer until their outcome.
   readonly interrupted: string[] = []; // The steps that were cancelled or have timed out.
+  mayHoldBody = false; // Set if the body may wait for the verdict on its arguments to be recorded.
   isSilent = false; // Set if it is replayed only to see what it does, and none of its commands is sent.
   /** Set if the replay decides whether the instance may move to this code, so that any doubt blocks it. */
   trial?: Comparison;
@@ -84,6 +85,7 @@ export class Execution {
   #warnings?: Set<string>;
   #rejections?: Rejections;
   #hasNewDefaults = false;
+  #releaseBody?: () => void;
   #cancelComes = false;
   #cancelHasWaited = false;
   #heldBy?: Map<Scope, (() => void)[]>; // The shields that hold back the instance's cancellation, and who waits for each.
@@ -116,6 +118,11 @@ export class Execution {
     return !this.#replaying && !this.#hasNewDefaults && !this.#cancelComes && !run.isCleanUp && !run.waitsForCall;
   }
 
+  /** Whether the body has yet to begin. The start then does not count as answered, so any worker takes it as new. */
+  get holdsBody(): boolean {
+    return this.#releaseBody !== undefined;
+  }
+
   /** Delivers the outcomes that the function has not had yet, up to the position `until` or until `stops` says so. */
   deliver(outcomes: readonly Outcome[], until = Infinity, stops?: () => boolean): Promise<void> {
     return new Promise((done) => this.deliverThen(outcomes, until, done, stops));
@@ -131,6 +138,14 @@ export class Execution {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
       if (this.over) return false;
+      if (this.#releaseBody) {
+        if (!outcome || outcome.seq > until) return false;
+        // The body begins before the next outcome, with the time, position and random values of the start.
+        errorClock.now = this.#issued;
+        this.#releaseBody();
+        this.#releaseBody = undefined;
+        return true;
+      }
       if (this.#endLater && (this.#shields === 0 || this.#open.size === 0) && !this.#strayed) {
         this.#endLater();
         this.#unwind();
@@ -292,7 +307,14 @@ export class Execution {
     try {
       const ctx = (this.ctx = new Context(this));
       const { body, schema, middleware } = this.code;
-      const checked = async () => body(ctx, (await this.validate(schema!, args, "arguments", "start")) as never);
+      const checked = async () => {
+        const valid = await this.validate(schema!, args, "arguments", "start");
+        // No run starts before a new verdict is recorded, and a late start is slow, so the whole body waits. A replay
+        // does not wait, so nothing else of the function may be able to issue an operation meanwhile.
+        if (this.#hasNewDefaults && this.mayHoldBody && middleware.every(leavesBodyAlone))
+          await new Promise<void>((release) => (this.#releaseBody = release));
+        return body(ctx, valid as never);
+      };
       const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));
       if (!this.#isAlive()) return;
       const value = pack(result, "the workflow's result", this.warn);
@@ -439,7 +461,8 @@ export class Execution {
   }
 
   #record(verdict: () => Verdict): void {
-    if (this.#replaying && this.#hasRefusedVerdict) return; // Every refusal would cause another replay.
+    // Every refusal would cause another replay. If a refusal is the only operation, the body has been waiting for it.
+    if (this.#hasRefusedVerdict && (this.#replaying || this.#recorded?.size === 1)) return;
     try {
       this.#unrecorded.push(packExact(verdict(), "the output of a schema"));
     } catch (error) {

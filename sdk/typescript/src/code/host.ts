@@ -260,6 +260,7 @@ export class Host {
     const known = token && cached?.token === token ? cached : undefined;
     const execution = known?.execution ?? this.#newExecution(assignment);
     execution.origin.retried = retried;
+    execution.mayHoldBody = true;
     if (assignment.isPlain) for (const entry of entries ?? []) if (entry.type === "result") entry.isPlain = true;
     const activate = () => this.#activate(serving, execution);
     execution.onRun = (run, isNew) => {
