@@ -304,6 +304,26 @@ def test_plain_json_that_its_annotation_converts_gives_a_warning():
     assert got == {"1": 1} and "would arrive with the key '1' instead of 1" in log
 
 
+@dataclasses.dataclass
+class Pause:
+    length: datetime.timedelta
+    tokens: List[bytes]
+
+
+class PauseModel(pydantic.BaseModel):
+    length: datetime.timedelta
+    tokens: List[bytes]
+
+
+@pytest.mark.parametrize("value, hint, text", [
+    (Pause(datetime.timedelta(hours=1), []), PauseModel, "it.length would arrive as datetime.timedelta(days=41"),
+    ({"length": 5, "tokens": [b"hi"]}, PauseModel, "it.tokens[0] would arrive as b'aGk=' instead of b'hi'"),
+])
+def test_a_duration_or_bytes_that_a_model_reads_differently_give_a_warning(value, hint, text, caplog):
+    to_checked_json(value, hint, "it")
+    assert text in caplog.text
+
+
 def test_a_change_of_class_alone_gives_a_warning():
     got, log = through_run([Name("Ada")])
     assert got == ["Ada"] and log == "warning: the result[0] would arrive as str instead of Name\n"

@@ -337,10 +337,23 @@ def _masked(sent: Any, got: Any, path: Path) -> Iterator[Difference]:
                 yield _secret((*path, *(key if isinstance(key, str) else [key] for key in inner)))
 
 
+def _other_encodings(sent: Any, got: Any, path: Path) -> Iterator[Difference]:
+    """A model writes durations and bytes in its own way, so it and another class misread each other's."""
+    if type(sent) is type(got) and type(sent) in (datetime.timedelta, bytes) and sent != got:
+        text = f" would arrive as {got!r:.80} instead of {sent!r:.80}; send the class that the receiver declares"
+        yield Difference(path, text, False, loses_precision=True)
+    parts, others = (each if isinstance(each, dict) else records.parts_of(each) for each in (sent, got))
+    for key, part in parts.items():
+        if type(part) not in ATOMS and key in others:
+            yield from _other_encodings(part, others[key], (*path, key if isinstance(key, str) else [key]))
+
+
 def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Difference]:
     kind, other = type(sent), type(got)
     text = f" would arrive as {other.__name__} instead of {kind.__name__}"
     choices = [typing.get_origin(each) or each for each in alternatives(hint)]
+    if is_record(got):
+        yield from _other_encodings(sent, got, path)
     if got is not None and kind in choices and other in choices:
         yield Difference(path, text + ", because both have the same JSON form; add a field that tells them apart", True)
     elif is_record(sent) and is_record(got):
