@@ -253,7 +253,7 @@ CHANGES = {
     "Clocked": (CLOCKED, CLOCKED, {"to": "ann"}, None),
     "RenamedDefault": ({**WHOLE, "fee": FEE}, {**WHOLE, "cost": CUT}, {"cost": 450}, "fails"),
     "SameDefault": ({**WHOLE, "fee": FEE}, {**WHOLE, "cost": FEE}, {"cost": 450}, None),
-    "MergedDefault": ({"fee": FEE, "tax": CUT}, {"tax": CUT}, {"tax": 450}, "fails"),
+    "MergedDefault": ({"fee": FEE, "tax": CUT}, {"tax": CUT}, {"tax": 450}, "warns"),
     "Merged": ({**PLAIN, "tax": CUT, "before": ACCEPT}, {"to": TO, "tax": CUT, "before": ACCEPT},
                {"tax": 500}, "fails"),
     "Migrated": ({**PLAIN, "tax": CUT, "before": ACCEPT},
@@ -459,6 +459,33 @@ if importlib.util.find_spec("sqlmodel"):
             assert (old.check(strict=True), caplog.text) == ([], "")
             assert worker_with("unset", "tenant").check(strict=True) == []
             assert ("Row.tenant is required, but was not recorded" in caplog.text) == is_typed
+
+
+@pytest.mark.parametrize("old, sent, new, is_reported", [
+    (str, "ab", List[str], True), (str, "no", bool, True), (str, "2030-01-01", datetime.date, True),
+    (datetime.date, datetime.date(2030, 1, 1), str, True), (str, "ab", Union[str, int], False),
+    (int, 1, float, False), (str, None, str, False), (List[int], (1,), List[int], False),
+])
+def test_check_warns_if_a_run_has_recorded_another_type_in_a_dataclass(old, sent, new, is_reported, caplog):
+    def worker_with(hint):
+        kind = globals()["Note"] = dataclasses.make_dataclass("Note", [("text", hint)])
+        kind.__module__ = __name__
+
+        async def load(ctx):
+            await ctx.run("load", lambda: kind(sent))
+            ctx.publish("waits", True)
+            await ctx.signal("go")
+
+        worker = clusterd.Worker(node.client)
+        worker.workflow(load)
+        return worker
+
+    with Node() as node:
+        node.serve(worker_with(old))
+        instance = node.client.start("Load")
+        until(lambda: node.client.published(instance))
+        assert worker_with(new).check(strict=True) == []
+        assert ("Note.text keeps its recorded" in caplog.text) == is_reported
 
 
 def test_check_looks_inside_a_root_model(caplog):

@@ -151,8 +151,9 @@ def _former_defaults(value: Any, filled: list[Any]) -> Iterator[tuple[Any, str, 
 def lost_field(
     value: Any, matches: list[Match], tagged: list[Match], filled: list[Any], scope: Mapping[str, Any]
 ) -> Iterator[Difference]:
-    """Yields a field that the first delivery certainly had, and that is lost. That fails if any field has its default.
+    """Yields a field that the first delivery certainly had, and that is lost while any field has its default.
 
+    That only warns if all of these were defaults in the first delivery too, as after an unused field was removed.
     `matches` pairs the records with their input, and `tagged` with the values that the first delivery has recorded.
     """
     former, gone = list(_former_fields(tagged)), list(_former_defaults(value, filled))
@@ -171,6 +172,7 @@ def lost_field(
                 migrated.add(id(record))
     taken = new_defaults or old_defaults
     lost = [(match.record, member) for match, member in former if id(match.record) not in migrated]
+    fails = bool(lost or new_defaults)
     for record, name, data in gone:
         with contextlib.suppress(Exception):  # The class of the default may be gone too.
             default = values.from_tagged(data, scope)
@@ -178,7 +180,7 @@ def lost_field(
                 continue
         lost.append((record, name))
     if lost and taken:
-        yield Difference(_replaced(*lost[0], *taken[0][:2]), True)
+        yield Difference(_replaced(*lost[0], *taken[0][:2]), fails)
 
 
 def was_read_whole(value: Any, record: Mapping[str, Any], hints: Sequence[Any]) -> bool:
@@ -293,8 +295,7 @@ def kept_differences(matches: list[Match], decode: Callable[[], Any]) -> Iterato
                 with contextlib.suppress(Exception):  # A validator may raise anything.
                     fresh = decode()
             others = records.parts_of(records.find(fresh, path))
-            text = (f"{kind.__name__}.{name} keeps its recorded {type(part).__name__}, "
-                    f"but is now declared as {values.describe_hint(hints[name])}")
+            text = _keeps(kind, name, part)
             pair = _other_classes(part, others[name]) if name in others else None
             kinds = {JSON_KINDS.get(type(_json(each)), "object") for each in pair or ()}
             if pair and ("null" not in kinds or not _accepts(kind, name, part)):
@@ -303,6 +304,23 @@ def kept_differences(matches: list[Match], decode: Callable[[], Any]) -> Iterato
                 sent = [given[key] for key in fields[name] if key in given]
                 if part in sent and not _accepts(kind, name, part):
                     yield Difference(text, True)
+
+
+def retyped_fields(tagged: list[Match]) -> Iterator[Difference]:
+    """Yields the fields of dataclasses that were recorded with another type, since no constructor checks that.
+
+    Programs often hold None or a tuple in a field that declares neither, so those do not count.
+    """
+    for record in [each.record for each in tagged if not records.is_model(type(each.record))]:
+        hints = _declared(record.__class__)
+        for name, part in records.parts_of(record).items() if records.is_record(record) else ():
+            if part is not None and type(part) is not tuple and not _has_type(part, hints.get(name, Any)):
+                yield Difference(_keeps(record.__class__, name, part), False)
+
+
+def _keeps(kind: Any, name: str, part: Any) -> str:
+    declared = values.describe_hint(_declared(kind)[name])
+    return f"{kind.__name__}.{name} keeps its recorded {type(part).__name__}, but is now declared as {declared}"
 
 
 def _accepts(kind: Any, name: str, part: Any) -> bool:
@@ -341,6 +359,8 @@ def find(
     for match, member in itertools.islice(_former_fields(matches if is_tagged else []), 1):
         yield Difference(f"{type(match.record).__name__} would lose the recorded field {member}", False)
     yield from new_fields(matches, filled, is_old, lambda: defaults.decode_again(data, decode, filled), is_tagged)
+    if is_tagged:
+        yield from retyped_fields(matches)
     if record:
         yield from kept_differences(matches, lambda: defaults.decode_again(data, decode, filled))
     yield from changed_values(kept, lambda kind, name, part: values.from_tagged(part, scope))

@@ -139,7 +139,8 @@ export function findDifferences(
   if (replaced && taken[0])
     found.push({
       text: `would lose the field ${replaced.place}, and use a default for ${taken[0].place}`,
-      fails: true,
+      // Otherwise all were defaults before, as when an unused field was removed.
+      fails: taken[0].isNew || lost.some(({ isSent }) => isSent),
     });
   // A schema that looks for other fields adds its new members to the kept value, so the function gets those.
   for (const [from, old] of hasOtherFields ? [] : gone) {
