@@ -13,7 +13,7 @@ import itertools
 import logging
 import time
 import uuid
-from typing import Any, Awaitable, Callable, Mapping
+from typing import Any, Awaitable, Callable, Mapping, Sequence
 
 from . import failures
 from .calls import RESUMPTION, Attempt, Call, Job, Result, Runner, failure
@@ -100,12 +100,12 @@ class Workflows:
         self.takes_drops = False  # It takes `dropped` in the command of a wait.
         self.may_keep = False  # It takes `kept` in the command of a run.
         self._runner = runner
-        self._thread = FunctionThread()
+        self.thread = FunctionThread()
         self._client = client
         self._read_journal = read_journal
         self._capacity = cache
         self._cache: collections.OrderedDict[int, Execution] = collections.OrderedDict()
-        self.endings: dict[str, tuple[Entry, list[Callable[[Entry], None]]]] = {}  # By the call of the activation.
+        self.endings: dict[str, tuple[Entry, Sequence[Callable[[Entry], None]]]] = {}  # By the activation's call.
         self._busy: dict[int, asyncio.Event | None] = {}  # It has an event if another call waits for the instance.
         self._waits = Timeouts(self._stop_waiting)  # Those of the answers for their runs.
         self._expiries = Timeouts(self._give_up)  # Those of the unclaimed runs.
@@ -127,7 +127,7 @@ class Workflows:
                 log.exception("cannot report the end of a workflow")
 
     def serve(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Job:
-        job, given = Turns(call, self._thread), assignment["input"]
+        job, given = Turns(call, self.thread), assignment["input"]
         serve = self._serve_run if "run" in given else self._try if given["activation"].get("check") else self._activate
         return job.start(serve(job, definition, assignment, call))
 

@@ -350,11 +350,10 @@ class Job(Work):
 class Code:
     """The function of an attempt. `work` and `work_async` run it in the caller's context, which they change."""
 
-    awaitable: Awaitable[Any] | None = None  # What the function has returned in a thread.
-    _decimals = decimal.DefaultContext  # The settings with which it began.
-
     def __init__(self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], keeps_error: bool):
         self.call, self.function, self.convert, self._keeps_error = call, function, convert, keeps_error
+        self.awaitable: Awaitable[Any] | None = None  # What the function has returned in a thread.
+        self._decimals = decimal.DefaultContext  # The settings with which it began.
 
     def work(self) -> Any:
         """Returns the result, or what the function has returned if that must be awaited."""

@@ -65,6 +65,10 @@ def _line_of(frames: Iterable[Any]) -> str:
     return "an unknown line"
 
 
+def _at_once(unwind: Callable[[], None]) -> None:
+    unwind()
+
+
 def _is_optional(operation: Entry) -> bool:
     """Whether a replay may skip it."""
     return bool(operation["op"] == "changed" or (operation["op"], operation["name"]) == ("run", defaults.RUN_NAME))
@@ -90,14 +94,13 @@ class Execution:
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
         self.definition = definition
         self.instance = instance
-        this: Execution = weakref.proxy(self)  # A reference cycle would cost a garbage collection.
-        self.loop = Loop(lambda seconds: this.issue("sleep", "sleep", {"ms": milliseconds(seconds)}), instance * 40503)
+        self.loop = Loop(weakref.proxy(self), instance * 40503)  # A reference cycle would cost a garbage collection.
         self.commands: list[Command] = []
         self.open: dict[int, Operation[Any]] = {}
         self.taken: dict[int, Wait[Any]] = {}  # The waits with a signal that the function has not received.
         self.kept: dict[int, Any] = {}  # The results of runs, from their answer until their outcome.
         self.abandoned: list[Wait[Any]] = []  # Those of them that it has just cancelled.
-        self.failed: list[Operation[Any]] = []  # The latest failures that it may not have noticed.
+        self.failed: Sequence[Operation[Any]] = ()  # The latest failures that it may not have noticed.
         self.invoked: dict[str, Definition] = {}  # The functions that it has called or started.
         self.after = 0  # What the function did up to this outcome is recorded already.
         self.seq = 0
@@ -110,8 +113,8 @@ class Execution:
         self.ending: Entry | None = None  # Its final command.
         self.origin: dict[str, Any] = {}  # What the cluster says about its start, such as its `traceparent`.
         self.passed_traceparent: str | None = None  # Replaces the instance's own in its children and messages.
-        self.on_traced_message: list[Callable[[str, str], None]] = []  # They get its name and its `traceparent`.
-        self.on_recorded_end: list[Callable[[Entry], None]] = []
+        self.on_traced_message: tuple[Callable[[str, str], None], ...] = ()  # They get its name and `traceparent`.
+        self.on_recorded_end: tuple[Callable[[Entry], None], ...] = ()
         self.is_trial = False  # Nothing that it does will be recorded.
         self.is_strict = False  # A value that does not fit its type blocks it, instead of being refused.
         self.refuses_losses = False  # It is blocked by a lost value, and by a failure in what it has replayed.
@@ -126,7 +129,7 @@ class Execution:
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
         self.unconfirmed: set[int] = set()  # The refs of defaults that the cluster may not have recorded.
         self.users: list[object] = []  # While it has any, `drop` waits: a run's closure shares its variables.
-        self.schedule: Callable[[Callable[[], None]], object] = lambda unwind: unwind()
+        self.schedule: Callable[[Callable[[], None]], object] = _at_once
         self._recorded: dict[int, Entry] = {}  # The operations of the journal that it has not issued yet.
         self._optional: set[int] = set()
         self.first_deliveries: dict[str, Entry] = {}  # What was recorded when each source was first decoded.
@@ -216,8 +219,8 @@ class Execution:
         self._run(self._advance, outcome)
         if self._blocked:
             raise self._blocked
-        if self.loop.errors:
-            self._fail(self.loop.errors[0]["exception"])
+        if self.loop.error is not None:
+            self._fail(self.loop.error)
 
     def _advance(self, outcome: Entry) -> None:
         begun = []
@@ -297,7 +300,7 @@ class Execution:
 
     def _run(self, function: Callable[..., None], *args: Any) -> None:
         self._stretch = watch = Watch(self._halt)
-        watch.run(function, *args)
+        watch.run(function, args)
         if watch.stack is not None:
             self._blocked = Blocked("stalled", watch.describe())
 
@@ -518,6 +521,9 @@ class Execution:
         if running_loop() is not self.loop and (not self.ended or running_call.get()):
             raise nondeterminism("ctx can be used only by the workflow function itself, not inside a step")
 
+    def start_timer(self, seconds: float) -> Operation[Any]:
+        return self.issue("sleep", "sleep", {"ms": milliseconds(seconds)})
+
     def refuses(self) -> bool:
         """Whether a value that would change is refused. Release 0.3 sent it, and its instances must replay."""
         return not self.ended and self.changed("clusterd:refused")
@@ -553,7 +559,7 @@ class Execution:
     def _open(self, operation: Operation[Any], text: bytes) -> None:
         """Gives an operation the next ref, and sends its command unless the journal has it."""
         op, name = operation.op, operation.name
-        while op != "changed" and self.next_ref in self._recorded and self.next_ref in self._optional:
+        while self.next_ref in self._recorded and self.next_ref in self._optional and op != "changed":
             del self._recorded[self.next_ref]
             self.next_ref += 1
         operation.ref = ref = self.next_ref

@@ -14,7 +14,7 @@ import itertools
 import math
 import sys
 import weakref
-from typing import Any, Callable, NoReturn, TypeVar
+from typing import Any, Callable, NoReturn, Protocol, TypeVar
 
 from . import asyncio_private
 from .errors import NondeterminismError, StepError, WorkflowError
@@ -160,11 +160,13 @@ async def _close(generator: Any) -> None:
         await generator.aclose()
 
 
-class Loop(BareLoop):
-    """`start_timer` gets a number of seconds, and returns a future for their end.
+class Timers(Protocol):
+    def start_timer(self, seconds: float) -> asyncio.Future[Any]:
+        ...
 
-    asyncio keeps the tasks of all loops in one set, so `seed`, the first hash, should differ between instances.
-    """
+
+class Loop(BareLoop):
+    """asyncio keeps the tasks of all loops in one set, so `seed`, the first hash, should differ between instances."""
 
     run_in_executor = call_soon_threadsafe = _not_durable("threads")
     getaddrinfo = getnameinfo = create_connection = create_unix_connection = _not_durable("the network")
@@ -172,12 +174,12 @@ class Loop(BareLoop):
     add_reader = add_writer = add_signal_handler = _not_durable("files or signals")
     subprocess_exec = subprocess_shell = _not_durable("child processes")
 
-    def __init__(self, start_timer: Callable[[float], asyncio.Future[Any]], seed: int) -> None:
+    def __init__(self, timers: Timers, seed: int) -> None:
         super().__init__()
         self.seconds = 0.0
         self.ages = itertools.count(seed + 1)
-        self.errors: list[dict[str, Any]] = []
-        self._start_timer = start_timer
+        self.error: BaseException | None = None  # The first that a callback has raised.
+        self._timers = timers
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._failed: list[asyncio.Task[Any]] = []
         # The failed tasks of each awaited gather(..., return_exceptions=True) that still waits for others.
@@ -239,7 +241,7 @@ class Loop(BareLoop):
         context = contextvars.copy_context() if context is None else context
         handle = Handle(callback, args, context, self.seconds + delay)
         if delay != math.inf:
-            timer = self._start_timer(max(delay, 0))
+            timer = self._timers.start_timer(max(delay, 0))
             timer.add_done_callback(lambda _: None if timer.cancelled() else self._ready.appendleft(handle))
             handle.on_cancel = lambda _: timer.cancel()
         return handle
@@ -311,8 +313,8 @@ class Loop(BareLoop):
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """The garbage collector reports exceptions that nobody retrieved, at any time, so those must have no effect."""
-        if "handle" in context:
-            self.errors.append(context)
+        if "handle" in context and self.error is None:
+            self.error = context["exception"]
 
     def get_task_factory(self) -> None:
         return None

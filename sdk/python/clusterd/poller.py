@@ -136,7 +136,8 @@ class Poller:
         self._context = contextvars.copy_context()
         self._timer: Timeouts[None] = Timeouts(self._wake)
         self._backoff_until = 0.0
-        self._runner.on_change = self._wake
+        self._runner.on_change, self._workflows.thread.on_idle = self._wake, self._wake_unless_starting
+        steps.on_begun.append(self._wake)
         self._protocol: int | None = None  # That of its node, once the node has responded.
         self._takes_retry_times = self._takes_retiring = self._takes_sequence = False  # Likewise.
         self._sequence = 0
@@ -289,6 +290,10 @@ class Poller:
             self._is_woken = True
             self._runner.loop.call_soon(self._advance, context=self._context)
 
+    def _wake_unless_starting(self) -> None:
+        if not self._steps.starting:
+            self._wake()
+
     def _advance(self) -> None:
         """Handles the responses that have come, and sends what is due."""
         try:
@@ -363,12 +368,14 @@ class Poller:
         leader = self._transport.leader
         if leader and leader is not self._pinned.node and not self._target and not self._preparation:
             self._prepare_move(leader)
-        if (self._runner.threads.jobs or self._steps.starting) and now < self._linger_until + GATHER_SECONDS:
-            return LINGER_SECONDS
+        # A short timer would wake a thread in nearly every batch. Async steps and functions tell when they are done.
+        gathering = self._linger_until + GATHER_SECONDS - now
+        if (self._runner.threads.jobs or self._steps.starting) and gathering > 0:
+            return LINGER_SECONDS if self._runner.threads.jobs else gathering
         batch = self._next_batch(large=False)
         has_logs = self._runner.outbox is not None and self._runner.outbox.waiting and now >= self._logs_at
         if not (batch or self._offer_changed or self._polls) and now < self._linger_until:
-            return self._linger_until - now
+            return gathering if self._workflows.thread.users else self._linger_until - now
         if batch or self._offer_changed or not self._polls or self._heartbeat_at <= now or has_logs:
             self._send(batch, now, large=False)
         return self._heartbeat_at - now

@@ -114,6 +114,7 @@ class StepLoop:
         self._factory: _TaskFactory | None = None  # It is installed while there are tasks.
         self._ticks = 0
         self.starting: set[Call] = set()  # The steps that have not begun yet.
+        self.on_begun: list[Callable[[None], None]] = []  # They are called on the worker's loop after each batch.
 
     def start(self, attempt: Attempt) -> None:
         """Resumes the attempt on the worker's loop when its code has ended, with None if that was cancelled."""
@@ -144,6 +145,8 @@ class StepLoop:
 
     def _end_batch(self) -> None:
         self._is_in_batch = False
+        for listener in self.on_begun:
+            self._to_worker.post((listener, None))
         self._to_worker.flush()
 
     async def _run(self, attempt: Attempt) -> None:

@@ -200,14 +200,16 @@ class SerialThread(ParallelThreads):
     On any other loop than a WorkerLoop, threads are greenlets, and it calls the functions on that loop instead.
     """
 
-    _owner: object = None  # Identifies the thread that may take the next job.
+    _owner: object = None  # Identifies the thread that may take the next job. It is this object until `_begin`.
     _timer: asyncio.TimerHandle | None = None
 
     def call(self, function: Callable[[], Any], ended: Ended = lambda _: None) -> None:
+        self.jobs.append((function, ended))
+        if self._owner is self:
+            return
         with self._lock:
-            self.jobs.append((function, ended))
             if self._owner is None:
-                self._owner = object()
+                self._owner = self
                 self._loop.call_soon(self._begin)  # The functions of one response then share one wake-up.
                 self._timer = self._timer or self._loop.call_later(PATIENCE_SECONDS, self._check, self._finished)
 

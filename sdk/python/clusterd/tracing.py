@@ -167,8 +167,8 @@ class Tracing(Middleware):
                 attributes = {"clusterd.instance": ctx.instance}
                 self._tracer.start_span(f"receive {name}", sender, links=[trace.Link(own)], attributes=attributes).end()
 
-        execution.on_traced_message.append(received)
-        execution.on_recorded_end.append(ended)
+        execution.on_traced_message += (received,)
+        execution.on_recorded_end += (ended,)
         return await proceed()
 
     def _emit(self, ctx: Context, place: _Place, started_ms: int, end: Mapping[str, Any]) -> None:

@@ -25,6 +25,7 @@ class FunctionThread(SerialThread):
         self.stuck: dict[int, str] = {}  # The instances whose functions still block a thread, and where.
         self.users: set[Turns] = set()  # The jobs that have work in it.
         self.stall_check: asyncio.TimerHandle | None = None
+        self.on_idle: Callable[[], None] = lambda: None  # Is called when the last of those jobs has gone on.
 
     def check_stalls(self, suspects: list[Turns]) -> None:
         """Gives up the functions that the watchdog had interrupted at the last check, and that still run."""
@@ -84,6 +85,8 @@ class Turns(Job):
             self.resume(error)
         else:
             self.resume(Blocked("error", f"the function raised {error!r}"))
+        if not self._thread.users:
+            self._thread.on_idle()
 
     def report(self, run: Attempt) -> None:
         """A run has ended, or has written chunks, which cannot be sent before the answer."""

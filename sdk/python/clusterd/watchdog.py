@@ -54,7 +54,7 @@ class Watch:
                 self.extra_ticks = len(encode(values[0])) // BYTES_PER_TICK
         return TICKS + (self.converting and self.extra_ticks or 0)
 
-    def run(self, function: Callable[..., None], *args: object) -> None:
+    def run(self, function: Callable[..., None], args: tuple[object, ...] = ()) -> None:
         global _thread
         if _thread is None:
             _thread = threading.Thread(target=_watch, name="clusterd-watchdog", daemon=True)
