@@ -7,12 +7,18 @@ import { converterOf } from "./converters.js";
 const UNSENDABLE_ESCAPE = /\\u(?:0000|d)/; // JSON.stringify escapes a surrogate only if it is unpaired.
 const COMPARED_LEVELS = 30; // Even with a tag at each of these levels, a value is not too deep to be recorded.
 
-/** The copy of a Date. It is written in the tagged form, and `revive` later turns it into a Date. */
+/** Stands for a Date in a copy until that is written. Its JSON is the tagged form. */
 class Stamp {
   readonly $date: string;
+  readonly #date: Date;
 
   constructor(date: Date) {
-    this.$date = new Date(+date).toJSON() ?? "invalid";
+    this.#date = new Date(+date);
+    this.$date = this.#date.toJSON() ?? "invalid";
+  }
+
+  get date(): Date {
+    return this.#date;
   }
 }
 
@@ -54,7 +60,7 @@ function copyOfArray(list: unknown[], levels: number, walk: Walk): unknown[] | u
   for (let index = 0; index < list.length; index++) {
     const item = plainCopy(list[index], levels - 1, walk);
     if (item === undefined) return undefined;
-    if (item instanceof Stamp) (walk.stamped ??= []).push([copy, index]);
+    if (typeof item === "object" && item instanceof Stamp) (walk.stamped ??= []).push([copy, index]);
     copy.push(item);
   }
   return copy;
@@ -71,7 +77,7 @@ function copyOfObject(object: object, levels: number, walk: Walk): object | unde
     if (typeof member === "string") continue;
     if (member === undefined) delete copy[key];
     else if ((copy[key] = plainCopy(member, levels - 1, walk)) === undefined) return undefined;
-    else if (copy[key] instanceof Stamp) (walk.stamped ??= []).push([copy, key]);
+    else if (typeof member === "object" && copy[key] instanceof Stamp) (walk.stamped ??= []).push([copy, key]);
   }
   return count === Object.getOwnPropertyNames(object).length ? copy : undefined;
 }
@@ -90,13 +96,9 @@ export function stringifyPlain(value: object, levels: number, exact: boolean, ke
   if (copy === undefined) return undefined;
   const text = JSON.stringify(copy);
   if (text.includes("\\u") && UNSENDABLE_ESCAPE.test(text)) return undefined;
-  for (const [holder, key] of walk.stamped ?? []) Reflect.set(holder, key, revive(Reflect.get(holder, key)));
-  keep?.(copy instanceof Stamp ? revive(copy) : copy);
+  for (const [holder, key] of walk.stamped ?? []) Reflect.set(holder, key, (Reflect.get(holder, key) as Stamp).date);
+  keep?.(copy instanceof Stamp ? copy.date : copy);
   return text;
-}
-
-function revive({ $date }: Stamp): Date {
-  return new Date($date);
 }
 
 function compare(left: unknown, right: unknown, levels: number): boolean | undefined {
