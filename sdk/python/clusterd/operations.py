@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import functools
+import math
 import sys
 import types
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, TypeVar
@@ -60,7 +61,7 @@ class Operation(Future[T]):
     # Without slots, each operation would grow a dictionary several times.
     __slots__ = (
         "op", "name", "convert", "recorded", "ref", "issued_seq", "issued_ms", "cleans_up", "works", "capture",
-        "variables", "timeout", "interruptions", "awaits_call", "_execution", "_age",
+        "variables", "timeout", "interruptions", "awaits_call", "_execution", "_age", "_end",
     )
 
     issued_seq: int
@@ -78,7 +79,7 @@ class Operation(Future[T]):
     members: Mapping[str, Any]
 
     def __init__(self, execution: Execution, op: str, name: str) -> None:
-        self._age = next(execution.loop.ages)
+        self._age, self._end = next(execution.loop.ages), math.inf
         asyncio.Future.__init__(self, loop=execution.loop)
         self.op: str = op
         self.name: str = name

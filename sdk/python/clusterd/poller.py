@@ -356,12 +356,12 @@ class Poller:
     def _send_if_needed(self, now: float) -> float:
         """Returns the seconds until a heartbeat is due."""
         self._pauses.count()
-        slots, stopping = self._capacity()
+        capacity = slots, stopping = self._capacity()
         if slots != self._reported[0] or (self._protocol == 2 and stopping != self._reported[1]):
             self._offer_changed = True
         if self._has_large and not any(poll.large for poll in self._polls):
             if batch := self._next_batch(large=True):
-                self._send(batch, now, large=True)
+                self._send(batch, now, capacity, large=True)
             self._has_large = bool(self._unsent) and bool(batch or self._logging or self._protocol is None)
         if len(self._polls) >= 2 and sum(not poll.large for poll in self._polls) >= 2:
             return WAIT_SECONDS
@@ -372,15 +372,15 @@ class Poller:
         gathering = self._linger_until + GATHER_SECONDS - now
         if (self._runner.threads.jobs or self._steps.starting) and gathering > 0:
             return LINGER_SECONDS if self._runner.threads.jobs else gathering
-        batch = self._next_batch(large=False)
+        batch = self._next_batch(large=False) if self._unsent else []
         has_logs = self._runner.outbox is not None and self._runner.outbox.waiting and now >= self._logs_at
         if not (batch or self._offer_changed or self._polls) and now < self._linger_until:
             return gathering if self._workflows.thread.users else self._linger_until - now
         if batch or self._offer_changed or not self._polls or self._heartbeat_at <= now or has_logs:
-            self._send(batch, now, large=False)
+            self._send(batch, now, capacity, large=False)
         return self._heartbeat_at - now
 
-    def _send(self, batch: list[str], now: float, large: bool) -> None:
+    def _send(self, batch: list[str], now: float, capacity: tuple[int, list[str]], large: bool) -> None:
         if not large:
             self._heartbeat_at = now + min(self._heartbeats.values(), default=math.inf)
         draining = bool(self._target) or (self._stops > 0 and not self._drained)
@@ -396,7 +396,7 @@ class Poller:
         wait = "0ms" if at_once or logging else self._wait
         members: dict[str, Any] = {"worker": self._worker, "wait": wait, "held": list(self._held)}
         members["heartbeats"] = list(self._heartbeats.keys() - (() if large else batch))
-        members["concurrency"], stopping = self._capacity()
+        members["concurrency"], stopping = capacity
         self._reported = members["concurrency"], stopping if self._protocol == 2 else []
         if self._protocol == 2:
             members.update(self._task, stopping=stopping)

@@ -126,7 +126,8 @@ class StepLoop:
 
     def _hand_over(self) -> None:
         batch, self._batch = self._batch, []
-        self._timer = self._timer or self._worker_loop.call_later(PATIENCE_SECONDS, self._collect)
+        if not self._timer and len(self._tasks) > 1:  # A single step can hold back no other.
+            self._timer = self._worker_loop.call_later(PATIENCE_SECONDS, self._collect)
         notify(self._loop, self._begin_batch, batch)
 
     def _collect(self) -> None:
