@@ -65,10 +65,6 @@ def _line_of(frames: Iterable[Any]) -> str:
     return "an unknown line"
 
 
-def _at_once(unwind: Callable[[], None]) -> None:
-    unwind()
-
-
 def _is_optional(operation: Entry) -> bool:
     """Whether a replay may skip it."""
     return bool(operation["op"] == "changed" or (operation["op"], operation["name"]) == ("run", defaults.RUN_NAME))
@@ -129,7 +125,7 @@ class Execution:
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
         self.unconfirmed: set[int] = set()  # The refs of defaults that the cluster may not have recorded.
         self.users: list[object] = []  # While it has any, `drop` waits: a run's closure shares its variables.
-        self.schedule: Callable[[Callable[[], None]], object] = _at_once
+        self.schedule: Callable[[Callable[[], None]], object] = lambda unwind: unwind()
         self._recorded: dict[int, Entry] = {}  # The operations of the journal that it has not issued yet.
         self._optional: set[int] = set()
         self.first_deliveries: dict[str, Entry] = {}  # What was recorded when each source was first decoded.
