@@ -11,6 +11,8 @@
 #define CHECKPOINT_WAL_BYTES (64u << 20) /* growth of the catalog's WAL from one checkpoint to the next, … */
 #define CHECKPOINT_LOG_BYTES (32u << 20) /* … or of the log: behind a checkpoint it can let go of what the catalog has */
 #define WAL_HOLD_BYTES (96u << 20)       /* above this, commits would outrun a checkpoint that runs beside them */
+#define EXTRA_PASSES 3                   /* The most checkpoints that follow the first one beside the commits. */
+#define SHORT_PASS_BYTES (1u << 20)      /* A checkpoint of this much may hold up transactions. */
 #define WAL_WARNING_BYTES (256u << 20)
 #define WAL_BUSY_BYTES (1024u << 20)
 #define DISK_RETURN_BYTES (3u << 19) /* to give room back takes some first */
@@ -70,11 +72,27 @@ static void shrink(struct upkeep *upkeep)
 		disk_checkpoint(upkeep->disk);
 }
 
+/* Another checkpoint beside the commits is useful if much is left, but less than the previous one had to move. */
+static bool takes_extra_pass(struct upkeep *upkeep)
+{
+	uint64_t wal = catalog_wal_size(upkeep->catalog);
+	uint64_t left = wal > upkeep->pass_end ? wal - upkeep->pass_end : 0;
+	bool is_useful = upkeep->passes_left > 0 && left > SHORT_PASS_BYTES && left < upkeep->pass_size;
+	upkeep->passes_left = is_useful ? upkeep->passes_left - 1 : 0;
+	upkeep->pass_end = wal;
+	upkeep->pass_size = left;
+	return is_useful;
+}
+
 static void start_second_checkpoint(struct upkeep *upkeep)
 {
 	if (!upkeep->second_due || catalog_writing(upkeep->catalog))
 		return;
 	upkeep->second_due = false;
+	if (takes_extra_pass(upkeep)) {
+		upkeep->holding = false;
+		node_hold(upkeep->node, false);
+	}
 	disk_checkpoint(upkeep->disk);
 }
 
@@ -106,10 +124,13 @@ void upkeep_turn(struct upkeep *upkeep)
 		return;
 	upkeep->wal_from = wal;
 	upkeep->log_from = log;
-	if (wal > WAL_HOLD_BYTES || is_tight)
+	if (wal > WAL_HOLD_BYTES || is_tight) {
 		hold(upkeep, true);
-	else
-		disk_checkpoint(upkeep->disk);
+		return;
+	}
+	upkeep->passes_left = EXTRA_PASSES;
+	upkeep->pass_end = upkeep->pass_size = wal;
+	disk_checkpoint(upkeep->disk);
 }
 
 void upkeep_checkpointed(struct upkeep *upkeep, bool complete)

@@ -165,6 +165,35 @@ static void second_checkpoint_waits_for_the_commit(void **state)
 	world.wal = 0;
 }
 
+/* Returns the number of checkpoints that ran beside the commits. The WAL grows by the given MiB during each. */
+static int count_passes(const uint64_t *growth)
+{
+	struct upkeep upkeep = {0};
+	int passes = 0;
+	world.wal = 64 * MIB;
+	for (upkeep_turn(&upkeep); !world.held; upkeep_turn(&upkeep)) {
+		assert_true(world.checkpointing);
+		world.checkpointing = false;
+		world.writing = true;
+		upkeep_checkpointed(&upkeep, true);
+		assert_true(world.held && !world.checkpointing); /* The open transaction counts too, so it is committed first. */
+		world.wal += growth[passes++] * MIB;
+		world.writing = false;
+	}
+	turn(&upkeep, true);
+	assert_int_equal(world.wal, 0);
+	return passes;
+}
+
+static void checkpoints_catch_up_before_one_holds_up_transactions(void **state)
+{
+	(void)state;
+	assert_int_equal(count_passes((uint64_t[]){1}), 1);
+	assert_int_equal(count_passes((uint64_t[]){20, 5, 1}), 3);
+	assert_int_equal(count_passes((uint64_t[]){30, 20, 10, 5}), 4);
+	assert_int_equal(count_passes((uint64_t[]){20, 20}), 2); /* The commits keep pace with the checkpoints. */
+}
+
 static void no_commit_runs_beside_the_checkpoint_of_a_long_wal(void **state)
 {
 	struct upkeep upkeep = {0};
@@ -306,6 +335,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(second_checkpoint_waits_for_the_commit),
+		cmocka_unit_test(checkpoints_catch_up_before_one_holds_up_transactions),
 		cmocka_unit_test(no_commit_runs_beside_the_checkpoint_of_a_long_wal),
 		cmocka_unit_test(what_a_reader_made_too_long_is_taken_up_when_it_has_ended),
 		cmocka_unit_test(full_disk_gets_back_what_the_catalog_does_not_need),
