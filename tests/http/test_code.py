@@ -478,6 +478,15 @@ class OneNode(CodeTest):
         worker.report(worker.next(), output="x" * 1_800_000)
         self.assertEqual(worker.turn(op("return")), [(1, "failure", "limit")])
 
+    def test_after_a_partial_answer_the_entries_have_the_new_outcomes_but_not_the_start(self) -> None:
+        worker, _ = self.begin()
+        worker.answer(worker.next(), op("run", 1, "a", output=5), more=True)
+        call = worker.next()
+        self.assertEqual(brief(call["input"]["activation"]["entries"]), [(1, 5)])
+        self.assertEqual(brief(worker.journal(call)), [("start", {"n": 1}), ("run", 1, "a"), (1, 5)])
+        worker.answer(call, op("run", 2, "b", output=6))
+        self.assertEqual(worker.turn(op("return")), [(2, 6)])
+
     def test_the_limit_of_a_journal(self) -> None:
         worker, path = self.begin()
         for first in range(1, 100_001, 2000):

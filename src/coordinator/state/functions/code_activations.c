@@ -600,8 +600,12 @@ static void note_answer(struct code_state *state, const struct code_answer *answ
 static void advance(struct code_state *state, bool more)
 {
 	if (more) {
-		/* A worker that saw the start again would begin a new function. */
-		state->inbox_whole = state->inbox_whole && state->is.answered >= state->is.start_seq;
+		/* A worker that saw the start again would begin a new function. If the inbox has nothing else, it is
+		 * emptied, so that the outcomes of this answer need no read of the journal. */
+		if (state->is.latest == state->is.start_seq)
+			buffer_clear(&state->inbox);
+		else if (state->is.answered < state->is.start_seq)
+			state->inbox_whole = false;
 		return;
 	}
 	state->is.answered = state->is.until;
