@@ -78,7 +78,7 @@ class Call:
     _chunks = Output(None)
     # Only a run has these:
     _run: Operation[Any] | None = None
-    _kept: list[Any]  # A copy of its result, if that is plain.
+    _kept: list[Any]  # A copy of its result, if the encoder has made one.
     _began_at = math.inf  # On the monotonic clock.
 
     def __init__(self, assignment: Mapping[str, Any], client: Client | None, output: Log | None = None) -> None:

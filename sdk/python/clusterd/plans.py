@@ -24,6 +24,7 @@ from .records import ATOMS, TAG, UNREADABLE, Path
 PLANS = 1024  # A program may create classes without end.
 SIMPLE = ATOMS - {float}
 TEXT = frozenset([str])
+TIMES = (datetime.datetime, datetime.time)
 
 
 class _Doubt(Exception):
@@ -60,7 +61,7 @@ converters.on_register.append(_forget)
 def _is_leaf(kind: type) -> bool:
     if issubclass(kind, enum.Enum):
         return all(type(member.value) in SIMPLE for member in kind)
-    return kind in values.TEXTS or kind is datetime.timedelta
+    return (kind in values.TEXTS and kind not in TIMES) or kind is datetime.timedelta
 
 
 def _plan(kind: type) -> _Plan | None:
@@ -84,46 +85,43 @@ def _learn(kind: type) -> None:
         _plans[kind] = _plan(kind)
 
 
-def _has_fixed_offset(time: datetime.datetime | datetime.time) -> bool:
-    """Whether its text says all about its time zone, if it has one."""
-    return time.tzinfo is None or (not hasattr(time.tzinfo, "key") and time.utcoffset() is not None)
+def _is_ordinary_time(time: datetime.datetime | datetime.time) -> bool:
+    """Whether it travels as text that says all about its time zone, if it has one."""
+    has_fixed_offset = time.tzinfo is None or (not hasattr(time.tzinfo, "key") and time.utcoffset() is not None)
+    return has_fixed_offset and not converters.converter_for(type(time))
 
 
 def _visit(items: Iterable[tuple[Any, Any]], path: Path | None, found: Outline) -> None:
     """`path` is None outside of models. It visits every part of a value, so it makes a call only for a container."""
-    add = found.parts.append
+    parts = found.parts
     for key, item in items:
         kind = type(item)
-        if kind in SIMPLE or (kind is list and SIMPLE.issuperset(map(type, item))):
-            add(item)
-            continue
-        add(kind)
-        if kind in _leaves or kind is float:
-            if kind is float and not math.isfinite(item):
-                raise _Doubt
-            if (kind is datetime.datetime or kind is datetime.time) and not _has_fixed_offset(item):
-                raise _Doubt
-            add(item)
-            continue
-        inner = None if path is None else (*path, key)
-        if plan := _plans.get(kind):
-            fields = plan.read(item)
+        if kind in SIMPLE:
+            parts.append(item)
+        elif kind in _leaves:
+            parts += kind, item
+        elif kind is list and SIMPLE.issuperset(map(type, item)):
+            parts.append(item)
+        elif plan := _plans.get(kind):
+            fields, inner = plan.read(item), None if path is None else (*path, key)
             if tuple(fields) != plan.names:
                 raise _Doubt
             if plan.given:
                 found.models.append((inner := inner or (), item, plan.given(item)))
+            parts.append(kind)
             _visit(fields.items(), inner, found)
-        elif kind is list or (kind is tuple and not converters.converter_for(kind)):
-            add(len(item))
-            _visit(enumerate(item), inner, found)
+        elif kind is float and math.isfinite(item) or kind in TIMES and _is_ordinary_time(item):
+            parts += kind, item
+        elif kind is list or kind is tuple and not converters.converter_for(kind):
+            parts += kind, len(item)
+            _visit(enumerate(item), None if path is None else (*path, key), found)
         elif kind is dict and TEXT.issuperset(map(type, item)) and TAG not in item:
-            add(tuple(item))
-            _visit(enumerate(item.values()), inner, found)
+            parts += kind, tuple(item)
+            _visit(enumerate(item.values()), None if path is None else (*path, key), found)
         elif kind in _plans:
             raise _Doubt
         else:
             _learn(kind)
-            found.parts.pop()
             _visit([(key, item)], path, found)
 
 
