@@ -19,7 +19,6 @@ import clusterd
 import pydantic
 import pytest
 from clusterd.activations import read_journal
-from clusterd.definitions import Definition
 from clusterd.testing import Node
 from support import Journal, until
 from test_builds import trial
@@ -377,19 +376,6 @@ def test_unchanged_code_passes_although_it_has_ignored_or_misread_a_signal(caplo
         monkeypatch.setattr(clusterd.Client, "logs", lambda *_: [])  # The log has been lost.
         caplog.clear()
         assert (worker.check(strict=True), caplog.text) == ([], "")
-
-
-@pytest.mark.parametrize("is_dataclass", [True, False])
-@pytest.mark.parametrize("order, count", [({"cents": 9, "discount": 5}, 1), ({"cents": 9}, 2)])
-def test_a_value_is_decoded_again_only_if_a_part_of_it_may_be_made_up(is_dataclass, order, count, monkeypatch):
-    kind = model("Order", OLD, is_dataclass)
-
-    async def bill(ctx, order: kind):
-        pass
-
-    decoded, decode = [], Definition.decode
-    monkeypatch.setattr(Definition, "decode", lambda self, data: decoded.append(data) or decode(self, data))
-    assert len(Journal({"order": order}).replay(bill)) == len(decoded) == count
 
 
 @dataclasses.dataclass

@@ -416,6 +416,29 @@ def test_defaults_are_the_same_in_every_replay():
     assert ids == seen and len(set(ids)) == 5 and late
 
 
+class Tag(pydantic.BaseModel, frozen=True):
+    id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
+
+
+class Tagged(pydantic.BaseModel):
+    tags: FrozenSet[Tag]
+
+
+def test_defaults_inside_a_set_are_the_same_in_every_replay_or_give_a_warning(caplog):
+    async def in_model(ctx, value: Tagged):
+        ids = [each.id for each in value.tags]
+        return [ids, await ctx.run("seen", lambda: ids)]
+
+    async def alone(ctx, value: List[Set[Tag]]):
+        pass
+
+    ids, seen = Simulation().run(in_model, {"tags": [{}]})
+    assert ids == seen
+    for tag, warns in ({"id": str(uuid.uuid4())}, False), ({}, True):
+        Simulation().run(alone, [[tag]])
+        assert ("the defaults inside a set differ in each replay" in caplog.text) == warns
+
+
 def test_defaults_are_recorded_only_when_they_are_new_and_needed():
     async def workflow(ctx, ticket: Ticket):
         await ctx.run("first", int)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Callable, Sequence
 from . import defaults, differences, verdicts
 from .comparison import Entry, records_with_data, renamed_field
 from .errors import Blocked
+from .records import is_plain
 from .watchdog import with_own_limit
 
 if TYPE_CHECKING:
@@ -31,7 +32,7 @@ def convert(
     matches, declared = records_with_data(data, value), [source.hint] if source else hints or ()
     misread = "" if hints is None else differences.lost_in_union(matches, declared)
     if hints is not None and not record and execution.may_record_defaults():
-        _record(execution, data, value, decode, hints, verdicts.may_fill(matches, declared), bool(misread))
+        _record(execution, data, value, decode, hints, bool(misread))
     if misread and execution.seq > execution.after:
         execution.write(misread)
     elif misread and differences.was_read_whole(value, record or {}, hints or ()):
@@ -71,12 +72,11 @@ def _note(execution: Execution, text: str, fails: bool) -> None:
 
 
 def _record(
-    execution: Execution, data: Any, value: Any, decode: Callable[[Any], Any], hints: Sequence[Any], may_fill: bool,
-    is_misread: bool,
+    execution: Execution, data: Any, value: Any, decode: Callable[[Any], Any], hints: Sequence[Any], is_misread: bool
 ) -> None:
     """Records the defaults of a first delivery, and the value that the validators of `hints` have accepted."""
     scope = execution.definition.scope
-    filled = defaults.filled_in(value, data, decode, scope, execution.warn) if may_fill else []
+    filled = [] if is_plain(value) else defaults.filled_in(value, data, decode, scope, execution.warn)
     if verdicts.has_validators(hints):
         execution.record_defaults(filled, accepted=verdicts.keep(value, hints, scope))
     elif is_misread:

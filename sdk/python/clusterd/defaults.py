@@ -13,7 +13,7 @@ from .json_text import encode_value
 from .records import ATOMS, Path
 from .roundtrip import is_same, to_checked_tags
 from .marks import all_set
-from .values import from_tagged
+from .values import from_tagged, to_json
 
 RUN_NAME = "clusterd:defaults"
 RECORD_BYTES = 1 << 18
@@ -23,10 +23,12 @@ def filled_in(
     value: Any, data: Any, decode: Callable[[Any], Any], scope: Mapping[str, Any], warn: Callable[[str], None]
 ) -> list[Any]:
     """`value` is `decode(data)`. Decoding again also reveals what a validator or `__post_init__` makes up."""
-    if type(value) in ATOMS or not any(records.is_record(part) for _, part in records.walk(value)):
+    if type(value) in ATOMS or not any(records.is_record(part) or _is_set(part) for _, part in records.walk(value)):
         return []
-    found = []
-    for path, name, part, varies in _search(value, decode(all_set(data)), data, ()):
+    found, again = [], decode(all_set(data))
+    if _has_varying_set(value, again):
+        warn("the defaults inside a set differ in each replay; use a list, or make the set a field of a class")
+    for path, name, part, varies in _search(value, again, data, ()):
         try:
             entry = [list(path), name, to_checked_tags(part, scope, name, lambda _: None)]
             found.append((entry, len(encode_value(entry)), varies))
@@ -39,6 +41,19 @@ def filled_in(
             warn(f"defaults differ in each replay, because they exceed {RECORD_BYTES} bytes; send these values")
             return []
     return [entry for entry, _, _ in found]
+
+
+def _is_set(value: Any) -> bool:
+    return isinstance(value, (set, frozenset)) and not ATOMS.issuperset(map(type, value))
+
+
+def _has_varying_set(value: Any, again: Any) -> bool:
+    """The items of a set have no path, so their defaults can be recorded only as part of a record's field."""
+    if _is_set(value):
+        with contextlib.suppress(TypeError, ValueError):
+            return bool(to_json(value) != to_json(again))
+    parts = () if records.is_record(value) else zip(records.parts_of(value).values(), records.parts_of(again).values())
+    return any(_has_varying_set(*pair) for pair in parts if type(pair[0]) not in ATOMS)
 
 
 def _search(value: Any, again: Any, data: Any, path: Path) -> Iterator[tuple[Path, str, Any, bool]]:

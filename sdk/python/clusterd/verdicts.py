@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import dataclasses
 import hashlib
 import typing
 from typing import Any, Iterable, Mapping, Sequence
 
 from . import records, values
-from .comparison import Match
-from .converters import converter_for
 from .defaults import RECORD_BYTES
 from .json_text import encode_value
 from .roundtrip import try_tags
@@ -46,26 +43,6 @@ def has_validators(hints: Sequence[Any]) -> bool:
         if type(hint) is not type or hint not in records.ATOMS:
             return any(records.validates(each if isinstance(each, type) else type(each)) for each in all_hints(hints))
     return False
-
-
-def may_fill(matches: Sequence[Match], hints: Sequence[Any]) -> bool:
-    """Whether decoding may have made up a part of a value. It has not if every field was sent, and no code has run."""
-    for _, _, record, given, fields, _, _ in matches:
-        if not fields.keys() <= given.keys() and any(map(given.keys().isdisjoint, fields.values())):
-            return True
-        if records.is_model(type(record)) and not fields.keys() <= records.given_fields(record):
-            return True
-    return any(_runs_code(each if isinstance(each, type) else type(each)) for each in all_hints(hints))
-
-
-def _runs_code(kind: Any) -> bool:
-    if records.validates(kind) or converter_for(kind) or getattr(kind, "__private_attributes__", None):
-        return True
-    if not hasattr(kind, "__dataclass_fields__"):
-        return False
-    methods = [getattr(kind, name) for name in ("__new__", "__init__", "__setattr__")]
-    is_generated = all(each.__code__.co_filename == "<string>" for each in methods if hasattr(each, "__code__"))
-    return not is_generated or not all(field.init for field in dataclasses.fields(kind))
 
 
 def _shape(hints: Iterable[Any]) -> str:
