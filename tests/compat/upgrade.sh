@@ -267,6 +267,8 @@ echo "$signalled|completed|[\"before\",\"after\"]" >>"$work/workflows"
 until_true "all workflows finish" is a 0 "SELECT count(*) AS n FROM pi_instance WHERE state = 'running'"
 until_true "all batch jobs finish" is a 0 "SELECT count(*) AS n FROM job WHERE type = 'batch' AND finished_ms IS NULL"
 until_true "all leases expire" is a 0 "SELECT count(*) AS n FROM kv WHERE key LIKE 'expiring/%'"
+# The sessions with the earlier refusals may have expired during these waits.
+"$new/tests/compat/compat_refusals" "$all" || fail "an invalid request was accepted"
 compare_servers 3
 none_lost() { # WHAT FILE QUERY
 	[ -s "$work/$2" ] || fail "no $1 were acknowledged"
