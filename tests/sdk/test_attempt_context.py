@@ -117,3 +117,33 @@ def test_a_change_of_the_decimal_context_lasts_or_is_reported_once(tmp_path, sha
     assert seen == ([27, 26, 25, 6, 5] if shares else [27, 27, 27, 6, 27])
     warned = [line.split()[0] for line in printed.splitlines() if "share_decimal_context=True" in line]
     assert warned == ([] if shares else ["Shorten", "ShortenAsync", "Replace"])
+
+
+def test_a_run_gets_the_decimal_context_that_its_function_had_at_the_call():
+    async def fees(ctx):
+        runs = [ctx.run("fee", lambda: decimal.getcontext().rounding)]
+        for rounding in decimal.ROUND_DOWN, decimal.ROUND_UP:
+            decimal.getcontext().rounding = rounding
+            runs.append(ctx.run("fee", lambda: decimal.getcontext().rounding))
+        return await asyncio.gather(*runs)
+
+    with Node() as node:
+        worker = clusterd.Worker(node.client)
+        worker.workflow(fees)
+        node.serve(worker)
+        assert node.client.run("Fees") == [decimal.ROUND_HALF_EVEN, decimal.ROUND_DOWN, decimal.ROUND_UP]
+
+
+def test_a_thread_of_an_executor_keeps_no_decimal_context_for_a_later_attempt():
+    def change():
+        before, decimal.getcontext().prec = decimal.getcontext().prec, 3
+        return before
+
+    async def off_loop():
+        return await asyncio.get_running_loop().run_in_executor(None, change)
+
+    with Node() as node, decimal.localcontext(decimal.DefaultContext):
+        worker = clusterd.Worker(node.client)
+        worker.task(off_loop)
+        node.serve(worker)
+        assert [node.client.run("OffLoop") for _ in range(2)] == [28, 28]

@@ -13,7 +13,7 @@ import functools
 import sys
 
 from .logs import Public, log
-from .settings import copy_settings, have_same_settings
+from .settings import copy_settings, have_same_settings, is_initial
 
 # Each of these opens a new connection for a thread that has none. Database connections are not in the context.
 DJANGO_HANDLERS = (("django.core.cache", "caches"), ("django.tasks", "task_backends"))
@@ -22,6 +22,15 @@ _shared: contextvars.ContextVar[tuple[decimal.Context, ...]] = contextvars.Conte
 _probe = contextvars.Context()
 _probe.run(decimal.getcontext)
 _current = next(iter(_probe), None)  # The variable of `decimal`. Python can be built to keep its context in the thread.
+UNCHANGED = decimal.Context()  # In the variables of a run, it stands for the function's first decimal context.
+
+
+def function_variables() -> contextvars.Context:
+    """Returns the context variables that a run gets. The function may change its decimal context in place later."""
+    variables = contextvars.copy_context()
+    if _current and (decimals := variables.get(_current)):
+        variables.run(_current.set, UNCHANGED if is_initial(decimals) else decimals.copy())
+    return variables
 
 
 def share_decimals() -> None:

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Mapping, Union
 
 from . import directories, failures
-from .attempt_context import keep_decimals_or_warn, separate
+from .attempt_context import UNCHANGED, keep_decimals_or_warn, separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
 from .definitions import Definition
@@ -39,7 +39,6 @@ from .records import ATOMS, is_plain
 from .reporting import Reporter
 from .retirement import Limits
 from .roundtrip import to_checked_json, to_checked_result, warn_of_lost_number, with_unreadable_listed
-from .settings import is_initial
 from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
@@ -186,7 +185,7 @@ class Call:
 
     def enter(self) -> None:
         for variable, value in self._run.variables.items() if self._run else ():
-            if variable is not current_log and not is_initial(value):
+            if variable is not current_log and value is not UNCHANGED:
                 variable.set(value)
         running_call.set(self)
         current_log.set(self.log)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextvars
 import datetime
 import inspect
 import itertools
@@ -15,6 +14,7 @@ from typing import (
 )
 
 from .asyncio_private import running_loop
+from .attempt_context import function_variables
 from .calls import Call, current_call, running_call
 from .closures import Capture
 from .definitions import Arguments, Target, target_of
@@ -273,7 +273,7 @@ class Context:
                 concurrency=concurrency, limit_by=to_json(limit_by), jitter=bool(jitter) or None,
             )
         operation.awaits_call, operation.interruptions = is_limited or retries == 0, len(execution.interrupted)
-        operation.capture, operation.variables, operation.timeout = capture, contextvars.copy_context(), seconds
+        operation.capture, operation.variables, operation.timeout = capture, function_variables(), seconds
         for variable, _ in capture.assigned.values():
             execution.warn(f"the step {name} assigns the variable {variable}, so it shares it with the function, and a "
                            "replay, which skips the step, loses the assignment; return the value instead")

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import decimal
+import functools
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Callable, TypeVar
 
@@ -45,6 +47,12 @@ class StepThreads:
             callback()
 
 
+def _with_decimals(decimals: decimal.Context, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
+    """`run_in_executor` passes no context on, and the thread serves other attempts later."""
+    decimal.setcontext(decimals)
+    return function(*args, **kwargs)
+
+
 class _Executor(ThreadPoolExecutor):
     """Only passes calls on to other pools, but asyncio demands this base class."""
 
@@ -60,6 +68,8 @@ class _Executor(ThreadPoolExecutor):
         if step.pool is None and is_made_by_asyncio(self._shared):  # A program's own executor keeps getting all calls.
             step.idle = self._idle
             step.pool = self._idle.pop() if self._idle else ThreadPoolExecutor(thread_name_prefix="asyncio")
+        if step.pool:
+            function = functools.partial(_with_decimals, decimal.getcontext().copy(), function)
         future = (step.pool or self._shared).submit(function, *args, **kwargs)
         if step.running is None:
             step.running = set()
