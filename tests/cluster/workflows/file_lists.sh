@@ -73,9 +73,7 @@ has "equal names are refused" "$(result Back 7 '*/a.txt' --output-tree twice --f
 same "before anything is written" "$(files twice)" ""
 
 has "--output-dir says that it numbers equal names" "$(result Back ./7 --output-dir numbered)" "numbered in their order, as in numbered/7-2"
-count=$(ctl workflow count)
 has "a directory that cannot be created is refused with its cause" "$(result Back ./7 --output-dir 7)" "directory 7: File exists"
-same "before the start" "$(ctl workflow count)" "$count"
 has "--args with a path names --set" "$(result Last 7 --args /dev/null)" "--set NAME=VALUE"
 for words in 'books other' '[bo]*[sr]/' '--set folders=[bo]*[sr]'; do
 	read -ra list <<<"$words"

@@ -109,7 +109,7 @@ workflow Tried(ids: [Text]) -> [{id: Text, out: File} + Failure] { each id in id
 F
 ctl run tried.flow '["a", "b", "c"]' --output-tree tried --name-by id >/dev/null
 same "the items of try have names too" "$(echo tried/*)" "tried/a tried/c"
-has "an unusable directory leaves a way to the result" "$(ctl workflow wait 1 --output-tree tried.flow 2>&1)" "workflow wait"
+has "an unusable directory leaves a way to the result" "$(ctl run tried.flow '[]' --output-tree tried.flow 2>&1)" "workflow wait"
 has "the option needs a tree" "$(rows 'x,lab/a' --name-by id)" "needs --output-tree"
 
 echo unsent >new

@@ -182,14 +182,6 @@ int prepare_start(struct context *context, const char *name, const struct argume
 	return code;
 }
 
-/* A directory that cannot be created must not be noticed only after the start. */
-static int make_output_directories(const struct arguments *arguments, struct error *error)
-{
-	const char *flat = flag_value(arguments, "--output-dir"), *tree = flag_value(arguments, "--output-tree");
-	int code = flat != NULL ? make_directories(flat, error) : 0;
-	return code == 0 && tree != NULL ? make_directories(tree, error) : code;
-}
-
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
@@ -197,8 +189,6 @@ int start_workflow(struct context *context, const char *name, const struct argum
 	struct slice payload;
 	struct reply reply;
 	int code = prepare_start(context, name, arguments, &body, &payload);
-	if (code == 0)
-		code = make_output_directories(arguments, &context->error);
 	start_attach(&request, &body);
 	const char *each = each_path(arguments);
 	if (code == 0)
