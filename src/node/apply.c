@@ -354,6 +354,9 @@ static void apply_committed(struct node *node)
 			break;
 	}
 	if (code < 0) {
+		if (error.code == 0) /* A function of the catalog returns only a code. */
+			error_set(&error, code, "cannot apply log entry %" PRIu64 ": %s", applied + 1,
+			          catalog_error(node->catalog));
 		node_fail(node, &error);
 		return;
 	}
