@@ -163,8 +163,14 @@ class GeneratedPartitions(ClientsTest):
                              "--", *announce, f"s/.*/{word}/")
             for word in ("one", "two", "three")
         }
+
+        def serving() -> str:
+            """The command of a killed candidate may still answer for a moment."""
+            word: str = self.node.ctl("service", "call", name, "1").stdout.strip()
+            return word if word in candidates else ""
+
         for number in [*dice.sample([9, 15], 2), 15]:
-            leader = until(lambda: self.node.ctl("service", "call", name, "1").stdout.strip(), 60)
+            leader = until(serving, 60)
             candidates[leader].process.send_signal(number)
             candidates.pop(leader).finish()
 
