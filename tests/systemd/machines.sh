@@ -9,7 +9,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/machines_lib.sh"
 
 staging() { on laptop clusterctl --context staging "$@"; }
-versions() { for name in a b c; do on $name dpkg-query -W -f '${Version}\n' clusterd; done | sort | xargs; }
+versions() { for name in a b c; do on $name dpkg-query -W -f '${Version}\n' clusterd; done | sort -V | xargs; }
 state_of() { on "$1" sh -c 'cat /etc/clusterd/* /var/lib/dpkg/status | cksum; systemctl show -P MainPID clusterd'; }
 # The package's script then waits in the middle of the installation, until /run/go exists.
 hold_installation() {
