@@ -18,7 +18,7 @@ of new setting set allow_plaintext_peers true
 where='exec = ["sh", "-c", "echo $CLUSTERD_NODE"]  stdout = text'
 run() { # SOURCE
 	echo "$1" >"$work/test.flow"
-	of new run "$work/test.flow" 2>&1
+	of new run "$work/test.flow"
 }
 uses_agent() { [[ $(run "$1") == *'"old"'* ]]; }
 early="process Early(n: Number) -> Text { $where }
