@@ -38,6 +38,14 @@ static bool must_yield(const struct allocation *one)
 	       !slice_is(one->definition->name, "roommigrate");
 }
 
+/* A replacement that ends before the allocation that it should replace is not the task's last one. */
+static bool was_withdrawn(const struct job *job, const struct effect *effect)
+{
+	const struct allocation *other;
+	HASH_FIND(by_task, job->allocations, &effect->task, sizeof effect->task, other);
+	return other != NULL && other->id < effect->allocation;
+}
+
 /* Every server has each effect, also again after a restart. The first one counts. */
 static void note_any_server(const struct node *node, const struct effect *effect)
 {
@@ -48,7 +56,8 @@ static void note_any_server(const struct node *node, const struct effect *effect
 		if (one == NULL || (!must_yield(one) && one->definition->job->cpu + one->definition->job->memory > 0))
 			table_put(&last_rival, effect->node, newest);
 	} else if (effect->kind == EFFECT_ALLOCATION_ENDED && effect->allocation > table_get(&last_ended, key, 0) &&
-	           is_own_service(machine_job(node->machine, effect->job))) {
+	           is_own_service(machine_job(node->machine, effect->job)) &&
+	           !was_withdrawn(machine_job(node->machine, effect->job), effect)) {
 		table_put(&last_ended, key, (uint32_t)effect->allocation);
 		table_put(&last_node, key, (uint32_t)effect->node);
 		table_put(&newest_at_end, key, newest);
