@@ -25,6 +25,8 @@ class Stamp {
 /** The state of one walk. */
 interface Walk {
   readonly exact: boolean;
+  /** The Stamp that was made last. Comparing with it costs less than `instanceof`. */
+  newest?: Stamp;
   /** Each array or object of the copy that has a Stamp, and the key of that Stamp. */
   stamped?: [holder: object, key: string | number][];
 }
@@ -51,7 +53,7 @@ function plainCopy(value: unknown, levels: number, walk: Walk): unknown {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (Array.isArray(value)) return prototype === Array.prototype ? copyOfArray(value, levels, walk) : undefined;
   if (prototype === Object.prototype) return copyOfObject(value, levels, walk);
-  return walk.exact && isBareDate(value) ? new Stamp(value) : undefined;
+  return walk.exact && isBareDate(value) ? (walk.newest = new Stamp(value)) : undefined;
 }
 
 function copyOfArray(list: unknown[], levels: number, walk: Walk): unknown[] | undefined {
@@ -60,7 +62,7 @@ function copyOfArray(list: unknown[], levels: number, walk: Walk): unknown[] | u
   for (let index = 0; index < list.length; index++) {
     const item = plainCopy(list[index], levels - 1, walk);
     if (item === undefined) return undefined;
-    if (typeof item === "object" && item instanceof Stamp) (walk.stamped ??= []).push([copy, index]);
+    if (item === walk.newest) (walk.stamped ??= []).push([copy, index]);
     copy.push(item);
   }
   return copy;
@@ -77,7 +79,7 @@ function copyOfObject(object: object, levels: number, walk: Walk): object | unde
     if (typeof member === "string") continue;
     if (member === undefined) delete copy[key];
     else if ((copy[key] = plainCopy(member, levels - 1, walk)) === undefined) return undefined;
-    else if (typeof member === "object" && copy[key] instanceof Stamp) (walk.stamped ??= []).push([copy, key]);
+    else if (walk.newest && copy[key] === walk.newest) (walk.stamped ??= []).push([copy, key]);
   }
   return count === Object.getOwnPropertyNames(object).length ? copy : undefined;
 }
@@ -91,7 +93,7 @@ export type Keep = (copy: unknown) => void;
  */
 export function stringifyPlain(value: object, levels: number, exact: boolean, keep?: Keep): string | undefined {
   if (hasOtherPrototypes()) return undefined;
-  const walk: Walk = { exact, stamped: undefined };
+  const walk: Walk = { exact, newest: undefined, stamped: undefined };
   const copy = plainCopy(value, levels, walk);
   if (copy === undefined) return undefined;
   const text = JSON.stringify(copy);
