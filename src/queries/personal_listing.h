@@ -37,7 +37,7 @@
 #define UNFINISHED_JOBS \
 	"SELECT json_group_array(id) FROM job WHERE id IN (SELECT value FROM json_each(?1)) AND finished_ms IS NULL"
 
-/* This has those of the ids in the JSON array ?1 that follow an unfinished job with the same owner and label. */
+/* Selects each job in the JSON array of ids ?1 that has an earlier unfinished job with its owner and label. */
 #define JOBS_BEHIND_NAMESAKES \
 	"SELECT json_group_array(id) FROM job AS j WHERE id IN (SELECT value FROM json_each(?1)) AND job_owner IS NOT NULL" \
 	" AND EXISTS (SELECT 1 FROM job WHERE name = j.name AND job_label IS j.job_label AND finished_ms IS NULL" \

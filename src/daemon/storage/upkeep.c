@@ -11,8 +11,8 @@
 #define CHECKPOINT_WAL_BYTES (64u << 20) /* growth of the catalog's WAL from one checkpoint to the next, … */
 #define CHECKPOINT_LOG_BYTES (32u << 20) /* … or of the log: behind a checkpoint it can let go of what the catalog has */
 #define WAL_HOLD_BYTES (96u << 20)       /* above this, commits would outrun a checkpoint that runs beside them */
-#define EXTRA_PASSES 3                   /* The most checkpoints that follow the first one beside the commits. */
-#define SHORT_PASS_BYTES (1u << 20)      /* A checkpoint of this much may hold up transactions. */
+#define EXTRA_PASSES 3                   /* A checkpoint that runs beside commits is repeated at most this often. */
+#define SHORT_PASS_BYTES (1u << 20)      /* Transactions may wait while a checkpoint moves this much of the WAL. */
 #define WAL_WARNING_BYTES (256u << 20)
 #define WAL_BUSY_BYTES (1024u << 20)
 #define DISK_RETURN_BYTES (3u << 19) /* to give room back takes some first */

@@ -15,7 +15,7 @@ struct upkeep {
 	uint64_t wal_allowed;        /* its growth between checkpoints on a disk with little room; 0: there is enough */
 	uint64_t wal_peak;           /* the WAL's file keeps its size, so it can grow this far without new space */
 	uint64_t pass_end;           /* The size of the WAL when the last checkpoint began. */
-	uint64_t pass_size;          /* The part of the WAL that was new to that checkpoint. */
+	uint64_t pass_size;          /* The bytes of the WAL that the last checkpoint had to move. */
 	unsigned passes_left;        /* This many more checkpoints may run beside the commits before one holds them up. */
 	bool fills_disk;             /* the option fill-disk */
 	bool room_due;               /* a checkpoint has changed the free space of such a disk */

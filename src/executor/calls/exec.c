@@ -28,7 +28,7 @@ struct exec_call {
 	bool urgent;
 	struct buffer printed;
 	struct buffer outputs; /* its evaluated `output`, while it runs */
-	struct buffer digests; /* These come from output_files_begin. */
+	struct buffer digests; /* The digests of the given files, taken before the step began. */
 	bool too_much;
 	char *name;              /* in the log */
 	struct complaints complaints;

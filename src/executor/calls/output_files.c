@@ -37,7 +37,7 @@ struct search {
 	const char *directory;
 	struct name_map attached; /* the attached files, and the directories that they are in */
 	struct paths given;       /* This lists the keys of `attached`. */
-	struct name_map before;   /* This has the digests that output_files_begin has taken. */
+	struct name_map before;   /* The digests of the given files, taken before the step began. */
 	bool enters_inputs;       /* the current pattern begins in their directory, and `attached` has the inputs too */
 	struct arena arena;
 	struct json_writer json;

@@ -17,7 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DIGESTS_FILE "digests" /* It keeps those of output_files_begin for a daemon that has restarted. */
+/* This file keeps the digests that a step's given files had at its start, for a daemon that has restarted. */
+#define DIGESTS_FILE "digests"
 
 struct task_files {
 	struct transfer *transfer;

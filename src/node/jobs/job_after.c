@@ -91,7 +91,7 @@ bool job_after_explain(const struct node *node, const struct job *job, struct bu
 	return namesake != 0;
 }
 
-/* Returns false if the job `id` has ended. */
+/* Makes `job` wait for the end of the job `id`. Returns false if that job has ended already. */
 static bool watch(struct node *node, const struct job *job, uint64_t id)
 {
 	struct awaited *awaited;

@@ -192,7 +192,7 @@ static int load_attempts(struct listing *listing)
 	return 0;
 }
 
-/* Adds those of the ids to the map that the statement selects. */
+/* Runs the statement with these ids, and adds each id that it returns to `selected`. */
 static int select_jobs(struct listing *listing, const char *sql, struct slurm_list ids, struct name_map *selected)
 {
 	struct slice row;

@@ -64,7 +64,8 @@ int slurm_options_read_script(struct slurm_arguments *arguments, const char *scr
 int slurm_options_check(const struct slurm_arguments *arguments);
 /* Does the same for `srun` inside a job. */
 int slurm_options_check_step(const struct slurm_arguments *arguments);
-void slurm_warn(const struct slurm_arguments *arguments, const char *text); /* It prints nothing with --quiet. */
+/* Prints a warning, unless the command has the option --quiet. */
+void slurm_warn(const struct slurm_arguments *arguments, const char *text);
 
 /* Returns NULL if the option was not given, and the empty text for a switch. */
 const char *slurm_option(const struct slurm_arguments *arguments, const char *name);
