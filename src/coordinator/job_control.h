@@ -45,7 +45,7 @@ enum job_action {
 	JOB_ACTION_FINISH_MOVE,
 	JOB_ACTION_CANCEL_MOVE,
 	/* Since version 9. */
-	JOB_ACTION_SET_RESOURCES, /* `node`, and as `text` the ids that it declares (workflow/resources.h) */
+	JOB_ACTION_SET_RESOURCES, /* `node`, and as `text` the ids that it declares (workflow/steps/resources.h) */
 	JOB_ACTION_RETRY, /* `job` or `job_name`; since version 11, `text` has new settings, with `is_confined` */
 	/* Since version 10. */
 	JOB_ACTION_RETRY_LATEST, /* as JOB_ACTION_RETRY */

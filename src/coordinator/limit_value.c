@@ -3,7 +3,7 @@
 
 #include "base/json.h"
 #include "workflow/code/run_settings.h"
-#include "workflow/operation.h"
+#include "workflow/compiler/operation.h"
 
 #include <stdio.h>
 

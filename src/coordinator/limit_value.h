@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_COORDINATOR_LIMIT_VALUE_H
 #define CLUSTERD_COORDINATOR_LIMIT_VALUE_H
 
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 /* A hash of the parameter's value in the arguments of a call, which is the same for equal values and is stored in the
  * catalog. 0 without `limit_by`, and for the call of an older version that lacks the parameter. */

@@ -5,7 +5,7 @@
 #define CLUSTERD_COORDINATOR_SIMULATION_H
 
 #include "catalog/catalog.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 #define SIMULATION_INSTANCE 1
 #define SIMULATION_ALWAYS UINT32_MAX

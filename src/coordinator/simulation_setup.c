@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "lang/hidden_lines.h"
-#include "workflow/arguments.h"
+#include "workflow/arguments/arguments.h"
 #include "workflow/types/type_example.h"
 
 #include <stdio.h>

@@ -42,7 +42,7 @@ struct config {
 	char *secret_file; /* NULL: the user's own, and nobody but this machine */
 	char *datacenter;
 	char *tags;        /* a JSON object */
-	struct buffer resources; /* as in workflow/resources.h */
+	struct buffer resources; /* as in workflow/steps/resources.h */
 	struct buffer extensions;        /* the values of the option, each followed by a NUL */
 	struct buffer extension_options; /* likewise */
 	char *extension_dir;             /* NULL: the default */

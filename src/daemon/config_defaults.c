@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "executor/tasks/allocations.h"
 #include "node/node.h"
-#include "workflow/resources.h"
+#include "workflow/steps/resources.h"
 
 #include <unistd.h>
 

@@ -9,7 +9,7 @@
 
 #include "base/suggest.h"
 #include "base/utf8.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <assert.h>
 #include <stdio.h>

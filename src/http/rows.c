@@ -2,7 +2,7 @@
  * objects in the response have the names of the columns. */
 #include "http/internal.h"
 #include "base/memory.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
  *   issue  once, fenced: runs a Caddy for each certificate that is due, and stores the result (issue.c)
  *   check  periodically: fails if a certificate is missing or about to expire, which is a problem (status.c)
  *
- * No task keeps anything on its disk. The state is in secrets that no job setting can name (workflow/secret_use.h). */
+ * No task keeps anything on its disk. The state is in secrets that no job setting can name (workflow/steps/secret_use.h). */
 #ifndef CLUSTERD_INGRESS_INGRESS_H
 #define CLUSTERD_INGRESS_INGRESS_H
 

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "workflow/jobs/route.h"
-#include "workflow/secret_use.h"
+#include "workflow/steps/secret_use.h"
 #include "records/version.h"
 #include "queries/cluster.h"
 #include "queries/ingress.h"

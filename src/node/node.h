@@ -309,7 +309,7 @@ struct node_config {
 	const char *memory_limits; /* how they are enforced: "cgroup" or "polling"; NULL: unknown */
 	enum isolation_level isolation_level;
 	uint16_t port_low, port_high; /* ports, both included; 0: none */
-	const char *resources;        /* as in workflow/resources.h; NULL: none */
+	const char *resources;        /* as in workflow/steps/resources.h; NULL: none */
 	uint32_t
 		machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
 	msec dead_grace;         /* who has failed or left is forgotten after it; 0: an hour */

@@ -1,7 +1,7 @@
 /* Registers arbitrary text twice: whatever passes the checker must compile to a program that is linear
  * (program_verify asserts it), prints, and is the same the second time; a job is whole, and its schedule comes. */
 #include "workflow/jobs/job.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 #include "cron/timetable.h"
 
 #include <assert.h>

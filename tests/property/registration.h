@@ -5,7 +5,7 @@
 
 #include "base/random.h"
 #include "generate.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 struct registered_program {
 	struct registry *registry;

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "scopes.h"
 #include "workflow/engine/instance.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -8,7 +8,7 @@
 #include "scopes.h"
 #include "workflow/engine/instance.h"
 #include "workflow/engine/timers.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 #include <assert.h>
 #include <inttypes.h>

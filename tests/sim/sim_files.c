@@ -16,7 +16,7 @@
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"
 #include "stored_files/internal.h"
-#include "workflow/step_key.h"
+#include "workflow/steps/step_key.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* The table step_result has the key (workflow/step_key.h) of each successful call that can be reused. The value is in
+/* The table step_result has the key (workflow/steps/step_key.h) of each successful call that can be reused. The value is in
  * pi_call. A call that has reused a result gets a copy of its row, so the result stays available when the instance that
  * computed it is deleted. `computed_ms` and the source, which is the call that ran, identify a result among its copies.
  *

@@ -13,7 +13,7 @@
 
 #include "base/slice.h"
 #include "base/time.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 #include <stdbool.h>
 #include <stdint.h>

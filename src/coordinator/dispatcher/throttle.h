@@ -5,7 +5,7 @@
 #ifndef CLUSTERD_COORDINATOR_DISPATCHER_THROTTLE_H
 #define CLUSTERD_COORDINATOR_DISPATCHER_THROTTLE_H
 
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 struct throttle {
 	uint32_t running; /* attempts that run, or may still run on an unreachable node; kept by the dispatcher */

@@ -46,7 +46,7 @@ struct scheduler_node {
 	uint32_t cpu;                 /* thousandths of a processor */
 	uint64_t memory;              /* bytes */
 	uint16_t port_low, port_high; /* the range of free ports, both included; 0: none */
-	struct slice resources;       /* the ids that it declares; see workflow/resources.h */
+	struct slice resources;       /* the ids that it declares; see workflow/steps/resources.h */
 	bool eligible;                /* `node eligibility`, not draining, and its disk has room */
 	bool up;
 };

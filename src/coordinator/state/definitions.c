@@ -8,7 +8,7 @@
 #include "coordinator/state/jobs/service_settings.h"
 #include "coordinator/state/owners.h"
 #include "coordinator/state/projects/projects.h"
-#include "workflow/released.h"
+#include "workflow/registry/released.h"
 
 #include <inttypes.h>
 

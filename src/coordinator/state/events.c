@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "coordinator/state/jobs/personal_jobs.h"
-#include "workflow/released.h"
+#include "workflow/registry/released.h"
 
 #include <assert.h>
 #include <stdarg.h>

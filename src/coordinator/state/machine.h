@@ -15,7 +15,7 @@
 #include "coordinator/state/cluster/clock.h"
 #include "overlay/ipv4.h"
 #include "workflow/engine/instance.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 #include <sys/queue.h>
 #include <uthash.h>

@@ -1,9 +1,9 @@
-/* Finds the owner of a name. The table project_definition stores the names of applied projects (workflow/owners.h).
+/* Finds the owner of a name. The table project_definition stores the names of applied projects (workflow/registry/owners.h).
  * Functions that return an int fail only if the catalog does. */
 #ifndef CLUSTERD_COORDINATOR_STATE_OWNERS_H
 #define CLUSTERD_COORDINATOR_STATE_OWNERS_H
 
-#include "workflow/owners.h"
+#include "workflow/registry/owners.h"
 
 struct machine;
 

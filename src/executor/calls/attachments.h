@@ -5,7 +5,7 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 struct attachments;
 

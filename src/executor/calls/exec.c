@@ -9,9 +9,9 @@
 #include "executor/calls/output_files.h"
 #include "executor/calls/piped.h"
 #include "executor/calls/prepared.h"
-#include "workflow/command_words.h"
-#include "workflow/outputs.h"
-#include "workflow/step_key.h"
+#include "workflow/steps/command_words.h"
+#include "workflow/steps/outputs.h"
+#include "workflow/steps/step_key.h"
 
 #include <inttypes.h>
 

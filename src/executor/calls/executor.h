@@ -11,7 +11,7 @@
 #include "executor/tasks/retention.h"
 #include "net/loop.h"
 #include "records/program_usage.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 struct executor;
 struct secret;

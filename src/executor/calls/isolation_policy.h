@@ -5,7 +5,7 @@
 
 #include "executor/images/images.h"
 #include "sandbox/isolation.h"
-#include "workflow/isolation.h"
+#include "workflow/steps/isolation.h"
 
 /* Zeroed, it isolates only the work that asks for it. The lists are borrowed. */
 struct isolation_policy {

@@ -7,7 +7,7 @@
 #include "net/jobs_watch.h"
 #include "os/file.h"
 #include "os/log.h"
-#include "workflow/outputs.h"
+#include "workflow/steps/outputs.h"
 
 #include <assert.h>
 #include <fts.h>

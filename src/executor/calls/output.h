@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "base/mask.h"
 #include "process/child.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 /* stdout as JSON. `ret_value` points into `printed`, or into `scratch` when it had to be made. ERR_INVALID,
  * ERR_LIMIT. */

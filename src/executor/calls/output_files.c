@@ -11,7 +11,7 @@
 #include "executor/files/file_io.h"
 #include "process/open_outputs.h"
 #include "wire/content.h"
-#include "workflow/outputs.h"
+#include "workflow/steps/outputs.h"
 #include "workflow/types/file_value.h"
 
 #include <errno.h>

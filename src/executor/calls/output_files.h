@@ -1,4 +1,4 @@
-/* Finds the files that a step has declared with `output`. `outputs` is the JSON of workflow/outputs.h. Steps with and
+/* Finds the files that a step has declared with `output`. `outputs` is the JSON of workflow/steps/outputs.h. Steps with and
  * without resources both use this, and then collect the paths like those that a program prints. */
 #ifndef CLUSTERD_EXECUTOR_CALLS_OUTPUT_FILES_H
 #define CLUSTERD_EXECUTOR_CALLS_OUTPUT_FILES_H

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "executor/calls/output.h"
 #include "os/log.h"
-#include "workflow/step_key.h"
+#include "workflow/steps/step_key.h"
 
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_MAX_MS 5000

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "executor/calls/kept_directories.h"
 #include "executor/calls/step_logs.h"
-#include "workflow/outputs.h"
+#include "workflow/steps/outputs.h"
 
 void task_call_log_begin(const struct task *task)
 {

@@ -6,7 +6,7 @@
 #include "executor/calls/output_files.h"
 #include "executor/images/health_check.h"
 #include "executor/tasks/task_backup.h"
-#include "workflow/outputs.h"
+#include "workflow/steps/outputs.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -5,7 +5,7 @@
 #include "node/api/commit_waits.h"
 #include "node/api/forward.h"
 #include "wire/message.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <inttypes.h>
 

@@ -12,8 +12,8 @@
 #include "base/json_writer.h"
 #include "coordinator/state/instances/recorded_call.h"
 #include "coordinator/state/instances/reuse.h"
-#include "workflow/command_words.h"
-#include "workflow/outputs.h"
+#include "workflow/steps/command_words.h"
+#include "workflow/steps/outputs.h"
 #include "workflow/types/file_value.h"
 
 static int write_command(const struct recorded_call *call, struct arena *arena, struct json_writer *json,

@@ -13,7 +13,7 @@
 #include "records/name_patterns.h"
 #include "wire/actions.h"
 #include "wire/crypto/secret.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <inttypes.h>
 #include <stdio.h>

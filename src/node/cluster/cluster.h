@@ -21,7 +21,7 @@
 #define KEY_LIMITS "limits"       /* gossip: how this node enforces memory limits */
 #define KEY_MACHINE "machine"     /* gossip: the highest version of the state machine that this node knows */
 #define KEY_RELEASE "release"     /* gossip: the version of clusterd that this node runs */
-#define KEY_RESOURCES "resources" /* gossip: the ids of its counted resources; see workflow/resources.h */
+#define KEY_RESOURCES "resources" /* gossip: the ids of its counted resources; see workflow/steps/resources.h */
 #define KEY_SECRETS "secrets"     /* gossip: the ids of its cluster secrets, the one in use first */
 #define KEY_TABLES "tables"       /* gossip: what its tables were when they were compared last */
 

@@ -10,9 +10,9 @@
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
 #include "workflow/check/check.h"
-#include "workflow/command_words.h"
-#include "workflow/outputs.h"
-#include "workflow/step_key.h"
+#include "workflow/steps/command_words.h"
+#include "workflow/steps/outputs.h"
+#include "workflow/steps/step_key.h"
 #include "workflow/types/file_layout.h"
 
 static void add_inputs(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)

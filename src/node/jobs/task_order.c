@@ -10,7 +10,7 @@
 #include "wire/crypto/digest.h"
 #include "wire/task_order.h"
 #include "workflow/check/check.h"
-#include "workflow/command_words.h"
+#include "workflow/steps/command_words.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -11,7 +11,7 @@
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
 #include "wire/crypto/user_secret.h"
-#include "workflow/command_words.h"
+#include "workflow/steps/command_words.h"
 #include "workflow/engine/instance.h"
 #include "workflow/types/file_value.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/arena.h"
 #include "wire/crypto/envelope.h"
-#include "workflow/secret_use.h"
+#include "workflow/steps/secret_use.h"
 
 #define USER_SECRET_PURPOSE "secret" /* of its envelope */
 

@@ -19,9 +19,9 @@
 #define CLUSTERD_WORKFLOW_CHECK_H
 
 #include "lang/ast.h"
-#include "workflow/core.h"
+#include "workflow/compiler/core.h"
 #include "base/suggest.h"
-#include "workflow/unit.h"
+#include "workflow/registry/unit.h"
 
 #define CHECK_PARAMS_MAX 256u
 #define CHECK_TYPE_SIZE_MAX 16384u           /* bytes of a type written out */

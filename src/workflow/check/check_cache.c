@@ -1,7 +1,7 @@
-/* The setting `cache` of a process, and the settings of a job that go into the keys of its steps (workflow/step_key.h). */
+/* The setting `cache` of a process, and the settings of a job that go into the keys of its steps (workflow/steps/step_key.h). */
 #include "workflow/check/check_settings.h"
 
-#include "workflow/step_key.h"
+#include "workflow/steps/step_key.h"
 
 void process_cache(struct setting_context *context, const struct syntax_setting *setting)
 {

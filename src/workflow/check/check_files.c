@@ -1,6 +1,6 @@
 /* Checks `import`, and the setting `files`, whose entries name attachments or directories of them. */
 #include "base/memory.h"
-#include "workflow/local_attachments.h"
+#include "workflow/attachments/local_attachments.h"
 #include "workflow/check/check_settings.h"
 #include "workflow/types/file_value.h"
 

@@ -1,5 +1,5 @@
 #include "workflow/check/check.h"
-#include "workflow/graph.h"
+#include "workflow/compiler/graph.h"
 
 #include "base/memory.h"
 

@@ -1,6 +1,6 @@
 /* Warns when a workflow that is called with `@latest` changes in a way that running instances cannot follow. */
 #include "workflow/check/check.h"
-#include "workflow/latest.h"
+#include "workflow/definitions/latest.h"
 
 void check_loops_follow(struct checker *checker)
 {

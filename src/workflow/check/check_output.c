@@ -1,6 +1,6 @@
-/* Checks the setting `output` against the type of the result, and compiles it to the rules of workflow/outputs.h. */
+/* Checks the setting `output` against the type of the result, and compiles it to the rules of workflow/steps/outputs.h. */
 #include "workflow/check/check_settings.h"
-#include "workflow/outputs.h"
+#include "workflow/steps/outputs.h"
 #include "workflow/types/file_value.h"
 
 #define REFUSE(context, span, ...) (diagnostics_error((context)->checker->diagnostics, span, __VA_ARGS__), false)

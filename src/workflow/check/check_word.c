@@ -1,8 +1,8 @@
 /* Checks the two places where settings and expressions meet: expressions as words of `exec` and `env`, and the settings
  * of `with` in an expression. A word is compiled to a workflow without calls, which the engine evaluates. */
 #include "workflow/check/check_settings.h"
-#include "workflow/compile.h"
-#include "workflow/overrides.h"
+#include "workflow/compiler/compile.h"
+#include "workflow/definitions/overrides.h"
 
 /* --- words --- */
 

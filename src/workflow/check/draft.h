@@ -3,8 +3,8 @@
 #ifndef CLUSTERD_WORKFLOW_DRAFT_H
 #define CLUSTERD_WORKFLOW_DRAFT_H
 
-#include "workflow/core.h"
-#include "workflow/unit.h"
+#include "workflow/compiler/core.h"
+#include "workflow/registry/unit.h"
 
 #define DRAFT_TERMS_MAX 100000u /* of a program */
 

@@ -4,7 +4,7 @@
 
 #include "base/table.h"
 #include "base/utf8.h"
-#include "workflow/local_attachments.h"
+#include "workflow/attachments/local_attachments.h"
 
 #include <assert.h>
 

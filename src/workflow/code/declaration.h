@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_WORKFLOW_CODE_DECLARATION_H
 #define CLUSTERD_WORKFLOW_CODE_DECLARATION_H
 
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 #define DECLARATION_PATH "<declaration>"
 

@@ -3,7 +3,7 @@
 #define CLUSTERD_WORKFLOW_CODE_RUN_SETTINGS_H
 
 #include "workflow/code/answer.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 #define RUN_LIMIT_BY_MAX 1024 /* bytes of JSON */
 

@@ -5,7 +5,7 @@
 
 #include "base/arena.h"
 #include "base/error.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 #define SCHEDULE_PATH "<schedule>"
 #define SCHEDULE_NAME_SIZE_MAX 128

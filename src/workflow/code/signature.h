@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_WORKFLOW_CODE_SIGNATURE_H
 #define CLUSTERD_WORKFLOW_CODE_SIGNATURE_H
 
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 /* An offer's signature is either the text of a definition's signature, or a JSON object with the members `workflow`,
  * `open` and `parameters`. That of a workflow begins with exactly these bytes. */

@@ -17,7 +17,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "base/time.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 struct instance;
 

@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "workflow/engine/state.h"
-#include "workflow/latest.h"
+#include "workflow/definitions/latest.h"
 
 #include <assert.h>
 

@@ -6,12 +6,12 @@
 
 #include "base/slice.h"
 #include "base/time.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 #include "workflow/jobs/job_indexes.h"
 #include "workflow/jobs/job_networks.h"
 #include "workflow/jobs/job_table.h"
 #include "workflow/jobs/template.h"
-#include "workflow/resources.h"
+#include "workflow/steps/resources.h"
 
 #define PROJECT_TEXT_SIZE_MAX 256 /* of the name of a project or service */
 #define JOB_COUNT_MAX 1000000u /* allocations of one job */

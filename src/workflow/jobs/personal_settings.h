@@ -5,7 +5,7 @@
 
 #include "records/personal_job.h"
 #include "workflow/jobs/job.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 /* It must not be moved once it has been compiled. */
 struct personal_definition {

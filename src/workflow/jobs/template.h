@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_WORKFLOW_JOBS_TEMPLATE_H
 #define CLUSTERD_WORKFLOW_JOBS_TEMPLATE_H
 
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 #define TEMPLATES_MAX 16u                     /* of one job */
 #define TEMPLATE_INPUTS_MAX 128u              /* different ones in one template */

@@ -10,7 +10,7 @@
 #define CLUSTERD_WORKFLOW_FILE_VALUE_H
 
 #include "records/file_mention.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 #define FILE_HASH_SIZE 65 /* 64 lowercase hex digits and a NUL */
 #define FILE_NAME_MAX 255

@@ -3,7 +3,7 @@
 #define CLUSTERD_WORKFLOW_TYPE_JSON_H
 
 #include "base/json_writer.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 /* Writes them as one record. A part that would make the JSON too deep or too large is written as the type Json. */
 void type_json_write_parameters(struct json_writer *json, const char *key, const struct definition *definition);

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "coordinator/verdict.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 #define DEADLINE_MS 10000
 

@@ -1,5 +1,5 @@
 /* Tests of `import File`, of shapes, and of directories in the setting `files`. */
-#include "workflow/command_words.h"
+#include "workflow/steps/command_words.h"
 #include "workflow/types/file_value.h"
 
 #include <setjmp.h>

@@ -17,7 +17,7 @@
 #ifndef CLUSTERD_TESTS_PROGRAM_BUILDER_H
 #define CLUSTERD_TESTS_PROGRAM_BUILDER_H
 
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 struct program_set;
 

@@ -3,7 +3,7 @@
 #define CLUSTERD_TESTS_REGISTRY_FIXTURE_H
 
 #include "base/error.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 struct registry_fixture {
 	struct registry *registry;

@@ -10,7 +10,7 @@
 #include "workflow/code/answer.h"
 #include "workflow/code/declaration.h"
 #include "workflow/code/signature.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 #include "workflow/types/sent_values.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* From source to value: optional values, conversions, slices, `do`, the normal form of texts and spread words; and
  * what the checker says about them. */
 #include "registry_fixture.h"
-#include "workflow/command_words.h"
+#include "workflow/steps/command_words.h"
 #include "workflow/engine/instance.h"
 #include "workflow/types/file_value.h"
 

@@ -1,6 +1,6 @@
 /* Expressions from source to value: operators, functions, f-strings, words of commands, and what the checker refuses. */
 #include "registry_fixture.h"
-#include "workflow/command_words.h"
+#include "workflow/steps/command_words.h"
 #include "workflow/engine/instance.h"
 
 #include <setjmp.h>

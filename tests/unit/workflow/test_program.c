@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 #include <fcntl.h>
 #include <signal.h>

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "registry_fixture.h"
 #include "workflow/jobs/job.h"
-#include "workflow/released.h"
+#include "workflow/registry/released.h"
 
 #define HASH_A SLICE("00112233445566778899aabbccddeeff")
 #define HASH_B SLICE("ffeeddccbbaa99887766554433221100")

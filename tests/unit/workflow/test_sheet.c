@@ -9,7 +9,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "registry_fixture.h"
-#include "workflow/sheet.h"
+#include "workflow/arguments/sheet.h"
 #include "workflow/types/type_json.h"
 
 static struct arena arena;

@@ -8,8 +8,8 @@
 
 #include "base/memory.h"
 #include "workflow/check/check_settings.h"
-#include "workflow/registry.h"
-#include "workflow/step_key.h"
+#include "workflow/registry/registry.h"
+#include "workflow/steps/step_key.h"
 
 #define HASH "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define OTHER_HASH "f123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -121,7 +121,7 @@ static void every_setting_is_in_the_key_or_left_out(void **state)
 		const char *name = i < process_rule_count ? process_rules[i].name
 		                                          : job_rules[i - process_rule_count].name;
 		if (step_key_role(name) == KEY_ROLE_UNKNOWN)
-			fail_msg("decide in workflow/step_key.c whether `%s` can change the result of a step", name);
+			fail_msg("decide in workflow/steps/step_key.c whether `%s` can change the result of a step", name);
 	}
 }
 

@@ -6,7 +6,7 @@
 
 #include "executor/files/file_io.h"
 #include "os/file.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 #include <dirent.h>
 #include <errno.h>

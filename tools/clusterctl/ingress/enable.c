@@ -9,7 +9,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "coordinator/problems/rules.h"
-#include "workflow/secret_use.h"
+#include "workflow/steps/secret_use.h"
 #include "queries/ingress.h"
 #include "lang/parser.h"
 #include "os/file.h"

@@ -11,7 +11,7 @@
 #include "net/secret_file.h"
 #include "records/cluster_id.h"
 #include "sandbox/words.h"
-#include "workflow/secret_use.h"
+#include "workflow/steps/secret_use.h"
 
 #include <dirent.h>
 #include <errno.h>

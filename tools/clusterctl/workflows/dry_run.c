@@ -8,7 +8,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "lang/hidden_lines.h"
-#include "workflow/arguments.h"
+#include "workflow/arguments/arguments.h"
 #include "workflow/jobs/job.h"
 
 static int compile(struct dry_run *run, const struct local_unit *unit, bool only_checks,

@@ -10,9 +10,9 @@
 #include "base/line_ends.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "workflow/arguments.h"
+#include "workflow/arguments/arguments.h"
 #include "workflow/types/file_value.h"
-#include "workflow/sheet.h"
+#include "workflow/arguments/sheet.h"
 #include "workflow/types/type_json.h"
 
 #include <errno.h>

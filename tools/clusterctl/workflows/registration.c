@@ -9,8 +9,8 @@
 #include "base/name_map.h"
 #include "queries/workflows.h"
 #include "wire/content.h"
-#include "workflow/local_attachments.h"
-#include "workflow/registry.h"
+#include "workflow/attachments/local_attachments.h"
+#include "workflow/registry/registry.h"
 #include "queries/instance_statements.h"
 #include "lang/parser.h"
 

@@ -3,7 +3,7 @@
 #define CLUSTERCTL_WORKFLOWS_REGISTRATION_H
 
 #include "pack/pack.h"
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 /* Each member may be NULL. The first two are for a text whose path is in the working directory. */
 struct project_files {

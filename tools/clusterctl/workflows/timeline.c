@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "queries/instance_statements.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <inttypes.h>
 

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "queries/instance_statements.h"
 #include "queries/workflows.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <inttypes.h>
 #include <stdio.h>

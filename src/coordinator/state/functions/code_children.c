@@ -16,7 +16,7 @@
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/starts.h"
 #include "coordinator/state/workload.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <inttypes.h>
 

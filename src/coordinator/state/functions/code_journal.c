@@ -10,7 +10,7 @@
 #include "catalog/tables/code.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/cluster/file_owners.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <inttypes.h>
 

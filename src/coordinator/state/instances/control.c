@@ -21,7 +21,7 @@
 #include "coordinator/limit_value.h"
 #include "coordinator/state/instances/start_warning.h"
 #include "coordinator/state/jobs/step_jobs.h"
-#include "workflow/operation.h"
+#include "workflow/compiler/operation.h"
 
 #include <inttypes.h>
 

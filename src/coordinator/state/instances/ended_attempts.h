@@ -3,7 +3,7 @@
 #define CLUSTERD_COORDINATOR_STATE_ENDED_ATTEMPTS_H
 
 #include "base/text.h"
-#include "workflow/definition.h"
+#include "workflow/definitions/definition.h"
 
 struct call;
 struct command;

@@ -18,7 +18,7 @@
 #include "coordinator/state/jobs/step_jobs.h"
 #include "coordinator/state/workload.h"
 #include "workflow/types/encoded_value.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -12,7 +12,7 @@
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/starts.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -3,7 +3,7 @@
  * steps so far, so every server takes the same ones. */
 #include "catalog/tables/replay.h"
 #include "coordinator/state/instances/internal.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <assert.h>
 #include <inttypes.h>

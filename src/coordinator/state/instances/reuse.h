@@ -12,7 +12,7 @@
 
 #include "catalog/tables/step_results.h"
 #include "coordinator/state/machine.h"
-#include "workflow/step_key.h"
+#include "workflow/steps/step_key.h"
 
 /* reuse_options.c */
 struct reuse_request {

@@ -30,7 +30,7 @@
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/instances/start_warning.h"
 #include "coordinator/state/workload.h"
-#include "workflow/owners.h"
+#include "workflow/registry/owners.h"
 
 #include <inttypes.h>
 

@@ -7,7 +7,7 @@
 #include "base/table.h"
 #include "catalog/tables/jobs/builds.h"
 #include "workflow/code/signature.h"
-#include "workflow/program.h"
+#include "workflow/compiler/program.h"
 
 struct search {
 	const struct machine *machine;

@@ -2,7 +2,7 @@
  * version once more brings its files back, since a client always sends them.
  *
  * The definition of a released version stays, because a restart registers all units again. That of a build is reduced
- * to its name and fingerprint (workflow/released.h), so that its list of files goes too. */
+ * to its name and fingerprint (workflow/registry/released.h), so that its list of files goes too. */
 #include "coordinator/state/jobs/job_files.h"
 
 #include "base/json_writer.h"
@@ -10,7 +10,7 @@
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/uploads.h"
 #include "coordinator/state/jobs/internal.h"
-#include "workflow/released.h"
+#include "workflow/registry/released.h"
 
 #define STORED_FILE_PRIVATE_MS (24 * 3600 * 1000LL) /* after its release; the stores delete it much sooner */
 #define UNITS_AT_ONCE 50 /* A cluster that has run release 0.4 catches up over several releases of builds. */

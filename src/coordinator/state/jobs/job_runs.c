@@ -2,7 +2,7 @@
 #include "coordinator/state/jobs/internal.h"
 #include "catalog/tables/jobs/projects.h"
 #include "coordinator/state/workload.h"
-#include "workflow/owners.h"
+#include "workflow/registry/owners.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -10,7 +10,7 @@
 
 #include "catalog/tables/jobs/job_schedules.h"
 #include "coordinator/state/instances/starts.h"
-#include "workflow/owners.h"
+#include "workflow/registry/owners.h"
 
 #include <inttypes.h>
 

@@ -10,7 +10,7 @@
 #include "coordinator/state/jobs/job_builds_internal.h"
 #include "coordinator/state/jobs/task_ends.h"
 #include "coordinator/state/projects/projects.h"
-#include "workflow/owners.h"
+#include "workflow/registry/owners.h"
 
 #include <inttypes.h>
 

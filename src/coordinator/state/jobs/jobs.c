@@ -14,7 +14,7 @@
 #include "coordinator/state/projects/changes.h"
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/state/jobs/images.h"
-#include "workflow/owners.h"
+#include "workflow/registry/owners.h"
 #include "workflow/jobs/step_job.h"
 #include "workflow/types/file_value.h"
 #include "coordinator/state/keys/internal.h"

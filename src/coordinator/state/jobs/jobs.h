@@ -68,7 +68,7 @@ struct allocation {
 	bool stopping;   /* it was told to end: by an update, a drain, its group, to make room */
 	uint64_t node;
 	uint16_t ports[JOB_PORTS_MAX];
-	struct text *resources; /* the ids of its counted resources (workflow/resources.h); NULL: none */
+	struct text *resources; /* the ids of its counted resources (workflow/steps/resources.h); NULL: none */
 	msec placed_ms;
 	msec started_ms; /* 0: not yet */
 	msec checked_ms; /* when `healthy` last changed, or when the row was loaded. Not stored, so apply must not read it */

@@ -1,7 +1,7 @@
 /* See service_settings.h. */
 #include "coordinator/state/jobs/service_settings.h"
 
-#include "workflow/local_attachments.h"
+#include "workflow/attachments/local_attachments.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/services.h"

@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_COORDINATOR_STATE_SERVICE_SETTINGS_H
 #define CLUSTERD_COORDINATOR_STATE_SERVICE_SETTINGS_H
 
-#include "workflow/registry.h"
+#include "workflow/registry/registry.h"
 
 struct catalog;
 

@@ -15,7 +15,7 @@
 #include "node/calls/calls.h"
 #include "lang/hidden_lines.h"
 #include "wire/content.h"
-#include "workflow/arguments.h"
+#include "workflow/arguments/arguments.h"
 #include "workflow/code/declaration.h"
 #include "workflow/code/signature.h"
 

@@ -10,7 +10,7 @@
 #include "coordinator/state/functions/code.h"
 #include "node/api/handlers.h"
 #include "wire/bytes.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <inttypes.h>
 

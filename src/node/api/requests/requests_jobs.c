@@ -9,7 +9,7 @@
 #include "coordinator/state/projects/projects.h"
 #include "node/jobs/jobs.h"
 #include "wire/actions.h"
-#include "workflow/owners.h"
+#include "workflow/registry/owners.h"
 
 #include <inttypes.h>
 

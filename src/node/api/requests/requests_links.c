@@ -14,7 +14,7 @@
 #include "node/api/handlers.h"
 #include "node/api/link_rules.h"
 #include "wire/bytes.h"
-#include "workflow/unknown_id.h"
+#include "records/unknown_id.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -9,8 +9,8 @@
 #include "queries/problem_statements.h"
 #include "wire/pool_users.h"
 #include "wire/request.h"
-#include "workflow/diagram.h"
-#include "workflow/unknown_id.h"
+#include "workflow/compiler/diagram.h"
+#include "records/unknown_id.h"
 
 #include <inttypes.h>
 

@@ -1,0 +1,44 @@
+/* The setting `output`, which says where a step leaves the files of its result. The compiler turns it into rules. For a
+ * call they are evaluated to JSON, so that a node needs neither types nor arguments to find the files:
+ *
+ *	{"result": RULE, "stdout": PATH, "stdin_is_redundant": true, "attached": [PATH]}
+ *
+ * A RULE is {"members": {NAME: RULE}}, {"items": [RULE]}, or {"path" or "pattern", "directory", "optional"}. "stdout" is
+ * present with `stdout = file`. "stdin_is_redundant" is present if the process has no `stdin`, and its command has
+ * every argument. executor/calls/output_files.h looks for the files. */
+#ifndef CLUSTERD_WORKFLOW_OUTPUTS_H
+#define CLUSTERD_WORKFLOW_OUTPUTS_H
+
+#include "workflow/definitions/definition.h"
+
+/* This is the whole JSON of a process without `output` that is watched, because it prints its result as text. */
+#define OUTPUTS_ONLY_STDIN "{\"stdin_is_redundant\":true}"
+
+enum output_kind { OUTPUT_PATH, OUTPUT_PATTERN, OUTPUT_MEMBERS, OUTPUT_ITEMS };
+
+struct output_rule {
+	enum output_kind kind;
+	struct slice name; /* of the record's member that the rule is for */
+	bool is_directory, is_optional;
+	struct command_word *words; /* joined, they give the path or pattern */
+	uint32_t word_count;
+	struct output_rule *parts; /* the members or items */
+	uint32_t part_count;
+	struct slice other_member; /* a required member, at any depth, that has no files; empty: none */
+};
+
+/* Removes a leading "./" and a final "/". Returns an empty slice if the path leaves the working directory. */
+struct slice outputs_normal_path(struct slice path);
+/* Whether a normal path is one of the directories of a step's inputs, or lies in one. */
+bool outputs_path_is_input(struct slice path);
+/* The JSON is in the arena, and empty or OUTPUTS_ONLY_STDIN for a process without `output`. ERR_INVALID: the arguments
+ * give no valid path. */
+int outputs_evaluate(const struct definition *process, struct slice args, enum word_form form, struct arena *arena,
+                     struct slice *ret_json, struct error *error);
+
+/* Adds the member "type" to that JSON, which may be empty. It tells a node that keeps the directory of a failed task
+ * whether the leader will refuse the task's result. */
+struct slice outputs_add_type(struct slice outputs, const struct type *result, struct arena *arena);
+bool outputs_type_accepts(struct slice outputs, struct slice value);
+
+#endif
