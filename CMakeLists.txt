@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(clusterd VERSION 0.10.0 LANGUAGES C)
+project(clusterd VERSION 0.11.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(GNUInstallDirs)

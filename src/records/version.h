@@ -5,7 +5,7 @@
 #define CLUSTERD_RECORDS_VERSION_H
 
 /* The newest version that this build supports. It supports all earlier ones, too. */
-#define MACHINE_VERSION 11
+#define MACHINE_VERSION 12
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */

@@ -27,8 +27,8 @@ const char *release_of_build(void)
 struct slice release_of_member(const struct gossip_member *member)
 {
 	/* By state machine version. An agent of release 0.1 reports none. */
-	static const char *const releases[MACHINE_VERSION + 1] = {"0.1", "0.1", "0.1", "0.2", "0.3", "0.4",
-	                                                          "0.5", "0.6", "0.7", "0.8", "0.9", "0.10"};
+	static const char *const releases[MACHINE_VERSION + 1] = {"0.1", "0.1", "0.1", "0.2", "0.3",  "0.4", "0.5",
+	                                                          "0.6", "0.7", "0.8", "0.9", "0.10", "0.11"};
 	struct slice release;
 	if (gossip_value(member, KEY_RELEASE, &release) && is_release(release))
 		return release;
