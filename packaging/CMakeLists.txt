@@ -28,6 +28,7 @@ install(FILES root.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/clusterd)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples/postgres DESTINATION ${CMAKE_INSTALL_DATADIR}/clusterd PATTERN __pycache__ EXCLUDE)
 install(FILES clusterd.sysusers DESTINATION lib/sysusers.d RENAME clusterd.conf)
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
+install(FILES ${CMAKE_SOURCE_DIR}/CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 # The configuration goes to /etc only for a system-wide prefix. That is decided during installation, because `cmake --install
 # --prefix` can override the configured prefix. An existing file is kept.
 install(CODE "set(configuration \"${CMAKE_CURRENT_SOURCE_DIR}/clusterd.conf\")

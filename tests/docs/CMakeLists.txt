@@ -6,7 +6,7 @@ foreach(program clusterd clusterctl)
     list(APPEND programs $<TARGET_FILE_DIR:${program}>)
   endif()
 endforeach()
-foreach(page README.md ${pages})
+foreach(page README.md CHANGELOG.md ${pages})
   string(REGEX REPLACE "^(docs/)?(.*)\\.md$" "docs/\\2" name ${page})
   add_test(NAME ${name} COMMAND ${own_network} ${CMAKE_CURRENT_SOURCE_DIR}/run_docs.sh
     ${CMAKE_SOURCE_DIR}/${page} ${CMAKE_SOURCE_DIR} ${programs})

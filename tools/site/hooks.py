@@ -76,10 +76,15 @@ def targets_in(origin: str, text: str) -> Iterator[str]:
     return (target_of(origin, link) for link, _ in LINK.findall(FENCE.sub("", text)))
 
 
+def pages_in(section: str) -> list[str]:
+    """Returns the site's pages to which a section of the index links as a whole."""
+    return [page_of(target_of("docs/index.md", link)) for link, anchor in LINK.findall(section) if not anchor]
+
+
 def on_config(config: MkDocsConfig) -> None:
     sections = (ROOT / "docs/index.md").read_text(encoding="utf-8").split("\n## ")[1:]
     config["nav"] = [{"Contents": "index.md"}] + [
-        {section.partition("\n")[0]: [link for link, anchor in LINK.findall(section) if not anchor]}
+        {section.partition("\n")[0]: pages_in(section)}
         for section in sections
     ]
     config["mdx_configs"]["toc"] = {"slugify": github_anchor, "anchorlink": True}
@@ -155,7 +160,7 @@ def write_llms_txt(site: Path) -> None:
     lines = ["# clusterd", "", "> " + introduction.split("\n\n")[1]]
     for section in sections:
         lines += ["", "## " + section.partition("\n")[0], ""]
-        lines += [f"- [{titles[link]}]({link})" for link, anchor in LINK.findall(section) if not anchor]
+        lines += [f"- [{titles[link]}]({link})" for link in pages_in(section)]
     (site / "llms.txt").write_text("\n".join(lines) + "\n", encoding="utf-8")
 
 
