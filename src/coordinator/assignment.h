@@ -1,10 +1,9 @@
-/* What an executor reports to its node about a task, whose order is a TaskOrder message. It is declared here so that the node,
- * which does no I/O, needs no header of the executor. */
+/* The numbers and texts in a TaskReport message, with which an executor tells of a task that a TaskOrder message has given it.
+ * They are declared here so that the node, which does no I/O, needs no header of the executor. */
 #ifndef CLUSTERD_COORDINATOR_ASSIGNMENT_H
 #define CLUSTERD_COORDINATOR_ASSIGNMENT_H
 
 #include "records/end_cause.h"
-#include "records/program_usage.h"
 #include "records/volume_stamp.h"
 #include "workflow/jobs/job.h"
 
@@ -23,12 +22,8 @@ enum task_outcome {
 
 #define ALLOCATION_TEMPLATE_PURPOSE "template" /* of the envelopes in a TaskTemplates message */
 
-enum allocation_state {
-	ALLOCATION_STARTING,
-	ALLOCATION_RUNNING,
-	ALLOCATION_STOPPING,
-	ALLOCATION_ENDED,
-};
+/* Only a report has TASK_LOST, for a task that has ended in an unknown way or was given back. */
+enum task_state { TASK_STARTING, TASK_RUNNING, TASK_STOPPING, TASK_ENDED, TASK_LOST };
 
 /* The start of the text of a task that is reported as lost without having run, so that it is placed again. The port follows. */
 #define ALLOCATION_PORT_IN_USE "not started: another program uses port "
@@ -60,32 +55,5 @@ enum task_wait {
 
 /* The result of the check `serves`. Sent in a TaskReport message. */
 enum task_serving { TASK_SERVING_UNKNOWN, TASK_SERVING_NO, TASK_SERVING_YES };
-
-struct allocation_report {
-	uint64_t id;
-	uint64_t job;
-	uint32_t task;
-	enum allocation_state state;
-	enum task_wait wait; /* STARTING */
-	bool checked;        /* RUNNING: it has a health check that has answered */
-	bool healthy;
-	enum task_serving serving; /* RUNNING */
-	bool outdated;             /* RUNNING: a template has changed, and it needs a restart */
-	bool lost;                 /* ENDED: nobody knows how */
-	bool declined;             /* and `lost`: the node gave it back without starting it */
-	int exit_code;             /* ENDED; −1: by a signal, or not started */
-	int exit_signal;
-	bool told;          /* ENDED: it was told to before it did */
-	bool backup_stop;   /* and `told`: so that a backup could copy its volumes */
-	bool out_of_memory; /* ENDED: it was killed for that; known only on its node */
-	/* ENDED: the reason, for people, such as "out of memory". It may be empty. */
-	struct slice text;
-	msec started_ms; /* since 1970; 0: it has not */
-	msec ended_ms;
-	enum task_outcome outcome; /* ENDED with exit code 0, when the order asked for its output */
-	struct slice output;
-	struct program_usage usage; /* ENDED */
-	enum end_cause end_cause;   /* ENDED */
-};
 
 #endif

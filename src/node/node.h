@@ -24,7 +24,6 @@
 
 struct node;
 struct timetable_zone;
-struct allocation_report;
 struct job_program;
 struct file_ids;
 struct file_inventory;
@@ -474,8 +473,8 @@ bool node_image_ask(struct node *node, const struct image_settings *image);
 void node_image_report(struct node *node, struct slice pin, enum image_state state, const char *text);
 void node_call_renew(struct node *node, struct call_id call);
 void node_call_timed_out(struct node *node, struct call_id call, struct slice message);
-/* A task of a job on this machine: it has begun, was checked, has ended. */
-void node_task_report(struct node *node, const struct allocation_report *report);
+/* A task of a job on this machine: it has begun, was checked, has ended. `output` belongs to the report's field of that name. */
+void node_task_report(struct node *node, const Clusterd__Wire__TaskReport *report, struct slice output);
 void node_volumes_changed(struct node *node); /* the leader is sent their stamps */
 
 /* Does what waits: call at the end of each turn of the loop in which anything was given to the node, and when its deadline

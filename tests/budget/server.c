@@ -25,7 +25,7 @@ struct server {
 	uint64_t unsynced; /* the last entry of the append that is under way, or 0 */
 	struct call_id calls[EXEC_SLOTS];
 	size_t call_count;
-	struct allocation_report tasks[TASKS_MAX];
+	Clusterd__Wire__TaskReport tasks[TASKS_MAX];
 	size_t task_count;
 };
 
@@ -150,8 +150,8 @@ static void host_start_task(void *context, const Clusterd__Wire__TaskOrder *orde
 	(void)deadline;
 	if (server->task_count == TASKS_MAX)
 		fail("the node runs more than %d tasks", TASKS_MAX);
-	server->tasks[server->task_count++] = (struct allocation_report){
-		.id = order->id, .job = order->job, .task = order->task, .started_ms = host_wall(server)};
+	clusterd__wire__task_report__init(&server->tasks[server->task_count]);
+	server->tasks[server->task_count++].id = order->id;
 	counts.programs++;
 }
 
@@ -223,16 +223,16 @@ static void advance_programs(struct server *server)
 		node_call_finished(server->node, calls[i], false, false, SLICE("1"), SLICE(""));
 	}
 	for (size_t i = server->task_count; i-- > 0;) {
-		struct allocation_report report = server->tasks[i];
-		if (report.state == ALLOCATION_STARTING) {
-			report.state = server->tasks[i].state = ALLOCATION_RUNNING;
+		Clusterd__Wire__TaskReport report = server->tasks[i];
+		if (report.state == TASK_STARTING) {
+			report.state = server->tasks[i].state = TASK_RUNNING;
 		} else {
-			report.state = ALLOCATION_ENDED;
-			report.ended_ms = host_wall(server);
-			report.usage = usage;
+			report.state = TASK_ENDED;
+			report.cpu_ms = usage.cpu_ms;
+			report.peak_memory = usage.peak_memory;
 			server->tasks[i] = server->tasks[--server->task_count];
 		}
-		node_task_report(server->node, &report);
+		node_task_report(server->node, &report, SLICE(""));
 	}
 }
 

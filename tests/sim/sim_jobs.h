@@ -81,7 +81,7 @@ struct sim_task {
 	struct sim_volume *volume;   /* NULL: it has none */
 	struct volume_version expected;
 	bool volume_is_new;
-	enum allocation_state state; /* as the daemon has it */
+	enum task_state state; /* as the daemon has it */
 	bool alive;                  /* there is a process */
 	bool waits;                  /* for forgotten ones to end; there is nothing of it on the disk */
 	bool never;                  /* there will be none: who was to begin it died before */

@@ -82,22 +82,20 @@ static void report(struct server *server, const struct sim_task *task)
 	                  (task->ran != NULL && task->ran->is_step);
 	bool prints = is_of_call && task->exited && (task->code == 0 || (task->ran->is_step && !task->lost));
 	bool good = task->output[0] != '\0' && task->code == 0;
-	const struct allocation_report report = {
+	const Clusterd__Wire__TaskReport report = {
+		PROTOBUF_C_MESSAGE_INIT(&clusterd__wire__task_report__descriptor),
 		.id = task->id,
-		.job = task->job,
-		.task = task->task,
-		.state = task->state,
+		.state = task->state == TASK_ENDED && task->lost ? TASK_LOST : task->state,
 		.checked = task->alive && task->ran->health.is_checked,
 		.healthy = task->alive && task->ran->health.passes,
 		.outdated = task->alive && task->ran->health.is_outdated,
-		.lost = task->lost,
 		.exit_code = sim_planted == PLANT_CODE_LOST && !task->lost ? 0 : task->code,
 		.exit_signal = task->signal,
-		.text = slice_of(task->text),
-		.outcome = !prints ? TASK_OUTCOME_NONE : good ? TASK_OUTCOME_VALUE : TASK_OUTCOME_FAULT,
-		.output = slice_of(!prints ? "" : good ? task->output : task->code != 0 ? "it has failed" : "it has printed no JSON"),
+		.text = to_bytes(slice_of(task->text)),
+		.output = !prints ? TASK_OUTCOME_NONE : good ? TASK_OUTCOME_VALUE : TASK_OUTCOME_FAULT,
 	};
-	node_task_report(server->node, &report);
+	node_task_report(server->node, &report,
+	                 slice_of(!prints ? "" : good ? task->output : task->code != 0 ? "it has failed" : "it has printed no JSON"));
 }
 
 static void report_dirty(void *subject, uint64_t unused1, uint64_t unused2)
@@ -131,7 +129,7 @@ static void report_again(void *subject, uint64_t unused1, uint64_t unused2)
 	(void)unused1;
 	(void)unused2;
 	for (struct sim_task *task = server->tasks; task != NULL; task = task->hh.next) {
-		if (task->state == ALLOCATION_ENDED && !task->kept && sim_planted != PLANT_REPORT_ONCE)
+		if (task->state == TASK_ENDED && !task->kept && sim_planted != PLANT_REPORT_ONCE)
 			task_report_soon(server, task);
 	}
 	server_after(server, REPORT_AGAIN_MS, report_again, 0, 0);
@@ -139,7 +137,7 @@ static void report_again(void *subject, uint64_t unused1, uint64_t unused2)
 
 static void set_ended(struct server *server, struct sim_task *task)
 {
-	task->state = ALLOCATION_ENDED;
+	task->state = TASK_ENDED;
 	if (task->forgotten)
 		task->kept = true;
 	else
@@ -299,7 +297,7 @@ void tasks_extend(void *context, uint64_t id, msec deadline)
 static bool forgotten_run(const struct server *server)
 {
 	for (const struct sim_task *task = server->tasks; task != NULL; task = task->hh.next) {
-		if (task->forgotten && task->state != ALLOCATION_ENDED)
+		if (task->forgotten && task->state != TASK_ENDED)
 			return true;
 	}
 	return false;
@@ -355,7 +353,7 @@ static void begins(void *subject, uint64_t event, uint64_t number)
 	if (!daemon_knows(server))
 		return;
 	if (!task->stopping)
-		task->state = ALLOCATION_RUNNING;
+		task->state = TASK_RUNNING;
 	task_report_soon(server, task);
 }
 
@@ -449,7 +447,7 @@ void tasks_start(struct server *server, const Clusterd__Wire__TaskOrder *order, 
 	take_order(server, task, order, deadline);
 	health_take_order(server, task, order);
 	sim_volumes_expect(server, task, order);
-	task->state = ALLOCATION_STARTING;
+	task->state = TASK_STARTING;
 	task->waits = forgotten_run(server);
 	task_report_soon(server, task);
 	sim_after(server->sim, 1 + (msec)sim_below(server->sim, 40), begins, task_event(server, task), task->number);
@@ -457,17 +455,17 @@ void tasks_start(struct server *server, const Clusterd__Wire__TaskOrder *order, 
 
 static void stop(struct server *server, struct sim_task *task)
 {
-	if (task->state == ALLOCATION_ENDED || task->stopping)
+	if (task->state == TASK_ENDED || task->stopping)
 		return;
 	server_trace(server, "task %u of job %" PRIu64 " (allocation %" PRIu64 ") is stopped", task->task, task->job, task->id);
 	task->stopping = true;
-	task->state = ALLOCATION_STOPPING;
+	task->state = TASK_STOPPING;
 	task_report_soon(server, task);
 	tell_stop(server, task);
 	if (task->waits) {
 		task->exited = task->never = true;
 		task->text = "it was stopped before it was started";
-		task->state = ALLOCATION_ENDED;
+		task->state = TASK_ENDED;
 	}
 }
 
@@ -479,7 +477,7 @@ void tasks_stop(struct server *server, uint64_t id)
 		return;
 	}
 	task->kept = false;
-	if (task->state == ALLOCATION_ENDED)
+	if (task->state == TASK_ENDED)
 		task_report_soon(server, task);
 	stop(server, task);
 }
@@ -487,7 +485,7 @@ void tasks_stop(struct server *server, uint64_t id)
 void tasks_taken(struct server *server, uint64_t id)
 {
 	struct sim_task *task = task_of(server, id);
-	if (task == NULL || task->state != ALLOCATION_ENDED)
+	if (task == NULL || task->state != TASK_ENDED)
 		return;
 	task->kept = true;
 	task->dirty = false;
@@ -513,7 +511,7 @@ void tasks_keep_only(struct server *server, const uint64_t *known, size_t count)
 			continue;
 		stop(server, task);
 		task->forgotten = true;
-		task->kept = task->state == ALLOCATION_ENDED;
+		task->kept = task->state == TASK_ENDED;
 	}
 }
 
@@ -539,7 +537,7 @@ void tasks_up(struct server *server)
 			end_unknown(server, task, "the daemon ended before it was started");
 			continue;
 		}
-		task->state = task->exited ? ALLOCATION_ENDED : task->alive ? ALLOCATION_RUNNING : ALLOCATION_STARTING;
+		task->state = task->exited ? TASK_ENDED : task->alive ? TASK_RUNNING : TASK_STARTING;
 		task_report_soon(server, task);
 	}
 	server_after(server, REPORT_AGAIN_MS, report_again, 0, 0);
@@ -599,7 +597,7 @@ bool tasks_run(const struct server *server, uint64_t id)
 {
 	const struct sim_task *task;
 	HASH_FIND(hh, server->tasks, &id, sizeof id, task);
-	return task != NULL && task->alive && task->state == ALLOCATION_RUNNING;
+	return task != NULL && task->alive && task->state == TASK_RUNNING;
 }
 
 void tasks_finish(struct sim *sim)

@@ -219,9 +219,9 @@ static void on_timer(void *context)
 	jobs_give(service->jobs, &sample->job);
 }
 
-void usage_service_note(struct usage_service *service, const struct allocation_report *report)
+void usage_service_note(struct usage_service *service, const Clusterd__Wire__TaskReport *report)
 {
-	if (service == NULL || report->state != ALLOCATION_ENDED || !report->out_of_memory)
+	if (service == NULL || report->state < TASK_ENDED || !report->out_of_memory)
 		return;
 	for (size_t i = 0; i < KILLS_REMEMBERED; i++) {
 		if (service->killed[i] == report->id)

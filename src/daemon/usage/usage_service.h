@@ -5,6 +5,7 @@
 
 #include "daemon/config.h"
 #include "daemon/services/gather.h"
+#include "proto/wire.pb-c.h"
 
 struct usage_service;
 
@@ -16,7 +17,7 @@ void usage_service_destroy(struct usage_service *service); /* NULL is fine */
 int usage_service_request(struct usage_service *service, uint64_t connection, uint32_t stream,
                           const Clusterd__Wire__ReadUsage *request);
 /* Records a kill for memory, once for each task. `service` may be NULL. */
-void usage_service_note(struct usage_service *service, const struct allocation_report *report);
+void usage_service_note(struct usage_service *service, const Clusterd__Wire__TaskReport *report);
 /* Always holds this node's part of a response with the last sample; empty before the first. */
 const struct buffer *usage_service_present(const struct usage_service *service);
 

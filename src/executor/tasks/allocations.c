@@ -24,7 +24,7 @@ static void on_again(void *context)
 	struct allocations *allocations = context;
 	struct task *task;
 	for (task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->state == ALLOCATION_ENDED)
+		if (task->state == TASK_ENDED)
 			task_note(task);
 		else if (task->volumes_elsewhere)
 			task_volumes_check_identity(task);
@@ -48,7 +48,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 	task_volumes_check_identity(task);
 	task->supervised = supervised_adopt(allocations->supervisors, task->directory, &task_supervised_handler, task);
 	if (task->stopping) {
-		task->state = ALLOCATION_STOPPING;
+		task->state = TASK_STOPPING;
 		supervised_stop(task->supervised);
 	}
 	task_secrets_load(task);
@@ -166,7 +166,7 @@ void allocations_stop(struct allocations *allocations, uint64_t id)
 			task_report_lost(allocations, id, 0, 0);
 		return;
 	}
-	if (task->state == ALLOCATION_ENDED)
+	if (task->state == TASK_ENDED)
 		task_note(task);
 	task_stop(task);
 }
@@ -174,7 +174,7 @@ void allocations_stop(struct allocations *allocations, uint64_t id)
 void allocations_acknowledge(struct allocations *allocations, uint64_t id)
 {
 	struct task *task = task_find(allocations, id);
-	if (task != NULL && task->state == ALLOCATION_ENDED)
+	if (task != NULL && task->state == TASK_ENDED)
 		task_retire(task);
 }
 
@@ -203,7 +203,7 @@ void allocations_keep_only(struct allocations *allocations, const uint64_t *know
 		if (is_among(task->id, known, count))
 			continue;
 		task_stop(task);
-		if (task->state == ALLOCATION_ENDED)
+		if (task->state == TASK_ENDED)
 			task_retire(task);
 		else
 			task_set_forgotten(task, true);

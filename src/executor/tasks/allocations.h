@@ -24,7 +24,7 @@ struct secret;
 
 struct allocations_handler {
 	/* From the loop, never from inside a call of this door. */
-	void (*report)(void *context, const struct allocation_report *report);
+	void (*report)(void *context, const Clusterd__Wire__TaskReport *report, struct slice output);
 	/* Content of a file; 0 or ERR_. */
 	int (*fetch)(void *context, struct slice hash, struct buffer *ret_content, struct error *error);
 	/* A task waits for this program: allocations_supply says where it is, later, never from inside. */

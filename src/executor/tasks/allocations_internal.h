@@ -315,11 +315,12 @@ struct task {
 	Clusterd__Wire__PersonalInput *personal; /* A personal task keeps its directory, umask and environment here. */
 	const char *token;                 /* NULL: it has none */
 	msec deadline;                     /* as for allocations_start, while the order is held */
-	enum allocation_state state;
+	enum task_state state;
+	/* A value that is set here goes out with each report. task_reports.c fills in those that it derives from other members. */
+	Clusterd__Wire__TaskReport report;
 	bool holds_order;  /* until it runs; without `supervised` it waits: for its turn, its program, the machine, forgotten ones */
 	struct arena hold; /* has the whole order for that long */
 	struct task_start start;
-	enum task_wait wait;
 	pid_t stray;                      /* the process for which it last waited with TASK_WAIT_VOLUME_STRAY */
 	struct used_volume *volumes;      /* after a restart of the daemon, none until its order is repeated */
 	uint32_t volume_count;
@@ -334,7 +335,6 @@ struct task {
 	struct supervised *supervised;
 	struct health *health;
 	struct health *serving_check;
-	enum task_serving serving;
 	struct loop_timer *timeout;
 	msec timeout_after_signal; /* If this is not 0, the timer sends `timeout_signal` first, and is then set to this time. */
 	struct loop_timer *again; /* the machine could not give what its start takes; NULL: it always could */
@@ -344,12 +344,7 @@ struct task {
 	bool forgotten;           /* the group does not want to hear of it */
 	bool put_by;              /* its directory is in the retention's hands already */
 	bool lost;
-	bool out_of_memory;
-	enum end_cause end_cause;
 	bool keeps_directory; /* it is a failed step, whose working directory goes to a step log */
-	bool declined; /* it was given back without being started */
-	bool checked;
-	bool healthy;
 	int pid; /* of its command, while it runs */
 	int exit_code;
 	int exit_signal;

@@ -8,7 +8,7 @@ uint32_t allocations_running(const struct allocations *allocations)
 {
 	uint32_t count = 0;
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next)
-		count += task->state != ALLOCATION_ENDED;
+		count += task->state != TASK_ENDED;
 	return count;
 }
 
@@ -20,7 +20,7 @@ int allocations_find_process(const struct allocations *allocations, uint64_t id,
 	if (task == NULL)
 		return error_set(error, ERR_NOT_FOUND, "allocation %llu is not running on %s", (unsigned long long)id,
 		                 allocations->options.node_name);
-	if (task->state != ALLOCATION_RUNNING || task->pid <= 0)
+	if (task->state != TASK_RUNNING || task->pid <= 0)
 		return error_set(error, ERR_CONFLICT, "allocation %llu is not running", (unsigned long long)id);
 	snprintf(ret_path, size, "%s", task->directory);
 	*ret_pid = task->pid;
@@ -37,7 +37,7 @@ int allocations_find_output(const struct allocations *allocations, uint64_t id, 
 	else if (!retention_has(allocations->retention, id, ret_path, size))
 		return error_set(error, ERR_NOT_FOUND, "the output of allocation %llu is no longer stored on %s",
 		                 (unsigned long long)id, allocations->options.node_name);
-	*ret_ended = task == NULL || task->state == ALLOCATION_ENDED;
+	*ret_ended = task == NULL || task->state == TASK_ENDED;
 	return 0;
 }
 

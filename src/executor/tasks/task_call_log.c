@@ -47,7 +47,7 @@ void task_call_log_note_outcome(struct task *task, enum task_outcome outcome, st
 	if (outcome == TASK_OUTCOME_VALUE && !outputs_type_accepts(to_slice(task->order->call->outputs), value))
 		outcome = TASK_OUTCOME_FAULT;
 	bool failed = outcome == TASK_OUTCOME_TIMEOUT ||
-	              (outcome == TASK_OUTCOME_FAULT && (!task->stopping || task->out_of_memory));
+	              (outcome == TASK_OUTCOME_FAULT && (!task->stopping || task->report.out_of_memory));
 	if (!failed || logs == NULL || task->put_by)
 		return;
 	task->keeps_directory = true;

@@ -49,7 +49,7 @@ void task_reason_load(struct task *task)
 		close(file);
 	task->stopping = file >= 0;
 	snprintf(task->text, sizeof task->text, "%.*s", (int)sizeof task->text - 1, content);
-	task->end_cause = got == (ssize_t)size + 2 ? (enum end_cause)content[size + 1] : END_CAUSE_NONE;
+	task->report.end_cause = got == (ssize_t)size + 2 ? (enum end_cause)content[size + 1] : END_CAUSE_NONE;
 }
 
 /* ---- What the command is executed with ---- */

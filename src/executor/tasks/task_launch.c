@@ -172,7 +172,7 @@ static bool give_back_ports(struct task *task)
 		return true;
 	snprintf(how.text, sizeof how.text, ALLOCATION_PORT_IN_USE "%u", port);
 	task->put_by = true;
-	task->declined = true;
+	task->report.declined = true;
 	task_take_exit(task, &how);
 	task_note(task);
 	return true;
@@ -278,7 +278,7 @@ int allocations_attach(struct allocations *allocations, uint64_t id, const struc
 bool allocations_has_ended(struct allocations *allocations, uint64_t id)
 {
 	const struct task *task = task_find(allocations, id);
-	return task == NULL || task->state == ALLOCATION_ENDED;
+	return task == NULL || task->state == TASK_ENDED;
 }
 
 void task_files_moved(struct task *task, const char *failure)

@@ -340,7 +340,7 @@ void allocations_each_directory(const struct allocations *allocations, directory
 bool allocations_kill(struct allocations *allocations, uint64_t id, const char *what, const char *why)
 {
 	const struct task *task = task_find(allocations, id);
-	if (task == NULL || task->state != ALLOCATION_RUNNING)
+	if (task == NULL || task->state != TASK_RUNNING)
 		return false;
 	task_exceeded(allocations, id, false, what, why);
 	return true;

@@ -261,7 +261,7 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 static void on_client_gone(void *context)
 {
 	struct task *task = context;
-	if (task->state != ALLOCATION_ENDED)
+	if (task->state != TASK_ENDED)
 		task_stop_with_cause(task, END_CAUSE_CLIENT_GONE, "its client is gone",
 		                     "the node has not heard from it for 30 seconds");
 }

@@ -40,7 +40,7 @@ static void report(struct task *task)
 	struct buffer output = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
 	enum task_outcome outcome = TASK_OUTCOME_NONE;
-	bool ended = task->state == ALLOCATION_ENDED && !task->lost;
+	bool ended = task->state == TASK_ENDED && !task->lost;
 	bool returns = ended && task->order->output != TASK_OUTPUT_NONE;
 	if (returns && task->exit_code == 0 && (outcome = task_result(task, &output)) == TASK_OUTCOME_NONE)
 		return;
@@ -51,39 +51,26 @@ static void report(struct task *task)
 	if (ended && task->exit_code > 0 && task->text[0] == '\0')
 		task_output_complaint(task->directory, task->exit_code,
 		                      returns ? CALL_COMPLAINT_SIZE : complaint_size(task), &text);
-	else if (task->state == ALLOCATION_RUNNING)
+	else if (task->state == TASK_RUNNING)
 		buffer_append_slice(
 			&text, health_cause(health_cause(task->health).size != 0 ? task->health : task->serving_check));
 	else if (outcome == TASK_OUTCOME_NONE || task->exit_code != 0)
 		buffer_append_string(&text, task->text);
 	else if (outcome == TASK_OUTCOME_VALUE)
 		buffer_append_slice(&text, task_warnings(task));
-	const struct allocation_report report = {
-		.id = task->id,
-		.job = task->order->job,
-		.task = task->order->task,
-		.state = task->state,
-		.wait = task->wait,
-		.checked = task->checked,
-		.healthy = task->healthy,
-		.serving = task->serving,
-		.outdated = task_templates_outdated(task),
-		.lost = task->lost,
-		.out_of_memory = task->out_of_memory,
-		.declined = task->declined,
-		.exit_code = task->exit_code,
-		.exit_signal = task->exit_signal,
-		.told = task->stopping,
-		.backup_stop = ended && task->stopping && task_is_backup_stop(task),
-		.text = buffer_slice(&text),
-		.started_ms = task->started_ms,
-		.ended_ms = task->ended_ms,
-		.outcome = outcome,
-		.output = buffer_slice(&output),
-		.usage = task->usage,
-		.end_cause = task->end_cause,
-	};
-	task->allocations->handler.report(task->allocations->context, &report);
+	Clusterd__Wire__TaskReport report = task->report;
+	report.id = task->id;
+	report.state = task->state == TASK_ENDED && task->lost ? TASK_LOST : task->state;
+	report.outdated = task_templates_outdated(task);
+	report.exit_code = task->exit_code;
+	report.exit_signal = task->exit_signal;
+	report.told = task->stopping;
+	report.backup_stop = ended && task->stopping && task_is_backup_stop(task);
+	report.text = to_bytes(buffer_slice(&text));
+	report.output = outcome;
+	report.cpu_ms = task->usage.cpu_ms;
+	report.peak_memory = task->usage.peak_memory;
+	task->allocations->handler.report(task->allocations->context, &report, buffer_slice(&output));
 	buffer_finish(&output);
 	buffer_finish(&text);
 }

@@ -29,6 +29,7 @@ struct task *task_add(struct allocations *allocations, uint64_t id)
 	task->directory = mem_format("%s/%llu", allocations->directory, (unsigned long long)id);
 	task->exit_code = -1;
 	clusterd__wire__task_record__init(&task->record);
+	clusterd__wire__task_report__init(&task->report);
 	HASH_ADD(hh, allocations->tasks, id, sizeof task->id, task);
 	return task;
 }
@@ -110,7 +111,7 @@ void task_retire(struct task *task)
 
 static void set_ended(struct task *task)
 {
-	task->state = ALLOCATION_ENDED;
+	task->state = TASK_ENDED;
 	close_streams(task);
 	task_templates_remove(task);
 	task_personal_remove(task);
@@ -146,9 +147,9 @@ void task_take_exit(struct task *task, const struct supervised_exit *how)
 	if (how->started_ms != 0)
 		task->started_ms = how->started_ms;
 	task->ended_ms = how->ended_ms;
-	task->out_of_memory |= how->out_of_memory;
+	task->report.out_of_memory |= how->out_of_memory;
 	if (task->text[0] == '\0' && how->out_of_memory)
-		task->end_cause = END_CAUSE_OUT_OF_MEMORY;
+		task->report.end_cause = END_CAUSE_OUT_OF_MEMORY;
 	if (task->text[0] == '\0' && how->out_of_memory)
 		snprintf(task->text, sizeof task->text, "out of memory%s%s", how->text[0] != '\0' ? ": " : "",
 		         how->text);
@@ -162,16 +163,16 @@ void task_take_exit(struct task *task, const struct supervised_exit *how)
 
 void task_stop(struct task *task)
 {
-	if (task->state == ALLOCATION_ENDED || task->stopping)
+	if (task->state == TASK_ENDED || task->stopping)
 		return;
 	task->stopping = true;
 	if (task_is_held(task)) {
 		task_end_unstarted(task, "stopped before it started");
 		return;
 	}
-	task_reason_write(task->directory, task->text, task->end_cause);
-	if (task->state == ALLOCATION_RUNNING || task->state == ALLOCATION_STARTING) {
-		task->state = ALLOCATION_STOPPING;
+	task_reason_write(task->directory, task->text, task->report.end_cause);
+	if (task->state == TASK_RUNNING || task->state == TASK_STARTING) {
+		task->state = TASK_STOPPING;
 		task_note(task);
 	}
 	end_checks(task);
@@ -184,7 +185,7 @@ void task_stop_with_cause(struct task *task, enum end_cause cause, const char *w
 	if (task->stopping)
 		return;
 	snprintf(task->text, sizeof task->text, "%s: %s", what, why);
-	task->end_cause = cause;
+	task->report.end_cause = cause;
 	task_stop(task);
 }
 
@@ -222,22 +223,22 @@ static void on_timeout(void *context)
 static void on_health(void *context, bool healthy)
 {
 	struct task *task = context;
-	task->checked = true;
-	task->healthy = healthy;
+	task->report.checked = true;
+	task->report.healthy = healthy;
 	task_note(task);
 }
 
 static void on_serving(void *context, bool serving)
 {
 	struct task *task = context;
-	task->serving = serving ? TASK_SERVING_YES : TASK_SERVING_NO;
+	task->report.serving = serving ? TASK_SERVING_YES : TASK_SERVING_NO;
 	task_note(task);
 }
 
 static void on_unwell(void *context, const char *why)
 {
 	struct task *task = context;
-	task->healthy = false;
+	task->report.healthy = false;
 	task_stop_because(task, "unwell", why);
 }
 
@@ -247,7 +248,7 @@ void task_exceeded(void *context, uint64_t id, bool of_memory, const char *what,
 	struct task *task = task_find(context, id);
 	if (task == NULL || task->supervised == NULL)
 		return;
-	task->out_of_memory |= of_memory && !task->stopping;
+	task->report.out_of_memory |= of_memory && !task->stopping;
 	if (of_memory)
 		task_note_usage(task, (struct program_usage){.peak_memory = task->order->memory});
 	task_stop_with_cause(task, of_memory ? END_CAUSE_OUT_OF_MEMORY : END_CAUSE_NONE, what, why);
@@ -270,7 +271,7 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 	task_enforce_limits(task);
 	task_personal_expect_client(task);
 	if (!task->stopping) {
-		task->state = ALLOCATION_RUNNING;
+		task->state = TASK_RUNNING;
 		task->health = health_create(task, task->order->check, since, &handler);
 		task->serving_check = health_create(task, task->order->serving_check, since, &serving_handler);
 		if (task->order->timeout_ms > 0) {

@@ -383,7 +383,7 @@ void allocations_take_templates(struct allocations *allocations, const Clusterd_
 	struct task *task;
 	struct arena arena = {0};
 	HASH_FIND(hh, allocations->tasks, &order->id, sizeof order->id, task);
-	if (order->templates == NULL || task == NULL || task->state == ALLOCATION_ENDED)
+	if (order->templates == NULL || task == NULL || task->state == TASK_ENDED)
 		return;
 	struct allocation_templates copy = copy_templates(task, order->templates, &arena);
 	struct task_templates *templates = task->templates;

@@ -91,7 +91,7 @@ void task_volumes_expect(struct task *task, const Clusterd__Wire__TaskOrder *ord
 		if (task->supervised != NULL && volume->expected.id == 0) { /* it has run since an older release */
 			volume_note_use(volume->path, volume->expected);
 			allocations_volumes_changed(task->allocations, false);
-		} else if (task->state == ALLOCATION_RUNNING &&
+		} else if (task->state == TASK_RUNNING &&
 		           volume_check(volume->path, volume->expected) == VOLUME_BEHIND) {
 			task_stop_because(task, "volume", "its disk has been rolled back");
 		}
@@ -155,11 +155,11 @@ static void describe_wait(struct task *task, const char *path)
 		[TASK_WAIT_VOLUME_EXPORTED] = ALLOCATION_VOLUME_EXPORTED,
 		[TASK_WAIT_VOLUME_IN_DOUBT] = ALLOCATION_VOLUME_IN_DOUBT,
 	};
-	if (task->wait == TASK_WAIT_VOLUME_STRAY)
+	if (task->report.wait == TASK_WAIT_VOLUME_STRAY)
 		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_STRAY "%.250s; stop the process %d", path,
 		         (int)task->stray);
-	else if (task->wait != TASK_WAIT_NONE)
-		snprintf(task->text, sizeof task->text, "%s%s", texts[task->wait], path);
+	else if (task->report.wait != TASK_WAIT_NONE)
+		snprintf(task->text, sizeof task->text, "%s%s", texts[task->report.wait], path);
 }
 
 /* The reason reaches the leader with the task's next report. */
@@ -169,10 +169,10 @@ static bool is_unavailable(struct task *task, const Clusterd__Wire__TaskOrder *o
 	memcpy(before, task->text, sizeof before);
 	task->text[0] = '\0';
 	char *pause = task_pause_path(task->allocations->options.volume_directory, order->job);
-	task->wait = volume_is_held(pause) ? TASK_WAIT_VOLUME_EXPORTED : TASK_WAIT_NONE;
+	task->report.wait = volume_is_held(pause) ? TASK_WAIT_VOLUME_EXPORTED : TASK_WAIT_NONE;
 	describe_wait(task, "that is a path of the host");
 	mem_free(pause);
-	for (uint32_t i = 0; i < order->n_volumes && task->wait == TASK_WAIT_NONE; i++) {
+	for (uint32_t i = 0; i < order->n_volumes && task->report.wait == TASK_WAIT_NONE; i++) {
 		const char *path = task->volumes[i].path;
 		struct slice import = task_volume(order, i).import;
 		bool created = (order->created_volumes >> i & 1) != 0;
@@ -180,15 +180,15 @@ static bool is_unavailable(struct task *task, const Clusterd__Wire__TaskOrder *o
 		/* An upload that went to another node must not be replaced by an empty directory. */
 		bool lacks_upload = import.size != 0 && !volume_exists(path) &&
 		                    volume_import_find(path, import) == IMPORT_ABSENT;
-		task->wait = find_wait(task, &task->volumes[i], created || superseded || lacks_upload);
+		task->report.wait = find_wait(task, &task->volumes[i], created || superseded || lacks_upload);
 		describe_wait(task, path);
 	}
-	if (task->wait != TASK_WAIT_NONE && strcmp(task->text, before) != 0) {
+	if (task->report.wait != TASK_WAIT_NONE && strcmp(task->text, before) != 0) {
 		log_write(LOG_WARNING, "jobs", "task %u of job %.*s is %s", order->task,
 		          SLICE_ARGS(to_slice(order->job_name)), task->text);
 		allocations_volumes_changed(task->allocations, false);
 	}
-	return task->wait != TASK_WAIT_NONE;
+	return task->report.wait != TASK_WAIT_NONE;
 }
 
 /* Activates the upload that any starting task names for a volume, so that an old version which restarts cannot keep a

@@ -234,7 +234,7 @@ int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__O
                  const char *workflows /* its scope, or NULL */, uint64_t task /* whose token it has, or 0 */,
                  struct error *error);
 /* A task of this node has ended. The calls that its workers have lost say how. */
-void workers_note_task_end(struct node *node, const struct allocation_report *report);
+void workers_note_task_end(struct node *node, const Clusterd__Wire__TaskReport *report);
 void worker_gone(struct node *node, uint64_t connection);
 
 /* workers.c: whether the worker with this id was given the call. */

@@ -430,7 +430,7 @@ static void worker_end(struct node *node, struct worker *worker)
 	mem_free(worker);
 }
 
-void workers_note_task_end(struct node *node, const struct allocation_report *report)
+void workers_note_task_end(struct node *node, const Clusterd__Wire__TaskReport *report)
 {
 	const char *name = sigabbrev_np(report->exit_signal);
 	for (struct worker *worker = node->calls->runner.workers; worker != NULL; worker = worker->hh.next) {

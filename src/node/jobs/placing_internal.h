@@ -36,10 +36,8 @@
 #include "node/jobs/replacements.h"
 #include "node/jobs/templates.h"
 #include "node/jobs/verdicts.h"
+#include "coordinator/assignment.h"
 #include "node/replication/replication.h"
-
-/* In TaskReport. */
-enum task_state { TASK_STARTING, TASK_RUNNING, TASK_STOPPING, TASK_ENDED, TASK_LOST };
 
 struct ids {
 	uint64_t *list;

@@ -234,7 +234,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		what.exit_code = report->told && report->exit_code == 0 && job_kind(allocation->job) == JOB_BATCH
 		                         ? -1
 		                         : report->exit_code;
-		what.exit_signal = report->exit_signal <= INT8_MAX ? (int)report->exit_signal : 0;
+		what.exit_signal = report->exit_signal > 0 && report->exit_signal <= INT8_MAX ? report->exit_signal : 0;
 		what.text = report_text(placing, report);
 		what.backup_stop = report->backup_stop != 0;
 		what.end_cause = report->end_cause < END_CAUSES ? (enum end_cause)report->end_cause : END_CAUSE_NONE;

@@ -15,28 +15,15 @@
 #define STOP_NOTICE_MS 1000 /* how long a stopping daemon waits for the leader to confirm the stop (restarts.c) */
 #define OUTPUTS_AT_ONCE (4u << 20) /* bytes; no more reports once they have so many */
 
-struct task_report {
-	uint64_t id;
-	enum task_state state;
-	enum task_wait wait;
-	enum task_serving serving;
-	bool checked, healthy, outdated;
-	int exit_code, exit_signal;
-	bool told, declined, backup_stop;
-	struct program_usage usage;
-	enum end_cause end_cause;
-	struct text *text; /* NULL: none */
-	enum task_outcome outcome;
-	struct text *output; /* NULL: none */
-};
-
 /* The leader that receives this node's reports, and the reports that wait to be sent. */
 struct tasks {
 	uint64_t leader; /* 0: none so far */
 	uint64_t term;
-	struct task_report *reports;
+	Clusterd__Wire__TaskReport **reports;
 	size_t count;
 	size_t capacity;
+	struct arena arena;    /* It holds the reports and their texts. */
+	struct buffer outputs; /* The outputs of the reports follow one another here. */
 	uint64_t list;   /* the last complete list of assignments received in this term; 0: none */
 	uint64_t *known; /* the list that is being received in parts */
 	size_t known_count;
@@ -60,74 +47,38 @@ struct tasks *tasks_create(void)
 	return mem_zero(sizeof(struct tasks));
 }
 
-static void report_add(struct node *node, const struct task_report *report)
-{
-	mem_grow(node->tasks->reports, node->tasks->capacity, node->tasks->count + 1);
-	node->tasks->reports[node->tasks->count++] = *report;
-}
-
-static void report_finish(struct task_report *report)
-{
-	text_release(report->text);
-	text_release(report->output);
-}
-
 static void reports_clear(struct node *node)
 {
-	for (size_t i = 0; i < node->tasks->count; i++)
-		report_finish(&node->tasks->reports[i]);
 	node->tasks->count = 0;
+	arena_reset(&node->tasks->arena);
+	buffer_finish(&node->tasks->outputs);
 }
 
 void tasks_destroy(struct node *node)
 {
 	reports_clear(node);
 	held_orders_keep_only(&node->tasks->held, NULL, 0);
+	arena_finish(&node->tasks->arena);
 	mem_free(node->tasks->reports);
 	mem_free(node->tasks->known);
 	buffer_finish(&node->tasks->network_map);
 	mem_free(node->tasks);
 }
 
-static enum task_state state_of(const struct allocation_report *report)
+void node_task_report(struct node *node, const Clusterd__Wire__TaskReport *report, struct slice output)
 {
-	switch (report->state) {
-	case ALLOCATION_STARTING:
-		return TASK_STARTING;
-	case ALLOCATION_RUNNING:
-		return TASK_RUNNING;
-	case ALLOCATION_STOPPING:
-		return TASK_STOPPING;
-	default:
-		return report->lost ? TASK_LOST : TASK_ENDED;
-	}
-}
-
-void node_task_report(struct node *node, const struct allocation_report *report)
-{
-	if (state_of(report) == TASK_ENDED)
+	struct tasks *tasks = node->tasks;
+	if (report->state == TASK_ENDED)
 		workers_note_task_end(node, report);
-	if (node->failed || node->tasks->leader == 0)
+	if (node->failed || tasks->leader == 0)
 		return; /* it is asked for when there is a leader */
-	report_add(node, &(struct task_report){
-				 .id = report->id,
-				 .state = state_of(report),
-				 .wait = report->wait,
-				 .checked = report->checked,
-				 .healthy = report->healthy,
-				 .serving = report->serving,
-				 .outdated = report->outdated,
-				 .exit_code = report->exit_code,
-				 .exit_signal = report->exit_signal,
-				 .told = report->told,
-				 .declined = report->declined,
-				 .backup_stop = report->backup_stop,
-				 .usage = report->usage,
-				 .end_cause = report->end_cause,
-				 .text = report->text.size != 0 ? text_create(report->text) : NULL,
-				 .outcome = report->outcome,
-				 .output = report->outcome != TASK_OUTCOME_NONE ? text_create(report->output) : NULL,
-			 });
+	Clusterd__Wire__TaskReport *kept = arena_alloc(&tasks->arena, sizeof *kept);
+	*kept = *report;
+	kept->text.data = (uint8_t *)arena_string(&tasks->arena, to_slice(report->text));
+	kept->output_size = report->output != TASK_OUTCOME_NONE ? output.size : 0;
+	buffer_append(&tasks->outputs, output.data, kept->output_size);
+	mem_grow(tasks->reports, tasks->capacity, tasks->count + 1);
+	tasks->reports[tasks->count++] = kept;
 }
 
 void node_volumes_changed(struct node *node)
@@ -238,34 +189,6 @@ void tasks_peer_up(struct node *node, uint64_t member)
 
 /* --- to the leader -------------------------------------------------------------------------------------------------- */
 
-static Clusterd__Wire__TaskReport *pack(const struct task_report *report, struct arena *arena)
-{
-	Clusterd__Wire__TaskReport *packed = arena_alloc(arena, sizeof *packed);
-	clusterd__wire__task_report__init(packed);
-	packed->id = report->id;
-	packed->state = (uint32_t)report->state;
-	packed->checked = report->checked;
-	packed->healthy = report->healthy;
-	packed->serving = report->serving;
-	packed->outdated = report->outdated;
-	packed->wait = report->wait;
-	packed->exit_code = report->exit_code;
-	packed->exit_signal = (uint32_t)report->exit_signal;
-	packed->told = report->told;
-	packed->declined = report->declined;
-	packed->backup_stop = report->backup_stop;
-	packed->end_cause = report->end_cause;
-	packed->cpu_ms = report->usage.cpu_ms;
-	packed->peak_memory = report->usage.peak_memory;
-	if (report->text != NULL) {
-		packed->text.data = (uint8_t *)report->text->data;
-		packed->text.len = report->text->size;
-	}
-	packed->output = (uint32_t)report->outcome;
-	packed->output_size = report->output != NULL ? report->output->size : 0;
-	return packed;
-}
-
 static void send_reports(struct node *node, Clusterd__Wire__TaskReports *message, struct slice payload)
 {
 	message->term = node->tasks->term;
@@ -344,8 +267,6 @@ msec tasks_deadline(const struct node *node)
 
 void tasks_turn(struct node *node)
 {
-	struct arena arena = {0};
-	struct buffer outputs = BUFFER_EMPTY;
 	held_orders_turn(node, &node->tasks->held);
 	if (node->tasks->renew_every != 0)
 		ask_for_renewal(node);
@@ -354,21 +275,18 @@ void tasks_turn(struct node *node)
 	if (node->tasks->volumes_changed) /* A list is withdrawn before the report that a new volume's task runs. */
 		volume_copies_send(node, true);
 	node->tasks->volumes_changed = false;
-	for (size_t i = 0; i < node->tasks->count;) {
+	for (size_t i = 0, offset = 0; i < node->tasks->count;) {
 		Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
-		message.reports = arena_alloc(&arena, REPORTS_AT_ONCE * sizeof *message.reports);
-		buffer_clear(&outputs);
-		for (; i < node->tasks->count && message.n_reports < REPORTS_AT_ONCE && outputs.size < OUTPUTS_AT_ONCE;
-		     i++) {
-			const struct task_report *report = &node->tasks->reports[i];
-			message.reports[message.n_reports++] = pack(report, &arena);
-			if (report->output != NULL)
-				buffer_append_slice(&outputs, text_slice(report->output));
+		Clusterd__Wire__TaskReport *reports[REPORTS_AT_ONCE];
+		size_t size = 0;
+		for (; i < node->tasks->count && message.n_reports < REPORTS_AT_ONCE && size < OUTPUTS_AT_ONCE; i++) {
+			reports[message.n_reports++] = node->tasks->reports[i];
+			size += node->tasks->reports[i]->output_size;
 		}
-		send_reports(node, &message, buffer_slice(&outputs));
-		arena_reset(&arena);
+		message.reports = reports;
+		send_reports(node, &message, size != 0 ? (struct slice){node->tasks->outputs.data + offset, size} : SLICE(""));
+		offset += size;
 	}
-	reports_clear(node);
-	buffer_finish(&outputs);
-	arena_finish(&arena);
+	if (node->tasks->count > 0)
+		reports_clear(node);
 }

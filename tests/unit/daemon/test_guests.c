@@ -38,9 +38,9 @@ static struct {
 
 /* ---- Helpers ---- */
 
-static void note_report(void *context, const struct allocation_report *report)
+static void note_report(void *context, const Clusterd__Wire__TaskReport *report, struct slice output)
 {
-	(void)context, (void)report;
+	(void)context, (void)report, (void)output;
 }
 
 static int fetch(void *context, struct slice hash, struct buffer *ret_content, struct error *error)

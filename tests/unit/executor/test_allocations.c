@@ -89,7 +89,7 @@ static Clusterd__Wire__TaskOrder submitted(uint64_t id)
 
 static bool is_starting(uint64_t id)
 {
-	return fixture.told[id].count > 0 && fixture.told[id].state == ALLOCATION_STARTING;
+	return fixture.told[id].count > 0 && fixture.told[id].state == TASK_STARTING;
 }
 
 static void task_waits_for_its_program(void **state)
@@ -143,7 +143,7 @@ static void task_that_takes_more_than_it_may_is_ended(void **state)
 	assert_non_null(strstr(fixture.told[1].text, "; the limit is 10"));
 	wait_until(has_ended, 2);
 	assert_non_null(strstr(fixture.told[2].text, "disk usage too high: its working directory used "));
-	assert_int_equal(fixture.told[3].state, ALLOCATION_RUNNING);
+	assert_int_equal(fixture.told[3].state, TASK_RUNNING);
 }
 
 static void program_that_cannot_be_had_is_told(void **state)
@@ -486,7 +486,7 @@ static void those_that_the_group_does_not_know_are_stopped(void **state)
 
 static bool starts(uint64_t id)
 {
-	return fixture.told[id].count > 0 && fixture.told[id].state == ALLOCATION_STARTING;
+	return fixture.told[id].count > 0 && fixture.told[id].state == TASK_STARTING;
 }
 
 /* Before its trap is set, it would end at once. */

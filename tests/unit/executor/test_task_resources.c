@@ -183,7 +183,7 @@ static void id_is_reused_only_after_its_last_user_has_exited(void **state)
 	start_with_ids(2, "gpu=1");
 	start_with_ids(3, "gpu=2 license=1");
 	wait_until(runs, 3);
-	assert_int_equal(fixture.told[2].state, ALLOCATION_STARTING);
+	assert_int_equal(fixture.told[2].state, TASK_STARTING);
 	allocations_stop(fixture.allocations, 1);
 	wait_until(runs, 2);
 	assert_true(has_ended(1));

@@ -81,16 +81,16 @@ static const struct given_task *given(const struct world *world, uint32_t task)
 	return found;
 }
 
-static void report(struct world *world, uint32_t task, enum allocation_state state)
+static void report(struct world *world, uint32_t task, enum task_state state)
 {
 	const struct given_task *of = given(world, task);
 	assert_non_null(of);
-	struct allocation_report report = {.id = of->id, .job = world->job, .task = task, .state = state};
-	if (state == ALLOCATION_ENDED) {
+	Clusterd__Wire__TaskReport report = TASK_REPORT(.id = of->id, .state = state);
+	if (state == TASK_ENDED) {
 		report.exit_code = -1;
 		report.exit_signal = 15;
 	}
-	node_task_report(world->fixture.node, &report);
+	node_task_report(world->fixture.node, &report, SLICE(""));
 	node_fixture_pass(&world->fixture, 1000);
 }
 
@@ -103,8 +103,8 @@ static int setup(void **state)
 	world->sequence = 1;
 	world->session = node_fixture_open_session(&world->fixture, CLIENT);
 	run_job(world, "job s { type = service exec = [\"s\"] count = 2 backoff = 10ms }");
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 1, ALLOCATION_RUNNING);
+	report(world, 0, TASK_RUNNING);
+	report(world, 1, TASK_RUNNING);
 	scale(world, 1);
 	assert_true(given(world, 1)->stopping);
 	assert_false(given(world, 0)->stopping);
@@ -131,7 +131,7 @@ static void task_is_placed_again_when_it_has_ended_and_its_job_has_grown_meanwhi
 	node_fixture_pass(&world->fixture, 50);
 	assert_int_equal(world->fixture.entry_count, entries);
 	assert_int_equal(given(world, 1)->id, old);
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 1, TASK_ENDED);
 	assert_non_null(given(world, 1));
 	assert_int_not_equal(given(world, 1)->id, old);
 }
@@ -144,7 +144,7 @@ static void others_do_not_wait_for_a_task_that_takes_its_time_to_end(void **stat
 	assert_non_null(given(world, 2));
 	assert_non_null(given(world, 3));
 	assert_int_equal(given(world, 1)->id, old);
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 1, TASK_ENDED);
 	assert_int_not_equal(given(world, 1)->id, old);
 }
 
@@ -156,7 +156,7 @@ static void new_leader_does_not_place_what_has_not_ended(void **state)
 	node_fixture_restart(&world->fixture, true);
 	node_fixture_pass(&world->fixture, 3000);
 	assert_int_equal(given(world, 1)->id, old);
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 1, TASK_ENDED);
 	assert_int_not_equal(given(world, 1)->id, old);
 }
 
@@ -182,13 +182,13 @@ static void group_that_is_to_have_more_tasks_begins_anew(void **state)
 {
 	struct world *world = *state;
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 group = restart register_timeout = 1h }");
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 1, ALLOCATION_RUNNING);
+	report(world, 0, TASK_RUNNING);
+	report(world, 1, TASK_RUNNING);
 	run_job(world, "job g { type = service exec = [\"g\"] count = 3 group = restart register_timeout = 1h }");
 	assert_true(given(world, 0)->stopping);
-	report(world, 0, ALLOCATION_ENDED);
+	report(world, 0, TASK_ENDED);
 	assert_true(given(world, 1)->stopping);
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 1, TASK_ENDED);
 	assert_non_null(given(world, 0));
 	assert_non_null(given(world, 1));
 	assert_non_null(given(world, 2));
@@ -214,13 +214,13 @@ static void service_that_becomes_a_group_begins_anew(void **state)
 	struct world *world = *state;
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 }");
 	uint64_t before[2] = {given(world, 0)->id, given(world, 1)->id};
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 1, ALLOCATION_RUNNING);
+	report(world, 0, TASK_RUNNING);
+	report(world, 1, TASK_RUNNING);
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 group = restart register_timeout = 1h }");
 	assert_true(given(world, 0)->stopping);
-	report(world, 0, ALLOCATION_ENDED);
+	report(world, 0, TASK_ENDED);
 	assert_true(given(world, 1)->stopping);
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 1, TASK_ENDED);
 	for (uint32_t task = 0; task < 2; task++)
 		assert_int_not_equal(given(world, task)->id, before[task]);
 }
@@ -230,8 +230,8 @@ static void service_of_which_one_waits_becomes_a_group(void **state)
 {
 	struct world *world = *state;
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 backoff = 1h backoff_max = 1h }");
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 0, TASK_RUNNING);
+	report(world, 1, TASK_ENDED);
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 group = restart register_timeout = 1h }");
 	assert_true(given(world, 0)->stopping);
 }
@@ -241,10 +241,10 @@ static void task_of_a_service_is_not_begun_again_alone_when_it_is_a_group(void *
 {
 	struct world *world = *state;
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 backoff = 2s }");
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 1, ALLOCATION_RUNNING);
+	report(world, 0, TASK_RUNNING);
+	report(world, 1, TASK_RUNNING);
 	uint64_t before[2] = {given(world, 0)->id, given(world, 1)->id};
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 1, TASK_ENDED);
 	node_hold(world->fixture.node, true);
 	run_job_until(world, "job g { type = service exec = [\"g\"] count = 2 group = restart register_timeout = 1h }", 1);
 	node_fixture_pass(&world->fixture, 2000);
@@ -253,7 +253,7 @@ static void task_of_a_service_is_not_begun_again_alone_when_it_is_a_group(void *
 	assert_int_equal(given(world, 0)->id, before[0]);
 	assert_true(given(world, 0)->stopping);
 	assert_true(given(world, 1)->id < before[1]); /* of another job */
-	report(world, 0, ALLOCATION_ENDED);
+	report(world, 0, TASK_ENDED);
 	assert_true(given(world, 0)->id > before[0] && given(world, 1)->id > before[1]);
 }
 
@@ -261,11 +261,11 @@ static void group_of_which_one_has_completed_runs_on_under_a_new_leader(void **s
 {
 	struct world *world = *state;
 	run_job(world, "job g { exec = [\"g\"] count = 2 group = restart register_timeout = 1h }");
-	struct allocation_report completed = {.id = given(world, 1)->id, .job = world->job, .task = 1, .state = ALLOCATION_ENDED};
+	Clusterd__Wire__TaskReport completed = TASK_REPORT(.id = given(world, 1)->id, .state = TASK_ENDED);
 	uint64_t other = given(world, 0)->id;
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 1, ALLOCATION_RUNNING);
-	node_task_report(world->fixture.node, &completed);
+	report(world, 0, TASK_RUNNING);
+	report(world, 1, TASK_RUNNING);
+	node_task_report(world->fixture.node, &completed, SLICE(""));
 	node_fixture_pass(&world->fixture, 1000);
 	node_fixture_restart(&world->fixture, true);
 	node_fixture_pass(&world->fixture, 3000);
@@ -278,8 +278,8 @@ static void new_leader_begins_a_service_anew_that_has_become_a_group(void **stat
 {
 	struct world *world = *state;
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 backoff = 1h backoff_max = 1h }");
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 0, TASK_RUNNING);
+	report(world, 1, TASK_ENDED);
 	run_job_until(world, "job g { type = service exec = [\"g\"] count = 2 group = restart register_timeout = 1h }", 1);
 	assert_false(given(world, 0)->stopping);
 	node_fixture_restart(&world->fixture, true);
@@ -292,8 +292,8 @@ static void task_of_a_service_waits_for_the_others_when_it_is_a_group(void **sta
 {
 	struct world *world = *state;
 	run_job(world, "job g { type = service exec = [\"g\"] backoff = 2s }");
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 0, ALLOCATION_ENDED);
+	report(world, 0, TASK_RUNNING);
+	report(world, 0, TASK_ENDED);
 	uint64_t before = given(world, 0)->id;
 	node_hold(world->fixture.node, true);
 	run_job_until(world, "job g { type = service exec = [\"g\"] count = 3 group = restart register_timeout = 1h }", 1);
@@ -318,16 +318,16 @@ static void group_that_becomes_a_service_is_replaced_one_by_one(void **state)
 {
 	struct world *world = *state;
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 group = restart register_timeout = 1h }");
-	report(world, 0, ALLOCATION_RUNNING);
-	report(world, 1, ALLOCATION_RUNNING);
+	report(world, 0, TASK_RUNNING);
+	report(world, 1, TASK_RUNNING);
 	run_job(world, "job g { type = service exec = [\"g\"] count = 2 }");
 	for (uint32_t task = 0; task < 2; task++) {
 		uint64_t before = given(world, task)->id;
 		assert_true(given(world, task)->stopping);
 		assert_false(given(world, 1 - task)->stopping);
-		report(world, task, ALLOCATION_ENDED);
+		report(world, task, TASK_ENDED);
 		assert_int_not_equal(given(world, task)->id, before);
-		report(world, task, ALLOCATION_RUNNING);
+		report(world, task, TASK_RUNNING);
 		assert_false(given(world, 1 - task)->stopping);
 		node_fixture_pass(&world->fixture, 10200); /* min_healthy */
 	}
@@ -340,14 +340,14 @@ static void batch_task_that_ends_politely_is_begun_again(void **state)
 	struct world *world = *state;
 	uint64_t before = given(world, 0)->id;
 	run_job(world, "job b { type = batch exec = [\"b\"] backoff = 10ms }");
-	struct allocation_report over = {.id = given(world, 0)->id, .state = ALLOCATION_ENDED, .told = true};
+	Clusterd__Wire__TaskReport over = TASK_REPORT(.id = given(world, 0)->id, .state = TASK_ENDED, .told = true);
 	assert_true(over.id > before);
-	report(world, 0, ALLOCATION_RUNNING);
-	node_task_report(world->fixture.node, &over);
+	report(world, 0, TASK_RUNNING);
+	node_task_report(world->fixture.node, &over, SLICE(""));
 	node_fixture_pass(&world->fixture, 1000);
 	assert_true(given(world, 0)->id > over.id);
-	over = (struct allocation_report){.id = given(world, 0)->id, .state = ALLOCATION_ENDED};
-	node_task_report(world->fixture.node, &over);
+	over = TASK_REPORT(.id = given(world, 0)->id, .state = TASK_ENDED);
+	node_task_report(world->fixture.node, &over, SLICE(""));
 	node_fixture_pass(&world->fixture, 1000);
 	assert_true(given(world, 0)->id < over.id);
 }
@@ -410,7 +410,7 @@ static void node_with_a_full_disk_is_given_nothing(void **state)
 {
 	struct world *world = *state;
 	node_refuse(world->fixture.node, "the disk is nearly full");
-	report(world, 0, ALLOCATION_ENDED); /* it is to begin again */
+	report(world, 0, TASK_ENDED); /* it is to begin again */
 	assert_null(given(world, 0));
 	node_refuse(world->fixture.node, "");
 	node_fixture_pass(&world->fixture, 1000);
@@ -421,23 +421,23 @@ static void end_of_a_batch_task_shares_a_sync_with_the_next_placement(void **sta
 {
 	struct world *world = *state;
 	struct node_fixture *fixture = &world->fixture;
-	report(world, 1, ALLOCATION_ENDED);
+	report(world, 1, TASK_ENDED);
 	run_job(world, "job array { exec = [\"a\"] count = 4 cpu = 3 }");
-	struct allocation_report first = {.id = given(world, 0)->id, .job = world->job, .state = ALLOCATION_RUNNING};
+	Clusterd__Wire__TaskReport first = TASK_REPORT(.id = given(world, 0)->id, .state = TASK_RUNNING);
 	uint64_t before = fixture->node->counts.batches;
-	node_task_report(fixture->node, &first);
+	node_task_report(fixture->node, &first, SLICE(""));
 	node_fixture_settle(fixture);
 	assert_null(given(world, 1));
-	first.state = ALLOCATION_ENDED;
-	node_task_report(fixture->node, &first);
+	first.state = TASK_ENDED;
+	node_task_report(fixture->node, &first, SLICE(""));
 	node_fixture_settle(fixture);
 	assert_non_null(given(world, 1));
 	assert_null(given(world, 2));
 	assert_int_equal(fixture->node->counts.batches - before, 1);
 
 	/* The start of a task that runs for longer gets a sync of its own. */
-	struct allocation_report second = {.id = given(world, 1)->id, .job = world->job, .task = 1, .state = ALLOCATION_RUNNING};
-	node_task_report(fixture->node, &second);
+	Clusterd__Wire__TaskReport second = TASK_REPORT(.id = given(world, 1)->id, .state = TASK_RUNNING);
+	node_task_report(fixture->node, &second, SLICE(""));
 	node_fixture_settle(fixture);
 	assert_true(node_deadline(fixture->node) <= fixture->now + 5);
 	node_fixture_pass(fixture, 5);

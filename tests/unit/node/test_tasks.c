@@ -46,7 +46,7 @@ static void what_the_host_reports_goes_to_the_leader(void **state)
 	struct node_fixture *fixture = *state;
 	struct peer_frame frame;
 	uint64_t term = follow_alice(fixture);
-	node_task_report(fixture->node, &(struct allocation_report){.id = 5, .state = ALLOCATION_RUNNING});
+	node_task_report(fixture->node, &TASK_REPORT(.id = 5, .state = TASK_RUNNING), SLICE(""));
 	node_fixture_settle(fixture);
 	assert_true(node_fixture_sent(fixture, FRAME_TASK_REPORTS, &frame));
 	assert_int_equal(frame.member, ALICE);

@@ -86,8 +86,7 @@ static void set_paused(const char *process, bool paused)
 static void run_first_task(void)
 {
 	assert_int_equal(fixture.task_count, 1);
-	node_task_report(fixture.node,
-	                 &(struct allocation_report){.id = fixture.tasks[0].id, .job = 1, .state = ALLOCATION_RUNNING});
+	node_task_report(fixture.node, &TASK_REPORT(.id = fixture.tasks[0].id, .state = TASK_RUNNING), SLICE(""));
 	node_fixture_pass(&fixture, 100);
 }
 
@@ -203,9 +202,8 @@ static void a_pause_holds_jobs_and_their_start_timeout(void **state)
 	set_paused("Hasty", true);
 	start("DoHasty", 1);
 	apply((struct command){.kind = COMMAND_CANCEL, .cancel = {.instance = 1}});
-	node_task_report(fixture.node,
-	                 &(struct allocation_report){
-				 .id = fixture.tasks[0].id, .job = 1, .state = ALLOCATION_ENDED, .exit_code = 1});
+	node_task_report(fixture.node, &TASK_REPORT(.id = fixture.tasks[0].id, .state = TASK_ENDED, .exit_code = 1),
+	                 SLICE(""));
 	node_fixture_pass(&fixture, 20000);
 	assert_int_equal(fixture.task_count, 0);
 	restart();

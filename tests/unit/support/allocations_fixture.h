@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_UNIT_ALLOCATIONS_FIXTURE_H
 #define CLUSTERD_UNIT_ALLOCATIONS_FIXTURE_H
 
-#include "executor/tasks/allocations.h"
+#include "executor/tasks/allocations_internal.h"
 
 #include "base/memory.h"
 #include "process/child.h"
@@ -32,7 +32,7 @@
 
 struct told {
 	int count;
-	enum allocation_state state;
+	enum task_state state;
 	bool checked;
 	bool healthy;
 	bool lost;
@@ -67,28 +67,29 @@ static inline int processes_left(void)
 	return processes_with("environ", fixture.directory) + processes_with("cmdline", fixture.directory);
 }
 
-static inline void note_report(void *context, const struct allocation_report *report)
+static inline void note_report(void *context, const Clusterd__Wire__TaskReport *report, struct slice output)
 {
 	(void)context;
 	assert_true(report->id < IDS);
 	struct told *told = &fixture.told[report->id];
+	const struct task *task = task_find(fixture.allocations, report->id);
 	*told = (struct told){told->count + 1,
-	                      report->state,
+	                      report->state == TASK_LOST ? TASK_ENDED : (enum task_state)report->state,
 	                      report->checked,
 	                      report->healthy,
-	                      report->lost,
+	                      report->state == TASK_LOST,
 	                      report->told,
 	                      report->exit_code,
 	                      report->exit_signal,
-	                      report->started_ms,
-	                      report->job,
-	                      report->outcome,
+	                      task->started_ms,
+	                      task->order->job,
+	                      (enum task_outcome)report->output,
 	                      "",
 	                      "",
-	                      report->usage};
-	snprintf(told->text, sizeof told->text, "%.*s", SLICE_ARGS(report->text));
-	snprintf(told->output, sizeof told->output, "%.*s", SLICE_ARGS(report->output));
-	if (report->state == ALLOCATION_ENDED && fixture.acknowledge)
+	                      {report->cpu_ms, report->peak_memory}};
+	snprintf(told->text, sizeof told->text, "%.*s", SLICE_ARGS(to_slice(report->text)));
+	snprintf(told->output, sizeof told->output, "%.*s", SLICE_ARGS(output));
+	if (told->state == TASK_ENDED && fixture.acknowledge)
 		allocations_acknowledge(fixture.allocations, report->id);
 	loop_stop(fixture.loop);
 }
@@ -175,12 +176,12 @@ static inline void give_up(void *context)
 
 static inline bool has_ended(uint64_t id)
 {
-	return fixture.told[id].count > 0 && fixture.told[id].state == ALLOCATION_ENDED;
+	return fixture.told[id].count > 0 && fixture.told[id].state == TASK_ENDED;
 }
 
 static inline bool runs(uint64_t id)
 {
-	return fixture.told[id].count > 0 && fixture.told[id].state == ALLOCATION_RUNNING;
+	return fixture.told[id].count > 0 && fixture.told[id].state == TASK_RUNNING;
 }
 
 static inline bool is_gone(uint64_t id)

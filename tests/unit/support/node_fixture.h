@@ -9,6 +9,9 @@
 #include "membership/message.h"
 #include "sim/faulty_vfs.h"
 
+#define TASK_REPORT(...) \
+	((Clusterd__Wire__TaskReport){PROTOBUF_C_MESSAGE_INIT(&clusterd__wire__task_report__descriptor), __VA_ARGS__})
+
 /* A call that was handed out and has not been abandoned or answered. */
 struct handed_out {
 	struct call_id id;

@@ -94,8 +94,7 @@ bool node_fixture_disk(struct node_fixture *fixture)
 		node_synced(fixture->node, fixture->synced_count);
 	} else if (fixture->stray != 0 && !fixture->stray_told) {
 		fixture->stray_told = true;
-		node_task_report(fixture->node, &(struct allocation_report){.id = fixture->stray, .state = ALLOCATION_ENDED,
-		                                                            .lost = true, .exit_code = -1});
+		node_task_report(fixture->node, &TASK_REPORT(.id = fixture->stray, .state = TASK_LOST, .exit_code = -1), SLICE(""));
 	} else {
 		return false;
 	}
