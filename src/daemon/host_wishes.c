@@ -219,15 +219,6 @@ static void host_datagram_send(void *context, const char *address, struct slice 
 	network_datagram(((struct host *)context)->network, address, bytes);
 }
 
-static void host_peer_released(void *context, uint64_t member, const char *address, bool released, bool forgotten)
-{
-	struct datagrams *datagrams = network_datagrams(((struct host *)context)->network);
-	if (forgotten)
-		datagrams_forget(datagrams, address, member);
-	else
-		datagrams_set_released(datagrams, address, released ? member : 0);
-}
-
 static void host_exchange_send(void *context, const char *address, struct slice bytes)
 {
 	peers_exchange(network_peers(((struct host *)context)->network), address, bytes);
@@ -486,7 +477,6 @@ const struct node_host host_wishes = {
 	.peers.send = host_peer_send,
 	.peers.probe_port = host_probe_port,
 	.peers.send_datagram = host_datagram_send,
-	.peers.released = host_peer_released,
 	.peers.send_exchange = host_exchange_send,
 	.peers.apart = host_apart,
 	.peers.diagnosis = host_diagnosis,

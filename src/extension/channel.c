@@ -164,8 +164,7 @@ static void send_control(struct channel *channel, enum rpc_kind kind, uint64_t a
 	transmit(channel, header, &(struct slice){header, sizeof header}, 1);
 }
 
-/* An older version closes the connection when it receives an RPC frame. Gossip must therefore vouch for the very
- * process, identified by its generation, that answered this connection. */
+/* Gossip must vouch for the very process, identified by its generation, that answered this connection. */
 static bool try_open(struct channel *channel)
 {
 	struct extensions *runtime = channel->runtime;
@@ -174,7 +173,7 @@ static bool try_open(struct channel *channel)
 	if (channel->open && generation != 0)
 		return true;
 	channel->open = gossip_find(node_gossip(runtime->node), channel->node, &member) &&
-	                member.generation == generation && node_member_has_rpc(&member);
+	                member.generation == generation;
 	if (!channel->open) {
 		if (channel->waiting_since == 0)
 			channel->waiting_since = loop_now(runtime->loop);

@@ -41,9 +41,6 @@ int members_check_callable(const struct extensions *runtime, uint64_t id, struct
 	if (!gossip_is_live(&member))
 		return clusterd_error_set(error, CLUSTERD_ERR_CLOSED, "node %s has %s", member.name,
 		                          gossip_state_name(member.state));
-	if (!node_member_has_rpc(&member))
-		return clusterd_error_set(error, CLUSTERD_ERR_UNSUPPORTED,
-		                          "node %s runs a version without RPC; upgrade it", member.name);
 	return 0;
 }
 

@@ -177,14 +177,10 @@ static void respond(struct worker *worker)
 		write_list(json, "timed_out", &worker->timed_out);
 	write_list(json, "taken", &worker->taken);
 	json_write_bool(json, "reset", worker->is_new);
-	if (node_worker_protocol(worker->http->node) > 1)
-		json_write_uint(json, "protocol", node_worker_protocol(worker->http->node));
-	if (node_has_retry_times(worker->http->node))
-		json_write_bool(json, "retry_times", true);
-	if (node_has_feature(worker->http->node, FEATURE_KEPT_OUTPUTS))
-		json_write_bool(json, "keeping", true);
-	if (node_has_feature(worker->http->node, FEATURE_UNHANDLED_SIGNALS))
-		json_write_bool(json, "drops", true);
+	json_write_uint(json, "protocol", 2);
+	json_write_bool(json, "retry_times", true);
+	json_write_bool(json, "keeping", true);
+	json_write_bool(json, "drops", true);
 	json_write_bool(json, "successors", true);
 	json_write_bool(json, "sequences", true);
 	offers_write_advice(&worker->offers, json);
@@ -591,7 +587,7 @@ static void handle_poll(struct exchange *exchange)
 		respond(worker);
 	if (parameter_find(exchange, "stopping") != NULL)
 		take_stopping(exchange, worker, &poll);
-	else if (worker->is_new && worker->pid != 0 && node_worker_protocol(http->node) > 1)
+	else if (worker->is_new && worker->pid != 0)
 		worker->notify_at = 0; /* It may have calls to list there, once it knows the protocol. */
 	worker->poll = exchange;
 	worker->broken = false;

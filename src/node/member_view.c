@@ -9,8 +9,3 @@ const struct gossip *node_gossip(const struct node *node)
 {
 	return node->gossip;
 }
-
-bool node_member_has_rpc(const struct gossip_member *member)
-{
-	return versions_of_member(member) >= FEATURE_EXTENSION_RPC;
-}

@@ -7,7 +7,5 @@
 struct node;
 
 const struct gossip *node_gossip(const struct node *node);
-/* Whether the member's program knows FRAME_RPC. */
-bool node_member_has_rpc(const struct gossip_member *member);
 
 #endif

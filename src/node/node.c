@@ -16,7 +16,7 @@
 
 #define HOUSEKEEPING_MS 5000
 #define LEASED_SESSIONS_MS 500 /* where sessions have a time to live of their own */
-#define EXPIRING_MS 15 /* from one command that deletes finished instances to the next, while there are more */
+#define EXPIRING_MS 15         /* from one command that deletes finished instances to the next, while there are more */
 
 void node_fail(struct node *node, const struct error *error)
 {
@@ -153,6 +153,10 @@ void node_snapshot_installed(struct node *node)
 
 void node_on_term_started(struct node *node)
 {
+	/* The leader serves nothing until this entry is applied, so every request finds at least this version. It does not
+	 * wait for a server that is down, because that server can return only with a release that knows the version. */
+	if (versions_current(node) < MACHINE_VERSION_OLDEST)
+		replica_raise_version(node, MACHINE_VERSION_OLDEST);
 	node_propose(node, &(struct command){.kind = COMMAND_NOOP}, true);
 	roster_begin_term(node);
 	calls_timers_changed(node, true);
@@ -335,7 +339,7 @@ void node_refuse(struct node *node, const char *reason)
 	if (refused == (node->refusal != NULL) || node->failed)
 		return;
 	runner_capacity_changed(node);
-	cluster_set(node, KEY_FULL, refused && !only_selected_awaits_upgrade(node, node->id) ? "0" : "1");
+	cluster_set(node, KEY_FULL, refused ? "0" : "1");
 }
 
 void node_set_room(struct node *node, enum node_room room, uint64_t spare_bytes)

@@ -149,8 +149,6 @@ struct node_host {
 		/* Dials the address once; node_port_probed may follow. May be NULL. */
 		void (*probe_port)(void *context, uint64_t member, const char *address);
 		void (*send_datagram)(void *context, const char *address, struct slice bytes);
-		/* Whether the member at this address runs release 0.1, which cannot decrypt datagrams. May be NULL. */
-		void (*released)(void *context, uint64_t member, const char *address, bool released, bool forgotten);
 		/* A piece of a gossip exchange to whoever listens at the address (FRAME_EXCHANGE): its answers come as node_exchange. */
 		void (*send_exchange)(void *context, const char *address, struct slice bytes);
 		/* With whom there was no connection a moment ago, and why ("10.0.0.1:9189: …"); "": all is well. May be NULL. */
@@ -279,7 +277,7 @@ enum isolation_level { ISOLATES_IMAGES, ISOLATES_SANDBOXES, ISOLATES_NOTHING };
 
 struct node_config {
 	const char *name;
-	const char *address; /* HOST:PORT, as others reach it */
+	const char *address;                /* HOST:PORT, as others reach it */
 	const char *listening, *network_id; /* HOST:PORT as it listens, and its address_network_id; NULL: unknown */
 	const char *datacenter;
 	const char *tags;            /* JSON object */
@@ -313,9 +311,9 @@ struct node_config {
 		machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
 	msec dead_grace;         /* who has failed or left is forgotten after it; 0: an hour */
 	msec election_timeout;   /* from NODE_ELECTION_MIN_MS to NODE_ELECTION_MAX_MS; 0: the minimum */
-	const char
-		*cluster; /* joins only this one or its successor (records/cluster_id.h); outlives the node; NULL: any */
-	uint32_t expect;  /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
+	const char *
+		cluster; /* joins only this one or its successor (records/cluster_id.h); outlives the node; NULL: any */
+	uint32_t expect; /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
 };
 
 /* The minimum is also Raft's promise_ms, which every release keeps: it can never change. It leaves time for two heartbeats. */
@@ -361,8 +359,8 @@ void node_peer_path(struct node *node, uint64_t member, struct path_state state)
 void node_peer_message(struct node *node, uint64_t member, int frame_type, uint32_t stream,
                        const ProtobufCMessage *message, struct slice payload);
 /* The host's own response to a request that the member has forwarded. It may be called from a callback. */
-void node_respond_to_member(struct node *node, uint64_t member, uint32_t stream, const Clusterd__Wire__Response *response,
-                            struct slice payload);
+void node_respond_to_member(struct node *node, uint64_t member, uint32_t stream,
+                            const Clusterd__Wire__Response *response, struct slice payload);
 enum port_answer { PORT_SILENT, PORT_REFUSED, PORT_OPEN };
 void node_port_probed(struct node *node, uint64_t member, enum port_answer answer);
 /* Declared dead, or it has left: what it ran is handed out anew. Alive (again): it may run calls. */
@@ -431,16 +429,10 @@ void node_worker_is_stopping(struct node *node, uint64_t connection, struct call
 bool node_worker_still_runs(struct node *node, uint64_t connection, const struct call_id *calls, size_t count);
 /* A scoped worker may write to the log of a call only with its receipt. */
 bool node_worker_may_log(struct node *node, uint64_t connection, struct call_id call, uint64_t receipt);
-/* The version of the protocol for workers that the whole cluster supports. */
-uint32_t node_worker_protocol(const struct node *node);
 /* Whether the cluster uses this feature of records/version.h. */
 bool node_has_feature(const struct node *node, unsigned feature);
-/* Whether every server honors `retry_after_ms` and `jitter`. */
-bool node_has_retry_times(const struct node *node);
 /* Whether this node knows of a step or workflow that a worker has declared. */
 bool node_has_functions(struct node *node);
-/* Whether every server has the tables of labels, deadlines, forks, queue limits and activity. */
-bool node_has_labels(const struct node *node);
 /* A number that rises when definitions are added. On an agent it also asks the leader for new ones. */
 uint64_t node_worker_definitions(struct node *node);
 /* Appends a warning if a worker with this offer would miss calls. Returns the newest version's signature, or "". */
@@ -458,7 +450,7 @@ void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool
 /* The call never left its pool's queue. The leader dispatches the same attempt again. */
 void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_calls);
 void node_call_heartbeat(struct node *node, struct call_id call);
-/* The cluster's lineage (catalog/tables/lineage.h), which comes with each call. Empty under a leader before 0.5. */
+/* The cluster's lineage (catalog/tables/lineage.h), which comes with each call. */
 const char *node_lineage(struct node *node);
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
 /* On the leader, brings the table stored_file up to date. `kept` is how long the host keeps an unused file. */

@@ -182,9 +182,8 @@ static int decide(struct look *look, msec now)
 	const struct tracker_moment moment = {now, node_time(node), machine_settings(node->machine)->problem_after,
 	                                      look->receiver.size != 0};
 	msec patience = HELD_NEWS_FACTOR * (moment.after > 1000 ? moment.after : 1000);
-	if (machine_version(node->machine) >= FEATURE_LASTING_PROBLEMS)
-		look->reminders = (struct notice_reminders){moment.wall,
-		                                            machine_settings(node->machine)->problem_repeat, patience};
+	look->reminders = (struct notice_reminders){moment.wall, machine_settings(node->machine)->problem_repeat,
+	                                            patience};
 	bool has_news = moment.notices && notice_is_wanted(&look->stored, look->reminders);
 	uint64_t undelivered = 0;
 	int code = has_news ? catalog_queue_first(node->catalog, SLICE(NOTICE_QUEUE), &undelivered) : 0;
@@ -232,8 +231,8 @@ static void look_once(struct node *node, msec now)
 /* A new leader does not know what is wrong with the instances until it has loaded them. */
 static bool may_look(const struct node *node)
 {
-	return node->ready && !node->draining && !node->installing && versions_current(node) >= FEATURE_PROBLEMS &&
-	       !calls_scanning(node) && !catalog_committing(node->catalog) &&
+	return node->ready && !node->draining && !node->installing && !calls_scanning(node) &&
+	       !catalog_committing(node->catalog) &&
 	       (node->problems == NULL || node->problems->proposed_index <= machine_applied_index(node->machine));
 }
 

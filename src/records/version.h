@@ -4,8 +4,12 @@
 #ifndef CLUSTERD_RECORDS_VERSION_H
 #define CLUSTERD_RECORDS_VERSION_H
 
-/* The newest version that this build supports. It supports all earlier ones, too. */
+/* The newest version that this build supports. It applies the stored log entries of all earlier ones, too. */
 #define MACHINE_VERSION 12
+/* The version of the previous release. A node works with no older member, and a leader logs no older entry. So only the
+ * code that reads stored data tests a feature up to this version: old log entries, definitions, catalogs and backups. */
+#define MACHINE_VERSION_OLDEST 11
+#define RELEASE_OLDEST "0.10"
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */

@@ -25,7 +25,6 @@ struct cluster_view {
 	size_t (*servers)(const void *context, struct file_peer ret_peers[FILE_PEERS_MAX]);
 	bool (*is_live)(const void *context, uint64_t id);
 	const char *(*name)(const void *context, uint64_t id); /* "" if it is unknown */
-	bool (*records_files)(const void *context);            /* every server has the table stored_file */
 	const void *context;
 };
 

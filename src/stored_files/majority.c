@@ -282,7 +282,6 @@ static char *copy_id(struct file_action *action, uint64_t id)
 	return action_copy(action, text, (size_t)snprintf(text, sizeof text, "%" PRIu64, id) + 1);
 }
 
-/* Older releases try the named nodes in order, so the source comes last. */
 static void ask_to_keep(struct replicator *replicator, struct copy *copy, struct poll *poll)
 {
 	struct file_action *action = question_ask(replicator, &poll->question, RESPONSE_MS);

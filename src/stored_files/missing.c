@@ -118,8 +118,6 @@ size_t missing_update(struct replicator *replicator, const struct file_inventory
 {
 	struct missing_files *missing = replicator->missing;
 	struct missing_file *file, *next;
-	/* Without the table stored_file, any hash with a size may be that of a file. */
-	bool all_count = !replicator->cluster.records_files(replicator->cluster.context);
 	msec retry_before = replicator->now - msec_earlier(replicator->options.kept / 8, OTHER_RETRY_MS);
 	missing->searches++;
 	for (size_t i = 0; i < inventory->mentioned.count; i++) {
@@ -130,7 +128,7 @@ size_t missing_update(struct replicator *replicator, const struct file_inventory
 		file->search = missing->searches;
 		set_required(replicator, file, file_ids_contain(&inventory->required, id));
 		set_scarce(replicator, file, file->scarce && file->required);
-		set_in_backlog(replicator, file, file->in_backlog || (to_backlog && (file->required || all_count)));
+		set_in_backlog(replicator, file, file->in_backlog || (to_backlog && file->required));
 		if (to_backlog ? file->state != IN_PROGRESS
 		               : file->state == HAS_FAILED && file->failed_at <= retry_before)
 			set_state(replicator, file, WAITING);

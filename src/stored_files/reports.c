@@ -123,14 +123,13 @@ static void on_alarm(struct replicator *replicator, void *owner)
 	action_gossip(replicator, KEY_HAS_UNRECORDED_FILES, reports->announced != MSEC_NEVER ? "1" : "");
 	if (first == NULL)
 		return;
-	bool can_record = replicator->cluster.records_files(replicator->cluster.context);
-	while (!STAILQ_EMPTY(&reports->uploads) && (!can_record || now - SPREAD_MS >= reports->announced)) {
+	while (!STAILQ_EMPTY(&reports->uploads) && now - SPREAD_MS >= reports->announced) {
 		struct report *upload = take_first_upload(reports);
-		upload->response.unrecorded = can_record;
+		upload->response.unrecorded = true;
 		respond(replicator, upload, NULL);
 	}
 	alarm_set(replicator, &reports->alarm, now + RETRY_MS);
-	if (can_record && reports->question.stream == 0 && now >= reports->retry_at)
+	if (reports->question.stream == 0 && now >= reports->retry_at)
 		send_reports(replicator);
 }
 

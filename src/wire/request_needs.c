@@ -1,54 +1,11 @@
 /* See request_needs.h. */
 #include "wire/request_needs.h"
 
-#include "coordinator/command.h"
 #include "proto/wire_versions.h"
+#include "records/version.h"
 #include "wire/request.h"
 
 #include <string.h>
-
-#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
-
-/* --- needs that depend on several fields --- */
-
-static bool starts_with_request(const Clusterd__Wire__Request *request)
-{
-	return request->body_case == BODY(START_EXTENDED) && request->start->ask;
-}
-
-static bool is_applied_as(const Clusterd__Wire__Request *request, enum project_action action)
-{
-	return request->body_case == BODY(APPLY_PROJECT) && request->apply_project->project != NULL &&
-	       request->apply_project->project->action == action;
-}
-
-static bool applies_files(const Clusterd__Wire__Request *request)
-{
-	return is_applied_as(request, PROJECT_APPLY) || is_applied_as(request, PROJECT_REVERT);
-}
-
-static bool applies_with_message(const Clusterd__Wire__Request *request)
-{
-	return applies_files(request) && request->apply_project->commit[0] != '\0';
-}
-
-static bool skips_in_applied_revert(const Clusterd__Wire__Request *request)
-{
-	return is_applied_as(request, PROJECT_REVERT) && request->apply_project->project->n_services > 0;
-}
-
-static bool skips_elsewhere(const Clusterd__Wire__Request *request)
-{
-	if (request->body_case == BODY(CHANGE_PROJECT))
-		return request->change_project->action == PROJECT_REVERT && request->change_project->n_services > 0;
-	return is_applied_as(request, PROJECT_APPLY) && request->apply_project->project->revert_to == 0 &&
-	       request->apply_project->project->n_services > 0;
-}
-
-static bool retries_job(const Clusterd__Wire__Request *request)
-{
-	return request->body_case == BODY(START_JOB) && request->start_job->retry;
-}
 
 #define DECLARED(name, since, subject, message, field, value) {name, since, subject, message, field, value, NULL},
 #define CHECK_VERSION(name, since, ...) \
@@ -56,16 +13,10 @@ static bool retries_job(const Clusterd__Wire__Request *request)
 WIRE_TYPE_NEEDS(CHECK_VERSION)
 WIRE_FIELD_NEEDS(CHECK_VERSION)
 
-/* A refusal names the first need that is not met. The user knows the first two as requests of their own. */
+/* A refusal names the first need that is not met. */
 /* clang-format off */
 static const struct request_need needs[] = {
-	{"Start.ask", FEATURE_REQUESTS, "a request to a workflow", .applies = starts_with_request},
-	{"StartJob.retry", FEATURE_ARRAYS, "job retry", .applies = retries_job},
 	WIRE_TYPE_NEEDS(DECLARED)
-	{"apply", FEATURE_APPLY, "`apply`", .applies = applies_files},
-	{"apply with a message", FEATURE_APPLY_SKIPS, "the message of a revision", .applies = applies_with_message},
-	{"skip in an applied revert", FEATURE_APPLY_SKIPS, "skipping a job", .applies = skips_in_applied_revert},
-	{"skip", FEATURE_SKIP_ANYWHERE, "skipping a job", .applies = skips_elsewhere},
 	WIRE_FIELD_NEEDS(DECLARED)
 	{.name = NULL},
 };

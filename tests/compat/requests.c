@@ -15,7 +15,6 @@
 #include <stdlib.h>
 
 #define CLIENT 1
-#define OLDEST_VERSION 2
 #define FIRST_LEADER 100 /* The member with this id plus N runs version N. */
 #define LINES_MAX 4000
 
@@ -236,7 +235,7 @@ static void try_forwarding(struct probe *probes, size_t count, unsigned version)
 /* The last range is open, so a new version of the state machine changes no line by itself. */
 static void print_ranges(const char *label, char *const *results)
 {
-	for (unsigned first = OLDEST_VERSION, last = first; last <= MACHINE_VERSION; last++) {
+	for (unsigned first = MACHINE_VERSION_OLDEST, last = first; last <= MACHINE_VERSION; last++) {
 		if (last < MACHINE_VERSION && strcmp(results[last + 1], results[first]) == 0)
 			continue;
 		if (results[first][0] != '\0' && last == MACHINE_VERSION)
@@ -277,7 +276,7 @@ int main(int argc, char **argv)
 		count++;
 	}
 	fclose(file);
-	for (unsigned version = OLDEST_VERSION; version <= MACHINE_VERSION; version++) {
+	for (unsigned version = MACHINE_VERSION_OLDEST; version <= MACHINE_VERSION; version++) {
 		try_leader(probes, count, version, secret);
 		try_forwarding(probes, count, version);
 	}

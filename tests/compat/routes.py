@@ -24,7 +24,8 @@ from typing import Any
 
 RECORD = Path(__file__).with_name("routes.txt")
 HEADER = (Path(__file__).parents[2] / "src/records/version.h").read_text()
-VERSIONS = range(2, int(re.findall(r"#define MACHINE_VERSION (\d+)", HEADER)[0]) + 1)
+OLDEST = int(re.findall(r"#define MACHINE_VERSION_OLDEST (\d+)", HEADER)[0])
+VERSIONS = range(OLDEST, int(re.findall(r"#define MACHINE_VERSION (\d+)", HEADER)[0]) + 1)
 TIMEOUT = 60 * int(os.environ.get("CLUSTERD_TEST_SLOWNESS") or 1)
 FILES = {
     "definitions.flow": "process Work() -> Text {}\nworkflow One() -> Text { Work() }\n",

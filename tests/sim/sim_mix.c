@@ -97,12 +97,12 @@ void mix_choose(struct sim *sim, const struct sim_options *options)
 	assert(sim->founder_count <= SIM_NODES_MAX);
 	sim->forms = sim_chance(sim, 50) && sim->founder_count > 1;
 	sim->remote = options->seed % 8 == 5;
-	uint32_t releases_behind = sim_chance(sim, 70) ? 1 : 2;
 	bool is_upgraded = sim_chance(sim, 35) || options->upgrade;
 	choose_loads(sim);
 	choose_faults(sim);
 	choose_duration(sim);
-	sim->first_version = MACHINE_VERSION - (is_upgraded && !sim_has_load(sim, LOAD_LIVENESS) ? releases_behind : 0);
+	sim->first_version = is_upgraded && !sim_has_load(sim, LOAD_LIVENESS) ? MACHINE_VERSION_OLDEST
+	                                                                      : MACHINE_VERSION;
 	sim->epoch = sim_has_load(sim, LOAD_OPERATED) && sim_chance(sim, 75) ? EPOCH_2026 : EPOCH_2023;
 }
 

@@ -87,15 +87,14 @@ static bool has_all_files(const struct member_facts *member)
 	return member->has_log && !member->is_joining && member->missing.files == 0 && member->backlog.files == 0;
 }
 
-/* If the catalog has no record of a replica, the replica counts for as long as gossip remembers its member. */
+/* The replica of a member that is not live counts only if the catalog has a record of it. */
 static bool is_replica(const struct copy_inventory *inventory, const struct member_facts *member)
 {
 	if (member->presence != MEMBER_LIVE) {
 		const struct member_facts *successor = inventory_successor(inventory, member);
 		if (successor != NULL && replica_is_filled(successor))
 			return false;
-		if (inventory->has_records)
-			return member->record != RECORD_NONE;
+		return member->record != RECORD_NONE;
 	}
 	return member->store != REPLICA_NONE || member->record != RECORD_NONE;
 }

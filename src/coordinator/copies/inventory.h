@@ -90,7 +90,6 @@ struct copy_inventory {
 	struct arena arena;
 	struct member_facts *members;
 	size_t member_count, member_capacity;
-	bool has_records; /* The cluster's version records the replicas of the store. */
 	struct data_set *first, *last;
 };
 

@@ -49,8 +49,7 @@ bool replicas_awaits_copy(const struct copy_inventory *inventory, const struct m
 {
 	for (size_t i = 0; lacks_first_copy(member) && i < inventory->member_count; i++) {
 		const struct member_facts *other = &inventory->members[i];
-		if (replica_is_filled(other) ||
-		    (inventory->has_records && other->presence == MEMBER_LIVE && other->store == REPLICA_NEW))
+		if (replica_is_filled(other) || (other->presence == MEMBER_LIVE && other->store == REPLICA_NEW))
 			return true;
 	}
 	return false;

@@ -97,8 +97,7 @@ void rule_copies(struct problem_list *list, const struct copy_inventory *invento
 			rule_server_files(list, files, files->copies[i].member);
 	}
 	for (size_t i = 0; store != NULL && i < store->count; i++) {
-		/* If the catalog does not record replicas yet, `store forget` could not end this problem. */
-		if (store->copies[i].state == COPY_GONE && inventory->has_records)
+		if (store->copies[i].state == COPY_GONE)
 			rule_lost_replica(list, inventory, store, store->copies[i].member);
 		if (store->copies[i].state == COPY_DAMAGED && count_filled(store) == 0)
 			rule_damaged_replica(list, store->copies[i].member);

@@ -66,7 +66,7 @@ struct request replacement_needs(const struct scheduler *scheduler, const struct
 	if (old_of(scheduler, job)->node != slot)
 		return shared;
 	const struct request rest = request_after(scheduler, request, old_of(scheduler, job));
-	shared.cpu = job->replacement->asked.may_share_cpu ? rest.cpu : shared.cpu;
+	shared.cpu = rest.cpu;
 	return job->replacement->stops_first ? rest : shared;
 }
 
@@ -152,8 +152,7 @@ static enum replacement_state update_request(struct scheduler *scheduler, struct
 	if (slot != NO_SLOT) /* The state machine has refused it. */
 		placement_take_back(scheduler, slot);
 	bool is_new = slot != NO_SLOT || replacement->stops_first ||
-	              asked->may_preempt != replacement->asked.may_preempt ||
-	              asked->may_share_cpu != replacement->asked.may_share_cpu;
+	              asked->may_preempt != replacement->asked.may_preempt;
 	replacement->asked = *asked;
 	if (asked->stops_first || !fits_when_idle(scheduler, job, false))
 		return fits_when_idle(scheduler, job, true) ? REPLACEMENT_STOPS_FIRST : REPLACEMENT_NEVER_FITS;
@@ -182,9 +181,9 @@ bool replacement_confirm(struct scheduler *scheduler, const struct scheduler_all
 	const struct job *job = facts->replaces != 0 ? scheduler_job_find(scheduler, facts->job | REPLACEMENT_JOB)
 	                                             : NULL;
 	if (job == NULL || job->replacement->asked.old != facts->replaces)
-		return facts->may_share_cpu;
+		return facts->replaces != 0;
 	uint32_t slot = placement_of(scheduler, job);
-	bool shares = slot != NO_SLOT ? scheduler->allocations[slot].borrowed_cpu > 0 : facts->may_share_cpu;
+	bool shares = slot == NO_SLOT || scheduler->allocations[slot].borrowed_cpu > 0;
 	scheduler_withdraw_replacement(scheduler, facts->job);
 	return shares;
 }

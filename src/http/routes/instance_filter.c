@@ -1,11 +1,13 @@
 /* Turns the query parameters that select instances into the SQL of queries/instance_query.h. */
 #include "http/routes/instance_filter.h"
 
+#include "records/version.h"
+
 #include <assert.h>
 
 bool has_option_tables(const struct exchange *exchange)
 {
-	return node_has_labels(exchange->http->node);
+	return node_has_feature(exchange->http->node, FEATURE_LABELS);
 }
 
 bool need_option_tables(struct exchange *exchange, const char *what)

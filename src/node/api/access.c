@@ -72,12 +72,8 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 		.kind = CREDENTIAL_CLUSTER, .role = TOKEN_ROLE_ADMIN, .name = LOCAL_TOKEN_NAME};
 	struct node *node = request->node;
 	const struct credential *credential = &local;
-	if (is_from_peer(request)) {
-		if (request->message->caller != NULL &&
-		    versions_is_older(node, request->connection & ~NODE_PEER_CONNECTION, FEATURE_CALLER))
-			set_caller(request, NULL, storage);
+	if (is_from_peer(request))
 		return true;
-	}
 	if (identity != NULL)
 		credential = node_credential(node, identity);
 	else

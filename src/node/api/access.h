@@ -21,7 +21,7 @@ struct identified {
 	unsigned char link[LINK_CLAIMS_MAX];
 };
 
-/* credentials.c: what each task of this worker job may do. A node of release 0.5 does not name the job. */
+/* credentials.c: what each task of this worker job may do. */
 struct credential worker_task_credential(struct slice job);
 
 /* access.c. Both return false if they have refused the request. */

@@ -130,7 +130,7 @@ void audit_describe(const struct request *request, struct command *command, stru
 	struct slice object = command->audit.object;
 	const char *action = action_of(request);
 	command->audit = (struct command_audit){0};
-	if (action == NULL || versions_current(request->node) < FEATURE_ACCESS)
+	if (action == NULL)
 		return;
 	if (object.data == NULL) {
 		append_object(request, storage);
@@ -163,8 +163,7 @@ void audit_handle(const struct request *request)
 	uint64_t refused = node->counts.refused;
 	if (scope_admits(request) && request_needs_are_met(request))
 		handler->handle(request);
-	if (action == NULL || node->counts.refused != refused || node->failed ||
-	    (!node->agent && versions_current(node) < FEATURE_ACCESS))
+	if (action == NULL || node->counts.refused != refused || node->failed)
 		return;
 	append_object(request, &object);
 	object.size = audit_text(buffer_slice(&object)).size;
@@ -179,7 +178,6 @@ void request_record_audit(const struct request *request)
 	command.audit.token = audit_text(slice_of(body->token));
 	command.audit.action = audit_text(slice_of(body->action));
 	command.audit.object = audit_text(slice_of(body->object));
-	if (versions_current(request->node) >= FEATURE_ACCESS)
-		node_propose(request->node, &command, true);
+	node_propose(request->node, &command, true);
 	respond_text(request, SLICE(""));
 }

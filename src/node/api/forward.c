@@ -296,8 +296,9 @@ static void give(struct node *node, struct parked *parked, const Clusterd__Wire_
 	parked->refused = false;
 	parked_rests(parked);
 	node->counts.forwarded++;
-	bulk_send(node, leader, &(struct bulk_frame){FRAME_FORWARD, (uint32_t)parked->id, head.sequence != 0 ? head.session : 0,
-	                                                &head.base, &payload, payload.size != 0});
+	bulk_send(node, leader,
+	          &(struct bulk_frame){FRAME_FORWARD, (uint32_t)parked->id, head.sequence != 0 ? head.session : 0,
+	                               &head.base, &payload, payload.size != 0});
 }
 
 /* The request, which can be read: this node has packed it. */
@@ -504,7 +505,8 @@ static void refuse_unreachable(struct node *node, struct parked *parked)
 /* The host fetches files. While responses arrive over a slow link, asking again would only repeat their bytes. */
 static void extend_deadline(const struct node *node, struct parked *parked)
 {
-	msec last = parked->connection == NODE_HOST_CONNECTION ? bulk_last_piece(node, parked->member, BULK_RESPONSES) : 0;
+	msec last = parked->connection == NODE_HOST_CONNECTION ? bulk_last_piece(node, parked->member, BULK_RESPONSES)
+	                                                       : 0;
 	if (parked->target != 0 && last > parked->arrived && last + PIECE_MS > parked->deadline)
 		parked->deadline = last + PIECE_MS;
 }
@@ -631,22 +633,6 @@ static bool is_news(struct parked *parked, const Clusterd__Wire__Grown *grown)
 	return true;
 }
 
-/* That refusal speaks of "this node", which a client takes for the one that it is connected to. */
-static bool names_older_member(struct node *node, struct parked *parked, const Clusterd__Wire__Error *error)
-{
-	struct gossip_member member;
-	struct error named;
-	if (error == NULL ||
-	    strcmp(error->text, "unknown request type; this node may run an older version of clusterd") != 0 ||
-	    !gossip_find(node->gossip, parked->member, &member))
-		return false;
-	error_set(&named, ERR_UNSUPPORTED,
-	          "unknown request type; the %s %s runs an older version of clusterd; upgrade it",
-	          parked->target != 0 ? "node" : "leader", member.name);
-	refuse(node, parked, error->code, named.text);
-	return true;
-}
-
 static void forwarded(struct node *node, uint64_t member, uint32_t stream, const Clusterd__Wire__Response *response,
                       struct slice payload)
 {
@@ -669,8 +655,6 @@ static void forwarded(struct node *node, uint64_t member, uint32_t stream, const
 		       "the session expired before a response arrived; the request may have been executed");
 		return;
 	}
-	if (names_older_member(node, parked, response->error))
-		return;
 	take_out(node, parked);
 	node_respond(node, parked->connection, parked->stream, response, payload);
 	parked_destroy(parked);

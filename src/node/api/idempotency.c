@@ -19,10 +19,6 @@ bool request_is_repeat(const struct request *request, enum answer_form form)
 		               IDEMPOTENCY_KEY_MAX);
 		return true;
 	}
-	if (versions_current(request->node) < FEATURE_IDEMPOTENCY_KEYS) {
-		refuse_key_during_upgrade(request);
-		return true;
-	}
 	int known = idempotency_find(request->node->machine, key, fingerprint, &answer);
 	if (known < 0)
 		request_catalog_fails(request);

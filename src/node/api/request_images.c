@@ -23,7 +23,7 @@ bool node_image_known(const struct node *node, struct slice name, struct slice d
 static void put_row(struct node *node, char *take_name, struct slice manifests, struct slice description)
 {
 	struct command command = {.kind = COMMAND_IMAGE, .image = {slice_of(take_name), manifests, description}};
-	if (!node->failed && node_leads(node) && versions_current(node) >= FEATURE_KNOWN_IMAGES)
+	if (!node->failed && node_leads(node))
 		node_propose(node, &command, true);
 	mem_free(take_name);
 }

@@ -180,7 +180,7 @@ static bool job_may_start(const struct request *request, const struct credential
 	struct slice name = slice_of(start->process);
 	if (scope_has_workflow(request->node->machine, credential_client_scope(credential), name) ||
 	    (!start->wait && !start->ask && build_has_owned(request, name)))
-		return request_supported(request, FEATURE_JOB_CLIENTS, "a start with the token of a worker job");
+		return true;
 	if (build_has_owned(request, name)) {
 		request_refuse(request, ERR_DENIED,
 		               "permission denied: %.*s now belongs to another job; this build can start it, but "
@@ -229,9 +229,6 @@ bool scope_admits(const struct request *request)
 	if (credential_is_of_job(credential) && scope_is_start(message))
 		return job_may_start(request, credential);
 	switch (message->body_case) {
-	case BODY(RETRY):
-		return !credential_is_of_job(credential) ||
-		       request_supported(request, FEATURE_JOB_CLIENTS, "a retry with the token of a worker job");
 	case BODY(CONTROL):
 		return may_control(request);
 	case BODY(EXPLAIN_INSTANCE):

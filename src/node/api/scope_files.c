@@ -100,8 +100,7 @@ bool reader_check_file(const struct request *request)
 
 bool node_needs_file_proof(const struct node *node, enum token_role role)
 {
-	return token_role_is_scoped(role) || (role == TOKEN_ROLE_READ && node->agent &&
-	                                      !versions_is_older(node, node_leader(node), FEATURE_PRIVATE_FILES));
+	return token_role_is_scoped(role) || (role == TOKEN_ROLE_READ && node->agent);
 }
 
 /* --- requests --- */

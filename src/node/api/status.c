@@ -154,7 +154,7 @@ static void write_needs(struct json_writer *json, const struct job_settings *set
 int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *what, struct buffer *out,
                     struct error *error)
 {
-	if (what->files && what->name[0] == '\0' && machine_version(node->machine) >= FEATURE_ENCODED_VALUES) {
+	if (what->files && what->name[0] == '\0') {
 		/* What holds for the values of all processes. */
 		struct json_writer json = {.out = out};
 		json_begin_object(&json, NULL);

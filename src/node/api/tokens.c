@@ -193,9 +193,7 @@ uint64_t tokens_index(const struct node *node)
 bool node_credentials_pending(const struct node *node)
 {
 	const struct tokens *tokens = node->api->tokens;
-	return node->agent && tokens->term == 0 &&
-	       node->host->clock.now(node->context) - PENDING_MS < tokens->started &&
-	       !versions_is_older(node, node_leader(node), FEATURE_ACCESS);
+	return node->agent && tokens->term == 0 && node->host->clock.now(node->context) - PENDING_MS < tokens->started;
 }
 
 /* --- between nodes ------------------------------------------------------------------------------------------------ */
@@ -309,8 +307,7 @@ static bool send_lists(struct node *node, msec now)
 	struct gossip_member member;
 	bool waits = false;
 	for (uint64_t id = 0; !node->failed && gossip_next(node->gossip, id, &member); id = member.id) {
-		if (has_confirmed(tokens, &member) || !gossip_is_live(&member) ||
-		    versions_of_member(&member) < FEATURE_ACCESS)
+		if (has_confirmed(tokens, &member) || !gossip_is_live(&member))
 			continue;
 		waits = true;
 		struct recipient *recipient = recipient_find(tokens, member.id);
@@ -395,10 +392,8 @@ static bool may_change(const struct request *request, const char *name)
 	struct error error;
 	if (token_name_check(slice_of(name), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
-	else if (versions_current(request->node) < FEATURE_ACCESS || request->node->secret == NULL)
-		request_refuse(request, ERR_VERSION,
-		               "named tokens need state machine version %d; finish upgrading the servers",
-		               FEATURE_ACCESS);
+	else if (request->node->secret == NULL)
+		request_refuse(request, ERR_UNSUPPORTED, "named tokens need a cluster secret");
 	else
 		return true;
 	return false;
@@ -425,8 +420,7 @@ void request_create_token(const struct request *request)
 	} else if (body->identity.len != TOKEN_IDENTITY_SIZE || body->key.len != TOKEN_KEY_SIZE) {
 		request_refuse(request, ERR_INVALID, "a token needs an identity of %d bytes and a key of %d",
 		               TOKEN_IDENTITY_SIZE, TOKEN_KEY_SIZE);
-	} else if (!token_role_is_scoped(role) ||
-	           request_supported(request, FEATURE_SCOPED_TOKENS, "a token with a scope")) {
+	} else {
 		envelope_seal(node->secret, PURPOSE, slice_of(body->name), (uint64_t)node_time(node),
 		              to_slice(body->key), &envelope);
 		command.token.name = slice_of(body->name);

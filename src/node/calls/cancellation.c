@@ -23,7 +23,7 @@ bool node_calls_withdraw_unseen(struct node *node, uint64_t instance)
 {
 	const struct running *running = machine_find(node->machine, instance);
 	const struct call *activation = running != NULL ? code_first_activation(running) : NULL;
-	if (activation == NULL || versions_current(node) < FEATURE_EARLY_CANCEL || !is_unseen(node, activation))
+	if (activation == NULL || !is_unseen(node, activation))
 		return false;
 	dispatch_withdraw(node->calls->dispatch, instance, activation->ref);
 	machine_set_offered(node->machine, activation, true); /* so that no pass offers it */
@@ -38,7 +38,7 @@ void node_calls_cancel_unseen(struct node *node, uint64_t instance)
 
 bool node_calls_holds_unseen_run(const struct node *node, const struct call *call)
 {
-	return code_run_is_unwanted(call) && versions_current(node) >= FEATURE_EARLY_CANCEL && is_unseen(node, call);
+	return code_run_is_unwanted(call) && is_unseen(node, call);
 }
 
 bool node_calls_only_unseen_runs(const struct node *node, const struct running *running)

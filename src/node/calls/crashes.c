@@ -9,9 +9,9 @@ enum company crashes_company(const struct call *call)
 	return call->crashes == 0 ? COMPANY_ANY : call_runs_alone(call) ? COMPANY_NONE : COMPANY_NO_SUSPECT;
 }
 
-struct text *crashes_metadata(const struct node *node, const struct call *call)
+struct text *crashes_metadata(const struct call *call)
 {
-	bool counts = !ref_is_activation(call->ref) && versions_in_use(node, FEATURE_DISPOSABLE_WORKERS);
+	bool counts = !ref_is_activation(call->ref);
 	return counts ? text_create(SLICE(CRASH_METADATA)) : NULL;
 }
 

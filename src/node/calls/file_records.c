@@ -12,7 +12,7 @@
 
 static bool records_files(const struct node *node)
 {
-	return node->ready && node->leader && !node->failed && versions_current(node) >= FEATURE_STORED_FILES;
+	return node->ready && node->leader && !node->failed;
 }
 
 static bool may_lack_uploads(const struct node *node)
@@ -20,8 +20,7 @@ static bool may_lack_uploads(const struct node *node)
 	struct gossip_member member;
 	struct slice value;
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (gossip_is_live(&member) && (gossip_value(&member, KEY_HAS_UNRECORDED_FILES, &value) ||
-		                                versions_is_older(node, member.id, FEATURE_STORED_FILES)))
+		if (gossip_is_live(&member) && gossip_value(&member, KEY_HAS_UNRECORDED_FILES, &value))
 			return true;
 	}
 	return !records_files(node) || node_applied_index(node) < node->uploads_proposed;

@@ -105,8 +105,7 @@ struct text *exception_metadata(const struct call *call, struct text *metadata);
 
 /* crashes.c */
 enum company crashes_company(const struct call *call);
-struct text *crashes_metadata(const struct node *node,
-                              const struct call *call); /* of its failure; a new reference or NULL */
+struct text *crashes_metadata(const struct call *call); /* of its failure; a new reference or NULL */
 /* A node takes some seconds to be sure that a worker is gone. Its calls do not time out meanwhile, which would use their
  * retries. Returns whether this is such a call. */
 bool crashes_postpone_expiry(struct node *node, struct call_id id, enum expiry expiry);

@@ -15,7 +15,7 @@ static const char *const tables[] = {USER_SECRET_PURPOSE, "token", PERSONAL_INPU
 
 #define TABLE_COUNT (sizeof tables / sizeof tables[0])
 
-/* Nodes of release 0.1 report no keys, and never get an envelope. */
+/* A node that has reported no keys gets no envelope. */
 static bool all_nodes_have(const struct node *node, uint64_t key)
 {
 	const struct site *site;

@@ -72,7 +72,7 @@ void runner_stop_arrived(struct node *node, struct call_id call, struct worker *
 		runner_stop_begun(node, call, worker);
 	}
 	struct local_stop *stop = find_stop(runner, call);
-	if (stop != NULL && stop->worker == worker && !stop->polled && versions_in_use(node, FEATURE_CLEANUP_WAITS)) {
+	if (stop != NULL && stop->worker == worker && !stop->polled) {
 		stop->asked = stop->polled = true;
 		report_stopping(node, stop);
 	}
@@ -88,13 +88,11 @@ void runner_stop(struct node *node, struct call_id call)
 		report(node, call, true);
 }
 
-/* An older leader would take the report for an order, so it goes only to a cluster that is known to be new enough. */
 void runner_list_stops(struct node *node)
 {
 	for (struct local_stop *stop = node->calls->runner.stops; stop != NULL; stop = stop->hh.next) {
-		stop->asked = stop->asked || versions_in_use(node, FEATURE_CLEANUP_WAITS);
-		if (stop->asked)
-			report_stopping(node, stop);
+		stop->asked = true;
+		report_stopping(node, stop);
 	}
 }
 

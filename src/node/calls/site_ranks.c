@@ -61,10 +61,8 @@ struct ready_options calls_site_needs(const struct node *node, const struct call
 void calls_fail_for_disk(struct node *node, const struct call *call, uint64_t attempt)
 {
 	const struct call_id id = {call->owner->id, call->ref, attempt};
-	/* Earlier versions accept only a timeout for an attempt that has not started. */
-	enum failure_cause cause = versions_current(node) >= FEATURE_FILLED_DISKS ? CAUSE_ERROR : CAUSE_TIMEOUT;
 	if (node->calls->sites.settled && dispatch_close(node->calls->dispatch, id) != NULL)
-		node_calls_fail(node, id, cause, true, "no other node than %s can run it, and there %s",
+		node_calls_fail(node, id, CAUSE_ERROR, true, "no other node than %s can run it, and there %s",
 		                call->node->data, call->error->data);
 }
 

@@ -165,8 +165,7 @@ static void ask(struct node *node, const struct site *site, struct call_id call)
 
 void stops_request(struct node *node, struct site *site, struct call_id call)
 {
-	if (ref_is_activation(call.ref) || versions_current(node) < FEATURE_CLEANUP_WAITS ||
-	    (site->reported && site->on.machine_version < FEATURE_CLEANUP_WAITS)) {
+	if (ref_is_activation(call.ref)) {
 		node_calls_stop_at(node, site, call);
 		return;
 	}
@@ -208,8 +207,7 @@ void stops_move(struct node *node, const struct site *from, struct site *to)
 
 static bool is_lost(const struct site *site, msec now)
 {
-	return site->reported ? site->on.machine_version < FEATURE_CLEANUP_WAITS
-	                      : site->wait_until <= now && site->worker_wait_until <= now;
+	return !site->reported && site->wait_until <= now && site->worker_wait_until <= now;
 }
 
 void stops_turn(struct node *node, msec now)

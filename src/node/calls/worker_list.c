@@ -34,16 +34,6 @@ static void write_worker(struct json_writer *json, const struct site *site, cons
 	json_end_object(json);
 }
 
-uint32_t node_worker_protocol(const struct node *node)
-{
-	return versions_in_use(node, FEATURE_ERROR_DETAILS) ? 2 : 1;
-}
-
-bool node_has_retry_times(const struct node *node)
-{
-	return versions_in_use(node, FEATURE_RETRY_TIMES);
-}
-
 void node_calls_list_workers(const struct node *node, struct buffer *out)
 {
 	struct json_writer json = {.out = out};

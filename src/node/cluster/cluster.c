@@ -88,15 +88,12 @@ static void take_change(struct node *node, const struct gossip_change *change)
 	if (node->host->peers.member != NULL && change->kind != GOSSIP_UPDATED && change->kind != GOSSIP_SUSPECTED)
 		node->host->peers.member(node->context, cluster_is_server(member), member->name, member->address,
 		                         gossip_change_name(change->kind));
-	if (node->host->peers.released != NULL && (gossip_is_live(member) || change->kind == GOSSIP_FORGOTTEN))
-		node->host->peers.released(node->context, member->id, member->address, cluster_is_released(member),
-		                           change->kind == GOSSIP_FORGOTTEN);
 	switch (change->kind) {
 	case GOSSIP_JOINED:
 	case GOSSIP_UPDATED:
 		node->host->peers.address(node->context, member->id, member->address);
 		tls_policy_send(node, member->id);
-		bulk_set_member(node, member->id, versions_of_member(member) >= BULK_FIRST_VERSION);
+		bulk_add_member(node, member->id);
 		node_on_member_alive(node, member->id, member->name);
 		if (node->agent && cluster_is_server(member))
 			note_server(node, member);
@@ -568,10 +565,6 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_MACHINE), .value = slice_of(machine)};
 	if (config->outbound_only)
 		pairs[count++] = own_pair(KEY_OUTBOUND, OUTBOUND_BY_OPTION, &arena);
-	if (config->agent && only_selected_in(config->tags)) {
-		pairs[count++] = own_pair(KEY_FULL, "1", &arena);
-		pairs[count++] = own_pair(KEY_AWAITS_UPGRADE, "1", &arena);
-	}
 	count += capacity_pairs(config, pairs + count, &arena);
 	size_t tags_max = GOSSIP_PAIRS_MAX - count;
 	count += tags_as_pairs(slice_of(config->tags), pairs + count, tags_max + 1, &arena);

@@ -114,8 +114,6 @@ static void tell_unreachable(const struct node *node, struct error *problem)
 	const char *reason = node->host->peers.diagnosis != NULL ? node->host->peers.diagnosis(node->context, server.id)
 	                                                         : "";
 	const char *other_way = node->agent ? "" : "; only an agent can join without accepting connections";
-	if (node->agent && versions_of_member(&server) < FEATURE_DIAL_BACK)
-		other_way = ", or upgrade the servers, so that this agent need not accept connections";
 	error_set(problem, ERR_BUSY, "the server %s cannot reach this node at %s (%s); %s%s", server.name,
 	          node->address, reason[0] != '\0' ? reason : "no response",
 	          gossip_address_is_loopback(node->address) ? "set --listen to an address other than loopback"
@@ -316,9 +314,6 @@ static void tell_held_up(const struct node *node, struct error *problem)
 	gossip_statistics(node->gossip, &members);
 	if (node->refusal != NULL)
 		error_set(problem, ERR_BUSY, "%s", node->refusal);
-	else if (only_selected_awaits_upgrade(node, node->id) && !versions_in_use(node, FEATURE_ONLY_SELECTED))
-		error_set(problem, ERR_BUSY,
-		          "with only-selected, this agent takes no work until every server has release 0.9");
 	else if (standstill_time(node) > 0)
 		error_set(problem, ERR_BUSY,
 		          "log entries are pending but none was applied for %lld s; check for a hung disk",

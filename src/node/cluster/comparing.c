@@ -11,7 +11,7 @@
 
 void comparing_ask(struct node *node)
 {
-	if (versions_current(node) < FEATURE_COMPARE || raft_configuration(node->raft)->count < 2 ||
+	if (raft_configuration(node->raft)->count < 2 ||
 	    node_time(node) - machine_compared(node->machine) < machine_settings(node->machine)->compare_every)
 		return;
 	node_propose(node, &(struct command){.kind = COMMAND_COMPARE}, true);
@@ -48,10 +48,11 @@ static size_t gather(const struct node *node, struct slice *said)
 		uint64_t id = configuration->members[i].id;
 		struct gossip_member member;
 		struct slice text = slice_of(cluster->compared.text);
-		if (!configuration->members[i].voter ||
-		    (id != node->id && (!gossip_find(node->gossip, id, &member) || !gossip_value(&member, KEY_TABLES, &text))))
+		if (!configuration->members[i].voter || (id != node->id && (!gossip_find(node->gossip, id, &member) ||
+		                                                            !gossip_value(&member, KEY_TABLES, &text))))
 			continue;
-		if (text.size > cluster->compared.place && memcmp(text.data, cluster->compared.text, cluster->compared.place) == 0)
+		if (text.size > cluster->compared.place &&
+		    memcmp(text.data, cluster->compared.text, cluster->compared.place) == 0)
 			said[count++] = text;
 	}
 	return count;

@@ -186,7 +186,6 @@ void contacts_turn(struct node *node, msec now)
 		return;
 	node->cluster->links_at = now + ANNOUNCE_MS;
 	outbound_review(node);
-	only_selected_review(node);
 	for (const struct contact *contact = node->cluster->contacts; contact != NULL; contact = contact->hh.next) {
 		if (is_broken(contact) && now - contact->broken_since >= LASTING_MS &&
 		    text.size + LINK_SIZE <= FAULT_DETAIL_MAX && gossip_find(node->gossip, contact->member, &member) &&

@@ -12,7 +12,7 @@
 #define KEY_JOINING "joining" /* gossip: "1" while a server does not know which stored files it lacks */
 #define LAG_MS 10000          /* A server that is further behind the log has no whole catalog. */
 
-/* The values of KEY_HAS_STORE. A release before 0.10 says "1" of every replica. */
+/* The values of KEY_HAS_STORE. */
 static const char *const report_texts[] = {
 	[REPLICA_NONE] = "",         [REPLICA_UNLOADED] = "unloaded", [REPLICA_DAMAGED] = "damaged",
 	[REPLICA_BEHIND] = "behind", [REPLICA_NEW] = "new",           [REPLICA_COPYING] = "copying",
@@ -47,9 +47,6 @@ static void add_gossiped(const struct node *node, const struct gossip_member *me
 		facts->backlog = file_count_at(value, 0);
 		facts->missing = file_count_at(value, 2);
 	}
-	/* An older server names a scarce file without counting it. */
-	if (facts->scarce_file.size != 0 && facts->missing.files == 0)
-		facts->missing.files = 1;
 	for (enum replica_report report = REPLICA_UNLOADED; report <= REPLICA_WHOLE; report++) {
 		if (gossip_value(member, KEY_HAS_STORE, &value) && slice_is(value, report_texts[report]))
 			facts->store = report;
@@ -59,7 +56,6 @@ static void add_gossiped(const struct node *node, const struct gossip_member *me
 void copies_list_members(const struct node *node, struct copy_inventory *inventory)
 {
 	struct gossip_member member;
-	inventory->has_records = versions_in_use(node, FEATURE_COPIES);
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
 		if (member.state != GOSSIP_LEFT)
 			add_gossiped(node, &member, inventory);
@@ -145,7 +141,6 @@ void copies_take_inventory(const struct node *node, struct copy_inventory *inven
 void copies_propose_record(struct node *node, const struct member_facts *member, enum replica_record record)
 {
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	assert(versions_current(node) >= FEATURE_COPIES);
 	command.job_control = (struct job_control){.action = JOB_ACTION_SET_REPLICA,
 	                                           .node = member->id,
 	                                           .node_name = slice_of(member->name),
@@ -175,8 +170,7 @@ void copies_lead(struct node *node)
 	struct copies_state *state = &node->cluster->copies;
 	struct copy_inventory inventory = {0};
 	if ((state->gossip_seen == gossip_sequence(node->gossip) + 1 && state->proposed_index == 0) ||
-	    state->proposed_index > machine_applied_index(node->machine) || versions_current(node) < FEATURE_COPIES ||
-	    catalog_committing(node->catalog))
+	    state->proposed_index > machine_applied_index(node->machine) || catalog_committing(node->catalog))
 		return;
 	state->gossip_seen = gossip_sequence(node->gossip) + 1;
 	state->proposed_index = 0;

@@ -41,7 +41,7 @@ void correction_turn(struct node *node)
 {
 	struct command command = {.kind = COMMAND_NOOP};
 	struct error error;
-	if (versions_current(node) < FEATURE_CLOCK_CORRECTION || correction_pending(node))
+	if (correction_pending(node))
 		return;
 	/* An idle cluster commits an entry now and then, so that its idle time is not taken for a jump. */
 	bool idle = node_time(node) - machine_time(node->machine) > machine_jump_threshold(node->machine) / 2 &&

@@ -93,23 +93,7 @@ static const char *name_of(const void *node, uint64_t id)
 	return cluster_member_name(node, id);
 }
 
-/* An upload may skip its record only if the leader does not rely on records, as while a live server is too old for them.
- * This node's own version of the state machine does not show that, because the node may be behind. */
-static bool records_files(const void *context)
-{
-	const struct node *node = context;
-	struct gossip_member member;
-	if (versions_in_use(node, FEATURE_STORED_FILES))
-		return true;
-	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (cluster_is_server(&member) && gossip_is_live(&member) &&
-		    versions_is_older(node, member.id, FEATURE_STORED_FILES))
-			return false;
-	}
-	return true;
-}
-
 struct cluster_view node_cluster_view(const struct node *node)
 {
-	return (struct cluster_view){list_sources, list_servers, is_live, name_of, records_files, node};
+	return (struct cluster_view){list_sources, list_servers, is_live, name_of, node};
 }

@@ -176,7 +176,6 @@ void roster_destroy(struct node *node);
 /* secret_keys.c */
 void secret_keys_turn(struct node *node);
 void secret_keys_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list);
-bool cluster_is_released(const struct gossip_member *member); /* it runs release 0.1 */
 
 /* tags.c */
 /* Of a JSON object, up to `room`, as gossip has them; in the arena. */

@@ -30,11 +30,6 @@ static enum outbound of_self(const struct node *node)
 	return node->agent && gossip_find(node->gossip, node->id, &self) ? of_member(&self) : NOT_OUTBOUND;
 }
 
-static bool knows_dial_back(const struct gossip_member *member)
-{
-	return versions_of_member(member) >= FEATURE_DIAL_BACK;
-}
-
 /* Of this node and the member together. A server knows of a tunnel before the agent has announced it. */
 static enum outbound of_pair(const struct node *node, const struct gossip_member *member)
 {
@@ -42,13 +37,13 @@ static enum outbound of_pair(const struct node *node, const struct gossip_member
 	enum outbound other = of_member(member);
 	if (other == NOT_OUTBOUND && contact_path(node, member->id).relay == PATH_DIAL_BACK)
 		other = OBSERVED;
-	return own > other && knows_dial_back(member) ? own : other;
+	return own > other ? own : other;
 }
 
 void outbound_describe(const struct node *node, const struct gossip_member *member, struct path_member *facts)
 {
 	enum outbound pair = of_pair(node, member);
-	facts->may_dial_back = !node->agent && !facts->server && knows_dial_back(member);
+	facts->may_dial_back = !node->agent && !facts->server;
 	facts->never_direct = !facts->server && pair == DECLARED;
 	facts->indirect = facts->never_direct || (node->agent && of_member(member) == OBSERVED);
 	facts->connect |= facts->live && pair != NOT_OUTBOUND && (facts->server || !node->agent);
@@ -130,8 +125,7 @@ static uint64_t next_server(struct node *node)
 	uint64_t *last = &node->cluster->gossip_frames.last_server;
 	for (int round = 0; round < 2; round++, *last = 0) {
 		for (uint64_t id = *last; gossip_next(node->gossip, id, &member); id = member.id) {
-			if (!member.self && contact_has(node, member.id) && cluster_is_server(&member) &&
-			    knows_dial_back(&member))
+			if (!member.self && contact_has(node, member.id) && cluster_is_server(&member))
 				return *last = member.id;
 		}
 	}
@@ -204,8 +198,7 @@ void outbound_take_frame(struct node *node, uint64_t from, uint32_t hops, struct
 		node->cluster->gossip_frames.sender = from;
 		node_datagram(node, "", (struct slice){payload.data + ID_DIGITS, payload.size - ID_DIGITS});
 		node->cluster->gossip_frames.sender = 0;
-	} else if (hops == 0 && !node->agent && gossip_find(node->gossip, id, &recipient) &&
-	           knows_dial_back(&recipient)) {
+	} else if (hops == 0 && !node->agent && gossip_find(node->gossip, id, &recipient)) {
 		node->host->peers.send(node->context, id, FRAME_GOSSIP, 1, NULL, &payload, 1);
 	}
 }

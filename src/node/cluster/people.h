@@ -1,5 +1,4 @@
-/* Whose personal jobs each member can run. A node says that in gossip, and the scheduler sees it as a tag. A node of an
- * earlier release says nothing, and so gets no personal job. */
+/* Whose personal jobs each member can run. A node says that in gossip, and the scheduler sees it as a tag. */
 #ifndef CLUSTERD_NODE_CLUSTER_PEOPLE_H
 #define CLUSTERD_NODE_CLUSTER_PEOPLE_H
 

@@ -96,8 +96,7 @@ void refusals_dismiss(struct node *node, const struct gossip_member *member, uin
 		"`clusterctl member remove %" PRIu64 "`",
 		member->name, successor);
 	const struct slice reason = slice_of(text);
-	node->host->peers.send(node->context, member->id, FRAME_SET_BACK, 0, NULL, &reason,
-	                       versions_of_member(member) >= FEATURE_REPLACED_NODES);
+	node->host->peers.send(node->context, member->id, FRAME_SET_BACK, 0, NULL, &reason, 1);
 	node_report_refusal(node, successor, "the machine that this node has replaced", member->address);
 	mem_free(text);
 }

@@ -13,11 +13,11 @@
  * voter that stays away is replaced when there is somebody to take its seat, and who has left or was forgotten goes. A leader without room,
  * or whose disk hangs, lets another one lead. */
 
-#define RETRY_MS 100        /* after a change that could not be begun now */
-#define AWAY_MS 10000       /* a voter that has failed so long loses its seat to a learner */
-#define BETTER_MS 1000      /* between two attempts to let another one lead that holds up nobody */
-#define NOTED_AT_ONCE 64    /* rows in one turn */
-#define JUDGE_MS 60000      /* from one look at rows of which gossip knows nothing to the next */
+#define RETRY_MS 100     /* after a change that could not be begun now */
+#define AWAY_MS 10000    /* a voter that has failed so long loses its seat to a learner */
+#define BETTER_MS 1000   /* between two attempts to let another one lead that holds up nobody */
+#define NOTED_AT_ONCE 64 /* rows in one turn */
+#define JUDGE_MS 60000   /* from one look at rows of which gossip knows nothing to the next */
 
 /* What the leader has proposed of a member. */
 struct noted {
@@ -26,7 +26,6 @@ struct noted {
 	uint64_t version;
 	const char *state;
 	bool removed; /* by an operator */
-	uint32_t machine_version; /* of the cluster at that time */
 	bool has_resources;
 	UT_hash_handle hh;
 };
@@ -87,7 +86,7 @@ static void propose_resources(struct node *node, const struct gossip_member *mem
 	gossip_value(member, KEY_RESOURCES, &command.job_control.text);
 	bool had_resources = noted->has_resources || (use != NULL && use->resources != NULL);
 	noted->has_resources = command.job_control.text.size != 0;
-	if (noted->machine_version >= FEATURE_RESOURCES && (had_resources || noted->has_resources))
+	if (had_resources || noted->has_resources)
 		node_propose(node, &command, true);
 }
 
@@ -98,12 +97,13 @@ static bool note(struct node *node, const struct gossip_member *member)
 	if (noted == NULL && !gossip_is_live(member) && machine_node(node->machine, member->id) == NULL)
 		return false; /* its row was deleted */
 	if (noted != NULL && noted->generation == member->generation && noted->version == member->version &&
-	    noted->state == state && (!noted->has_resources || noted->machine_version == versions_current(node)))
+	    noted->state == state)
 		return false;
 	uint64_t successor = refusals_successor(node, member);
 	if (successor != 0 && gossip_is_live(member)) {
 		refusals_dismiss(node, member, successor);
-		node->cluster->autopilot.roster_at = node->host->clock.now(node->context) + RETRY_MS; /* the message can be lost */
+		node->cluster->autopilot.roster_at = node->host->clock.now(node->context) +
+		                                     RETRY_MS; /* the message can be lost */
 		return false;
 	}
 	if (successor != 0 && machine_node(node->machine, member->id) == NULL)
@@ -117,7 +117,6 @@ static bool note(struct node *node, const struct gossip_member *member)
 	noted->version = member->version;
 	noted->state = state;
 	noted->removed = noted->removed && !gossip_is_live(member);
-	noted->machine_version = versions_current(node);
 	propose_row(node, member, state);
 	propose_resources(node, member, noted);
 	return true;
@@ -164,8 +163,7 @@ static void propose_gone(struct node *node, uint64_t id)
 bool roster_forget(struct node *node, uint64_t id)
 {
 	const struct node_use *use = machine_node(node->machine, id);
-	if (versions_current(node) < FEATURE_GONE || use == NULL || use->alive || !TAILQ_EMPTY(&use->allocations) ||
-	    cluster_is_seated(node, id))
+	if (use == NULL || use->alive || !TAILQ_EMPTY(&use->allocations) || cluster_is_seated(node, id))
 		return false;
 	propose_gone(node, id);
 	return true;
@@ -191,7 +189,7 @@ void roster_remove(struct node *node, uint64_t id)
 	/* After a restart of all nodes its row may still say that it is alive, and such a row cannot be deleted. */
 	catalog_nodes(node->catalog, fail_removed, &(struct removal){node, id});
 	/* Its row stays while it has tasks, but it gives up its name at once (former_nodes.h). */
-	if (!roster_forget(node, id) && versions_current(node) >= FEATURE_REPLACED_NODES)
+	if (!roster_forget(node, id))
 		propose_gone(node, id);
 }
 
@@ -209,7 +207,7 @@ bool roster_is_removed(const struct node *node, uint64_t id)
 /* A node that has failed is a problem, so its row stays until it is removed or another node has its name. */
 static bool is_missed(const struct node *node, const struct catalog_node *row)
 {
-	return versions_current(node) >= FEATURE_LASTING_PROBLEMS && !slice_is(row->name, NODE_OF_BACKUP) &&
+	return !slice_is(row->name, NODE_OF_BACKUP) &&
 	       !cluster_has_successor(node, machine_node(node->machine, row->id));
 }
 
@@ -236,7 +234,7 @@ struct standing {
 	struct gossip_member member;
 	bool known;
 	bool live;
-	bool away;  /* failed for some time, left, forgotten or replaced: its seat may go to another */
+	bool away; /* failed for some time, left, forgotten or replaced: its seat may go to another */
 	bool leaving;
 	bool ready; /* a learner that has caught up, and stays */
 	struct slice datacenter;
@@ -266,7 +264,8 @@ static bool is_away(const struct node *node, const struct standing *standing, ms
 {
 	if (standing->live)
 		return false;
-	bool missed = !standing->known || standing->member.state == GOSSIP_LEFT || now - standing->member.since >= AWAY_MS;
+	bool missed = !standing->known || standing->member.state == GOSSIP_LEFT ||
+	              now - standing->member.since >= AWAY_MS;
 	if (missed && may_judge(node, now) && !still_votes(node, standing->seat, now))
 		return true;
 	return standing->known && standing->seat->voter && cluster_is_replaced(node, &standing->member);
@@ -281,8 +280,9 @@ static struct standing standing_of(const struct node *node, const struct raft_me
 	                !(seat->voter && cluster_is_replaced(node, &standing.member));
 	standing.away = is_away(node, &standing, now);
 	standing.leaving = standing.live && cluster_is_leaving(&standing.member);
-	standing.ready = !seat->voter && standing.live && !standing.leaving && raft_progress(node->raft, seat->id, &progress) &&
-	                 progress.keeps_up && now - progress.heard_at < NODE_ELECTION_MIN_MS &&
+	standing.ready = !seat->voter && standing.live && !standing.leaving &&
+	                 raft_progress(node->raft, seat->id, &progress) && progress.keeps_up &&
+	                 now - progress.heard_at < NODE_ELECTION_MIN_MS &&
 	                 refusals_successor(node, &standing.member) == 0;
 	standing.datacenter = SLICE("");
 	if (standing.known)
@@ -299,7 +299,8 @@ static void look_at_all(const struct node *node, msec now, struct standings *ret
 		all[i] = standing_of(node, &configuration->members[i], now);
 	for (uint32_t i = 0; i < configuration->count; i++) {
 		for (uint32_t j = 0; j < configuration->count; j++)
-			all[i].votes += all[j].seat->voter && !all[j].away && slice_equal(all[i].datacenter, all[j].datacenter);
+			all[i].votes += all[j].seat->voter && !all[j].away &&
+			                slice_equal(all[i].datacenter, all[j].datacenter);
 	}
 }
 
@@ -348,7 +349,8 @@ static bool next_farewell(const struct node *node, const struct standings *stand
 		const struct standing *standing = &standings->all[i];
 		uint64_t id = standing->seat->id;
 		bool vacant = id != node->id && is_vacant(node, standing);
-		if (!vacant && (id == node->id || !standing->seat->voter || !standing->leaving || !cluster_spares_one(node)))
+		if (!vacant &&
+		    (id == node->id || !standing->seat->voter || !standing->leaving || !cluster_spares_one(node)))
 			continue;
 		*ret_change = (struct raft_change){vacant ? RAFT_REMOVE : RAFT_DEMOTE, id};
 		return true;
@@ -448,7 +450,8 @@ void roster_displace(struct node *node, uint64_t voter)
 static void tell_displaced(struct node *node)
 {
 	struct autopilot *autopilot = &node->cluster->autopilot;
-	if (cluster_has_vote(node, autopilot->displaced) || raft_configuration(node->raft)->index > machine_applied_index(node->machine))
+	if (cluster_has_vote(node, autopilot->displaced) ||
+	    raft_configuration(node->raft)->index > machine_applied_index(node->machine))
 		return;
 	node_on_voter_replaced(node, autopilot->displaced);
 	autopilot->displaced = 0;
@@ -465,8 +468,9 @@ uint64_t roster_successor(const struct node *node, bool with_room)
 		const struct raft_member *seat = &configuration->members[i];
 		struct raft_progress progress;
 		struct gossip_member member;
-		if (!seat->voter || !raft_progress(node->raft, seat->id, &progress) || progress.state != RAFT_REPLICATE ||
-		    !gossip_find(node->gossip, seat->id, &member) || !gossip_is_live(&member))
+		if (!seat->voter || !raft_progress(node->raft, seat->id, &progress) ||
+		    progress.state != RAFT_REPLICATE || !gossip_find(node->gossip, seat->id, &member) ||
+		    !gossip_is_live(&member))
 			continue;
 		if (cluster_is_leaving(&member) || (with_room && !cluster_has_room(&member)) || progress.match < most)
 			continue;
@@ -507,7 +511,8 @@ void roster_turn(struct node *node, msec now)
 	if (now >= autopilot->judge_at && catalog_committing(node->catalog))
 		autopilot->judge_at = now + RETRY_MS;
 	if (now >= autopilot->judge_at)
-		autopilot->judge_at = now + (catalog_nodes(node->catalog, judge_unknown, node) == 0 ? JUDGE_MS : RETRY_MS);
+		autopilot->judge_at = now +
+		                      (catalog_nodes(node->catalog, judge_unknown, node) == 0 ? JUDGE_MS : RETRY_MS);
 	autopilot->roster_at = autopilot->judge_at;
 	if (autopilot->displaced != 0)
 		tell_displaced(node);
@@ -536,7 +541,7 @@ static void forget(struct node *node)
 {
 	struct noted *noted;
 	struct noted *next;
-	HASH_ITER(hh, node->cluster->autopilot.noted, noted, next) {
+	HASH_ITER (hh, node->cluster->autopilot.noted, noted, next) {
 		HASH_DELETE(hh, node->cluster->autopilot.noted, noted);
 		mem_free(noted);
 	}

@@ -8,11 +8,6 @@
 #include "wire/crypto/envelope.h"
 #include "wire/crypto/keyring.h"
 
-bool cluster_is_released(const struct gossip_member *member)
-{
-	return versions_of_member(member) < FEATURE_ENCRYPTION;
-}
-
 void secret_keys_turn(struct node *node)
 {
 	char id[KEYRING_ID_SIZE];
@@ -45,14 +40,12 @@ void secret_keys_find_problem(const struct node *node, const struct gossip_membe
 	}
 }
 
-static void print_member(struct json_writer *json, const char *name, const char *state, bool released,
-                         struct slice keys)
+static void print_member(struct json_writer *json, const char *name, const char *state, struct slice keys)
 {
 	size_t first = keys.size < KEYRING_ID_SIZE ? keys.size : KEYRING_ID_SIZE - 1;
 	json_begin_object(json, NULL);
 	json_write_string(json, "name", name);
 	json_write_string(json, "state", state);
-	json_write_bool(json, "upgraded", !released);
 	json_write_slice(json, "uses", (struct slice){keys.data, first});
 	json_write_slice(json, "accepts", keys);
 	json_end_object(json);
@@ -68,14 +61,12 @@ void cluster_print_secret_keys(const struct node *node, struct buffer *out)
 		struct slice keys = SLICE("");
 		gossip_value(&member, KEY_SECRETS, &keys);
 		if (member.state != GOSSIP_LEFT)
-			print_member(&json, member.name, gossip_state_name(member.state), cluster_is_released(&member),
-			             keys);
+			print_member(&json, member.name, gossip_state_name(member.state), keys);
 	}
 	for (uint32_t i = 0; i < configuration->count; i++) {
 		uint64_t id = configuration->members[i].id;
 		if (!gossip_find(node->gossip, id, &member))
-			print_member(&json, cluster_member_name(node, id), "unknown",
-			             versions_current(node) < FEATURE_ENCRYPTION, SLICE(""));
+			print_member(&json, cluster_member_name(node, id), "unknown", SLICE(""));
 	}
 	json_end_array(&json);
 }

@@ -24,7 +24,8 @@ static uint32_t known_by_all(const struct node *node)
 		struct gossip_member member;
 		if (configuration->members[i].id == node->id)
 			continue;
-		uint32_t known = gossip_find(node->gossip, configuration->members[i].id, &member) ? version_of(&member) : 0;
+		uint32_t known = gossip_find(node->gossip, configuration->members[i].id, &member) ? version_of(&member)
+		                                                                                  : 0;
 		version = known < version ? known : version;
 	}
 	return version;
@@ -81,17 +82,4 @@ bool versions_left_behind(const struct node *node)
 		others++;
 	}
 	return others > 0;
-}
-
-/* An agent has no state machine version, and sends its queries to any server. A server migrates its tables when it starts. */
-bool node_has_labels(const struct node *node)
-{
-	struct gossip_member member;
-	if (!node->agent && versions_current(node) >= FEATURE_LABELS)
-		return true;
-	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (gossip_is_live(&member) && cluster_is_server(&member) && version_of(&member) < FEATURE_LABELS)
-			return false;
-	}
-	return true;
 }

@@ -93,39 +93,24 @@ bool homes_is_absent(const struct node *node, const struct job *job, uint32_t ta
 	return true;
 }
 
-/* The text with which a node of release 0.3 reports such a wait, and what the user is told before and after the node's name. */
+/* What the user is told of such a wait, before and after the node's name. */
 static const struct {
-	const char *reported;
 	const char *state;
 	const char *remedy;
 } waits_on_node[TASK_WAITS] = {
-	[TASK_WAIT_VOLUME_MISSING] = {ALLOCATION_VOLUME_MISSING, "is missing on", "put its directory back"},
-	[TASK_WAIT_VOLUME_OUTDATED] = {ALLOCATION_VOLUME_OUTDATED, "is an outdated copy on",
+	[TASK_WAIT_VOLUME_MISSING] = {"is missing on", "put its directory back"},
+	[TASK_WAIT_VOLUME_OUTDATED] = {"is an outdated copy on",
                                        "find the current one with `clusterctl volume list`, and choose either with "
                                        "`clusterctl volume adopt`"},
-	[TASK_WAIT_VOLUME_EXPORTED] = {ALLOCATION_VOLUME_EXPORTED, "is being exported from",
-                                       "the task starts when that has ended"},
-	[TASK_WAIT_VOLUME_STRAY] = {ALLOCATION_VOLUME_STRAY, "is still used by a task of another data directory on",
+	[TASK_WAIT_VOLUME_EXPORTED] = {"is being exported from", "the task starts when that has ended"},
+	[TASK_WAIT_VOLUME_STRAY] = {"is still used by a task of another data directory on",
                                     "stop the process that the node's log names"},
-	[TASK_WAIT_VOLUME_IN_DOUBT] = {ALLOCATION_VOLUME_IN_DOUBT, "is not the directory that is now on",
-                                       VOLUME_DOUBT_REMEDY},
+	[TASK_WAIT_VOLUME_IN_DOUBT] = {"is not the directory that is now on", VOLUME_DOUBT_REMEDY},
 };
 
-static uint32_t wait_of_release_0_3(struct slice text)
-{
-	for (uint32_t wait = TASK_WAIT_NONE + 1; wait < TASK_WAITS; wait++) {
-		struct slice prefix = slice_of(waits_on_node[wait].reported);
-		if (text.size >= prefix.size && slice_equal((struct slice){text.data, prefix.size}, prefix))
-			return wait;
-	}
-	return TASK_WAIT_NONE;
-}
-
-void homes_note_start(struct placing *placing, uint64_t allocation, uint32_t wait, struct slice text)
+void homes_note_start(struct placing *placing, uint64_t allocation, uint32_t wait)
 {
 	table_remove(&state_of(placing)->waits, allocation);
-	if (wait == TASK_WAIT_NONE)
-		wait = wait_of_release_0_3(text);
 	if (wait != TASK_WAIT_NONE && wait < TASK_WAITS)
 		table_put(&state_of(placing)->waits, allocation, wait);
 }

@@ -96,7 +96,7 @@ static const struct job *predecessor(const struct node *node, const struct job *
 }
 
 /* In a project, dependencies delay only the start of a new version, and that is the project's step. A version that was
- * run outside the project, as by a client of release 0.4, waits here until it has served. */
+ * run outside the project, as with `job run`, waits here until it has served. */
 static bool is_past_its_needs(const struct node *node, const struct job *job)
 {
 	const struct definition *placed = job_placed_definition(job);

@@ -66,8 +66,7 @@ static bool has_kept_crashing(const struct derivation *derivation, const struct 
 bool canary_keeps_old_task(const struct node *node, const struct allocation *canary)
 {
 	const struct job *job = canary->job;
-	if (!job_awaits_promotion(job) || allocation_is_outdated(canary) ||
-	    machine_version(node->machine) < FEATURE_TASK_VERSIONS)
+	if (!job_awaits_promotion(job) || allocation_is_outdated(canary))
 		return false;
 	const struct job_settings *previous = job->rollout.previous->job;
 	return allocation_may_overlap(canary) && !allocation_stops_first(canary) && !job_stops_first(previous) &&

@@ -38,7 +38,7 @@ const struct allocation *job_lone_canary(const struct node *node, const struct j
 
 /* Notes that the state of a job has changed. */
 void rooms_mark(struct placing *placing, uint64_t job);
-void rooms_mark_all(struct node *node);     /* The stored times or the state machine's version have changed. */
+void rooms_mark_all(struct node *node);     /* The stored times have changed. */
 void rooms_mark_volumes(struct node *node); /* The nodes that have volumes may have changed. */
 /* Gives the scheduler the claims of all marked jobs. This must precede each decision that relies on free room. */
 void rooms_settle(struct node *node);

@@ -165,20 +165,9 @@ static void look_at_job(struct plan *plan, const struct job *job)
 		look_at_tasks(plan, definition, tasks, job->id);
 }
 
-static void look_at_release(struct plan *plan, const struct node_use *use)
-{
-	if (use != NULL && versions_is_older(plan->node, use->id, FEATURE_VOLUME_MOVES))
-		error_set(&plan->refusal, ERR_UNSUPPORTED,
-		          "%s runs a release before 0.7; upgrade it, or use `clusterctl volume export` and `import`",
-		          use->name);
-}
-
 static void look_at_target(struct plan *plan)
 {
 	const struct node_use *target = plan->target;
-	look_at_release(plan, target);
-	for (size_t i = 0; i < plan->count; i++)
-		look_at_release(plan, homes_live_node(plan->node, plan->all[i].row.node));
 	if (target->drain != DRAIN_NONE || !target->eligible)
 		error_set(&plan->refusal, ERR_CONFLICT, "%s is drained or not eligible", target->name);
 	else if (plan->writers > 0 && machine_settings(plan->node->machine)->paused)

@@ -153,7 +153,7 @@ static void send_maps(struct node *node)
 void networks_turn(struct node *node)
 {
 	struct network_news *news = &node->placing->networks;
-	if (machine_version(node->machine) < FEATURE_NETWORKS || node->host->tasks.set_network == NULL) {
+	if (node->host->tasks.set_network == NULL) {
 		news->changed = false;
 		return;
 	}
@@ -176,8 +176,7 @@ msec networks_deadline(const struct node *node)
 void networks_announced(struct node *node, uint64_t member, const Clusterd__Wire__NetworkTunnel *tunnel)
 {
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	if (tunnel->port == 0 || tunnel->port > UINT16_MAX || !tunnel_key_is_valid(to_slice(tunnel->key)) ||
-	    versions_current(node) < FEATURE_NETWORKS) {
+	if (tunnel->port == 0 || tunnel->port > UINT16_MAX || !tunnel_key_is_valid(to_slice(tunnel->key))) {
 		node->counts.messages_refused++;
 		return;
 	}

@@ -107,13 +107,12 @@ static void propose(struct node *node, const struct job *job, msec wall)
 	if (node_zone(node, settings->timezone, &zone, &problem) == 0) {
 		struct job_skip skipped;
 		command.job_due.next = schedule_advance(job, &timetable, &zone, wall > last ? wall : last, &skipped);
-		if (versions_current(node) >= FEATURE_SCHEDULE_CONTROL)
-			command.job_due.skipped = skipped;
+		command.job_due.skipped = skipped;
 	} else {
 		error_prefix(&problem, "the schedule is suspended until the leader, %s, has its time zone", node->name);
 		command.job_due.problem = slice_of(problem.text);
 		bool recorded = job->error != NULL && slice_is(text_slice(job->error), problem.text);
-		if (job->next_ms == 0 && (recorded || versions_current(node) < FEATURE_SCHEDULE_STATUS))
+		if (job->next_ms == 0 && recorded)
 			return;
 	}
 	if (note_proposed(node->placing, job))
@@ -133,7 +132,8 @@ static void stop_outdated_backups(struct node *node, const struct job *job)
 {
 	const struct job *run;
 	LIST_FOREACH (run, &job->runs, of_periodic) {
-		if (run->live == 0 && run->state != JOB_STOPPING && run->definition->version != job->definition->version)
+		if (run->live == 0 && run->state != JOB_STOPPING &&
+		    run->definition->version != job->definition->version)
 			node_propose(node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job.job = run->id}, true);
 	}
 }

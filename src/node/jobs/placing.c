@@ -88,7 +88,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
 	size_t capacity = tag_count;
 	mem_grow(tags, capacity, tag_count + MACHINE_VERSION + ISOLATION_TAGS_MAX + 4);
-	for (unsigned version = JOB_TAG_FIRST_VERSION; seen && version <= MACHINE_VERSION; version++) {
+	for (unsigned version = MACHINE_VERSION_OLDEST + 1; seen && version <= MACHINE_VERSION; version++) {
 		if (versions_of_member(&member) < version)
 			tags[tag_count++] = job_tag_before(version);
 	}
@@ -194,8 +194,8 @@ static bool restarts_old_version(const struct node *node, const struct job *job)
 	const struct job_task *crashed = job_mixes_versions(job) && job_is_rolling_out(job) ? job->waiting : NULL;
 	while (crashed != NULL && (crashed->due_ms == 0 || crashed->failures >= VERDICT_CRASHES))
 		crashed = crashed->hh.next;
-	return crashed != NULL && job_kind(job) == JOB_SERVICE && versions_current(node) >= FEATURE_TASK_VERSIONS &&
-	       !finds_room(node, job->definition) && finds_room(node, job->rollout.previous);
+	return crashed != NULL && job_kind(job) == JOB_SERVICE && !finds_room(node, job->definition) &&
+	       finds_room(node, job->rollout.previous);
 }
 
 static const struct definition *choose_definition(const struct node *node, const struct job *job)
@@ -276,7 +276,6 @@ static void tell_allocation(struct node *node, const struct allocation *allocati
 		.ports = allocation->ports,
 		.timeout_at = timeout != 0 ? monotonic(node, since + timeout) : 0,
 		.replaces = allocation->replaces != NULL ? allocation->replaces->id : 0,
-		.may_share_cpu = machine_version(node->machine) >= FEATURE_SHARED_CPU,
 	};
 	scheduler_allocated(node->placing->scheduler, &told, allocation->definition->job);
 	if (allocation->job->priority != 0)
@@ -548,7 +547,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		drains_wake(placing);
 		placing_forget_pending(placing, effect->allocation, true);
 		scheduler_released(placing->scheduler, effect->allocation);
-		homes_note_start(placing, effect->allocation, TASK_WAIT_NONE, SLICE(""));
+		homes_note_start(placing, effect->allocation, TASK_WAIT_NONE);
 		table_remove(&placing->serving, effect->allocation);
 		placing_set_check_cause(placing, effect->allocation, SLICE(""));
 		job_order_wake(placing); /* a job may have waited for this */

@@ -113,7 +113,7 @@ static bool takes_images(const struct node *node, const struct node_use *use)
 {
 	struct gossip_member member;
 	return use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE && contact_has(node, use->id) &&
-	       gossip_find(node->gossip, use->id, &member) && versions_of_member(&member) >= FEATURE_IMAGES;
+	       gossip_find(node->gossip, use->id, &member);
 }
 
 static enum image_state prepare_node(struct node *node, const struct job *job, const struct node_use *use,

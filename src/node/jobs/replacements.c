@@ -31,11 +31,10 @@ static enum replacement_state ask(const struct node *node, const struct replacem
 		.old = old->id,
 		.settings = facts->version->job,
 		.group_tasks = facts->version->job->group ? old->job->count : 0,
-		.stops_first = versions_current(node) < FEATURE_ROLLOUTS || !allocation_may_overlap(old) ||
-	                       allocation_stops_first(old) || job_stops_first(facts->version->job) ||
-	                       facts->version->job->group || allocation_partner(old) != NULL,
+		.stops_first = !allocation_may_overlap(old) || allocation_stops_first(old) ||
+	                       job_stops_first(facts->version->job) || facts->version->job->group ||
+	                       allocation_partner(old) != NULL,
 		.stays = job_kind(old->job) == JOB_SYSTEM || homes_hold(node, old),
-		.may_share_cpu = versions_current(node) >= FEATURE_SHARED_CPU,
 		.may_preempt = facts->is_canary || facts->is_last_healthy || facts->adds_old_task,
 	};
 	return scheduler_replace(node->placing->scheduler, &asked);

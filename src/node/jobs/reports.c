@@ -205,8 +205,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		return;
 	}
 	if (report->state == TASK_STARTING)
-		homes_note_start(placing, report->id, report->wait,
-		                 (struct slice){(const char *)report->text.data, report->text.len});
+		homes_note_start(placing, report->id, report->wait);
 	switch (report->state) {
 	case TASK_RUNNING:
 		if (report->outdated)
@@ -258,8 +257,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 	case TASK_LOST:
 		what.event = ALLOCATION_EVENT_LOST;
 		what.text = report_text(placing, report);
-		what.declined = report->declined || (versions_is_older(node, member, FEATURE_CONTAINERS) &&
-		                                     declined_in_release_0_3(what.text));
+		what.declined = report->declined;
 		change(placing, &what);
 		break;
 	default:

@@ -31,8 +31,7 @@ void restarts_announced(struct node *node, uint64_t member, const Clusterd__Wire
 	const struct node_use *use = machine_node(node->machine, member);
 	tenant->stop_announced = true;
 	tenant->tasks_end = stop->tasks_end;
-	if (stop->tasks_end || use == NULL || TAILQ_EMPTY(&use->allocations) ||
-	    versions_current(node) < FEATURE_PLANNED_RESTARTS)
+	if (stop->tasks_end || use == NULL || TAILQ_EMPTY(&use->allocations))
 		return;
 	tenant->stop_entry = record_stop(node, member, stop->generation);
 	tenant->port = (struct stopped_port){0};

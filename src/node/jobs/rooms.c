@@ -10,7 +10,6 @@
 struct rooms_state {
 	struct ids marked;
 	struct table is_marked;
-	uint64_t version;         /* The claims were derived for this version of the state machine. */
 	struct job_claims claims; /* The memory is used again for each job. */
 };
 
@@ -69,9 +68,6 @@ void rooms_settle(struct node *node)
 {
 	struct rooms_state *state = state_of(node->placing);
 	assert(node->placing->leading);
-	if (state->version != machine_version(node->machine))
-		rooms_mark_all(node);
-	state->version = machine_version(node->machine);
 	for (size_t i = 0, count = state->marked.count; i < state->marked.count; i++) {
 		uint64_t id = state->marked.list[i], owner = derive(node, id, true, &state->claims);
 		if (i + 1 < count && any_may_move_away(&state->claims)) {

@@ -77,10 +77,6 @@ static void describe_step(struct node *node, const struct allocation *allocation
 	if (outputs_evaluate(process, args, form, arena, &outputs, &error) != 0 ||
 	    command_stdin_path(process, args, form, arena, &stdin_path, &error) != 0)
 		packed->failure = to_bytes(slice_of(arena_string(arena, slice_of(error.text))));
-	/* An older node would take any `outputs` as a reason to wait for the step's background processes. */
-	const struct place_site *site = calls_site(node, allocation->node);
-	if (process->settings.output == NULL && (site == NULL || site->machine_version < FEATURE_STEP_SETUP))
-		outputs = SLICE("");
 	if (check_path_fault(slice_of(stdin_path)) == NULL) /* An invalid File makes the step fail when it is placed. */
 		packed->stdin_path = to_bytes(slice_of(stdin_path));
 	packed->prepare = to_bytes(process->settings.prepare);

@@ -112,8 +112,6 @@ bool node_image_ask(struct node *node, const struct image_settings *image)
 {
 	Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
 	Clusterd__Wire__PullReport report = CLUSTERD__WIRE__PULL_REPORT__INIT;
-	if (versions_is_older(node, tasks_leader(node), FEATURE_KNOWN_IMAGES))
-		return false;
 	report.pin = to_bytes(image->pin);
 	report.asks = to_bytes(image->name);
 	message.pull = &report;

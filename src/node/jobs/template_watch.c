@@ -292,8 +292,7 @@ static void restart_tasks_if_due(struct node *node, struct templated *entry, con
 {
 	entry->has_failed = entry->has_failed && entry->failed_with == entry->wanted;
 	bool is_needed = entry->stale.count > 0 && !entry->has_failed &&
-	                 job_placed_definition(job) != job->definition &&
-	                 versions_current(node) >= FEATURE_TASK_VERSIONS && !awaits_project(node, job);
+	                 job_placed_definition(job) != job->definition && !awaits_project(node, job);
 	entry->restarts_tasks = is_needed && now >= entry->restart_at;
 	if (entry->restarts_tasks)
 		updates_wake(node->placing, job->id);

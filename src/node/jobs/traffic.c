@@ -22,11 +22,11 @@ static inline struct traffic_state *state_of(const struct placing *placing)
 	return placing->states[PART_TRAFFIC];
 }
 
-static msec delay_of(const struct node *node, const struct allocation *allocation)
+static msec delay_of(const struct allocation *allocation)
 {
 	const struct job *job = allocation->job;
 	msec drain = job->definition->job->update.drain;
-	if (allocation->phase != ALLOCATION_RUNS || machine_version(node->machine) < FEATURE_STOP_FIRST ||
+	if (allocation->phase != ALLOCATION_RUNS ||
 	    (allocation->definition->job->check.kind != JOB_CHECK_NONE && !allocation->checked))
 		return 0; /* it has never been an endpoint */
 	if (drain != JOB_DRAIN_UNSET)
@@ -43,11 +43,11 @@ static bool is_draining(struct node *node, uint64_t id)
 	HASH_FIND(hh, state_of(placing)->unlisted, &id, sizeof id, unlisted);
 	if (unlisted != NULL)
 		return unlisted->stop_at != MSEC_NEVER;
-	if (allocation == NULL || (delay_of(node, allocation) == 0 && !job_is_build(allocation->job)))
+	if (allocation == NULL || (delay_of(allocation) == 0 && !job_is_build(allocation->job)))
 		return false;
 	unlisted = mem_zero(sizeof *unlisted);
 	unlisted->id = id;
-	unlisted->stop_at = node->host->clock.now(node->context) + delay_of(node, allocation);
+	unlisted->stop_at = node->host->clock.now(node->context) + delay_of(allocation);
 	HASH_ADD(hh, state_of(placing)->unlisted, id, sizeof unlisted->id, unlisted);
 	state_of(placing)->due = msec_earlier(state_of(placing)->due, unlisted->stop_at);
 	return true;

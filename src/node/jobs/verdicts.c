@@ -357,7 +357,7 @@ uint64_t verdicts_advance(struct node *node, const struct job *job, const struct
 	enum rollout_step step = verdict_judge(&facts, &judged->watch, now, &reason);
 	bool is_reworded = !slice_is(buffer_slice(&reason),
 	                             job->verdict.reason != NULL ? job->verdict.reason->data : "");
-	if (step != NEXT_NOTHING && (step != NEXT_RESUME || versions_current(node) >= FEATURE_STOP_FIRST)) {
+	if (step != NEXT_NOTHING) {
 		stamp = propose(node, job, judged, actions[step],
 		                step >= NEXT_FAIL ? buffer_slice(&reason) : SLICE(""));
 	} else if (progress == NULL && (!job->verdict.is_stored || judged->watch.cause != job->verdict.cause ||
@@ -403,7 +403,7 @@ msec verdicts_deadline(const struct node *node)
 {
 	const struct placing *placing = node->placing;
 	msec due = state_of(placing)->knows_all ? state_of(placing)->due : 0;
-	if (due == MSEC_NEVER || machine_version(node->machine) < FEATURE_VERDICTS)
+	if (due == MSEC_NEVER)
 		return MSEC_NEVER;
 	return due > state_of(placing)->rest_until ? due : state_of(placing)->rest_until;
 }

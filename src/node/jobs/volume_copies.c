@@ -23,7 +23,7 @@
 #include <string.h>
 
 #define CLAIMS_SIZE_MAX (1U << 20)
-#define SUPERSEDED '!' /* begins a line of outdated_volumes, which releases before 0.8 then ignore */
+#define SUPERSEDED '!' /* begins a line of outdated_volumes */
 
 /* Removes the text up to `separator` from the front of `rest`, and returns it. */
 static struct slice take_until(struct slice *rest, char separator)
@@ -154,8 +154,7 @@ static inline struct volume_claims_state *state_of(const struct placing *placing
 	return placing->states[PART_VOLUME_CLAIMS];
 }
 
-/* An inherited directory is kept as the member's id and its line until the cluster supports volumes, which a new one
- * does only after a moment. */
+/* An inherited directory is kept as the member's id and its line until propose_claims takes it. */
 void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports)
 {
 	struct slice lines = to_slice(reports->inherited_volumes);
@@ -178,7 +177,7 @@ void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire
 		buffer_clear(&tenant->used_volumes);
 		buffer_append_slice(&tenant->used_volumes, to_slice(reports->used_volumes));
 	}
-	/* A node that has just started sends its stamps later, and one before release 0.6 sends none. */
+	/* A node that has just started sends its stamps later. */
 	bool lacks_stamps = reports->used_volumes.len != 0 && reports->volume_directories.len == 0;
 	if (tenant->used_volumes.size != 0 && (tenant->copies.current || lacks_stamps)) {
 		review_used(node, member, buffer_slice(&tenant->used_volumes));
@@ -212,7 +211,7 @@ static void claim(struct node *node, uint64_t id, struct slice line)
 static void propose_claims(struct node *node)
 {
 	struct buffer claims = state_of(node->placing)->claims;
-	if (claims.size == 0 || versions_current(node) < FEATURE_VOLUMES)
+	if (claims.size == 0)
 		return;
 	state_of(node->placing)->claims = (struct buffer){0};
 	struct slice rest = buffer_slice(&claims);
@@ -230,7 +229,7 @@ static void propose_claims(struct node *node)
 bool placing_end_awaiting(struct node *node, const char *name)
 {
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	if (versions_current(node) < FEATURE_AWAITED_NODES || !machine_awaits_node(node->machine, slice_of(name)))
+	if (!machine_awaits_node(node->machine, slice_of(name)))
 		return false;
 	command.job_control = (struct job_control){.action = JOB_ACTION_END_AWAITING, .node_name = slice_of(name)};
 	node_propose(node, &command, true);
@@ -243,8 +242,7 @@ void volume_claims_turn(struct node *node)
 	struct placing *placing = node->placing;
 	struct gossip_member member;
 	propose_claims(node);
-	if (!state_of(placing)->listed || state_of(placing)->claims.size != 0 ||
-	    versions_current(node) < FEATURE_AWAITED_NODES)
+	if (!state_of(placing)->listed || state_of(placing)->claims.size != 0)
 		return;
 	state_of(placing)->listed = false;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL && !node->failed; tenant = tenant->hh.next) {
@@ -261,7 +259,7 @@ void *volume_claims_create(void)
 
 msec volume_claims_deadline(const struct node *node)
 {
-	return state_of(node->placing)->claims.size != 0 && versions_current(node) >= FEATURE_VOLUMES ? 0 : MSEC_NEVER;
+	return state_of(node->placing)->claims.size != 0 ? 0 : MSEC_NEVER;
 }
 
 void volume_claims_clear(struct placing *placing)

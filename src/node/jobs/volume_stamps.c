@@ -105,7 +105,7 @@ static inline struct volume_stamps_state *state_of(const struct placing *placing
 void volume_stamps_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	if (!state_of(placing)->is_due || versions_current(node) < FEATURE_VOLUME_STAMPS)
+	if (!state_of(placing)->is_due)
 		return;
 	bool assigned = state_of(placing)->assigned;
 	state_of(placing)->is_due = state_of(placing)->assigned = false;
@@ -302,5 +302,5 @@ void *volume_stamps_create(void)
 
 msec volume_stamps_deadline(const struct node *node)
 {
-	return state_of(node->placing)->is_due && versions_current(node) >= FEATURE_VOLUME_STAMPS ? 0 : MSEC_NEVER;
+	return state_of(node->placing)->is_due ? 0 : MSEC_NEVER;
 }

@@ -42,8 +42,7 @@ static enum step_status judge_job(const struct node *node, const struct project_
 static bool has_only_other_run(const struct node *node, const struct project_service *service)
 {
 	struct catalog_job_outcome last;
-	return machine_version(node->machine) >= FEATURE_APPLY_SKIPS &&
-	       machine_job(node->machine, service->job) == NULL &&
+	return machine_job(node->machine, service->job) == NULL &&
 	       catalog_job_newest(node->catalog, service->job_name, &last) == 0 && last.id != service->job &&
 	       catalog_project_batch_state(node->catalog, service->job_name) == PROJECT_BATCH_INCOMPLETE;
 }

@@ -25,7 +25,6 @@ struct held_frame {
 
 struct bulk_peer {
 	uint64_t member;
-	bool knows_pieces;
 	struct send_window window;
 	uint64_t sent, asked, acknowledged; /* positions */
 	TAILQ_HEAD(, held_frame) queues[BULK_QUEUES];
@@ -107,11 +106,9 @@ void bulk_peer_down(struct node *node, uint64_t member)
 	send_window_init(&peer->window, node->replica->election_timeout);
 }
 
-void bulk_set_member(struct node *node, uint64_t member, bool knows_pieces)
+void bulk_add_member(struct node *node, uint64_t member)
 {
-	find_or_add(node, member)->knows_pieces = knows_pieces;
-	if (!knows_pieces) /* it may have been restarted with an older release */
-		bulk_peer_down(node, member);
+	find_or_add(node, member);
 }
 
 void bulk_forget_member(struct node *node, uint64_t member)
@@ -224,7 +221,7 @@ void bulk_send(struct node *node, uint64_t member, const struct bulk_frame *fram
 	struct bulk_peer *peer = find(node, member);
 	size_t size = size_of(frame);
 	assert(queue_of(frame->type) < BULK_QUEUES);
-	if (peer == NULL || !peer->knows_pieces || (size <= BULK_SMALL_MAX && !follows_held(peer, frame))) {
+	if (peer == NULL || (size <= BULK_SMALL_MAX && !follows_held(peer, frame))) {
 		send_whole(node, member, frame);
 		return;
 	}

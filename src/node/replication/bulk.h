@@ -19,8 +19,7 @@
 
 #include "node/node_internal.h"
 
-#define BULK_SMALL_MAX 1024  /* bytes */
-#define BULK_FIRST_VERSION 9 /* a member that knows this state machine version knows pieces */
+#define BULK_SMALL_MAX 1024 /* bytes */
 
 enum bulk_queue { BULK_LOG, BULK_REQUESTS, BULK_RESPONSES, BULK_SUPPLY, BULK_CALLS, BULK_QUEUES };
 
@@ -36,8 +35,8 @@ struct bulk_frame {
 typedef void bulk_deliver(struct node *node, uint64_t member, int frame_type, uint32_t stream,
                           const ProtobufCMessage *message, struct slice payload);
 
-/* Members before 0.8 do not know pieces, so they get every frame at once. */
-void bulk_set_member(struct node *node, uint64_t member, bool knows_pieces);
+/* A member that has not been added gets every frame at once. */
+void bulk_add_member(struct node *node, uint64_t member);
 void bulk_forget_member(struct node *node, uint64_t member);
 void bulk_peer_down(struct node *node, uint64_t member);
 

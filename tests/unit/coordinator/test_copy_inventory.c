@@ -31,7 +31,6 @@ static struct member_facts *add(uint64_t id, const char *name)
 static int begin(void **state)
 {
 	(void)state;
-	inventory.has_records = true;
 	for (uint64_t id = A; id <= C; id++) {
 		struct member_facts *added = add(id, (const char[]){(char)('a' + id - A), '\0'});
 		added->store = REPLICA_WHOLE;
@@ -164,10 +163,6 @@ static void a_removed_replica_is_a_problem_until_it_is_forgotten(void **state)
 	member(A)->record = RECORD_NONE;
 	assert_string_equal(found(), "");
 	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_NONE); /* Gossip still has its last words. */
-
-	inventory.has_records = false;
-	assert_string_equal(found(), "");
-	assert_int_equal(data_wanted_copies(inventory_find(&inventory, DATA_STORE)), 3);
 }
 
 static void an_incomplete_or_unloaded_replica_does_not_replace_a_whole_one(void **state)

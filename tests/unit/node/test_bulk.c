@@ -23,7 +23,7 @@ static struct node_fixture *begin(void **state)
 	for (size_t i = 0; i < LARGE; i++)
 		value[i] = (char)(i % 251);
 	memset(arrived, 0, sizeof arrived);
-	bulk_set_member(world->fixture.node, ALICE, true);
+	bulk_add_member(world->fixture.node, ALICE);
 	return &world->fixture;
 }
 
@@ -64,15 +64,6 @@ static void small_frame_waits_only_for_its_stream_or_session(void **state)
 	assert_false(send_request(fixture, 4, 0, 10));
 	carry_pieces(fixture, true);
 	assert_string_equal(arrived, "13104");
-}
-
-static void older_member_gets_no_pieces(void **state)
-{
-	struct node_fixture *fixture = begin(state);
-	struct peer_frame frame;
-	bulk_set_member(fixture->node, ALICE, false);
-	assert_true(send_request(fixture, 1, 0, LARGE));
-	assert_false(node_fixture_sent(fixture, FRAME_PIECE, &frame));
 }
 
 static void lost_acknowledgement_is_asked_for_again(void **state)
@@ -192,7 +183,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(small_frame_waits_only_for_its_stream_or_session, setup, teardown),
-		cmocka_unit_test_setup_teardown(older_member_gets_no_pieces, setup, teardown),
 		cmocka_unit_test_setup_teardown(lost_acknowledgement_is_asked_for_again, setup, teardown),
 		cmocka_unit_test_setup_teardown(incomplete_frame_does_not_spoil_the_next, setup, teardown),
 		cmocka_unit_test_setup_teardown(malformed_pieces_are_counted, setup, teardown),

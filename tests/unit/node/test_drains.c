@@ -29,7 +29,8 @@ static void serve(struct placing_world *world, const char *source)
 
 static void begin_draining(struct placing_world *world, uint64_t member, msec within)
 {
-	struct command command = {.kind = COMMAND_DRAIN, .drain = {.node = member, .state = DRAIN_UNDER_WAY, .within = within}};
+	struct command command = {.kind = COMMAND_DRAIN,
+	                          .drain = {.node = member, .state = DRAIN_UNDER_WAY, .within = within}};
 	node_propose(world->fixture.node, &command, true);
 }
 
@@ -39,12 +40,22 @@ static void drain_bob(struct placing_world *world, msec within)
 	node_fixture_pass(&world->fixture, 2000);
 }
 
+static uint32_t tasks_on(const struct placing_world *world, uint64_t member)
+{
+	const struct allocation *allocation;
+	uint32_t count = 0;
+	TAILQ_FOREACH (allocation, &machine_node(world->fixture.node->machine, member)->allocations, of_node)
+		count++;
+	return count;
+}
+
 /* How many of the job are told to end. */
 static uint32_t stopping(const struct placing_world *world)
 {
 	const struct job *job = machine_job(world->fixture.node->machine, world->job);
 	uint32_t count = 0;
-	for (const struct allocation *allocation = job->allocations; allocation != NULL; allocation = allocation->by_task.next)
+	for (const struct allocation *allocation = job->allocations; allocation != NULL;
+	     allocation = allocation->by_task.next)
 		count += allocation->stopping;
 	return count;
 }
@@ -55,6 +66,14 @@ static void waits_for_room(struct placing_world *world, uint32_t moved)
 	assert_int_equal(stopping(world), 0);
 	node_comes(world, CAROL, "carol", "{}");
 	node_fixture_pass(&world->fixture, 2000);
+	/* A group stops at once. Any other task stops when its replacement runs. */
+	if (moved == 1) {
+		assert_int_equal(stopping(world), 0);
+		assert_int_equal(tasks_on(world, CAROL), 1);
+		report(world, TAILQ_FIRST(&machine_node(world->fixture.node->machine, CAROL)->allocations),
+		       TASK_RUNNING);
+		node_fixture_pass(&world->fixture, 15000);
+	}
 	assert_int_equal(stopping(world), moved);
 }
 
@@ -66,7 +85,8 @@ static void task_of_a_service_stays_until_another_node_has_room(void **state)
 
 static void group_stays_until_there_is_room_for_all_of_it(void **state)
 {
-	serve(*state, "job s { type = service exec = [\"s\"] count = 2 cpu = 60 group = restart register_timeout = 1h }");
+	serve(*state,
+	      "job s { type = service exec = [\"s\"] count = 2 cpu = 60 group = restart register_timeout = 1h }");
 	waits_for_room(*state, 2);
 }
 
@@ -79,7 +99,8 @@ static void task_stays_where_each_other_node_has_one_of_its_job(void **state)
 static void task_that_is_to_be_on_this_node_stays_until_the_deadline(void **state)
 {
 	struct placing_world *world = *state;
-	serve(world, "job s { type = service exec = [\"s\"] count = 2 cpu = 0.001 placement = pinned nodes = [\"alice\", \"bob\"] }");
+	serve(world, "job s { type = service exec = [\"s\"] count = 2 cpu = 0.001 placement = pinned nodes = "
+	             "[\"alice\", \"bob\"] }");
 	drain_bob(world, 3000);
 	assert_int_equal(stopping(world), 0);
 	node_fixture_pass(&world->fixture, 2500);
@@ -94,7 +115,8 @@ static void one_task_is_moved_when_two_nodes_are_drained_at_once(void **state)
 	begin_draining(world, ALICE, 3600000);
 	begin_draining(world, BOB, 3600000);
 	node_fixture_pass(&world->fixture, 2000);
-	assert_int_equal(stopping(world), 1);
+	assert_int_equal(tasks_on(world, CAROL), 1);
+	assert_int_equal(stopping(world), 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup, placing_world_teardown)

@@ -493,19 +493,6 @@ static void another_service_does_not_take_the_room_that_a_cancelled_move_needs(v
 	assert_int_equal(running(world, 1), 1);
 }
 
-static void an_upgrade_derives_the_room_again(void **state)
-{
-	struct placing_world *world = *state;
-	replica_raise_version(world->fixture.node, FEATURE_TASK_VERSIONS - 1);
-	pause_with_canary(world);
-	crash_old_task(world);
-	pass(world, 250);
-	replica_raise_version(world->fixture.node, MACHINE_VERSION);
-	run_job(world, "job other { exec = [\"work\"] }");
-	assert_int_equal(machine_version(world->fixture.node->machine), MACHINE_VERSION);
-	assert_true(rooms_are_derived(world->fixture.node, web(world)->id));
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -543,8 +530,6 @@ int main(void)
 		TEST(a_task_keeps_its_room_on_a_node_that_reaches_a_new_leader_late),
 		TEST(a_group_does_not_reserve_again_what_its_stopping_tasks_have),
 		TEST(another_service_does_not_take_the_room_that_a_cancelled_move_needs),
-		cmocka_unit_test_setup_teardown(an_upgrade_derives_the_room_again, placing_world_setup,
-	                                        placing_world_teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

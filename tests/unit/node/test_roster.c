@@ -109,14 +109,13 @@ static void who_lives_is_not_removed(void **state)
 static void who_was_removed_may_be_removed_again(void **state)
 {
 	struct placing_world *world = *state;
-	note_node(world, ALICE, "alice", "{}");
+	hear_of(world, ALICE, "alice", false);
+	node_fixture_pass(&world->fixture, JUDGED_MS + 60000); /* She does not answer, so gossip gives her up. */
 	for (int i = 0; i < 2; i++) {
 		assert_int_equal(remove_member(world, "alice"), 0);
 		assert_int_equal(seats(world), 2);
 	}
 	assert_int_equal(remove_member(world, "8"), 0);
-	hear_of(world, ALICE, "alice", false);
-	assert_int_equal(remove_member(world, "alice"), ERR_CONFLICT); /* it has come back */
 }
 
 static int promote(struct placing_world *world, const char *who)
@@ -231,7 +230,6 @@ static void offer_a_stand_by(struct placing_world *world)
 	node_fixture_pass(&world->fixture, JUDGED_MS);
 	hear_of(world, ALICE, "alice", false);
 	hear_of(world, CAROL, "carol", false);
-	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, CAROL);
 	node_fixture_pass(&world->fixture, 500);
 }
 
@@ -408,9 +406,8 @@ static void say_of(struct placing_world *world, uint64_t id, enum drain_state st
 static void rows_of_those_that_nobody_knows_any_more_go(void **state)
 {
 	struct placing_world *world = *state;
-	enum { AGENT = 10, DRAINED, LEFT };
+	enum { AGENT = 10, DRAINED, LEFT, SUCCESSOR };
 	world->fixture.node->cluster->autopilot.judge_at = 0; /* the fixture has switched this check off */
-	world->fixture.node->replica->machine_raised = FEATURE_GONE;
 	note_node(world, ALICE, "alice", "{}");
 	note_node(world, AGENT, "agent", "{}");
 	note_node(world, DRAINED, "drained", "{}");
@@ -420,9 +417,12 @@ static void rows_of_those_that_nobody_knows_any_more_go(void **state)
 	node_fixture_pass(&world->fixture, JUDGED_MS);
 	assert_true(is_written_down(world, AGENT)); /* it has failed only now */
 	assert_false(is_written_down(world, LEFT));
-	node_fixture_pass(&world->fixture, 60000);
+	for (unsigned second = 0; second < 60 && is_written_down(world, AGENT); second++) {
+		node_fixture_meet(&world->fixture, SUCCESSOR + second, "agent", "127.0.0.1:99", NULL, 0);
+		node_fixture_pass(&world->fixture, 1000);
+	}
 	assert_false(is_written_down(world, AGENT));
-	assert_true(is_written_down(world, ALICE)); /* who has a seat */
+	assert_true(is_written_down(world, ALICE));   /* who has a seat */
 	assert_true(is_written_down(world, DRAINED)); /* it would get tasks when it comes back */
 	assert_int_equal(remove_member(world, "drained"), 0);
 	assert_false(is_written_down(world, DRAINED));
@@ -434,7 +434,6 @@ static void row_of_a_failed_node_stays_until_it_is_removed(void **state)
 {
 	struct placing_world *world = *state;
 	world->fixture.node->cluster->autopilot.judge_at = 0;
-	world->fixture.node->replica->machine_raised = FEATURE_LASTING_PROBLEMS;
 	note_node_as(world, 10, "agent", "{}", "failed");
 	node_fixture_pass(&world->fixture, JUDGED_MS + 60000);
 	assert_true(is_written_down(world, 10));
@@ -447,12 +446,9 @@ static void dead_one_without_a_seat_is_removed_and_who_watches_hears_of_it(void 
 	struct placing_world *world = *state;
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__CatalogWatch body = CLUSTERD__WIRE__CATALOG_WATCH__INIT;
-	char *tables[] = {(char *)(uintptr_t)"executor", (char *)(uintptr_t)"member"};
+	char *tables[] = {(char *)(uintptr_t) "executor", (char *)(uintptr_t) "member"};
 	note_node_as(world, 10, "agent", "{}", "failed");
 	note_node(world, 11, "agent", "{}");
-	assert_int_equal(remove_member(world, "agent"), 0);
-	assert_true(is_written_down(world, 10)); /* not all servers know how */
-	world->fixture.node->replica->machine_raised = FEATURE_GONE;
 	body.from = node_applied_index(world->fixture.node) + 1;
 	body.tables = tables;
 	body.n_tables = 2;
@@ -492,13 +488,12 @@ static void changes_that_are_applied_together_are_all_answered(void **state)
 	assert_int_equal(seats(world), 1);
 }
 
-/* BOB leads, and has another entry in the place of the last one, which was of this term. */
-static void hear_of_another_entry(struct placing_world *world, uint64_t term)
+/* BOB leads, and has another entry at the index `last`, whose predecessor is of this term. */
+static void hear_of_another_entry(struct placing_world *world, uint64_t term, uint64_t last)
 {
 	struct node_fixture *fixture = &world->fixture;
 	struct command command = {.kind = COMMAND_NOOP, .stamp = 1, .machine_version = 1};
 	struct buffer body = BUFFER_EMPTY;
-	uint64_t last = raft_last_index(fixture->node->raft);
 	command_encode(&command, &world->arena, &body);
 	struct raft_entry entry = {.term = 20};
 	struct raft_outgoing outgoing = {20, buffer_slice(&body)};
@@ -509,7 +504,8 @@ static void hear_of_another_entry(struct placing_world *world, uint64_t term)
 		.term = 20,
 		.append_request = {.prev_index = last - 1, .prev_term = term, .count = 1, .entries = &entry},
 	};
-	node_fixture_hear(fixture, BOB, FRAME_RAFT, 0, &raft_pack(&message, &outgoing, &world->arena)->base, buffer_slice(&body));
+	node_fixture_hear(fixture, BOB, FRAME_RAFT, 0, &raft_pack(&message, &outgoing, &world->arena)->base,
+	                  buffer_slice(&body));
 	node_fixture_settle(fixture);
 	buffer_finish(&body);
 }
@@ -520,11 +516,12 @@ static void change_that_another_leader_does_not_know_is_to_be_asked_for_again(vo
 	uint32_t before = world->fixture.answered.count;
 	uint64_t term = raft_term(world->fixture.node->raft);
 	world->fixture.obeyed = false;
+	uint64_t change = raft_last_index(world->fixture.node->raft) + 1;
 	ask_to_remove(world, "8");
 	assert_int_equal(seats(world), 2);
 	node_fixture_follow(&world->fixture, BOB, 20);
 	assert_int_equal(world->fixture.answered.count, before); /* BOB may have it */
-	hear_of_another_entry(world, term);
+	hear_of_another_entry(world, term, change);
 	assert_int_equal(seats(world), 3);
 	assert_int_equal(world->fixture.answered.count, before + 1);
 	assert_int_equal(world->fixture.answered.code, ERR_NOT_LEADER);

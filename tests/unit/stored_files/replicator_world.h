@@ -110,12 +110,6 @@ static inline const char *name_of(const void *self, uint64_t id)
 	return id == 1 ? "one" : id == 2 ? "two" : "three";
 }
 
-static inline bool records_files(const void *self)
-{
-	(void)self;
-	return true;
-}
-
 static inline int check_size(const void *self, uint64_t size, struct error *error)
 {
 	(void)self, (void)size, (void)error;
@@ -236,8 +230,8 @@ static inline int world_create(void **state)
 		peer->piece_ms = 1;
 		peer->replicator = replicator_create(&(struct replicator_options){
 			id, id > SERVERS, KEPT_MS, FILE_PIECE_MAX, {check_size, check_room, has_damaged_copy, peer}});
-		replicator_set_cluster(peer->replicator, (struct cluster_view){list_sources, list_servers, is_live,
-		                                                               name_of, records_files, peer});
+		replicator_set_cluster(peer->replicator,
+		                       (struct cluster_view){list_sources, list_servers, is_live, name_of, peer});
 	}
 	return 0;
 }

@@ -32,7 +32,7 @@ void request_forget_replica(const struct request *request)
 	long long id = 0;
 	json_integer(slice_of(who), 1, GOSSIP_ID_MAX, &id);
 	copies_take_inventory(node, &inventory);
-	for (size_t i = 0; inventory.has_records && i < inventory.member_count && !node->failed; i++) {
+	for (size_t i = 0; i < inventory.member_count && !node->failed; i++) {
 		const struct member_facts *member = &inventory.members[i];
 		bool runs = member->presence == MEMBER_LIVE && member->store >= REPLICA_DAMAGED;
 		if (member->record != RECORD_NONE && !runs &&

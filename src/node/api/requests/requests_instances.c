@@ -123,8 +123,7 @@ static void propose_with_options(const struct request *request, const struct def
 		(struct reuse_request){body->resume, body->no_cache, body->rerun, body->keep_failed, body->keep_going},
 		&reuse, warning, &error);
 	command->start.reuse = buffer_slice(&reuse);
-	if (versions_current(request->node) >= FEATURE_ARGUMENT_WARNINGS)
-		command->start.warning = buffer_slice(warning);
+	command->start.warning = buffer_slice(warning);
 	if (code == 0)
 		request_propose(request, command);
 	else
@@ -359,7 +358,7 @@ void request_cancel(const struct request *request)
 	if (!load_instance(request->node, command.cancel.instance, &running))
 		return;
 	bool unseen = node_calls_withdraw_unseen(request->node, command.cancel.instance);
-	if (running != NULL && versions_current(request->node) >= FEATURE_ORDERED_RETRIES)
+	if (running != NULL)
 		node_calls_cancel_warning(request->node, running, unseen, &warning);
 	machine_trim(request->node->machine);
 	command.cancel.warning = buffer_slice(&warning);
@@ -393,7 +392,7 @@ void request_retry(const struct request *request)
 	node_calls_propose_assigned(request->node);
 	command.retry.instance = body->instance;
 	command.retry.more = machine_has_more_for(request->node->machine, body->instance);
-	command.retry.renew = !body->same_versions && versions_current(request->node) >= FEATURE_RENEW;
+	command.retry.renew = !body->same_versions;
 	request_propose(request, &command);
 }
 
@@ -458,9 +457,9 @@ void request_find_waiting(const struct request *request)
 	struct buffer answer = BUFFER_EMPTY;
 	if (request_is_scoped(request) && (viewer.credential = scope_credential(request)) == NULL)
 		return;
-	const struct waiting_request search = {
-		body->reason, body->takes_queues && versions_current(node) >= FEATURE_CALL_INDEX,
-		viewer.credential != NULL ? sees_workflow : NULL, &viewer, job_explain_wait};
+	const struct waiting_request search = {body->reason, body->takes_queues,
+	                                       viewer.credential != NULL ? sees_workflow : NULL, &viewer,
+	                                       job_explain_wait};
 	if (!call_index_is_complete(node->machine))
 		request_refuse(request, ERR_BUSY,
 		               "the leader is still indexing the workflows of the previous release; try again");

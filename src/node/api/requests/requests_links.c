@@ -206,8 +206,7 @@ bool link_admits_signal(const struct request *request, struct command *command)
 {
 	struct link_claims link;
 	struct answer answer = {0};
-	command->signal.by_link = request_link(request, &link) &&
-	                          versions_current(request->node) >= FEATURE_LINK_OWNERS;
+	command->signal.by_link = request_link(request, &link);
 	int code = signal_check_room(request->node->machine, command, &answer);
 	if (code != 0)
 		request_catalog_fails(request);
@@ -277,17 +276,6 @@ static int check_options(const Clusterd__Wire__CreateLink *body, struct error *e
 	return 0;
 }
 
-/* A node of release 0.4 could neither serve a link with an owner, nor unseal it for its workers. */
-static bool all_know_owners(const struct node *node)
-{
-	struct gossip_member member;
-	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (gossip_is_live(&member) && !member.self && versions_of_member(&member) < FEATURE_LINK_OWNERS)
-			return false;
-	}
-	return versions_current(node) >= FEATURE_LINK_OWNERS;
-}
-
 /* The token of a task ends with it, and users do not know its name, so its links belong to its job. */
 static int set_issuer(const struct request *request, struct link_claims *link, struct error *error)
 {
@@ -320,11 +308,9 @@ static int make_claims(const struct request *request, struct link_claims *link, 
 	link->kind = starts ? LINK_START : body->signal[0] != '\0' ? LINK_SIGNAL : LINK_READ;
 	snprintf(link->name, sizeof link->name, "%s", starts ? body->workflow : body->signal);
 	snprintf(link->key, sizeof link->key, "%s", body->key);
-	bool owned = all_know_owners(node);
-	if (owned && (code = set_issuer(request, link, error)) != 0)
+	if ((code = set_issuer(request, link, error)) != 0)
 		return code;
-	if ((owned && (code = read_lineage(node, &link->lineage)) != 0) ||
-	    (code = group_revoked_at(node, link, &revoked)) != 0)
+	if ((code = read_lineage(node, &link->lineage)) != 0 || (code = group_revoked_at(node, link, &revoked)) != 0)
 		return error_set(error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
 	msec now = node_time(node);
 	link->expires = now + (body->ttl_ms != 0 ? (msec)body->ttl_ms : starts ? 365 * DAY_MS : DAY_MS);

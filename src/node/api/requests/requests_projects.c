@@ -104,7 +104,7 @@ void respond_project_plan(const struct request *request, const struct command *c
 	buffer_finish(&text);
 }
 
-/* What is wrong with the fields of release 0.7, or NULL. `files` is NULL for `change_project`. */
+/* Returns what is wrong with the fields, or NULL. `files` is NULL for `change_project`. */
 static const char *find_fault(const Clusterd__Wire__ProjectChange *body, const Clusterd__Wire__Register *files)
 {
 	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
@@ -157,7 +157,7 @@ void request_project(const struct request *request)
 		request_revert_applied(request);
 		return;
 	}
-	struct slice awaited = slice_of(versions_current(request->node) >= FEATURE_VERDICTS ? body->awaited : "");
+	struct slice awaited = slice_of(body->awaited);
 	if (awaited.size > AWAITED_SIZE_MAX ||
 	    (awaited.size != 0 && (json_check(awaited, &(struct error){0}) != 0 || awaited.data[0] != '{'))) {
 		request_refuse(request, ERR_INVALID, "`awaited` must be a JSON object of at most %d bytes",

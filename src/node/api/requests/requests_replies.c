@@ -18,8 +18,6 @@ struct command_envelope request_envelope(const struct request *request)
 	const Clusterd__Wire__Request *message = request->message;
 	bool redelivers = message->body_case == BODY(START_EXTENDED) &&
 	                  (message->start->redeliver || message->start->ask);
-	if (versions_current(request->node) < FEATURE_REQUESTS)
-		return (struct command_envelope){0};
 	return (struct command_envelope){
 		.wants_reply = message->body_case == BODY(ASK) || (redelivers && message->start->ask),
 		.redeliver = redelivers,

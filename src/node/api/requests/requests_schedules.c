@@ -23,9 +23,6 @@ void request_control_schedule(const struct request *request)
 		return;
 	}
 	control->action = (enum job_action)action->logged;
-	if (control->action == JOB_ACTION_PAUSE && job != NULL && job_kind(job) == JOB_BATCH &&
-	    !request_supported(request, FEATURE_STEERING, "pausing a batch job"))
-		return;
 	control->priority = control->action == JOB_ACTION_SET_PRIORITY ? body->priority : 0;
 	if (control->action == JOB_ACTION_REQUEUE_TASK || control->action == JOB_ACTION_STOP_TASK)
 		control->task = body->task;

@@ -17,14 +17,11 @@ static uint64_t next_nonce(const struct node *node)
 	return (uint64_t)node->host->clock.wall(node->context) << 16 ^ node->counts.requests;
 }
 
-static bool is_supported(const struct request *request, struct slice name)
+static bool is_supported(const struct request *request)
 {
-	unsigned needed = is_ingress_secret(name) ? FEATURE_INGRESS : FEATURE_SECRETS;
-	bool supported = request->node->secret != NULL && versions_current(request->node) >= needed;
-	if (!supported)
-		request_refuse(request, ERR_UNSUPPORTED,
-		               "secrets need state machine version %u; upgrade all servers first", needed);
-	return supported;
+	if (request->node->secret == NULL)
+		request_refuse(request, ERR_UNSUPPORTED, "secrets need a cluster secret");
+	return request->node->secret != NULL;
 }
 
 /* A project brings secrets too, but must not write those of the ingress. */
@@ -81,7 +78,7 @@ bool secret_seal_again(const struct request *request, struct slice name, struct 
 	struct node *node = request->node;
 	struct buffer value = BUFFER_EMPTY;
 	struct error error;
-	if (!is_supported(request, name))
+	if (!is_supported(request))
 		return false;
 	bool valid = check_name(request, name, &error) == 0 &&
 	             user_secret_open(node->secret, name, envelope, &value, &error) == 0 &&
@@ -121,7 +118,7 @@ void request_delete_secret(const struct request *request)
 	command.secret.name = slice_of(request->message->delete_secret->name);
 	if (check_name(request, command.secret.name, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
-	else if (is_supported(request, command.secret.name))
+	else if (is_supported(request))
 		request_propose(request, &command);
 }
 

@@ -12,7 +12,8 @@
 
 static struct slice shown_secret(const struct request *request)
 {
-	return (struct slice){(const char *)request->message->session_secret.data, request->message->session_secret.len};
+	return (struct slice){(const char *)request->message->session_secret.data,
+	                      request->message->session_secret.len};
 }
 
 /* The session of a named token or a task belongs to that credential, with or without a secret. */
@@ -53,8 +54,6 @@ struct client_origin request_origin(const struct request *request, uint64_t clai
 {
 	const Clusterd__Wire__Caller *caller = request->message->caller;
 	bool forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
-	if (versions_current(request->node) < FEATURE_CLIENT_ORIGINS)
-		return (struct client_origin){0};
 	return (struct client_origin){
 		.node = forwarded ? request->connection & ~NODE_PEER_CONNECTION : request->node->id,
 		.allocation = caller != NULL && caller->allocation != 0 ? caller->allocation : claimed,

@@ -146,15 +146,10 @@ static bool knows_all_uploads(const struct request *request)
 	struct gossip_member member;
 	struct slice value;
 	for (uint64_t id = 0; gossip_next(request->node->gossip, id, &member); id = member.id) {
-		if (!gossip_is_live(&member))
-			continue;
-		if (versions_is_older(request->node, member.id, FEATURE_STORED_FILES))
-			request_refuse(request, ERR_UNSUPPORTED, "listing files needs release 0.8 on %s", member.name);
-		else if (gossip_value(&member, KEY_HAS_UNRECORDED_FILES, &value))
+		if (gossip_is_live(&member) && gossip_value(&member, KEY_HAS_UNRECORDED_FILES, &value)) {
 			request_refuse(request, ERR_BUSY, "%s has not reported all its files yet", member.name);
-		else
-			continue;
-		return false;
+			return false;
+		}
 	}
 	return true;
 }
@@ -170,7 +165,7 @@ void request_list_files(const struct request *request)
 		               ASKED_DIGITS);
 		return;
 	}
-	if (!request_supported(request, FEATURE_STORED_FILES, "listing files") || !knows_all_uploads(request))
+	if (!knows_all_uploads(request))
 		return;
 	json_begin_object(&json, NULL);
 	json_begin_array(&json, "prefixes");
