@@ -22,6 +22,20 @@ clusterd_dependency(SQLITE sqlite3>=${CLUSTERD_SQLITE_MINIMUM})
 clusterd_dependency(CRYPTO libcrypto>=3.0)
 clusterd_dependency(SSL libssl>=3.0 libcrypto)
 clusterd_dependency(XXHASH libxxhash>=0.8) # XXH3 gave other results before
+
+# clusterd_linked_in(NAME FILE…) defines LinkedIn::NAME, from the first of these files that the system has. The programs use a
+# small part of these libraries. To load them, and the libxml2 and ICU that libarchive needs, would slow every start.
+function(clusterd_linked_in name)
+  find_library(${name}_LIBRARY NAMES ${ARGN} REQUIRED)
+  add_library(LinkedIn::${name} INTERFACE IMPORTED)
+  target_link_libraries(LinkedIn::${name} INTERFACE ${${name}_LIBRARY})
+endfunction()
+
+clusterd_linked_in(ARCHIVE libarchive.a libarchive.so)
+# Its unused formats refer to compression libraries.
+target_link_options(LinkedIn::ARCHIVE INTERFACE -Wl,--gc-sections)
+clusterd_linked_in(UNISTRING libunistring.a libunistring.so)
+clusterd_linked_in(SECCOMP libseccomp.a) # for the init of a sandbox, which is always static
 find_program(PROTOC_C protoc-c REQUIRED)
 find_path(UTHASH_DIRECTORY uthash.h REQUIRED)
 

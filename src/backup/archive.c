@@ -1,80 +1,142 @@
-/* Writes tar headers, and judges the archive that a job's backup command has printed, by tar's listing of it. A task writes
- * that archive, but a daemon that may be root unpacks it, so it must not contain anything that gives the task more rights.
- *
- * A member has a line as in `ls -l`, with its name quoted as in C. A line for each extended attribute follows. */
+/* Writes tar headers, and judges the archive that a job's backup command prints. A task writes that archive, but a daemon
+ * that may be root unpacks it, so it must not contain anything that gives the task more rights. */
 #include "backup/backup.h"
 
 #include "base/table.h"
+#include "executor/files/tar_reader.h"
 
-#include <errno.h>
-#include <fcntl.h>
+#include <archive.h>
+#include <archive_entry.h>
+#include <assert.h>
 #include <time.h>
-#include <unistd.h>
 
-#define USER_EXECUTE 3 /* positions in the mode */
-#define GROUP_EXECUTE 6
-#define SHOWN_NAME_MAX 100
+#define NAME_SIZE 100
+#define SIZE_AT 124 /* positions in a header */
+#define TYPE_AT 156
+#define MAGIC_AT 257
 #define INCOMPLETE "the command's archive is incomplete or damaged"
 
-/* Positions in a header. */
-enum {
-	TAR_NAME_SIZE = 100,
-	TAR_MODE = 100,
-	TAR_UID = 108,
-	TAR_GID = 116,
-	TAR_SIZE = 124,
-	TAR_TIME = 136,
-	TAR_SUM = 148,
-	TAR_TYPE = 156,
-	TAR_MAGIC = 257
-};
-
 struct survey {
+	struct backup *backup;
+	archive_source *source;
+	void *context;
+	int code; /* of the source, or of a check of its blocks */
+	struct slice unread;
+	uint64_t zeros; /* at the end of what has passed */
+
+	bool in_headers;    /* the header of the member itself is still to come */
+	char extensions[3]; /* the types of the headers before it */
+	char last_type;     /* of the last header */
+	uint64_t body_left; /* of that header's body */
+
 	uint64_t uid, gid;
 	struct table links; /* the hashes of the names of symbolic links */
 	bool has_content;   /* something other than those */
-	char name[SHOWN_NAME_MAX + 1];
+	char name[NAME_SIZE + 1];
 };
 
-/* Octal, or in GNU tar's binary form if that does not fit. */
-static void put_number(char *field, size_t size, uint64_t number)
+static la_ssize_t append_bytes(struct archive *archive, void *out, const void *bytes, size_t size)
 {
-	bool fits = number >> (3 * (size - 1)) == 0;
-	for (size_t i = size - fits; i-- > 0; number >>= fits ? 3 : 8)
-		field[i] = (char)(fits ? '0' + (number & 7) : i > 0 ? number & 0xFF : 0x80);
+	(void)archive;
+	buffer_append(out, bytes, size);
+	return (la_ssize_t)size;
 }
 
-void backup_tar_header(char ret_header[BACKUP_TAR_BLOCK], const char *name, unsigned mode, uint64_t uid, uint64_t gid,
-                       uint64_t size)
+void backup_tar_header(struct buffer *out, const char *name, unsigned mode, uint64_t uid, uint64_t gid, uint64_t size)
 {
-	size_t length = strnlen(name, TAR_NAME_SIZE);
-	size_t prefix = length + 2 <= TAR_NAME_SIZE ? 2 : 0;
-	unsigned sum = 0;
-	memset(ret_header, 0, BACKUP_TAR_BLOCK);
-	memcpy(ret_header, "./", prefix);
-	memcpy(ret_header + prefix, name, length);
-	put_number(ret_header + TAR_MODE, TAR_UID - TAR_MODE, mode);
-	put_number(ret_header + TAR_UID, TAR_GID - TAR_UID, uid);
-	put_number(ret_header + TAR_GID, TAR_SIZE - TAR_GID, gid);
-	put_number(ret_header + TAR_SIZE, TAR_TIME - TAR_SIZE, size);
-	put_number(ret_header + TAR_TIME, TAR_SUM - TAR_TIME, (uint64_t)time(NULL));
-	memset(ret_header + TAR_SUM, ' ', TAR_TYPE - TAR_SUM);
-	ret_header[TAR_TYPE] = length > 0 ? '0' : '5';
-	memcpy(ret_header + TAR_MAGIC, "ustar  ", sizeof "ustar  ");
-	for (size_t i = 0; i < BACKUP_TAR_BLOCK; i++)
-		sum += (unsigned char)ret_header[i];
-	put_number(ret_header + TAR_SUM, TAR_TYPE - TAR_SUM, sum);
-	ret_header[TAR_TYPE - 1] = '\0';
+	char path[NAME_SIZE + 1];
+	size_t before = out->size;
+	struct archive *archive = archive_write_new();
+	struct archive_entry *entry = archive_entry_new();
+	snprintf(path, sizeof path, "%s%s", strlen(name) + 2 <= NAME_SIZE ? "./" : "", name);
+	archive_entry_copy_pathname(entry, path);
+	archive_entry_set_mode(entry, (name[0] != '\0' ? S_IFREG : S_IFDIR) | (mode & 07777));
+	archive_entry_set_uid(entry, (la_int64_t)uid);
+	archive_entry_set_gid(entry, (la_int64_t)gid);
+	archive_entry_set_size(entry, (la_int64_t)size);
+	archive_entry_set_mtime(entry, time(NULL), 0);
+	archive_write_set_format_gnutar(archive);
+	archive_write_set_bytes_per_block(archive, 0);
+	archive_write_open(archive, out, NULL, append_bytes, NULL);
+	int result = archive_write_header(archive, entry);
+	assert(result == ARCHIVE_OK && out->size == before + TAR_BLOCK);
+	archive_write_fail(archive); /* so that it adds no content and no end mark */
+	archive_write_free(archive);
+	archive_entry_free(entry);
 }
 
-static struct slice quoted_name(const char *line)
+/* ---- Blocks ---- */
+
+/* libarchive judges the archive, but GNU tar will unpack it. The two disagree about global records, repeated extensions and
+ * rare types, with which a member could show one owner or name here and get another there. */
+static bool is_unambiguous(struct survey *survey, const char *block)
 {
-	const char *start = strchr(line, '"');
-	const char *end = start = start != NULL ? start + 1 : "";
-	while (*end != '\0' && *end != '"')
-		end += end[0] == '\\' && end[1] != '\0' ? 2 : 1;
-	return (struct slice){start, (size_t)(end - start)};
+	char size[13] = "";
+	char *end;
+	if (survey->body_left > 0) { /* `git archive` writes a global comment. */
+		bool is_comment = survey->last_type == 'g' && survey->body_left < TAR_BLOCK &&
+		                  strtoull(memcpy(size, block, 4), &end, 10) == survey->body_left &&
+		                  strncmp(block + (end - size), " comment=", strlen(" comment=")) == 0;
+		survey->body_left -= survey->body_left < TAR_BLOCK ? survey->body_left : TAR_BLOCK;
+		return survey->last_type != 'g' || is_comment;
+	}
+	char type = survey->last_type = block[TYPE_AT];
+	char *seen = survey->extensions;
+	if (survey->zeros >= TAR_BLOCK)
+		return seen[0] == '\0';
+	if (strchr("01234567SD", type) != NULL) {
+		survey->in_headers = false;
+		return true;
+	}
+	survey->body_left = strtoull(memcpy(size, block + SIZE_AT, sizeof size - 1), NULL, 8);
+	if (size[strspn(size, " 01234567")] != '\0')
+		return false;
+	if (type == 'g' || (type == 'V' && survey->body_left == 0))
+		return seen[0] == '\0';
+	if (strchr("xKL", type) == NULL || strchr(seen, type) != NULL || seen[0] == 'x' ||
+	    (type == 'x' && seen[0] != '\0'))
+		return false;
+	seen[strlen(seen)] = type;
+	return true;
 }
+
+static int refuse_ambiguity(struct survey *survey)
+{
+	return error_set(&survey->backup->error, ERR_INVALID,
+	                 "its archive has a header that programs read in different ways; write it with `tar -c`");
+}
+
+/* libarchive gets one block at a time, so that the blocks that it reads as headers are known. */
+static ssize_t read_block(void *context, uint64_t offset, char *ret_bytes, size_t capacity)
+{
+	struct survey *survey = context;
+	size_t size = 0;
+	assert(capacity >= TAR_BLOCK);
+	memset(ret_bytes, 0, TAR_BLOCK);
+	while (size < TAR_BLOCK && survey->code == 0) {
+		if (survey->unread.size == 0 &&
+		    ((survey->code = survey->source(survey->context, &survey->unread)) != 0 ||
+		     survey->unread.size == 0))
+			break;
+		size_t count = survey->unread.size < TAR_BLOCK - size ? survey->unread.size : TAR_BLOCK - size;
+		memcpy(ret_bytes + size, survey->unread.data, count);
+		survey->unread = (struct slice){survey->unread.data + count, survey->unread.size - count};
+		size += count;
+	}
+	size_t end = size;
+	while (end > 0 && ret_bytes[end - 1] == '\0')
+		end--;
+	survey->zeros = (end == 0 ? survey->zeros : 0) + size - end;
+	if (survey->code == 0 && offset == 0 && memcmp(ret_bytes + MAGIC_AT, "ustar", strlen("ustar")) != 0)
+		survey->code = error_set(
+			&survey->backup->error, ERR_INVALID,
+			"the command's output is not an uncompressed tar archive; for any other output, add `file`");
+	if (survey->code == 0 && size == TAR_BLOCK && survey->in_headers && !is_unambiguous(survey, ret_bytes))
+		survey->code = refuse_ambiguity(survey);
+	return survey->code == 0 ? (ssize_t)size : -1;
+}
+
+/* ---- Members ---- */
 
 /* tar does not unpack a name with "..", or reliably one below a symbolic link. */
 static const char *check_name(struct survey *survey, struct slice name, bool is_link)
@@ -104,126 +166,80 @@ static bool is_foreign(unsigned long id, unsigned long own)
 	return id == 0 || id != own;
 }
 
-static const char *check_member(struct survey *survey, const char *line)
-{
-	struct slice name = quoted_name(line);
-	const char *ids = strchr(line, ' ');
-	if (ids == NULL || ids - line <= GROUP_EXECUTE)
-		return "is followed by an entry that cannot be read";
-	char *slash;
-	unsigned long uid = strtoul(ids, &slash, 10);
-	unsigned long gid = *slash == '/' ? strtoul(slash + 1, NULL, 10) : 0;
-	snprintf(survey->name, sizeof survey->name, "%.*s", SLICE_ARGS(name));
-	survey->has_content = survey->has_content || line[0] != 'l';
-	if (line[0] == 'b' || line[0] == 'c')
-		return "is a device; leave it out";
-	bool sets_user = line[USER_EXECUTE] == 's' || line[USER_EXECUTE] == 'S';
-	bool sets_group = line[GROUP_EXECUTE] == 's';
-	if (line[0] != 'd' &&
-	    ((sets_user && is_foreign(uid, survey->uid)) || (sets_group && is_foreign(gid, survey->gid))))
-		return "sets a user or group ID that is root's or not the volume's; leave it out";
-	return check_name(survey, name, line[0] == 'l');
-}
-
 /* Only root can set these, and `volume import` leaves out the labels of SELinux. */
-static const char *check_attribute(const char *line)
+static bool has_privileged_attribute(struct tar_reader *reader)
 {
-	int start = 0;
-	if (sscanf(line, " x: %*u %n", &start) < 0 || start == 0 || strcmp(line + start, "security.selinux\n") == 0)
-		return NULL;
-	const char *name = line + start;
-	bool privileged = strstr(name, "security.") == name || strstr(name, "trusted.") == name;
-	return privileged ? "has a capability or another privileged attribute; leave that out" : NULL;
-}
-
-static int check_listing(struct backup *backup, FILE *listing, uint64_t uid, uint64_t gid)
-{
-	struct survey survey = {.uid = uid, .gid = gid};
-	const char *fault = NULL;
-	char *line = NULL;
-	size_t capacity = 0;
-	rewind(listing);
-	while (fault == NULL && getline(&line, &capacity, listing) > 0)
-		fault = line[0] == ' ' ? check_attribute(line) : check_member(&survey, line);
-	free(line);
-	table_finish(&survey.links);
-	if (ferror(listing))
-		return error_set(&backup->error, ERR_IO, "the listing of its archive in %s cannot be read",
-		                 backup->stage);
-	/* A volume's path is such a link in a task without a sandbox. */
-	if (fault == NULL && !survey.has_content)
-		fault = "is only a symbolic link, and no file was saved; use `tar -C DIRECTORY .`";
-	return fault == NULL ? 0
-	                     : error_set(&backup->error, ERR_INVALID, "in its archive, \"%s\" %s", survey.name, fault);
-}
-
-int archive_check_begin(struct backup *backup, struct archive_check *check)
-{
-	static const char *const argv[] = {"tar",
-	                                   "--list",
-	                                   "-vv",
-	                                   "--ignore-zeros",
-	                                   "--numeric-owner",
-	                                   "--absolute-names",
-	                                   "--quoting-style=c",
-	                                   "--xattrs",
-	                                   "--xattrs-include=*",
-	                                   "--file=-",
-	                                   NULL};
-	int ends[2] = {-1, -1};
-	*check = (struct archive_check){.listing = fopen(backup_staged(backup, "listing"), "w+e")};
-	int code = check->listing != NULL && pipe2(ends, O_CLOEXEC) == 0
-	                   ? 0
-	                   : error_set(&backup->error, ERR_IO, "its archive cannot be checked: %s", strerror(errno));
-	if (code == 0) {
-		unsetenv("TAR_OPTIONS");
-		struct program_call call = {.argv = argv, .input_file = ends[0], .output_file = fileno(check->listing)};
-		check->tar.file = ends[1];
-		fcntl(ends[1], F_SETFL, O_NONBLOCK);
-		if ((code = program_start(&call, &check->tar.program, &backup->error)) != 0)
-			close(ends[1]);
-		close(ends[0]);
+	const char *name;
+	struct slice value;
+	while (tar_next_attribute(reader, &name, &value)) {
+		if ((strstr(name, "security.") == name && strcmp(name, "security.selinux") != 0) ||
+		    strstr(name, "trusted.") == name)
+			return true;
 	}
-	if (code != 0 && check->listing != NULL)
-		fclose(check->listing);
-	return code;
+	return false;
 }
 
-static int check_start(struct backup *backup, const struct archive_check *check)
+static const char *check_member(struct survey *survey, struct tar_reader *reader, const struct tar_entry *entry)
 {
-	if (memcmp(check->start + TAR_MAGIC, "ustar", strlen("ustar")) == 0)
-		return 0;
-	return error_set(&backup->error, ERR_INVALID,
-	                 "the command's output is not an uncompressed tar archive; for any other output, add `file`");
+	bool sets_user = (entry->mode & S_ISUID) != 0;
+	bool sets_group = (entry->mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
+	survey->has_content = survey->has_content || entry->type != S_IFLNK;
+	if (entry->type == S_IFBLK || entry->type == S_IFCHR)
+		return "is a device; leave it out";
+	if (entry->type != S_IFDIR &&
+	    ((sets_user && is_foreign(entry->uid, survey->uid)) || (sets_group && is_foreign(entry->gid, survey->gid))))
+		return "sets a user or group ID that is root's or not the volume's; leave it out";
+	if (has_privileged_attribute(reader))
+		return "has a capability or another privileged attribute; leave that out";
+	return check_name(survey, slice_of(entry->path), entry->type == S_IFLNK);
 }
 
-int archive_check_add(struct backup *backup, struct archive_check *check, struct slice bytes)
+/* The name is the task's, so it is quoted. */
+static int refuse_member(struct survey *survey, const char *fault)
 {
-	size_t end = bytes.size;
-	for (size_t i = 0; i < bytes.size && check->start_size < sizeof check->start; i++)
-		check->start[check->start_size++] = bytes.data[i];
-	while (end > 0 && bytes.data[end - 1] == '\0')
-		end--;
-	check->zeros = (end == 0 ? check->zeros : 0) + bytes.size - end;
-	if (!check->tar.broken) /* tar says why at the end */
-		backup_write(backup, &check->tar, bytes);
-	return check->start_size == sizeof check->start ? check_start(backup, check) : 0;
+	struct buffer name = BUFFER_EMPTY;
+	json_quote(&name, slice_of(survey->name));
+	error_set(&survey->backup->error, ERR_INVALID, "in its archive, %s %s", buffer_string(&name), fault);
+	buffer_finish(&name);
+	return ERR_INVALID;
 }
 
-/* tar accepts an archive that ends between two files, hence the end mark. */
-int archive_check_end(struct backup *backup, struct archive_check *check, int code, uint64_t uid, uint64_t gid)
+/* Returns an ERR_ code. If the archive is only damaged, it returns 0 and fills in `damage`. */
+static int check_members(struct survey *survey, struct tar_reader *reader, struct error *damage)
 {
-	close(check->tar.file);
-	code = code != 0 ? code : check_start(backup, check);
+	struct tar_entry entry;
+	for (survey->in_headers = true; tar_next(reader, &entry, damage) == 1; survey->in_headers = true) {
+		const char *fault = check_member(survey, reader, &entry);
+		snprintf(survey->name, sizeof survey->name, "%s", entry.path);
+		if (fault != NULL)
+			return refuse_member(survey, fault);
+		if (tar_skip(reader, damage) != 0)
+			break;
+		/* GNU tar would read the content of a link as further members. Type D lists a directory. */
+		if (entry.type != S_IFREG && survey->last_type != 'D' && reader->offset != entry.offset)
+			return refuse_ambiguity(survey);
+		memset(survey->extensions, 0, sizeof survey->extensions);
+	}
+	return survey->code;
+}
+
+/* An archive may also end between two files, hence the end mark. */
+int archive_check(struct backup *backup, archive_source *source, void *context, uint64_t uid, uint64_t gid)
+{
+	struct survey survey = {.backup = backup, .source = source, .context = context, .uid = uid, .gid = gid};
+	struct tar_reader reader = {.read = read_block, .context = &survey, .is_of_volume = true};
+	struct error damage = {0};
+	int code = check_members(&survey, &reader, &damage);
+	tar_finish(&reader);
+	table_finish(&survey.links);
 	if (code != 0)
-		program_destroy(check->tar.program);
-	else if (program_finish(check->tar.program, NULL, &backup->error) != 0)
-		code = error_prefix(&backup->error, INCOMPLETE);
-	else if (check->zeros < 2 * BACKUP_TAR_BLOCK)
-		code = error_set(&backup->error, ERR_INVALID,
-		                 INCOMPLETE ": it does not end with the mark of a tar archive");
-	else
-		code = check_listing(backup, check->listing, uid, gid);
-	fclose(check->listing);
-	return code;
+		return code;
+	if (damage.code != 0 || survey.zeros < 2 * TAR_BLOCK)
+		return error_set(&backup->error, ERR_INVALID, INCOMPLETE ": %s",
+		                 damage.code != 0 ? damage.text : "it does not end with the mark of a tar archive");
+	/* A volume's path is such a link in a task without a sandbox. */
+	return survey.has_content
+	               ? 0
+	               : refuse_member(&survey,
+	                               "is only a symbolic link, and no file was saved; use `tar -C DIRECTORY .`");
 }

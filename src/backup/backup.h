@@ -293,25 +293,15 @@ int backup_copy_volume(struct backup *backup, const struct backup_volume *volume
 
 /* ---- archive.c ---- */
 
-#define BACKUP_TAR_BLOCK 512
+/* Appends the header of a file in the volume, or of its directory if `name` is "". That is one block, because the name has
+ * at most 100 bytes. */
+void backup_tar_header(struct buffer *out, const char *name, unsigned mode, uint64_t uid, uint64_t gid, uint64_t size);
 
-/* The header of a file in the volume, or of its directory if `name` is "". */
-void backup_tar_header(char ret_header[BACKUP_TAR_BLOCK], const char *name, unsigned mode, uint64_t uid, uint64_t gid,
-                       uint64_t size);
-
-/* Applies the rules of `volume import` to an archive as it passes, so that none is saved that could not be restored. These
- * return an ERR_ code. */
-struct archive_check {
-	struct backup_stream tar; /* lists the archive */
-	FILE *listing;
-	size_t zeros; /* at the end of what has passed */
-	char start[BACKUP_TAR_BLOCK];
-	size_t start_size;
-};
-int archive_check_begin(struct backup *backup, struct archive_check *check);
-int archive_check_add(struct backup *backup, struct archive_check *check, struct slice bytes);
-/* `code` is the result so far. The ids are those of the volume. */
-int archive_check_end(struct backup *backup, struct archive_check *check, int code, uint64_t uid, uint64_t gid);
+/* Gives the next bytes of an archive, which are none at its end. Returns an ERR_ code. */
+typedef int archive_source(void *context, struct slice *ret_bytes);
+/* Applies the rules of `volume import` to an archive as it passes, so that none is saved that could not be restored. The ids
+ * are those of the volume. Returns an ERR_ code. */
+int archive_check(struct backup *backup, archive_source *source, void *context, uint64_t uid, uint64_t gid);
 
 /* ---- pause.c ---- */
 

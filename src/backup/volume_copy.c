@@ -3,6 +3,7 @@
 #include "backup/backup.h"
 
 #include "base/terminal.h"
+#include "executor/files/tar_reader.h"
 #include "os/clock.h"
 #include "records/volume_stamp.h"
 
@@ -45,7 +46,12 @@ static int export_files(struct backup *backup, const struct backup_volume *volum
 struct command_run {
 	struct backup *backup;
 	Clusterd__Wire__ContinueExec next;
+	struct backup_stream *stream;
 	msec asked;
+	msec printed;
+	bool taken; /* the last reply has been used */
+	bool ended;
+	struct buffer out;      /* a copy of its output, since show_interest replaces the reply */
 	struct buffer messages; /* the end of its standard error */
 };
 
@@ -113,84 +119,98 @@ static int judge_end(struct command_run *run, const Clusterd__Wire__Exec *exec)
 	return ERR_IO;
 }
 
-/* A command that hangs must leave time for the other volumes. `check` may be NULL. */
-static int follow_command(struct command_run *run, struct backup_stream *stream, struct archive_check *check)
+static int take_reply(struct command_run *run)
 {
+	const Clusterd__Wire__Exec *exec = run->backup->response->exec;
+	struct slice all = run->backup->payload;
+	buffer_append(&run->out, all.data, exec->out_size < all.size ? exec->out_size : all.size);
+	keep_messages(run, (struct slice){all.data + run->out.size, all.size - run->out.size});
+	run->next.out_taken = exec->out_offset + run->out.size;
+	run->next.err_taken = exec->err_offset + all.size - run->out.size;
+	run->taken = true;
+	run->ended = exec->ended;
+	return run->ended ? judge_end(run, exec) : 0;
+}
+
+/* An archive_source that also writes the output to the stream. A command that hangs must leave time for the other volumes. */
+static int next_output(void *context, struct slice *ret_bytes)
+{
+	struct command_run *run = context;
 	struct backup *backup = run->backup;
-	struct buffer out = BUFFER_EMPTY; /* a copy, since show_interest replaces the reply */
-	msec printed = monotonic_ms();
 	int code = 0;
-	for (msec delay = LOOK_MS; code == 0; code = code != 0 ? code : ask_again(run)) {
-		const Clusterd__Wire__Exec *exec = backup->response->exec;
-		struct slice all = backup->payload;
-		bool ended = exec->ended;
-		buffer_clear(&out);
-		buffer_append(&out, all.data, exec->out_size < all.size ? exec->out_size : all.size);
-		keep_messages(run, (struct slice){all.data + out.size, all.size - out.size});
-		run->next.out_taken = exec->out_offset + out.size;
-		run->next.err_taken = exec->err_offset + all.size - out.size;
-		code = ended ? judge_end(run, exec) : 0;
-		if (code == 0 && check != NULL)
-			code = archive_check_add(backup, check, buffer_slice(&out));
-		code = code != 0 ? code : backup_write(backup, stream, buffer_slice(&out));
-		if (ended)
-			break;
-		printed = out.size > 0 ? monotonic_ms() : printed;
-		if (code == 0 && monotonic_ms() - printed >= backup->time_limit / 4)
+	buffer_clear(&run->out);
+	for (msec delay = 0; code == 0 && run->out.size == 0 && !run->ended;) {
+		backup_sleep(delay);
+		code = run->taken ? ask_again(run) : 0;
+		code = code != 0 ? code : take_reply(run);
+		if (code == 0 && run->out.size == 0 && !run->ended &&
+		    monotonic_ms() - run->printed >= backup->time_limit / 4)
 			code = error_set(&backup->error, ERR_TIMEOUT,
 			                 "it has printed nothing for %lld s, a quarter of the backup's --time-limit",
 			                 (long long)(backup->time_limit / 4 + 999) / 1000);
-		delay = all.size > 0 ? 0 : msec_earlier(2 * delay + LOOK_MS, LOOK_MAX_MS);
-		backup_sleep(delay);
+		delay = backup->payload.size > 0 ? 0 : msec_earlier(2 * delay + LOOK_MS, LOOK_MAX_MS);
 	}
-	buffer_finish(&out);
+	*ret_bytes = buffer_slice(&run->out);
+	code = code != 0 ? code : backup_write(backup, run->stream, *ret_bytes);
+	run->printed = monotonic_ms();
 	return code;
 }
 
+struct owner {
+	uint64_t uid, gid;
+};
+
+/* With `archive_of`, the output must be an archive for a volume of that owner. */
 static int run_command(struct backup *backup, const struct backup_volume *volume, struct backup_stream *stream,
-                       struct archive_check *check)
+                       const struct owner *archive_of)
 {
-	struct command_run run = {.backup = backup, .next = CLUSTERD__WIRE__CONTINUE_EXEC__INIT};
+	struct command_run run = {.backup = backup, .next = CLUSTERD__WIRE__CONTINUE_EXEC__INIT, .stream = stream};
 	int code = begin_command(&run, volume);
 	if (code != 0)
 		return code;
 	stream->waiting = show_interest;
 	stream->context = &run;
-	code = follow_command(&run, stream, check);
+	run.printed = monotonic_ms();
+	if (archive_of != NULL)
+		code = archive_check(backup, next_output, &run, archive_of->uid, archive_of->gid);
+	while (code == 0 && !run.ended)
+		code = next_output(&run, &(struct slice){0});
 	stream->waiting = NULL;
 	struct error cause = backup->error;
 	run.next.over = true; /* which ends it, if it still runs */
 	ask_again(&run);
 	backup->error = cause;
+	buffer_finish(&run.out);
 	buffer_finish(&run.messages);
 	return code;
 }
+
+static const char zeros[2 * TAR_BLOCK];
 
 /* The header of the file is written last, when the size is known. */
 static int write_dump(struct backup *backup, const struct backup_volume *volume, struct backup_stream *stream,
                       uint64_t uid, uint64_t gid)
 {
-	char header[BACKUP_TAR_BLOCK] = {0};
+	struct buffer header = BUFFER_EMPTY;
 	off_t at = (off_t)stream->size;
-	int code = backup_write(backup, stream, (struct slice){header, sizeof header});
+	int code = backup_write(backup, stream, (struct slice){zeros, TAR_BLOCK});
 	code = code != 0 ? code : run_command(backup, volume, stream, NULL);
-	uint64_t size = stream->size - (uint64_t)at - sizeof header;
+	uint64_t size = stream->size - (uint64_t)at - TAR_BLOCK;
 	if (code == 0 && size == 0)
 		code = error_set(&backup->error, ERR_INVALID, "it printed nothing; it must write to standard output");
-	code = code != 0 ? code : backup_write(backup, stream, (struct slice){header, -size % sizeof header});
+	code = code != 0 ? code : backup_write(backup, stream, (struct slice){zeros, -size % TAR_BLOCK});
 	/* An image's entry point may read it as another user. The volume's mode still applies. */
-	backup_tar_header(header, backup_member(backup, volume->plan.command, "file"), 0644, uid, gid, size);
-	if (code == 0 && pwrite(stream->file, header, sizeof header, at) != sizeof header)
+	backup_tar_header(&header, backup_member(backup, volume->plan.command, "file"), 0644, uid, gid, size);
+	if (code == 0 && pwrite(stream->file, header.data, TAR_BLOCK, at) != TAR_BLOCK)
 		code = error_set(&backup->error, ERR_IO, "cannot write to %s: %s", backup->stage, strerror(errno));
+	buffer_finish(&header);
 	return code;
 }
 
 /* The archive begins with a directory that has the volume's owner and mode. */
 static int write_without_files(struct backup *backup, const struct backup_volume *volume, struct backup_stream *stream)
 {
-	static const char end_mark[2 * BACKUP_TAR_BLOCK];
-	char header[BACKUP_TAR_BLOCK];
-	struct archive_check check;
+	struct buffer header = BUFFER_EMPTY;
 	struct slice facts;
 	int code = backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &facts);
 	if (code != 0)
@@ -202,14 +222,14 @@ static int write_without_files(struct backup *backup, const struct backup_volume
 	unsigned mode = (unsigned)strtoul(backup_member(backup, facts, "mode"), NULL, 10) | S_IRWXU;
 	uint64_t uid = strtoull(backup_member(backup, facts, "uid"), NULL, 10);
 	uint64_t gid = strtoull(backup_member(backup, facts, "gid"), NULL, 10);
-	backup_tar_header(header, "", mode, uid, gid, 0);
-	code = backup_write(backup, stream, (struct slice){header, sizeof header});
+	backup_tar_header(&header, "", mode, uid, gid, 0);
+	code = backup_write(backup, stream, buffer_slice(&header));
+	buffer_finish(&header);
 	if (code == 0 && *backup_member(backup, volume->plan.command, "file") != '\0')
 		code = write_dump(backup, volume, stream, uid, gid);
-	else if (code == 0 && volume->plan.method == BACKUP_COMMAND &&
-	         (code = archive_check_begin(backup, &check)) == 0)
-		return archive_check_end(backup, &check, run_command(backup, volume, stream, &check), uid, gid);
-	return code != 0 ? code : backup_write(backup, stream, (struct slice){end_mark, sizeof end_mark});
+	else if (code == 0 && volume->plan.method == BACKUP_COMMAND)
+		return run_command(backup, volume, stream, &(struct owner){uid, gid});
+	return code != 0 ? code : backup_write(backup, stream, (struct slice){zeros, sizeof zeros}); /* the end mark */
 }
 
 int backup_copy_volume(struct backup *backup, const struct backup_volume *volume, struct backup_stream *stream)

@@ -1,1 +1,2 @@
-clusterd_library(executor USES clusterd_base clusterd_net clusterd_process clusterd_store clusterd_stored_files clusterd_wire clusterd_workflow)
+clusterd_library(executor USES clusterd_base clusterd_net clusterd_process clusterd_store clusterd_stored_files clusterd_wire clusterd_workflow
+  LinkedIn::ARCHIVE)

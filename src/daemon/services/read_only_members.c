@@ -1,23 +1,59 @@
-/* See read_only_members.h. */
+/* See read_only_members.h. The headers are edited in place. libarchive could only write them anew, and would then change
+ * the names of attributes that are not ASCII. */
 #include "daemon/services/read_only_members.h"
 
 #include "base/json.h"
-#include "executor/images/tar.h"
 
 #include <errno.h>
 #include <fts.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+struct tar_header {
+	char name[100], mode[8], uid[8], gid[8], size[12], modified[12], checksum[8], type, rest[355];
+};
+
 #define BLOCK sizeof(struct tar_header)
 #define RECORDS_MAX (1 << 20)
-#define NUMBER(field) tar_number((struct slice){(field), sizeof(field)})
+#define NUMBER(field) field_number((struct slice){(field), sizeof(field)})
 #define ATTRIBUTE "SCHILY.xattr."
 #define MARK "user.clusterd.read-only"
 #define MARK_RECORD "42 " ATTRIBUTE MARK "=1\n"
 #define ACL_OWNER 6 /* the byte of an ACL that has the permissions of the owner */
 
 _Static_assert(sizeof MARK_RECORD - 1 == 42, "a pax record begins with its size");
+
+/* Octal, or in GNU tar's binary form. Returns -1 if it is negative or too large. */
+static int64_t field_number(struct slice field)
+{
+	char digits[16] = "";
+	int64_t number = 0;
+	if ((unsigned char)field.data[0] < 0x80)
+		return strtoll(memcpy(digits, field.data, field.size), NULL, 8);
+	for (size_t i = 1; i < field.size && number >= 0; i++)
+		number = number > INT64_MAX / 512 ? -1 : number << 8 | (unsigned char)field.data[i];
+	return (unsigned char)field.data[0] == 0x80 ? number : -1;
+}
+
+/* Takes the first pax record, which is "SIZE KEY=VALUE\n". Returns false if there is no valid one. */
+static bool next_record(struct slice *records, struct slice *ret_key, struct slice *ret_value)
+{
+	const char *start = records->data;
+	const char *space = memchr(start, ' ', records->size);
+	long long size;
+	if (space == NULL || json_integer((struct slice){start, (size_t)(space - start)}, space - start + 2,
+	                                  (long long)records->size, &size) != 0)
+		return false;
+	const char *end = start + size - 1;
+	const char *equals = memchr(space, '=', (size_t)(end - space));
+	if (equals == NULL || *end != '\n')
+		return false;
+	*ret_key = (struct slice){space + 1, (size_t)(equals - space - 1)};
+	*ret_value = (struct slice){equals + 1, (size_t)(end - equals - 1)};
+	*records = (struct slice){end + 1, records->size - (size_t)size};
+	return true;
+}
 
 static uint64_t padded(uint64_t size)
 {
@@ -60,7 +96,7 @@ static void append_marked(struct tar_header *first, struct slice records, struct
 	static const struct tar_header zeros;
 	size_t size = records.size + strlen(MARK_RECORD);
 	struct slice key, value;
-	for (struct slice rest = records; tar_next_record(&rest, &key, &value);) {
+	for (struct slice rest = records; next_record(&rest, &key, &value);) {
 		if (slice_is(key, ATTRIBUTE "system.posix_acl_access") && value.size > ACL_OWNER)
 			((unsigned char *)(uintptr_t)value.data)[ACL_OWNER] |= S_IWOTH; /* an ACL sets the mode too */
 	}
@@ -82,7 +118,7 @@ static void pass_headers(struct read_only_filter *filter, struct buffer *out)
 	struct slice prefix = slice_of(member->type == '5' ? ATTRIBUTE "user." : ATTRIBUTE);
 	long long size = NUMBER(member->size);
 	bool has_attributes = false;
-	for (struct slice rest = records; tar_next_record(&rest, &key, &value);) {
+	for (struct slice rest = records; next_record(&rest, &key, &value);) {
 		has_attributes |= key.size > prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0;
 		if (slice_is(key, "size") && json_integer(value, 0, INT64_MAX, &size) != 0)
 			size = -1;

@@ -2,13 +2,14 @@
 #include "executor/images/outline.h"
 
 #include "executor/files/file_io.h"
-#include "executor/images/tar.h"
+#include "executor/files/tar_reader.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define TO_THE_END UINT64_MAX
@@ -17,18 +18,15 @@
 void outline_plan(int archive, struct outline *ret_outline)
 {
 	struct tar_entry entry;
-	int copy = lseek(archive, 0, SEEK_SET) == 0 ? dup(archive) : -1;
-	struct tar_reader reader = {.input = copy >= 0 ? fdopen(copy, "r") : NULL};
+	struct tar_reader reader = {.read = tar_read_file, .context = &archive, .seeks = true};
 	size_t count = 0;
-	int code = ERR_IO;
-	while (reader.input != NULL && (code = tar_next(&reader, &entry, NULL)) == 1) {
+	int code;
+	while ((code = tar_next(&reader, &entry, NULL)) == 1) {
 		if (entry.size >= OUTLINE_PART_SIZE_MIN && count < OUTLINE_PARTS_MAX)
-			ret_outline->parts[count++] = (struct outline_part){reader.offset, {.size = entry.size}};
+			ret_outline->parts[count++] = (struct outline_part){entry.offset, {.size = entry.size}};
 	}
 	ret_outline->count = code == 0 ? count : 0;
 	tar_finish(&reader);
-	if (reader.input != NULL)
-		fclose(reader.input);
 }
 
 static int copy_bytes(int from, int to, uint64_t size)
@@ -93,6 +91,51 @@ void outline_read(int file, struct outline *ret_outline)
 	}
 	if (lseek(file, at + 1 - text, SEEK_SET) >= 0)
 		ret_outline->count = count;
+}
+
+struct outline_file {
+	struct outline outline;
+	int file;
+	uint64_t start; /* of the bytes that are in no part */
+};
+
+/* Reads the archive as if its parts consisted of zeros. */
+static ssize_t read_around_parts(void *context, uint64_t offset, char *ret_bytes, size_t size)
+{
+	const struct outline_file *from = context;
+	uint64_t place = from->start + offset;
+	for (const struct outline_part *part = from->outline.parts; part < from->outline.parts + from->outline.count;
+	     part++) {
+		uint64_t limit = offset < part->offset ? part->offset : part->offset + part->file.size;
+		if (offset >= limit) {
+			place -= part->file.size;
+			continue;
+		}
+		size = limit - offset < size ? (size_t)(limit - offset) : size;
+		if (offset < part->offset)
+			break;
+		memset(ret_bytes, 0, size);
+		return (ssize_t)size;
+	}
+	return pread(from->file, ret_bytes, size, (off_t)place);
+}
+
+struct slice outline_member(struct arena *arena, int file, const char *name, size_t size_max)
+{
+	struct outline_file from = {.file = file};
+	struct tar_reader reader = {.read = read_around_parts, .context = &from, .seeks = true};
+	struct tar_entry entry;
+	struct slice content = SLICE("");
+	outline_read(file, &from.outline);
+	from.start = from.outline.count > 0 ? (uint64_t)lseek(file, 0, SEEK_CUR) : 0;
+	while (content.size == 0 && tar_next(&reader, &entry, NULL) == 1) {
+		if (strcmp(entry.path, name) != 0 || entry.size > size_max)
+			continue;
+		char *bytes = arena_alloc(arena, entry.size + 1);
+		content = (struct slice){bytes, tar_read(&reader, bytes, entry.size, NULL) > 0 ? entry.size : 0};
+	}
+	tar_finish(&reader);
+	return content;
 }
 
 void outline_part_name(size_t index, char ret_name[static 16])

@@ -8,6 +8,7 @@
 #ifndef CLUSTERD_EXECUTOR_IMAGES_OUTLINE_H
 #define CLUSTERD_EXECUTOR_IMAGES_OUTLINE_H
 
+#include "base/arena.h"
 #include "base/error.h"
 #include "workflow/types/file_value.h"
 
@@ -29,6 +30,9 @@ void outline_plan(int archive, struct outline *ret_outline);
 int outline_write(const struct outline *outline, int archive, int out);
 /* Reads the list of parts, and leaves the file's position after it. A file that is not an outline has none. */
 void outline_read(int file, struct outline *ret_outline);
+/* The content of a member of an outline or a whole archive. It is empty if the member is missing or too large, and
+ * consists of zeros if the member is a part. */
+struct slice outline_member(struct arena *arena, int file, const char *name, size_t size_max);
 /* The name under which outline_join expects a part. */
 void outline_part_name(size_t index, char ret_name[static 16]);
 /* After outline_read: writes the archive, and deletes the parts from `directory`. Returns 0, or -1 with errno set. */

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/socket.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define OVERLAY_OPTIONS_SIZE 3400 /* of the page that a mount takes, what is left for the paths of the layers */
@@ -197,6 +198,20 @@ static FILE *decompress(const char *blob, struct program **ret_gzip)
 	return output;
 }
 
+struct layer_stream {
+	FILE *input;
+	struct digest *digest;
+};
+
+static ssize_t read_layer(void *context, uint64_t offset, char *ret_bytes, size_t size)
+{
+	struct layer_stream *stream = context;
+	(void)offset;
+	size = fread(ret_bytes, 1, size, stream->input);
+	digest_add(stream->digest, (struct slice){ret_bytes, size});
+	return ferror(stream->input) ? -1 : (ssize_t)size;
+}
+
 /* Other images will trust the stored layer, so it must be what the configuration says. If it is, gzip's result does not matter.
  * If its output has ended too early, gzip knows the cause. */
 static void unpack(const struct layers *layers, size_t index, const char *blob)
@@ -204,23 +219,26 @@ static void unpack(const struct layers *layers, size_t index, const char *blob)
 	struct error error;
 	char found[DIGEST_SIZE];
 	struct program *gzip;
-	struct tar_reader reader = {.input = decompress(blob, &gzip), .digest = digest_create()};
+	char rest[8 * TAR_BLOCK];
+	struct layer_stream stream = {decompress(blob, &gzip), digest_create()};
+	struct tar_reader reader = {.read = read_layer, .context = &stream};
 	int code = layer_unpack(layers, &reader, note_unpacking, &error);
-	if (code == 0 && !ferror(reader.input))
-		tar_finish(&reader);
-	digest_end(reader.digest, found);
+	tar_finish(&reader);
+	while (code == 0 && read_layer(&stream, 0, rest, sizeof rest) > 0)
+		continue;
+	digest_end(stream.digest, found);
 	if (code == 0 && strcmp(found, contents.all[index]) != 0)
 		code = error_set(&error, ERR_CORRUPT,
 		                 "it does not have the digest that the image's configuration states");
-	if (code != 0 && (ferror(reader.input) || feof(reader.input))) {
-		if (ferror(reader.input) || !program_wait(gzip, pull_order.timeout * PULL_DISK_PATIENCE))
+	if (code != 0 && (ferror(stream.input) || feof(stream.input))) {
+		if (ferror(stream.input) || !program_wait(gzip, pull_order.timeout * PULL_DISK_PATIENCE))
 			program_stop(gzip, ERR_TIMEOUT, "made no progress; see the node option image-timeout");
 		program_finish(gzip, NULL, &error);
 	} else {
 		program_destroy(gzip);
 	}
-	digest_destroy(reader.digest);
-	fclose(reader.input);
+	digest_destroy(stream.digest);
+	fclose(stream.input);
 	if (code != 0) {
 		error_prefix(&error, "layer %zu", index + 1);
 		pull_fail_with(&error);

@@ -2,6 +2,7 @@
  * and is created in the top layer, so the entry's path on the host cannot lead elsewhere. */
 #include "executor/images/unpack.h"
 
+#include "base/buffer.h"
 #include "executor/files/file_io.h"
 #include "os/file.h"
 
@@ -15,7 +16,6 @@
 
 #define WHITEOUT ".wh."
 #define OPAQUE ".wh..wh..opq"
-#define ATTRIBUTE_RECORD "SCHILY.xattr."
 #define PIECE_SIZE (256 << 10)
 #define TIME_UNKNOWN (-1)
 
@@ -93,9 +93,8 @@ static int set_owner_and_mode(struct unpacker *unpacker, const char *path, const
 {
 	const char *host = on_host(unpacker, path);
 	bool root = geteuid() == 0;
-	mode_t mode = entry->mode | (root ? 0 : entry->kind == TAR_DIRECTORY ? S_IRWXU : S_IRUSR);
-	if ((root && lchown(host, entry->uid, entry->gid) != 0) ||
-	    (entry->kind != TAR_SYMBOLIC_LINK && chmod(host, mode) != 0))
+	mode_t mode = entry->mode | (root ? 0 : entry->type == S_IFDIR ? S_IRWXU : S_IRUSR);
+	if ((root && lchown(host, entry->uid, entry->gid) != 0) || (entry->type != S_IFLNK && chmod(host, mode) != 0))
 		return fail(unpacker, path);
 	return 0;
 }
@@ -105,13 +104,13 @@ static int make_directory(struct unpacker *unpacker, const char *path)
 {
 	struct stat status;
 	struct words hidden = {.arena = &unpacker->arena};
-	struct tar_entry model = {.kind = TAR_DIRECTORY, .mode = 0755};
+	struct tar_entry model = {.type = S_IFDIR, .mode = 0755};
 	const char *host = on_host(unpacker, path);
 	const char *found = layers_find(unpacker->all, &unpacker->arena, path, &status);
 	bool exists = found != NULL && S_ISDIR(status.st_mode);
 	struct written *written = note_written(unpacker, path);
 	if (exists) {
-		model = (struct tar_entry){TAR_DIRECTORY, .mode = status.st_mode & 07777, status.st_uid, status.st_gid};
+		model = (struct tar_entry){S_IFDIR, .mode = status.st_mode & 07777, status.st_uid, status.st_gid};
 		written->modified = written->modified != TIME_UNKNOWN ? written->modified : status.st_mtime;
 	}
 	if (exists && strcmp(found, host) == 0)
@@ -218,16 +217,14 @@ static bool starts_with(const char *text, const char *prefix)
 
 /* File capabilities have no effect in a task, and those of overlayfs would change the layer. Not every file system has
  * attributes, so a failure is not an error. */
-static void set_attributes(struct unpacker *unpacker, const char *path, struct slice records)
+static void set_attributes(struct unpacker *unpacker, const char *path)
 {
-	struct slice key;
+	const char *name;
 	struct slice value;
-	while (tar_next_record(&records, &key, &value)) {
-		const char *name = arena_string(&unpacker->arena, key);
-		if ((starts_with(name, ATTRIBUTE_RECORD "user.") &&
-		     !starts_with(name, ATTRIBUTE_RECORD "user.overlay.")) ||
-		    starts_with(name, ATTRIBUTE_RECORD "system.posix_acl_"))
-			lsetxattr(on_host(unpacker, path), name + strlen(ATTRIBUTE_RECORD), value.data, value.size, 0);
+	while (tar_next_attribute(unpacker->reader, &name, &value)) {
+		if ((starts_with(name, "user.") && !starts_with(name, "user.overlay.")) ||
+		    starts_with(name, "system.posix_acl_"))
+			lsetxattr(on_host(unpacker, path), name, value.data, value.size, 0);
 	}
 }
 
@@ -241,21 +238,21 @@ static int create(struct unpacker *unpacker, const char *path, const struct tar_
 {
 	const char *host = on_host(unpacker, path);
 	/* A device would lead to the host's. These two files are mounted over, for which a link is in the way. */
-	if (entry->kind == TAR_DEVICE || (entry->kind == TAR_SYMBOLIC_LINK &&
-	                                  (strcmp(path, "/etc/resolv.conf") == 0 || strcmp(path, "/etc/hosts") == 0)))
+	if (entry->type == S_IFCHR || entry->type == S_IFBLK ||
+	    (entry->type == S_IFLNK && (strcmp(path, "/etc/resolv.conf") == 0 || strcmp(path, "/etc/hosts") == 0)))
 		return erase(unpacker, path);
-	int code = entry->kind == TAR_DIRECTORY ? make_directory(unpacker, path) : remove_from_top(unpacker, path);
-	note_written(unpacker, path)->modified = entry->kind == TAR_DIRECTORY ? entry->modified : TIME_UNKNOWN;
-	if (code == 0 && entry->kind == TAR_HARD_LINK)
+	int code = entry->type == S_IFDIR ? make_directory(unpacker, path) : remove_from_top(unpacker, path);
+	note_written(unpacker, path)->modified = entry->type == S_IFDIR ? entry->modified : TIME_UNKNOWN;
+	if (code == 0 && entry->type == TAR_HARD_LINK)
 		return make_hard_link(unpacker, path, entry->link);
-	if (code == 0 && entry->kind == TAR_FILE)
+	if (code == 0 && entry->type == S_IFREG)
 		code = write_content(unpacker, path);
-	if (code == 0 && ((entry->kind == TAR_SYMBOLIC_LINK && symlink(entry->link, host) != 0) ||
-	                  (entry->kind == TAR_FIFO && mkfifo(host, 0600) != 0)))
+	if (code == 0 && ((entry->type == S_IFLNK && symlink(entry->link, host) != 0) ||
+	                  (entry->type == S_IFIFO && mkfifo(host, 0600) != 0)))
 		code = fail(unpacker, path);
 	if (code != 0)
 		return code;
-	set_attributes(unpacker, path, entry->records);
+	set_attributes(unpacker, path);
 	set_time(host, entry->modified);
 	return set_owner_and_mode(unpacker, path, entry);
 }

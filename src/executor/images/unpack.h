@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_EXECUTOR_IMAGES_UNPACK_H
 #define CLUSTERD_EXECUTOR_IMAGES_UNPACK_H
 
-#include "executor/images/tar.h"
+#include "executor/files/tar_reader.h"
 #include "sandbox/layers.h"
 
 /* The top directory may have files already, and nobody else may change it. Links are resolved within the image, so

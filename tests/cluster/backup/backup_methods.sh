@@ -91,6 +91,7 @@ members = {
     "capability": [{"pax_headers": {"SCHILY.xattr.security.capability": "x"}}],
     "outside": [{"name": "a/../../b"}],
     "below": [{"type": tarfile.SYMTYPE, "linkname": "/", "name": "./link"}, {"name": "link/file"}],
+    "global": [{"mode": 0o4755, "uid": os.getuid()}],
     "good": [
         {"mode": 0o6755 if os.getuid() else 0o755, "uid": os.getuid(), "gid": os.getgid()},
         {"mode": 0o2644, "name": "text", "pax_headers": {"SCHILY.xattr.user.note": "x"}},
@@ -99,7 +100,8 @@ members = {
         {"name": "links/file"},
     ],
 }
-with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMAT) as archive:
+shared = {"uid": "0"} if sys.argv[1] == "global" else {"comment": "as from git"}
+with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMAT, pax_headers=shared) as archive:
     for fields in members[sys.argv[1]]:
         member = tarfile.TarInfo("file")
         for name, value in fields.items():
@@ -107,7 +109,7 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
         archive.addfile(member)
 PYTHON
 volumes='link: "link"' methods='link: {exec: ["tar", "-c", "link"]}'
-for name in device setuid setgid capability outside below good; do
+for name in device setuid setgid capability outside below global good; do
 	volumes+=", $name: \"$name\"" methods+=", $name: {exec: [\"python3\", \"$work/archive.py\", \"$name\"]}"
 done
 service odd "volumes = {$volumes} backup = {$methods}"
@@ -120,8 +122,9 @@ refused setgid "sets a user or group ID"
 refused capability "has a capability"
 refused outside "in its name"
 refused below "below a symbolic link"
+refused global "read in different ways"
 refused link "only a symbolic link"
-has "an ordinary one is not" "$output" "because 7 of its parts"
+has "an ordinary one is not" "$output" "because 8 of its parts"
 until_true "the failure is a problem" eval 'of a problems | grep -q odd/'
 has "whose cause is whole" "$(of a problems)" "cause:  cannot run the backup command of volume odd/below"
 remove odd

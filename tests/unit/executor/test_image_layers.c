@@ -3,6 +3,7 @@
 #include "executor/images/unpack.h"
 
 #include <fcntl.h>
+#include <locale.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -53,10 +54,11 @@ static int try_layer(const char *code)
 	shell(text_format(&arena, "rm -rf in && mkdir in && (cd in && %s) >layer.tar", code));
 	if (!squashes || layers.count == 0)
 		assert_true(mkdir(root, 0755) == 0 && layers_add(&layers, root));
-	struct tar_reader reader = {.input = fopen("layer.tar", "re")};
+	int file = open("layer.tar", O_RDONLY | O_CLOEXEC);
+	struct tar_reader reader = {.read = tar_read_file, .context = &file};
 	int result = layer_unpack(&layers, &reader, ignore_progress, &error);
 	tar_finish(&reader);
-	fclose(reader.input);
+	close(file);
 	return result;
 }
 
@@ -152,11 +154,32 @@ static void every_format_gives_names_links_and_modes(void **state)
 	assert_int_equal(status_of("/second").st_ino, status_of("/first").st_ino);
 }
 
+/* Composed, decomposed, Latin-1, a surrogate, and a tag character. */
+static void names_keep_their_bytes_in_every_locale(void **state)
+{
+	static const char *const names[] = {"\xC3\xA9", "e\xCC\x81", "\xE9", "\xED\xA0\x80", "a\xF3\xA0\x81\xA7"};
+	(void)state;
+	for (int i = 0; i < 4; i++) {
+		assert_non_null(setlocale(LC_CTYPE, i % 2 == 0 ? "C.UTF-8" : "C"));
+		for (size_t k = 0; k < sizeof names / sizeof *names; k++) {
+			const char *name = text_format(&arena, "%s%d", names[k], i);
+			add_layer(text_format(&arena, "echo text >%s && ln -s %s link && LC_ALL=C tar -c --format %s .",
+			                      name, name, i < 2 ? "pax" : "gnu"));
+			const char *path = layers_follow(&layers, &arena, "/link");
+			assert_string_equal(path + 1, name);
+			assert_int_equal(status_of(path).st_size, 5);
+		}
+	}
+}
+
 static void damaged_layers_are_refused(void **state)
 {
 	(void)state;
 	add_layer("echo text >short && tar -c short | head -c 517");
 	refused("echo text >short && tar -c short | head -c 515", "ends within a file");
+	add_layer("true");
+	refused("touch a && tar -c --format pax --pax-option uid:=4294967295 a", "invalid tar header");
+	refused("touch a && tar -c --format pax a | sed 's/.. mtime=/99 mtime=/'", "damaged tar header");
 	refused("seq 1000", "damaged tar header");
 	refused("truncate -s 1M holes && tar -c --sparse holes", "sparse");
 	add_layer("ln -s loop loop && tar -c loop");
@@ -180,12 +203,18 @@ static void an_archive_is_joined_from_its_outline(void **state)
 		memset(planned.parts[i].file.hash, 'a', 64);
 	assert_int_equal(outline_write(&planned, whole, outline), 0);
 	assert_in_range(lseek(outline, 0, SEEK_END), 1, 20000);
+	assert_true(slice_is(outline_member(&arena, outline, "small", 100), "small\n"));
+	assert_true(slice_is(outline_member(&arena, whole, "small", 100), "small\n"));
+	assert_int_equal(outline_member(&arena, outline, "small", 5).size, 0);
 	outline_read(outline, &found);
 	assert_int_equal(outline_join(&found, outline, AT_FDCWD, joined), 0);
 	shell("cmp whole joined && test ! -e part-0");
 	outline_read(whole, &found);
 	assert_int_equal(found.count, 0);
 	outline_plan(outline, &found);
+	assert_int_equal(found.count, 0);
+	assert_int_equal(truncate("whole", (off_t)(planned.parts[1].offset + planned.parts[1].file.size - 1)), 0);
+	outline_plan(whole, &found);
 	assert_int_equal(found.count, 0);
 	close(whole);
 	close(outline);
@@ -202,6 +231,7 @@ int main(void)
 		ALSO_SQUASHED(a_directory_that_is_not_listed_keeps_its_mode_and_links),
 		ALSO_SQUASHED(nothing_is_written_outside_the_image),
 		ALSO_SQUASHED(every_format_gives_names_links_and_modes),
+		TEST(names_keep_their_bytes_in_every_locale),
 		TEST(damaged_layers_are_refused),
 		TEST(an_archive_is_joined_from_its_outline),
 	};

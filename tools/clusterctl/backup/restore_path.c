@@ -3,15 +3,13 @@
 #include "support.h"
 
 #include "executor/files/file_io.h"
+#include "executor/files/tar_reader.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <unistd.h>
-
-#define TAR_SIZE 124 /* positions in a header */
-#define TAR_TYPE 156
 
 bool backup_path_has_data(const char *path)
 {
@@ -26,19 +24,30 @@ bool backup_path_has_data(const char *path)
 	return found;
 }
 
-/* The first member is the path itself. An extended header may precede it. */
-static bool is_of_file(const char *archive, size_t size)
+static ssize_t read_start(void *context, uint64_t offset, char *ret_bytes, size_t size)
 {
-	size_t blocks = archive[TAR_TYPE] == 'x' ? 2 + (strtoul(archive + TAR_SIZE, NULL, 8) - 1) / BACKUP_TAR_BLOCK
-	                                         : 0;
-	return blocks < size / BACKUP_TAR_BLOCK && archive[blocks * BACKUP_TAR_BLOCK + TAR_TYPE] != '5';
+	const struct slice *start = context;
+	size_t left = offset < start->size ? start->size - (size_t)offset : 0;
+	size = size < left ? size : left;
+	memcpy(ret_bytes, start->data + start->size - left, size);
+	return (ssize_t)size;
+}
+
+/* The first member is the path itself. Only a sparse file can have headers that are longer than `start`. */
+static bool is_of_file(struct slice start)
+{
+	struct tar_reader reader = {.read = read_start, .context = &start, .is_of_volume = true};
+	struct tar_entry first;
+	bool is_directory = tar_next(&reader, &first, NULL) == 1 && first.type == S_IFDIR;
+	tar_finish(&reader);
+	return !is_directory;
 }
 
 static int unpack(struct backup *backup, void *path, struct backup_stream *stream)
 {
 	static char piece[1U << 20];
-	size_t size = backup_read(stream, piece, sizeof piece - 1);
-	const char *name = is_of_file(piece, size) ? strrchr(path, '/') : NULL;
+	size_t size = backup_read(stream, piece, sizeof piece);
+	const char *name = is_of_file((struct slice){piece, size}) ? strrchr(path, '/') : NULL;
 	const char *directory = backup_format(backup, "%.*s/", (int)(strlen(path) - (name != NULL ? strlen(name) : 0)),
 	                                      (char *)path);
 	int ends[2];
@@ -57,7 +66,7 @@ static int unpack(struct backup *backup, void *path, struct backup_stream *strea
 	int code = program_start(&call, &tar.program, &backup->error);
 	close(ends[0]);
 	while (code == 0 && size > 0 && backup_write(backup, &tar, (struct slice){piece, size}) == 0)
-		size = backup_read(stream, piece, sizeof piece - 1);
+		size = backup_read(stream, piece, sizeof piece);
 	close(ends[1]);
 	return code != 0 ? code : program_finish(tar.program, NULL, &backup->error);
 }

@@ -5,8 +5,6 @@
 #include "ask.h"
 #include "files.h"
 
-#include "executor/images/tar.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -47,24 +45,11 @@ const char *compose_image_identity(struct arena *arena, struct slice configurati
 
 static struct slice read_member(struct arena *arena, const char *archive, const char *name)
 {
-	struct tar_reader reader = {.input = fopen(archive, "re")};
-	struct tar_entry entry;
-	struct outline outline;
-	struct slice text = SLICE("");
-	if (reader.input == NULL)
-		return text;
-	outline_read(fileno(reader.input), &outline);
-	for (size_t part = 0; text.size == 0 && tar_next(&reader, &entry, NULL) == 1;) {
-		if (part < outline.count && outline.parts[part].offset == reader.offset) {
-			reader.offset += outline.parts[part++].file.size; /* which the outline lacks */
-			reader.left = 0;
-		} else if (strcmp(entry.path, name) == 0 && entry.size <= COMPOSE_SIZE_MAX) {
-			char *bytes = arena_alloc(arena, entry.size + 1);
-			text = (struct slice){bytes, tar_read(&reader, bytes, entry.size, NULL) > 0 ? entry.size : 0};
-		}
-	}
-	tar_finish(&reader);
-	fclose(reader.input);
+	int file = open(archive, O_RDONLY | O_CLOEXEC);
+	if (file < 0)
+		return SLICE("");
+	struct slice text = outline_member(arena, file, name, COMPOSE_SIZE_MAX);
+	close(file);
 	return json_check(text, NULL) == 0 ? json_trim(text) : SLICE("");
 }
 
