@@ -5,6 +5,7 @@ add_executable(clusterd-init init/main.c init/filter.c init/privileges.c ../proc
 target_include_directories(clusterd-init PRIVATE ${CMAKE_SOURCE_DIR}/src)
 target_compile_definitions(clusterd-init PRIVATE _GNU_SOURCE)
 target_compile_options(clusterd-init PRIVATE -Wall -Wextra -Os -ffunction-sections -fdata-sections)
+target_link_libraries(clusterd-init PRIVATE LinkedIn::SECCOMP)
 target_link_options(clusterd-init PRIVATE -static -s -Wl,--gc-sections)
 
 # A process may start in a sandbox, and a sandbox consists of processes, so the two libraries use each other.

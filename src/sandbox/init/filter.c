@@ -4,31 +4,19 @@
 
 #include "records/optional_calls.h"
 
-#include <elf.h>
 #include <errno.h>
-#include <link.h>
-#include <linux/audit.h>
 #include <linux/capability.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <sched.h>
-#include <stddef.h>
+#include <seccomp.h>
 #include <sys/ioctl.h>
 #include <sys/personality.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <unistd.h>
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
-#define STEPS_MAX 192
-#define X32_CALLS 0x40000000U
-#define LITTLE (__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__)
-#define FIRST_ARGUMENT (offsetof(struct seccomp_data, args) + (LITTLE ? 0 : 4)) /* its lower half */
 #define NAMESPACES \
 	(CLONE_NEWNS | CLONE_NEWCGROUP | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNET)
-
-/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker defines it */
-extern const ElfW(Ehdr) __ehdr_start;
+#define HARMLESS_PERSONALITY ((uint32_t)(PER_LINUX32 | UNAME26))
 
 /* clang-format off */
 #define NEVER 0U
@@ -36,7 +24,7 @@ extern const ElfW(Ehdr) __ehdr_start;
 #define WITH(capability) (1U << CAP_##capability)
 
 static const struct refusal {
-	unsigned call;
+	int call;
 	uint32_t unless; /* the command has this capability */
 } refused[] = {
 	{SYS_mount, ADMIN}, {SYS_umount2, ADMIN}, {SYS_open_tree, ADMIN}, {SYS_move_mount, ADMIN}, {SYS_fsopen, ADMIN},
@@ -79,7 +67,7 @@ static const struct {
 
 /* With the arguments that are ids. For setgroups, a count other than 0 stands for another group. */
 static const struct change {
-	unsigned call;
+	int call;
 	int first;
 	int count;
 } changes[] = {
@@ -91,106 +79,118 @@ static const struct change {
 };
 /* clang-format on */
 
-struct program {
-	struct sock_filter steps[STEPS_MAX];
-	unsigned short count;
+struct filter {
+	scmp_filter_ctx rules;
+	int code; /* the first failure, as a negative errno */
 };
 
-_Static_assert(2 * (COUNT(refused) + COUNT(optional)) + 48 <= STEPS_MAX, "the filter must fit");
-
-static void load(struct program *program, unsigned offset)
+static void note(struct filter *filter, int code)
 {
-	program->steps[program->count++] = (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offset);
+	filter->code = filter->code != 0 ? filter->code : code;
 }
 
-static void give(struct program *program, unsigned action)
+/* `foreign` is the action for a call of another instruction set, in which calls have other numbers. */
+static struct filter filter_create(uint32_t foreign)
 {
-	program->steps[program->count++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, action);
+	struct filter filter = {seccomp_init(SCMP_ACT_ALLOW), 0};
+	note(&filter, seccomp_attr_set(filter.rules, SCMP_FLTATR_ACT_BADARCH, foreign));
+	note(&filter, seccomp_attr_set(filter.rules, SCMP_FLTATR_CTL_SSB, 1));
+	note(&filter, seccomp_attr_set(filter.rules, SCMP_FLTATR_API_SYSRAWRC, 1));
+	return filter;
 }
 
-static void jump(struct program *program, unsigned short test, unsigned value, unsigned char yes, unsigned char no)
+/* Frees the filter. Returns 0, or -1 with errno set. `ret_watch` may be NULL. */
+static int filter_load(struct filter *filter, int *ret_watch)
 {
-	program->steps[program->count++] = (struct sock_filter)BPF_JUMP(BPF_JMP | test | BPF_K, value, yes, no);
+	int code = filter->code != 0 ? filter->code : seccomp_load(filter->rules);
+	if (code == 0 && ret_watch != NULL)
+		*ret_watch = seccomp_notify_fd(filter->rules);
+	seccomp_release(filter->rules);
+	errno = -code;
+	return code == 0 ? 0 : -1;
 }
 
-static void give_if(struct program *program, unsigned short test, unsigned value, unsigned action)
+static void add_rule(struct filter *filter, int call, uint32_t action)
 {
-	jump(program, test, value, 0, 1);
-	give(program, action);
+	note(filter, seccomp_rule_add(filter->rules, action, call, 0));
 }
 
-static void refuse_namespaces(struct program *program, unsigned call)
+/* Refuses the call if the bits of its first argument that are in `mask` equal `value`. */
+static void refuse_if(struct filter *filter, int call, uint32_t mask, uint32_t value)
 {
-	jump(program, BPF_JEQ, call, 0, 4);
-	load(program, FIRST_ARGUMENT);
-	give_if(program, BPF_JSET, NAMESPACES, SECCOMP_RET_ERRNO | EPERM);
-	give(program, SECCOMP_RET_ALLOW);
+	note(filter,
+	     seccomp_rule_add(filter->rules, SCMP_ACT_ERRNO(EPERM), call, 1, SCMP_A0(SCMP_CMP_MASKED_EQ, mask, value)));
 }
 
-static void refuse_sockets(struct program *program, bool allows_cryptography)
+static void refuse_namespaces(struct filter *filter)
 {
-	jump(program, BPF_JEQ, SYS_socket, 0, 6);
-	load(program, FIRST_ARGUMENT);
-	give_if(program, BPF_JEQ, AF_VSOCK, SECCOMP_RET_ERRNO | EPERM);
-	give_if(program, BPF_JEQ, AF_ALG, allows_cryptography ? SECCOMP_RET_ALLOW : SECCOMP_RET_ERRNO | EPERM);
-	give(program, SECCOMP_RET_ALLOW);
+	/* A filter cannot read the flags of clone3. C libraries fall back to clone. */
+	add_rule(filter, SYS_clone3, SCMP_ACT_ERRNO(ENOSYS));
+	for (uint32_t bit = 1; bit != 0; bit <<= 1) {
+		if ((bit & NAMESPACES) != 0) {
+			refuse_if(filter, SYS_clone, bit, bit);
+			refuse_if(filter, SYS_unshare, bit, bit);
+		}
+	}
 }
 
-static void refuse_personalities(struct program *program)
+/* A value with all bits set only asks for the current personality, and a rule cannot make an exception. So the rules
+ * refuse each harmful bit if the next one, in a cycle, is clear, and all of them if a harmless bit is clear. */
+static void refuse_personalities(struct filter *filter)
 {
-	jump(program, BPF_JEQ, SYS_personality, 0, 6);
-	load(program, FIRST_ARGUMENT);
-	give_if(program, BPF_JEQ, UINT32_MAX, SECCOMP_RET_ALLOW); /* it only asks for the current one */
-	give_if(program, BPF_JSET, ~(unsigned)(PER_LINUX32 | UNAME26), SECCOMP_RET_ERRNO | EPERM);
-	give(program, SECCOMP_RET_ALLOW);
+	uint32_t previous = 1U << 31;
+	for (uint32_t bit = 1; bit != 0; bit <<= 1) {
+		if ((bit & HARMLESS_PERSONALITY) != 0) {
+			refuse_if(filter, SYS_personality, ~HARMLESS_PERSONALITY | bit, ~HARMLESS_PERSONALITY);
+		} else {
+			refuse_if(filter, SYS_personality, previous | bit, previous);
+			previous = bit;
+		}
+	}
 }
 
-static int install(struct program *program, unsigned flags)
+static bool allows(const struct confinement *confinement, enum optional_call call)
 {
-	give(program, SECCOMP_RET_ALLOW);
-	const struct sock_fprog whole = {program->count, program->steps};
-	return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_SPEC_ALLOW, &whole);
+	return (confinement->allowed_calls >> call & 1) != 0;
 }
 
 int filter_install(uint32_t capabilities, const struct confinement *confinement)
 {
-	struct program program = {.count = 0};
-	unsigned own = __ehdr_start.e_machine | (sizeof(long) == 8 ? __AUDIT_ARCH_64BIT : 0) |
-	               (LITTLE ? __AUDIT_ARCH_LE : 0);
-	/* Calls have other numbers in the other instruction sets that a machine can run. */
-	load(&program, offsetof(struct seccomp_data, arch));
-	jump(&program, BPF_JEQ, own, 1, 0);
-	give(&program, SECCOMP_RET_KILL_PROCESS);
-	load(&program, offsetof(struct seccomp_data, nr));
-	give_if(&program, BPF_JGE, X32_CALLS, SECCOMP_RET_ERRNO | ENOSYS);
+	struct filter filter = filter_create(SCMP_ACT_KILL_PROCESS);
 	for (size_t i = 0; i < COUNT(refused); i++) {
 		if ((refused[i].unless & capabilities) == 0)
-			give_if(&program, BPF_JEQ, refused[i].call, SECCOMP_RET_ERRNO | EPERM);
+			add_rule(&filter, refused[i].call, SCMP_ACT_ERRNO(EPERM));
 	}
 	for (size_t i = 0; i < COUNT(optional); i++) {
-		if ((optional[i].refusal.unless & capabilities) == 0 &&
-		    (confinement->allowed_calls >> optional[i].option & 1) == 0)
-			give_if(&program, BPF_JEQ, optional[i].refusal.call, SECCOMP_RET_ERRNO | EPERM);
+		if ((optional[i].refusal.unless & capabilities) == 0 && !allows(confinement, optional[i].option))
+			add_rule(&filter, optional[i].refusal.call, SCMP_ACT_ERRNO(EPERM));
 	}
-	if ((capabilities & ADMIN) == 0) {
-		/* A filter cannot read the flags of clone3. C libraries fall back to clone. */
-		give_if(&program, BPF_JEQ, SYS_clone3, SECCOMP_RET_ERRNO | ENOSYS);
-		refuse_namespaces(&program, SYS_clone);
-		refuse_namespaces(&program, SYS_unshare);
-	}
-	if ((confinement->allowed_calls >> OPTIONAL_PERSONALITY & 1) == 0)
-		refuse_personalities(&program);
-	refuse_sockets(&program, (confinement->allowed_calls >> OPTIONAL_AF_ALG & 1) != 0);
-	return install(&program, 0);
+	if ((capabilities & ADMIN) == 0)
+		refuse_namespaces(&filter);
+	if (!allows(confinement, OPTIONAL_PERSONALITY))
+		refuse_personalities(&filter);
+	if (!allows(confinement, OPTIONAL_AF_ALG))
+		refuse_if(&filter, SYS_socket, UINT32_MAX, AF_ALG);
+	refuse_if(&filter, SYS_socket, UINT32_MAX, AF_VSOCK);
+#ifdef __x86_64__
+	/* libseccomp has one action for all other instruction sets, but a program may probe for the calls of x32. So a
+	 * filter of its own kills the others, and the main one reports that those calls do not exist. */
+	struct filter others = filter_create(SCMP_ACT_KILL_PROCESS);
+	note(&others, seccomp_arch_add(others.rules, SCMP_ARCH_X32));
+	note(&filter, filter_load(&others, NULL) == 0 ? 0 : -errno);
+	note(&filter, seccomp_attr_set(filter.rules, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ERRNO(ENOSYS)));
+#endif
+	return filter_load(&filter, NULL);
 }
 
 int filter_watch_users(void)
 {
-	struct program program = {.count = 0};
-	load(&program, offsetof(struct seccomp_data, nr));
+	struct filter filter = filter_create(SCMP_ACT_ALLOW);
+	int watch = -1;
 	for (size_t i = 0; i < COUNT(changes); i++)
-		give_if(&program, BPF_JEQ, changes[i].call, SECCOMP_RET_USER_NOTIF);
-	return install(&program, SECCOMP_FILTER_FLAG_NEW_LISTENER);
+		add_rule(&filter, changes[i].call, SCMP_ACT_NOTIFY);
+	filter_load(&filter, &watch);
+	return watch;
 }
 
 bool filter_take_change(int watch)
@@ -200,7 +200,7 @@ bool filter_take_change(int watch)
 	if (ioctl(watch, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
 		return false;
 	for (const struct change *change = changes; change < changes + COUNT(changes); change++) {
-		for (int i = 0; change->call == (unsigned)call.data.nr && i < change->count; i++) {
+		for (int i = 0; change->call == call.data.nr && i < change->count; i++) {
 			uid_t id = (uid_t)call.data.args[change->first + i];
 			other = other || (id != 0 && id != (uid_t)-1);
 		}
