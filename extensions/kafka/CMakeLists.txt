@@ -5,9 +5,9 @@ if(NOT RDKAFKA_FOUND)
   return()
 endif()
 find_package(Threads REQUIRED)
-clusterd_extension(kafka USES PkgConfig::RDKAFKA Threads::Threads)
-foreach(name text_file buffer error memory utf8) # the reader of text files
+clusterd_extension(kafka USES PkgConfig::RDKAFKA Threads::Threads LinkedIn::UNISTRING)
+foreach(name json json_keys json_reader json_walk text_file arena buffer error memory utf8) # the readers of JSON and text files
   target_sources(extension_kafka PRIVATE ${CMAKE_SOURCE_DIR}/src/base/${name}.c)
 endforeach()
 # The thread that closes a connection may outlive the extension (see connection.c), so the code must stay mapped.
-target_link_options(extension_kafka PRIVATE -Wl,-z,nodelete)
+target_link_options(extension_kafka PRIVATE -Wl,-z,nodelete,--exclude-libs,ALL)

@@ -107,8 +107,7 @@ static void activate(struct bridge *bridge)
 static void pause_read(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct bridge *bridge = context;
-	struct span rows;
-	struct span row;
+	struct slice rows;
 	bridge->pause_query = NULL;
 	bridge->pause_query_ms = bridge->now_ms + RETRY_MS;
 	bridge_wake(bridge);
@@ -117,7 +116,7 @@ static void pause_read(void *context, struct clusterd_reply *reply, const struct
 		return;
 	}
 	rows.data = clusterd_reply_value(reply, &rows.size);
-	bool paused = scan_next(&rows, NULL, &row);
+	bool paused = !slice_is(json_at(rows, 0), "null");
 	if (paused && bridge->cluster != CLUSTER_PAUSED)
 		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING,
 		                       "the cluster is paused; the bridge starts when the setting paused is false");

@@ -6,7 +6,7 @@
 #define KAFKA_BRIDGE_H
 
 #include "partitions.h"
-#include "scan.h"
+#include "message.h"
 
 #include <clusterd_extension.h>
 #include <librdkafka/rdkafka.h>
@@ -134,8 +134,8 @@ struct delivery {
 
 struct output {
 	enum topic topic;
-	struct span key;
-	struct span value;
+	struct slice key;
+	struct slice value;
 	rd_kafka_headers_t *headers; /* may be NULL; connection_send takes them */
 	struct delivery *delivery;
 };
@@ -174,11 +174,11 @@ struct input {
 	int32_t partition;
 	struct message_identity identity;
 	int64_t timestamp;
-	struct span key;
-	struct span value;
+	struct slice key;
+	struct slice value;
 	rd_kafka_headers_t *headers; /* may be NULL */
 	size_t header_bytes;
-	struct span object; /* the value, once it is known to be a JSON object */
+	struct slice object; /* the value, once it is known to be a JSON object */
 	int64_t received_ms;
 	int64_t due_ms;
 	struct clusterd_request *request;
@@ -221,7 +221,7 @@ void command_handle(struct input *input);
 /* outcomes.c */
 
 /* Takes the next step for a repeated start. `id` is its member of that name. */
-void outcome_handle(struct input *input, struct span id);
+void outcome_handle(struct input *input, struct slice id);
 
 /* calls.c */
 

@@ -171,12 +171,11 @@ static void ignore(struct input *input)
 static void call_found(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct input *input = context;
-	struct span rows;
-	struct span row;
+	struct slice rows;
 	if (!input_answered(input, error))
 		return;
 	rows.data = clusterd_reply_value(reply, &rows.size);
-	if (!scan_next(&rows, NULL, &row))
+	if (slice_is(json_at(rows, 0), "null"))
 		ignore(input);
 	else if (input->bridge->now_ms - input->received_ms > UNMATCHED_WAIT_MS)
 		ignore(input); /* The call is still open, so it will be published again. */
@@ -197,13 +196,13 @@ static void find_call(struct input *input, struct call_key key)
 	            clusterd_query_begin(input->bridge->client, sql, NULL, 0, REQUEST_TIMEOUT_MS, call_found, input));
 }
 
-static void answer(struct input *input, struct clusterd_call *call, const struct span *members)
+static void answer(struct input *input, struct clusterd_call *call, const struct slice *members)
 {
 	if (members[METADATA].size != 0)
 		clusterd_call_set_metadata(call, members[METADATA].data, members[METADATA].size);
 	if (members[ERROR].size != 0) {
-		char *reason = span_unquote(members[ERROR]);
-		clusterd_call_fail(call, reason, span_is(members[RETRY], "false"));
+		char *reason = value_unquote(members[ERROR]);
+		clusterd_call_fail(call, reason, slice_is(members[RETRY], "false"));
 		free(reason);
 	} else {
 		clusterd_call_complete(call, members[OUTPUT].data, members[OUTPUT].size);
@@ -213,15 +212,15 @@ static void answer(struct input *input, struct clusterd_call *call, const struct
 }
 
 /* Parses "INSTANCE.REF.ATTEMPT". */
-static bool parse_call(struct span call, struct call_key *ret_key, uint64_t *ret_attempt)
+static bool parse_call(struct slice call, struct call_key *ret_key, uint64_t *ret_attempt)
 {
 	uint64_t *parts[] = {&ret_key->instance, &ret_key->ref, ret_attempt};
-	if (!span_is_string(call))
+	if (!value_is_string(call))
 		return false;
 	const char *at = call.data + 1;
 	for (size_t i = 0; i < 3; i++) {
 		size_t size = strcspn(at, ".\"");
-		if (!span_integer((struct span){at, size}, parts[i]) || at[size] != (i < 2 ? '.' : '"'))
+		if (!value_integer((struct slice){at, size}, parts[i]) || at[size] != (i < 2 ? '.' : '"'))
 			return false;
 		at += size + 1;
 	}
@@ -229,23 +228,23 @@ static bool parse_call(struct span call, struct call_key *ret_key, uint64_t *ret
 }
 
 /* Returns what is wrong with the message, or NULL. */
-static const char *check(const struct span *members)
+static const char *check(const struct slice *members)
 {
-	if (members[ERROR].size != 0 && !span_is_string(members[ERROR]))
+	if (members[ERROR].size != 0 && !value_is_string(members[ERROR]))
 		return "\"error\" must be a string";
-	if (members[ERROR].size != 0 && members[OUTPUT].size != 0 && !span_is(members[OUTPUT], "null"))
+	if (members[ERROR].size != 0 && members[OUTPUT].size != 0 && !slice_is(members[OUTPUT], "null"))
 		return "a result cannot have both \"output\" and \"error\"";
-	if (members[ERROR].size == 0 && members[OUTPUT].size == 0 && !span_is(members[HEARTBEAT], "true"))
+	if (members[ERROR].size == 0 && members[OUTPUT].size == 0 && !slice_is(members[HEARTBEAT], "true"))
 		return "a result must have \"output\", \"error\" or \"heartbeat\":true";
-	if (members[METADATA].size != 0 && !span_is_object(members[METADATA]))
+	if (members[METADATA].size != 0 && !value_is_object(members[METADATA]))
 		return "\"metadata\" must be an object";
-	if (members[RETRY].size != 0 && !span_is(members[RETRY], "true") && !span_is(members[RETRY], "false"))
+	if (members[RETRY].size != 0 && !slice_is(members[RETRY], "true") && !slice_is(members[RETRY], "false"))
 		return "\"retry\" must be true or false";
 	return NULL;
 }
 
 /* The consumer believes that it has answered, so the call would otherwise wait for its timeout. */
-static void fail_rejected(const struct input *input, const struct span *members)
+static void fail_rejected(const struct input *input, const struct slice *members)
 {
 	char reason[sizeof input->reason + 64];
 	struct assignment *assignment;
@@ -258,28 +257,27 @@ static void fail_rejected(const struct input *input, const struct span *members)
 		return;
 	snprintf(reason, sizeof reason, "the result from Kafka is malformed: %s", input->reason);
 	clusterd_call_fail(assignment_end(assignment), reason,
-	                   members[ERROR].size != 0 && span_is(members[RETRY], "false"));
+	                   members[ERROR].size != 0 && slice_is(members[RETRY], "false"));
 }
 
-static bool is_heartbeat(const struct span *members)
+static bool is_heartbeat(const struct slice *members)
 {
-	return members[ERROR].size == 0 && span_is(members[HEARTBEAT], "true") &&
-	       (members[OUTPUT].size == 0 || span_is(members[OUTPUT], "null"));
+	return members[ERROR].size == 0 && slice_is(members[HEARTBEAT], "true") &&
+	       (members[OUTPUT].size == 0 || slice_is(members[OUTPUT], "null"));
 }
 
-static bool is_result(const struct span *members)
+static bool is_result(const struct slice *members)
 {
 	return (members[OUTPUT].size != 0 || members[ERROR].size != 0) && !is_heartbeat(members);
 }
 
 void calls_handle_invalid(struct input *input)
 {
-	static const struct span unreadable = {"?", 1};
-	struct span members[MEMBERS] = {{0}};
-	struct span value;
+	static const struct slice unreadable = {"?", 1};
+	struct slice members[MEMBERS] = {{0}};
+	struct slice value;
 	for (size_t i = 0; i < MEMBERS; i++) {
-		if (scan_invalid_object(input->value.data, names[i], &value) &&
-		    (i == OUTPUT || !span_is(value, "null")))
+		if (message_salvage(input->value.data, names[i], &value) && (i == OUTPUT || !slice_is(value, "null")))
 			members[i] = value.size != 0 ? value : unreadable;
 	}
 	if (is_result(members))
@@ -288,11 +286,11 @@ void calls_handle_invalid(struct input *input)
 
 void calls_handle(struct input *input)
 {
-	struct span members[MEMBERS] = {{0}};
+	struct slice members[MEMBERS] = {{0}};
 	struct assignment *assignment;
 	struct call_key key = {0};
 	uint64_t attempt = 0;
-	scan_members(input->object, names, "output", members); /* A worker may echo the assignment's members. */
+	message_members(input->object, names, "output", members); /* A worker may echo the assignment's members. */
 	const char *problem = parse_call(members[CALL], &key, &attempt) ? check(members)
 	                                                                : "\"call\" must be copied from an assignment";
 	if (problem != NULL) {

@@ -15,12 +15,12 @@ static const char *const names[] = {"start", "arguments", "signal", "instance", 
 
 /* Without an id, the key is the message's position and timestamp, as in release 0.5. A topic that was created again can
  * repeat those, since a producer may set the timestamp. If the key turns out to be another message's, a hash is added. */
-static char *message_id(struct input *input, struct span id)
+static char *message_id(struct input *input, struct slice id)
 {
 	char key[ID_MAX_BYTES + 1];
 	if (id.size != 0) {
 		input->key_form = KEY_ID;
-		return span_unquote(id);
+		return value_unquote(id);
 	}
 	int size = snprintf(key, sizeof key, "kafka:%s:%" PRId32 ":%" PRId64 ":%" PRId64, input->bridge->options.prefix,
 	                    input->partition, input->identity.offset, input->timestamp);
@@ -75,14 +75,14 @@ static bool take_version(char *name, uint64_t *version)
 	if (at == NULL)
 		return true;
 	*at++ = '\0';
-	return span_integer((struct span){at, strlen(at)}, version) && *version >= 1 && *version <= UINT32_MAX;
+	return value_integer((struct slice){at, strlen(at)}, version) && *version >= 1 && *version <= UINT32_MAX;
 }
 
-static void start_workflow(struct input *input, const struct span *members)
+static void start_workflow(struct input *input, const struct slice *members)
 {
 	struct clusterd_start_options options = CLUSTERD_START_OPTIONS;
-	char *workflow = span_unquote(members[START]);
-	char *arguments = span_copy(members[ARGUMENTS]);
+	char *workflow = value_unquote(members[START]);
+	char *arguments = value_copy(members[ARGUMENTS]);
 	char *id = message_id(input, members[ID]);
 	options.key = id;
 	if (take_version(workflow, &options.version))
@@ -98,32 +98,30 @@ static void start_workflow(struct input *input, const struct span *members)
 static void instance_found(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct input *input = context;
-	struct span rows;
-	struct span row;
-	struct span id;
+	struct slice rows;
 	if (!input_answered(input, error))
 		return;
 	rows.data = clusterd_reply_value(reply, &rows.size);
-	if (!scan_next(&rows, NULL, &row) || !scan_next(&row, NULL, &id) || !span_integer(id, &input->instance))
+	if (!value_integer(json_at(json_at(rows, 0), 0), &input->instance))
 		input_reject(input, "no instance has the key given in \"instance\"");
 }
 
-static void find_instance(struct input *input, struct span quoted)
+static void find_instance(struct input *input, struct slice quoted)
 {
-	char *key = span_unquote(quoted);
+	char *key = value_unquote(quoted);
 	const char *parameters[] = {key};
 	input_await(input, clusterd_query_begin(input->bridge->client, "SELECT id FROM pi_instance WHERE key = ?1",
 	                                        parameters, 1, REQUEST_TIMEOUT_MS, instance_found, input));
 	free(key);
 }
 
-static void send_signal(struct input *input, const struct span *members)
+static void send_signal(struct input *input, const struct slice *members)
 {
 	char scoped[ID_MAX_BYTES + 48];
 	char fingerprint[24] = "";
-	char *name = span_unquote(members[SIGNAL]);
-	char *key = span_copy(members[KEY]);
-	char *value = span_copy(members[VALUE]);
+	char *name = value_unquote(members[SIGNAL]);
+	char *key = value_copy(members[KEY]);
+	char *value = value_copy(members[VALUE]);
 	char *id = message_id(input, members[ID]);
 	/* All clients of the cluster share one set of keys, but an id need be unique only within its instance. */
 	snprintf(scoped, sizeof scoped, "kafka-signal:%" PRIu64 ":%s", input->instance, id);
@@ -138,21 +136,21 @@ static void send_signal(struct input *input, const struct span *members)
 	free(name);
 }
 
-static bool is_name(struct span value)
+static bool is_name(struct slice value)
 {
-	return span_is_string(value) && value.size > 2 && value.size <= NAME_MAX_BYTES;
+	return value_is_string(value) && value.size > 2 && value.size <= NAME_MAX_BYTES;
 }
 
-static bool is_id(struct span value)
+static bool is_id(struct slice value)
 {
-	char *id = span_is_string(value) ? span_unquote(value) : NULL;
+	char *id = value_is_string(value) ? value_unquote(value) : NULL;
 	bool valid = id != NULL && id[0] != '\0' && strlen(id) <= ID_MAX_BYTES;
 	free(id);
 	return valid;
 }
 
 /* Returns what is wrong with the message, or NULL. */
-static const char *check(struct input *input, const struct span *members)
+static const char *check(struct input *input, const struct slice *members)
 {
 	if ((members[START].size != 0) == (members[SIGNAL].size != 0))
 		return "a command must have either \"start\" or \"signal\"";
@@ -165,20 +163,20 @@ static const char *check(struct input *input, const struct span *members)
 	}
 	if (members[ARGUMENTS].size != 0)
 		return "a signal takes \"value\", not \"arguments\"";
-	if (!is_name(members[INSTANCE]) && !span_integer(members[INSTANCE], &input->instance))
+	if (!is_name(members[INSTANCE]) && !value_integer(members[INSTANCE], &input->instance))
 		return "\"instance\" must be the number or the key of an instance";
 	return is_name(members[SIGNAL]) ? NULL : "\"signal\" must be the name of a signal";
 }
 
 void command_handle(struct input *input)
 {
-	struct span members[MEMBERS] = {{0}};
+	struct slice members[MEMBERS] = {{0}};
 	if (input->ordered && input_has_predecessor(input))
 		return;
-	struct span unexpected = scan_members(input->object, names, "", members);
+	struct slice unexpected = message_members(input->object, names, "", members);
 	const char *problem = check(input, members);
 	if (unexpected.size != 0)
-		input_reject(input, "unknown or repeated member %.*s", SPAN_ARGS(unexpected));
+		input_reject(input, "unknown or repeated member %.*s", SLICE_ARGS(unexpected));
 	else if (problem != NULL)
 		input_reject(input, "%s", problem);
 	else if (input->repeated)
@@ -187,7 +185,7 @@ void command_handle(struct input *input)
 		start_workflow(input, members);
 	else if (input_has_predecessor(input))
 		input->ordered = true; /* A signal must follow the start of its instance, and earlier signals. */
-	else if (input->instance == 0 && span_is_string(members[INSTANCE]))
+	else if (input->instance == 0 && value_is_string(members[INSTANCE]))
 		find_instance(input, members[INSTANCE]);
 	else
 		send_signal(input, members);

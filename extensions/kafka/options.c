@@ -13,7 +13,7 @@ static int read_number(const struct clusterd_extension *extension, const char *k
 {
 	const char *text = clusterd_extension_option(extension, key);
 	if (text == NULL ||
-	    (span_integer((struct span){text, strlen(text)}, number) && *number >= low && *number <= high))
+	    (value_integer((struct slice){text, strlen(text)}, number) && *number >= low && *number <= high))
 		return 0;
 	return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
 	                          "the option %s must be a number from %" PRIu64 " to %" PRIu64, key, low, high);

@@ -24,14 +24,13 @@
 static void outcome_read(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct input *input = context;
-	struct span rows;
-	struct span row;
-	struct span text;
+	struct slice rows;
 	if (!input_answered(input, error))
 		return;
 	rows.data = clusterd_reply_value(reply, &rows.size);
-	if (scan_next(&rows, NULL, &row) && scan_next(&row, NULL, &text)) {
-		input->outcome = span_unquote(text);
+	struct slice text = json_at(json_at(rows, 0), 0);
+	if (value_is_string(text)) {
+		input->outcome = value_unquote(text);
 		flatten_lines(input->outcome);
 	} else {
 		input->copy_max = 0; /* The row exceeds the limit of a query. */
@@ -82,9 +81,9 @@ static size_t count_outcomes(const struct reader *reader)
 	return count;
 }
 
-void outcome_handle(struct input *input, struct span id)
+void outcome_handle(struct input *input, struct slice id)
 {
-	char *key = span_unquote(id);
+	char *key = value_unquote(id);
 	if (input->outcome != NULL)
 		send_outcome(input, key);
 	else if (count_outcomes(input->bridge->readers[TOPIC_COMMAND]) < OUTCOMES_MAX)

@@ -5,7 +5,7 @@
  * everything since came from the same topic. The commit's metadata names the message for the next check. */
 #include "partitions.h"
 
-#include "scan.h"
+#include "message.h"
 
 #include <inttypes.h>
 #include <pthread.h>

@@ -89,8 +89,8 @@ static int check_rule(const struct rule *rule, const char *name, const char *val
 			error, CLUSTERD_ERR_INVALID,
 			"the Kafka property %s cannot be set to this value, because %s; it may be: %s", name,
 			rule->reason, rule->values);
-	if (rule->high != 0 &&
-	    (!span_integer((struct span){value, strlen(value)}, &number) || number < rule->low || number > rule->high))
+	if (rule->high != 0 && (!value_integer((struct slice){value, strlen(value)}, &number) || number < rule->low ||
+	                        number > rule->high))
 		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
 		                          "the Kafka property %s cannot be set to this value, because %s; use %d to %d",
 		                          name, rule->reason, (int)rule->low, (int)rule->high);

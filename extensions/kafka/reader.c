@@ -146,9 +146,9 @@ static void admit(struct reader *reader, rd_kafka_message_t *message)
 	struct input *input = allocated(calloc(1, sizeof *input + message->key_len + message->len + 1));
 	char *value = input->bytes + message->key_len;
 	if (message->key != NULL)
-		input->key = (struct span){memcpy(input->bytes, message->key, message->key_len), message->key_len};
+		input->key = (struct slice){memcpy(input->bytes, message->key, message->key_len), message->key_len};
 	if (message->payload != NULL)
-		input->value = (struct span){memcpy(value, message->payload, message->len), message->len};
+		input->value = (struct slice){memcpy(value, message->payload, message->len), message->len};
 	take_headers(input, message);
 	input->bridge = reader->bridge;
 	input->partition = message->partition;
@@ -158,7 +158,7 @@ static void admit(struct reader *reader, rd_kafka_message_t *message)
 	input->timestamp = rd_kafka_message_timestamp(message, NULL);
 	input->received_ms = reader->bridge->now_ms;
 	input->delivery = (struct delivery){.done = dead_letter_delivered, .context = input};
-	if (!scan_document(value, message->len, &input->object) || !span_is_object(input->object))
+	if (!message_parse(input->value, &input->object) || !value_is_object(input->object))
 		input_reject(input, "the message is not a valid JSON object in UTF-8%s",
 		             strstr(value, "\\u") != NULL ? ", or has the escape of NUL or of a lone surrogate" : "");
 	if (input->state == INPUT_REJECTED && input->topic == TOPIC_SEQUENCE_REQUEST && input->value.size != 0)

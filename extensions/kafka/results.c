@@ -24,8 +24,8 @@ static const char *const names[COLUMNS] = {"seq",  "instance", "time_ms", "kind"
 
 /* An event, or the gap before one. */
 struct message {
-	struct span key;
-	struct span row; /* without data for a gap */
+	struct slice key;
+	struct slice row; /* without data for a gap */
 	uint64_t instance, first_seq, seq;
 	const struct message *previous; /* in the page, with the same key; may be NULL */
 	enum { WAITING, SENT, STORED } state;
@@ -67,10 +67,10 @@ static void position_loaded(void *context, struct clusterd_reply *reply, const s
 {
 	struct results *results = context;
 	struct clusterd_error invalid;
-	struct span text;
+	struct slice text;
 	if (error == NULL) {
 		text.data = clusterd_reply_value(reply, &text.size);
-		if (!scan_document(text.data, text.size, &text) || !span_integer(text, &results->position)) {
+		if (!message_parse(text, &text) || !value_integer(text, &results->position)) {
 			clusterd_error_set(&invalid, CLUSTERD_ERR_INVALID, "the key %s is not a number", results->key);
 			error = &invalid;
 		}
@@ -129,18 +129,16 @@ static void add_message(struct results *results, struct message message)
 	}
 }
 
-static void list_messages(struct results *results, struct span rows)
+static void list_messages(struct results *results, struct slice rows)
 {
 	uint64_t last = results->position;
-	struct span row;
+	struct slice row = {0};
 	results->count = 0;
-	for (size_t i = 0; i < PAGE_EVENTS && scan_next(&rows, NULL, &row); i++) {
-		struct message event = {.row = row};
-		struct span seq;
-		if (!scan_next(&row, NULL, &seq) || !scan_next(&row, NULL, &event.key))
+	for (size_t i = 0; i < PAGE_EVENTS && json_step(rows, &row); i++) {
+		struct message event = {.key = json_at(row, 1), .row = row};
+		if (!value_integer(json_at(row, 0), &event.seq))
 			continue;
-		span_integer(seq, &event.seq);
-		span_integer(event.key, &event.instance);
+		value_integer(event.key, &event.instance);
 		if (event.seq > last + 1)
 			add_message(results, (struct message){{"gap", 3}, .first_seq = last + 1, .seq = event.seq - 1});
 		add_message(results, event);
@@ -152,7 +150,7 @@ static void page_read(void *context, struct clusterd_reply *reply, const struct 
 {
 	struct results *results = context;
 	struct bridge *bridge = results->bridge;
-	struct span rows;
+	struct slice rows;
 	if (!answered(results, "read the history", error))
 		return;
 	rows.data = clusterd_reply_value(reply, &rows.size);
@@ -188,17 +186,17 @@ static char *format_gap(const struct message *gap, size_t *ret_size)
 }
 
 /* The catalog stores JSON as text, which the event embeds. */
-static void write_embedded(FILE *out, struct span column)
+static void write_embedded(FILE *out, struct slice column)
 {
-	struct span value;
-	char *text = span_is_string(column) ? span_unquote(column) : NULL;
-	if (text == NULL || !scan_document(text, strlen(text), &value))
+	struct slice value;
+	char *text = value_is_string(column) ? value_unquote(column) : NULL;
+	if (text == NULL || !message_parse(slice_of(text), &value))
 		value = column;
 	fwrite(value.data, 1, value.size, out);
 	free(text);
 }
 
-static char *format_event(const struct span *columns, bool truncated, size_t *ret_size)
+static char *format_event(const struct slice *columns, bool truncated, size_t *ret_size)
 {
 	char *text = NULL;
 	FILE *out = allocated(open_memstream(&text, ret_size));
@@ -218,13 +216,12 @@ static char *format_event(const struct span *columns, bool truncated, size_t *re
 	return text;
 }
 
-static char *format_row(struct span row, size_t size_max, size_t *ret_size)
+static char *format_row(struct slice row, size_t size_max, size_t *ret_size)
 {
-	struct span columns[COLUMNS];
-	for (size_t i = 0; i < COLUMNS; i++) {
-		if (!scan_next(&row, NULL, &columns[i]))
-			columns[i] = (struct span){"null", 4};
-	}
+	struct slice columns[COLUMNS];
+	struct slice column = {0};
+	for (size_t i = 0; i < COLUMNS; i++)
+		columns[i] = json_step(row, &column) ? column : SLICE("null");
 	char *text = format_event(columns, false, ret_size);
 	if (*ret_size <= size_max)
 		return text;

@@ -15,9 +15,7 @@ static void waiting_found(void *context, struct clusterd_reply *reply, const str
 {
 	struct slots *slots = context;
 	struct bridge *bridge = slots->bridge;
-	struct span rows;
-	struct span row;
-	struct span name;
+	struct slice rows;
 	size_t most = 0;
 	slots->request = NULL;
 	slots->due_ms = bridge->now_ms + CHECK_MS;
@@ -26,13 +24,14 @@ static void waiting_found(void *context, struct clusterd_reply *reply, const str
 		return;
 	}
 	rows.data = clusterd_reply_value(reply, &rows.size);
-	if (!scan_next(&rows, NULL, &row) || !scan_next(&row, NULL, &name)) {
+	struct slice name = json_at(json_at(rows, 0), 0);
+	if (!value_is_string(name)) {
 		problem_end_slots(bridge);
 		return;
 	}
 	for (size_t i = 1; i < bridge->options.offer_count; i++)
 		most = slots->held[i] > slots->held[most] ? i : most;
-	char *waiting = span_unquote(name);
+	char *waiting = value_unquote(name);
 	problem_begin_slots(bridge, bridge->options.offers[most].process, slots->held[most], waiting);
 	free(waiting);
 }

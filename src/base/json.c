@@ -6,17 +6,20 @@
 
 #include <stdint.h>
 
-/* One pass without recursion: what is open is a stack of JSON_DEPTH entries. */
+#define ENVELOPE_DEPTH 2
+
+/* One pass without recursion: what is open is a stack. */
 struct checker {
 	const char *start;
 	const char *at;
 	const char *end;
 	struct error *error;
+	bool is_envelope;
 	size_t depth;
 	struct {
 		bool object;
 		size_t first_key;
-	} open[JSON_DEPTH];
+	} open[JSON_DEPTH + ENVELOPE_DEPTH];
 	struct json_keys keys;
 };
 
@@ -248,7 +251,7 @@ enum { VALUE_DONE, VALUE_DUE };
 static int enter(struct checker *checker)
 {
 	bool object = *checker->at == '{';
-	if (checker->depth == JSON_DEPTH)
+	if (checker->depth >= JSON_DEPTH && (!checker->is_envelope || checker->depth == JSON_DEPTH + ENVELOPE_DEPTH))
 		return error_set(checker->error, ERR_LIMIT, "byte %zu: nested deeper than the limit of %d",
 		                 offset_of(checker, checker->at), JSON_DEPTH);
 	checker->at++;
@@ -270,7 +273,7 @@ static int leave(struct checker *checker)
 	checker->depth--;
 	uint32_t offset;
 	if (!checker->open[checker->depth].object ||
-	    !json_keys_close(&checker->keys, checker->open[checker->depth].first_key, &offset))
+	    !json_keys_close(&checker->keys, checker->open[checker->depth].first_key, &offset) || checker->is_envelope)
 		return 0;
 	const char *key = checker->start + offset;
 	struct slice whole = {key, (size_t)(json_skip_value(key, checker->end) - key)};
@@ -309,13 +312,7 @@ static int end_value(struct checker *checker)
 	return checker->at == checker->end ? VALUE_DONE : fail_due(checker, "the end of the text");
 }
 
-int json_check(struct slice text, struct error *error)
-{
-	size_t offset;
-	return json_check_until(text, &offset, error);
-}
-
-int json_check_until(struct slice text, size_t *ret_offset, struct error *error)
+static int check(struct slice text, bool is_envelope, size_t *ret_offset, struct error *error)
 {
 	*ret_offset = 0;
 	if (text.size >= UINT32_MAX)
@@ -327,6 +324,7 @@ int json_check_until(struct slice text, size_t *ret_offset, struct error *error)
 	checker.start = checker.at = text.data;
 	checker.end = text.data + text.size;
 	checker.error = error;
+	checker.is_envelope = is_envelope;
 	checker.depth = 0;
 	json_keys_init(&checker.keys);
 	int result;
@@ -338,4 +336,20 @@ int json_check_until(struct slice text, size_t *ret_offset, struct error *error)
 	json_keys_finish(&checker.keys);
 	*ret_offset = offset_of(&checker, checker.at);
 	return result;
+}
+
+int json_check(struct slice text, struct error *error)
+{
+	size_t offset;
+	return check(text, false, &offset, error);
+}
+
+int json_check_until(struct slice text, size_t *ret_offset, struct error *error)
+{
+	return check(text, false, ret_offset, error);
+}
+
+int json_check_envelope(struct slice text, size_t *ret_offset)
+{
+	return check(text, true, ret_offset, NULL);
 }

@@ -17,6 +17,9 @@ enum json_kind { JSON_NULL, JSON_FALSE, JSON_TRUE, JSON_NUMBER, JSON_STRING, JSO
 int json_check(struct slice text, struct error *error);
 /* The same, with the offset at which the check has stopped. */
 int json_check_until(struct slice text, size_t *ret_offset, struct error *error);
+/* The same for a message whose values are passed on to the cluster, which checks them. It may have duplicate keys, and
+ * two more levels. */
+int json_check_envelope(struct slice text, size_t *ret_offset);
 
 /* The functions below take text that json_check accepted. */
 struct slice json_trim(struct slice text); /* without the white space around it */
