@@ -1,1 +1,1 @@
-clusterd_library(base)
+clusterd_library(base USES LinkedIn::UNISTRING)

@@ -2,15 +2,12 @@
 #include "base/code_pages.h"
 
 #include "base/text_file.h"
-#include "base/utf8.h"
-
-#define UNASSIGNED 0xFFFD
 
 /* Windows-1252 has every printable character of ISO 8859-1 in the same place. */
 /* clang-format off */
 static const struct code_page {
 	const char *names[5];
-	const uint_least16_t *upper_half; /* NULL: nothing is converted */
+	const uint16_t *upper_half; /* NULL: nothing is converted */
 } pages[] = {
 	{{"utf-8", "utf8"}, NULL},
 	{{"windows-1250", "cp1250"},
@@ -66,22 +63,11 @@ static const struct code_page *find_page(const char *name)
 int code_page_convert(const char *name, struct buffer *text, struct error *error)
 {
 	const struct code_page *page = find_page(name);
-	struct buffer converted = BUFFER_EMPTY;
 	if (page == NULL)
 		return error_set(error, ERR_INVALID,
 		                 "the encoding must be utf-8, windows-1250, windows-1251, windows-1252, iso-8859-1 or "
 		                 "macintosh, not \"%s\"",
 		                 name);
-	text_file_to_utf8(text);
-	if (page->upper_half == NULL || text_without_mark(buffer_slice(text)).size != text->size)
-		return 0;
-	for (size_t i = 0; i < text->size; i++) {
-		unsigned char byte = (unsigned char)text->data[i];
-		uint32_t scalar = byte < 0x80 ? byte : page->upper_half[byte - 0x80];
-		char character[4] = "\xFF";
-		buffer_append(&converted, character, scalar != UNASSIGNED ? utf8_write(scalar, character) : 1);
-	}
-	buffer_finish(text);
-	*text = converted;
+	text_file_from_code_page(page->upper_half, text);
 	return 0;
 }

@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 
 #define ROOT 0
 #define ESCAPE_MAX 12 /* a surrogate pair */
@@ -254,11 +255,9 @@ static int32_t decode_escape(const char *escape, size_t size)
 
 static void take_code_point(struct mask_stream *stream, uint32_t point, uint64_t origin)
 {
-	static const unsigned char leads[] = {0x00, 0xC0, 0xE0, 0xF0};
-	unsigned rest = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-	take_decoded(stream, (unsigned char)(leads[rest] | point >> (6 * rest)), origin);
-	while (rest-- > 0)
-		take_decoded(stream, (unsigned char)(0x80 | (point >> (6 * rest) & 0x3F)), origin);
+	char bytes[4];
+	for (size_t i = 0, size = utf8_write(point, bytes); i < size; i++)
+		take_decoded(stream, (unsigned char)bytes[i], origin);
 }
 
 static void decode(struct mask_stream *stream, char byte)

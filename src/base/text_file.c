@@ -4,18 +4,20 @@
 #include "base/line_ends.h"
 #include "base/utf8.h"
 
-#define NOT_UTF8 '\xFF'
+#include <unistr.h>
 
 struct encoding {
 	struct slice mark;
 	size_t width; /* of a code unit */
 	bool big_endian;
+	const uint16_t *code_page;
 };
 
 /* The first one that matches applies, and the last always matches. */
 static const struct encoding encodings[] = {
-	{{"\xFF\xFE\0\0", 4}, 4, false}, {{"\0\0\xFE\xFF", 4}, 4, true},  {{"\xFF\xFE", 2}, 2, false},
-	{{"\xFE\xFF", 2}, 2, true},      {{"\xEF\xBB\xBF", 3}, 1, false}, {{"", 0}, 1, false},
+	{{"\xFF\xFE\0\0", 4}, .width = 4}, {{"\0\0\xFE\xFF", 4}, .width = 4, .big_endian = true},
+	{{"\xFF\xFE", 2}, .width = 2},     {{"\xFE\xFF", 2}, .width = 2, .big_endian = true},
+	{{UTF8_MARK, 3}, .width = 1},      {{"", 0}, .width = 1},
 };
 
 /* UINT32_MAX if the bytes end too early. */
@@ -29,20 +31,32 @@ static uint32_t unit_at(const struct encoding *encoding, struct slice bytes, siz
 	return unit;
 }
 
+/* Takes the character at `*at`. The result is no scalar value if there is no character. */
+static ucs4_t take_character(const struct encoding *encoding, struct slice bytes, size_t *at)
+{
+	ucs4_t character = unit_at(encoding, bytes, *at);
+	*at += encoding->width;
+	if (encoding->code_page != NULL && character >= 0x80) {
+		character = encoding->code_page[character - 0x80];
+		return character != CODE_PAGE_UNASSIGNED ? character : UINT32_MAX;
+	}
+	uint16_t pair[] = {(uint16_t)character, (uint16_t)unit_at(encoding, bytes, *at)};
+	ucs4_t joined;
+	if (encoding->width != 2 || u16_mbtoucr(&joined, pair, 2) != 2)
+		return character;
+	*at += encoding->width;
+	return joined;
+}
+
 static void convert(const struct encoding *encoding, struct slice bytes, struct buffer *out)
 {
-	for (size_t at = 0; at < bytes.size; at += encoding->width) {
-		uint32_t scalar = unit_at(encoding, bytes, at);
-		uint32_t next = unit_at(encoding, bytes, at + encoding->width);
-		if (encoding->width == 2 && scalar >= 0xD800 && scalar < 0xDC00 && next >= 0xDC00 && next < 0xE000) {
-			scalar = 0x10000 + ((scalar - 0xD800) << 10) + (next - 0xDC00);
-			at += 2;
-		}
-		char character[4];
-		if (scalar > 0x10FFFF || (scalar >= 0xD800 && scalar < 0xE000))
-			buffer_append_char(out, NOT_UTF8);
+	for (size_t at = 0; at < bytes.size;) {
+		uint8_t encoded[4];
+		int size = u8_uctomb(encoded, take_character(encoding, bytes, &at), sizeof encoded);
+		if (size > 0)
+			buffer_append(out, encoded, (size_t)size);
 		else
-			buffer_append(out, character, utf8_write(scalar, character));
+			buffer_append_string(out, TEXT_FILE_INVALID);
 	}
 }
 
@@ -55,23 +69,26 @@ static const struct encoding *encoding_of(struct slice bytes)
 	return encoding;
 }
 
-void text_file_to_utf8(struct buffer *text)
+bool text_file_is_wide(struct slice bytes)
+{
+	return encoding_of(bytes)->width > 1;
+}
+
+void text_file_from_code_page(const uint16_t *code_page, struct buffer *text)
 {
 	struct buffer converted = BUFFER_EMPTY;
-	const struct encoding *encoding = encoding_of(buffer_slice(text));
-	if (encoding->width == 1)
+	struct encoding encoding = *encoding_of(buffer_slice(text));
+	encoding.code_page = encoding.mark.size == 0 ? code_page : NULL;
+	if (encoding.width == 1 && encoding.code_page == NULL)
 		return;
-	convert(encoding, buffer_slice(text), &converted);
+	convert(&encoding, buffer_slice(text), &converted);
 	buffer_finish(text);
 	*text = converted;
 }
 
-struct slice text_without_mark(struct slice text)
+void text_file_to_utf8(struct buffer *text)
 {
-	const struct encoding *encoding = encoding_of(text);
-	if (encoding->width > 1 || encoding->mark.size == 0)
-		return text;
-	return (struct slice){text.data + encoding->mark.size, text.size - encoding->mark.size};
+	text_file_from_code_page(NULL, text);
 }
 
 struct slice text_line_at(struct slice text, size_t offset, size_t *ret_number)

@@ -91,23 +91,11 @@ static bool is_refused_control(uint32_t character)
 	return utf8_is_control(character) && character != '\t' && character != '\n' && character != '\r';
 }
 
-/* One error, not one for each character. */
-static bool skip_utf16(struct lexer *lexer)
-{
-	if (lexer->at != 0 || !(rest_begins(lexer, "\xFF\xFE") || rest_begins(lexer, "\xFE\xFF")))
-		return false;
-	report(lexer, 0, 2, "save it as UTF-8", "this is UTF-16, not UTF-8");
-	lexer->at = lexer->end;
-	return true;
-}
-
 /* Bytes that are not UTF-8, or control characters: all in a row are one error. */
 static bool skip_garbage(struct lexer *lexer)
 {
 	uint32_t begin = lexer->at;
 	uint32_t character = 0;
-	if (skip_utf16(lexer))
-		return true;
 	size_t size = utf8_decode(rest(lexer), &character);
 	if (size == 0) {
 		while (lexer->at < lexer->end && utf8_decode(rest(lexer), &character) == 0)

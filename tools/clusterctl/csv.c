@@ -3,6 +3,7 @@
 #include "csv.h"
 
 #include "base/json.h"
+#include "base/text_file.h"
 
 #include <stdio.h>
 
@@ -70,7 +71,7 @@ void csv_print_rows(const struct reply *reply, bool for_spreadsheet)
 	struct json_iterator rows, values;
 	struct slice key, row, value;
 	if (for_spreadsheet)
-		fputs("\xEF\xBB\xBF", stdout); /* Without a byte order mark, Excel does not assume UTF-8. */
+		fputs(UTF8_MARK, stdout); /* Without a byte order mark, Excel does not assume UTF-8. */
 	for (size_t i = 0; i < header->n_columns; i++) {
 		csv_print_text(slice_of(header->columns[i]), true);
 		putchar(i + 1 < header->n_columns ? ',' : '\n');

@@ -99,7 +99,7 @@ static int read_token(const char *path, char **ret_token)
 	text_file_to_utf8(&line);
 	const char *token = text_without_mark(slice_of(buffer_string(&line))).data;
 	token += strspn(token, " \t");
-	size_t size = strcspn(token, " \t\r\xFF"); /* The last stands for the first half of a line end in UTF-16. */
+	size_t size = strcspn(token, " \t\r" TEXT_FILE_INVALID); /* The reading may have stopped within the line end. */
 	if (size > 0)
 		*ret_token = mem_format("%.*s", (int)size, token);
 	buffer_finish(&line);

@@ -4,6 +4,7 @@
 
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "base/text_file.h"
 #include "net/secret_file.h"
 #include "os/log.h"
 #include "wire/crypto/keyring.h"
@@ -51,7 +52,7 @@ static void warn_of_encoding(const char *path, struct slice text)
 	if (secret_has_byte_order_mark(text))
 		log_write(LOG_WARNING, "network",
 		          "secret file %s starts with a byte order mark; remove it once every node is upgraded", path);
-	else if (memcmp(text.data, "\xFF\xFE", 2) == 0 || memcmp(text.data, "\xFE\xFF", 2) == 0)
+	else if (text_file_is_wide(text))
 		log_write(LOG_WARNING, "network",
 		          "secret file %s looks like UTF-16, and will not match a copy saved as UTF-8", path);
 }
