@@ -32,8 +32,8 @@ function(clusterd_linked_in name)
 endfunction()
 
 clusterd_linked_in(ARCHIVE libarchive.a libarchive.so)
-# Its unused formats refer to compression libraries.
-target_link_options(LinkedIn::ARCHIVE INTERFACE -Wl,--gc-sections)
+# Its unused formats refer to compression libraries. src/executor/files/tar_reader.c says why it gets no iconv.
+target_link_options(LinkedIn::ARCHIVE INTERFACE -Wl,--gc-sections,--wrap=iconv_open)
 clusterd_linked_in(UNISTRING libunistring.a libunistring.so)
 clusterd_linked_in(SECCOMP libseccomp.a) # for the init of a sandbox, which is always static
 find_program(PROTOC_C protoc-c REQUIRED)

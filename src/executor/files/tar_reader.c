@@ -5,6 +5,8 @@
 
 #include <archive.h>
 #include <archive_entry.h>
+#include <errno.h>
+#include <iconv.h>
 #include <locale.h>
 #include <unistd.h>
 
@@ -42,6 +44,17 @@ static const char *or_empty(const char *text)
 {
 	return text != NULL ? text : "";
 }
+
+/* The linker gives libarchive this instead of iconv_open, because glibc silently drops Unicode's tag characters from a name. */
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,performance-no-int-to-ptr) */
+iconv_t __wrap_iconv_open(const char *to, const char *from);
+__attribute__((used)) iconv_t __wrap_iconv_open(const char *to, const char *from)
+{
+	(void)to, (void)from;
+	errno = EINVAL;
+	return (iconv_t)-1;
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,performance-no-int-to-ptr) */
 
 /* libarchive converts the names in pax headers to the locale's encoding, and in UTF-8 it also composes their accents. In
  * the C locale that fails for a name that is not ASCII, so it keeps the bytes and warns. */
