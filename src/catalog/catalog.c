@@ -441,10 +441,9 @@ void catalog_wal_emptied(struct catalog *catalog)
 int catalog_meta_number(struct catalog *catalog, const char *key, uint64_t *ret_value)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_META_GET, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_META_GET, &statement, sql_text(slice_of(key)));
 	if (result != 0)
 		return result;
-	bind_text(statement, 1, slice_of(key));
 	result = statement_row(catalog, statement);
 	if (result == 1 && sqlite3_column_type(statement, 0) != SQLITE_INTEGER)
 		result = error_set(&catalog->error, ERR_CORRUPT, "meta.%s is not an integer", key);
@@ -457,11 +456,9 @@ int catalog_meta_number(struct catalog *catalog, const char *key, uint64_t *ret_
 int catalog_meta_set_number(struct catalog *catalog, const char *key, uint64_t value)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_META_SET, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_META_SET, &statement, sql_text(slice_of(key)), sql_number(value));
 	if (result != 0)
 		return result;
-	bind_text(statement, 1, slice_of(key));
-	bind_number(statement, 2, value);
 	if (strcmp(key, "applied_index") == 0)
 		catalog->applied_index = value;
 	return statement_run(catalog, statement);
@@ -469,40 +466,19 @@ int catalog_meta_set_number(struct catalog *catalog, const char *key, uint64_t v
 
 int catalog_meta_text(struct catalog *catalog, const char *key, struct buffer *ret_value)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_META_GET, &statement);
-	if (result != 0)
-		return result;
-	bind_text(statement, 1, slice_of(key));
-	result = statement_row(catalog, statement);
-	if (result >= 0)
-		buffer_clear(ret_value);
-	if (result == 1)
-		buffer_append_slice(ret_value, column_text(statement, 0));
-	statement_end(statement);
+	buffer_clear(ret_value);
+	int result = STATEMENT_TEXT(catalog, STATEMENT_META_GET, ret_value, sql_text(slice_of(key)));
 	return result < 0 ? result : 0;
 }
 
 int catalog_meta_set_text(struct catalog *catalog, const char *key, struct slice value)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_META_SET, &statement);
-	if (result != 0)
-		return result;
-	bind_text(statement, 1, slice_of(key));
-	bind_name(statement, 2, value);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_META_SET, sql_text(slice_of(key)), sql_name(value));
 }
 
 int catalog_setting_set(struct catalog *catalog, struct slice name, struct slice value)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SETTING_SET, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, name);
-	bind_name(statement, 2, value);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_SETTING_SET, sql_name(name), sql_name(value));
 }
 
 int catalog_settings(struct catalog *catalog, void (*each)(void *context, struct slice name, struct slice value),

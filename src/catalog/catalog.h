@@ -201,11 +201,13 @@ int catalog_timer_insert(struct catalog *catalog, msec due, uint64_t instance, u
 int catalog_timer_delete(struct catalog *catalog, msec due, uint64_t instance, uint32_t ref);
 /* The earliest; MSEC_NEVER when there is none. */
 int catalog_timer_next(struct catalog *catalog, msec *ret_due);
-struct catalog_timer {
-	msec due;
-	uint64_t instance;
-	uint32_t ref;
-};
+/* clang-format off */
+#define TIMER_COLUMNS(FIRST, NEXT) \
+	FIRST(msec, due, number, "due_ms") \
+	NEXT(uint64_t, instance, number) \
+	NEXT(uint32_t, ref, number)
+struct catalog_timer { ROW_MEMBERS(TIMER_COLUMNS) };
+/* clang-format on */
 /* Those due at `now`, by (due, instance, ref), up to `count`; returns how many or an ERR_. */
 int catalog_timers_due(struct catalog *catalog, msec now, struct catalog_timer *ret_timers, int count);
 
@@ -261,13 +263,15 @@ int catalog_nodes(struct catalog *catalog, void (*each)(void *context, const str
 
 /* --- keys and leases (keys.c) --------------------------------------------------------------------------------------- */
 
-struct catalog_key {
-	struct slice key;
-	struct slice value; /* any bytes */
-	uint64_t version;   /* log index of its last change */
-	uint64_t lease;     /* 0: none */
-	uint64_t created;   /* log index of the change that made it */
-};
+/* clang-format off */
+#define KEY_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, key, text) \
+	NEXT(struct slice, value, bytes) /* any bytes */ \
+	NEXT(uint64_t, version, number) /* log index of its last change */ \
+	NEXT(uint64_t, lease, optional) /* 0: none */ \
+	NEXT(uint64_t, created, number) /* log index of the change that made it */
+struct catalog_key { ROW_MEMBERS(KEY_COLUMNS) };
+/* clang-format on */
 /* 1: found, 0: there is no such key, or an ERR_. In `ret_key` is neither key nor value; the value is appended to `ret_value`. */
 int catalog_key_read(struct catalog *catalog, struct slice key, struct catalog_key *ret_key, struct buffer *ret_value);
 int catalog_key_stat(struct catalog *catalog, struct slice key, struct catalog_key *ret_key); /* without the value */

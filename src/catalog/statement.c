@@ -5,8 +5,10 @@
 #include "catalog/tables/access.h"
 #include "catalog/tables/chunks.h"
 #include "catalog/tables/code.h"
+#include "catalog/tables/forks.h"
 #include "catalog/tables/idempotency.h"
 #include "catalog/tables/images.h"
+#include "catalog/tables/instance_options.h"
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_rollouts.h"
 #include "catalog/tables/jobs/job_schedules.h"
@@ -26,7 +28,6 @@
 #define HISTORY_UP_TO(seq) " FROM pi_history WHERE instance = ?1 AND seq <= " seq " AND kind <> 'start'"
 #define IN_RANGE(table) " FROM " table " WHERE instance BETWEEN ?1 AND ?2"
 #define COUNT_IN_RANGE(table) "(SELECT count(*) FROM (SELECT 1" IN_RANGE(table) " LIMIT ?3))"
-#define KEY_COLUMNS "key, value, version, lease, created"
 #define CHANGE_ROW "(?, ?, ?, ?, ?, ?, ?)"
 #define TWICE(rows) rows ", " rows
 
@@ -39,9 +40,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_META_SET] = "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, ?2)",
 	[STATEMENT_SETTING_SET] = "INSERT OR REPLACE INTO setting (name, value) VALUES (?1, ?2)",
 	[STATEMENT_SETTINGS] = "SELECT name, value FROM setting ORDER BY name",
-	[STATEMENT_UNIT_INSERT] = "INSERT INTO unit (id, files, attachments, registered_ms) VALUES (?1, ?2, ?3, ?4)",
-	[STATEMENT_UNITS] = "SELECT id, files, attachments FROM unit ORDER BY id",
-	[STATEMENT_UNIT_READ] = "SELECT files, attachments FROM unit WHERE ?1 > 0 ORDER BY id LIMIT 1 OFFSET ?1 - 1",
+	[STATEMENT_UNIT_INSERT] = "INSERT INTO unit (registered_ms, " ROW_NAMES(UNIT_COLUMNS) ") VALUES (?, " ROW_MARKS(UNIT_COLUMNS) ")",
+	[STATEMENT_UNITS] = "SELECT " ROW_NAMES(UNIT_COLUMNS) " FROM unit ORDER BY id",
+	[STATEMENT_UNIT_READ] = "SELECT " ROW_NAMES(UNIT_COLUMNS) " FROM unit WHERE ?1 > 0 ORDER BY id LIMIT 1 OFFSET ?1 - 1",
 	[STATEMENT_FILE_INSERT] = "INSERT INTO file (hash, executable, content) VALUES (?1, ?2, ?3)"
 				  " ON CONFLICT (hash) DO NOTHING",
 	[STATEMENT_FILE_READ] = "SELECT executable, content FROM file WHERE hash = ?1"
@@ -121,10 +122,10 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_HISTORY_TRIM] = "DELETE" HISTORY_UP_TO("?2"),
 	[STATEMENT_CALLS_TRIM] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= min(?2, " CHECKPOINT("last_ref") ")"
 				 " AND returned_ms < ?3 AND ref NOT IN " OPEN_AT_CHECKPOINT,
-	[STATEMENT_TIMER_INSERT] = "INSERT OR REPLACE INTO timer (due_ms, instance, ref) VALUES (?1, ?2, ?3)",
+	[STATEMENT_TIMER_INSERT] = "INSERT OR REPLACE INTO timer" ROW_INSERT(TIMER_COLUMNS),
 	[STATEMENT_TIMER_DELETE] = "DELETE FROM timer WHERE due_ms = ?1 AND instance = ?2 AND ref = ?3",
 	[STATEMENT_TIMER_NEXT] = "SELECT due_ms FROM timer ORDER BY due_ms LIMIT 1",
-	[STATEMENT_TIMERS_DUE] = "SELECT due_ms, instance, ref FROM timer WHERE due_ms <= ?1"
+	[STATEMENT_TIMERS_DUE] = "SELECT " ROW_NAMES(TIMER_COLUMNS) " FROM timer WHERE due_ms <= ?1"
 				 " ORDER BY due_ms, instance, ref LIMIT ?2",
 	[STATEMENT_SIGNAL_PUSH] = "INSERT INTO signal (instance, name, key, seq, value) VALUES (?1, ?2, ?3, ?4, ?5)",
 	[STATEMENT_SIGNAL_FIRST] = "SELECT seq, value FROM signal WHERE instance = ?1 AND name = ?2 AND key = ?3"
@@ -181,23 +182,24 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_NODE_DELETE] = "DELETE FROM node WHERE id = ?1",
 	[STATEMENT_NODE_ELIGIBLE] = "UPDATE node SET eligible = ?2 WHERE id = ?1",
 	[STATEMENT_NODE_DRAIN] = "UPDATE node SET drain = ?2, drain_until_ms = ?3 WHERE id = ?1",
-	[STATEMENT_KEY_READ] = "SELECT " KEY_COLUMNS " FROM kv WHERE key = ?1",
-	[STATEMENT_KEY_STAT] = "SELECT version, lease, created FROM kv WHERE key = ?1",
+	[STATEMENT_KEY_READ] = "SELECT " ROW_NAMES(KEY_COLUMNS) " FROM kv WHERE key = ?1",
+	[STATEMENT_KEY_STAT] = "SELECT " ROW_NAMES(KEY_STAT_COLUMNS) " FROM kv WHERE key = ?1",
 	/* Without a second index, REPLACE overwrites in place, too. */
-	[STATEMENT_KEY_PUT] = "INSERT OR REPLACE INTO kv (" KEY_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5)",
-	[STATEMENT_KEY_UPSERT] = "INSERT OR FAIL INTO kv (" KEY_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT (key) DO UPDATE"
-				 " SET value = ?2, version = ?3, lease = ?4, created = note_stored(created, lease)",
+	[STATEMENT_KEY_PUT] = "INSERT OR REPLACE INTO kv (" ROW_NAMES(KEY_COLUMNS) ") VALUES (?1, ?2, ?3, ?4, ?5)",
+	[STATEMENT_KEY_UPSERT] = "INSERT OR FAIL INTO kv (" ROW_NAMES(KEY_COLUMNS) ") VALUES (?1, ?2, ?3, ?4, ?5)"
+				 " ON CONFLICT (key) DO UPDATE SET value = ?2, version = ?3, lease = ?4,"
+				 " created = note_stored(created, lease)",
 	[STATEMENT_KEY_DELETE] = "DELETE FROM kv WHERE key = ?1",
-	[STATEMENT_KEYS] = "SELECT " KEY_COLUMNS " FROM kv WHERE key >= ?1 ORDER BY key",
-	[STATEMENT_CHANGE_APPEND] = "INSERT INTO kv_change (" KEY_COLUMNS ", seq, bytes)"
+	[STATEMENT_KEYS] = "SELECT " ROW_NAMES(KEY_COLUMNS) " FROM kv WHERE key >= ?1 ORDER BY key",
+	[STATEMENT_CHANGE_APPEND] = "INSERT INTO kv_change (" ROW_NAMES(KEY_COLUMNS) ", seq, bytes)"
 				    " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
 	/* OR FAIL needs no statement journal. */
-	[STATEMENT_CHANGES_APPEND] = "INSERT OR FAIL INTO kv_change (" KEY_COLUMNS ", seq, bytes)"
+	[STATEMENT_CHANGES_APPEND] = "INSERT OR FAIL INTO kv_change (" ROW_NAMES(KEY_COLUMNS) ", seq, bytes)"
 				     " VALUES " TWICE(TWICE(TWICE(TWICE(TWICE(CHANGE_ROW))))),
-	[STATEMENT_CHANGES] = "SELECT " KEY_COLUMNS ", seq, bytes FROM kv_change WHERE seq >= ?1 ORDER BY seq",
-	[STATEMENT_CHANGE_SIZES] = "SELECT version, seq, bytes FROM kv_change WHERE seq >= ?1 ORDER BY seq",
-	[STATEMENT_CHANGE_FIRST] = "SELECT version, seq, bytes FROM kv_change ORDER BY seq LIMIT 1",
-	[STATEMENT_CHANGE_LAST] = "SELECT version, seq, bytes FROM kv_change ORDER BY seq DESC LIMIT 1",
+	[STATEMENT_CHANGES] = "SELECT " ROW_NAMES(KEY_COLUMNS) ", seq, bytes FROM kv_change WHERE seq >= ?1 ORDER BY seq",
+	[STATEMENT_CHANGE_SIZES] = "SELECT " ROW_NAMES(CHANGE_SIZE_COLUMNS) " FROM kv_change WHERE seq >= ?1 ORDER BY seq",
+	[STATEMENT_CHANGE_FIRST] = "SELECT " ROW_NAMES(CHANGE_SIZE_COLUMNS) " FROM kv_change ORDER BY seq LIMIT 1",
+	[STATEMENT_CHANGE_LAST] = "SELECT " ROW_NAMES(CHANGE_SIZE_COLUMNS) " FROM kv_change ORDER BY seq DESC LIMIT 1",
 	[STATEMENT_CHANGE_VERSION] = "SELECT version FROM kv_change WHERE seq = ?1",
 	[STATEMENT_CHANGES_DELETE] = "DELETE FROM kv_change WHERE seq < ?1",
 	[STATEMENT_LEASE_PUT] = "INSERT OR REPLACE INTO lease" ROW_INSERT(LEASE_ROW_COLUMNS),
@@ -457,11 +459,9 @@ int statement_by_key(struct catalog *catalog, enum statement_id id, struct slice
 {
 	sqlite3_stmt *statement;
 	bool same = false;
-	int result = statement_get(catalog, id, &statement);
+	int result = STATEMENT_BIND(catalog, id, &statement, sql_text(key), sql_text(name));
 	if (result != 0)
 		return result;
-	bind_text(statement, 1, key);
-	bind_text(statement, 2, name);
 	result = statement_row(catalog, statement);
 	if (result == 1) {
 		*ret_id = column_number(statement, 0);

@@ -24,6 +24,13 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
+/* A row of `unit`, apart from the time of its registration. */
+/* clang-format off */
+#define UNIT_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, id, number) NEXT(struct slice, files, name) NEXT(struct slice, attachments, name)
+struct unit_row { ROW_MEMBERS(UNIT_COLUMNS) };
+/* clang-format on */
+
 enum statement_id {
 	STATEMENT_BEGIN,
 	STATEMENT_COMMIT,
@@ -290,12 +297,19 @@ void statement_end(sqlite3_stmt *statement);
 bool statement_next(struct catalog *catalog, sqlite3_stmt *statement, int *result);
 /* These take the values of the statement's parameters, as in `sql_name(job), sql_number(task)`. STATEMENT_BIND is followed by
  * statement_row and statement_end, unless it fails. STATEMENT_HAS_ROW returns 1, 0 or an ERR_. STATEMENT_NUMBER reads
- * the first column of the first row, or 0 if there is none. */
+ * the first column of the first row, or 0 if there is none. STATEMENT_TEXT appends that column instead, and returns 1 if
+ * there is a row. STATEMENT_IDS stores it for every row, which the statement must limit, and returns their number. */
 #define SQL_VALUES(...) (const struct sql_value[]){__VA_ARGS__}, sizeof((const struct sql_value[]){__VA_ARGS__}) / sizeof(struct sql_value)
 #define STATEMENT_BIND(catalog, id, ret_statement, ...) statement_bind(catalog, id, SQL_VALUES(__VA_ARGS__), ret_statement)
 #define STATEMENT_RUN(catalog, id, ...) statement_run_with(catalog, id, SQL_VALUES(__VA_ARGS__))
 #define STATEMENT_HAS_ROW(catalog, id, ...) statement_has_row(catalog, id, SQL_VALUES(__VA_ARGS__))
 #define STATEMENT_NUMBER(catalog, id, ret_number, ...) statement_number(catalog, id, SQL_VALUES(__VA_ARGS__), ret_number)
+#define STATEMENT_TEXT(catalog, id, out, ...) statement_text(catalog, id, SQL_VALUES(__VA_ARGS__), out)
+#define STATEMENT_IDS(catalog, id, ret_ids, ...) statement_ids(catalog, id, SQL_VALUES(__VA_ARGS__), ret_ids)
+int statement_text(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
+                   struct buffer *out);
+int statement_ids(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
+                  uint64_t *ret_ids);
 int statement_number(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
                      uint64_t *ret_number);
 int statement_bind(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,

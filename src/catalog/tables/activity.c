@@ -20,10 +20,5 @@ int catalog_activity_add(struct catalog *catalog, const struct catalog_activity 
 
 int catalog_activity_expire(struct catalog *catalog, msec before)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_ACTIVITY_EXPIRE, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, (uint64_t)before);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_ACTIVITY_EXPIRE, sql_number(before));
 }

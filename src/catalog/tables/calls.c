@@ -46,11 +46,9 @@ int catalog_call_read(struct catalog *catalog, uint64_t instance, uint32_t ref,
                       void (*found)(void *context, const struct catalog_call *call), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_CALL_READ, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_CALL_READ, &statement, sql_number(instance), sql_number(ref));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, instance);
-	bind_number(statement, 2, ref);
 	if ((result = statement_row(catalog, statement)) == 1) {
 		struct catalog_call call = call_of(statement);
 		found(context, &call);
@@ -68,14 +66,7 @@ int catalog_history_append(struct catalog *catalog, uint64_t seq, uint64_t insta
 
 int catalog_ended_by_limits(struct catalog *catalog, uint64_t instance)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_ENDED_BY_LIMITS, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	result = statement_row(catalog, statement);
-	if (result == 1)
-		result = column_number(statement, 0) != 0;
-	statement_end(statement);
-	return result;
+	uint64_t ended = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_ENDED_BY_LIMITS, &ended, sql_number(instance));
+	return result != 0 ? result : ended != 0;
 }

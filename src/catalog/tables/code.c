@@ -12,18 +12,7 @@ int catalog_journal(struct catalog *catalog, uint64_t instance, uint64_t seq, bo
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {
-		const struct catalog_journal_row row = {
-			.seq = column_number(statement, 0),
-			.event = column_text(statement, 1),
-			.ref = (uint32_t)column_number(statement, 2),
-			.detail = column_text(statement, 3),
-			.kind = column_text(statement, 4),
-			.name = column_text(statement, 5),
-			.state = column_text(statement, 6),
-			.value = column_text(statement, 7),
-			.time_ms = (msec)column_number(statement, 8),
-			.step = (uint32_t)column_number(statement, 9),
-		};
+		ROW_READ(struct catalog_journal_row, JOURNAL_COLUMNS);
 		if (!each(context, &row))
 			break;
 	}

@@ -5,18 +5,21 @@
 
 #include "catalog/catalog.h"
 
-struct catalog_journal_row {
-	uint64_t seq;
-	msec time_ms;
-	struct slice event; /* call, return, call_failed, cancel_raised or restarted */
-	struct slice detail;
-	uint32_t ref; /* the rest is from its call, if it has one */
-	uint32_t step;
-	struct slice kind;
-	struct slice name;
-	struct slice state;
-	struct slice value;
-};
+/* clang-format off */
+#define JOURNAL_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, seq, number, "h.seq") \
+	NEXT(msec, time_ms, number, "h.time_ms") \
+	NEXT(struct slice, event, text, "h.kind") /* call, return, call_failed, cancel_raised or restarted */ \
+	NEXT(struct slice, detail, text, "h.detail") \
+	NEXT(uint32_t, ref, number, "h.ref") /* The rest is from its call, if it has one. */ \
+	NEXT(uint32_t, step, number, "c.step") \
+	NEXT(struct slice, kind, text, "c.kind") \
+	NEXT(struct slice, name, text, "c.process") \
+	NEXT(struct slice, state, text, "c.state") \
+	NEXT(struct slice, value, text, \
+	     "CASE h.kind WHEN 'call' THEN iif(?3, c.args, NULL) WHEN 'restarted' THEN c.args ELSE c.result END")
+struct catalog_journal_row { ROW_MEMBERS(JOURNAL_COLUMNS) };
+/* clang-format on */
 
 /* Calls `each` for the rows after `seq`, until it returns false. With `with_args`, the value of a `call` event is the
  * arguments of that call. */

@@ -6,9 +6,7 @@
 #define OPEN_REQUESTS " FROM request INDEXED BY request_open WHERE instance = ?1 AND finished_ms IS NULL"
 #define CODE_STATEMENTS(X) \
 	X(STATEMENT_JOURNAL, \
-	  "SELECT h.seq, h.kind, h.ref, h.detail, c.kind, c.process, c.state," \
-	  " CASE h.kind WHEN 'call' THEN iif(?3, c.args, NULL) WHEN 'restarted' THEN c.args ELSE c.result END," \
-	  " h.time_ms, c.step" \
+	  "SELECT " ROW_NAMES(JOURNAL_COLUMNS) \
 	  " FROM pi_history AS h LEFT JOIN pi_call AS c ON c.instance = h.instance AND c.ref = h.ref" \
 	  " WHERE h.instance = ?1 AND h.seq > ?2" \
 	  " AND h.kind IN ('call', 'return', 'call_failed', 'cancel_raised', 'restarted') ORDER BY h.seq") \

@@ -61,6 +61,30 @@ int statement_number(struct catalog *catalog, enum statement_id id, const struct
 	return result < 0 ? result : 0;
 }
 
+int statement_text(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
+                   struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int result = statement_bind(catalog, id, values, count, &statement);
+	if (result != 0)
+		return result;
+	if ((result = statement_row(catalog, statement)) == 1)
+		buffer_append_slice(out, column_text(statement, 0));
+	statement_end(statement);
+	return result;
+}
+
+int statement_ids(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
+                  uint64_t *ret_ids)
+{
+	sqlite3_stmt *statement = NULL;
+	int found = 0;
+	int result = statement_bind(catalog, id, values, count, &statement);
+	while (statement_next(catalog, statement, &result))
+		ret_ids[found++] = column_number(statement, 0);
+	return result < 0 ? result : found;
+}
+
 bool statement_next(struct catalog *catalog, sqlite3_stmt *statement, int *result)
 {
 	if (*result == 0 && (*result = statement_row(catalog, statement)) == 1) {

@@ -3,9 +3,10 @@
  *
  *   #define THING_COLUMNS(FIRST, NEXT) FIRST(uint64_t, id, number) NEXT(struct slice, name, text)
  *
- * A column has the type of its member, a name for both, and the name of one of the sql_ forms below. A table can add a form
- * by defining sql_FORM and COLUMN_READ_FORM. A list can include another one as `OTHER_COLUMNS(NEXT, NEXT)`, which suits
- * the columns that an UPDATE writes. */
+ * A column has the type of its member, a name for both, and the name of one of the sql_ forms below. A fourth argument is the SQL
+ * for a member that has another name than its column, or that a query computes: `NEXT(msec, due, number, "due_ms")`.
+ * A table can add a form by defining sql_FORM and COLUMN_READ_FORM. A list can include another one as
+ * `OTHER_COLUMNS(NEXT, NEXT)`, which suits the columns that an UPDATE writes. */
 #ifndef CLUSTERD_CATALOG_COLUMNS_H
 #define CLUSTERD_CATALOG_COLUMNS_H
 
@@ -48,20 +49,24 @@ struct maybe_number {
 #define ROW_VALUES(columns) columns(COLUMN_VALUE, COLUMN_VALUE)
 /* Declares `row`, and reads it from the variable `statement`, which selects ROW_NAMES. Its slices last until the next step.
  * Afterwards, the variable `column` is the index of whatever the statement selects next. */
-#define ROW_READ(type, columns) type row = {0}; int column = 0; columns(COLUMN_READ, COLUMN_READ) (void)0
+#define ROW_READ(type, columns) type row = {0}; ROW_READ_INTO(columns)
+/* The same for some members of a `row` that exists. */
+#define ROW_READ_INTO(columns) int column = 0; columns(COLUMN_READ, COLUMN_READ) (void)0
 /* Gives a pointer to each slice of `row`, and NULL for each other member. */
 #define ROW_SLICES(columns) columns(COLUMN_SLICE, COLUMN_SLICE)
 /* Copies the slices of `row` to the arena, so that they outlast the statement. */
 #define ROW_KEEP(arena, columns) \
 	row_keep(arena, (struct slice *[]){ROW_SLICES(columns)}, sizeof((struct slice *[]){ROW_SLICES(columns)}) / sizeof(struct slice *))
 
-#define COLUMN_MEMBER(type, name, form) type name;
-#define COLUMN_NAME(type, name, form) "[" #name "]"
-#define COLUMN_MARK(type, name, form) "?"
-#define COLUMN_EXCLUDED(type, name, form) "excluded.[" #name "]"
-#define COLUMN_SLICE(type, name, form) _Generic(&row.name, struct slice *: &row.name, default: NULL),
-#define COLUMN_VALUE(type, name, form) sql_##form(row->name),
-#define COLUMN_READ(type, name, form) row.name = COLUMN_READ_##form(type)(statement, column++);
+#define COLUMN_MEMBER(type, name, ...) type name;
+#define COLUMN_NAME(type, name, ...) COLUMN_SQL(__VA_ARGS__, "[" #name "]", _)
+#define COLUMN_MARK(type, name, ...) "?"
+#define COLUMN_EXCLUDED(type, name, ...) "excluded." COLUMN_NAME(type, name, __VA_ARGS__)
+#define COLUMN_SLICE(type, name, ...) _Generic(&row.name, struct slice *: &row.name, default: NULL),
+#define COLUMN_VALUE(type, name, ...) COLUMN_FORM(sql_, __VA_ARGS__, _)(row->name),
+#define COLUMN_READ(type, name, ...) row.name = COLUMN_FORM(COLUMN_READ_, __VA_ARGS__, _)(type)(statement, column++);
+#define COLUMN_FORM(prefix, form, ...) prefix##form
+#define COLUMN_SQL(form, sql, ...) sql
 #define COLUMN_READ_number(type) (type)column_number
 #define COLUMN_READ_optional(type) (type)column_number
 #define COLUMN_READ_maybe(type) column_maybe

@@ -50,49 +50,27 @@ int catalog_job_version(struct catalog *catalog, struct slice key, struct slice 
 
 int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_JOB_ARGS, &statement, sql_number(job));
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	if (result == 1)
-		buffer_append_slice(out, column_text(statement, 0));
-	statement_end(statement);
+	int result = STATEMENT_TEXT(catalog, STATEMENT_JOB_ARGS, out, sql_number(job));
 	return result < 0 ? result : 0;
-}
-
-static int rate_statement(struct catalog *catalog, enum statement_id id, struct slice process, msec time,
-                          sqlite3_stmt **ret_statement)
-{
-	int result = statement_get(catalog, id, ret_statement);
-	if (result != 0)
-		return result;
-	bind_name(*ret_statement, 1, process);
-	sqlite3_bind_int64(*ret_statement, 2, time);
-	return 0;
 }
 
 int catalog_rate_add(struct catalog *catalog, struct slice process, uint64_t value, msec now, msec period)
 {
-	sqlite3_stmt *statement;
-	int result = rate_statement(catalog, value != 0 ? STATEMENT_VALUE_RATE_EXPIRE : STATEMENT_RATE_EXPIRE, process,
-	                            now - period, &statement);
-	if (result == 0)
-		result = statement_run(catalog, statement);
-	if (result == 0)
-		result = rate_statement(catalog, value != 0 ? STATEMENT_VALUE_RATE_ADD : STATEMENT_RATE_ADD, process,
-		                        now, &statement);
-	if (result == 0 && value != 0)
-		bind_number(statement, 3, value);
-	return result != 0 ? result : statement_run(catalog, statement);
+	int result = STATEMENT_RUN(catalog, value != 0 ? STATEMENT_VALUE_RATE_EXPIRE : STATEMENT_RATE_EXPIRE,
+	                           sql_name(process), sql_number(now - period));
+	if (result != 0)
+		return result;
+	if (value == 0)
+		return STATEMENT_RUN(catalog, STATEMENT_RATE_ADD, sql_name(process), sql_number(now));
+	return STATEMENT_RUN(catalog, STATEMENT_VALUE_RATE_ADD, sql_name(process), sql_number(now), sql_number(value));
 }
 
 int catalog_rate_starts(struct catalog *catalog, struct slice process, bool by_value, msec after,
                         void (*each)(void *context, uint64_t value, msec time), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = rate_statement(catalog, by_value ? STATEMENT_VALUE_RATE_STARTS : STATEMENT_RATE_STARTS, process,
-	                            after, &statement);
+	int result = STATEMENT_BIND(catalog, by_value ? STATEMENT_VALUE_RATE_STARTS : STATEMENT_RATE_STARTS, &statement,
+	                            sql_name(process), sql_number(after));
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {

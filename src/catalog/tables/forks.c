@@ -46,14 +46,8 @@ int catalog_fork_events(struct catalog *catalog, uint64_t instance, uint64_t seq
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {
-		const struct catalog_fork_event event = {
-			.kind = column_text(statement, 0),
-			.ref = (uint32_t)column_number(statement, 1),
-			.detail = column_text(statement, 2),
-			.time_ms = (msec)column_number(statement, 3),
-			.seq = column_number(statement, 4),
-		};
-		each(context, &event);
+		ROW_READ(struct catalog_fork_event, FORK_EVENT_COLUMNS);
+		each(context, &row);
 	}
 	statement_end(statement);
 	return result;

@@ -16,13 +16,15 @@ int catalog_failed_descendants(struct catalog *catalog, uint64_t instance, struc
 /* Returns 1 if the instance has called an undo or a finally, or if its function has been told of a cancellation. */
 int catalog_has_cleaned_up(struct catalog *catalog, uint64_t instance);
 
-struct catalog_fork_event {
-	struct slice kind;
-	uint32_t ref;
-	struct slice detail;
-	msec time_ms;
-	uint64_t seq;
-};
+/* clang-format off */
+#define FORK_EVENT_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, kind, text) \
+	NEXT(uint32_t, ref, number) \
+	NEXT(struct slice, detail, text) \
+	NEXT(msec, time_ms, number) \
+	NEXT(uint64_t, seq, number)
+struct catalog_fork_event { ROW_MEMBERS(FORK_EVENT_COLUMNS) };
+/* clang-format on */
 
 /* Calls `each` in order for the events from `seq` on that open or close the calls from `first_ref` to `last_ref`, and for
  * the events `begin` and `cancel_raised`. */

@@ -12,11 +12,13 @@ int catalog_labels(struct catalog *catalog, uint64_t instance, struct buffer *ou
 /* The timer of a deadline has this in place of the reference of a call. */
 #define DEADLINE_TIMER 2147483647
 
-struct catalog_deadline {
-	msec duration; /* 0: the instance has none */
-	msec due;
-	bool exceeded;
-};
+/* clang-format off */
+#define DEADLINE_COLUMNS(FIRST, NEXT) \
+	FIRST(msec, duration, number, "duration_ms") /* 0: the instance has none */ \
+	NEXT(msec, due, number, "due_ms") \
+	NEXT(bool, exceeded, number)
+struct catalog_deadline { ROW_MEMBERS(DEADLINE_COLUMNS) };
+/* clang-format on */
 
 /* Writes the version, the arguments and the end of the delay of an instance that has not begun. */
 int catalog_instance_replace(struct catalog *catalog, const struct catalog_instance *instance);

@@ -29,9 +29,10 @@ int catalog_instance_insert(struct catalog *catalog, const struct catalog_instan
 /* Returns how many rows it changed, or an ERR_. */
 static int update(struct catalog *catalog, enum statement_id id, const struct catalog_instance *instance)
 {
-	int result = STATEMENT_RUN(catalog, id, sql_number(instance->id), sql_name(instance->state), sql_text(instance->result),
-	                           sql_text(instance->error), sql_number(instance->step), sql_number(instance->failing),
-	                           sql_optional(instance->finished_ms), sql_text(instance->limits), sql_text(instance->phase));
+	int result = STATEMENT_RUN(catalog, id, sql_number(instance->id), sql_name(instance->state),
+	                           sql_text(instance->result), sql_text(instance->error), sql_number(instance->step),
+	                           sql_number(instance->failing), sql_optional(instance->finished_ms),
+	                           sql_text(instance->limits), sql_text(instance->phase));
 	return result != 0 ? result : sqlite3_changes(catalog->database);
 }
 
@@ -54,7 +55,8 @@ int catalog_instance_update(struct catalog *catalog, const struct catalog_instan
 	int result = expiry_count(catalog, instance->id, instance->id, -1);
 	if (result == 0)
 		result = update_row(catalog, instance);
-	return result != 0 || instance->finished_ms == 0 ? result : expiry_count(catalog, instance->id, instance->id, 1);
+	return result != 0 || instance->finished_ms == 0 ? result
+	                                                 : expiry_count(catalog, instance->id, instance->id, 1);
 }
 
 /* Copies the texts to the row buffer, each with a NUL, so that no statement, and no read transaction, has to stay open. */
@@ -113,18 +115,8 @@ int catalog_instance_by_key(struct catalog *catalog, struct slice key, struct sl
 
 int catalog_instances_open(struct catalog *catalog, uint64_t after, uint64_t *ret_ids, int count)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_INSTANCES_OPEN, &statement);
-	if (result != 0)
-		return result;
 	assert(count >= 0);
-	bind_number(statement, 1, after);
-	bind_number(statement, 2, (uint64_t)count);
-	int found = 0;
-	while ((result = statement_row(catalog, statement)) == 1)
-		ret_ids[found++] = column_number(statement, 0);
-	statement_end(statement);
-	return result < 0 ? result : found;
+	return STATEMENT_IDS(catalog, STATEMENT_INSTANCES_OPEN, ret_ids, sql_number(after), sql_number(count));
 }
 
 /* --- retention ---------------------------------------------------------------------------------------------------- */
@@ -132,13 +124,7 @@ int catalog_instances_open(struct catalog *catalog, uint64_t after, uint64_t *re
 /* Deletes an instance's rows of one table, up to *rows of them, and takes them off *rows. */
 static int delete_rows(struct catalog *catalog, enum statement_id id, uint64_t instance, int *rows)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	bind_number(statement, 2, (uint64_t)*rows);
-	result = statement_run(catalog, statement);
+	int result = STATEMENT_RUN(catalog, id, sql_number(instance), sql_number(*rows));
 	if (result == 0)
 		*rows -= sqlite3_changes(catalog->database);
 	return result;
@@ -154,17 +140,19 @@ static int change_instance(struct catalog *catalog, enum statement_id id, uint64
 
 static int delete_instance(struct catalog *catalog, uint64_t id, int *rows)
 {
-	static const enum statement_id parts[] = {STATEMENT_STEP_RESULTS_DELETE, STATEMENT_REQUESTS_DELETE,
-	                                          STATEMENT_CALLS_DELETE, STATEMENT_HISTORY_DELETE, STATEMENT_SIGNALS_DELETE,
-	                                          STATEMENT_STREAMS_DELETE, STATEMENT_CHUNKS_DELETE, STATEMENT_WRITERS_DELETE,
-	                                          STATEMENT_FILE_OWNERS_DELETE, STATEMENT_USAGE_DELETE,
-	                                          STATEMENT_CHECKPOINT_DELETE, STATEMENT_LINKS_DELETE, STATEMENT_PUBLISHED_DELETE};
+	static const enum statement_id parts[] = {
+		STATEMENT_STEP_RESULTS_DELETE, STATEMENT_REQUESTS_DELETE,   STATEMENT_CALLS_DELETE,
+		STATEMENT_HISTORY_DELETE,      STATEMENT_SIGNALS_DELETE,    STATEMENT_STREAMS_DELETE,
+		STATEMENT_CHUNKS_DELETE,       STATEMENT_WRITERS_DELETE,    STATEMENT_FILE_OWNERS_DELETE,
+		STATEMENT_USAGE_DELETE,        STATEMENT_CHECKPOINT_DELETE, STATEMENT_LINKS_DELETE,
+		STATEMENT_PUBLISHED_DELETE};
 	int result = 0;
 	for (size_t i = 0; i < sizeof parts / sizeof *parts && result == 0 && *rows > 0; i++)
 		result = delete_rows(catalog, parts[i], id, rows);
 	if (result != 0)
 		return result;
-	if (*rows <= 0) /* there may be more of it, which goes next time: till then nobody is to go on with what is left */
+	if (*rows <=
+	    0) /* there may be more of it, which goes next time: till then nobody is to go on with what is left */
 		return change_instance(catalog, STATEMENT_INSTANCE_PARTIAL, id);
 	result = catalog_instance_options_delete(catalog, id, id);
 	return result != 0 ? result : change_instance(catalog, STATEMENT_INSTANCE_DELETE, id);
@@ -186,14 +174,7 @@ int catalog_instance_delete(struct catalog *catalog, uint64_t id)
 
 static int ask(struct catalog *catalog, enum statement_id id, uint64_t *ret_value)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	*ret_value = result == 1 ? column_number(statement, 0) : 0;
-	statement_end(statement);
-	return result < 0 ? result : 0;
+	return statement_number(catalog, id, NULL, 0, ret_value);
 }
 
 static int vacuum(struct catalog *catalog)

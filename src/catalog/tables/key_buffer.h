@@ -8,6 +8,14 @@
 #include "base/arena.h"
 #include "catalog/catalog.h"
 
+/* These members of struct catalog_key and struct catalog_change can be read without the value. */
+/* clang-format off */
+#define KEY_STAT_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, version, number) NEXT(uint64_t, lease, optional) NEXT(uint64_t, created, number)
+#define CHANGE_SIZE_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, key.version, number, "version") NEXT(uint64_t, seq, number) NEXT(uint64_t, bytes, number)
+/* clang-format on */
+
 /* The latest state of a key that the transaction has written.
  *
  * A plain put does not read the key's stored row, although it keeps that row's `created` and ends its lease. If it is

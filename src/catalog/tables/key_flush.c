@@ -71,8 +71,9 @@ int keys_read_stored(struct catalog *catalog, struct buffered_key *key)
 	bind_text(statement, 1, key->row.key);
 	result = statement_row(catalog, statement);
 	if (result == 1) {
-		key->stored_lease = column_number(statement, 1);
-		key->stored_created = column_number(statement, 2);
+		ROW_READ(struct catalog_key, KEY_STAT_COLUMNS);
+		key->stored_lease = row.lease;
+		key->stored_created = row.created;
 	}
 	statement_end(statement);
 	key->unread = false;

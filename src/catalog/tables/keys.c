@@ -12,7 +12,8 @@ static int end_write(struct catalog *catalog)
 {
 	if (catalog->lent)
 		return 0;
-	return catalog->in_transaction || catalog->begin_deferred ? catalog->failed : keys_flush(catalog, &catalog->keys);
+	return catalog->in_transaction || catalog->begin_deferred ? catalog->failed
+	                                                          : keys_flush(catalog, &catalog->keys);
 }
 
 int keys_store(struct catalog *catalog)
@@ -44,13 +45,8 @@ static int read_buffered(struct catalog *catalog, struct buffered_key *key, stru
 
 static struct catalog_key column_key(sqlite3_stmt *statement)
 {
-	return (struct catalog_key){
-		.key = column_text(statement, 0),
-		.value = column_bytes(statement, 1),
-		.version = column_number(statement, 2),
-		.lease = column_number(statement, 3),
-		.created = column_number(statement, 4),
-	};
+	ROW_READ(struct catalog_key, KEY_COLUMNS);
+	return row;
 }
 
 int catalog_key_read(struct catalog *catalog, struct slice key, struct catalog_key *ret_key, struct buffer *ret_value)
@@ -61,15 +57,15 @@ int catalog_key_read(struct catalog *catalog, struct slice key, struct catalog_k
 		buffer_append_slice(ret_value, buffered->row.value);
 		return read_buffered(catalog, buffered, ret_key);
 	}
-	int result = statement_get(catalog, STATEMENT_KEY_READ, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_KEY_READ, &statement, sql_text(key));
 	if (result != 0)
 		return result;
-	bind_text(statement, 1, key);
 	result = statement_row(catalog, statement);
 	if (result == 1) {
 		struct catalog_key found = column_key(statement);
 		buffer_append_slice(ret_value, found.value);
-		*ret_key = (struct catalog_key){.version = found.version, .lease = found.lease, .created = found.created};
+		*ret_key = (struct catalog_key){
+			.version = found.version, .lease = found.lease, .created = found.created};
 	}
 	statement_end(statement);
 	return result;
@@ -81,17 +77,14 @@ int catalog_key_stat(struct catalog *catalog, struct slice key, struct catalog_k
 	struct buffered_key *buffered = key_buffer_find(&catalog->keys, key);
 	if (buffered != NULL)
 		return read_buffered(catalog, buffered, ret_key);
-	int result = statement_get(catalog, STATEMENT_KEY_STAT, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_KEY_STAT, &statement, sql_text(key));
 	if (result != 0)
 		return result;
-	bind_text(statement, 1, key);
 	result = statement_row(catalog, statement);
-	if (result == 1)
-		*ret_key = (struct catalog_key){
-			.version = column_number(statement, 0),
-			.lease = column_number(statement, 1),
-			.created = column_number(statement, 2),
-		};
+	if (result == 1) {
+		ROW_READ(struct catalog_key, KEY_STAT_COLUMNS);
+		*ret_key = row;
+	}
 	statement_end(statement);
 	return result;
 }
@@ -100,8 +93,8 @@ static int replace(struct catalog *catalog, const struct catalog_key *row, bool 
 {
 	bool added;
 	struct buffered_key *key = key_buffer_get(&catalog->keys, row->key, &added);
-	key->row = (struct catalog_key){key->row.key, key_buffer_copy(&catalog->keys, row->value), row->version, row->lease,
-	                                row->created};
+	key->row = (struct catalog_key){key->row.key, key_buffer_copy(&catalog->keys, row->value), row->version,
+	                                row->lease, row->created};
 	key->deleted = deleted;
 	key->inherits = false;
 	return end_write(catalog);
@@ -131,7 +124,8 @@ struct listing {
 
 static int list_row(const struct listing *listing, const struct catalog_key *row)
 {
-	return listing->after.size != 0 && slice_equal(row->key, listing->after) ? 0 : listing->each(listing->context, row);
+	return listing->after.size != 0 && slice_equal(row->key, listing->after) ? 0
+	                                                                         : listing->each(listing->context, row);
 }
 
 /* Lists the buffered keys up to a stored one, and then that one unless the buffer replaces it. NULL: all that remain. */
@@ -224,7 +218,8 @@ int catalog_key_set(struct catalog *catalog, const struct catalog_change *change
 	key->row.value = key_buffer_copy(&catalog->keys, change->key.value);
 	key->row.version = change->key.version;
 	key->row.lease = 0;
-	return append(catalog, change->seq, (struct buffered_change){key->row, change->bytes, key->inherits ? key : NULL});
+	return append(catalog, change->seq,
+	              (struct buffered_change){key->row, change->bytes, key->inherits ? key : NULL});
 }
 
 bool catalog_change_in_memory(const struct catalog *catalog, uint64_t seq)
@@ -242,7 +237,8 @@ static int buffered_changes(struct catalog *catalog, uint64_t seq,
 {
 	const struct key_buffer *buffer = &catalog->keys;
 	int result = 0;
-	for (size_t i = seq > buffer->first_seq ? seq - buffer->first_seq : 0; i < buffer->change_count && result == 0; i++) {
+	for (size_t i = seq > buffer->first_seq ? seq - buffer->first_seq : 0; i < buffer->change_count && result == 0;
+	     i++) {
 		if (buffer->changes[i].inherits != NULL)
 			result = complete(catalog, buffer->changes[i].inherits);
 		struct catalog_change change = buffered_change_row(buffer, i);
@@ -262,11 +258,10 @@ int catalog_changes(struct catalog *catalog, uint64_t seq,
 	seq = skip_deleted(catalog, seq);
 	bind_number(statement, 1, seq);
 	while ((result = statement_row(catalog, statement)) == 1) {
-		struct catalog_change change = {
-			.key = column_key(statement),
-			.seq = column_number(statement, 5),
-			.bytes = column_number(statement, 6),
-		};
+		ROW_READ(struct catalog_key, KEY_COLUMNS);
+		struct catalog_change change = {.key = row,
+		                                .seq = column_number(statement, column),
+		                                .bytes = column_number(statement, column + 1)};
 		result = each(context, &change);
 		if (result != 0)
 			break;
@@ -277,11 +272,8 @@ int catalog_changes(struct catalog *catalog, uint64_t seq,
 
 static struct catalog_change column_sizes(sqlite3_stmt *statement)
 {
-	return (struct catalog_change){
-		.key.version = column_number(statement, 0),
-		.seq = column_number(statement, 1),
-		.bytes = column_number(statement, 2),
-	};
+	ROW_READ(struct catalog_change, CHANGE_SIZE_COLUMNS);
+	return row;
 }
 
 /* Advances `seq`, and stops where the sizes in memory start. */
@@ -289,10 +281,9 @@ static int stored_sizes(struct catalog *catalog, uint64_t *seq,
                         int (*each)(void *context, const struct catalog_change *change), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_CHANGE_SIZES, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_CHANGE_SIZES, &statement, sql_number(*seq));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, *seq);
 	while ((result = statement_row(catalog, statement)) == 1) {
 		struct catalog_change change = column_sizes(statement);
 		*seq = change.seq + 1;
@@ -310,9 +301,11 @@ int catalog_change_sizes(struct catalog *catalog, uint64_t seq,
 	const struct change_sizes *sizes = &catalog->change_sizes;
 	seq = skip_deleted(catalog, seq);
 	int result = catalog_change_in_memory(catalog, seq) ? 0 : stored_sizes(catalog, &seq, each, context);
-	for (seq = seq > sizes->first_seq ? seq : sizes->first_seq; seq < change_sizes_end(sizes) && result == 0; seq++) {
+	for (seq = seq > sizes->first_seq ? seq : sizes->first_seq; seq < change_sizes_end(sizes) && result == 0;
+	     seq++) {
 		const struct change_size *size = change_sizes_find(sizes, seq);
-		result = each(context, &(struct catalog_change){.seq = seq, .key.version = size->version, .bytes = size->bytes});
+		result = each(context,
+		              &(struct catalog_change){.seq = seq, .key.version = size->version, .bytes = size->bytes});
 	}
 	return result;
 }
@@ -346,10 +339,9 @@ static int change_version(struct catalog *catalog, uint64_t seq, uint64_t *ret_v
 		*ret_version = size->version;
 		return 0;
 	}
-	int result = statement_get(catalog, STATEMENT_CHANGE_VERSION, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_CHANGE_VERSION, &statement, sql_number(seq));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, seq);
 	result = statement_row(catalog, statement);
 	if (result == 1)
 		*ret_version = column_number(statement, 0);

@@ -9,12 +9,7 @@ int catalog_lease_put(struct catalog *catalog, const struct catalog_lease *row)
 
 static int change_lease(struct catalog *catalog, enum statement_id statement_id, uint64_t id)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, statement_id, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, id);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, statement_id, sql_number(id));
 }
 
 int catalog_lease_end(struct catalog *catalog, uint64_t id)
@@ -27,7 +22,8 @@ int catalog_lease_delete(struct catalog *catalog, uint64_t id)
 	return change_lease(catalog, STATEMENT_LEASE_DELETE, id);
 }
 
-int catalog_leases(struct catalog *catalog, int (*each)(void *context, const struct catalog_lease *lease), void *context)
+int catalog_leases(struct catalog *catalog, int (*each)(void *context, const struct catalog_lease *lease),
+                   void *context)
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_LEASES, &statement);
@@ -45,13 +41,7 @@ int catalog_leases(struct catalog *catalog, int (*each)(void *context, const str
 
 static int change_lease_key(struct catalog *catalog, enum statement_id id, uint64_t lease, struct slice key)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, lease);
-	bind_text(statement, 2, key);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, id, sql_number(lease), sql_text(key));
 }
 
 int catalog_lease_key_insert(struct catalog *catalog, uint64_t lease, struct slice key)
@@ -68,10 +58,9 @@ int catalog_lease_key_first(struct catalog *catalog, uint64_t lease, struct buff
 {
 	for (;;) {
 		sqlite3_stmt *statement;
-		int result = statement_get(catalog, STATEMENT_LEASE_KEY_FIRST, &statement);
+		int result = STATEMENT_BIND(catalog, STATEMENT_LEASE_KEY_FIRST, &statement, sql_number(lease));
 		if (result != 0)
 			return result;
-		bind_number(statement, 1, lease);
 		result = statement_row(catalog, statement);
 		struct slice key = result == 1 ? column_text(statement, 0) : SLICE("");
 		/* A buffered plain put may have taken the key from the lease, whose row the commit would delete. */

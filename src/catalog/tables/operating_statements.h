@@ -13,9 +13,9 @@
 	  " ON CONFLICT (instance, name) DO UPDATE SET value = ?3 WHERE value <> ?3") \
 	X(STATEMENT_LABEL_DELETE, "DELETE FROM instance_label WHERE instance = ?1 AND name = ?2") \
 	X(STATEMENT_LABELS, "SELECT name, value FROM instance_label WHERE instance = ?1 ORDER BY name") \
-	X(STATEMENT_DEADLINE_PUT, "INSERT OR REPLACE INTO instance_deadline (instance, duration_ms, due_ms, exceeded)" \
-	  " VALUES (?1, ?2, ?3, ?4)") \
-	X(STATEMENT_DEADLINE_READ, "SELECT duration_ms, due_ms, exceeded FROM instance_deadline WHERE instance = ?1") \
+	X(STATEMENT_DEADLINE_PUT, "INSERT OR REPLACE INTO instance_deadline (instance, " ROW_NAMES(DEADLINE_COLUMNS) ")" \
+	  " VALUES (?, " ROW_MARKS(DEADLINE_COLUMNS) ")") \
+	X(STATEMENT_DEADLINE_READ, "SELECT " ROW_NAMES(DEADLINE_COLUMNS) " FROM instance_deadline WHERE instance = ?1") \
 	X(STATEMENT_RANGE_LABELS, "DELETE FROM instance_label WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_RANGE_DEADLINES, "DELETE FROM instance_deadline WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_INSTANCE_REPLACE, "UPDATE pi_instance SET version = ?2, args = ?3, due_ms = ?4 WHERE id = ?1") \
@@ -46,7 +46,7 @@
 	  " WHERE id <> ?1 AND key IS NOT NULL AND " SQL_HAS_GIVEN_UP " ORDER BY id") \
 	X(STATEMENT_HAS_CLEANED_UP, "SELECT 1 FROM pi_history WHERE instance = ?1" \
 	  " AND (kind = 'cancel_raised' OR (kind = 'call' AND instr(detail, ',\"purpose\":'))) LIMIT 1") \
-	X(STATEMENT_FORK_EVENTS, "SELECT kind, ref, detail, time_ms, seq FROM pi_history WHERE instance = ?1 AND seq >= ?2" \
+	X(STATEMENT_FORK_EVENTS, "SELECT " ROW_NAMES(FORK_EVENT_COLUMNS) " FROM pi_history WHERE instance = ?1 AND seq >= ?2" \
 	  " AND (kind IN ('begin', 'cancel_raised') OR (ref BETWEEN ?3 AND ?4" \
 	  " AND kind IN ('restarted', 'call', 'return', 'call_failed', 'call_cancelled'))) ORDER BY seq") \
 	X(STATEMENT_QUEUE_LIMIT_PUT, "INSERT OR REPLACE INTO queue_limit (is_prefix, name, concurrency) VALUES (?1, ?2, ?3)") \

@@ -39,14 +39,7 @@ int catalog_problems_unannounce(struct catalog *catalog)
 
 int catalog_notice_workflow(struct catalog *catalog, struct buffer *out)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_NOTICE_WORKFLOW, &statement);
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	if (result == 1)
-		buffer_append_slice(out, column_text(statement, 0));
-	statement_end(statement);
+	int result = statement_text(catalog, STATEMENT_NOTICE_WORKFLOW, NULL, 0, out);
 	return result < 0 ? result : 0;
 }
 

@@ -9,15 +9,11 @@ int catalog_session_put(struct catalog *catalog, const struct catalog_session *r
 
 int catalog_session_delete(struct catalog *catalog, uint64_t id)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SESSION_DELETE, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, id);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_SESSION_DELETE, sql_number(id));
 }
 
-int catalog_sessions(struct catalog *catalog, int (*each)(void *context, const struct catalog_session *session), void *context)
+int catalog_sessions(struct catalog *catalog, int (*each)(void *context, const struct catalog_session *session),
+                     void *context)
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_SESSIONS, &statement);

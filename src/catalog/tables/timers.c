@@ -6,14 +6,8 @@
 
 static int change_timer(struct catalog *catalog, enum statement_id id, msec due, uint64_t instance, uint32_t ref)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, (uint64_t)due);
-	bind_number(statement, 2, instance);
-	bind_number(statement, 3, ref);
-	return statement_run(catalog, statement);
+	const struct catalog_timer *row = &(struct catalog_timer){.due = due, .instance = instance, .ref = ref};
+	return STATEMENT_RUN(catalog, id, ROW_VALUES(TIMER_COLUMNS));
 }
 
 int catalog_timer_insert(struct catalog *catalog, msec due, uint64_t instance, uint32_t ref)
@@ -41,37 +35,22 @@ int catalog_timer_next(struct catalog *catalog, msec *ret_due)
 
 int catalog_timers_due(struct catalog *catalog, msec now, struct catalog_timer *ret_timers, int count)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_TIMERS_DUE, &statement);
-	if (result != 0)
-		return result;
-	assert(count >= 0);
-	bind_number(statement, 1, (uint64_t)now);
-	bind_number(statement, 2, (uint64_t)count);
+	sqlite3_stmt *statement = NULL;
 	int found = 0;
-	while ((result = statement_row(catalog, statement)) == 1)
-		ret_timers[found++] = (struct catalog_timer){
-			.due = (msec)column_number(statement, 0),
-			.instance = column_number(statement, 1),
-			.ref = (uint32_t)column_number(statement, 2),
-		};
-	statement_end(statement);
+	assert(count >= 0);
+	int result = STATEMENT_BIND(catalog, STATEMENT_TIMERS_DUE, &statement, sql_number(now), sql_number(count));
+	while (statement_next(catalog, statement, &result)) {
+		ROW_READ(struct catalog_timer, TIMER_COLUMNS);
+		ret_timers[found++] = row;
+	}
 	return result < 0 ? result : found;
 }
 
 int catalog_signal_push(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key, uint64_t seq,
                         struct slice value)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SIGNAL_PUSH, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	bind_name(statement, 2, name);
-	bind_name(statement, 3, key);
-	bind_number(statement, 4, seq);
-	bind_name(statement, 5, value);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_SIGNAL_PUSH, sql_number(instance), sql_name(name), sql_name(key),
+	                     sql_number(seq), sql_name(value));
 }
 
 /* 1: found, 0: none, or an ERR_. */
@@ -79,12 +58,10 @@ static int first_signal(struct catalog *catalog, uint64_t instance, struct slice
                         uint64_t *ret_seq, struct buffer *ret_value)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SIGNAL_FIRST, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_SIGNAL_FIRST, &statement, sql_number(instance), sql_name(name),
+	                            sql_name(key));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, instance);
-	bind_name(statement, 2, name);
-	bind_name(statement, 3, key);
 	result = statement_row(catalog, statement);
 	if (result == 1) {
 		*ret_seq = column_number(statement, 0);
@@ -104,24 +81,11 @@ int catalog_signal_pop(struct catalog *catalog, uint64_t instance, struct slice 
 		return result;
 	if (result == 0)
 		return catalog_refuse(catalog, ERR_NOT_FOUND, "no such pending signal");
-	sqlite3_stmt *statement;
-	result = statement_get(catalog, STATEMENT_SIGNAL_DELETE, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	bind_name(statement, 2, name);
-	bind_name(statement, 3, key);
-	bind_number(statement, 4, seq);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_SIGNAL_DELETE, sql_number(instance), sql_name(name), sql_name(key),
+	                     sql_number(seq));
 }
 
 int catalog_signals_drop(struct catalog *catalog, uint64_t instance, uint32_t count)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SIGNALS_DELETE, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	bind_number(statement, 2, count);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_SIGNALS_DELETE, sql_number(instance), sql_number(count));
 }

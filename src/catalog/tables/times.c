@@ -107,18 +107,15 @@ int catalog_shift_times(struct catalog *catalog, struct time_shift *shift)
 
 int catalog_timers_from_ref(struct catalog *catalog, uint32_t first_ref, struct buffer *ret_timers)
 {
-	static const char sql[] = "SELECT due_ms, instance, ref FROM timer WHERE ref >= ?1 ORDER BY instance, ref";
+	static const char sql[] = "SELECT " ROW_NAMES(
+		TIMER_COLUMNS) " FROM timer WHERE ref >= ?1 ORDER BY instance, ref";
 	sqlite3_stmt *statement = NULL;
 	int code = sqlite3_prepare_v2(catalog->database, sql, -1, &statement, NULL);
 	if (code == SQLITE_OK)
 		bind_number(statement, 1, first_ref);
 	while ((code == SQLITE_OK || code == SQLITE_ROW) && (code = sqlite3_step(statement)) == SQLITE_ROW) {
-		const struct catalog_timer timer = {
-			.due = (msec)column_number(statement, 0),
-			.instance = column_number(statement, 1),
-			.ref = (uint32_t)column_number(statement, 2),
-		};
-		buffer_append(ret_timers, &timer, sizeof timer);
+		ROW_READ(struct catalog_timer, TIMER_COLUMNS);
+		buffer_append(ret_timers, &row, sizeof row);
 	}
 	int result = code == SQLITE_DONE ? 0 : catalog_failure(catalog, code, "read");
 	sqlite3_finalize(statement);

@@ -8,6 +8,14 @@
 	" (SELECT 1 FROM released_version AS r WHERE r.name = p.name AND r.version = p.version)"
 #define HASHES_OF_UNITS "SELECT json_extract(a.value, '$.hash') FROM unit AS u, json_each(u.attachments) AS a WHERE u.id IN"
 #define OPEN_WHERE_GROUP " FROM pi_instance INDEXED BY pi_instance_open WHERE finished_ms IS NULL AND " INSTANCE_GROUP
+/* These are members of struct catalog_binding. */
+#define BINDING_READ_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, instance, number, "id") NEXT(struct slice, job, text, "worker_job") NEXT(uint32_t, build, optional) \
+	NEXT(uint32_t, refused_build, optional) NEXT(uint32_t, move_to, optional)
+#define BINDING_OPEN_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, instance, number, "id") NEXT(struct slice, workflow, text, "process") \
+	NEXT(struct slice, job, text, "worker_job")
+
 #define BUILD_STATEMENTS(X) \
 	X(STATEMENT_BUILD_PUT, "INSERT OR REPLACE INTO build" ROW_INSERT(BUILD_COLUMNS)) \
 	X(STATEMENT_BUILDS, \
@@ -16,8 +24,8 @@
 	  " AND build = ?2 AND build IS NOT NULL AND (finished_ms IS NULL OR state = 'failed') LIMIT 1") \
 	X(STATEMENT_BINDING_PUT, \
 	  "UPDATE pi_instance SET worker_job = ?2, build = ?3, refused_build = ?4, refusal = ?5, move_to = ?6 WHERE id = ?1") \
-	X(STATEMENT_BINDING_READ, "SELECT worker_job, build, refused_build, move_to FROM pi_instance WHERE id = ?1") \
-	X(STATEMENT_BINDINGS_OPEN, "SELECT id, process, worker_job FROM pi_instance INDEXED BY pi_instance_finished" \
+	X(STATEMENT_BINDING_READ, "SELECT " ROW_NAMES(BINDING_READ_COLUMNS) " FROM pi_instance WHERE id = ?1") \
+	X(STATEMENT_BINDINGS_OPEN, "SELECT " ROW_NAMES(BINDING_OPEN_COLUMNS) " FROM pi_instance INDEXED BY pi_instance_finished" \
 	  " WHERE finished_ms IS NULL AND id > ?1 ORDER BY id LIMIT ?2") \
 	X(STATEMENT_OPEN_GROUP, "SELECT " INSTANCE_GROUP ", process, version, worker_job" OPEN_WHERE_GROUP " > ?1 ORDER BY 1 LIMIT 1") \
 	X(STATEMENT_OPEN_IN_GROUP, "SELECT id" OPEN_WHERE_GROUP " = ?1 AND id > ?2 ORDER BY id LIMIT ?3") \

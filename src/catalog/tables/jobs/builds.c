@@ -39,12 +39,10 @@ int catalog_binding_read(struct catalog *catalog, uint64_t instance, catalog_bin
 	if (result != 0)
 		return result;
 	result = statement_row(catalog, statement);
-	if (result == 1)
-		found(context, &(struct catalog_binding){.instance = instance,
-		                                         .job = column_text(statement, 0),
-		                                         .build = (uint32_t)column_number(statement, 1),
-		                                         .refused_build = (uint32_t)column_number(statement, 2),
-		                                         .move_to = (uint32_t)column_number(statement, 3)});
+	if (result == 1) {
+		ROW_READ(struct catalog_binding, BINDING_READ_COLUMNS);
+		found(context, &row);
+	}
 	statement_end(statement);
 	return result < 0 ? result : 0;
 }
@@ -69,10 +67,10 @@ int catalog_bindings_open(struct catalog *catalog, uint64_t after, int limit, ca
 	int result = STATEMENT_BIND(catalog, STATEMENT_BINDINGS_OPEN, &statement, sql_number(after), sql_number(limit));
 	if (result != 0)
 		return result;
-	for (; (result = statement_row(catalog, statement)) == 1; count++)
-		found(context, &(struct catalog_binding){.instance = column_number(statement, 0),
-		                                         .workflow = column_text(statement, 1),
-		                                         .job = column_text(statement, 2)});
+	for (; (result = statement_row(catalog, statement)) == 1; count++) {
+		ROW_READ(struct catalog_binding, BINDING_OPEN_COLUMNS);
+		found(context, &row);
+	}
 	statement_end(statement);
 	return result < 0 ? result : count;
 }
@@ -103,16 +101,8 @@ int catalog_next_open_group(struct catalog *catalog, struct buffer *group, catal
 
 int catalog_open_in_group(struct catalog *catalog, struct slice group, uint64_t after, uint64_t *ret_ids, int limit)
 {
-	sqlite3_stmt *statement;
-	int count = 0;
-	int result = STATEMENT_BIND(catalog, STATEMENT_OPEN_IN_GROUP, &statement, sql_name(group), sql_number(after),
-	                            sql_number(limit));
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1)
-		ret_ids[count++] = column_number(statement, 0);
-	statement_end(statement);
-	return result < 0 ? result : count;
+	return STATEMENT_IDS(catalog, STATEMENT_OPEN_IN_GROUP, ret_ids, sql_name(group), sql_number(after),
+	                     sql_number(limit));
 }
 
 int catalog_version_release(struct catalog *catalog, struct slice name, uint32_t version)

@@ -25,31 +25,16 @@ int catalog_task_crashes_since(struct catalog *catalog, uint64_t job, uint32_t t
 	return code != 0 ? code : answer == 0 ? ERR_NOT_FOUND : answer == 2;
 }
 
-static int read_nodes(struct catalog *catalog, sqlite3_stmt *statement, uint64_t *ret_nodes)
-{
-	int count = 0;
-	int result;
-	while ((result = statement_row(catalog, statement)) == 1)
-		ret_nodes[count++] = column_number(statement, 0);
-	statement_end(statement);
-	return result < 0 ? result : count;
-}
-
 int catalog_task_failed_nodes(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t after, uint32_t limit,
                               uint64_t *ret_nodes)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_TASK_FAILED_NODES, &statement, sql_number(job), sql_number(task),
-	                            sql_number(after), sql_number(limit));
-	return result != 0 ? result : read_nodes(catalog, statement, ret_nodes);
+	return STATEMENT_IDS(catalog, STATEMENT_TASK_FAILED_NODES, ret_nodes, sql_number(job), sql_number(task),
+	                     sql_number(after), sql_number(limit));
 }
 
 int catalog_job_failed_nodes(struct catalog *catalog, uint64_t job, uint32_t limit, uint64_t *ret_nodes)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_JOB_FAILED_NODES, &statement, sql_number(job),
-	                            sql_number(limit));
-	return result != 0 ? result : read_nodes(catalog, statement, ret_nodes);
+	return STATEMENT_IDS(catalog, STATEMENT_JOB_FAILED_NODES, ret_nodes, sql_number(job), sql_number(limit));
 }
 
 int catalog_job_newest(struct catalog *catalog, struct slice name, struct catalog_job_outcome *ret_outcome)
@@ -72,21 +57,16 @@ int catalog_job_newest(struct catalog *catalog, struct slice name, struct catalo
 int catalog_job_run_read(struct catalog *catalog, uint64_t id, struct catalog_job_run *run)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_JOB_RUN, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_JOB_RUN, &statement, sql_number(id));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, id);
 	result = statement_row(catalog, statement);
 	if (result == 1) {
-		buffer_append_slice(&run->name, column_text(statement, 0));
-		buffer_append_slice(&run->args, column_text(statement, 1));
-		run->version = (uint32_t)column_number(statement, 2);
-		run->count = (uint32_t)column_number(statement, 3);
-		run->is_part = column_number(statement, 4) != 0;
-		run->paused = column_number(statement, 5) != 0;
-		run->parent = column_number(statement, 6);
-		run->instance = column_number(statement, 7);
-		run->newest_version = (uint32_t)column_number(statement, 8);
+		struct catalog_job_run row = *run;
+		ROW_READ_INTO(JOB_RUN_COLUMNS);
+		buffer_append_slice(&row.name, column_text(statement, column));
+		buffer_append_slice(&row.args, column_text(statement, column + 1));
+		*run = row;
 	}
 	statement_end(statement);
 	return result < 0 ? result : 0;

@@ -15,6 +15,21 @@
 
 /* clang-format off */
 #define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
+/* These are the members of struct catalog_job_run, apart from its texts. */
+#define JOB_RUN_COLUMNS(FIRST, NEXT) \
+	FIRST(uint32_t, version, number, "coalesce(start_version, version)") \
+	NEXT(uint32_t, count, number) \
+	NEXT(uint32_t, newest_version, number, "version") \
+	NEXT(bool, is_part, number, "parent IS NOT NULL OR instance IS NOT NULL") \
+	NEXT(bool, paused, number, "start_paused") \
+	NEXT(uint64_t, parent, optional) \
+	NEXT(uint64_t, instance, optional)
+
+#define VOLUME_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, job, name) NEXT(struct slice, name, name) NEXT(uint32_t, task, number) \
+	NEXT(struct slice, node, text) NEXT(bool, created, number) NEXT(struct slice, stamp, text) \
+	NEXT(struct slice, moving_to, text) NEXT(uint64_t, move_id, optional)
+
 #define JOB_STATEMENTS(X) \
 	BUILD_STATEMENTS(X) \
 	CALL_USAGE_STATEMENTS(X) \
@@ -24,13 +39,13 @@
 	PROJECT_STATEMENTS(X) \
 	UPLOAD_STATEMENTS(X) \
 	VERDICT_STATEMENTS(X) \
-	X(STATEMENT_VOLUME_READ, "SELECT node, created, stamp, moving_to, move_id FROM volume" \
+	X(STATEMENT_VOLUME_READ, "SELECT " ROW_NAMES(VOLUME_COLUMNS) " FROM volume" \
 	                         " WHERE job = ?1 AND name = ?2 AND task = ?3") \
 	X(STATEMENT_VOLUME_PUT, "INSERT OR REPLACE INTO volume VALUES (?1, ?2, ?3, ?4, ?5, NULL, NULL, NULL)") \
 	X(STATEMENT_VOLUME_MOVE, "UPDATE volume SET moving_to = iif(?5, ?4, NULL), move_id = nullif(?5, 0)" \
 	                         " WHERE job = ?1 AND name = ?2 AND task = ?3") \
 	X(STATEMENT_VOLUME_STAMP, "UPDATE volume SET stamp = ?4 WHERE job = ?1 AND name = ?2 AND task = ?3") \
-	X(STATEMENT_VOLUMES_CREATED, "SELECT job, name, task, node, stamp FROM volume WHERE created ORDER BY 1, 2, 3") \
+	X(STATEMENT_VOLUMES_CREATED, "SELECT " ROW_NAMES(VOLUME_COLUMNS) " FROM volume WHERE created ORDER BY job, name, task") \
 	X(STATEMENT_VOLUMES_RENAME, "UPDATE volume SET node = ?2 WHERE node = ?1") \
 	X(STATEMENT_VOLUME_DELETE, "DELETE FROM volume WHERE job = ?1 AND name = ?2 AND task = ?3") \
 	X(STATEMENT_SCHEDULE_PUT, "INSERT OR REPLACE INTO schedule" ROW_INSERT(SCHEDULE_COLUMNS)) \
@@ -62,8 +77,7 @@
 	X(STATEMENT_JOB_NEWEST, "SELECT * FROM (SELECT id, state = 'completed', finished_ms IS NULL FROM job INDEXED BY job_name" \
 	  " WHERE name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1)" \
 	  " UNION ALL SELECT id, completed, 0 FROM expired_job WHERE name = ?1 ORDER BY 1 DESC LIMIT 1") \
-	X(STATEMENT_JOB_RUN, "SELECT name, args, coalesce(start_version, version), count," \
-	  " parent IS NOT NULL OR instance IS NOT NULL, start_paused, parent, instance, version FROM job WHERE id = ?1") \
+	X(STATEMENT_JOB_RUN, "SELECT " ROW_NAMES(JOB_RUN_COLUMNS) ", name, args FROM job WHERE id = ?1") \
 	X(STATEMENT_JOB_SET_START, "UPDATE job SET start_version = nullif(?2, 0), start_paused = nullif(?3, 0) WHERE id = ?1") \
 	X(STATEMENT_JOBS_REMEMBER, "INSERT INTO expired_job SELECT name, id, state = 'completed' FROM" \
 	  " (SELECT name, id, state, parent FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT \

@@ -6,6 +6,10 @@
 
 #include <stdio.h>
 
+struct volume_row {
+	ROW_MEMBERS(VOLUME_COLUMNS)
+};
+
 #define KEY_OF(volume) sql_name((volume)->job), sql_name((volume)->name), sql_number((volume)->task)
 
 struct catalog_volume catalog_volume_of_entry(struct arena *arena, struct slice entry)
@@ -32,12 +36,13 @@ int catalog_volume_read(struct catalog *catalog, const struct catalog_volume *vo
 		return result;
 	result = statement_row(catalog, statement);
 	if (result == 1) {
-		snprintf(ret_row->node, sizeof ret_row->node, "%s", column_text(statement, 0).data);
-		ret_row->created = column_number(statement, 1) != 0;
-		ret_row->stamp = volume_stamp_parse(column_text(statement, 2));
-		ret_row->move_id = column_number(statement, 4);
-		if (ret_row->move_id != 0)
-			snprintf(ret_row->moving_to, sizeof ret_row->moving_to, "%s", column_text(statement, 3).data);
+		ROW_READ(struct volume_row, VOLUME_COLUMNS);
+		snprintf(ret_row->node, sizeof ret_row->node, "%s", row.node.data);
+		ret_row->created = row.created;
+		ret_row->stamp = volume_stamp_parse(row.stamp);
+		ret_row->move_id = row.move_id;
+		if (row.move_id != 0)
+			snprintf(ret_row->moving_to, sizeof ret_row->moving_to, "%s", row.moving_to.data);
 	}
 	statement_end(statement);
 	return result == 1 ? 0 : result == 0 ? ERR_NOT_FOUND : result;
@@ -58,17 +63,13 @@ int catalog_volume_set_move(struct catalog *catalog, const struct catalog_volume
 
 int catalog_volumes_each(struct catalog *catalog, catalog_volume_visitor *visit, void *context)
 {
-	sqlite3_stmt *row;
-	int result = statement_get(catalog, STATEMENT_VOLUMES_CREATED, &row);
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, row)) == 1) {
-		const struct catalog_volume volume = {column_text(row, 0), column_text(row, 1),
-		                                      (uint32_t)column_number(row, 2)};
-		const struct volume_stamp stamp = volume_stamp_parse(column_text(row, 4));
-		visit(context, &volume, column_text(row, 3).data, &stamp);
+	sqlite3_stmt *statement = NULL;
+	int result = statement_get(catalog, STATEMENT_VOLUMES_CREATED, &statement);
+	while (statement_next(catalog, statement, &result)) {
+		ROW_READ(struct volume_row, VOLUME_COLUMNS);
+		const struct volume_stamp stamp = volume_stamp_parse(row.stamp);
+		visit(context, &(struct catalog_volume){row.job, row.name, row.task}, row.node.data, &stamp);
 	}
-	statement_end(row);
 	return result;
 }
 

@@ -22,10 +22,9 @@ int catalog_job_by_key(struct catalog *catalog, struct slice key, struct slice n
 int catalog_job_state(struct catalog *catalog, uint64_t id, struct buffer *ret_state, struct buffer *ret_error)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_JOB_STATE, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_JOB_STATE, &statement, sql_number(id));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, id);
 	result = statement_row(catalog, statement);
 	if (result == 1) {
 		buffer_clear(ret_state);

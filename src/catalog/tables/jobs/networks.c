@@ -42,6 +42,10 @@ int catalog_addresses_clear(struct catalog *catalog)
 	return result == 0 ? statement_run(catalog, statement) : result;
 }
 
+struct address_row {
+	ROW_MEMBERS(ADDRESS_COLUMNS)
+};
+
 int catalog_addresses(struct catalog *catalog, uint32_t first, catalog_address_visitor *each, void *context)
 {
 	sqlite3_stmt *statement;
@@ -49,11 +53,11 @@ int catalog_addresses(struct catalog *catalog, uint32_t first, catalog_address_v
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {
-		struct address_owner owner = {ADDRESS_OF_SERVICE, column_number(statement, 2),
-		                              column_text(statement, 3), column_text(statement, 4)};
-		while (owner.kind < ADDRESS_OF_ROUTER && !slice_is(column_text(statement, 1), kind_names[owner.kind]))
+		ROW_READ(struct address_row, ADDRESS_COLUMNS);
+		struct address_owner owner = {ADDRESS_OF_SERVICE, row.owner, row.network, row.job};
+		while (owner.kind < ADDRESS_OF_ROUTER && !slice_is(row.kind, kind_names[owner.kind]))
 			owner.kind++;
-		if (!each(context, (uint32_t)column_number(statement, 0), &owner))
+		if (!each(context, row.address, &owner))
 			break;
 	}
 	statement_end(statement);

@@ -8,11 +8,15 @@
 
 /* clang-format off */
 #define NETWORK_OWNER_IS "kind = ?1 AND owner = ?2 AND network = ?3 AND job = ?4"
+#define ADDRESS_COLUMNS(FIRST, NEXT) \
+	FIRST(uint32_t, address, number) NEXT(struct slice, kind, name) NEXT(uint64_t, owner, number) \
+	NEXT(struct slice, network, text) NEXT(struct slice, job, text)
+
 #define NETWORK_STATEMENTS(X) \
 	X(STATEMENT_ADDRESS_OF, "SELECT address FROM network_address WHERE " NETWORK_OWNER_IS) \
 	X(STATEMENT_ADDRESS_PUT, "INSERT INTO network_address VALUES (?5, ?1, ?2, ?3, ?4)") \
 	X(STATEMENT_ADDRESS_DELETE, "DELETE FROM network_address WHERE " NETWORK_OWNER_IS) \
-	X(STATEMENT_ADDRESSES_FROM, "SELECT address, kind, owner, network, job FROM network_address" \
+	X(STATEMENT_ADDRESSES_FROM, "SELECT " ROW_NAMES(ADDRESS_COLUMNS) " FROM network_address" \
 	  " WHERE address >= ?1 ORDER BY address") \
 	X(STATEMENT_ADDRESSES_CLEAR, "DELETE FROM network_address") \
 	X(STATEMENT_TUNNEL_PUT, "INSERT OR REPLACE INTO network_tunnel VALUES (?1, ?2, ?3)") \

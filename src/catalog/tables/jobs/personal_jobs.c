@@ -73,12 +73,7 @@ void catalog_personal_job_finish(struct catalog_personal_job *job)
 
 int catalog_job_namesake(struct catalog *catalog, uint64_t id, uint64_t *ret_id)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_JOB_NAMESAKE, &statement, sql_number(id));
-	*ret_id = 0;
-	while (statement_next(catalog, statement, &result))
-		*ret_id = (uint64_t)sqlite3_column_int64(statement, 0);
-	return result;
+	return STATEMENT_NUMBER(catalog, STATEMENT_JOB_NAMESAKE, ret_id, sql_number(id));
 }
 
 static int run_plain(struct catalog *catalog, enum statement_id id)

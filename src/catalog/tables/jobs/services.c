@@ -55,13 +55,8 @@ int catalog_endpoints(struct catalog *catalog, struct slice job, struct slice po
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {
-		const struct catalog_endpoint endpoint = {
-			.address = column_text(statement, 0),
-			.port = (uint16_t)column_number(statement, 1),
-			.node = column_text(statement, 2),
-			.task = (uint32_t)column_number(statement, 3),
-		};
-		each(context, &endpoint);
+		ROW_READ(struct catalog_endpoint, ENDPOINT_COLUMNS);
+		each(context, &row);
 	}
 	statement_end(statement);
 	return result;
@@ -75,13 +70,8 @@ int catalog_routes(struct catalog *catalog, void (*each)(void *context, const st
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {
-		const struct catalog_route route = {
-			.host = column_text(statement, 0),
-			.path = column_text(statement, 1),
-			.job = column_text(statement, 2),
-			.port_name = column_text(statement, 3),
-		};
-		each(context, &route);
+		ROW_READ(struct catalog_route, ROUTE_COLUMNS);
+		each(context, &row);
 	}
 	statement_end(statement);
 	return result;
@@ -89,13 +79,6 @@ int catalog_routes(struct catalog *catalog, void (*each)(void *context, const st
 
 int catalog_ingress_table(struct catalog *catalog, struct buffer *out)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_INGRESS_TABLE, &statement);
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	if (result == 1)
-		buffer_append_slice(out, column_text(statement, 0));
-	statement_end(statement);
+	int result = statement_text(catalog, STATEMENT_INGRESS_TABLE, NULL, 0, out);
 	return result < 0 ? result : 0;
 }

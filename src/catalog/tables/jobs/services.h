@@ -17,9 +17,9 @@
 	X(STATEMENT_LAST_RUNS, "SELECT (SELECT state = 'failed' FROM job WHERE parent = ?1" \
 	  " AND state IN ('completed', 'failed') ORDER BY id DESC LIMIT 1)," \
 	  " (SELECT finished_ms FROM job WHERE parent = ?1 AND state = 'completed' ORDER BY id DESC LIMIT 1)") \
-	X(STATEMENT_ENDPOINTS, "SELECT address, port, node, task FROM endpoint WHERE job = ?1 AND port_name = ?2" \
+	X(STATEMENT_ENDPOINTS, "SELECT " ROW_NAMES(ENDPOINT_COLUMNS) " FROM endpoint WHERE job = ?1 AND port_name = ?2" \
 	  " ORDER BY address, port, node, task") \
-	X(STATEMENT_ROUTES, "SELECT coalesce(host, ''), coalesce(path, ''), job, port_name FROM route" \
+	X(STATEMENT_ROUTES, "SELECT " ROW_NAMES(ROUTE_COLUMNS) " FROM route" \
 	  " WHERE redirect IS NULL AND host GLOB '[*]*' IS NOT 1 ORDER BY host, length(path) DESC, path, " \
 	  ROUTE_ORDER("route.job", "job_id")) \
 	X(STATEMENT_ROUTE_ORDER, "SELECT " ROUTE_ORDER("?1", "?2")) \
@@ -51,23 +51,27 @@ int catalog_route_order(struct catalog *catalog, struct slice name, uint64_t job
 /* Summarizes the retained runs of a periodic job. `ret_success_ms` is 0 if none has completed. */
 int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms);
 
-struct catalog_endpoint {
-	struct slice address;
-	uint16_t port;
-	struct slice node;
-	uint32_t task;
-};
+/* clang-format off */
+#define ENDPOINT_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, address, text) \
+	NEXT(uint16_t, port, number) \
+	NEXT(struct slice, node, text) \
+	NEXT(uint32_t, task, number)
+struct catalog_endpoint { ROW_MEMBERS(ENDPOINT_COLUMNS) };
+/* clang-format on */
 
 /* Sorted by address and port. */
 int catalog_endpoints(struct catalog *catalog, struct slice job, struct slice port,
                       void (*each)(void *context, const struct catalog_endpoint *endpoint), void *context);
 
-struct catalog_route {
-	struct slice host; /* in lower case; may be empty */
-	struct slice path; /* may be empty */
-	struct slice job;
-	struct slice port_name;
-};
+/* clang-format off */
+#define ROUTE_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, host, text, "coalesce(host, '')") /* in lower case; may be empty */ \
+	NEXT(struct slice, path, text, "coalesce(path, '')") /* may be empty */ \
+	NEXT(struct slice, job, text) \
+	NEXT(struct slice, port_name, text)
+struct catalog_route { ROW_MEMBERS(ROUTE_COLUMNS) };
+/* clang-format on */
 
 /* Sorted by host, then with the longest path first, then with the oldest job first. Redirects and wildcard hosts are
  * left out, because a template of an earlier release does not expect them. */

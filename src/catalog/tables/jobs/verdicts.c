@@ -92,13 +92,8 @@ int catalog_crash_history(struct catalog *catalog, struct slice job_name, uint32
 
 int catalog_last_failure(struct catalog *catalog, uint64_t job, msec since, struct buffer *out)
 {
-	sqlite3_stmt *row;
-	int result = STATEMENT_BIND(catalog, STATEMENT_LAST_FAILURE, &row, sql_number(job), sql_number(since));
-	if (result != 0)
-		return result;
-	if ((result = statement_row(catalog, row)) == 1)
-		buffer_append_slice(out, column_text(row, 0));
-	return end(row, result);
+	int result = STATEMENT_TEXT(catalog, STATEMENT_LAST_FAILURE, out, sql_number(job), sql_number(since));
+	return result < 0 ? result : 0;
 }
 
 int catalog_secret_is_newer(struct catalog *catalog, struct slice name, msec time)
