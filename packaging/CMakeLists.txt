@@ -29,6 +29,11 @@ install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples/postgres DESTINATION ${CMAKE_INST
 install(FILES clusterd.sysusers DESTINATION lib/sysusers.d RENAME clusterd.conf)
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 install(FILES ${CMAKE_SOURCE_DIR}/CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# Every build has these libraries inside its programs. Only Debian has their notices in this place.
+foreach(library libarchive libseccomp libunistring)
+  install(FILES ${CMAKE_SYSROOT}/usr/share/doc/${library}-dev/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}
+    RENAME copyright.${library} OPTIONAL)
+endforeach()
 # The configuration goes to /etc only for a system-wide prefix. That is decided during installation, because `cmake --install
 # --prefix` can override the configured prefix. An existing file is kept.
 install(CODE "set(configuration \"${CMAKE_CURRENT_SOURCE_DIR}/clusterd.conf\")
