@@ -75,7 +75,7 @@ static struct status read_status(const struct frame *frame)
 static void search_later(struct leader *leader)
 {
 	timers_set(&leader->base->timers, &leader->timer, leader->base->now + leader->retry);
-	leader->retry = msec_earlier(2 * leader->retry, RETRY_MAX_MS);
+	leader->retry = backoff_next(leader->retry, 0, RETRY_MAX_MS);
 }
 
 static void stop_search(struct leader *leader)

@@ -126,7 +126,7 @@ static bool next_address(struct link *link)
 	turn_to_next(link);
 	if (all) {
 		link->failed = 0;
-		link->pause = link->pause == 0 ? PAUSE_MIN_MS : msec_earlier(2 * link->pause, PAUSE_MAX_MS);
+		link->pause = backoff_next(link->pause, PAUSE_MIN_MS, PAUSE_MAX_MS);
 	}
 	link->resume_at = link->base->now + (all ? link->pause : 0);
 	return all;

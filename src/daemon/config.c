@@ -9,6 +9,7 @@
 #include "daemon/config_quotes.h"
 #include "executor/calls/executor.h"
 #include "lang/parser.h"
+#include "os/file.h"
 #include "overlay/map.h"
 #include "node/node.h"
 #include "discovery/discovery.h"
@@ -360,22 +361,11 @@ static const struct option *option_find(struct slice name, char separator)
 
 static int read_file(const char *path, struct buffer *out, struct error *error)
 {
-	FILE *file = fopen(path, "re");
-	if (file == NULL)
-		return error_set(error, ERR_IO, "cannot read the configuration file %s: %s", path, strerror(errno));
-	size_t got;
-	do {
-		char *place = buffer_reserve(out, 4096);
-		got = fread(place, 1, 4096, file);
-		out->size += got;
-	} while (got > 0 && out->size <= SYNTAX_SOURCE_SIZE_MAX);
-	int failed = ferror(file);
-	fclose(file);
-	if (failed)
-		return error_set(error, ERR_IO, "cannot read the configuration file %s", path);
-	if (out->size > SYNTAX_SOURCE_SIZE_MAX)
+	if (file_read(path, SYNTAX_SOURCE_SIZE_MAX, out) == 0)
+		return 0;
+	if (errno == EFBIG)
 		return error_set(error, ERR_LIMIT, "%s is larger than the limit of %u bytes", path, SYNTAX_SOURCE_SIZE_MAX);
-	return 0;
+	return error_set(error, ERR_IO, "cannot read the configuration file %s: %s", path, strerror(errno));
 }
 
 /* One value, or an item of a list, as the command line would have it. */

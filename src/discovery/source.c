@@ -122,11 +122,8 @@ void source_failed(struct source *source, const struct error *error)
 		          source->spelled, error->text, source->places.count, source->errors);
 		source->logged_at = now;
 	}
-	msec wait = DISCOVERY_FAILED_MS;
-	for (uint32_t i = 0; i < source->failures && wait < DISCOVERY_FAILED_MAX_MS; i++)
-		wait *= 2;
 	source->failures++;
-	look_again_in(source, msec_earlier(wait, DISCOVERY_FAILED_MAX_MS));
+	look_again_in(source, backoff_after(source->failures, DISCOVERY_FAILED_MS, DISCOVERY_FAILED_MAX_MS));
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */

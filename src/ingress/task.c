@@ -22,19 +22,10 @@
 
 bool ingress_read_file(const char *path, const char *suffix, struct buffer *out)
 {
-	enum { PIECE = 65536, SIZE_MAX_READ = 16 << 20 };
 	char *name = mem_format("%s%s", path, suffix);
-	int file = open(name, O_RDONLY | O_CLOEXEC);
-	ssize_t size = -1;
-	while (file >= 0 && out->size < SIZE_MAX_READ &&
-	       (size = file_read_all(file, buffer_reserve(out, PIECE), PIECE)) > 0)
-		out->size += (size_t)size;
-	if (size > 0)
-		errno = EFBIG;
-	if (file >= 0)
-		close(file);
+	bool is_read = file_read(name, 16 << 20, out) == 0;
 	mem_free(name);
-	return size == 0;
+	return is_read;
 }
 
 int ingress_write_file(const char *path, const char *suffix, struct slice content, struct error *error)

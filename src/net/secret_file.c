@@ -48,10 +48,7 @@ int secret_file_generate(struct buffer *out, struct error *error)
 /* 0 or an errno value. */
 static int write_durably(int descriptor, struct slice contents)
 {
-	ssize_t written = write(descriptor, contents.data, contents.size);
-	if (written != (ssize_t)contents.size)
-		return written < 0 ? errno : ENOSPC;
-	return fsync(descriptor) == 0 ? 0 : errno;
+	return file_write_all(descriptor, contents) == 0 && fsync(descriptor) == 0 ? 0 : errno;
 }
 
 static int write_random(int descriptor)

@@ -8,6 +8,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define PIECE_SIZE 16384
+
+static void close_keeping_errno(int descriptor)
+{
+	int failure = errno;
+	close(descriptor);
+	errno = failure;
+}
+
 ssize_t file_read_all(int descriptor, char *ret_bytes, size_t size)
 {
 	size_t done = 0;
@@ -20,6 +29,38 @@ ssize_t file_read_all(int descriptor, char *ret_bytes, size_t size)
 		done += got > 0 ? (size_t)got : 0;
 	}
 	return (ssize_t)done;
+}
+
+ssize_t file_read_start(int directory, const char *path, char *ret_bytes, size_t size)
+{
+	int file = openat(directory, path, O_RDONLY | O_CLOEXEC);
+	if (file < 0)
+		return -1;
+	ssize_t got = file_read_all(file, ret_bytes, size);
+	close_keeping_errno(file);
+	return got;
+}
+
+int file_read_rest(int descriptor, size_t limit, struct buffer *out)
+{
+	while (out->size <= limit) {
+		ssize_t got = read(descriptor, buffer_reserve(out, PIECE_SIZE), PIECE_SIZE);
+		if (got == 0 || (got < 0 && errno != EINTR))
+			return (int)got;
+		out->size += got > 0 ? (size_t)got : 0;
+	}
+	errno = EFBIG;
+	return -1;
+}
+
+int file_read(const char *path, size_t limit, struct buffer *out)
+{
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	if (file < 0)
+		return -1;
+	int result = file_read_rest(file, limit, out);
+	close_keeping_errno(file);
+	return result;
 }
 
 int file_write_all(int descriptor, struct slice bytes)
@@ -51,9 +92,7 @@ int file_sync_directory(const char *path)
 	if (directory < 0)
 		return -1;
 	int result = fsync(directory);
-	int failure = errno;
-	close(directory);
-	errno = failure;
+	close_keeping_errno(directory);
 	return result;
 }
 

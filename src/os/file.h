@@ -4,13 +4,19 @@
 #ifndef CLUSTERD_OS_FILE_H
 #define CLUSTERD_OS_FILE_H
 
-#include "base/slice.h"
+#include "base/buffer.h"
 
 #include <fcntl.h>
 #include <sys/types.h>
 
 /* Reads `size` bytes, or fewer at the end of the file, and returns their number. */
 ssize_t file_read_all(int descriptor, char *ret_bytes, size_t size);
+/* The same for the start of the file at `path`. */
+ssize_t file_read_start(int directory, const char *path, char *ret_bytes, size_t size);
+/* Appends the rest of the file. It stops, and fails with EFBIG, once `out` has more than `limit` bytes. */
+int file_read_rest(int descriptor, size_t limit, struct buffer *out);
+/* The same for the whole file at `path`. */
+int file_read(const char *path, size_t limit, struct buffer *out);
 int file_write_all(int descriptor, struct slice bytes);
 
 enum file_durability {

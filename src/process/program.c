@@ -476,6 +476,6 @@ int program_run(const struct program_call *call, struct error *error)
 			call->output->size = output_size;
 		for (msec end = monotonic_ms() + delay, left = delay; left > 0; left = end - monotonic_ms())
 			poll(NULL, 0, (int)left);
-		delay = msec_earlier(2 * delay, RETRY_DELAY_MAX_MS);
+		delay = backoff_next(delay, 0, RETRY_DELAY_MAX_MS);
 	}
 }

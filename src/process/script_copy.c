@@ -63,11 +63,9 @@ void script_copy_remove(const char *path)
 char *const *script_copy_command(char *const *argv, struct arena *arena)
 {
 	char *line = arena_alloc(arena, INTERPRETER_LINE_MAX + 1);
-	int file = open(argv[0], O_RDONLY | O_CLOEXEC);
-	if (file < 0)
+	ssize_t size = file_read_start(AT_FDCWD, argv[0], line, INTERPRETER_LINE_MAX);
+	if (size < 0)
 		return NULL;
-	ssize_t size = file_read_all(file, line, INTERPRETER_LINE_MAX);
-	close(file);
 	size_t end = strcspn(line, "\n"), count = 0, words = 0;
 	while (end > 0 && (line[end - 1] == ' ' || line[end - 1] == '\t'))
 		end--;

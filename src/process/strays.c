@@ -1,6 +1,7 @@
 #include "process/strays.h"
 
 #include "base/memory.h"
+#include "os/file.h"
 #include "process/cgroup.h"
 #include "process/supervisor_internal.h"
 
@@ -42,14 +43,9 @@ static const char *directory_of(const char *pid, char *text)
 {
 	char path[300];
 	snprintf(path, sizeof path, "/proc/%s/environ", pid);
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	if (file < 0)
+	ssize_t size = file_read_start(AT_FDCWD, path, text, ENVIRONMENT_READ);
+	if (size < 0)
 		return NULL;
-	ssize_t size = 0;
-	ssize_t more;
-	while (size < ENVIRONMENT_READ && (more = read(file, text + size, (size_t)(ENVIRONMENT_READ - size))) > 0)
-		size += more;
-	close(file);
 	text[size] = '\0';
 	const char *found = find_variable(text, (size_t)size, MARK); /* it stands in front, however much follows */
 	return found != NULL && found + strlen(found) < text + size ? found : NULL;
@@ -95,7 +91,8 @@ static bool has_limit_mark(const char *pid, const char *directory)
 {
 	char path[300];
 	struct rlimit limit;
-	if (prlimit((pid_t)strtol(pid, NULL, 10), RLIMIT_LOCKS, NULL, &limit) != 0 || limit.rlim_cur != limit_for(directory))
+	if (prlimit((pid_t)strtol(pid, NULL, 10), RLIMIT_LOCKS, NULL, &limit) != 0 ||
+	    limit.rlim_cur != limit_for(directory))
 		return false;
 	snprintf(path, sizeof path, "/proc/%s/root", pid);
 	return access(path, F_OK) == 0 || errno != ENOENT;
@@ -117,11 +114,7 @@ static const char *supervised_directory(const char *pid, char *text)
 	static const char start[] = SUPERVISOR_NAME "\0" SUPERVISOR_MARK;
 	char path[300];
 	snprintf(path, sizeof path, "/proc/%s/cmdline", pid);
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	if (file < 0)
-		return NULL;
-	ssize_t size = read(file, text, sizeof start + SUPERVISOR_ROOM_SIZE);
-	close(file);
+	ssize_t size = file_read_start(AT_FDCWD, path, text, sizeof start + SUPERVISOR_ROOM_SIZE);
 	text[size > 0 ? size : 0] = '\0';
 	return size > (ssize_t)sizeof start && memcmp(text, start, sizeof start) == 0 ? text + sizeof start : NULL;
 }

@@ -3,6 +3,7 @@
 
 #include "base/buffer.h"
 #include "net/self_contained.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +17,6 @@
 #include <unistd.h>
 
 #define ENTRY_SIZE 16384
-#define READ_SIZE 4096
 
 /* Root runs this program, so it is never searched for in a PATH. */
 static const char *find_getent(void)
@@ -48,11 +48,7 @@ static char *run_getent(const char *database, const char *key, struct arena *are
 	bool started = posix_spawn(&pid, program, &actions, NULL, argv, env) == 0;
 	posix_spawn_file_actions_destroy(&actions);
 	close(ends[1]);
-	for (ssize_t size; (size = read(ends[0], buffer_reserve(&text, READ_SIZE), READ_SIZE)) != 0;) {
-		if (size < 0 && errno != EINTR)
-			break;
-		text.size += size > 0 ? (size_t)size : 0;
-	}
+	file_read_rest(ends[0], SIZE_MAX, &text);
 	close(ends[0]);
 	while (started && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		continue;

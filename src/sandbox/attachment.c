@@ -3,6 +3,7 @@
 #include "sandbox/internal.h"
 
 #include "base/json.h"
+#include "os/file.h"
 #include "overlay/protocol.h"
 #include "process/rights.h"
 
@@ -49,9 +50,7 @@ static void fail_if_explained(struct isolated *isolated)
 	char text[1024];
 	struct buffer reason = BUFFER_EMPTY;
 	struct slice problem;
-	int file = openat(state.directory, ROUTER_STATUS, O_RDONLY | O_CLOEXEC);
-	ssize_t size = read(file, text, sizeof text);
-	close(file);
+	ssize_t size = file_read_start(state.directory, ROUTER_STATUS, text, sizeof text);
 	const struct slice status = {text, size > 0 ? (size_t)size : 0};
 	if (json_check(status, NULL) != 0 || json_count(status) != 1 ||
 	    !json_member(status, SLICE("network_problem"), &problem))

@@ -85,7 +85,7 @@ static bool mount_root(struct isolated *isolated, const char *layers, const char
 static void write_file(const struct isolated *isolated, const char *path, struct slice content)
 {
 	int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-	if (file < 0 || write(file, content.data, content.size) != (ssize_t)content.size || close(file) != 0)
+	if (file < 0 || file_write_all(file, content) != 0 || close(file) != 0)
 		isolated_fail(isolated, errno, "cannot write %s", path);
 }
 

@@ -5,6 +5,7 @@
 #include "sandbox/internal.h"
 
 #include "base/buffer.h"
+#include "os/file.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -13,27 +14,19 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define CHUNK 65536
-
 static void refresh(struct host_file *file)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct stat status;
-	ssize_t size;
 	if (stat(file->source, &status) != 0 || !S_ISREG(status.st_mode) || (status.st_mode & S_IROTH) == 0 ||
 	    (status.st_ino == file->status.st_ino && status.st_size == file->status.st_size &&
 	     memcmp(&status.st_ctim, &file->status.st_ctim, sizeof status.st_ctim) == 0))
 		return;
-	int source = open(file->source, O_RDONLY | O_CLOEXEC);
-	if (source < 0)
-		return;
-	while ((size = read(source, buffer_reserve(&text, CHUNK), CHUNK)) > 0)
-		text.size += (size_t)size;
+	bool is_read = file_read(file->source, SIZE_MAX, &text) == 0;
 	buffer_append_string(&text, file->appended);
-	if (size == 0 && pwrite(file->copy, text.data, text.size, 0) == (ssize_t)text.size &&
+	if (is_read && pwrite(file->copy, text.data, text.size, 0) == (ssize_t)text.size &&
 	    ftruncate(file->copy, (off_t)text.size) == 0)
 		file->status = status;
-	close(source);
 	buffer_finish(&text);
 }
 

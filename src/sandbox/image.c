@@ -4,6 +4,7 @@
 #include "sandbox/internal.h"
 
 #include "base/json.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -57,15 +58,13 @@ static void open_image(struct image *image)
 	if (directory < 0 || flock(directory, LOCK_SH) != 0)
 		isolated_fail(isolated, errno, "cannot open the image");
 	futimens(directory, NULL);
-	FILE *file = fopen(path_join(&isolated->arena, isolated->request.image.data, "config.json"), "re");
-	for (size_t size = 1; file != NULL && size > 0; text.size += size)
-		size = fread(buffer_reserve(&text, BUFSIZ), 1, BUFSIZ, file);
+	int unread = file_read(path_join(&isolated->arena, isolated->request.image.data, "config.json"), SIZE_MAX,
+	                       &text);
 	struct slice whole = json_trim(slice_of(arena_string(&isolated->arena, buffer_slice(&text))));
 	buffer_finish(&text);
-	if (file == NULL || !layers_open(&isolated->layers, &isolated->arena, isolated->request.image.data) ||
+	if (unread != 0 || !layers_open(&isolated->layers, &isolated->arena, isolated->request.image.data) ||
 	    json_check(whole, NULL) != 0 || json_kind(whole) != JSON_OBJECT)
 		isolated_fail(isolated, 0, "the image is damaged; delete %s", isolated->request.image.data);
-	fclose(file);
 	if (!json_member(whole, SLICE("config"), &image->config) || json_kind(image->config) != JSON_OBJECT)
 		image->config = SLICE("{}");
 	if (isolated->request.beside != 0)

@@ -4,6 +4,7 @@
 #include "sandbox/internal.h"
 
 #include "base/memory.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -59,8 +60,7 @@ static bool write_file(int directory, size_t index, struct slice content)
 	char name[24];
 	snprintf(name, sizeof name, "%zu", index);
 	int file = openat(directory, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	return file >= 0 && write(file, content.data, content.size) == (ssize_t)content.size &&
-	       fchmod(file, 0644) == 0 && close(file) == 0;
+	return file >= 0 && file_write_all(file, content) == 0 && fchmod(file, 0644) == 0 && close(file) == 0;
 }
 
 /* No other process has the mount, so the kernel frees the files when the task ends, however it ends. */

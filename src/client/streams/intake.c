@@ -204,8 +204,7 @@ static void take_start(struct intake *intake, uint64_t from)
 	const struct clusterd_subscriber_options *options = &intake->subscriber->options;
 	bool resumes = intake->started || intake->follows_restart;
 	uint64_t due = resumes ? intake->epochs.from : options->from;
-	bool gap = options->wanted != CLUSTERD_STATE && (resumes || options->from != CLUSTERD_FROM_NOW) &&
-	           due < from;
+	bool gap = options->wanted != CLUSTERD_STATE && (resumes || options->from != CLUSTERD_FROM_NOW) && due < from;
 	intake->started = intake->current = true;
 	intake->pause = 0;
 	epochs_start(&intake->epochs, from);
@@ -326,7 +325,8 @@ static void intake_ready(void *context, uint32_t events)
 		intake->drained += got > 0 ? (size_t)got : 0;
 		if (got > 0 && intake->interrupted) {
 			intake->interrupted = false;
-			check_outage_later(intake); /* The standby is still of use if this connection is about to end. */
+			check_outage_later(
+				intake); /* The standby is still of use if this connection is about to end. */
 		}
 		if (got < 0 && standby_can_continue(intake))
 			use_standby(intake);
@@ -350,7 +350,8 @@ static void restarted(struct intake *intake)
 	epochs_start(&intake->epochs, 0);
 	subscriber_look_at_frontier(subscriber, true);
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_RESTARTED,
-	                                                              .part = intake->part, .from = incomplete,
+	                                                              .part = intake->part,
+	                                                              .from = incomplete,
 	                                                              .to = intake->reopened ? CLUSTERD_TIME_END : 0});
 }
 
@@ -409,7 +410,7 @@ static void connect_soon(struct intake *intake)
 	if (intake->address == NULL || intake->visit != NULL || intake->channel != NULL)
 		return;
 	timers_set(&base->timers, &intake->timer, base->now + intake->pause);
-	intake->pause = intake->pause == 0 ? PAUSE_MIN_MS : msec_earlier(2 * intake->pause, PAUSE_MAX_MS);
+	intake->pause = backoff_next(intake->pause, PAUSE_MIN_MS, PAUSE_MAX_MS);
 }
 
 /* A publisher that has finished gives its name back while its last messages are still on their way, so those are read first. */
@@ -447,7 +448,8 @@ void intake_place(struct intake *intake, const char *address, uint64_t allocatio
 {
 	struct link_base *base = &intake->subscriber->client->base;
 	note_publication(intake, address);
-	if (intake->address == NULL || strcmp(intake->address, address) != 0 || intake->visitor.allocation != allocation) {
+	if (intake->address == NULL || strcmp(intake->address, address) != 0 ||
+	    intake->visitor.allocation != allocation) {
 		intake->visitor.allocation = allocation;
 		intake->superseded = intake->channel != NULL;
 		intake->drained = 0;

@@ -119,7 +119,7 @@ static void offer_networks(struct doctor *doctor, const struct router_trial *tri
 	if (!trial->temporary)
 		return;
 	loop_timer_set(doctor->examine, loop_now(doctor->loop) + doctor->retry_delay);
-	doctor->retry_delay = msec_earlier(2 * doctor->retry_delay, RETRY_MAX_MS);
+	doctor->retry_delay = backoff_next(doctor->retry_delay, 0, RETRY_MAX_MS);
 }
 
 static void run_work(struct job *job)

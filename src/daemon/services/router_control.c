@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "net/jobs_watch.h"
+#include "os/file.h"
 #include "os/log.h"
 #include "overlay/ipv4.h"
 #include "overlay/protocol.h"
@@ -68,10 +69,7 @@ struct router_control {
 
 static size_t read_file(const struct router_control *control, const char *name, void *ret_bytes, size_t size)
 {
-	int file = openat(control->directory, name, O_RDONLY | O_CLOEXEC);
-	ssize_t got = file >= 0 ? file_read_all(file, ret_bytes, size) : 0;
-	if (file >= 0)
-		close(file);
+	ssize_t got = file_read_start(control->directory, name, ret_bytes, size);
 	return got > 0 ? (size_t)got : 0;
 }
 

@@ -87,7 +87,7 @@ static void drop_in(struct peers *peers, struct peer *peer)
 static msec next_try(struct peers *peers, struct peer *peer, bool was_steady)
 {
 	msec wait = was_steady || peer->backoff == 0 ? PEERS_RETRY_MIN_MS : peer->backoff;
-	peer->backoff = 2 * wait < PEERS_RETRY_MAX_MS ? 2 * wait : PEERS_RETRY_MAX_MS;
+	peer->backoff = backoff_next(wait, PEERS_RETRY_MIN_MS, PEERS_RETRY_MAX_MS);
 	/* Nodes that lost one another at the same moment do not come back at the same moment. */
 	wait = wait * 3 / 4 + (msec)random_below(&peers->random, (uint64_t)wait / 2 + 1);
 	return loop_now(peers->loop) + wait;
@@ -423,7 +423,8 @@ void peers_admit(struct link *link)
 void peers_refused(struct peers *peers, enum connection_refusal refusal, const char *who, const char *text)
 {
 	msec now = loop_now(peers->loop);
-	bool harmless = refusal == REFUSAL_ITSELF || refusal == REFUSAL_LATE || strstr(text, CONNECTION_TO_ITSELF) != NULL;
+	bool harmless = refusal == REFUSAL_ITSELF || refusal == REFUSAL_LATE ||
+	                strstr(text, CONNECTION_TO_ITSELF) != NULL;
 	bool secret = refusal == REFUSAL_TOKEN || refusal == REFUSAL_NO_SECRET || refusal == REFUSAL_PROOF;
 	secret = secret && peers->secret_file != NULL;
 	peers->counts.refused[refusal]++;

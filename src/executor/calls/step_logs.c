@@ -9,6 +9,7 @@
 #include "executor/calls/kept_directories.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/retention.h"
+#include "os/file.h"
 #include "os/log.h"
 #include "process/output_log.h"
 
@@ -165,11 +166,8 @@ static void read_call_file(struct step_logs *logs, uint64_t id)
 	struct slice name;
 	struct buffer process = BUFFER_EMPTY;
 	char *path = mem_format("%s/%" PRIu64 "/call", logs->directory, id);
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t size = file >= 0 ? file_read_all(file, text, sizeof text) : -1;
+	ssize_t size = file_read_start(AT_FDCWD, path, text, sizeof text);
 	struct slice object = {text, size > 0 ? (size_t)size : 0};
-	if (file >= 0)
-		close(file);
 	mem_free(path);
 	if (json_check(object, NULL) != 0 || json_kind(object) != JSON_OBJECT ||
 	    !json_member(object, SLICE("process"), &name) || json_kind(name) != JSON_STRING)

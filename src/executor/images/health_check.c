@@ -4,6 +4,7 @@
 #include "base/json_reader.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -92,12 +93,9 @@ int image_check_read(struct slice directory, struct arena *arena, struct job_che
 {
 	char *path = mem_format("%.*s/config.json", SLICE_ARGS(directory));
 	char *text = mem_alloc(CONFIG_SIZE_MAX);
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t size = file >= 0 ? file_read_all(file, text, CONFIG_SIZE_MAX) : -1;
+	ssize_t size = file_read_start(AT_FDCWD, path, text, CONFIG_SIZE_MAX);
 	int code = size >= 0 ? image_check_parse((struct slice){text, (size_t)size}, arena, check, error)
 	                     : error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
-	if (file >= 0)
-		close(file);
 	mem_free(text);
 	mem_free(path);
 	return code;

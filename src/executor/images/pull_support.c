@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "os/clock.h"
+#include "os/file.h"
 #include "store/room.h"
 
 #include <errno.h>
@@ -114,9 +115,7 @@ struct slice pull_read_file(const char *path)
 	int file = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : dup(STDIN_FILENO);
 	if (file < 0)
 		return (struct slice){0};
-	for (ssize_t size;
-	     text.size <= PULL_DOCUMENT_MAX && (size = read(file, buffer_reserve(&text, BLOCK_SIZE), BLOCK_SIZE)) > 0;)
-		text.size += (size_t)size;
+	file_read_rest(file, PULL_DOCUMENT_MAX, &text);
 	close(file);
 	struct slice content = {arena_string(&pull_order.arena, buffer_slice(&text)), text.size};
 	buffer_finish(&text);

@@ -120,11 +120,7 @@ int task_files_begin_outputs(struct task *task, const char *work, struct arena *
 static void read_digests(const struct task *task, struct buffer *digests)
 {
 	char *path = mem_format("%s/" DIGESTS_FILE, task->directory);
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	for (ssize_t size; file >= 0 && (size = file_read_all(file, buffer_reserve(digests, BUFSIZ), BUFSIZ)) > 0;)
-		digests->size += (size_t)size;
-	if (file >= 0)
-		close(file);
+	file_read(path, SIZE_MAX, digests);
 	mem_free(path);
 }
 

@@ -5,14 +5,13 @@
 
 #include "base/json_reader.h"
 #include "base/memory.h"
+#include "os/file.h"
 #include "wire/message.h"
 
 #include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
-
-#define READ_SIZE 4096
 
 static void *allocate(void *arena, size_t size)
 {
@@ -252,10 +251,10 @@ const Clusterd__Wire__TaskRecord *task_record_read(const char *directory, struct
 	Clusterd__Wire__TaskRecord *record = NULL;
 	char *path = mem_format("%s/order", directory);
 	int file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-	for (ssize_t size; file >= 0 && (size = read(file, buffer_reserve(&bytes, READ_SIZE), READ_SIZE)) > 0;)
-		bytes.size += (size_t)size;
-	if (file >= 0)
+	if (file >= 0) {
+		file_read_rest(file, SIZE_MAX, &bytes);
 		close(file);
+	}
 	if (bytes.size > 0 && bytes.data[0] != '{') /* which is not the tag of any field */
 		record = unpack(&clusterd__wire__task_record__descriptor, buffer_slice(&bytes), arena);
 	else if (bytes.size > 0 && json_check(buffer_slice(&bytes), NULL) == 0)

@@ -1,5 +1,6 @@
 /* Runs ip, nft and the other programs in a given network namespace, and reads and writes small files. */
 #include "overlay/router/kernel.h"
+#include "os/file.h"
 #include "overlay/router/router.h"
 
 #include "base/memory.h"
@@ -13,7 +14,6 @@
 
 #define INPUT_BYTES_PER_MS 10 /* a large script gets more time */
 #define RETRY_DELAY_MS 50
-#define CHUNK 4096
 
 void namespace_enter(int namespace)
 {
@@ -138,14 +138,6 @@ void command_forget_flows(int namespace, const char *option, const char *value, 
 		error_set(problem, code, "UDP flows may still lead to former tasks: %s", failure.text);
 }
 
-static bool read_rest(int file, struct buffer *out)
-{
-	ssize_t size;
-	while ((size = read(file, buffer_reserve(out, CHUNK), CHUNK)) > 0)
-		out->size += (size_t)size;
-	return size == 0;
-}
-
 static bool close_after(int file, bool done)
 {
 	int failure = errno;
@@ -153,12 +145,6 @@ static bool close_after(int file, bool done)
 		close(file);
 	errno = failure;
 	return done;
-}
-
-bool file_read(const char *path, struct buffer *out)
-{
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	return close_after(file, file >= 0 && read_rest(file, out));
 }
 
 bool file_overwrite(const char *path, struct slice text)

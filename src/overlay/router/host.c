@@ -41,7 +41,7 @@ static bool next_route(char **rest, struct route *ret_route)
 
 static char *read_routes(struct buffer *out)
 {
-	file_read("/proc/thread-self/net/route", out);
+	file_read("/proc/thread-self/net/route", SIZE_MAX, out);
 	buffer_string(out);
 	return out->data;
 }
@@ -91,7 +91,7 @@ uint32_t host_task_mtu(const struct network_map *map)
 static int enable_forwarding(struct error *error)
 {
 	struct buffer value = BUFFER_EMPTY;
-	bool on = file_read(IP_FORWARD, &value) && value.size > 0 && value.data[0] != '0';
+	bool on = file_read(IP_FORWARD, SIZE_MAX, &value) == 0 && value.size > 0 && value.data[0] != '0';
 	buffer_finish(&value);
 	if (on || file_overwrite(IP_FORWARD, SLICE("1")))
 		return 0;
@@ -235,7 +235,7 @@ static int adjust_forward_chains(const struct kernel *kernel, bool wanted, struc
 	struct buffer tables = BUFFER_EMPTY;
 	const char *program = command_exists("iptables-nft") ? "iptables-nft" : "iptables";
 	int code = adjust_forward_chain(kernel, program, wanted, error);
-	if (code == 0 && file_read("/proc/thread-self/net/ip_tables_names", &tables) &&
+	if (code == 0 && file_read("/proc/thread-self/net/ip_tables_names", SIZE_MAX, &tables) == 0 &&
 	    strstr(buffer_string(&tables), "filter") != NULL)
 		code = adjust_forward_chain(kernel, "iptables-legacy", wanted, error);
 	buffer_finish(&tables);

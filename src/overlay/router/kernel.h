@@ -134,8 +134,7 @@ int command_delete_link(const struct kernel *kernel, int namespace, const char *
  * is already set, so that a conntrack that hangs costs its time limit only once. */
 void command_forget_flows(int namespace, const char *option, const char *value, struct error *problem);
 
-/* Any thread may use these. They return false with errno set. */
-bool file_read(const char *path, struct buffer *out);
+/* Any thread may use this. It returns false with errno set. */
 bool file_overwrite(const char *path, struct slice text); /* of /proc */
 
 #endif

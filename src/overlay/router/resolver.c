@@ -72,7 +72,7 @@ void resolver_review(struct router *router)
 {
 	struct resolver *resolver = router->resolver;
 	struct buffer text = BUFFER_EMPTY;
-	file_read(HOST_RESOLV_CONF, &text);
+	file_read(HOST_RESOLV_CONF, SIZE_MAX, &text);
 	if (!resolver->written || !slice_equal(buffer_slice(&text), buffer_slice(&resolver->host_file))) {
 		buffer_finish(&resolver->host_file);
 		resolver->host_file = text;

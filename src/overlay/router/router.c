@@ -154,7 +154,7 @@ static void read_map(struct router *router)
 	struct network_map map;
 	bool had_problem = state.map_problem.code != 0;
 	state.map_problem = (struct error){0};
-	if (!file_read(ROUTER_MAP, &text) && errno != ENOENT) {
+	if (file_read(ROUTER_MAP, SIZE_MAX, &text) != 0 && errno != ENOENT) {
 		error_set(&state.map_problem, ERR_IO, "cannot read the network map: %s", strerror(errno));
 	} else if (!slice_equal(buffer_slice(&text), buffer_slice(&state.map_text)) &&
 	           network_map_parse(buffer_slice(&text), &map, &state.map_problem) == 0) {

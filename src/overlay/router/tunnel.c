@@ -130,7 +130,7 @@ static int describe(const struct network_map *map, struct buffer *out, uint32_t 
 		endpoints[i] = find_endpoint(&map->peers[i], &arena, mtu);
 	if (map->mtu != 0)
 		*mtu = map->mtu;
-	if (file_read(ROUTER_KEY, &key) && tunnel_key_is_valid(buffer_slice(&key)))
+	if (file_read(ROUTER_KEY, SIZE_MAX, &key) == 0 && tunnel_key_is_valid(buffer_slice(&key)))
 		rules_for_tunnel(map, buffer_string(&key), endpoints, out);
 	else
 		code = error_set(error, ERR_IO, "cannot read the node's WireGuard key; restart the daemon");

@@ -52,10 +52,30 @@ static void removing_a_tree_follows_no_link(void **state)
 	assert_int_equal(file_remove_tree("tree"), -1);
 }
 
+static void reading_stops_at_the_limit(void **state)
+{
+	(void)state;
+	static char bytes[100000];
+	struct buffer out = BUFFER_EMPTY;
+	assert_int_equal(file_replace(AT_FDCWD, "large", (struct slice){bytes, sizeof bytes}, 0600, FILE_ATOMIC), 0);
+	assert_int_equal(file_read("large", sizeof bytes, &out), 0);
+	assert_int_equal(out.size, sizeof bytes);
+	buffer_clear(&out);
+	assert_int_equal(file_read("large", sizeof bytes - 1, &out), -1);
+	assert_int_equal(errno, EFBIG);
+	assert_int_equal(file_read(".", SIZE_MAX, &out), -1);
+	assert_int_equal(errno, EISDIR);
+	assert_int_equal(file_read_start(AT_FDCWD, "large", bytes, 7), 7);
+	assert_int_equal(file_read_start(AT_FDCWD, "missing", bytes, 7), -1);
+	assert_int_equal(errno, ENOENT);
+	buffer_finish(&out);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_replacement_has_its_own_mode_and_leaves_nothing),
+		cmocka_unit_test(reading_stops_at_the_limit),
 		cmocka_unit_test(removing_a_tree_follows_no_link),
 	};
 	return cmocka_run_group_tests(tests, enter, leave);

@@ -30,13 +30,13 @@ struct session {
 	const struct exec_call *call;
 	uint64_t exec;
 	char input[PIECE_SIZE];
-	size_t input_size;      /* read, and not taken so far */
+	size_t input_size; /* read, and not taken so far */
 	uint64_t input_offset;
 	bool input_over;
 	uint64_t out_taken;
 	uint64_t err_taken;
 	Clusterd__Wire__ExecTerminal *terminal; /* NULL: the command gets pipes */
-	msec asked; /* when anything was, last */
+	msec asked;                             /* when anything was, last */
 };
 
 /* What stdin has by now; never waits. */
@@ -52,7 +52,8 @@ static void look_at_input(struct session *session)
 	session->input_over = size <= 0;
 }
 
-static int exchange(struct session *session, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply)
+static int exchange(struct session *session, Clusterd__Wire__Request *request, struct slice payload,
+                    struct reply *ret_reply)
 {
 	struct context *context = session->context;
 	if (session->call->partner != NULL)
@@ -61,7 +62,8 @@ static int exchange(struct session *session, Clusterd__Wire__Request *request, s
 	int code = client_ask(context->client, request, payload, ret_reply, &context->error);
 	if (code == 0 && ret_reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_EXEC) {
 		reply_finish(ret_reply);
-		code = error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected command output)");
+		code = error_set(&context->error, ERR_INVALID,
+		                 "unexpected response from the node (expected command output)");
 	}
 	return code;
 }
@@ -83,8 +85,9 @@ static int begin(struct session *session, struct reply *ret_reply)
 	                            .terminal = session->terminal, .options = plain ? NULL : &options),
 	                    SLICE(""), ret_reply);
 	if (code == ERR_LIMIT && !plain && strstr(session->context->error.text, "arguments, not 0") != NULL)
-		return error_set(&session->context->error, ERR_UNSUPPORTED,
-		                 "the task's node runs a release before 0.5, which cannot set a user, directory or variable");
+		return error_set(
+			&session->context->error, ERR_UNSUPPORTED,
+			"the task's node runs a release before 0.5, which cannot set a user, directory or variable");
 	return code;
 }
 
@@ -119,11 +122,13 @@ static bool print_all(struct session *session, int descriptor, struct slice byte
 	while (bytes.size > 0 && !interrupt_has_come() && !is_late(session)) {
 		struct reply again;
 		bool has_room = poll(&room, 1, SIGN_MS) == 1;
-		if (client_clock(session->context->client) - session->asked >= SIGN_MS && go_on(session, false, &again) == 0)
+		if (client_clock(session->context->client) - session->asked >= SIGN_MS &&
+		    go_on(session, false, &again) == 0)
 			reply_finish(&again);
 		if (!has_room)
 			continue;
-		ssize_t size = write(descriptor, bytes.data, bytes.size < PIPE_BUF ? bytes.size : PIPE_BUF); /* that much does not block */
+		ssize_t size = write(descriptor, bytes.data,
+		                     bytes.size < PIPE_BUF ? bytes.size : PIPE_BUF); /* that much does not block */
 		if (size < 0 && errno != EINTR && errno != EAGAIN)
 			return false;
 		if (size > 0)
@@ -197,7 +202,8 @@ static int converse(struct session *session)
 	if (code == 0 && session->terminal != NULL && reply.response->exec->terminal)
 		exec_terminal_make_raw();
 	else if (code == 0 && session->terminal != NULL)
-		fprintf(stderr, "clusterctl: the command has no terminal, because its node runs a release before 0.4\n");
+		fprintf(stderr,
+		        "clusterctl: the command has no terminal, because its node runs a release before 0.4\n");
 	for (;;) {
 		if (code != 0) {
 			exec_terminal_restore();
@@ -233,7 +239,7 @@ static int converse(struct session *session)
 			return ended;
 		}
 		reply_finish(&reply);
-		wait = !quiet ? LOOK_MS : wait * 2 < LOOK_MAX_MS ? wait * 2 : LOOK_MAX_MS;
+		wait = !quiet ? LOOK_MS : backoff_next(wait, 0, LOOK_MAX_MS);
 		if (quiet)
 			pause_for(session, wait);
 		look_at_input(session);
@@ -290,8 +296,8 @@ static int find_running_task(struct context *context, const char *name, const ch
 	struct job_ref job;
 	int code = find_job(context, name, &job);
 	struct waiting waiting = {.context = context, .interval = 50, .limit = START_MS};
-	while (code == 0 && (code = ask_row(context, SQL(RUNNING_TASK, job.text, task), &row)) == 0 && cell_number(row, 2) != 0 &&
-	       wait_more(&waiting, NULL) == 0)
+	while (code == 0 && (code = ask_row(context, SQL(RUNNING_TASK, job.text, task), &row)) == 0 &&
+	       cell_number(row, 2) != 0 && wait_more(&waiting, NULL) == 0)
 		continue;
 	if (code == 0 && (row.size == 0 || cell_number(row, 2) != 0))
 		code = FAIL_WITH(EXIT_FAILED, "job %s has no running task%s%s\nSee: clusterctl job status %s", name,

@@ -133,7 +133,7 @@ static int follow(struct printer *printer, Clusterd__Wire__ReadLogs *body)
 		running = row.size != 0;
 		if (code == EXIT_DONE)
 			code = print_new(printer, body);
-		wait = printer->printed ? POLL_MS : msec_earlier(2 * wait, POLL_MAX_MS);
+		wait = printer->printed ? POLL_MS : backoff_next(wait, 0, POLL_MAX_MS);
 		if (code == EXIT_DONE && running)
 			client_idle(context->client, client_clock(context->client) + wait);
 	}

@@ -69,11 +69,7 @@ uint32_t call_attempt_number(const struct machine *machine, const struct call *c
 static msec backoff_of(const struct call *call, msec after)
 {
 	const struct retry_policy policy = call_retry_policy(call);
-	msec wait = policy.backoff;
-	for (uint32_t i = 1; i < attempts_used(call) && wait < policy.backoff_max; i++)
-		wait *= 2;
-	if (wait > policy.backoff_max)
-		wait = policy.backoff_max;
+	msec wait = backoff_after(attempts_used(call), policy.backoff, policy.backoff_max);
 	uint64_t mixed = (call->owner->id * 1000003u + call->ref) * 1000003u + call->attempts;
 	mixed = (mixed ^ (mixed >> 29)) * 0xBF58476D1CE4E5B9u;
 	if (policy.jitter)
@@ -104,7 +100,8 @@ static int back_off(struct machine *machine, struct call *call, const struct com
 	msec after = machine->version >= FEATURE_RETRY_TIMES ? code_error_retry_after(returned->metadata) : -1;
 	call->due_ms = machine->now + backoff_of(call, after);
 	if (call->lost != 0 && failure_is_unreadable(machine->version, returned->metadata))
-		call->due_ms = machine->now + delay_after(call->lost - 1); /* it uses no retry, so nothing else slows it */
+		call->due_ms = machine->now +
+		               delay_after(call->lost - 1); /* it uses no retry, so nothing else slows it */
 	failure_detail(machine, call, returned);
 	buffer_format(&machine->scratch, ",\"next_ms\":%lld}", (long long)call->due_ms);
 	effect_add(machine, EFFECT_TIMERS_CHANGED, call->owner->id);
@@ -181,10 +178,12 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	if (returned->attempt > call->attempt)
 		call->attempt = returned->attempt;
 	bool wanted = !running->failing && call->stop == INSTANCE_STOP_NONE;
-	if (count_crash(machine, call, returned) && wanted && !returned->final && attempts_used(call) <= call_retry_policy(call).retries)
+	if (count_crash(machine, call, returned) && wanted && !returned->final &&
+	    attempts_used(call) <= call_retry_policy(call).retries)
 		return back_off(machine, call, returned);
 	if (runs_code(running))
-		return code_call_failed(machine, call, cause_names[returned->cause], returned->value, returned->metadata);
+		return code_call_failed(machine, call, cause_names[returned->cause], returned->value,
+		                        returned->metadata);
 	call->state = CALL_FAILED;
 	call->returned_ms = machine->now;
 	failure_detail(machine, call, returned);
@@ -339,11 +338,14 @@ int apply_cancel(struct machine *machine, const struct command *command, struct 
 		return code_cancel(machine, running, error);
 	if (running != NULL && running->workflow->scoped && !running->failing && !running_waits(running) &&
 	    instance_must_unwind(running->engine))
-		return (code = running_mark_cancelling(machine, running, error)) != 0 ? code : scopes_cancel(machine, running, error);
+		return (code = running_mark_cancelling(machine, running, error)) != 0
+		               ? code
+		               : scopes_cancel(machine, running, error);
 	if (running == NULL)
 		code = refuse_finished(machine, command->cancel.instance, ret_answer);
 	else
-		code = running_finish(machine, running, "cancelled", "cancelled", NULL, text_create(SLICE("cancelled")));
+		code = running_finish(machine, running, "cancelled", "cancelled", NULL,
+		                      text_create(SLICE("cancelled")));
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	return 0;
@@ -365,7 +367,8 @@ static int reopen_row(void *context, const struct catalog_call *row)
 	const struct call_options *options = NULL;
 	enum instance_stop_kind stop = INSTANCE_STOP_NONE;
 	/* Not one whose failure was caught, or that has lost a race. */
-	if (reopening->running->workflow->scoped && !instance_describe_call(reopening->running->engine, row->ref, &options, &stop))
+	if (reopening->running->workflow->scoped &&
+	    !instance_describe_call(reopening->running->engine, row->ref, &options, &stop))
 		return 0;
 	enum instance_call_kind kind = slice_is(row->kind, "process") ? INSTANCE_CALL_PROCESS
 	                               : slice_is(row->kind, "sleep") ? INSTANCE_CALL_SLEEP
@@ -417,7 +420,8 @@ static int reopen_call(void *context, const struct catalog_call *row)
 	if (running->workflow->scoped && instance_retry_undos(running->engine))
 		running->must_checkpoint = true;
 	/* The engine decides when a call whose failure it has held opens again. */
-	return !running->workflow->scoped && running->limits.keep_going && row->step != 0 ? 0 : reopen_row(context, row);
+	return !running->workflow->scoped && running->limits.keep_going && row->step != 0 ? 0
+	                                                                                  : reopen_row(context, row);
 }
 
 static void reopen_held(void *reopening, const struct catalog_call *row)
@@ -441,7 +445,7 @@ struct retried {
 	struct text *queue, *started_by;
 	msec started_ms, due_ms;
 	uint32_t step;
-	bool stays; /* on its build */
+	bool stays;            /* on its build */
 	struct buffer changes; /* see retry_versions_write */
 };
 
@@ -461,8 +465,8 @@ bool machine_has_more_for(struct machine *machine, uint64_t id)
 	struct instance_limits limits;
 	bool renewed;
 	return catalog_ended_by_limits(machine->catalog, id) == 1 &&
-	       catalog_instance_read(machine->catalog, id, &row) == 0 &&
-	       limits_parse(row.limits, &limits, &renewed) && limits_grow(machine, &limits);
+	       catalog_instance_read(machine->catalog, id, &row) == 0 && limits_parse(row.limits, &limits, &renewed) &&
+	       limits_grow(machine, &limits);
 }
 
 /* Reads what is to be retried; ret->workflow NULL: refused, the answer is set. */
@@ -480,14 +484,20 @@ static int read_retried(struct machine *machine, const struct command *command, 
 	if (code != 0)
 		return code;
 	if (!slice_is(row.state, "failed")) {
-		*ret_answer = answer_error(ERR_CONFLICT, "workflow %" PRIu64 " is %.*s; only a failed one can be retried", id,
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "workflow %" PRIu64 " is %.*s; only a failed one can be retried", id,
 		                           SLICE_ARGS(row.state));
 		return 0;
 	}
 	if (row.step == 0) {
-		*ret_answer = answer_error(ERR_CONFLICT, WORDING(machine->version, "workflow %" PRIu64
-		                           " went beyond its limits in its first step, and would again: start it anew",
-		        "workflow %" PRIu64 " failed in its first step, before any call, and cannot be retried; start a new one"), id);
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			WORDING(machine->version,
+		                "workflow %" PRIu64
+		                " went beyond its limits in its first step, and would again: start it anew",
+		                "workflow %" PRIu64
+		                " failed in its first step, before any call, and cannot be retried; start a new one"),
+			id);
 		return 0;
 	}
 	ret->workflow = registry_find(machine->registry, row.process, row.version);
@@ -637,11 +647,14 @@ int apply_retry(struct machine *machine, const struct command *command, struct a
 	if (running != NULL && was_blocked)
 		choose_build(machine, running, retried.stays);
 	if (running != NULL && !command->retry.renew && instance_moves_automatically(machine, running))
-		ret_answer->text = text_create(SLICE("{\"warning\":\"the workflow may not stay on its build, because the"
-		                                     " current build moves instances automatically\"}"));
-	else if (ret_answer->code == 0 && retried.renewed && !command->retry.renew && machine->version >= FEATURE_QUEUES)
-		ret_answer->text = text_create(SLICE("{\"warning\":\"the same versions cannot be kept: since an earlier retry,"
-		                                     " this workflow calls the newest versions of its processes\"}"));
+		ret_answer->text = text_create(
+			SLICE("{\"warning\":\"the workflow may not stay on its build, because the"
+		              " current build moves instances automatically\"}"));
+	else if (ret_answer->code == 0 && retried.renewed && !command->retry.renew &&
+	         machine->version >= FEATURE_QUEUES)
+		ret_answer->text = text_create(
+			SLICE("{\"warning\":\"the same versions cannot be kept: since an earlier retry,"
+		              " this workflow calls the newest versions of its processes\"}"));
 	else if (retried.changes.size != 0)
 		ret_answer->text = retry_versions_warning(buffer_slice(&retried.changes));
 	buffer_finish(&retried.changes);

@@ -111,11 +111,13 @@ static bool runs_on(const struct job *job, const struct node_use *use)
 static bool ends_first(const struct job *job)
 {
 	const struct allocation *oldest = job->allocations;
-	return job->definition->job->group && oldest != NULL && (oldest->stopping || oldest->definition != job->definition);
+	return job->definition->job->group && oldest != NULL &&
+	       (oldest->stopping || oldest->definition != job->definition);
 }
 
 /* Whether the task is one to be placed, and what the job says of nodes that only the state machine can tell for sure. */
-static bool may_place(const struct job *job, const struct job_settings *settings, uint32_t task, const struct node_use *use)
+static bool may_place(const struct job *job, const struct job_settings *settings, uint32_t task,
+                      const struct node_use *use)
 {
 	if (job->state == JOB_STOPPING || job_kind(job) == JOB_PERIODIC || task_allocation(job, task) != NULL)
 		return false;
@@ -136,7 +138,8 @@ static bool may_replace(const struct allocation *old, const struct job *job, con
 	       (settings->placement != JOB_RANDOM || !runs_on(job, use));
 }
 
-static struct text *free_ids(struct machine *machine, const struct node_use *use, const struct resource_request *request)
+static struct text *free_ids(struct machine *machine, const struct node_use *use,
+                             const struct resource_request *request)
 {
 	struct resource_ids ids;
 	if (request->count == 0 || !node_use_choose_ids(use, request, &ids))
@@ -146,8 +149,9 @@ static struct text *free_ids(struct machine *machine, const struct node_use *use
 	return text_create(buffer_slice(&machine->scratch));
 }
 
-static struct allocation *allocation_place(struct machine *machine, struct job *job, const struct definition *definition,
-                                           uint32_t task, struct node_use *use, const uint16_t *ports)
+static struct allocation *allocation_place(struct machine *machine, struct job *job,
+                                           const struct definition *definition, uint32_t task, struct node_use *use,
+                                           const uint16_t *ports)
 {
 	struct allocation *allocation = allocation_add(machine, job, definition, use, machine->next_allocation++);
 	allocation->task = task;
@@ -206,14 +210,17 @@ static const struct definition *version_to_place(const struct machine *machine, 
 {
 	const struct definition *definition = job_placed_definition(job);
 	if (version != 0 && version != definition->version)
-		definition = job_mixes_versions(job) ? registry_find(machine->registry, job->definition->name, version) : NULL;
+		definition = job_mixes_versions(job) ? registry_find(machine->registry, job->definition->name, version)
+		                                     : NULL;
 	bool adds_new = definition == job->definition && (old == NULL || allocation_is_outdated(old));
-	if (definition == NULL || definition->kind != DEFINITION_JOB || (adds_new && job_has_all_canaries(machine, job)))
+	if (definition == NULL || definition->kind != DEFINITION_JOB ||
+	    (adds_new && job_has_all_canaries(machine, job)))
 		return NULL;
 	return definition;
 }
 
-static uint32_t smaller_cpu(const struct job_settings *settings, const struct allocation *old, const struct node_use *use)
+static uint32_t smaller_cpu(const struct job_settings *settings, const struct allocation *old,
+                            const struct node_use *use)
 {
 	if (old == NULL || old->use != use)
 		return 0;
@@ -240,7 +247,8 @@ static int try_to_place(struct machine *machine, const struct command_placement 
 	struct job *job = job_find(machine, placement->job);
 	struct node_use *use = node_use_find(machine, placement->node);
 	struct allocation *old = placement->replaces != 0 ? allocation_find(machine, placement->replaces) : NULL;
-	const struct definition *definition = job != NULL ? version_to_place(machine, job, old, placement->version) : NULL;
+	const struct definition *definition = job != NULL ? version_to_place(machine, job, old, placement->version)
+	                                                  : NULL;
 	const struct job_settings *settings = definition != NULL ? definition->job : NULL;
 	bool fits = settings != NULL && use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE &&
 	            placement->port_count == settings->port_count;
@@ -251,7 +259,8 @@ static int try_to_place(struct machine *machine, const struct command_placement 
 	fits = fits && has_room(machine, use, settings, old, ports);
 	if (placement->replaces != 0) { /* no refusal is reported: the leader examines the job again in any case */
 		if (fits && may_replace(old, job, settings, use) &&
-		    (machine->version < FEATURE_STOP_FIRST || !(allocation_stops_first(old) || job_stops_first(settings))))
+		    (machine->version < FEATURE_STOP_FIRST ||
+		     !(allocation_stops_first(old) || job_stops_first(settings))))
 			return place_replacement(machine, old, definition, use, ports);
 		return 0;
 	}
@@ -280,10 +289,7 @@ int apply_place(struct machine *machine, const struct command *command)
 
 msec job_backoff(const struct job_settings *settings, uint32_t failures)
 {
-	msec delay = settings->backoff;
-	for (uint32_t i = 1; i < failures && delay < settings->backoff_max; i++)
-		delay *= 2;
-	return delay < settings->backoff_max ? delay : settings->backoff_max;
+	return backoff_after(failures, settings->backoff, settings->backoff_max);
 }
 
 static int task_again(struct machine *machine, struct job *job, const struct allocation *ended, msec delay)
@@ -312,9 +318,10 @@ void allocation_print_exit(const struct allocation *ended, struct buffer *out)
 static struct text *failure_text(uint64_t version, const struct allocation *ended, const char *node)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text, WORDING(version, "task %u has failed %u time%s, at last on %s: ",
-	        "task %u has failed %u time%s, most recently on %s: "), job_task_index(ended->job, ended->task), ended->failures,
-	              ended->failures == 1 ? "" : "s", node);
+	buffer_format(&text,
+	              WORDING(version, "task %u has failed %u time%s, at last on %s: ",
+	                      "task %u has failed %u time%s, most recently on %s: "),
+	              job_task_index(ended->job, ended->task), ended->failures, ended->failures == 1 ? "" : "s", node);
 	allocation_print_exit(ended, &text);
 	struct text *reason = text_create(buffer_slice(&text));
 	buffer_finish(&text);
@@ -423,14 +430,17 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 		return 0;
 	if (allocation_is_steered(machine, ended, STOPPED_ALONE) && ended->phase != ALLOCATION_COMPLETED)
 		return job_note_stopped_task(machine, job, ended->task);
-	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined : declined_in_release_0_3(change->text);
+	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined
+	                                                       : declined_in_release_0_3(change->text);
 	if (ended->phase == ALLOCATION_LOST && ended->definition->job->fail_lost && !declined &&
 	    (job_kind(job) == JOB_BATCH || !allocation_is_unwanted(ended)))
 		return fail_as_lost(machine, ended, node);
-	bool succeeded = machine->version >= FEATURE_GOOD_VERSIONS && ended->phase == ALLOCATION_FAILED && has_succeeded(ended);
+	bool succeeded = machine->version >= FEATURE_GOOD_VERSIONS && ended->phase == ALLOCATION_FAILED &&
+	                 has_succeeded(ended);
 	if (succeeded && ended->replaces != NULL) /* it would otherwise be started again and again */
 		allocation_stop(machine, ended->replaces);
-	int code = ended->phase == ALLOCATION_FAILED && !succeeded ? rollout_allocation_failed(machine, ended, node) : 0;
+	int code = ended->phase == ALLOCATION_FAILED && !succeeded ? rollout_allocation_failed(machine, ended, node)
+	                                                           : 0;
 	if (code != 0 || job->state == JOB_STOPPING || job_is_over(job->state)) /* a refused build stops its job */
 		return code;
 	if (ended->replaces != NULL || ended->replacement != NULL)
@@ -510,10 +520,12 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	    allocation->phase == ALLOCATION_COMPLETED)
 		allocation->phase = ALLOCATION_FAILED; /* it was interrupted, whatever its exit code */
 	bool is_requeued = allocation_is_steered(machine, allocation, STOPPED_TO_REQUEUE);
-	if (is_requeued && allocation->phase == ALLOCATION_COMPLETED) /* A program may exit with 0 once it has asked for that. */
+	if (is_requeued &&
+	    allocation->phase == ALLOCATION_COMPLETED) /* A program may exit with 0 once it has asked for that. */
 		allocation->phase = ALLOCATION_STOPPED;
-	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH && !allocation->definition->job->requeue &&
-	    job->state != JOB_STOPPING && !allocation_is_steered(machine, allocation, STOPPED_ALONE))
+	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH &&
+	    !allocation->definition->job->requeue && job->state != JOB_STOPPING &&
+	    !allocation_is_steered(machine, allocation, STOPPED_ALONE))
 		allocation->phase = ALLOCATION_FAILED; /* It was preempted or drained. */
 	if (asks_for_replacement(machine, allocation, change)) {
 		allocation->phase = ALLOCATION_STOPPED;
