@@ -1,14 +1,13 @@
-// A client behaves the same on its direct connections as with node:http. The servers here do what a proxy might.
+// A client's connections. The servers here do what a proxy might.
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
-import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { setDefaultResultOrder } from "node:dns";
 import { getEventListeners, once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import net from "node:net";
-import { after, before, describe, test } from "node:test";
+import { test } from "node:test";
 import { createSecureContext } from "node:tls";
 import { promisify } from "node:util";
 import { Client } from "clusterd";
@@ -66,132 +65,122 @@ const send = (client, request) => client.transport.request({ method: "GET", path
 const reply = (headers = "", status = "1.1 200") => `HTTP/${status} X\r\n${headers}Content-Length: 2\r\n\r\n{}`;
 const failure = (promise) => promise.then(assert.fail, (error) => error);
 
-function behavior(isDirect) {
-  test("requests share a connection of this kind, with and without TLS", async (t) => {
-    for (const server of [await plain(t), await secure(t, { keepAliveTimeout: 0 })]) {
-      const client = clientOf({ url: `${server.url}/prefix/` }, { tls: { ca } });
-      for (const body of ["", "é😀".repeat(50000), Buffer.from("bytes")]) {
-        const seen = await send(client, { method: "PUT", body });
-        assert.deepEqual([seen.url, seen.body, seen.headers.host], ["/prefix/", `${body}`, new URL(server.url).host]);
-      }
-      assert.equal(server.accepted.length, 1);
-      assert.equal(client.transport.node.connections.idle(isDirect), 1);
+test("requests share a connection, with and without TLS", async (t) => {
+  for (const server of [await plain(t), await secure(t, { keepAliveTimeout: 0 })]) {
+    const client = clientOf({ url: `${server.url}/prefix/` }, { tls: { ca } });
+    for (const body of ["", "é😀".repeat(50000), Buffer.from("bytes")]) {
+      const seen = await send(client, { method: "PUT", body });
+      assert.deepEqual([seen.url, seen.body, seen.headers.host], ["/prefix/", `${body}`, new URL(server.url).host]);
     }
-  });
+    assert.equal(server.accepted.length, 1);
+    assert.ok(client.transport.node.connections.hasIdle);
+  }
+});
 
-  test("unusual headers are merged, encoded or refused", async (t) => {
-    const client = clientOf(await plain(t));
-    for (const [name, value] of Object.entries({ Authorization: "mine", host: "other", a: "é", b: 1 }))
-      assert.equal((await send(client, { headers: { [name]: value } })).headers[name.toLowerCase()], `${value}`);
-    await assert.rejects(send(client, { headers: { a: "1\r\nb: 2" } }), { code: "ERR_INVALID_CHAR" });
-    await assert.rejects(send(client, { headers: { "a b": "1" } }), { code: "ERR_INVALID_HTTP_TOKEN" });
-    await assert.rejects(send(client, { path: "/a b" }), { code: "ERR_UNESCAPED_CHARACTERS" });
-  });
+test("unusual headers are merged, encoded or refused", async (t) => {
+  const client = clientOf(await plain(t));
+  for (const [name, value] of Object.entries({ Authorization: "mine", host: "other", a: "é", b: 1 }))
+    assert.equal((await send(client, { headers: { [name]: value } })).headers[name.toLowerCase()], `${value}`);
+  await assert.rejects(send(client, { headers: { a: "1\r\nb: 2" } }), { code: "ERR_INVALID_CHAR" });
+  await assert.rejects(send(client, { headers: { "a b": "1" } }), { code: "ERR_INVALID_HTTP_TOKEN" });
+  await assert.rejects(send(client, { path: "/a b" }), { code: "ERR_UNESCAPED_CHARACTERS" });
+});
 
-  test("a failure has its class and its cause", async (t) => {
-    for (const [respond, message, code] of [
-      [(socket) => socket.end(), /socket hang up; if it serves TLS/, "ECONNRESET"],
-      [(socket) => socket.resetAndDestroy(), /read ECONNRESET/, "ECONNRESET"],
-      [(socket) => socket.end(reply().slice(0, -1)), /cut short \(aborted\)/, "ECONNRESET"],
-      [(socket) => socket.write("another protocol"), /Parse Error/, "HPE_INVALID_CONSTANT"],
-    ]) {
-      const error = await failure(send(clientOf(await scripted(t, respond))));
-      assert.match(error.message, message);
-      assert.deepEqual([error.name, error.cause.cause.code], ["UnavailableError", code]);
-    }
-    const refusing = await scripted(t, (socket) => socket.end(reply("", "1.1 403").slice(0, -1)));
-    await assert.rejects(send(clientOf(refusing)), { name: "ApiError", status: 403 });
-    assert.equal((await failure(send(clientOf(refusing.close())))).cause.cause.code, "ECONNREFUSED");
-  });
+test("a failure has its class and its cause", async (t) => {
+  for (const [respond, message, code] of [
+    [(socket) => socket.end(), /socket hang up; if it serves TLS/, "ECONNRESET"],
+    [(socket) => socket.resetAndDestroy(), /read ECONNRESET/, "ECONNRESET"],
+    [(socket) => socket.end(reply().slice(0, -1)), /cut short \(aborted\)/, "ECONNRESET"],
+    [(socket) => socket.write("another protocol"), /Parse Error/, "HPE_INVALID_CONSTANT"],
+  ]) {
+    const error = await failure(send(clientOf(await scripted(t, respond))));
+    assert.match(error.message, message);
+    assert.deepEqual([error.name, error.cause.cause.code], ["UnavailableError", code]);
+  }
+  const refusing = await scripted(t, (socket) => socket.end(reply("", "1.1 403").slice(0, -1)));
+  await assert.rejects(send(clientOf(refusing)), { name: "ApiError", status: 403 });
+  assert.equal((await failure(send(clientOf(refusing.close())))).cause.cause.code, "ECONNREFUSED");
+});
 
-  test("a reset suggests TLS only until the address has responded without it", async (t) => {
-    let response = "";
-    const client = clientOf(await scripted(t, (socket) => socket.end(response)));
-    assert.match((await failure(send(client))).message, /use https:/);
-    for (response of [reply().slice(0, -1), ""]) assert.doesNotMatch((await failure(send(client))).message, /https:/);
-  });
+test("a reset suggests TLS only until the address has responded without it", async (t) => {
+  let response = "";
+  const client = clientOf(await scripted(t, (socket) => socket.end(response)));
+  assert.match((await failure(send(client))).message, /use https:/);
+  for (response of [reply().slice(0, -1), ""]) assert.doesNotMatch((await failure(send(client))).message, /https:/);
+});
 
-  test("silence, an abort and close() end a request, before or within its response", async (t) => {
-    for (const part of ["", reply().slice(0, -1)]) {
-      let then;
-      const server = await scripted(t, (socket) => socket.write(part, then));
-      const [client, stop] = [clientOf(server), new AbortController()];
-      then = () => stop.abort("mine");
-      assert.equal(await failure(send(client, { signal: stop.signal, timeoutMs: 1e9 })), "mine");
-      then = () => client.close();
-      await assert.rejects(send(client, { timeoutMs: 1e9 }), { name: "UnavailableError" });
-      then = undefined;
-      await assert.rejects(send(client, { timeoutMs: 30 }), /did not respond/);
-      await until(() => server.accepted.every((socket) => socket.destroyed));
-      assert.deepEqual(getEventListeners(stop.signal, "abort"), []);
-    }
-  });
+test("silence, an abort and close() end a request, before or within its response", async (t) => {
+  for (const part of ["", reply().slice(0, -1)]) {
+    let then;
+    const server = await scripted(t, (socket) => socket.write(part, then));
+    const [client, stop] = [clientOf(server), new AbortController()];
+    then = () => stop.abort("mine");
+    assert.equal(await failure(send(client, { signal: stop.signal, timeoutMs: 1e9 })), "mine");
+    then = () => client.close();
+    await assert.rejects(send(client, { timeoutMs: 1e9 }), { name: "UnavailableError" });
+    then = undefined;
+    await assert.rejects(send(client, { timeoutMs: 30 }), /did not respond/);
+    await until(() => server.accepted.every((socket) => socket.destroyed));
+    assert.deepEqual(getEventListeners(stop.signal, "abort"), []);
+  }
+});
 
-  test("a connection is not reused if the server will close it, or is the wrong node", async (t) => {
-    const closing = [reply("Connection: close\r\n"), reply("", "1.0 200"), reply("", "1.1 421")];
-    for (const text of [...closing, ...(isDirect ? [reply("Keep-Alive: timeout=1\r\n"), reply() + reply()] : [])]) {
-      const server = await scripted(t, (socket) => socket.write(text));
-      const client = clientOf(server);
-      for (let count = 0; count < 2; count++) await send(client).catch(({ cause }) => assert.equal(cause.status, 421));
-      assert.equal(server.accepted.length, 2, text);
-    }
-  });
+test("a connection is not reused if the server will close it, or is the wrong node", async (t) => {
+  const closing = [reply("Connection: close\r\n"), reply("", "1.0 200"), reply("", "1.1 421")];
+  for (const text of closing) {
+    const server = await scripted(t, (socket) => socket.write(text));
+    const client = clientOf(server);
+    for (let count = 0; count < 2; count++) await send(client).catch(({ cause }) => assert.equal(cause.status, 421));
+    assert.equal(server.accepted.length, 2, text);
+  }
+});
 
-  test("the server may close a connection to end a body, while it is idle, or as a request arrives", async (t) => {
-    const respond = (socket) => socket.write(reply());
-    const script = [
-      (socket) => socket.end("HTTP/1.1 200 OK\r\n\r\n[]"),
-      respond,
-      respond,
-      (socket) => socket.end(),
-      respond,
-    ];
-    const server = await scripted(t, (socket) => script.shift()(socket));
-    const client = clientOf(server, { retryForMs: 60000 });
-    assert.deepEqual([await send(client), await send(client)], [[], {}]);
-    await once(server.accepted[1].end(), "close");
-    assert.deepEqual([await send(client), await send(client), server.accepted.length], [{}, {}, 4]);
-  });
+test("the server may close a connection to end a body, while it is idle, or as a request arrives", async (t) => {
+  const respond = (socket) => socket.write(reply());
+  const script = [
+    (socket) => socket.end("HTTP/1.1 200 OK\r\n\r\n[]"),
+    respond,
+    respond,
+    (socket) => socket.end(),
+    respond,
+  ];
+  const server = await scripted(t, (socket) => script.shift()(socket));
+  const client = clientOf(server, { retryForMs: 60000 });
+  assert.deepEqual([await send(client), await send(client)], [[], {}]);
+  await once(server.accepted[1].end(), "close");
+  assert.deepEqual([await send(client), await send(client), server.accepted.length], [{}, {}, 4]);
+});
 
-  test("each option of TLS takes effect", async (t) => {
-    const server = await secure(t);
-    const ask = (tls, target = server) => send(clientOf(target, { tls: { ca, ...tls } }));
-    for (const [tls, member, value] of [
-      [{}, "name", false],
-      [{ servername: "node.test" }, "name", "node.test"],
-      [{ cert, key }, "peer", "leaf"],
-      [{ pfx, passphrase: "word" }, "peer", "leaf"],
-      [{ secureContext: createSecureContext({ ca, cert, key }) }, "peer", "leaf"],
-      [{ ca: undefined, rejectUnauthorized: false }, "id", 7],
-      [{ maxVersion: "TLSv1.2" }, "version", "TLSv1.2"],
-      [{ secureProtocol: "TLSv1_2_method" }, "version", "TLSv1.2"],
-      [{ ciphers: "TLS_AES_128_GCM_SHA256" }, "cipher", "TLS_AES_128_GCM_SHA256"],
-      [{ localAddress: "127.0.0.2" }, "from", "127.0.0.2"],
-    ])
-      assert.equal((await ask(tls))[member], value);
-    await assert.rejects(ask({ ca: undefined }), { code: "SELF_SIGNED_CERT_IN_CHAIN" });
-    await assert.rejects(ask({ servername: "other.test" }), { code: "ERR_TLS_CERT_ALTNAME_INVALID" });
-    await assert.rejects(ask({ crl }), { code: "CERT_REVOKED" });
-    await assert.rejects(ask({ checkServerIdentity: () => new Error("not pinned") }), /not pinned/);
-    await assert.rejects(ask({ pfx, passphrase: "wrong" }), { name: "Error", message: /mac verify/ });
-    await assert.rejects(ask({ minVersion: "TLSv1.3" }, await secure(t, { maxVersion: "TLSv1.2" })), /version/);
-  });
+test("each option of TLS takes effect", async (t) => {
+  const server = await secure(t);
+  const ask = (tls, target = server) => send(clientOf(target, { tls: { ca, ...tls } }));
+  for (const [tls, member, value] of [
+    [{}, "name", false],
+    [{ servername: "node.test" }, "name", "node.test"],
+    [{ cert, key }, "peer", "leaf"],
+    [{ pfx, passphrase: "word" }, "peer", "leaf"],
+    [{ secureContext: createSecureContext({ ca, cert, key }) }, "peer", "leaf"],
+    [{ ca: undefined, rejectUnauthorized: false }, "id", 7],
+    [{ maxVersion: "TLSv1.2" }, "version", "TLSv1.2"],
+    [{ secureProtocol: "TLSv1_2_method" }, "version", "TLSv1.2"],
+    [{ ciphers: "TLS_AES_128_GCM_SHA256" }, "cipher", "TLS_AES_128_GCM_SHA256"],
+    [{ localAddress: "127.0.0.2" }, "from", "127.0.0.2"],
+  ])
+    assert.equal((await ask(tls))[member], value);
+  await assert.rejects(ask({ ca: undefined }), { code: "SELF_SIGNED_CERT_IN_CHAIN" });
+  await assert.rejects(ask({ servername: "other.test" }), { code: "ERR_TLS_CERT_ALTNAME_INVALID" });
+  await assert.rejects(ask({ crl }), { code: "CERT_REVOKED" });
+  await assert.rejects(ask({ checkServerIdentity: () => new Error("not pinned") }), /not pinned/);
+  await assert.rejects(ask({ pfx, passphrase: "wrong" }), { name: "Error", message: /mac verify/ });
+  await assert.rejects(ask({ minVersion: "TLSv1.3" }, await secure(t, { maxVersion: "TLSv1.2" })), /version/);
+});
 
-  test("TLS sends the name of the host, and resumes its session", async (t) => {
-    setDefaultResultOrder("ipv4first");
-    const client = clientOf({ url: (await secure(t)).url.replace("127.0.0.1", "localhost") }, { tls: { ca } });
-    assert.equal((await send(client)).name, "localhost");
-    client.close();
-    assert.equal((await send(client)).isResumed, true);
-  });
-}
-
-describe("direct connections", () => behavior(true));
-describe("node:http, while its diagnostics channel has a subscriber", () => {
-  const subscriber = () => {};
-  before(() => subscribe("http.client.request.start", subscriber));
-  after(() => unsubscribe("http.client.request.start", subscriber));
-  behavior(false);
+test("TLS sends the name of the host, and resumes its session", async (t) => {
+  setDefaultResultOrder("ipv4first");
+  const client = clientOf({ url: (await secure(t)).url.replace("127.0.0.1", "localhost") }, { tls: { ca } });
+  assert.equal((await send(client)).name, "localhost");
+  client.close();
+  assert.equal((await send(client)).isResumed, true);
 });
 
 test("the options of an agent limit the connections, and choose a Unix socket", async (t) => {
@@ -219,6 +208,7 @@ test("a library that wraps node:http later sees the requests", async (t) => {
   for (const [name, owner] of Object.entries({ request: http, addRequest: agent, createConnection: agent })) {
     const client = clientOf(server);
     await client.start("A");
+    client.close();
     const { mock } = t.mock.method(owner, name);
     await client.start("A").finally(() => mock.restore());
     assert.equal(mock.callCount(), 1);

@@ -28,7 +28,7 @@ async function setUp(t) {
 test("waits share connections and end independently", async (t) => {
   const { node, client, hold, connections } = await setUp(t);
   const runs = await hold(COUNT);
-  assert.ok(connections.busy + connections.idle(true) + connections.idle(false) <= 129);
+  assert.ok(connections.open <= 129);
   for (const value of ["short", "short", "long".repeat(1000)])
     assert.equal(await client.run("Same", { value }, { key: `Same:${value.slice(0, 4)}` }), value);
   const worker = new Worker();

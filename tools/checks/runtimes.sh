@@ -23,7 +23,7 @@ build dev clusterd clusterctl
 for version in 18 24; do
 	echo "Node.js $version"
 	install "node$version" "nodejs=$version"
-	PATH=$runtimes/node$version/bin:$PATH run runtimes connections generated_closures closures isolation bundle http_messages
+	PATH=$runtimes/node$version/bin:$PATH run runtimes connections generated_closures closures isolation bundle
 done
 echo Deno
 install deno deno

@@ -77,9 +77,7 @@ export function fetchBytes(transport: Transport, { sha256 }: FileValue, limit: n
   return transport.retry(async (node) => {
     const parts: Buffer[] = [];
     let size = 0;
-    for await (const chunk of chunks(
-      await transport.stream(node, { method: "GET", path: route`/v1/files/${sha256}` }),
-    )) {
+    for await (const chunk of chunks(await transport.open(node, { method: "GET", path: route`/v1/files/${sha256}` }))) {
       if ((size += chunk.length) > limit) throw new ClusterdError(`the file ${sha256} has more than ${limit} bytes`);
       parts.push(chunk);
     }
@@ -111,7 +109,7 @@ async function send(transport: Transport, path: string, name: string): Promise<F
 
 function receive(transport: Transport, file: FileValue, path: string, mode: number): Promise<void> {
   return transport.retry(async (node) => {
-    const response = await transport.stream(node, { method: "GET", path: route`/v1/files/${file.sha256}` });
+    const response = await transport.open(node, { method: "GET", path: route`/v1/files/${file.sha256}` });
     const digest = createHash("sha256");
     await pipeline(
       async function* () {

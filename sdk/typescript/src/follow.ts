@@ -38,7 +38,7 @@ export async function* follow<T>(
     const node = transport.node;
     const request = { method: "GET", path: withQuery(path, { ...query, after }), timeoutMs: SILENCE_MS, isNew };
     try {
-      const response = await transport.stream(node, request, signal);
+      const response = await transport.open(node, request, signal);
       if (response.headers["clusterd-after"]) after ??= Number(response.headers["clusterd-after"]);
       for await (const fields of serverSentEvents(response)) {
         if (fields.get("event") === "end") return;

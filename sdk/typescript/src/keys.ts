@@ -1,5 +1,5 @@
 // Reads the entries of the key-value store from responses.
-import type { Response } from "./http/connections.js";
+import type { Response } from "./connections.js";
 import type { Entry } from "./records.js";
 import { readBytes } from "./transport.js";
 

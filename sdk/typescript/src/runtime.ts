@@ -1,8 +1,6 @@
 // Every use of an interface that is private to Node.js or V8, or that Deno and Bun lack. Without one of them, a worker
 // loses only speed, a warning, or the means to interrupt a stalled function.
-import { channel } from "node:diagnostics_channel";
 import type { Session } from "node:inspector";
-import type { Socket } from "node:net";
 import v8 from "node:v8";
 import { setImmediate } from "./timers.js";
 
@@ -93,37 +91,4 @@ export function closeAsyncScopes(): void {
   handleUncaught!.call(process, new Error("a workflow function was stopped"));
   // Node.js may also report the end of the code as an uncaught error.
   if (!isCaptured) setImmediate(() => process.setUncaughtExceptionCaptureCallback(null));
-}
-
-const HTTP_CHANNELS = ["request.created", "request.start", "request.error", "response.finish"].map((name) =>
-  channel(`http.client.${name}`),
-);
-const isNode = !process.versions.bun && !process.versions.deno; // The others apply HTTP_PROXY in their node:http.
-
-/** Returns a test for a function of Node.js. Only its text reveals a wrapper that is older than this module. */
-function recognizer(source: RegExp): (candidate: unknown) => boolean {
-  const known = new WeakMap<object, boolean>();
-  return (candidate) => {
-    if (typeof candidate !== "function") return false;
-    if (!known.has(candidate)) known.set(candidate, source.test(Function.prototype.toString.call(candidate)));
-    return known.get(candidate)!;
-  };
-}
-
-const isRequest = recognizer(/^function request\(.*\n {2}return (new |ReflectConstruct\()ClientRequest\b[^\n]*\n}$/s);
-const isAddRequest = recognizer(/^function addRequest\(.*\bsetRequestSocket\(/s);
-const isConnect = recognizer(/^function (connect|createConnection)\(.*\bdebug\(.(http )?createConnection/s);
-
-type Agent = { addRequest: unknown; createConnection(options: object): Socket; getName(options: object): string };
-
-/** Whether node:http or node:https is that of Node.js, and no library has wrapped it or subscribed to its requests. */
-export function isPlainHttp(module: { request: unknown }, agent: object): boolean {
-  if (!isNode || HTTP_CHANNELS.some((one) => one.hasSubscribers)) return false;
-  const { addRequest, createConnection } = agent as Agent;
-  return isRequest(module.request) && isAddRequest(addRequest) && isConnect(createConnection);
-}
-
-/** Opens a socket that the agent does not manage. With `_agentKey`, it resumes the agent's TLS sessions. */
-export function connectLike(agent: object, options: object): Socket {
-  return (agent as Agent).createConnection({ ...options, _agentKey: (agent as Agent).getName(options) });
 }

@@ -6,8 +6,7 @@ import type https from "node:https";
 import { runningFunction } from "./code/turns.js";
 import type { Coder } from "./coding.js";
 import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
-import { Connections, type Response } from "./http/connections.js";
-import { BufferedResponse } from "./http/messages.js";
+import { Connections, type Response } from "./connections.js";
 import { currentUrl } from "./local.js";
 import { Monitor } from "./monitor.js";
 import { surroundings, type Surroundings } from "./surroundings.js";
@@ -48,7 +47,6 @@ export interface Request {
   signal?: AbortSignal; // Aborting it ends `request` with its reason.
   isProbe?: boolean; // Set if it must not keep the program alive.
   isOnce?: boolean; // Set if the runtime must not repeat it.
-  isStreamed?: boolean; // Set if its response is read while it arrives.
   isWrapped?: boolean; // Set if its values have been through an Outbox.
   isNew?: boolean; // Set if a node from before release 0.4 does not know its route or one of its parameters.
 }
@@ -143,8 +141,6 @@ export async function* chunks(response: http.IncomingMessage): AsyncGenerator<Bu
 }
 
 export function readBytes(response: Response): Promise<Buffer> {
-  if (response instanceof BufferedResponse)
-    return response.failure ? Promise.reject(cutShort(response.failure)) : Promise.resolve(response.body);
   return new Promise((resolve, reject) => {
     const parts: Buffer[] = [];
     response.on("data", (part: Buffer) => parts.push(part));
@@ -389,7 +385,7 @@ export class Transport {
     node.hasResponded = true;
     if (response.statusCode === 200) return response;
     if (response.statusCode === 421) {
-      if ("destroy" in response) response.destroy(); // A new connection may lead to another node.
+      response.destroy(); // A new connection may lead to another node.
       throw new ApiError(421, { code: "misdirected", detail: "the request reached another node at this address" });
     }
     const problem = await readProblem(response);
@@ -400,11 +396,6 @@ export class Transport {
     if (problem && release && /^0\.[1-3]\./.test(release))
       problem.detail = `this needs release 0.4 or later, but the node runs ${release}; upgrade the cluster (${problem.detail})`;
     throw new ApiError(status, problem ?? {});
-  }
-
-  /** The same as `open`, for a body that is large or endless. */
-  stream(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
-    return this.open(node, { ...request, isStreamed: true }, signal) as Promise<http.IncomingMessage>;
   }
 
   async #chooseToken(node: Node, { deadline }: Request, signal?: AbortSignal): Promise<void> {
@@ -440,10 +431,9 @@ export class Transport {
       const { method, body, isProbe } = request;
       const headers = Object.assign({}, this.#headers, request.headers);
       const message = { method, path: node.prefix + protectPath(request.path), headers, body };
-      const head = request.isStreamed ? undefined : connections.directHead(message);
-      // Deno's node:http repeats a request that fails on a reused connection.
-      if (request.isOnce && head === undefined) connections.closeIdle();
-      if (directory && connections.idle(head !== undefined) === 0)
+      // Other runtimes than Node.js may repeat a request that fails on a reused connection.
+      if (request.isOnce && (process.versions.deno || process.versions.bun)) connections.closeIdle();
+      if (directory && !connections.hasIdle)
         return respond(this.#locate(node, directory).then(() => this.#send(node, request, signal, "")));
       if (signal?.aborted) throw new NetworkError(ABORTED, { cause: signal.reason });
       const timeoutMs = request.timeoutMs ?? (request.waitMs ?? 0) + RESPONSE_MS;
@@ -457,7 +447,7 @@ export class Transport {
         monitor?.requests.delete(giveUp);
       };
       let timer: NodeJS.Timeout | undefined;
-      const cancel = connections.send(head, { message, timeoutMs, connectMs, isProbe, respond, fail, giveUp, end });
+      const cancel = connections.send({ message, timeoutMs, connectMs, isProbe, respond, fail, giveUp, end });
       const leftMs = request.deadline === undefined ? Infinity : request.deadline + GRACE_MS - steadyNow();
       if (leftMs < 2 ** 31) timer = setTimeout(() => setImmediate(giveUp), Math.max(leftMs, 0)).unref();
       signal?.addEventListener("abort", abort);

@@ -98,7 +98,7 @@ export async function startNode(options: { program?: string; args?: string[]; co
   for (const deadline = steadyNow() + START_MS; !ended && steadyNow() < deadline; await sleep(10)) {
     if (!existsSync(endpoint) || !readFileSync(endpoint, "utf8").includes("\n")) continue;
     client ??= new Client({ dataDir, codec: options.codec });
-    const health = client.transport.stream(client.transport.node, { method: "GET", path: "/v1/health" });
+    const health = client.transport.open(client.transport.node, { method: "GET", path: "/v1/health" });
     if (
       await health.then(
         (response) => response.resume(),
