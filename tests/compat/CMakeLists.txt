@@ -1,14 +1,12 @@
 # What the releases offered and stored keeps working. generate.sh wrote the files in released/.
+set(last 0.10)
 add_executable(compat_refusals refusals.c)
 target_link_libraries(compat_refusals PRIVATE clusterd_example_flags libclusterd)
-clusterd_extension(older TEST SOURCES extension_0.2.c) # only for its warnings: the test compiles it against older headers
+clusterd_extension(older TEST SOURCES older_extension.c) # only for its warnings: the test compiles it against older headers
 
 add_executable(compat_statements statements.c)
 target_link_libraries(compat_statements PRIVATE clusterd_flags clusterd_queries)
-foreach(release 0.5 0.6 0.7 0.8 0.9)
-  add_test(NAME compat/statements_${release}
-    COMMAND compat_statements ${CMAKE_CURRENT_SOURCE_DIR}/released/${release}/statements.txt)
-endforeach()
+add_test(NAME compat/statements COMMAND compat_statements ${CMAKE_CURRENT_SOURCE_DIR}/released/${last}/statements.txt)
 
 # A program that links checked_log aborts at a log entry that a server of the entry's version cannot read.
 add_library(log_check OBJECT log_check.c)
@@ -41,49 +39,37 @@ add_test(NAME compat/requests COMMAND bash -o pipefail -c [["$0" "$1" | diff -u 
 add_test(NAME compat/log_versions COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/log_versions.sh ${CMAKE_COMMAND} ${CMAKE_C_COMPILER})
 
 set(programs $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
-foreach(release 0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8 0.9)
-  add_test(NAME compat/interfaces_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/interfaces.sh ${release} ${programs}
-    $<TARGET_FILE:libclusterd> ${CMAKE_C_COMPILER})
-  add_test(NAME compat/stored_data_${release}
-    COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh ${release} ${programs})
-endforeach()
-add_test(NAME compat/typescript_names COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/typescript_names.sh 0.2 0.3 0.4 0.5 0.6 0.7 0.8 0.9)
-set_tests_properties(compat/typescript_names PROPERTIES SKIP_RETURN_CODE 77)
-foreach(release 0.3 0.4 0.5 0.6 0.7 0.8 0.9)
-  add_test(NAME compat/released_sdks_${release}
-    COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/workers.sh ${release} ${programs} released released)
-  set_tests_properties(compat/stored_data_${release} compat/released_sdks_${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 400)
-endforeach()
-# The tests of the last release make all the checks of these, with its own data and SDKs.
-foreach(release 0.3 0.4 0.5 0.6 0.7 0.8 0.9)
-  add_test(NAME compat/stored_rows_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh ${release} ${programs} rows)
-endforeach()
-foreach(name cluster_0.7 branches_0.7 cluster_0.8 branches_0.8 pipelines_0.8 cluster_0.9 branches_0.9 pipelines_0.9
-    outputs_0.9)
-  string(REPLACE "_" ".sh;" arguments ${name})
-  add_test(NAME compat/stored_${name} COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_${arguments} ${programs})
-  set_tests_properties(compat/stored_${name} PROPERTIES SKIP_RETURN_CODE 77)
-endforeach()
-foreach(release 0.8 0.9)
-  add_test(NAME compat/tables_${release} COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/tables.sh ${release} ${programs})
-  set_tests_properties(compat/tables_${release} PROPERTIES SKIP_RETURN_CODE 77)
-endforeach()
-add_test(NAME compat/column_names COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/column_names.sh 0.9 ${programs})
-# The longest tests start first, so that none of them runs alone at the end.
-foreach(release 0.7 0.8 0.9)
-  set_tests_properties(compat/stored_data_${release} PROPERTIES COST 100)
+function(add_compat_test name script)
+  add_test(NAME compat/${name} COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+  set_tests_properties(compat/${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 400)
+endfunction()
+
+# What every release has stored. The longest tests start first, so that none of them runs alone at the end.
+foreach(number RANGE 1 10)
+  set(release 0.${number})
+  add_compat_test(stored_data_${release} stored_data.sh ${release} ${programs} stored)
+  add_compat_test(stored_servers_${release} stored_data.sh ${release} ${programs} servers)
+  set_tests_properties(compat/stored_data_${release} compat/stored_servers_${release} PROPERTIES COST 100)
+  if(number GREATER 2)
+    add_compat_test(stored_rows_${release} stored_data.sh ${release} ${programs} stored rows)
+  endif()
+  foreach(subject cluster branches pipelines outputs)
+    if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/released/${release}/${subject}.tar.xz)
+      add_compat_test(stored_${subject}_${release} stored_${subject}.sh ${release} ${programs})
+    endif()
+  endforeach()
 endforeach()
 
-add_test(NAME compat/upgrade COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_short.sh 0.9 ${programs}
-  $<TARGET_FILE:compat_refusals>)
-set_tests_properties(compat/upgrade PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 COST 200)
-add_test(NAME compat/scoped_commands COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/scoped_commands.sh $<TARGET_FILE:clusterctl> 0.9)
-add_test(NAME compat/mixed_files COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/mixed_files.sh 0.9 ${programs})
-add_test(NAME compat/mixed_files_0.8 COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/mixed_files.sh 0.8 ${programs})
-set(compare ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/generated/compare.sh)
-add_test(NAME compat/generated COMMAND ${compare} 0.9 ${programs} 1-3)
-add_test(NAME compat/generated_long COMMAND ${compare} 0.9 ${programs} 4-40)
-add_test(NAME compat/generated_0.8 COMMAND ${compare} 0.8 ${programs} 1-10)
-set_tests_properties(compat/mixed_files compat/mixed_files_0.8 compat/scoped_commands
-  compat/generated compat/generated_long compat/generated_0.8
-  PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 DEPENDS compat/upgrade)
+# The programs of the last release
+add_compat_test(interfaces interfaces.sh ${last} ${programs} $<TARGET_FILE:libclusterd> ${CMAKE_C_COMPILER})
+add_compat_test(typescript_names typescript_names.sh ${last})
+add_compat_test(released_sdks workers.sh ${last} ${programs} released released)
+add_compat_test(tables tables.sh ${last} ${programs})
+add_compat_test(column_names column_names.sh ${last} ${programs})
+
+# Its nodes, which the first of these tests builds
+add_compat_test(upgrade upgrade_short.sh ${last} ${programs} $<TARGET_FILE:compat_refusals>)
+add_compat_test(scoped_commands scoped_commands.sh $<TARGET_FILE:clusterctl> ${last})
+add_compat_test(mixed_files mixed_files.sh ${last} ${programs})
+set_tests_properties(compat/upgrade PROPERTIES TIMEOUT 1800 COST 200)
+set_tests_properties(compat/mixed_files compat/scoped_commands PROPERTIES TIMEOUT 1800 DEPENDS compat/upgrade)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A project adopts what release 0.6 has started: no task restarts, and the schedule, the volume and the instance go on.
+# A project adopts what release 0.6 has started: that restarts no task, and the schedule, the volume and the instance go on.
 #   adoption.sh BUILD BUILD_OF_0.6
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
 CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$1/tools/clusterctl/clusterctl old=$2/tools/clusterctl/clusterctl
@@ -42,14 +42,15 @@ state() {
 	value "SELECT job, paused FROM schedule"
 	find "$work" -name starts -exec cat {} + | sort
 }
-before=$(state)
-has "apply waits for the upgrade" "$(of a apply --project app "$work/app" 2>&1)" "needs release 0.7"
-for name in c b a; do
-	stop_member $name
-	restart $name
-	of $name --timeout 60s status --wait >/dev/null
-done
+for name in a b c; do stop_with_tasks $name; done
+for name in a b c; do restart $name; done
+of a --timeout 60s status --wait >/dev/null
 until_true "the cluster is upgraded" holds "SELECT value >= 8 AS upgraded FROM meta WHERE key = 'machine_version'"
+has_restarted() { [ "$(find "$work" -name starts -exec cat {} + | wc -l)" = 4 ]; }
+until_true "the store runs again" has_restarted
+until_true "and is known to" holds "SELECT count(*) = 2 AS both FROM allocation AS a JOIN job AS j ON j.id = job
+	WHERE name = 'store' AND a.state = 'running' AND attempt > 1"
+before=$(state)
 
 same "all definitions are adopted" "$(of a apply --project app "$work/app" | grep -c '@1: adopted$')" 7
 same "a second plan is empty" "$(of a apply --project app --dry-run "$work/app" 2>/dev/null)" "no changes"

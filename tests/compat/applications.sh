@@ -36,16 +36,19 @@ timeout=2m of a backup configure --repository "$work/repository" --password-secr
 back_up
 before=$(tasks) serial=$(serial_of shop.example.com) version=$(status_field a machine_version)
 
-stop_member a || fail "the old node did not stop cleanly"
 use "$new"
+if [ "$version" -ge 11 ]; then stop_member a || fail "the old node did not stop cleanly"; else stop_with_tasks a; fi
 PATH=$(dirname "$CLUSTERCTL"):$PATH
 restart a
 until_true "the cluster is upgraded" has_new_version
 until_true "the project is still served" is_served
-CLUSTERCTL=$old/tools/clusterctl/clusterctl up
-same "the old client's up restarts nothing" "$(tasks)" "$before"
+if [ "$version" -ge 11 ]; then
+	CLUSTERCTL=$old/tools/clusterctl/clusterctl up
+	same "the old client's up restarts nothing" "$(tasks)" "$before"
+fi
+before=$(tasks)
 up
-same "neither does the new client's" "$(tasks)" "$before"
+same "the new client's up restarts nothing" "$(tasks)" "$before"
 enable_ingress
 until_true "the new ingress serves the project" is_served
 same "the migration has run once" "$(in_service db 'cat /data/runs')" "from the image"

@@ -5,6 +5,8 @@ compat=$here/../../compat
 released=$compat/released/$release
 # shellcheck disable=SC2034 # for the tests
 old_version=$((${release#0.} + 1)) # of its state machine
+# shellcheck disable=SC2034
+newest_version=$(sed -n 's/^#define MACHINE_VERSION //p' "$compat/../../src/records/version.h")
 since() { [ "${release#0.}" -ge "${1#0.}" ]; } # RELEASE: whether the release under test is that one or a later one
 
 skip() {
@@ -69,6 +71,21 @@ same_rows() { # WHAT EXPECTED_FILE ACTUAL_FILE
 	ok "$1"
 }
 
+dump_at_same_index() { # SERVER...: writes the rows of each to $work/SERVER.now
+	local name dumps=()
+	for name in "$@"; do
+		{ of "$name" sql "SELECT 1" >/dev/null && released_rows "$work/$name/catalog.db"; } >"$work/$name.now" &
+		dumps+=($!)
+	done
+	wait "${dumps[@]}"
+	[ "$(grep -ah "^'meta','applied_index'" "$work"/*.now | uniq -c | awk '{ print $1 }')" = $# ]
+}
+none_lost() { # WHAT FILE QUERY: the server `a` has each line of the file as a row
+	[ -s "$work/$2" ] || fail "no $1 were acknowledged"
+	sqlite3 -readonly "$work/a/catalog.db" "$3" >"$work/present"
+	same "all $(wc -l <"$work/$2") acknowledged $1 are correct" "$(grep -vxFf "$work/present" "$work/$2")" ""
+}
+
 sql_is() { [ "$(sql "$2")" = "$1" ]; } # EXPECTED QUERY
 
 # Runs one job of a fixture, together with the one-line workflows that schedules start.
@@ -77,10 +94,12 @@ run_job_of() { # RELEASE NAME [SED_SCRIPT]
 	(cd "$work" && ctl job run "$2.flow") || fail "cannot run the job $2"
 }
 
+# Prints a list of the release's interfaces, without the lines that removed.txt has for it.
+promised() { grep -vxFf <(sed -n "s/^$1: //p" "$released/removed.txt") "$released/$1"; } # LIST
 all_remain() { # WHAT LIST COMMAND...
 	[ -s "$released/$2" ] || fail "$2 is empty"
 	"${@:3}" >"$work/present" || fail "cannot list the $1"
-	same "no $1 are missing" "$(grep -vxFf "$work/present" "$released/$2")" ""
+	same "no $1 are missing" "$(promised "$2" | grep -vxFf "$work/present")" ""
 }
 
 # These print one interface of the node that start_node started, one item per line.

@@ -21,18 +21,14 @@ until_true "the old ingress serves" both_are_served
 serial=$(serial_of shop.example.com) before=$(orders)
 
 old_status=$(of a ingress status -o json) old_root=$(of a ingress status --root-certificate)
-is_described() { # WHERE
-	same "the new client describes the old ingress $1" "$(of a ingress status -o json)" "$old_status"
-	same "and prints its root certificate" "$(of a ingress status --root-certificate)" "$old_root"
-}
 has "its certificates are valid" "$old_status" '"certificate":"valid"'
 use "$new"
-is_described "on an old node"
-stop_member a
+stop_with_tasks a
 restart a --volume-dir "$work/volumes"
 until_true "the cluster is upgraded" eval '[[ $(status_field a machine_version) -ge 6 ]]'
-until_true "it still serves" both_are_served
-is_described "on an upgraded node"
+until_true "it serves again" both_are_served
+has "the new client finds its certificates" "$(of a ingress status -o json)" '"certificate":"valid"'
+same "and prints its root certificate" "$(of a ingress status --root-certificate)" "$old_root"
 
 mv "$work/volumes/clusterd_ingress" "$work/away"
 has "without the volume, enable is refused" "$(of a ingress enable "${acme[@]}" 2>&1)" "nothing was changed"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Every interface of a release still exists: library symbols, declarations and struct layouts, commands and options, status
-# keys, tables, views and columns; since 0.2 also HTTP routes, metrics, the Python SDK and extensions. Additions are allowed.
+# Every interface of the last release still exists: library symbols, declarations and struct layouts, commands and options, status
+# keys, tables, views and columns, HTTP routes, metrics, the Python SDK and extensions. The exceptions are in its removed.txt.
 #   interfaces.sh RELEASE CLUSTERD CLUSTERCTL LIBCLUSTERD CC
 release=$1 CLUSTERD=$2 CLUSTERCTL=$3 library=$4 cc=$5
 . "$(dirname "$0")/../cluster/lib/node.sh"
@@ -36,43 +36,37 @@ echo token >"$work/token"
 # Both programs parse their arguments before they act on --help, so nothing is run, and the layout of the help does not matter.
 "$CLUSTERCTL" kv put --unknown --help >/dev/null 2>&1 && fail "--help hides an unknown option of clusterctl"
 "$CLUSTERCTL" kv unknown --help >/dev/null 2>&1 && fail "--help hides an unknown command"
-earlier=/dev/null # the test of the previous release covers its own commands
-! since 0.5 || earlier=$released/../0.$((${release#0.} - 1))/clusterctl.txt
 while read -r line; do
 	option=${line##* }
 	read -ra words <<<"${line/%=/ ${value_of[${option%=}]:-1}}"
 	[[ $line != 'compose config '* ]] || words=(compose "${words[@]:2}" config) # it passes on what follows it
 	"$CLUSTERCTL" "${words[@]}" --help >/dev/null </dev/null || fail "clusterctl does not accept: $line"
-done < <(grep -vxFf "$earlier" "$released/clusterctl.txt")
+done < <(promised clusterctl.txt)
 ok "clusterctl accepts all commands and options"
 
 "$CLUSTERD" --unknown 1 --help >/dev/null 2>&1 && fail "--help hides an unknown option of clusterd"
 # Some options are valid only together with others.
 while IFS='=' read -r option _; do
 	"$CLUSTERD" --tls-cert 1 --tls-key 1 --sandbox-strict true --extension 1 "$option" "${value_of[$option]:-1}" --help >/dev/null || fail "clusterd does not accept $option"
-done <"$released/clusterd.txt"
+done < <(promised clusterd.txt)
 for option in --version --man; do
 	"$CLUSTERD" $option >/dev/null || fail "clusterd does not accept $option"
 done
 ok "clusterd accepts all options"
 
-if since 0.2; then
-	tar -C "$work" -x --no-same-owner -f "$released/headers.tar.xz" || fail "cannot unpack the headers"
-	"$cc" -shared -fPIC -I"$work" "$compat/extension_0.2.c" -o "$work/bin/older.so" || fail "cannot compile the extension"
-fi
+tar -C "$work" -x --no-same-owner -f "$released/headers.tar.xz" || fail "cannot unpack the headers"
+"$cc" -shared -fPIC -I"$work" "$compat/older_extension.c" -o "$work/bin/older.so" || fail "cannot compile the extension"
 
 start_node --extension-dir "$work/bin"
 all_remain "status keys" status_keys.txt list_status_keys
 all_remain columns columns.txt list_columns
-if since 0.2; then
-	all_remain "keys of a member" member_keys.txt list_member_keys
-	all_remain "HTTP routes, parameters or members" http.txt list_http
-	all_remain metrics metrics.txt list_metrics
-	all_remain "names of the Python SDK" python.txt list_python "$compat/../.."
-	all_remain "symbols for extensions" extension_symbols.txt list_extension_symbols "$CLUSTERD"
-	ctl extension load older || fail "an extension built against the released headers does not load"
-	same "an extension built against the released headers works" "$(ctl rpc call older greet hello)" "greet hello from test, 1 of 1"
-fi
-! since 0.4 || same "a Compose project becomes the same jobs, so that none restarts" "$(list_compose_jobs)" "$(cat "$released/compose.flow")"
+all_remain "keys of a member" member_keys.txt list_member_keys
+all_remain "HTTP routes, parameters or members" http.txt list_http
+all_remain metrics metrics.txt list_metrics
+all_remain "names of the Python SDK" python.txt list_python "$compat/../.."
+all_remain "symbols for extensions" extension_symbols.txt list_extension_symbols "$CLUSTERD"
+ctl extension load older || fail "an extension built against the released headers does not load"
+same "an extension built against the released headers works" "$(ctl rpc call older greet hello)" "greet hello from test, 1 of 1"
+same "a Compose project becomes the same jobs, so that none restarts" "$(list_compose_jobs)" "$(cat "$released/compose.flow")"
 stop_node
 finish

@@ -22,25 +22,11 @@ of a kv put first "$(of a file put "$work/first")" >/dev/null || fail "cannot st
 start b --join "$(address_of a)"
 joins b
 have "$work/first" b || fail "a new server has not waited for the file of an old one"
-if [ "$release" = 0.8 ]; then
-	has "an old leader cannot keep a workflow" "$(of b workflow keep 1 2>&1)" "upgrade all servers"
-	echo 'job once { exec = ["true"] }' >"$work/once.flow"
-	has "or skip a job" "$(of b apply "$work/once.flow" --project once --skip once 2>&1)" "needs release 0.9"
-fi
-if [ "$release" = 0.8 ] && command -v restic >/dev/null; then
-	echo password | of a secret put password >/dev/null || fail "cannot store the password"
-	of a backup configure --repository "$work/repository" --password-secret password --schedule @yearly --node a ||
-		fail "cannot configure backups"
-	said=$(of b backup restore --files 2>&1) && fail "an old node claims to restore files"
-	has "an old node that cannot restore files is named" "$said" "node a; upgrade that node, or pass --repository"
-fi
 CLUSTERD=$old start c --join "$(address_of a)"
 CLUSTERD=$old start old-agent --role agent --join "$(address_of a)"
 start new-agent --role agent --join "$(address_of a)"
 for name in c old-agent new-agent; do joins $name; done
-[ "$release" != 0.8 ] ||
-	has "status --wait warns that an old server does not wait" "$(of c status --wait 2>&1)" "does not wait for its stored files"
-same "status --wait does not warn of a new server or an agent" "$({ joins b && joins old-agent; } 2>&1)" ""
+same "status --wait does not warn" "$({ joins b && joins old-agent; } 2>&1)" ""
 
 for leader in a b; do
 	[ "$(status_field a leader)" = $leader ] || of a leader transfer $leader >/dev/null || fail "$leader does not lead"

@@ -31,7 +31,7 @@ CLUSTERD=$released start a
 of a status --wait >/dev/null
 of a process register "$work/words.flow" >/dev/null || fail "the definitions are refused"
 begin old
-stop_member a
+stop_with_tasks a
 restart a
 upgraded() { [ "$(status_field a machine_version)" -ge 4 ] 2>/dev/null; }
 until_true "the cluster is upgraded" upgraded

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A Compose project of release 0.4 is adopted after an upgrade, and the client of 0.4 keeps working with it.
+# A Compose project of release 0.4 is adopted after an upgrade.
 #   projects.sh BUILD BUILD_OF_0.4
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced files
 CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$1/tools/clusterctl/clusterctl old=$2/tools/clusterctl/clusterctl
@@ -12,7 +12,7 @@ nft -c 'define tunnel = 1' 2>/dev/null || skip "release 0.4 needs an nft before 
 patience=60
 CLUSTERD=$released begin_cluster a
 prepare_project
-for version in 1 2 3; do write_project $version; done
+for version in 1 2; do write_project $version; done
 client=$old must_up 1
 started "release 0.4 runs the project" "db 1 migrate 1 web 1"
 client=$old shop exec db sh -c 'echo row >/data/table'
@@ -25,8 +25,6 @@ limited() {
 	value_of a "SELECT name FROM process WHERE source GLOB '*cpu_limit*' OR source GLOB '*end_alone*' ORDER BY name" | xargs
 }
 same "it ignores some keys" "$(limited "$old" 1)" ""
-has "the new client refuses its servers" "$(up 2)" "needs release 0.5 on every server"
-has "also for down" "$(shop down)" "needs release 0.5 on every server"
 
 # linked CLIENT DATABASE: applies a project with a secret inside a variable.
 linked() {
@@ -37,9 +35,11 @@ linked() {
 url() { "$CLUSTERCTL" compose -p url exec a sh -c 'echo $URL' </dev/null; }
 linked "$old" one
 
-stop_member a
+stop_with_tasks a
 restart a
 until_true "the cluster is upgraded" is a 1 "SELECT value >= 6 AS upgraded FROM meta WHERE key = 'machine_version'"
+until_true "its services run again" is a 0 "SELECT count(*) AS n FROM job WHERE type = 'service' AND finished_ms IS NULL
+	AND count > (SELECT count(*) FROM allocation AS a WHERE a.job = job.id AND a.state = 'running' AND attempt > 1)"
 before=$(allocations)
 linked "$CLUSTERCTL" one
 same "the upgrade does not apply them" "$(limited "$CLUSTERCTL" 1)$(allocations)" "$before"
@@ -60,11 +60,6 @@ must_up 2
 started "it is updated" "migrate 2 web 2"
 shop revert >"$work/up" || fail "$(cat "$work/up")"
 started "and returns to what release 0.4 ran" "migrate 1 web 1"
-
-client=$old must_up 3
-started "the client of 0.4 still updates it" "migrate 3 web 3"
-shop stop >/dev/null && shop start >/dev/null
-started "which stop and start do not undo" "db 1 web 3"
 same "the data is still there" "$(shop exec db cat /data/table)" row
-same "the client of 0.4 takes it down" "$(client=$old shop down | xargs)" "web: stopping db: stopping"
+shop down >/dev/null || fail "down has failed"
 finish

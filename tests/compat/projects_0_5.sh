@@ -17,13 +17,13 @@ sed -i "1a \"plain\": {$box, \"volumes\": [{\"type\": \"volume\", \"target\": \"
 	\"overlap\": {$box, \"deploy\": {\"update_config\": {\"order\": \"start-first\"}}}, \
 	\"hasty\": {$box, \"deploy\": {\"update_config\": {\"monitor\": \"0s\"}}}," shop1.json
 client=$old must_up 1
-before=$(allocations)
-stop_member a
+stop_with_tasks a
 restart a
 until_true "the cluster is upgraded" is a 1 "SELECT value >= 7 AS upgraded FROM meta WHERE key = 'machine_version'"
+until_true "its services run again" is a 0 "SELECT count(*) AS n FROM job WHERE type = 'service' AND finished_ms IS NULL
+	AND count > (SELECT count(*) FROM allocation AS a WHERE a.job = job.id AND a.state = 'running' AND attempt > 1)"
+before=$(allocations)
 must_up 1
 same "the new client starts nothing" "$(allocations)" "$before"
-client=$old must_up 1
-same "nor does the old one after it" "$(allocations)" "$before"
 shop down >/dev/null
 finish

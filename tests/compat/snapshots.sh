@@ -1,9 +1,7 @@
 #!/bin/bash
-# Snapshots between servers of a release and of this build, in both directions.
-# Usage: snapshots.sh RELEASE NEW_BUILD OLD_BUILD
-declare -A refusals=([0.1]="has a schema of version" [0.2]="which is too new")
-refusal=${refusals[$1]}
-shift
+# A server of this build installs the snapshot of a leader of the last release, and repairs itself from one. That release restores
+# a backup that today's clusterctl has saved from it. tools/checks/upgrade.sh runs this.
+#   snapshots.sh NEW_BUILD OLD_BUILD
 new=$1/src/daemon/clusterd old=$2/src/daemon/clusterd
 CLUSTERD=$new CLUSTERCTL=$1/tools/clusterctl/clusterctl
 # shellcheck source=/dev/null
@@ -12,8 +10,6 @@ CLUSTERD=$new CLUSTERCTL=$1/tools/clusterctl/clusterctl
 . "$(dirname "$0")/../cluster/lib/nodes.sh"
 : "${work:?}" "${secret:?}" "${CLUSTERD:?}" "${CLUSTERCTL:?}"
 
-read_file() { sqlite3 -readonly "$work/$1/catalog.db" "$2"; }
-schema_of() { read_file "$1" "SELECT value FROM meta WHERE key = 'schema_version'"; }
 is_up() { [ -n "$(status_field "$1" state)" ]; }
 leads() {
 	timeout=2s of "$1" leader transfer "$1" >/dev/null 2>&1
@@ -39,10 +35,9 @@ index=$(status_field a applied_index)
 stop_member c
 of a kv put phase 1 >/dev/null
 outrun a "$index"
-CLUSTERD_PLAINTEXT=1 restart c --log-tail 0 # for the repair below
+restart c --log-tail 0
 until_true "the upgraded server starts" is_up c
 same "a new server installs an old leader's snapshot" "$(of c kv get phase)" 1
-[ "$(schema_of c)" -gt "$(schema_of a)" ] || fail "the snapshot was not migrated"
 sqlite3 -cmd ".timeout 10000" "$work/c/catalog.db" "UPDATE kv SET value = 'oops' WHERE key = 'phase'"
 serves() { of c kv get phase >"$work/phase" 2>/dev/null; } # The repair closes the connections of clients.
 until_true "the changed server responds" serves
@@ -54,18 +49,4 @@ of a snapshot save "$work/backup.db" 2>/dev/null || fail "cannot save a backup o
 CLUSTERD=$old start back
 same "the old version restores a backup that the new clusterctl saved" "$(of back kv get phase)" 1
 stop_member back
-
-until_true "the new server leads" leads c
-index=$(status_field c applied_index)
-stop_member b
-before=$(read_file b .dump | cksum)
-of c kv put phase 2 >/dev/null
-outrun c "$index"
-said=$(timeout 60 "$old" --data-dir "$work/b" --name b --listen "$(address_of b)" --secret-file "$secret" 2>&1)
-same "an old server that is offered a new leader's snapshot exits" $? 1
-has "and says why" "$said" "$refusal"
-same "its catalog is unchanged" "$(read_file b .dump | cksum)" "$before"
-restart b
-until_true "the upgraded server starts" is_up b
-same "it catches up once it is upgraded" "$(of b kv get phase)" 2
 finish

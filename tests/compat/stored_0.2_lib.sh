@@ -1,11 +1,7 @@
 # shellcheck shell=bash
-# The stored state that release 0.2 added. generate.sh creates it with that release, and stored_data.sh checks that this
+# The stored state that release 0.2 added. generate_stored.sh creates it with that release, and stored_data.sh checks that this
 # build takes it up. Source it after compat_lib.sh.
 : "${work:?}" "${compat:?}" "${data:?}"
-
-# Tokens and secrets are encrypted under the cluster secret, so the fixture has a fixed one.
-mkdir -p "$XDG_CONFIG_HOME/clusterd"
-(umask 077 && echo "only for the compatibility tests" >"$XDG_CONFIG_HOME/clusterd/secret")
 
 rollout_is() { sql_is "$1" "SELECT r.state || ' ' || r.version FROM rollout r JOIN job ON job.id = r.job WHERE name = 'canary'"; }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The stored state that release 0.3 added: workflow functions, queues, paused and backfilled schedules, volumes and images.
-# generate.sh creates it with that release, and stored_data.sh checks that this build takes it up. upgrade.sh uses its
+# generate_stored.sh creates it with that release, and stored_data.sh checks that this build takes it up. upgrade.sh uses its
 # jobs. Source it after compat_lib.sh.
 : "${work:?}" "${compat:?}" "${data:?}"
 # shellcheck source=functions_lib.sh
@@ -34,9 +34,8 @@ check_volumes() {
 	until_true "the tasks stop" sql_is 0 "SELECT count(*) FROM job WHERE name IN ('keeper', 'boxed') AND state <> 'stopped'"
 }
 
-create_state_of_0_3() {
+create_state_of_0_3() { # after run_jobs_with_volumes
 	local key
-	run_jobs_with_volumes
 	begin_functions released
 
 	start_as head Racing --queue stored

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The stored state that release 0.4 added: deployed builds with waiting instances, requests, streams, labels, links, tokens
-# with a scope, and a restic repository. generate.sh creates it with that release, and stored_data.sh checks that this
+# with a scope, and a restic repository. generate_stored.sh creates it with that release, and stored_data.sh checks that this
 # build takes it up. Source it after stored_0.3_lib.sh. applications.sh covers Compose and the ingress.
 : "${work:?}" "${compat:?}" "${data:?}" "${release:?}" "${python:?}" "${languages:?}"
 

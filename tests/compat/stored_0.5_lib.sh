@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The stored state that release 0.5 added: plain and debounced tasks, large and encrypted values, the idempotency keys of
-# steps, and contexts. generate.sh creates it with that release, and stored_data.sh checks that this build takes it up.
+# steps, and contexts. generate_stored.sh creates it with that release, and stored_data.sh checks that this build takes it up.
 # Source it after functions_lib.sh. applications.sh covers projects and the ingress, and postgres.sh the tables there.
 : "${work:?}" "${data:?}" "${python:?}" "${languages:?}"
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The stored state that release 0.6 added: the stamps of volumes, the cluster's id in contexts, samples of usage, and the
-# tasks of Django. generate.sh creates it with that release, and stored_data.sh checks that this build takes it up.
+# tasks of Django. generate_stored.sh creates it with that release, and stored_data.sh checks that this build takes it up.
 # Source it after stored_0.3_lib.sh.
 : "${work:?}" "${compat:?}" "${data:?}" "${python:?}"
 "$python" -c 'import django' 2>/dev/null || skip "run tools/bootstrap --python"
@@ -19,7 +19,7 @@ with_django_worker() { # released|current ROLE
 }
 
 cluster_id() { sql "SELECT value FROM meta WHERE key = 'cluster_id'"; }
-list_ids() { cluster_id && sql "SELECT id FROM node"; }
+list_ids() { cluster_id && sql "SELECT id FROM node WHERE name = 'test'"; }
 is_sampled() { ctl top measured >/dev/null 2>&1; }
 peaks() { # PERIOD
 	ctl top measured --since "$1" -o json |

@@ -1,16 +1,12 @@
 #!/bin/bash
-# A data directory and a backup that a release wrote (see generate.sh) open with all their rows, and the work that was
-# in progress in them finishes correctly.
-#   stored_data.sh RELEASE CLUSTERD CLUSTERCTL [rows]    with "rows", it only compares the rows, and starts no node
-release=$1 CLUSTERD=$2 CLUSTERCTL=$3 extent=${4:-all}
-. "$(dirname "$0")/../cluster/lib/node.sh"
-. "$(dirname "$0")/compat_lib.sh"
-! since 0.2 || . "$(dirname "$0")/stored_0.2_lib.sh"
-! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
-! since 0.4 || . "$(dirname "$0")/stored_0.4_lib.sh"
-! since 0.5 || . "$(dirname "$0")/stored_0.5_lib.sh"
-! since 0.6 || . "$(dirname "$0")/stored_0.6_lib.sh"
-tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot unpack the fixtures"
+# The data directories and the backup that a release wrote (see generate_stored.sh) open with all their rows, and the work that
+# was in progress in them finishes correctly.
+#   stored_data.sh RELEASE CLUSTERD CLUSTERCTL stored|servers [rows]    with "rows", it only compares the rows, and starts no node
+# shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
+release=$1 CLUSTERD=$2 CLUSTERCTL=$3 fixture=$4 extent=${5:-all}
+# shellcheck source=/dev/null
+. "$(dirname "$0")/stored_lib.sh"
+tar -C "$work" -x --no-same-owner -f "$released/$fixture.tar.xz" || fail "cannot unpack the fixtures"
 open_gate
 touch "$work/repaired"
 patience=60
@@ -34,8 +30,6 @@ result_is() { same "the workflow '$1' finishes" "$(ctl workflow wait "$(id_of "$
 
 check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	local worker
-	[ ! -d "$work/volumes" ] || cp -a "$work/volumes" "$data-volumes"
-	start_node
 	! since 0.3 || resume_state_of_0_3
 	! since 0.5 || start_task_workers current second "$work"
 	"$CLUSTERCTL" --data-dir "$data" worker run -p Remote -- \
@@ -84,12 +78,40 @@ check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	! since 0.4 || check_state_of_0_4
 	! since 0.5 || check_state_of_0_5
 	! since 0.6 || check_state_of_0_6 "$2"
+}
+place_volumes() { [ ! -d "$work/volumes" ] || cp -a "$work/volumes" "$data-volumes"; }
+uses_version() { sql_is "$1" "SELECT value FROM meta WHERE key = 'machine_version'"; }
+
+check_one_node() { # ROWS_BEFORE IS_BACKUP
+	place_volumes
+	start_node
+	check_work_finishes "$@"
+	stop_node
+}
+
+# The former leader stays away until the others have finished all work, including its own.
+check_three_servers() {
+	local name
+	[ "$(ip -o link | wc -l)" = 1 ] || skip "the servers need a network namespace of their own"
+	place_volumes
+	start_server b
+	start_first
+	until_true "two servers raise the cluster to the version of release 0.10" uses_version 11
+	ctl setting set lost_after 2s >/dev/null || fail "two servers accept no write"
+	check_work_finishes "$work/data.rows" false
+	uses_version 11 || fail "the version has risen further without the third server"
+
+	start_server c
+	until_true "with the third, the cluster gets the newest version" uses_version "$newest_version"
+	until_true "all servers have applied the same entry" dump_at_same_index data b c
+	for name in b c; do same_rows "$name has the rows of the first server" "$work/data.now" "$work/$name.now"; done
+	for name in b c; do stop_member $name || fail "$name did not stop cleanly"; done
 	stop_node
 }
 
 echo "# the data directory"
 ! since 0.6 || renew_samples
-check_work_finishes "$work/data.rows" false
+if [ "$fixture" = servers ]; then check_three_servers; else check_one_node "$work/data.rows" false; fi
 
 echo "# the backup"
 data=$work/restored
@@ -97,7 +119,7 @@ data=$work/restored
 released_rows "$work/backup.db" | grep -av "^'kv_change'," >"$work/backup.rows"
 "$CLUSTERCTL" snapshot inspect "$work/backup.db" >/dev/null || fail "cannot inspect the backup"
 "$CLUSTERCTL" snapshot restore "$work/backup.db" --data-dir "$data" >"$work/node.log" 2>&1 || fail "cannot restore the backup"
-check_work_finishes "$work/backup.rows" true
-! since 0.4 || check_repository
+check_one_node "$work/backup.rows" true
+[ ! -d "$work/repository" ] || check_repository
 ! since 0.3 || can_run_images || skip "everything else has passed, but this machine cannot run images"
 finish

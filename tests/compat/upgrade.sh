@@ -1,5 +1,5 @@
 #!/bin/bash
-# Upgrades three servers from a release to this build, one at a time and under load. Old and new servers both lead in
+# Upgrades three servers from the last release to this build, one at a time and under load. Old and new servers both lead in
 # each mixed phase, their tables must stay equal, and nothing that was acknowledged may be lost.
 #   upgrade.sh RELEASE NEW_BUILD OLD_BUILD [short]    "short" has fewer requests, no SDKs or images, and only the new client
 # ROUNDS (20) is the number of rounds of the load under each leader.
@@ -10,11 +10,10 @@ CLUSTERD=$new/src/daemon/clusterd CLUSTERCTL=$new/tools/clusterctl/clusterctl
 . "$(dirname "$0")/../cluster/lib/nodes.sh"
 . "$(dirname "$0")/../cluster/lib/job_words.sh"
 . "$(dirname "$0")/compat_lib.sh"
-with_sdks() { since 0.3 && [ "$extent" != short ]; }
+with_sdks() { [ "$extent" != short ]; }
 if [ "$extent" = short ]; then rounds=4 old_client=$new; else rounds=${ROUNDS:-20} old_client=$old; fi
 ! with_sdks || . "$(dirname "$0")/stored_0.3_lib.sh"
-shown_as=$release
-! since 0.3 || shown_as+=.0
+shown_as=$release.0
 patience=120
 all=$(nodes_from a)
 open_gate
@@ -45,18 +44,14 @@ load() { # BUILD PREFIX
 		2) id=$("${client[@]}" job dispatch finished) && echo "$id|completed" >>"$work/jobs.acknowledged" ;;
 		3) id=$("${client[@]}" job dispatch failing) && echo "$id|failed" >>"$work/jobs.acknowledged" ;;
 		esac
-		if since 0.2; then
-			workflow 'completed|"undone"' Undoing
-			[ $((n % 8)) != 0 ] || workflow 'completed|"text"' Stored
-		fi
-		if since 0.8; then
-			case $((n % 3)) in
-			0) id=$("${client[@]}" job dispatch array load) && echo "$id|failed" >>"$work/jobs.acknowledged" ;;
-			1) workflow "completed|$((n * 2))" Pipeline "$n" --resume ;;
-			2) workflow "completed|$((n * 2))" Pipeline "$n" --release-files ;;
-			esac
-		fi
-		if since 0.9 && [ $((n % 3)) = 0 ]; then
+		workflow 'completed|"undone"' Undoing
+		[ $((n % 8)) != 0 ] || workflow 'completed|"text"' Stored
+		case $((n % 3)) in
+		0) id=$("${client[@]}" job dispatch array load) && echo "$id|failed" >>"$work/jobs.acknowledged" ;;
+		1) workflow "completed|$((n * 2))" Pipeline "$n" --resume ;;
+		2) workflow "completed|$((n * 2))" Pipeline "$n" --release-files ;;
+		esac
+		if [ $((n % 3)) = 0 ]; then
 			workflow "completed|$((n + 1))" Summed "$n" && "${client[@]}" workflow keep "$id"
 		fi
 		if with_sdks; then
@@ -87,7 +82,7 @@ has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; }
 lead_under_load() { # NAME
 	until_true "$1 becomes the leader" transfer_to "$1"
 	until_true "requests succeed while $1 leads" has_lines "$work/keys" $(($(wc -l <"$work/keys") + rounds))
-	! since 0.8 || run_pipeline "$1"
+	run_pipeline "$1"
 	"$new/tests/compat/compat_refusals" "$all" || fail "an invalid request was accepted"
 }
 # The load may finish under a later leader. This work begins and ends under the present one, and uses the old agent.
@@ -100,15 +95,6 @@ run_pipeline() { # NAME
 }
 transfer_to() { of "$1" leader transfer "$1" >/dev/null 2>&1; agree a b c && [ "$leader" = "$1" ]; }
 
-dump_at_same_index() {
-	local name dumps=()
-	for name in a b c; do
-		{ of $name sql "SELECT 1" >/dev/null && released_rows "$work/$name/catalog.db"; } >"$work/$name.rows" &
-		dumps+=($!)
-	done
-	wait "${dumps[@]}"
-	[ "$(grep -ah "^'meta','applied_index'" "$work"/[abc].rows | uniq -c | awk '{ print $1 }')" = 3 ]
-}
 hashes_agree_after() { # INDEX COUNT: on at least COUNT servers
 	local name count=0
 	for name in a b c; do
@@ -122,10 +108,10 @@ compare_servers() { # COUNT: the number of servers that are certain to have the 
 	for name in a b c; do
 		lives "${pid_of[$name]}" || fail "server $name has stopped"
 	done
-	until_true "all servers have applied the same entry" dump_at_same_index
-	grep -qa "^'session',.*999999999" "$work/a.rows" || fail "no refusal is stored, so none would be compared"
-	same_rows "a and b have the same rows" "$work/a.rows" "$work/b.rows"
-	same_rows "a and c have the same rows" "$work/a.rows" "$work/c.rows"
+	until_true "all servers have applied the same entry" dump_at_same_index a b c
+	grep -qa "^'session',.*999999999" "$work/a.now" || fail "no refusal is stored, so none would be compared"
+	same_rows "a and b have the same rows" "$work/a.now" "$work/b.now"
+	same_rows "a and c have the same rows" "$work/a.now" "$work/c.now"
 }
 load_has_finished() { is a 0 "SELECT count(*) AS n FROM pi_instance WHERE state = 'running' AND key LIKE '%-client/%'"; }
 version_is() { [ "$(status_field a machine_version)$(status_field b machine_version)$(status_field c machine_version)" = "$1$1$1" ]; }
@@ -137,35 +123,22 @@ upgrade() { # NAME
 	timeout=60s of "$1" status --wait >/dev/null || fail "server $1 does not become ready after the upgrade"
 }
 
-# The state machine version that a cluster of new servers uses.
-start_node
-ctl kv put key value >/dev/null
-newest=$(sql "SELECT value FROM meta WHERE key = 'machine_version'")
-stop_node
-
 CLUSTERD=$old/src/daemon/clusterd three_nodes
 until_true "the released cluster uses state machine version $old_version" version_is "$old_version"
 of a setting set compare_every 1s >/dev/null || fail "cannot set compare_every"
 of a process register "$compat/fixture.flow" >/dev/null || fail "cannot register the definitions"
-if since 0.2; then
-	echo 'workflow Stored() -> Text { Read(Make("text")) }' | cat "$compat/fixture_0.2.flow" - >"$work/later.flow"
-	of a process register "$work/later.flow" >/dev/null || fail "cannot register the definitions of $release"
-fi
-if since 0.8; then
-	of a process register "$compat/fixture_0.8.flow" >/dev/null || fail "cannot register the pipelines"
-fi
-if since 0.9; then
-	cat "$compat/fixture_0.9.flow" - >"$work/outputs.flow" <<-'END'
-		process Total(parts: [File]) -> Number { exec = ["awk", "{ sum += $1 } END { print sum }", ...parts] }
-		workflow Summed(n: Number) -> Number { Total(Split(n).parts) }
-	END
-	of a process register "$work/outputs.flow" >/dev/null || fail "cannot register the steps with outputs"
-fi
+echo 'workflow Stored() -> Text { Read(Make("text")) }' | cat "$compat/fixture_0.2.flow" - >"$work/later.flow"
+of a process register "$work/later.flow" >/dev/null || fail "cannot register the definitions of $release"
+of a process register "$compat/fixture_0.8.flow" >/dev/null || fail "cannot register the pipelines"
+cat "$compat/fixture_0.9.flow" - >"$work/outputs.flow" <<-'END'
+	process Total(parts: [File]) -> Number { exec = ["awk", "{ sum += $1 } END { print sum }", ...parts] }
+	workflow Summed(n: Number) -> Number { Total(Split(n).parts) }
+END
+of a process register "$work/outputs.flow" >/dev/null || fail "cannot register the steps with outputs"
 job_file service "$(grep '^job service ' "$compat/fixture.flow")"
 service=$(run_job a service)
 until_true "a service runs" running_are a "$service" 1
 signalled=$(of a workflow start Signalled)
-since 0.8 || has "releasing files asks for the upgrade" "$(of a file release "$signalled" 2>&1)" "file release needs release 0.8"
 of a workflow signal "$signalled" first '"before"' >/dev/null
 if with_sdks; then
 	can_run_images || fail "this machine cannot run images"
@@ -178,10 +151,8 @@ if with_sdks; then
 	begin_functions released
 	start_workers released first
 fi
-if since 0.8; then
-	CLUSTERD=$old/src/daemon/clusterd start outbound --role agent --outbound-only --resource gpu=7 --join "$(address_of a)"
-	of outbound status --wait >/dev/null || fail "an outbound-only agent cannot join"
-fi
+CLUSTERD=$old/src/daemon/clusterd start outbound --role agent --outbound-only --resource gpu=7 --join "$(address_of a)"
+of outbound status --wait >/dev/null || fail "an outbound-only agent cannot join"
 
 for name in a b; do
 	echo "# upgrading $name"
@@ -201,7 +172,6 @@ for name in a b; do
 	compare_servers 2
 	version_is "$old_version" || fail "the state machine version rose while an old server was left"
 	has "$name shows the old server's version" "$(of $name member list -o jsonl | grep '"name":"c"')" "\"version\":\"$shown_as\""
-	[ "$release" != 0.1 ] || same "$name still accepts nodes without TLS" "$(status_field $name plaintext_peers_allowed)" true
 done
 has "the status counts the versions" "$(of a status -o json)" "\"$shown_as\":$((${#pid_of[@]} - 2))"
 has "a new client finds a job on an old server" "$(of c job status service -o json)" '"state":"running"'
@@ -210,42 +180,21 @@ has "and its definitions" "$(of c process list)" Signalled
 over_tcp() { # BUILD NAME COMMAND...
 	"$1/tools/clusterctl/clusterctl" --address "$(address_of "$2")" --token-file "$work/a/token" "${@:3}" 2>&1
 }
-if [ "$release" = 0.1 ]; then
-	has "a new client does not fall back to plain text" "$(over_tcp "$new" c status)" \
-		"older version without TLS; upgrade it, or use --plaintext"
-	same "unless it is told to" "$(over_tcp "$new" c --plaintext kv get old-client/a/1)" 1
-else
-	same "a new client reaches an old server" "$(over_tcp "$new" c kv get old-client/a/1)" 1
-fi
+same "a new client reaches an old server" "$(over_tcp "$new" c kv get old-client/a/1)" 1
 
 echo "# upgrading c"
 start_load c
 lead_under_load c
 upgrade c
-until_true "the cluster moves to state machine version $newest" version_is "$newest"
+until_true "the cluster moves to state machine version $newest_version" version_is "$newest_version"
 lead_under_load c
 stop_load
 
-tls_only() { [ "$(status_field "$1" plaintext_peers_allowed) $(status_field "$1" plaintext_peers)" = "false 0" ]; }
-for name in a b c; do
-	until_true "$name talks to other nodes only with TLS" tls_only $name
-done
 CLUSTERD=$old/src/daemon/clusterd start late --role agent --join "$(address_of a)"
-if [ "$release" = 0.1 ]; then
-	until_true "an old node is refused" grep -q "accepts only nodes that use TLS" "$work/late.log"
-	kill_member late
-else
-	of late status --wait >/dev/null || fail "an old agent cannot join"
-	same "an old agent still serves requests" "$(of late kv get old-client/a/1)" 1
-	stop_member late || fail "the old agent did not stop cleanly"
-fi
+of late status --wait >/dev/null || fail "an old agent cannot join"
+same "an old agent still serves requests" "$(of late kv get old-client/a/1)" 1
+stop_member late || fail "the old agent did not stop cleanly"
 [ "$extent" = short ] || same "an old client still works" "$(over_tcp "$old" a kv get old-client/a/1)" 1
-if [ "$release" = 0.1 ]; then
-	has "and is pointed out" "$(of a status)" "clusterctl at 127.0.0.1:"
-	of a setting set require_tls true >/dev/null
-	shut_out() { [[ $(over_tcp "$old" a status) == *"requires TLS"* ]]; }
-	until_true "require_tls shuts it out" shut_out
-fi
 
 if with_sdks; then
 	until_true "the functions of the load finish" load_has_finished
@@ -270,16 +219,11 @@ until_true "all leases expire" is a 0 "SELECT count(*) AS n FROM kv WHERE key LI
 # The sessions with the earlier refusals may have expired during these waits.
 "$new/tests/compat/compat_refusals" "$all" || fail "an invalid request was accepted"
 compare_servers 3
-none_lost() { # WHAT FILE QUERY
-	[ -s "$work/$2" ] || fail "no $1 were acknowledged"
-	sqlite3 -readonly "$work/a/catalog.db" "$3" >"$work/present"
-	same "all $(wc -l <"$work/$2") acknowledged $1 are correct" "$(grep -vxFf "$work/present" "$work/$2")" ""
-}
 none_lost keys keys "SELECT key, value FROM kv"
 none_lost workflows workflows "SELECT id, state, result FROM pi_instance"
 none_lost jobs jobs.acknowledged "SELECT id, state FROM job"
 [ ! -e "$work/wrongly_accepted" ] || fail "a write with a wrong version was accepted"
-! since 0.9 || is a 1 "SELECT count(keep_id) > 0 AS n FROM pi_instance" || fail "no instance is kept"
+is a 1 "SELECT count(keep_id) > 0 AS n FROM pi_instance" || fail "no instance is kept"
 same "the service was never restarted" "$(value_of a "SELECT group_concat(state) AS s FROM allocation WHERE job = $service")" running
 of a job stop "$service" >/dev/null
 until_true "the service stops" state_is a "$service" stopped

@@ -13,18 +13,16 @@ install_sdks "$first"
 install_sdks "$second"
 start_node
 ctl process register "$compat"/fixture{,_0.2}.flow >/dev/null || fail "cannot register the definitions"
-if since 0.5; then
-	. "$compat/stored_0.5_lib.sh"
-	value_size[Js]=${value_size[Py]} value_key[Py]=${value_key[Js]}
-	install_sdks current
-	begin_tasks "$first" "$work"
-	start_task_workers current second "$work"
-fi
+. "$compat/stored_0.5_lib.sh"
+value_size[Js]=${value_size[Py]} value_key[Py]=${value_key[Js]}
+install_sdks current
+begin_tasks "$first" "$work"
+start_task_workers current second "$work"
 begin_functions "$first"
 start_workers "$second" second
 check_clients "$second"
 finish_functions
 kill_workers
-! since 0.5 || finish_tasks "$second"
+finish_tasks "$second"
 stop_node
 finish

@@ -174,29 +174,8 @@ upgrade() {
 	[ "$(readlink "$work"/programs/{a,b,c} | sort -u)" = current ] || return 0
 	install_release operator current
 	wait_until "recovery: the cluster is upgraded" "is $1 1 \"SELECT value >= $version AS value FROM meta WHERE key = 'machine_version'\""
-	old_servers=''
 	must ingress status --root-certificate
 	grep -qF "$(sed -n 2p "$work/root.pem")" "$work/output" || fail "recovery: the upgrade has changed the root certificate"
-}
-
-# After the upgrade, runs the ingress everywhere, and moves the data into the replicated database.
-replicate() {
-	trouble
-	must ingress enable --local --all-nodes
-	deploy quotes must
-	deploy shop must
-	close_address a b c
-	must compose stop web worker
-	compose exec db pg_dump >"$work/dump" || fail "recovery: cannot dump the database"
-	must compose down db
-	must volume delete all-jobs shop_single
-	single_database='' backup=''
-	write_compose_files
-	must compose up db
-	must compose exec db psql -c "CREATE ROLE shop LOGIN PASSWORD 'shop-${setting[password]}'"
-	input=$work/dump must compose exec db psql -v ON_ERROR_STOP=1
-	reopen_shop
-	start_neighbours
 }
 
 # --- Backups

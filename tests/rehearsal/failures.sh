@@ -8,7 +8,7 @@ registry_failure=''
 find_node() { # a|b|c|primary|leader
 	use_working_node
 	case $1 in
-	primary) target=$(timeout=5s current_tasks node_name "job_name = 'shop_db' AND (serving OR '$single_database')" 2>/dev/null | head -n 1) ;;
+	primary) target=$(timeout=5s current_tasks node_name "job_name = 'shop_db' AND serving" 2>/dev/null | head -n 1) ;;
 	leader) target=$(status_field "${CLUSTERD_DATA_DIR##*/}" leader) ;;
 	[abc]) target=$1 && return ;;
 	*) fail "the plan names the node $1" ;;

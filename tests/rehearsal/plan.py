@@ -123,26 +123,24 @@ class Planner:
             f"retire {node}; recover; roll_back",
         ).split("; ") + ["notice", "recover"]
 
-    def upgrade(self, release: str) -> list[str]:
+    def upgrade(self) -> list[str]:
         first, second, third = sorted("abc", key=lambda _: self.random())
         self.open_orders["hold"] = 1
-        return [f"begin {release}", "hold", "hold", *self.sometimes(0.5, "back_up"),
+        return ["begin last", "hold", "hold", *self.sometimes(0.5, "back_up"),
                 f"upgrade {first}", f"upgrade {second}",
                 *self.sometimes(0.5, f"signal KILL {self.pick('worker', 'quotes', 'web')} {first}"),
-                f"upgrade {third}", "recover", "release " + self.pick("shop", "quotes") + " good", "approve",
-                *(["replicate"] if release == "0.4" else []), "recover"]
+                f"upgrade {third}", "recover", "release " + self.pick("shop", "quotes") + " good", "approve", "recover"]
 
     def steady_episodes(self, count: int) -> Iterator[list[str]]:
         """The same commands come in turn, so that the thirds of a run are alike. Tasks crash, but no daemon does."""
-        yield self.upgrade("last") + ["approve", "measure"]
+        yield self.upgrade() + ["approve", "measure"]
         for number in range(count):
             crash = f"signal KILL {self.pick('worker', 'quotes', 'web', 'caddy')} {self.pick('a', 'b', 'c')}"
             action = ["release shop good", "back_up", "release quotes good", crash][number % 4]
             yield ["hold", action, "recover", "pause 130", self.pick("approve", "cancel")]
 
     def episodes(self, count: int) -> Iterator[list[str]]:
-        draw = self.random()
-        yield self.upgrade("last" if draw < 0.125 else "0.4") if draw < 0.25 else ["begin current"]
+        yield self.upgrade() if self.random() < 0.25 else ["begin current"]
         kinds = ["routine"] * 3 + ["broken_release", "outage", "disturbed_command", "maintenance"] * 2
         for number in range(count):
             kind = self.pick(*kinds, "disturbed_command", "crashes", "dead_registry", "restore")

@@ -11,7 +11,7 @@ declare -A has_run=()      # by part: the releases that may ever have served
 declare -A in_doubt=()     # by application: the cluster may not be running its files
 declare -A return_to=()    # by application: the release to which a revert must lead
 declare -A setting=([password]=first-password [greeting]=0 [connections]=100 [pages]=1 [image]=pull [page]=1 [extra]=no)
-old_servers='' serial=1
+serial=1
 
 # write_release APPLICATION RELEASE [FLAW]
 write_release() {
@@ -33,9 +33,8 @@ write_release() {
 }
 
 write_compose_files() {
-	local app="volumes: [./app:/app:ro]" pages="image: $registry/pages" move=''
+	local app="volumes: [./app:/app:ro]" pages="image: $registry/pages"
 	[ "${setting[image]}" = pull ] || pages='build: pages'
-	[ -n "$old_servers" ] || move=', x-clusterd: {move: never}'
 	printf '%s\n' "DB_PASSWORD=${setting[password]}" "SHOP_TOKEN=${setting[token]}" "DB_SETTINGS=max_connections=${setting[connections]}" \
 		"SHOP_DB_PASSWORD=shop-${setting[password]}" "SHOP_HOST=${shop_host:-}" >.env
 	sed "s|build: \\.$|image: $registry/shop-db|" "$source_tree/examples/postgres/compose.yaml" >../postgres/compose.yaml
@@ -43,7 +42,7 @@ write_compose_files() {
 	cat >compose.override.yaml <<END
 services:
   migrate: {$app}
-  worker: {$app$move}
+  worker: {$app, x-clusterd: {move: never}}
   web: {$app, environment: {GREETING: "${setting[greeting]}"}}
   pages:
     $pages
@@ -54,14 +53,6 @@ services:
 END
 	[ "${setting[extra]}" = no ] ||
 		echo "  extra: {image: $registry/pages, init: true, restart: always, ports: ['8099:80']}" >>compose.override.yaml
-	[ -z "$single_database" ] || use_single_database
-}
-# Release 0.4 lacks what the replicated database needs.
-use_single_database() {
-	sed -i "/^include:/d; s/, placement: {max_replicas_per_node: 1}//; /keys: true/d
-		/web.py/a\\    environment: {CLUSTERD_URL: 'http://$(address_in a):9180'}" compose.yaml
-	cat "$rehearsal/shop/single_database.yaml" >>compose.override.yaml
-	sed -i "s|image: shop-db|image: $registry/shop-db|" compose.override.yaml
 }
 
 # Returns 1 if the registry is down.
@@ -114,16 +105,15 @@ now_serves() { # APPLICATION RELEASE
 
 # send APPLICATION RUNNER...: gives the runner the command that deploys the files.
 send() {
-	local code move=(--move never)
+	local code
 	in_doubt[$1]=1 return_to[$1]=''
 	if [ "$1" = shop ]; then
 		write_compose_files
 		"${@:2}" compose up --builder podman --remove-orphans
 		return
 	fi
-	[ -z "$old_servers" ] || move=()
 	cd "$work/quotes" || exit 1
-	"${@:2}" deploy --name quotes --count 2 "${move[@]}" -- node quotes.mjs
+	"${@:2}" deploy --name quotes --count 2 --move never -- node quotes.mjs
 	code=$?
 	cd "$work/jobs/stack" || exit 1
 	return $code

@@ -52,9 +52,8 @@ prove() { # NAME[+NAME]...
 need_compose
 quietly build/npm.log tools/npm-install
 [ -n "${IMAGES:-}" ] || quietly build/debian.log tests/stack/build_debian.sh "$images"
-CLUSTERD_BUILD_0_4=$(tools/released-build 0.4)
 CLUSTERD_BUILD_LAST=$(tools/released-build last)
-export CLUSTERD_BUILD_0_4 CLUSTERD_BUILD_LAST
+export CLUSTERD_BUILD_LAST
 status=0
 # shellcheck disable=SC2046 # one word for each name
 [ $# -gt 0 ] || set -- $(rows | cut -d ' ' -f 1)

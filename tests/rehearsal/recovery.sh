@@ -5,10 +5,9 @@ self_repair=45            # seconds that the cluster gets before a service is re
 
 # Prints what is not as declared. It does not ask `problems`, which is compared with it.
 find_defects() {
-	local replicas=3 name
-	[ -z "$single_database" ] || replicas=1
-	timeout=5s values "WITH wanted (name, tasks) AS (VALUES ('shop_db', $replicas), ('shop_web', 2), ('shop_worker', 2),
-			('shop_pages', 1), ('quotes', 2), ('clusterd_ingress', $replicas))
+	local name
+	timeout=5s values "WITH wanted (name, tasks) AS (VALUES ('shop_db', 3), ('shop_web', 2), ('shop_worker', 2),
+			('shop_pages', 1), ('quotes', 2), ('clusterd_ingress', 3))
 		SELECT name || ' lacks healthy tasks' AS value FROM wanted WHERE tasks > (SELECT count(*) FROM allocation a JOIN job j ON j.id = a.job
 			JOIN node n ON n.id = a.node WHERE j.name = wanted.name AND a.state = 'running' AND a.healthy AND NOT a.stopping AND n.state = 'alive')
 		UNION ALL SELECT b.job || ' lacks healthy tasks of build ' || b.build FROM worker_build b JOIN job j ON j.type = 'build'
@@ -22,11 +21,10 @@ find_defects() {
 	done
 	voters_are 3 a || echo "a voter is missing"
 	for name in "${machines[@]}"; do
-		[ "$name" != a ] && [ -n "$single_database" ] || has_orders "$1" "$(address_in "$name")" || { echo "orders fail through $name" && return; }
+		has_orders "$1" "$(address_in "$name")" || { echo "orders fail through $name" && return; }
 	done
-	[ -n "$single_database" ] ||
-		[ "$(timeout 20 clusterctl compose -p shop exec db psql -tAc "SELECT count(*) FROM pg_stat_replication
-			WHERE sync_state = 'quorum' AND state = 'streaming'" 2>&1 </dev/null)" = 2 ] || echo "a standby is missing"
+	[ "$(timeout 20 clusterctl compose -p shop exec db psql -tAc "SELECT count(*) FROM pg_stat_replication
+		WHERE sync_state = 'quorum' AND state = 'streaming'" 2>&1 </dev/null)" = 2 ] || echo "a standby is missing"
 }
 has_orders() { awk -v since="$1" -v address="$2" '$2 == address { ok = $1 > since && $3 == "ok" } END { exit !ok }' "$work/orders"; }
 
@@ -72,7 +70,6 @@ follow_remedy() { # KIND SUBJECT CAUSE REMEDY
 		done
 		run_printed attempt "workflow retry" "$4"
 		;;
-	volume_unprotected) [ "$2" != clusterd_ingress/data ] || run_printed attempt "volume delete" "$4" ;; # that of release 0.4
 	volume_in_doubt) [[ $3 == *"is missing"* ]] || run_printed attempt "volume delete" "$4" ;; # The other replicas are newer.
 	backup_failed) run_printed attempt "backup run" "$4" ;;
 	backup_overdue) run_printed attempt "backup resume" "$4" ;;

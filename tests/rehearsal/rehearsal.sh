@@ -1,8 +1,8 @@
 #!/bin/bash
 # Operates examples/stack on three machines while things go wrong, and checks the result. `tools/check rehearsal` runs it.
 #   rehearsal.sh BUILD IMAGES [--seed N | --replay FILE] [--minutes N] [--episodes N] [--steady] [--plan] [--keep DIRECTORY]
-# BUILD is the build directory, and IMAGES has the result of tests/stack/build_debian.sh. A plan that begins on an earlier release
-# needs CLUSTERD_BUILD_LAST or CLUSTERD_BUILD_0_4. --plan only prints the plan. --keep gets the logs, and the script of what has run.
+# BUILD is the build directory, and IMAGES has the result of tests/stack/build_debian.sh. A plan that begins on the last release
+# needs CLUSTERD_BUILD_LAST. --plan only prints the plan. --keep gets the logs, and the script of what has run.
 # --steady upgrades from the last release, and then looks for growth with a retention of two minutes. It goes on after a fault.
 #
 # A plan is a script with one function of actions.sh, failures.sh or copies.sh on each line. plan.py makes it from the seed.
@@ -40,7 +40,7 @@ for file in operator ../stack/disks_lib setup project orders actions failures co
 	. "$rehearsal/$file.sh"
 done
 
-[[ ${plan[*]} == *begin\ * ]] || fail "the plan lacks the line \`begin current\`, \`begin last\` or \`begin 0.4\`"
+[[ ${plan[*]} == *begin\ * ]] || fail "the plan lacks the line \`begin current\` or \`begin last\`"
 for line in "${plan[@]}"; do
 	read -ra words <<<"${line%%#*}"
 	[ ${#words[@]} = 0 ] || declare -F "${words[0]}" >/dev/null || fail "the plan has an unknown action: $line"
@@ -53,7 +53,7 @@ run_the_rest() {
 	while [ ${#plan[@]} -gt 0 ]; do
 		line=${plan[0]} plan=("${plan[@]:1}")
 		# An empty line ends an episode. The time begins when the shop is open.
-		[ -n "$line" ] || [ -n "$replay$single_database" ] || [ $((SECONDS - ${opened:-$SECONDS})) -lt $((minutes * 60)) ] || plan=()
+		[ -n "$line" ] || [ -n "$replay" ] || [ $((SECONDS - ${opened:-$SECONDS})) -lt $((minutes * 60)) ] || plan=()
 		[ -n "$line" ] || keep_logs
 		echo "$line" >>"$work/script"
 		[ -n "${line%%#*}" ] || continue

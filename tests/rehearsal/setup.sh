@@ -5,7 +5,6 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables that are shared with the other files
 source_tree=${REHEARSAL_SOURCE:-$(cd "$rehearsal/../.." && pwd)} # of the examples and the SDKs
 registry=10.77.0.1:5000
-single_database='' # the shop is as release 0.4 could run it
 export ORDER_PAUSE=2 XDG_CACHE_HOME=$work/cache
 
 # A run has copies of the programs, so that a build cannot change them.
@@ -63,14 +62,11 @@ prepare_machines() { # RELEASE
 	local name
 	copy_programs current "$build"
 	[ "$1" != last ] || copy_programs last "${CLUSTERD_BUILD_LAST:?the plan begins on the last release}"
-	[ "$1" != 0.4 ] || copy_programs 0.4 "${CLUSTERD_BUILD_0_4:?the plan begins on release 0.4}"
 	for name in operator "${machines[@]}"; do install_release "$name" "$1"; done
 	CLUSTERCTL=$work/programs/operator/clusterctl PATH=$work/programs/operator:$PATH
 	provide_disks
 	sed -i 's/127.0.0.1:5000/:5000/' "$work/registry.yml"
 	printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' $registry >/etc/containers/registries.conf
-	# Release 0.4 gives a service no URL of its node.
-	[ "$1" != 0.4 ] || export CLUSTERD_HTTP=0.0.0.0:9180 CLUSTERD_HTTP_INSECURE=true
 	form_cluster
 	registry_process=$!
 	fill_registry
@@ -83,18 +79,12 @@ configure_backups() {
 		--node a --node b --node c
 }
 
-# begin current|last|0.4: the first action of every plan.
+# begin current|last: the first action of every plan.
 begin() {
 	prepare_machines "$1"
 	take_inventory before
-	[ "$1" != 0.4 ] || single_database=1 old_servers=1
 	create_project
-	if [ "$1" != 0.4 ]; then
-		must ingress enable --local --all-nodes
-	else
-		must ingress enable --local --node a
-		close_address b c
-	fi
+	must ingress enable --local --all-nodes
 	clusterctl ingress status --root-certificate >"$work/root.pem"
 	is_calm=1
 	deploy quotes
@@ -104,7 +94,7 @@ begin() {
 	watcher=$!
 	python3 -B "$rehearsal/../stack/orders.py" "$work/root.pem" "$work/stop" "${address_of_host[@]}" >>"$work/orders" &
 	orders_client=$!
-	[ "$1" = 0.4 ] || start_neighbours
+	start_neighbours
 	recover
 	opened=$SECONDS
 }

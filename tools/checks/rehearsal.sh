@@ -8,9 +8,8 @@ if [[ " $* " != *" --plan "* ]]; then
 	need_compose
 	quietly build/npm.log tools/npm-install
 	quietly build/debian.log tests/stack/build_debian.sh build/servers
-	CLUSTERD_BUILD_0_4=$(tools/released-build 0.4)
 	CLUSTERD_BUILD_LAST=$(tools/released-build last)
-	export CLUSTERD_BUILD_0_4 CLUSTERD_BUILD_LAST
+	export CLUSTERD_BUILD_LAST
 fi
 ! once || set -- --minutes 5 "$@"
 bash "$PWD/tests/rehearsal/rehearsal.sh" build/dev build/servers --keep build/rehearsal "$@"

@@ -1,15 +1,16 @@
 #!/bin/bash
-# The SDK, HTTP and command tests of release 0.9, against the programs, library and SDKs of this tree.
+# The SDK, HTTP and command tests of release 0.10, against the programs, library and SDKs of this tree.
 #   tools/checks/released.sh [CTEST OPTION...]    for example -R '^http/' or -LE long
 # The test typescript_callers compiles the release's TypeScript and JavaScript against today's SDK.
 # All must pass. An exception is a patch of one assertion, in tests/compat/released/exceptions. Its first line is one of
 #   corrected: the wrong result that the assertion expects
+#   removed: the break that CHANGELOG.md lists
 #   private: the private detail that it reads
 # From the release, only the helper programs of the
-# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_9 has them.
+# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_10 has them.
 . "$(dirname "$0")/../build_lib.sh"
 
-commit=a088b1380d170e7056304de1d5c08f271c84efcf
+commit=4c2ff201af19692556f42860ecdcc59acea81658
 shopt -s nullglob
 exceptions=(tests/compat/released/exceptions/*)
 place=$PWD/build/released-tests-${commit:0:8} new=$PWD/build/dev
@@ -18,7 +19,7 @@ product=(src sdk packaging tools docs/reference package.json package-lock.json)
 programs='src/daemon/clusterd|tools/clusterctl/clusterctl|src/lib/clusterd/extensions/store.so'
 
 for exception in "${exceptions[@]}"; do
-	head -n 1 "$exception" | grep -qE '^(corrected|private): .' || { echo "$exception does not begin with a valid reason" && exit 1; }
+	head -n 1 "$exception" | grep -qE '^(corrected|removed|private): .' || { echo "$exception does not begin with a valid reason" && exit 1; }
 	[ "$(grep -c '^@@ ' "$exception")" = 1 ] || { echo "$exception must have exactly one hunk" && exit 1; }
 done
 if [ ! -f "$old/build.ninja" ]; then
@@ -54,7 +55,7 @@ needed=$("$source/tools/test-targets" "$old" "${selection[@]}")
 ours=(clusterd clusterctl libclusterd) helpers=()
 for target in $needed; do
 	case $target in tests/* | examples/* | tools/bench/clusterd-bench)
-		if [ -f "${CLUSTERD_BUILD_0_9:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_9/$target" "$old/$target"; else helpers+=("$target"); fi ;;
+		if [ -f "${CLUSTERD_BUILD_0_10:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_10/$target" "$old/$target"; else helpers+=("$target"); fi ;;
 	*) ours+=("$target") ;;
 	esac
 done

@@ -1,49 +1,27 @@
 #!/bin/bash
-# Rolling upgrades of three servers under load, from releases 0.1 to 0.9 to this tree.
-# Each release is built from the git history, unless CLUSTERD_BUILD_0_1 to _0_9 names its build directory.
+# Upgrades of running clusters: from release 0.10 one node at a time, and from each earlier release by stopping all nodes.
+# Each release is built from the git history, unless CLUSTERD_BUILD_0_1 to _0_10 names its build directory.
 . "$(dirname "$0")/../build_lib.sh"
 
 ! once || export ROUNDS=${ROUNDS:-8}
-build dev clusterd clusterctl compat_refusals extension_probe extension_store
-for release in 0.9 0.8 0.7 0.6 0.5 0.4 0.3; do
-	old=$(tools/released-build $release)
-	bash tests/compat/upgrade.sh $release "$PWD/build/dev" "$old"
-	bash tests/compat/workers.sh $release "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
-	[ $release = 0.3 ] || bash tests/compat/applications.sh "$PWD/build/dev" "$old"
-	[ $release = 0.3 ] || bash tests/compat/scoped_commands.sh "$PWD/build/dev/tools/clusterctl/clusterctl" $release
-	[ $release != 0.8 ] || bash tests/cluster/jobs/workstation.sh "$PWD/build/dev/src/daemon/clusterd" \
-		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
-	[ $release != 0.6 ] || bash tests/compat/adoption.sh "$PWD/build/dev" "$old"
-	[ $release != 0.5 ] || for first in a b; do bash tests/compat/volumes.sh "$PWD/build/dev" "$old" $first; done
-	[ $release != 0.5 ] || bash tests/cluster/images/container_orphans.sh "$PWD/build/dev/src/daemon/clusterd" \
-		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
-	[ $release != 0.5 ] || for file in test_retry_times.py retry_times.test.js; do
-		OLD_NODE=1 bash tests/sdk/one_file.sh "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" $file
-	done
-	[ $release != 0.4 ] || bash tests/compat/ingress.sh "$PWD/build/dev" "$old"
-	[ $release != 0.5 ] || bash tests/compat/projects_0_5.sh "$PWD/build/dev" "$old"
-	[ $release != 0.4 ] || bash tests/compat/running_networks.sh "$PWD/build/dev" "$old"
-	[ $release != 0.4 ] || bash tests/compat/projects.sh "$PWD/build/dev" "$old"
-done
-for runtime in runc none; do bash tests/compat/running_images.sh "$PWD/build/dev" "$old" $runtime; done
-bash tests/compat/older_node_typescript.sh "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl"
-bash tests/compat/older_nodes_and_scopes.sh "$PWD/build/dev" "$old"
+build dev clusterd clusterctl compat_refusals extension_store
+new=$PWD/build/dev
+old=$(tools/released-build 0.10)
+bash tests/compat/upgrade.sh 0.10 "$new" "$old"
+bash tests/compat/workers.sh 0.10 "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
+bash tests/compat/snapshots.sh "$new" "$old"
+bash tests/compat/applications.sh "$new" "$old"
 
-for release in 0.2 0.1; do
+for release in 0.9 0.8 0.7 0.6 0.5 0.4 0.3 0.2 0.1; do
 	old=$(tools/released-build $release)
-	bash tests/compat/upgrade.sh $release "$PWD/build/dev" "$old"
-	bash tests/compat/snapshots.sh $release "$PWD/build/dev" "$old"
-	[ $release = 0.1 ] || bash tests/compat/old_words.sh "$PWD/build/dev" "$old"
-	[ $release = 0.1 ] || bash tests/compat/older_leader.sh "$PWD/build/dev" "$old"
-	[ $release = 0.1 ] || bash tests/compat/store_upgrade.sh "$PWD/build/dev/src/daemon/clusterd" \
-		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
+	tests/own_network bash tests/compat/stop_all.sh $release "$new" "$old"
+	case $release in
+	0.2) scripts=(old_words) ;;
+	0.4) scripts=(applications ingress projects) ;;
+	0.5) scripts=(applications volumes projects_0_5) ;;
+	0.6) scripts=(applications adoption) ;;
+	0.[7-9]) scripts=(applications) ;;
+	*) scripts=() ;;
+	esac
+	for script in "${scripts[@]}"; do bash "tests/compat/$script.sh" "$new" "$old"; done
 done
-
-# The rest is about what release 0.1 lacks: encryption, RPC, and most of the language.
-for test in gossip_encryption stream_encryption; do
-	CLUSTERD_RELEASED_BUILD=$old bash tests/cluster/*/$test.sh "$PWD/build/dev/src/daemon/clusterd" \
-		"$PWD/build/dev/tools/clusterctl/clusterctl"
-done
-bash tests/compat/older_agent.sh "$PWD/build/dev" "$old"
-bash tests/extension/older_node.sh build/dev/src/daemon/clusterd build/dev/tools/clusterctl/clusterctl \
-	"$PWD/build/dev/tests/extension" "$old/src/daemon/clusterd"

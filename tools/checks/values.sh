@@ -8,8 +8,6 @@ if [ ! -x build/values/bin/pytest ]; then
 fi
 quietly build/values.log build/values/bin/pip install --upgrade pytest pydantic sqlmodel attrs msgspec numpy
 build dev clusterd clusterctl
-CLUSTERD_PYTHON=$PWD/build/values/bin/python tests/compat/generated/compare.sh 0.9 build/dev/src/daemon/clusterd \
-	build/dev/tools/clusterctl/clusterctl 1-10 python
 export CLUSTERD_PROGRAM=$PWD/build/dev/src/daemon/clusterd PYTHONPATH=$PWD/sdk/python:$PWD/tests/sdk PYTHONDONTWRITEBYTECODE=1
 SEEDS=1-3000 build/values/bin/pytest -q -p no:cacheprovider tests/sdk/test_{declared_fields,values,plans}.py
 SEEDS=1-5 build/values/bin/pytest -q -p no:cacheprovider tests/sdk/test_check_predicts.py

@@ -1,9 +1,9 @@
 #!/bin/bash
 # However an exec or a health check ends, the task's process 1 inherits nothing. Here that is `sleep`, which collects no
-# child, so that an orphan would stay. With OLD_CLUSTERD, that release starts the task.
-# Usage: container_orphans.sh CLUSTERD CLUSTERCTL [OLD_CLUSTERD]
+# child, so that an orphan would stay.
+# Usage: container_orphans.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
-CLUSTERD=${3:-$1} CLUSTERCTL=$2
+CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
 . "$(dirname "$0")/images_lib.sh"
 [ "$back_end" = runc ] || skip "runc is not installed"
@@ -21,11 +21,6 @@ service db 'image = "oci-archive:app.tar" stop_grace = 0s update = {drain: 0s} c
 	health = {exec: ["sh", "-c", "! rm /tmp/slow || . /family"], interval: 200ms, timeout: 3s, restart: false}' >/dev/null
 until_true "the task runs" is_healthy db
 allocation=$(running db) first=$(processes sleep)
-if [ $# = 3 ]; then
-	stop_node
-	cp --remove-destination "$1" bin/
-	start_node
-fi
 children() { cat "/proc/$first/task/$first/children"; }
 before=$(children)
 

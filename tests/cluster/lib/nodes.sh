@@ -65,6 +65,10 @@ stop_member() { # the exit code is the node's
 	unset "pid_of[$1]"
 	return $code
 }
+stop_with_tasks() { # NAME: as an upgrade from a release before 0.10 requires
+	stop_member "$1" || fail "$1 did not stop cleanly"
+	of "$1" node stop 2>>"$work/$1.log" || fail "cannot stop the tasks of $1"
+}
 status_field() { # NAME FIELD
 	timeout=$((2 * slowness))s of "$1" status -o json 2>/dev/null | sed -n "s/.*\"$2\":\"\\{0,1\\}\\([^,\"}]*\\).*/\\1/p"
 }
