@@ -118,7 +118,7 @@ test("a page does not renew a lease", async (t) => {
   assert.ok(altered.length > 0);
 });
 
-test("a page is not taken for a node of an older release", async (t) => {
+test("a page is not taken for a node", async (t) => {
   const [{ transport }] = await proxied(t, "/health", page);
   await assert.rejects(transport.identify(transport.node, 60_000), /is not JSON/);
 });

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { createServer as createHttpServer, request } from "node:http";
 import { createServer } from "node:net";
 import { after, before, describe, mock, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -276,34 +275,6 @@ function deployments() {
     const worker = new Worker({ client: new Client({ urls, token: "none", retryForMs: 10 }) });
     worker.step("Patient", () => 1);
     await serving(worker, () => until(() => wasPrinted(/declaring failed, retrying/)));
-  });
-
-  test("a worker serves processes during an upgrade, and workflows after it", async (t) => {
-    const refusals = [404, 501];
-    let upgraded = false;
-    const proxy = createHttpServer((incoming, outgoing) => {
-      const { url, method, headers } = incoming;
-      if (url === "/v1/declarations" && !upgraded) return outgoing.writeHead(refusals.shift() ?? 501).end("{}");
-      const passed = request(new URL(url, client.transport.node.url), { method, headers }, (response) =>
-        response.pipe(outgoing.writeHead(response.statusCode, response.headers)),
-      );
-      incoming.pipe(passed.on("error", () => outgoing.destroy()));
-    });
-    await once(proxy.listen(0, "127.0.0.1"), "listening");
-    t.after(() => {
-      proxy.close();
-      proxy.closeAllConnections();
-    });
-    await client.register("process Classic() -> Text  workflow UseClassic() -> Text { Classic() }");
-    const worker = new Worker({
-      client: new Client({ urls: `127.0.0.1:${proxy.address().port}`, dataDir: node.dataDir }),
-    });
-    worker.process("Classic", () => "old").workflow("Modern", async () => "new");
-    await serving(worker, async () => {
-      assert.equal(await client.run("UseClassic"), "old");
-      upgraded = await until(() => refusals.length === 0 && wasPrinted(/until all servers are upgraded/));
-      assert.equal(await until(() => client.run("Modern").catch(() => {})), "new");
-    });
   });
 
   test("a stopping worker finishes the run that it has started", async () => {

@@ -134,19 +134,3 @@ test("a directory has at most 5,000 entries", async () => {
     fs.linkSync(join(root, "key"), join(root, `${count}`));
   await assert.rejects(node.client.uploadDirectory(root), /more than 5000 entries/);
 });
-
-test("a cluster without the types gets json in their place, with one warning", async (t) => {
-  const { mock } = t.mock.method(console, "error", () => {});
-  const client = new Client({ dataDir: node.dataDir });
-  const open = client.transport.open.bind(client.transport);
-  client.transport.open = async (to, request) => {
-    const [type] = /"(file|directory)"/.exec(request.body) ?? [];
-    if (type) throw new ApiError(400, { code: "invalid", detail: `Old: result: ${type} is not a type; expected json` });
-    return open(to, request);
-  };
-  const old = new Worker({ client });
-  old.task("Old", () => {}, { parameters, result: { list: { optional: "file" } } });
-  await old.declare();
-  assert.equal((await old.declare())[0].signature, "(tree: Json, script: Json) -> [Json]");
-  assert.equal(mock.calls.filter((call) => /need release 0.9/.test(call.arguments[0])).length, 1);
-});

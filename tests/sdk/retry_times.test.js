@@ -1,4 +1,4 @@
-// RetryableError and jitter. With OLD_NODE=1, CLUSTERD_PROGRAM is a release without them.
+// RetryableError and jitter.
 import assert from "node:assert/strict";
 import { after, before, mock, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,8 +7,7 @@ import { startNode, TestCluster } from "clusterd/testing";
 import { until } from "./helpers.js";
 
 const HOUR = 3_600_000;
-const isOld = Boolean(process.env.OLD_NODE);
-const printed = mock.method(console, "error", () => {}).mock;
+mock.method(console, "error", () => {});
 const worker = new Worker({ concurrency: 1 });
 
 async function limited({ delay, pause }, call) {
@@ -38,20 +37,14 @@ async function hoursUntilRetry(id) {
 for (const [name, pause] of [["Fetch"], ["Runs"], ["Runs", 100]])
   test(`${name} says when it is retried, after ${pause ?? 0} ms`, async () => {
     const waiting = await client.start(name, { delay: 100 * HOUR, pause });
-    if (isOld) assert.equal(await client.wait(waiting), 2);
-    else assert.equal(Math.floor(await hoursUntilRetry(waiting)), 100);
+    assert.equal(Math.floor(await hoursUntilRetry(waiting)), 100);
     assert.equal(await client.run(name, { delay: 0.5, pause }), 2);
-    assert.equal(
-      printed.calls.some((call) => /have no effect until/.test(call.arguments[0])),
-      isOld,
-    );
   });
 
 for (const name of ["Spread", "SpreadRun"])
   test(`jitter spreads the retries of ${name}`, async () => {
     const delays = await Promise.all((await client.startMany(name, Array(20).fill({}))).map(hoursUntilRetry));
-    if (isOld) assert.ok(Math.min(...delays) >= 900);
-    else assert.ok(Math.min(...delays) < 300 && Math.max(...delays) > 700 && Math.max(...delays) < 1001, `${delays}`);
+    assert.ok(Math.min(...delays) < 300 && Math.max(...delays) > 700 && Math.max(...delays) < 1001, `${delays}`);
   });
 
 test("a test cluster waits as long", async () => {

@@ -139,7 +139,7 @@ def test_a_page_does_not_renew_a_lease(node):
         assert altered
 
 
-def test_a_page_is_not_taken_for_a_node_of_an_older_release(node):
+def test_a_page_is_not_taken_for_a_node(node):
     with proxied(node, "/health", page) as (client, _), pytest.raises(ConnectionError):
         client.transport.identify(client.transport.node, 60)
 

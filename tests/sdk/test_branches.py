@@ -91,8 +91,7 @@ def test_a_clean_up_that_the_end_cuts_off_is_reported():
     assert "cut off the clean-up at " in instance.log
 
 
-@pytest.mark.parametrize("is_new", [False, True])
-def test_only_a_clean_up_waits_for_cancelled_attempts(is_new):
+def test_only_a_clean_up_waits_for_cancelled_attempts():
     async def workflow(ctx):
         try:
             await asyncio.wait_for(branch(ctx, "release"), 1)
@@ -100,14 +99,13 @@ def test_only_a_clean_up_waits_for_cancelled_attempts(is_new):
             await ctx.run("fallback", int)
 
     execution = Execution(definition_of(workflow, "workflow"), 1)
-    execution.takes_details = is_new
     execution.deliver({"type": "start", "seq": 1, "time_ms": 1, "args": {}, "first_ref": 1, "seed": ""})
     for seq, name in enumerate(["sleep", "release"], 2):
         ref = next(ref for ref, each in execution.open.items() if each.name == name)
         execution.deliver({"type": "result", "seq": seq, "time_ms": 2000, "ref": ref})
     runs = [json.loads(each.text) for each in execution.commands if each.op == "run"]
     execution.drop()
-    assert {run["name"]: "cleanup" in run for run in runs} == {"use": False, "release": is_new, "fallback": False}
+    assert {run["name"]: "cleanup" in run for run in runs} == {"use": False, "release": True, "fallback": False}
 
 
 def test_errors_of_losers_and_later_branches_are_reported():

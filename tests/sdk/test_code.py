@@ -3,14 +3,11 @@
 import asyncio
 import contextlib
 import dataclasses
-import http.server
-import json
 import logging
 import os
 import subprocess
 import sys
 import threading
-import urllib.request
 
 import clusterd
 import pytest
@@ -257,51 +254,6 @@ def test_a_worker_gets_only_calls_that_it_accepts_and_names_what_is_wrong(client
         until(lambda: "Nofity" in caplog.text and "Mail" in caplog.text)
         with serving(new):
             assert client.wait(instance, 60) == "new"
-
-
-class OldNode(http.server.BaseHTTPRequestHandler):
-    """Refuses what release 0.2 refuses, and passes on the rest. The first poll after its upgrade fails."""
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        server, is_poll = self.server, self.path.endswith("/poll")
-        if not server.upgraded and self.path == "/v1/declarations":
-            status, text = 404, b'{"detail": "there is no route"}'
-        elif not server.upgraded and b'"host"' in body:
-            status, text = 400, json.dumps({"detail": 'unknown member "host"'}).encode()
-        elif server.upgraded and is_poll and not server.restarted:
-            status, text, server.restarted = 502, b"{}", True
-        else:
-            request = urllib.request.Request(server.target + self.path, body or None, dict(self.headers))
-            with urllib.request.urlopen(request) as response:
-                status, text = response.status, response.read()
-        with contextlib.suppress(OSError):
-            self.send_response(status)
-            self.send_header("Content-Length", str(len(text)))
-            self.end_headers()
-            self.wfile.write(text)
-
-    do_GET = do_POST
-
-
-def test_a_worker_serves_processes_during_an_upgrade_and_workflows_after_it(node, client, caplog):
-    async def modern(ctx):
-        return await ctx.run("a", lambda: "new")
-
-    client.register("process Classic() -> Text  workflow UseClassic() -> Text { Classic() }")
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), OldNode) as proxy:
-        proxy.target, proxy.upgraded, proxy.restarted = client.transport.node.url, False, False
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        proxied = clusterd.Client(f"http://127.0.0.1:{proxy.server_port}", data_dir=node.directory)
-        worker = worker_of(proxied, None, modern)
-        worker.process("Classic")(lambda: "old")
-        with serving(worker, register=False):
-            until(lambda: "until all servers are upgraded" in caplog.text, 20)
-            assert client.run("UseClassic", timeout=60 * SLOWNESS) == "old"
-            proxy.upgraded = True
-            until(lambda: "Modern" in str(list(client.transport.request("GET", "/v1/definitions").values())))
-            assert client.run("Modern", timeout=60 * SLOWNESS) == "new"
-        proxy.shutdown()
 
 
 # Failures

@@ -30,7 +30,7 @@ from clusterd.comparison import Comparison
 from clusterd.json_text import encode
 from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
 from clusterd.testing import Simulation
-from clusterd.transport import parse_json
+from clusterd.json_text import parse_json
 from clusterd.values import from_json, from_tagged
 from sqlalchemy import orm
 

@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any, Optional, TypedDict
+from typing import Optional, TypedDict
 
 import clusterd
 import pytest
@@ -142,21 +142,6 @@ def test_a_file_may_have_any_name_and_clusterctl_saves_it_inside_the_directory(t
     assert sorted(os.listdir(tmp_path)) == ["out", "tree"]
 
 
-def test_a_cluster_without_loose_files_gets_the_type_file(monkeypatch, caplog):
-    sent: list[bytes] = []
-
-    def request(method, path, body):
-        sent.append(body)
-        if b"loose_files" in body:
-            raise clusterd.APIError(400, {"code": "invalid", "detail": "unknown member"})
-        return {"processes": []}
-
-    with Simulation() as simulation:
-        monkeypatch.setattr(simulation.client.transport, "request", request)
-        worker.register()
-    assert len(sent) == 2 and b'"file"' in sent[1] and "a File needs a name" in caplog.text
-
-
 @pytest.mark.parametrize("is_encrypted", [False, True])
 def test_clusterctl_downloads_a_result_that_is_larger_than_value_max(tree, tmp_path, monkeypatch, is_encrypted):
     def clusterctl(*words):
@@ -214,23 +199,9 @@ def test_an_upload_refuses_what_a_node_would(tree, monkeypatch):
         client.upload_directory(tree / "a")
 
 
-def test_an_older_cluster_gets_the_plain_forms(monkeypatch, caplog):
-    accepted: list[Any] = []
-
-    def request(method, path, body):
-        if b'"file"' in body or b'"directory"' in body:
-            raise clusterd.APIError(400, {"code": "invalid", "detail": "not a type"})
-        accepted.append(json.loads(body))
-        return {"processes": []}
-
-    with Simulation() as simulation:
-        monkeypatch.setattr(simulation.client.transport, "request", request)
-        worker.register()
-        worker.register()
-    parameters = accepted[0]["steps"][0]["parameters"]
+def test_an_offer_has_the_plain_forms_of_stored_definitions():
+    parameters = worker.definitions["Extend"].offer()["parameters"]
     assert [each["type"] for each in parameters] == ["json", {"optional": PLAIN_FILE}]
-    assert worker.definitions["Extend"].offer()["parameters"] == parameters
-    assert caplog.text.count("declared as plain data") == 1
 
 
 def test_the_mode_changes_no_signature():

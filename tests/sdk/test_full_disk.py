@@ -14,7 +14,7 @@ import pytest
 
 import clusterd
 from clusterd.testing import Node
-from clusterd.transport import encode
+from clusterd.json_text import encode
 from support import SLOWNESS
 
 worker = clusterd.Worker(concurrency=64)

@@ -7,7 +7,6 @@ import sys
 from pathlib import Path
 
 import clusterd
-import pytest
 from clusterd.testing import Node, Simulation
 
 worker = clusterd.Worker()
@@ -75,8 +74,3 @@ def test_workers_pools_and_programs_use_the_documented_formula(tmp_path: Path) -
     texts = [f"{lineage} {instance} {call['ref']} {call['process']}" for call in calls]
     assert len(calls) == 3
     assert [call["result"] for call in calls] == [hashlib.sha256(text.encode()).hexdigest()[:32] for text in texts]
-
-
-def test_there_is_no_key_on_an_older_cluster() -> None:
-    with pytest.raises(clusterd.Error, match="release 0.5"):
-        clusterd.Call({"process": "Charge", "instance": 1, "ref": 1, "attempt": 1}, None).idempotency_key

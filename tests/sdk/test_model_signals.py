@@ -8,7 +8,7 @@ import pydantic
 import pytest
 from clusterd.calls import encode_process_result
 from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
-from clusterd.transport import encode
+from clusterd.json_text import encode
 from support import Journal
 
 V2 = hasattr(pydantic, "field_serializer")

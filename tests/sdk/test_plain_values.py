@@ -1,4 +1,4 @@
-"""Plain data takes a shorter path than other values. Generated values must fare as in 0.8 and 0.9. SEEDS=FIRST-LAST."""
+"""Plain data takes a shorter path than other values. Generated values must fare as in 0.10. SEEDS=FIRST-LAST."""
 
 import collections
 import dataclasses
@@ -16,7 +16,7 @@ from clusterd.testing import Node
 from released_sdk import fate, import_release, record
 from support import until
 
-RELEASES = ["5d0b83dc7fea47f0da46fe091322f12cd68b715c", "a088b1380d170e7056304de1d5c08f271c84efcf"]
+RELEASE = "4c2ff201af19692556f42860ecdcc59acea81658"
 
 
 class Level(enum.IntEnum):
@@ -60,9 +60,9 @@ def generated():
         yield seed, value, chance.choice(HINTS)
 
 
-@pytest.fixture(scope="module", params=RELEASES)
-def released(request, tmp_path_factory):
-    return import_release(request.param, tmp_path_factory.mktemp("sdk"))
+@pytest.fixture(scope="module")
+def released(tmp_path_factory):
+    return import_release(RELEASE, tmp_path_factory.mktemp("sdk"))
 
 
 def test_values_are_written_refused_and_warned_about_as_before(released):
@@ -70,8 +70,8 @@ def test_values_are_written_refused_and_warned_about_as_before(released):
         for action in (
             lambda sdk: record(sdk, value)[0],
             lambda sdk: record(sdk, value, hint)[0],
-            lambda sdk: sdk.transport.encode_value(sdk.roundtrip.to_checked_json(value, hint, "the value")),
-            lambda sdk: sdk.transport.encode_value(sdk.roundtrip.to_checked_message(value, "the signal")),
+            lambda sdk: sdk.json_text.encode_value(sdk.roundtrip.to_checked_json(value, hint, "the value")),
+            lambda sdk: sdk.json_text.encode_value(sdk.roundtrip.to_checked_message(value, "the signal")),
         ):
             assert fate(clusterd, action) == fate(released, action), seed
 
@@ -83,8 +83,8 @@ def test_what_the_release_has_recorded_is_decoded_as_before(released):
         if not isinstance(text, bytes):
             continue
         for action in (
-            lambda sdk: repr(sdk.values.from_json(sdk.transport.parse_json(text), hint)),
-            lambda sdk: repr(sdk.values.from_tagged(sdk.transport.parse_json(text), {})),
+            lambda sdk: repr(sdk.values.from_json(sdk.json_text.parse_json(text), hint)),
+            lambda sdk: repr(sdk.values.from_tagged(sdk.json_text.parse_json(text), {})),
         ):
             assert fate(clusterd, action) == fate(released, action), seed
         for copy in fate(clusterd, lambda sdk: record(sdk, value)[1]._kept)[0]:

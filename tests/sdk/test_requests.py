@@ -6,7 +6,7 @@ import dataclasses
 import clusterd
 import pytest
 from clusterd.definitions import definition_of
-from clusterd.execution import Blocked, Execution, replay
+from clusterd.execution import replay
 from clusterd.testing import Simulation
 from support import Journal
 
@@ -102,22 +102,6 @@ def test_a_replay_numbers_chunks_alike_and_repeats_none():
     execution.drop()
     written = [(chunk.stream, chunk.seq, chunk.offset) for chunk in execution.chunks]
     assert written == [("a", 3, 0), ("b", 3, 1), ("a", 5, 0), ("b", 5, 1)]
-
-
-@pytest.mark.parametrize("use", [
-    lambda ctx: ctx.label("a", "b"), lambda ctx: ctx.stream("s").write(1), lambda ctx: ctx.link("paid"),
-    lambda ctx: ctx.ask(5, "a"), lambda ctx: ctx.wait(5), lambda ctx: ctx.send(clusterd.Key("k"), "a"),
-    lambda ctx: ctx.run("r", int, rate="1/s"), lambda ctx: ctx.start("Other", deadline=5),
-])
-def test_an_instance_waits_for_an_upgrade_instead_of_sending_what_the_cluster_lacks(use):
-    async def modern(ctx):
-        use(ctx)
-
-    execution = Execution(definition_of(modern, "workflow"), 1)
-    execution.takes_details = False
-    with pytest.raises(Blocked, match="needs release 0.4"):
-        execution.deliver(Journal().entries[0])
-    execution.drop()
 
 
 @pytest.mark.parametrize("use, message", [

@@ -1,7 +1,6 @@
-"""RetryableError and jitter. With OLD_NODE=1, CLUSTERD_PROGRAM is a release without them."""
+"""RetryableError and jitter."""
 
 import datetime
-import os
 import time
 
 import clusterd
@@ -10,7 +9,6 @@ from clusterd.testing import Node, Simulation
 from support import until
 
 HOUR = 3600
-IS_OLD = bool(os.environ.get("OLD_NODE"))
 FLOW = """
 process Served(wait: Number) -> Number { backoff = 1ms }
 workflow Flow(wait: Number) -> Number { Served(wait) }
@@ -40,7 +38,7 @@ async def runs(ctx, wait: float, pause: float = 0) -> int:
     return await ctx.run("limited", limited, wait, pause, backoff=0.001)
 
 
-@worker.task(retries=1, backoff=0.001 if IS_OLD else HOUR)
+@worker.task(retries=1, backoff=HOUR)
 def always() -> None:
     raise clusterd.RetryableError("never", after=-1, details=7)
 
@@ -69,15 +67,10 @@ def hours_until_retry(client, instance):
 
 
 @pytest.mark.parametrize("name, more", [("Fetch", {}), ("Flow", {}), ("Runs", {}), ("Runs", {"pause": 0.1})])
-def test_a_step_says_when_it_is_retried(client, name, more, caplog):
+def test_a_step_says_when_it_is_retried(client, name, more):
     waiting = client.start(name, {"wait": 100 * HOUR, **more})
-    if IS_OLD:
-        clusterd.logs.warn_once.cache_clear()
-        assert client.run(name, {"wait": 100 * HOUR, **more}) == client.wait(waiting) == 2
-        assert "have no effect until all servers run release 0.6" in caplog.text
-    else:
-        assert 100 <= hours_until_retry(client, waiting) < 101
-        assert client.run(name, {"wait": 0.01, **more}) == 2  # The only slot is free.
+    assert 100 <= hours_until_retry(client, waiting) < 101
+    assert client.run(name, {"wait": 0.01, **more}) == 2  # The only slot is free.
 
 
 def test_a_simulation_waits_as_long():
@@ -96,7 +89,7 @@ def test_it_uses_a_retry(client):
 @pytest.mark.parametrize("name", ["Spread", "SpreadRun"])
 def test_jitter_spreads_the_retries(client, name):
     delays = [hours_until_retry(client, each) for each in client.start_many(name, [{}] * 20)]
-    assert min(delays) >= 900 if IS_OLD else min(delays) < 300 < 700 < max(delays) < 1001
+    assert min(delays) < 300 < 700 < max(delays) < 1001
 
 
 def test_a_process_has_jitter(client):
@@ -104,10 +97,6 @@ def test_a_process_has_jitter(client):
         process Fails() -> () { exec = ["false"]  backoff = 1000h  jitter = true }
         workflow Jittered() -> () { Fails() }
     """
-    if IS_OLD:
-        with pytest.raises(clusterd.APIError):
-            client.register(source)
-        return
     client.register(source)
     assert min(hours_until_retry(client, each) for each in client.start_many("Jittered", [{}] * 10)) < 800
 

@@ -22,7 +22,7 @@ import sqlalchemy.orm
 from clusterd import records, verdicts
 from clusterd.roundtrip import to_checked_json
 from clusterd.testing import Simulation
-from clusterd.transport import encode_value, parse_json
+from clusterd.json_text import encode_value, parse_json
 from clusterd.values import from_json, to_json
 from support import Journal
 

@@ -12,7 +12,8 @@ import pytest
 
 import clusterd
 from clusterd.testing import Node
-from clusterd.transport import Transport, encode
+from clusterd.json_text import encode
+from clusterd.transport import Transport
 from support import SLOWNESS
 
 COUNT = int(os.environ.get("WAITS", 300))

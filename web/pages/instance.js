@@ -1,5 +1,5 @@
 // One workflow instance: its state and values, and tabs for the timeline, graph or children, logs and history.
-import { cached, getPage, getRow, optional, path } from "../lib/api.js";
+import { cached, getPage, getRow, path } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { isFunction } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, shorten, sum, timestamp, withoutColors } from "../lib/format.js";
@@ -62,7 +62,7 @@ async function load(id, values) {
     unfinished ? getPage(`instances/${id}/calls`, { kind: "signal", progress: "waiting", limit: 5 }, ["args"]) : null,
     getPage(`instances/${id}/signals`, { limit: SIGNALS_SHOWN }, ["key", "value"]),
     instance.state === "failed" || unfinished ? explain(id) : null,
-    optional(getPage("instances", { forked_from: id, brief: true, limit: FORKS_SHOWN })),
+    getPage("instances", { forked_from: id, brief: true, limit: FORKS_SHOWN }),
     loadMoves(instance),
     addBuilds([instance]),
   ]);
@@ -171,9 +171,8 @@ const unconsumedSignals = ({ items, next }) =>
     next !== null && ui.muted(`The oldest ${SIGNALS_SHOWN}`),
   );
 
-/** @param {number} id @param {{items: Row[], next: unknown} | undefined} forks */
+/** @param {number} id @param {{items: Row[], next: unknown}} forks */
 const forkLinks = (id, forks) =>
-  forks !== undefined &&
   forks.items.length > 0 &&
   h(
     "span",

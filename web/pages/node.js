@@ -74,7 +74,7 @@ function holdingsCard(view, node) {
   );
 }
 
-/** Only a leader of release 0.7 or later knows this, and only of a member. @param {View} view @param {string} name */
+/** Only the leader knows this, and only of a member. @param {View} view @param {string} name */
 export function nodeHoldings(view, name) {
   const load = async () => (hasLeader() ? optional(get(path`members/${name}/holdings`)) : undefined);
   return live(view, load, (node) => node && holdingsCard(view, node));

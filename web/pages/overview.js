@@ -1,5 +1,5 @@
 // The overview: the state of the cluster, its capacity, the rate of work, and what needs attention.
-import { consistency, getAll, getStatus, now, optional, sql } from "../lib/api.js";
+import { consistency, getAll, getStatus, now, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, duration, plural, sum } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -21,21 +21,18 @@ const unfinished = (/** @type {string} */ name) =>
   `(SELECT count(*) FROM (SELECT 1 FROM ${name} WHERE finished_ms IS NULL LIMIT ${COUNTED_MAX + 1}))`;
 const atLeast = (/** @type {number} */ total) => (total > COUNTED_MAX ? `${count(COUNTED_MAX)}+` : count(total));
 
-const BY_NODE = `SELECT ${CALL_STATE} AS state, CASE ${CALL_STATE} WHEN 'running' THEN c.node END AS node, count(*) AS total`;
-const QUEUED_CALLS = `${BY_NODE} FROM call_queue AS q CROSS JOIN call_entry AS e ON e.queue = q.id
+const QUEUED_CALLS = `SELECT ${CALL_STATE} AS state, CASE ${CALL_STATE} WHEN 'running' THEN c.node END AS node,
+  count(*) AS total FROM call_queue AS q CROSS JOIN call_entry AS e ON e.queue = q.id
   CROSS JOIN pi_call AS c ON c.instance = e.instance AND c.ref = e.ref
   WHERE q.state = 'active' AND c.kind IN ('process', 'run') GROUP BY 1, 2
   UNION ALL SELECT state, NULL, sum(calls) FROM call_queue WHERE state <> 'active' GROUP BY 1`;
-// For a server before release 0.7, which keeps no counts.
-const OPEN_CALLS = `${BY_NODE} FROM pi_instance AS i CROSS JOIN pi_call AS c ON c.instance = i.id
-  WHERE i.finished_ms IS NULL AND c.kind = 'process' AND c.state IN ('ready', 'running', 'backoff') GROUP BY 1, 2`;
 
 async function loadCluster() {
   const [status, members, nodes, calls, [totals]] = await Promise.all([
     getStatus(),
     getAll("members"),
     getAll("nodes", { limit: 1000, ...consistency() }),
-    optional(sql(QUEUED_CALLS)).then((rows) => rows ?? sql(OPEN_CALLS)),
+    sql(QUEUED_CALLS),
     sql(`SELECT ${unfinished("pi_instance")} AS instances, ${unfinished("job")} AS jobs`),
   ]);
   const byId = new Map(nodes.map(({ id, cpu, memory, eligible, tasks }) => [id, { cpu, memory, eligible, tasks }]));
@@ -119,9 +116,8 @@ const membersTable = (members) =>
     { key: ({ id }) => id, address: ({ name }) => href(["usage"], { node: name }) },
   );
 
-/** @param {View} view @param {import("./activity.js").Activity | undefined} activity */
+/** @param {View} view @param {import("./activity.js").Activity} activity */
 function rateCard(view, activity) {
-  if (!activity) return card("Finished workflows", empty("chart", "The chart begins when all servers are upgraded"));
   const { start, step } = activity;
   const series = [
     seriesOf(activity, "completed", "good"),
@@ -143,34 +139,31 @@ const PROBLEMS = `SELECT * FROM problem_record WHERE ended_ms IS NULL
 
 /**
  * The leader keeps the list. What keeps this node from following a leader can only come from the node itself.
- * @param {Row} status @param {Row[] | undefined} problems
+ * @param {Row} status @param {Row[]} problems
  */
-function problemsCard({ node, ready, problem, machine_version: version }, problems) {
-  const hasList = problems && version >= 5;
+function problemsCard({ node, ready, problem }, problems) {
   const own = { kind: "node_problem", subject: node, severity: "critical", cause: problem, remedy: "" };
-  const all = /** @type {Row[]} */ ([...(problem && !(ready && hasList) ? [own] : []), ...(problems ?? [])]);
+  const all = /** @type {Row[]} */ ([...(problem && !ready ? [own] : []), ...problems]);
   const known = all.filter((one) => one.acknowledged_until_ms > now());
   const rows = [...all.filter((one) => !known.includes(one)), ...known].map(problemRow);
   const total = [
     plural(all.length - known.length, "problem"),
     known.length > 0 && `, and ${known.length} acknowledged`,
   ];
-  const none = hasList
-    ? empty("good", "No problems", "All nodes respond, and no work is held up or keeps failing.")
-    : empty("waiting", "The list of problems begins when all servers are upgraded");
+  const none = empty("good", "No problems", "All nodes respond, and no work is held up or keeps failing.");
   if (rows.length === 0) return card("Needs attention", none);
   return card("Needs attention", h("div", { class: "problems", tabindex: 0 }, rows), muted(total));
 }
 
 /** @param {View} view */
 export function overviewPage(view) {
-  const load = () => Promise.all([loadCluster(), optional(loadActivity(view, false)), optional(sql(PROBLEMS))]);
+  const load = () => Promise.all([loadCluster(), loadActivity(view, false), sql(PROBLEMS)]);
   return [
     pageHeader("Overview", { actions: changeLink("Start workflow", href(["start"]), "primary") }),
     recentKills(view),
     live(view, load, ([cluster, rate, problems]) => [
       tiles(cluster),
-      problems?.length
+      problems.length > 0
         ? [problemsCard(cluster.status, problems), rateCard(view, rate)]
         : h("div", { class: "columns wide-first" }, rateCard(view, rate), problemsCard(cluster.status, problems)),
       card("Nodes", membersTable(cluster.members)),

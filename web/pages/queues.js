@@ -1,5 +1,5 @@
 // The queues that have unfinished instances, and whose turn it is in each, and the limits of queues.
-import { getPage, optional, path, put, remove, sql } from "../lib/api.js";
+import { getPage, path, put, remove, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -60,9 +60,8 @@ function limits(view) {
   ];
   return live(
     view,
-    () => optional(getPage("queue-limits")),
+    () => getPage("queue-limits"),
     (page) =>
-      page !== undefined &&
       page.items.length > 0 &&
       ui.card(
         "Limits",

@@ -16,7 +16,7 @@ import { loadDefinition } from "./definitions.js";
 const PAGE_SIZE = 25;
 const RECENT_RUNS = 12;
 
-/** Whether the schedule is paused. It is undefined while the cluster is too old for that. @param {Row} job */
+/** Whether the schedule is paused. It is undefined if the schedule has stopped. @param {Row} job */
 export const loadSchedule = ({ id }) => optional(getRow("The schedule has stopped.", `jobs/${id}/schedule`));
 
 /** Pauses or resumes a schedule or a batch job. @param {View} view @param {Row} job @param {boolean} paused @param {string} [style] */

@@ -168,7 +168,7 @@ export function usagePage(view) {
   const content = (/** @type {Row} */ usage) => [
     h("div", { class: "toolbar" }, ui.choiceLinks(view, "segments", "span", SPANS, [], usage.span)),
     usage.unavailable.length > 0 &&
-      ui.notice("waiting", `Not included: ${usage.unavailable.join(", ")}`, "Down, busy, or on an older release."),
+      ui.notice("waiting", `Not included: ${usage.unavailable.join(", ")}`, "Down or busy."),
     usage.omitted > 0 && ui.notice("waiting", `The ${count(usage.omitted)} rows with the least memory are left out`),
     view.get("job") && peaksCard(view, usage, "job"),
     (view.get("job") || view.get("node")) && charts(usage, view.get("job") !== ""),

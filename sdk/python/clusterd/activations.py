@@ -15,7 +15,6 @@ import time
 import uuid
 from typing import Any, Awaitable, Callable, Mapping, Sequence
 
-from . import failures
 from .calls import RESUMPTION, Attempt, Call, Job, Result, Runner, failure
 from .cancellation import is_delayed
 from .client import Client
@@ -96,9 +95,6 @@ def _add_kept(execution: Execution, outcomes: list[Any] | None) -> bool:
 class Workflows:
     def __init__(self, runner: Runner, client: Client, read_journal: JournalReader, cache: int) -> None:
         self.unclaimed: dict[tuple[int, int], Attempt] = {}  # The runs that began before the cluster knew of them.
-        self.takes_details = False  # The cluster takes the details and causes of errors.
-        self.takes_drops = False  # It takes `dropped` in the command of a wait.
-        self.may_keep = False  # It takes `kept` in the command of a run.
         self._runner = runner
         self.thread = FunctionThread()
         self._client = client
@@ -147,9 +143,6 @@ class Workflows:
         while len(self._cache) > (self._capacity or bool(execution.token and execution.commands)):
             self._cache.popitem(last=False)[1].drop()
 
-    def _tell_features(self, execution: Execution) -> None:
-        execution.takes_details, execution.takes_drops = self.takes_details, self.takes_drops
-
     # Activations
 
     async def _activate(self, job: Turns, definition: Definition, assignment: Entry, call: Call) -> bytes:
@@ -179,12 +172,11 @@ class Workflows:
                 execution = Execution(definition, instance)
             elif execution is None:
                 execution, outcomes = replay(definition, instance, (await self._journal(assignment, 0))[0], after)
-            if "lineage" not in execution.origin:  # It is the newest member, so a server that sends it sends all.
+            if "lineage" not in execution.origin:
                 execution.origin = {**origin_of(assignment), **execution.origin}
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
             while outcomes and outcomes[-1]["seq"] > activation["until"]:
                 outcomes.pop()
-            self._tell_features(execution)
             await job.deliver(execution, outcomes or [])
             if execution.chunks:
                 await self._send_chunks(execution.chunks, assignment["call"])
@@ -223,7 +215,6 @@ class Workflows:
             execution.comparison = Comparison(journal, activation.get("forced", False))
             execution.origin = origin_of(assignment)
             if due := [each for each in outcomes if each["seq"] <= activation["until"]]:
-                self._tell_features(execution)
                 await job.deliver(execution, due)
             return encode({"token": next(self._tokens), "commands": []})
         except (Blocked, Error) as error:
@@ -289,12 +280,12 @@ class Workflows:
             if op == "run" and (attempt := self.unclaimed.get(key)):
                 call = attempt.call
                 result = None if call._chunks.count else attempt.result
-                text = self._with_progress(text, call, result)
+                text = self._with_progress(text, result)
             size += len(text)
             if texts and size > ANSWER_BYTES:
                 break
             if result:
-                if call._kept and isinstance(result, bytes) and self.may_keep:
+                if call._kept and isinstance(result, bytes):
                     execution.kept[ref], text = call._kept[0], b'{"kept":true,' + text[1:]
                 self._claim(key)
                 call.log.send_to({"call": call_id, "ref": ref})
@@ -304,12 +295,10 @@ class Workflows:
         more = b',"more":true' if execution.commands else b""
         return b'{"token":"%b","commands":[%b]%b}' % (execution.token.encode(), b",".join(texts), more)
 
-    def _with_progress(self, command: bytes, call: Call, result: Result | None) -> bytes:
+    def _with_progress(self, command: bytes, result: Result | None) -> bytes:
         """Adds how far a run has got."""
         if isinstance(result, bytes):
             return b'%b,"output":%b}' % (command[:-1], result)
-        if result and not self.takes_details:
-            result = failures.for_old_cluster(result, call.log.write)
         return b"%b,%b" % (command[:-1], encode(result or {"started": True})[1:])
 
     # Runs
@@ -370,7 +359,6 @@ class Workflows:
         execution, outcomes = replay(definition, call.instance, journal, answered)
         execution.origin, execution.is_trial = origin_of(assignment), True
         try:
-            self._tell_features(execution)
             await job.deliver(execution, [each for each in outcomes if each["seq"] <= answered], go_on)
             operation = find(execution)
             if operation is None:

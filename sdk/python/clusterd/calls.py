@@ -93,8 +93,6 @@ class Call:
     @property
     def idempotency_key(self) -> str:
         """32 hexadecimal digits that are the same in all attempts, and differ between steps, forks and clusters."""
-        if "lineage" not in self._assignment:
-            raise Error("idempotency_key needs release 0.5 or later on the leader and on this worker's node")
         text = f"{self._assignment['lineage']} {self.instance} {self.ref} {self.process}"
         return hashlib.sha256(text.encode()).hexdigest()[:32]
 
@@ -219,13 +217,10 @@ def failure_of(error: BaseException, call: Call | None = None) -> dict[str, Any]
     return {**describe(error), "retry": not final, **after, **failures.members_of(error, scope)}
 
 
-def render(call_id: bytes, result: Result, detailed: bool) -> bytes:
-    """Takes the id as JSON. Pools and the nodes of older releases take no details of a failure."""
+def render(call_id: bytes, result: Result) -> bytes:
+    """Takes the id as JSON."""
     if isinstance(result, bytes):
         return b'{"call":%b,"output":%b}' % (call_id, result)
-    if not detailed:
-        prefix = f"{result['type']}: " if "type" in result else ""
-        result = {"error": prefix + result["error"], "retry": result["retry"]}
     return b'{"call":%b,%b' % (call_id, encode(result)[1:])
 
 
@@ -459,7 +454,6 @@ class Runner:
     """
 
     serve_workflow: Callable[[Definition, Mapping[str, Any], Call], Job]
-    may_give_back = False  # The node takes back a call that has not started, and counts no retry.
 
     def __init__(
         self, definitions: Mapping[str, Definition], concurrency: int, client: Client | None,

@@ -40,7 +40,7 @@ def _check_parameters(client: Client, definition: Definition, row: Mapping[str, 
     path = with_query(f"/v1/instances/{row['id']}/journal", after=END, parameters=json.dumps(parameters))
     try:
         client.transport.request("GET", path)
-    except APIError as error:  # A task has no journal, and an older node does not know the question.
+    except APIError as error:  # A task has no journal.
         return str(error) if error.status == 409 else None
     return None
 

@@ -12,9 +12,9 @@ import io
 import re
 from typing import Any, Iterator, Protocol
 
-from .errors import APIError, UnreadableValueError
+from .errors import UnreadableValueError
 from .files import fetch, store
-from .json_text import INLINE_BYTES, VALUE_BYTES, encode, parse_json
+from .json_text import VALUE_BYTES, encode, parse_json
 from .logs import warn_once
 from .references import mentioned_hashes, stored_among, warn_of_unlisted
 from .transport import Transport
@@ -204,14 +204,7 @@ class Coder:
         size = len(encode(holder if is_whole else holder[names[0]]))
         if size <= USUAL_BYTES or self._transport is None or not self._stores:
             return
-        try:
-            limit = self._transport.request("GET", "/v1/limits")["value_max"]
-        except APIError as error:
-            if error.status not in (403, 404):
-                raise
-            if size > INLINE_BYTES:
-                raise ValueError(f"a value of {size} bytes exceeds value_max, and so needs release 0.5 on all servers")
-            return
+        limit = self._transport.request("GET", "/v1/limits")["value_max"]
         for name in names if size > limit else ():
             if len(encode(holder[name])) > max(limit // (2 * len(names)), REFERENCE_BYTES):
                 holder[name] = self._store(holder[name])

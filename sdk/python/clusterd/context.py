@@ -261,8 +261,6 @@ class Context:
             raise TypeError("limit_by needs `rate` or `concurrency`")
         if not isinstance(rate, str) and rate is not None:
             raise TypeError(f"a rate must be text such as \"10/s\", but is {rate!r:.100}")
-        if is_limited or interruptible:
-            self._execution.require("ctx.run with a limit or `interruptible`")
         execution, capture = self._execution, Capture(function, args)
         if retries is backoff is backoff_max is None and type is Any and not (is_limited or interruptible or jitter):
             operation = execution.issue("run", name, {})
@@ -384,8 +382,6 @@ class Context:
         """
         if not all(isinstance(text, (str, type(None))) for text in (key, queue)):
             raise TypeError("the key and the queue of a child must be text")
-        if labels or deadline is not None:
-            self._execution.require("a child with labels or a deadline")
         return self._invoke(
             "start", target_of(workflow, "workflow", (args, *more), named, self._execution.refuses), key=key,
             queue=queue, delay_ms=optional_ms(delay), priority=priority, detached=bool(detached) or None,
@@ -469,7 +465,6 @@ class Context:
         if isinstance(instance, Key):
             if not isinstance(instance.key, str) or not instance.key:
                 raise ValueError(f"a key must be text that is not empty, but is {instance.key!r:.100}")
-            self._execution.require("naming another instance by its key")
         elif not isinstance(instance, int):
             raise TypeError(f"{instance!r:.100} is not the id of an instance; for a key, pass a clusterd.Key")
         if start is None:
@@ -517,7 +512,6 @@ class Context:
         Returns:
             An operation that gives its result, converted to `type`, or raises StepError as a child does.
         """
-        self._execution.require("ctx.wait")
         return self._issue("await", "await", type, **self._address(instance))
 
     def race(self, *racers: Awaitable[Any]) -> asyncio.Future[Any]:
@@ -583,7 +577,6 @@ class Context:
 
         def write(stream: str, text: bytes) -> None:
             execution.check_caller()
-            execution.require("a stream")
             seq, offset = max(execution.written, (execution.seq, 0))
             execution.written = seq, offset + 1
             if execution.seq > execution.after and not execution.ended:
@@ -599,7 +592,6 @@ class Context:
         """Sets a label, by which Client.instances finds the instance. None removes it."""
         checked_labels({name: "" if value is None else value})
         self._execution.check_caller()
-        self._execution.require("a label")
         self._execution.tell("label", {"name": name, "value": value})
 
     def link(self, name: str, *, ttl: Seconds | None = None, key: Any = None) -> Pending[str]:
@@ -614,7 +606,6 @@ class Context:
         """
         if not isinstance(name, str) or not 1 <= len(name.encode()) <= 256:
             raise ValueError(f"the name of a signal must be text of 1 to 256 bytes, but is {name!r:.300}")
-        self._execution.require("a link")
         members = link_members(ttl, name, key)
         operation = self.run("link", lambda: current_call()._make_link(members), type=str)
         operation.awaits_call = True

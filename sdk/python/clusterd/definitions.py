@@ -301,16 +301,12 @@ def has_json_form(hint: Any) -> bool:
 
 def loose_declaration(declared: dict[str, Any]) -> dict[str, Any]:
     """A File is a TypedDict, so a program may give it any name, and may pass one whose content is gone."""
-    return declared if plain_declaration(declared) == declared else {**declared, "loose_files": True}
-
-
-def plain_declaration(declared: dict[str, Any]) -> dict[str, Any]:
-    """Returns a declaration without the types "file" and "directory", which nodes before release 0.9 refuse."""
-    parameters = {"parameters": _plain_members(declared["parameters"])} if "parameters" in declared else {}
-    return {**declared, **parameters, "result": _plain_type(declared["result"])}
+    types = [declared["result"], *(each["type"] for each in declared.get("parameters", ()))]
+    return declared if all(_plain_type(each) == each for each in types) else {**declared, "loose_files": True}
 
 
 def _plain_members(members: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Without the types "file" and "directory", an offer also fits the definitions that were stored before 0.9."""
     return [{**each, "type": _plain_type(each["type"])} for each in members]
 
 

@@ -80,7 +80,7 @@ class Execution:
         "definition", "instance", "loop", "commands", "open", "taken", "kept", "abandoned", "failed", "invoked",
         "after", "seq", "time_ms", "token", "log", "chunks", "written", "ended", "ending", "origin",
         "passed_traceparent", "on_traced_message", "on_recorded_end", "is_trial", "is_strict", "refuses_losses",
-        "doubts", "notes", "misfit", "comparison", "takes_details", "takes_drops", "cancelled", "interrupted",
+        "doubts", "notes", "misfit", "comparison", "cancelled", "interrupted",
         "may_start", "unconfirmed", "users", "schedule", "_recorded", "_optional", "first_deliveries", "_cancellation",
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
         "_stretch", "_first_ref", "next_ref", "_started_ms", "_settled", "_draws", "_last_draw", "_seed", "source",
@@ -118,8 +118,6 @@ class Execution:
         self.notes: list[str] | None = None  # In `check`, it gets the differences that only cause a warning.
         self.misfit = ""  # Describes the last value of the replay that has not fitted its type.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
-        self.takes_details = True  # The cluster has protocol 2.
-        self.takes_drops = False  # The cluster takes `dropped` in the command of a wait.
         self.cancelled = False
         self.interrupted: list[str] = []
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
@@ -402,7 +400,7 @@ class Execution:
         more = failures.members_of(error)
         self.end("fail", {
             **describe(error), "settled": self._settled, "compensated": self._has_compensated(error, set()),
-            **(more if self.takes_details else failures.for_old_cluster(more, self.write)),
+            **more,
         })
 
     def _has_compensated(self, error: BaseException | None, seen: set[int]) -> bool:
@@ -421,7 +419,7 @@ class Execution:
             self._finished = True
             if self.open or self.failed:
                 mistakes.report_operations(self, op == "return")
-            if (self.open or self.taken) and op in ("return", "cancelled") and self.takes_details:
+            if (self.open or self.taken) and op in ("return", "cancelled"):
                 self._release_signals()
             self.commands.append(Command(op, 0, self.seq, text))
             self.ending = {"op": op, **members}
@@ -503,7 +501,7 @@ class Execution:
     def _wait_again(self, wait: Operation[Any], reports_drop: bool = False) -> None:
         """Continues a wait for a signal as a new operation, for the rest of its time."""
         members = dict(wait.members)
-        if reports_drop and self.takes_drops:
+        if reports_drop:
             members["dropped"] = True
         if "timeout_ms" in members:
             members["timeout_ms"] = max(1, wait.issued_ms + members["timeout_ms"] - self.time_ms)
@@ -532,11 +530,11 @@ class Execution:
     ) -> Operation[Any]:
         """Raises TypeError or ValueError, before anything has changed, if the command cannot be sent."""
         self.check_caller()
-        if op in TRACED and self.passed_traceparent and self.takes_details:
+        if op in TRACED and self.passed_traceparent:
             members = {**members, "traceparent": self.passed_traceparent}
         cleans_up, handles = (False, False) if self.ended else handling(self.loop)
         undoes = handles and (self._stopped_seq == self.seq or not self._moved_on)
-        waits = (cleans_up or undoes) and op in ("run", "call") and self.takes_details
+        waits = (cleans_up or undoes) and op in ("run", "call")
         text = encode_command(op, name, {**members, "cleanup": True} if waits else members)
         operation = kind(self, op, name)
         operation.cleans_up, operation.issued_seq, operation.issued_ms = cleans_up, self.seq, self.time_ms
@@ -562,7 +560,7 @@ class Execution:
         operation.recorded = self._recorded.pop(ref, operation.recorded)
         draws, self._last_draw = (0, self._last_draw) if op == "changed" else (self._last_draw, 0)
         if not operation.recorded:
-            drawn = b'"draws":%d,' % draws if draws and self.takes_details else b""
+            drawn = b'"draws":%d,' % draws if draws else b""
             self.commands.append(Command(op, ref, self.seq, b'{"ref":%d,%b%b' % (ref, drawn, text[1:])))
         elif (operation.recorded["op"], operation.recorded["name"]) != (op, name):
             self._differ(operation.recorded, f"issued {_label({'op': op, 'name': name})}")
@@ -598,12 +596,6 @@ class Execution:
                 each.cancel() if each.observed or each.abandoned else each.give_back()
             elif isinstance(each, Task) and each.done() and each.signal:
                 mistakes.warn_of_signal(self, each.signal)
-
-    def require(self, feature: str) -> None:
-        """Makes the instance wait if the cluster is too old for something new that the function does."""
-        if not self.takes_details and not self.replaying:
-            self._blocked = Blocked("error", f"{feature} needs release 0.4 or later on all servers; upgrade them")
-            self._halt()
 
     def tell(self, op: str, members: Mapping[str, Any]) -> None:
         """Sends a command that has no outcome, unless this is a replay of it."""

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, Callable, Mapping
+from typing import Any, Mapping
 
 from .errors import RequestError, StepError, WorkflowError, message_of, storable
-from .json_text import encode, encode_value, parse_json
-from .logs import Public, warn, warn_once
+from .json_text import encode_value
+from .logs import warn
 from .masking import mask_json
 from .roundtrip import to_checked_json, to_checked_tags
 from .values import from_json, from_tagged
 
-MEMBERS = ("details", "caused_by")  # Only a cluster with protocol 2 takes them.
-RETRY_TIMES = ("retry_after_ms", "jitter", "value_type")  # Only a cluster that says `retry_times` takes them.
-NO_RETRY_TIMES = Public("`jitter` and the `after` of a RetryableError have no effect until all servers run release 0.6")
 MEMBER_BYTES = 16 << 10
 CAUSES = 8
 CAUSE_CHARACTERS = 1000
@@ -57,28 +54,6 @@ def members_of(error: BaseException, scope: Scope | None = None) -> dict[str, An
         last["caused_by"] = described
         last = described
     return members
-
-
-def for_old_cluster(members: Mapping[str, Any], write: Callable[[str], None]) -> dict[str, Any]:
-    if "details" in members:
-        write("warning: the details of an error are left out until all servers are upgraded")
-    return {name: value for name, value in members.items() if name not in MEMBERS}
-
-
-def may_have_retry_times(result: bytes | Mapping[str, Any]) -> bool:
-    if isinstance(result, bytes):
-        return any(b'"%b":' % name.encode() in result for name in RETRY_TIMES)
-    return "retry_after_ms" in result
-
-
-def without_retry_times(result: bytes | dict[str, Any]) -> bytes | dict[str, Any]:
-    """Takes a failure, or the answer to an activation."""
-    data = parse_json(result) if isinstance(result, bytes) else result
-    for record in data.get("commands", [data]):
-        for name in RETRY_TIMES:
-            if record.pop(name, None) is not None and name != "value_type":
-                warn_once(NO_RETRY_TIMES)
-    return encode(data) if isinstance(result, bytes) else data
 
 
 def request_error(state: str, error: Mapping[str, Any], instance: int | None = None) -> RequestError:

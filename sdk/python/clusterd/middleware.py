@@ -42,8 +42,8 @@ class Failure:
         error: The exception, or one that describes the failure if nothing was raised.
         name: The name of the step or workflow.
         attempt: The number of the step's attempt, or None for a workflow function.
-        will_retry: Whether another attempt follows, provided that nobody cancels the call. None if the cluster is
-            too old to tell.
+        will_retry: Whether another attempt follows, provided that nobody cancels the call. None in a pool
+            program, which is not told.
     """
 
     cause: str

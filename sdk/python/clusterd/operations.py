@@ -201,7 +201,6 @@ def ask(
     members = {**target, "value": data, "key": to_json(key)}
     if timeout is not None:
         members["timeout_ms"] = milliseconds(timeout)
-    execution.require("a request to another instance")
     operation = execution.issue("ask", name, members)
     operation._expect(hint, "the reply")
     return operation  # type: ignore[return-value]

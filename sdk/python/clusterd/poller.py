@@ -29,14 +29,13 @@ import time
 import uuid
 from typing import Any, Collection, Mapping
 
-from . import failures
 from .activations import Workflows, read_journal
 from .calls import Call, Result, Runner, failure, render
 from .client import Client
 from .definitions import Definition
 from .errors import APIError, UnavailableError
 from .json_text import encode, parse_json
-from .logs import Log, Outbox, Public, log, print_logs
+from .logs import Outbox, Public, log, print_logs
 from .pauses import Pauses
 from .retirement import Limits
 from .step_loop import StepLoop
@@ -55,7 +54,6 @@ UNREACHABLE_SECONDS = 5.0
 UNTAKEN_SECONDS = 20.0
 HOLD_SECONDS = 0.25  # Between the polls of a worker that has ended, while code that has timed out still runs.
 SLOWEST_BYTES_PER_SECOND = 1 << 16
-HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, which an old node names as unknown.
 
 _encode_fixed = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode  # For JSON without values.
 _ESCAPED_PRINTABLE = re.compile(rb"\\u00[2-7]")
@@ -87,7 +85,6 @@ class _Poll:
     batch: list[str]
     may_be_last: bool
     large: bool
-    detailed: bool
     pauses: int
     logging: Collection[str]  # The calls whose logs it has, but not their results.
 
@@ -113,15 +110,10 @@ class Poller:
         self._target: Node | None = None  # Where it is moving.
         self._former: Pinned | None = None  # Where it has moved from, and is still registered.
         self._preparation: asyncio.Future[Any] | None = None
-        self._names = encode({"processes": list(definitions)})[1:-1]  # For a node that refuses the details.
-        processes = [definition.offer() for definition in definitions.values()]
-        self._details = encode({"processes": processes, "host": socket.gethostname(), "pid": os.getpid()})[1:-1]
+        self._processes = [definition.offer() for definition in definitions.values()]
+        self._details = encode({"processes": self._processes, "host": socket.gethostname(), "pid": os.getpid()})[1:-1]
         allocation = os.environ.get("CLUSTERD_ALLOCATION", "")
         self._task = {"allocation": int(allocation)} if allocation.isdecimal() else {}
-        # Every release takes the bare name of a process, but none takes that of a workflow.
-        self._leaving: list[Any] = [each.name for each in definitions.values() if each.kind != "workflow"]
-        self._leaving = self._leaving or processes
-        self._old_node: Node | None = None  # It runs a release that refuses the details.
         self._held: dict[str, _Held] = {}
         self._unsent: dict[str, Result] = {}  # The results of held calls that are in no open poll.
         self._heartbeats: dict[str, float] = {}  # The seconds between heartbeats, for the calls that need them.
@@ -138,8 +130,7 @@ class Poller:
         self._backoff_until = 0.0
         self._runner.on_change, self._workflows.thread.on_idle = self._wake, self._wake_unless_starting
         steps.on_begun.append(self._wake)
-        self._protocol: int | None = None  # That of its node, once the node has responded.
-        self._takes_retry_times = self._takes_retiring = self._takes_sequence = False  # Likewise.
+        self._has_response = False  # Its present node has responded.
         self._sequence = 0
         self._stopping: dict[str, tuple[int, int]] = {}  # The steps of ended calls, whose code may still run.
         self._lists_overdue = limits.exits_when_stuck  # That holds back their retries, until this process exits.
@@ -257,7 +248,7 @@ class Poller:
             self._polls.clear()
             # Only leaving tells the node that calls which are still held were not lost in a crash.
             # Only a process that retires is sure to exit, so any other could hold a retry for ever.
-            may_hold = self.is_retiring and self._lists_overdue and self._protocol == 2
+            may_hold = self.is_retiring and self._lists_overdue
             if may_hold and not self._held and self._still_executing():
                 threading.Thread(target=self._hold_retries, name="clusterd-retries", daemon=True).start()
             else:
@@ -270,7 +261,7 @@ class Poller:
 
     def _hold_retries(self) -> None:
         """Leaves when the code has ended. If the process exits first, the node notices the closed connection."""
-        members = {"worker": self._worker, "processes": self._leaving, "concurrency": 0, "wait": "0ms"}
+        members = {"worker": self._worker, "processes": self._processes, "concurrency": 0, "wait": "0ms"}
         members.update(self._task, host=socket.gethostname(), pid=os.getpid())
         while True:
             stopping = self._still_executing()
@@ -313,7 +304,7 @@ class Poller:
             self._is_woken = False
 
     def _leave(self, pinned: Pinned) -> asyncio.Future[Any]:
-        body = encode({"worker": self._worker, "processes": self._leaving, "concurrency": 0, "leave": True})
+        body = encode({"worker": self._worker, "processes": self._processes, "concurrency": 0, "leave": True})
         leave = in_thread(functools.partial(pinned.post, POLL_PATH, body, 2.0))
         leave.add_done_callback(lambda _: leave.cancelled() or leave.exception())  # The node also notices silence.
         return leave
@@ -340,11 +331,6 @@ class Poller:
             length = len(result) if isinstance(result, bytes) else len(result["error"] + result.get("traceback", ""))
             if (length > BATCH_BYTES) != large or call_id in self._logging:
                 continue
-            if self._protocol is None and (
-                isinstance(result, dict) and result.keys() & {*failures.MEMBERS, "unstarted"}
-                or failures.may_have_retry_times(result)
-            ):
-                continue  # The first response will tell whether this node takes them.
             size, alone = size + length, self._held[call_id].alone
             if batch and (alone or size > BATCH_BYTES):
                 break
@@ -357,12 +343,12 @@ class Poller:
         """Returns the seconds until a heartbeat is due."""
         self._pauses.count()
         capacity = slots, stopping = self._capacity()
-        if slots != self._reported[0] or (self._protocol == 2 and stopping != self._reported[1]):
+        if slots != self._reported[0] or stopping != self._reported[1]:
             self._offer_changed = True
         if self._has_large and not any(poll.large for poll in self._polls):
             if batch := self._next_batch(large=True):
                 self._send(batch, now, capacity, large=True)
-            self._has_large = bool(self._unsent) and bool(batch or self._logging or self._protocol is None)
+            self._has_large = bool(self._unsent) and bool(batch or self._logging)
         if len(self._polls) >= 2 and sum(not poll.large for poll in self._polls) >= 2:
             return WAIT_SECONDS
         leader = self._transport.leader
@@ -384,35 +370,29 @@ class Poller:
         if not large:
             self._heartbeat_at = now + min(self._heartbeats.values(), default=math.inf)
         draining = bool(self._target) or (self._stops > 0 and not self._drained)
-        detailed = self._pinned.node is not self._old_node
         outbox = self._runner.outbox
-        batch, logs, logging = (
-            self._take_logs(outbox, batch, large, detailed) if outbox and outbox.waiting else (batch, [], ())
-        )
+        batch, logs, logging = self._take_logs(outbox, batch, large) if outbox and outbox.waiting else (batch, [], ())
         for call_id in batch:
             del self._unsent[call_id]
         # The node responds to a large poll at once, which frees its place for the next large result.
-        at_once = large or draining or self._protocol is None or self._unsent and self._next_batch(large=False)
+        at_once = large or draining or not self._has_response or self._unsent and self._next_batch(large=False)
         wait = "0ms" if at_once or logging else self._wait
         members: dict[str, Any] = {"worker": self._worker, "wait": wait, "held": list(self._held)}
         members["heartbeats"] = list(self._heartbeats.keys() - (() if large else batch))
-        members["concurrency"], stopping = capacity
-        self._reported = members["concurrency"], stopping if self._protocol == 2 else []
-        if self._protocol == 2:
-            members.update(self._task, stopping=stopping)
-        if self._wants_successor and self._takes_retiring and self._protocol is not None:
+        members["concurrency"], stopping = self._reported = capacity
+        self._sequence += 1
+        members.update(self._task, stopping=stopping, sequence=self._sequence)
+        if self._wants_successor:
             members["retiring"] = True
-        if self._takes_sequence and self._protocol is not None:
-            members["sequence"] = self._sequence = self._sequence + 1
         if logs:
             members["logs"] = logs
         if self._target:
             members["concurrency"] = 0
-        results = b",".join([render(_encode_fixed(each).encode(), self._result(each), detailed) for each in batch])
+        results = b",".join([render(_encode_fixed(each).encode(), self._held[each].result or b"") for each in batch])
         head = _encode_fixed(members).encode()[:-1]
-        body = b'%b,%b,"results":[%b]}' % (head, self._details if detailed else self._names, results)
+        body = b'%b,%b,"results":[%b]}' % (head, self._details, results)
         may_be_last = draining and not self._polls
-        poll = _Poll(self._pinned.node, batch, may_be_last, large, detailed, self._pauses.count(), logging)
+        poll = _Poll(self._pinned.node, batch, may_be_last, large, self._pauses.count(), logging)
         self._polls.add(poll)
         timeout = TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND
         post = functools.partial(self._pinned.post, POLL_PATH, body, timeout, _mark_plain_calls)
@@ -422,30 +402,17 @@ class Poller:
         self._logs_at = now + CHECK_SECONDS / 2
 
     def _take_logs(
-        self, outbox: Outbox, batch: list[str], large: bool, detailed: bool
+        self, outbox: Outbox, batch: list[str], large: bool
     ) -> tuple[list[str], list[dict[str, Any]], Collection[str]]:
         """Returns the results whose logs all fit into a poll, its logs, and their calls whose results come later."""
         logs, left = outbox.take(lambda call_id: call_id in batch if large else call_id not in self._logging)
         if self._coder.codec:  # Logs may contain values.
             print_logs(logs)
-        if self._coder.codec or not detailed:
             return batch, [], ()
         batch = [call_id for call_id in batch if call_id not in left]
         logging = {each["call"] for each in logs}.difference(batch)
         self._logging |= logging
         return batch, logs, logging
-
-    def _result(self, call_id: str) -> Result:
-        held = self._held[call_id]
-        if isinstance(held.result, dict):
-            if self._protocol != 2:
-                held.result = failures.for_old_cluster(held.result, Log(self._runner.outbox, {"call": call_id}).write)
-            if not self._runner.may_give_back:
-                held.result.pop("unstarted", None)
-        if not self._takes_retry_times and held.result and failures.may_have_retry_times(held.result):
-            if held.kind == "activation" or isinstance(held.result, dict):
-                held.result = failures.without_retry_times(held.result)
-        return held.result or b""
 
     def _send_results_again(self) -> None:
         self._unsent = {call_id: held.result for call_id, held in self._held.items() if held.result is not None}
@@ -460,9 +427,6 @@ class Poller:
             self._recover(poll.node, error)
         elif not isinstance(error, APIError):
             raise error
-        elif poll.detailed and error.status == 400 and HOST.search(str(error)):
-            self._old_node = poll.node
-            self._send_results_again()
         elif not self._isolate(poll.batch, error):
             raise error
 
@@ -480,13 +444,7 @@ class Poller:
                 self._leave(self._former)
             self._former = None
         if poll.node is self._pinned.node:
-            self._protocol = min(response.get("protocol", 1), 2)
-            self._takes_retry_times = response.get("retry_times", False)
-            self._takes_retiring = self._runner.may_give_back = response.get("successors", False)
-            self._takes_sequence = response.get("sequences", False)
-            self._workflows.takes_details = self._protocol == 2
-            self._workflows.takes_drops = response.get("drops", False)
-            self._workflows.may_keep = response.get("keeping", False)
+            self._has_response = True
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))
         # A lost response may have had `reset`. The delay keeps frequent errors from doubling the results that are sent.
@@ -538,7 +496,7 @@ class Poller:
     def _finish_move(self) -> None:
         target, self._target = self._target, None
         if target and target is self._transport.leader:
-            self._former, self._pinned, self._protocol = self._pinned, Pinned(self._transport, target), None
+            self._former, self._pinned, self._has_response = self._pinned, Pinned(self._transport, target), False
             self._send_results_again()
 
     def _recover(self, node: Node, error: Exception) -> None:
@@ -549,7 +507,7 @@ class Poller:
             self._polls.clear()
             self._logging.clear()
             self._pinned, self._target, self._preparation = Pinned(self._transport, self._transport.node), None, None
-            self._old_node = self._protocol = None  # It may come back upgraded.
+            self._has_response = False
         self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.
         self._send_results_again()
         self._backoff_until = time.monotonic() + backoff(self._failures)
@@ -564,6 +522,6 @@ class Poller:
             held.alone = True
             if len(batch) == 1:
                 held.result, held.replaced = failure(f"the node refused the result: {error}", retry=False), True
-            self._unsent[call_id] = self._result(call_id)
+            self._unsent[call_id] = held.result or b""
         self._has_large = True
         return True

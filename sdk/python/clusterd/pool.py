@@ -36,7 +36,10 @@ class PoolServer:
     def _finished(self, call_id: Any, result: Result) -> None:
         if isinstance(result, dict) and "retry_after_ms" in result:
             warn_once("the `after` of a RetryableError has no effect in a pool program; start it as a worker")
-        self._send(render(encode(call_id), result, False))
+        if isinstance(result, dict):  # A pool takes no details of a failure.
+            prefix = f"{result['type']}: " if "type" in result else ""
+            result = {"error": prefix + result["error"], "retry": result["retry"]}
+        self._send(render(encode(call_id), result))
 
     def _receive(self, message: Mapping[str, Any]) -> None:
         if message.get("cancel"):

@@ -10,7 +10,6 @@ import re
 import warnings
 from typing import Collection
 
-from .errors import APIError
 from .transport import Transport
 
 ASKED_DIGITS = 3
@@ -37,12 +36,7 @@ def stored_among(transport: Transport, hashes: Collection[str]) -> list[str]:
     """Returns those of the hashes that belong to stored files, sorted."""
     starts = sorted({each[:ASKED_DIGITS] for each in hashes})
     stored: set[str] = set()
-    try:
-        for at in range(0, len(starts), ASKED_MAX):
-            path = "/v1/files?starts=" + ",".join(starts[at:at + ASKED_MAX])
-            stored.update(transport.request("GET", path)["prefixes"])
-    except APIError as error:
-        if error.status not in (403, 404, 405, 501):
-            raise
-        warn_of_unlisted("other references need release 0.8 on all nodes")
+    for at in range(0, len(starts), ASKED_MAX):
+        path = "/v1/files?starts=" + ",".join(starts[at:at + ASKED_MAX])
+        stored.update(transport.request("GET", path)["prefixes"])
     return sorted(each for each in hashes if each[:PREFIX_DIGITS] in stored)

@@ -236,7 +236,7 @@ def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:
 
 
 def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: Callable[[str], None] = warn) -> Any:
-    """Returns JSON for from_tagged, or raises TypeError. It prefers the form that release 0.3 can read too."""
+    """Returns JSON for from_tagged, or raises TypeError. It prefers the form that the journals since 0.3 have."""
     if is_plain(value) and not values.has_unstorable(value):
         return value
     load_fields(value, where, warning)

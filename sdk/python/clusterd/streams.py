@@ -13,7 +13,7 @@ import threading
 from typing import Any, Callable, Iterator, NamedTuple
 
 from .coding import Coder
-from .errors import APIError, Error, NonRetryableError, UnavailableError
+from .errors import Error, NonRetryableError, UnavailableError
 from .json_text import encode, encode_value, parse_json
 from .roundtrip import to_checked_json
 from .threads import Mailbox, in_thread
@@ -245,6 +245,4 @@ class Sender:
             except UnavailableError:
                 continue  # A worker outlasts any outage. The cluster skips the chunks that it has already.
             except Exception as error:
-                is_old = isinstance(error, APIError) and error.status in (404, 501)
-                why = "streams need release 0.4 or later on all servers" if is_old else error
-                return dict.fromkeys(range(len(batches)), Refusal("error", f"cannot write to a stream: {why}"))
+                return dict.fromkeys(range(len(batches)), Refusal("error", f"cannot write to a stream: {error}"))

@@ -25,7 +25,7 @@ from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, T
 from .connection import Connection, Response
 from .contexts import Trust
 from .errors import APIError, UnavailableError, UnavailableInTime
-from .json_text import encode, encode_value, parse_json  # noqa: F401 (the tests of release 0.8 import them here)
+from .json_text import parse_json
 from .local import current_url
 from .logs import Public, log, warn
 from .loop import in_workflow
@@ -465,7 +465,7 @@ class Transport:
         return next(filter(None, (answers.get() for _ in nodes)), None)
 
     def identify(self, node: Node, timeout: float) -> str:
-        """Returns the id of a node at this address, or "" for a release that does not tell it."""
+        """Returns the id of a node at this address, or "" if a proxy removes that header."""
         self._note_use()
         self.monitor(node)
         with self._attempt(node, "GET", "/v1/health", None, None, timeout, any_status=True) as response:
@@ -590,7 +590,7 @@ class Pinned:
         self._lock = threading.Lock()
 
     def is_same(self, other: Pinned) -> bool:
-        """Whether both have reached one node. A release that does not tell its id is known by its address."""
+        """Whether both have reached one node. A node whose id a proxy hides is known by its address."""
         return self._identity == other._identity and (bool(self._identity) or self.node is other.node)
 
     def may_have_lost_response(self, seconds_ago: float) -> bool:

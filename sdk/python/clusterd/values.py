@@ -132,7 +132,7 @@ def to_json(value: Any, tagged: int = 0) -> Any:
     data = {TAG: name, "value": content}
     if is_model(kind) and name != "converted" and (absent := _unset_fields(value)):
         data["unset"] = absent
-    if name == "attributes" and UNREADABLE in content[1]:  # Release 0.8 would take it for one of them.
+    if name == "attributes" and UNREADABLE in content[1]:  # A deployed build of 0.8 would read it as one.
         data[UNREADABLE] = content[1].pop(UNREADABLE)
     if name in DICTIONARIES and (names := marks.unreadable_members(value)):
         data[UNREADABLE] = names

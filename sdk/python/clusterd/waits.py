@@ -16,7 +16,7 @@ import weakref
 from concurrent.futures import Future
 from typing import Any, Callable, Dict, TypeVar
 
-from .errors import APIError, UnavailableError, UnavailableInTime
+from .errors import UnavailableError, UnavailableInTime
 from .json_text import encode
 from .suspending import Suspending
 from .transport import GRACE_SECONDS, Transport, duration, poll_seconds, with_query
@@ -30,8 +30,6 @@ IDS_MAX = 1000
 TICK_SECONDS = 1 / 128
 INTERVAL_MAX_SECONDS = 0.5
 OPTIONAL = {"Clusterd-Wait": "optional"}  # A node with too many waits then responds at once.
-UNKNOWN_ROUTE = (403, 404, 405)
-OLD_NODE = object()  # The node is older than release 0.7.
 PENDING = object()  # It has not finished by the deadline.
 
 
@@ -136,9 +134,8 @@ class Watched(Line):
                     for first in range(0, len(alike), IDS_MAX):
                         self._check(transport, kind, alike[first:first + IDS_MAX])
             except Exception as error:
-                is_old = isinstance(error, APIError) and error.status in UNKNOWN_ROUTE
                 for waiter in waiters:
-                    self._settle(waiter, OLD_NODE if is_old else error)
+                    self._settle(waiter, error)
             with self._lock:
                 if not self._waiters:
                     self._is_running = False
@@ -210,8 +207,6 @@ class Wait:
             if not is_pending(row) or has_waited or self._transport.is_simulated:
                 return row
         outcome = yield from self._shared.watched.watch(self._transport, waiter)
-        if outcome is OLD_NODE:
-            return self._get(path, poll_seconds(self.deadline))
         if outcome is PENDING:
             return row or known
         return dict(outcome) if outcome else (yield from self.read(path))

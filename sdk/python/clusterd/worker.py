@@ -16,10 +16,9 @@ from .attempt_context import share_decimals
 from .checking import Warnings, check_instance
 from .client import Client
 from .context import optional_ms
-from .definitions import Definition, Schedule, attach, derive_name, guarded, loose_declaration, plain_declaration
+from .definitions import Definition, Schedule, attach, derive_name, guarded, loose_declaration
 from .digests import digest
 from .errors import APIError, Error, UnavailableError
-from .failures import NO_RETRY_TIMES
 from .json_text import encode
 from .middleware import Middleware, checked
 from .poller import Poller
@@ -36,16 +35,7 @@ if TYPE_CHECKING:
 Function = TypeVar("Function", bound=Callable[..., Any])
 Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
 
-UPGRADE_CHECK_SECONDS = 2.0
 MAYBE_RENAMED = "warning: %s %d: %s; if you have renamed that field, do not deploy yet; a strict check fails for this"
-NO_LOOSE_FILES = logs.Public(
-    "until all servers run release 0.10, a File needs a name without a directory, and content that is stored; "
-    "restart the worker after the upgrade"
-)
-NO_FILE_TYPES = logs.Public(
-    "File and Directory were declared as plain data, so clusterctl neither uploads nor downloads them; "
-    "upgrade all servers to release 0.9, and then restart this worker or deploy it again"
-)
 
 
 class Mismatch(NamedTuple):
@@ -287,16 +277,14 @@ class Worker:
             APIError: The cluster refused them, for example because a name belongs to a .flow file.
         """
         body: dict[str, Any] = {
-            f"{kind}s": [each.declaration() for each in self.definitions.values() if each.kind == kind]
-            for kind in ("step", "workflow")
+            f"{kind}s": [
+                loose_declaration(each.declaration()) for each in self.definitions.values() if each.kind == kind
+            ]
+            for kind in ("step", "workflow", "task")
         }
-        if tasks := [each.declaration() for each in self.definitions.values() if each.kind == "task"]:
-            body["tasks"] = tasks  # A node of release 0.4 refuses this member.
         if retirement.is_deployed():  # Its task becomes healthy only when it has declared its functions.
             body["pinned"] = [each.name for each in self.definitions.values() if each.settings.get("pinned")]
-            moves = {name: move for name, each in self.definitions.items() if (move := each.settings.get("move"))}
-            if moves:  # A node of release 0.4 refuses this member.
-                body["move"] = moves
+            body["move"] = {name: how for name, each in self.definitions.items() if (how := each.settings.get("move"))}
             declared = [each for each in self.definitions.values() if each.kind != "process"]
             body["results"] = {each.name: digest(each.result) for each in declared}
         elif not any(body.values()):
@@ -304,11 +292,10 @@ class Worker:
         if os.environ.get("CLUSTERD_DECLARE_NEWEST") == "1":
             body["newest"] = True
         client = self._connect()
-        for each in [*body["workflows"], *tasks] if client._codec else ():
+        for each in [*body["workflows"], *body["tasks"]] if client._codec else ():
             if "schedule" in each:
                 each["schedule"] = client._coder.seal({**each["schedule"], "args": {}})
-        with client._needing_new_release(any("schedule" in each for each in body["workflows"])):
-            response = _send_declarations(client, body)
+        response = client.transport.request("POST", "/v1/declarations", encode(body))
         for found in response.get("diagnostics", []):
             logs.log.warning("%s", logs.Public(found["message"]))
         return list(response["processes"])
@@ -435,11 +422,10 @@ class Worker:
             for each in pollers:
                 each.stop()
 
-        declared = await self._declare(warn=True)
+        await self._declare()
         if self._connect()._coder.codec:
             logs.keep_private(self.definitions)
         self._stop = functools.partial(notify, asyncio.get_running_loop(), stop)
-        declaring = asyncio.ensure_future(self._declare_after_upgrade(declared, stop))
         try:
             if not self._stopped:
                 with logs.collecting():
@@ -449,20 +435,9 @@ class Worker:
                 retirement.exit_soon()
         finally:
             self._stop = None
-            if not declaring.cancel():
-                declaring.result()
 
-    async def _declare_after_upgrade(self, declared: bool, stop: Callable[[], None]) -> None:
-        try:
-            while not declared:
-                await asyncio.sleep(UPGRADE_CHECK_SECONDS)
-                declared = await self._declare(warn=False)
-        except Exception:
-            stop()
-            raise
-
-    async def _declare(self, warn: bool) -> bool:
-        """Waits for a node. Returns False if the cluster is too old for declarations."""
+    async def _declare(self) -> None:
+        """Waits for a node."""
         while not self._stopped:
             declaring = in_thread(self.register)
             while not declaring.done() and not self._stopped:
@@ -476,12 +451,7 @@ class Worker:
             except APIError as error:
                 if error.status == 403 and not retirement.is_deployed():
                     break  # The cluster warns about any function that nobody else has declared.
-                if error.status not in (404, 501):
-                    raise
-                if warn:
-                    logs.log.warning("workflows and steps wait until all servers are upgraded: %s", error)
-                return False
-        return True
+                raise
 
     def stop(self) -> None:
         """Stops accepting calls and lets the running ones finish. A second call abandons them. Safe from any thread.
@@ -504,42 +474,6 @@ async def _serve_all(pollers: Sequence[Poller]) -> None:
         await asyncio.gather(*tasks, return_exceptions=True)
     for task in ended:
         task.result()
-
-
-def _send_declarations(client: Client, body: dict[str, Any]) -> Any:
-    """Sends the declarations. If an older cluster refuses loose files, or all types of files, tries an older form."""
-    lists = body.keys() & {"steps", "workflows", "tasks"}
-    loose, plain = (
-        {**body, **{name: [convert(each) for each in body[name]] for name in lists}}
-        for convert in (loose_declaration, plain_declaration)
-    )
-    has_files = plain != body
-    for form in (loose, body) if has_files else ():
-        try:
-            response = client.transport.request("POST", "/v1/declarations", encode(form))
-            if form is body:
-                logs.warn_once(NO_LOOSE_FILES)
-            return response
-        except APIError as error:
-            if error.status != 400:
-                raise
-    response = _send_plain_declarations(client, plain)
-    if has_files:
-        logs.warn_once(NO_FILE_TYPES)
-    return response
-
-
-def _send_plain_declarations(client: Client, body: dict[str, Any]) -> Any:
-    """An older cluster refuses `jitter`. That was the reason if it accepts the same declarations without it."""
-    try:
-        return client.transport.request("POST", "/v1/declarations", encode(body))
-    except APIError as error:
-        settings = [each.get("settings", {}) for each in [*body["steps"], *body.get("tasks", [])]]
-        if error.status != 400 or not any([each.pop("jitter", None) for each in settings]):
-            raise
-    response = client.transport.request("POST", "/v1/declarations", encode(body))
-    logs.warn_once(NO_RETRY_TIMES)
-    return response
 
 
 def _scheduled(schedule: str | Schedule | None) -> dict[str, Any]:

@@ -73,11 +73,11 @@ export async function bulk(
   const headers = idempotency(action === "signal" ? (options.idempotencyKey ?? randomUUID()) : undefined);
   const result: BulkResult = { done: [], skipped: [], refused: {}, forks: {} };
   // With this cursor, a first page that has to be repeated leaves out what it has started itself.
-  const count = { method: "GET", path: withQuery("/v1/instance-counts", { ...query, action }), isNew: true };
+  const count = { method: "GET", path: withQuery("/v1/instance-counts", { ...query, action }) };
   let after: string | undefined = (await transport.request<{ cursor: string }>(count)).cursor;
   do {
     const path = withQuery(route`/v1/bulk/${action}`, { ...query, after });
-    const page = await transport.write<Page>({ method: "POST", path, body, headers, isNew: true });
+    const page = await transport.write<Page>({ method: "POST", path, body, headers });
     for (const { id, fork, warning } of page.done) {
       result.done.push(id);
       if (fork) result.forks[id] = fork;

@@ -15,14 +15,13 @@ import { downloadDirectory, uploadDirectory, type DirectoryValue } from "./direc
 import { ClusterdError, describe, NonRetryableError, RetryableError, type Description } from "./errors.js";
 import { download, storeOf, upload, type FileOptions, type FileStore, type FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
-import { warnOnce } from "./options.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
 import { printDetail } from "./output.js";
 import { exitsWhenStuck, limitReached, type Limits } from "./retirement.js";
 import { checkMethods } from "./signatures.js";
 import { surroundingsOfCalls } from "./surroundings.js";
 import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
-import { checkSize, decode, encodePlain, INLINE_BYTES_MAX, pack, packExact, sendableText, unpack } from "./values.js";
+import { checkSize, encodePlain, INLINE_BYTES_MAX, pack, packExact, sendableText, unpack } from "./values.js";
 
 const LINE_CHARACTERS = 1 << 16;
 const UNSENT_LOG_CHARACTERS = 1 << 20;
@@ -102,40 +101,27 @@ export function failed(message: string, retry: boolean, type = ""): Failed {
   return { type, message: sendableText(message, 4000), traceback: "", retry };
 }
 
-/** The members of a result, as JSON without braces. Protocol 0 is that of a pool, which has only a message. */
-export function resultMembers(result: Result, protocol: number): string {
+/** The members of a result, as JSON without braces. */
+export function resultMembers(result: Result): string {
   if (typeof result === "string") return `"output":${result}`;
   const { type, message, traceback, retry, timedOut, extras = "" } = result;
-  const members =
-    protocol === 0
-      ? { error: type && type !== "NonRetryableError" ? `${type}: ${message}` : message, retry }
-      : {
-          error: message,
-          type: type || undefined,
-          traceback: traceback || undefined,
-          retry,
-          timed_out: timedOut,
-          retry_after_ms: result.retryAfterMs,
-        };
-  return JSON.stringify(members).slice(1, -1) + (protocol >= 2 ? extras : "");
+  const members = {
+    error: message,
+    type: type || undefined,
+    traceback: traceback || undefined,
+    retry,
+    timed_out: timedOut,
+    retry_after_ms: result.retryAfterMs,
+  };
+  return JSON.stringify(members).slice(1, -1) + extras;
 }
 
-export const NO_RETRY_TIMES =
-  "`jitter` and the `after` of a RetryableError have no effect until all servers run release 0.6";
-
-export function mayHaveRetryTimes(result: Result): boolean {
-  return typeof result === "string" ? /"(jitter|retry_after_ms)":/.test(result) : result.retryAfterMs !== undefined;
-}
-
-/** Takes a failure, or the answer to an activation. */
-export function withoutRetryTimes(result: Result): Result {
-  if (typeof result !== "string") return (warnOnce(NO_RETRY_TIMES), { ...result, retryAfterMs: undefined });
-  const answer = decode(result) as { commands?: { jitter?: boolean; retry_after_ms?: number }[] };
-  for (const command of answer.commands ?? []) {
-    if (command.jitter || command.retry_after_ms !== undefined) warnOnce(NO_RETRY_TIMES);
-    command.jitter = command.retry_after_ms = undefined;
-  }
-  return encodePlain(answer);
+/** The same for a pool, which takes only the message of a failure. */
+export function poolResultMembers(result: Result): string {
+  if (typeof result === "string") return resultMembers(result);
+  const { type, message, retry } = result;
+  const error = type && type !== "NonRetryableError" ? `${type}: ${message}` : message;
+  return JSON.stringify({ error, retry }).slice(1, -1);
 }
 
 export function logLine(values: unknown[]): string {
@@ -217,8 +203,6 @@ export class Attempt implements Call {
 
   get idempotencyKey(): string {
     const { lineage } = this.origin;
-    if (!lineage)
-      throw new ClusterdError("idempotencyKey needs release 0.5 or later on the leader and on this worker's node");
     return createHash("sha256")
       .update(`${lineage} ${this.instance} ${this.ref} ${this.process}`)
       .digest("hex")

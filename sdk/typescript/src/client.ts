@@ -16,7 +16,6 @@ import { checkMiddleware, through, type ClientCall, type Middleware } from "./mi
 import {
   checkFilter,
   filterQuery,
-  hasNewParameter,
   idempotency,
   idOf,
   keyToStart,
@@ -170,7 +169,7 @@ export class Client extends Transfers {
     const query = startQuery(options);
     if (options.reuseKey) query.reuse_key = "true";
     const path = route`/v1/workflows/${nameOf(workflow)}/start`;
-    const request = { method: "POST", body: pack(args, "the arguments", warnOnce), isNew: hasNewParameter(query) };
+    const request = { method: "POST", body: pack(args, "the arguments", warnOnce) };
     return this.#wrap("start", nameOf(workflow), (headers) =>
       limits
         ? this.transport.waits.write<Progress>({ path, headers, ...request }, query, limits).then(showWarning)
@@ -247,11 +246,7 @@ export class Client extends Transfers {
     };
     const path = withQuery(route`/v1/workflows/${nameOf(workflow)}/signals/${options.signal}`, query);
     const body = withArguments(args, pack(options.value, "the signal", warnOnce));
-    return this.#signal<{ id: number; started: boolean }>(
-      options.signal,
-      { path, body, isNew: hasNewParameter(query) },
-      options.idempotencyKey,
-    );
+    return this.#signal<{ id: number; started: boolean }>(options.signal, { path, body }, options.idempotencyKey);
   }
 
   #signal<T>(name: string, request: Omit<Request, "method">, idempotencyKey: string | undefined): Promise<T> {
@@ -295,14 +290,14 @@ export class Client extends Transfers {
   /** Yields the instances that match every given filter, newest first. */
   list(filter: ListOptions = {}): AsyncGenerator<Instance> {
     const query = filterQuery(filter);
-    return this.#coder.showAll(this.transport.list<Instance>("/v1/instances", query, hasNewParameter(query)));
+    return this.#coder.showAll(this.transport.list<Instance>("/v1/instances", query));
   }
 
   /** Returns the number of instances that match every given filter. */
   async count(filter: ListOptions = {}): Promise<number> {
     checkFilter("count()", filter);
     const path = withQuery("/v1/instance-counts", filterQuery(filter));
-    return (await this.transport.request<{ count: number }>({ method: "GET", path, isNew: true })).count;
+    return (await this.transport.request<{ count: number }>({ method: "GET", path })).count;
   }
 
   /**
@@ -427,7 +422,7 @@ export class Client extends Transfers {
     checkOptions("stream()", options, ["after", "signal", "successful"]);
     const query = { successful: options.successful ? "true" : undefined };
     const path = route`/v1/instances/${await this.#resolve(instance)}/streams/${name}`;
-    for await (const chunk of follow<Chunk>(this.transport, path, query, { ...options, isNew: true }))
+    for await (const chunk of follow<Chunk>(this.transport, path, query, options))
       yield { ...chunk, value: unpack(await this.#coder.unwrap(chunk.value)) as T };
   }
 
@@ -437,7 +432,7 @@ export class Client extends Transfers {
   }
 
   async #post<T>(path: string, body: object): Promise<T> {
-    return this.#write({ method: "POST", path, body: encode(body), isNew: true });
+    return this.#write({ method: "POST", path, body: encode(body) });
   }
 
   /** Returns a URL with which a browser reads the state, published values and streams of an instance, or else sends it `signal`. */
@@ -485,23 +480,18 @@ export class Client extends Transfers {
   /** Lets a queue, or each queue with the prefix before a final `*`, run this many instances at a time. `null` restores 1. */
   async setQueue(name: string, concurrency: number | null): Promise<void> {
     const path = route`/v1/queue-limits/${name}`;
-    if (concurrency === null) return void (await this.#write({ method: "DELETE", path, isNew: true }));
+    if (concurrency === null) return void (await this.#write({ method: "DELETE", path }));
     await this.#write({
       method: "PUT",
       path,
       body: encode({ concurrency: integerIn("concurrency", concurrency ?? NaN, 1, 1000) }),
-      isNew: true,
     });
   }
 
   /** Returns what `setQueue` has set. */
   async queues(): Promise<Record<string, number>> {
     const limits: [string, number][] = [];
-    for await (const limit of this.transport.list<{ pattern: string; concurrency: number }>(
-      "/v1/queue-limits",
-      {},
-      true,
-    ))
+    for await (const limit of this.transport.list<{ pattern: string; concurrency: number }>("/v1/queue-limits"))
       limits.push([limit.pattern, limit.concurrency]);
     return Object.fromEntries(limits);
   }
@@ -522,7 +512,6 @@ export class Client extends Transfers {
       method: "PUT",
       path: route`/v1/schedules/${name}`,
       body: pack(members, "the arguments", warnOnce),
-      isNew: true,
     };
     return (await this.#write<{ jobs: JobChange[] }>(request)).jobs[0]!.id!;
   }
@@ -600,8 +589,8 @@ export class Client extends Transfers {
         if (!(error instanceof ApiError && error.status === 403)) throw error;
       }
     }
-    const [query, isNew] = [{ instance, type: options.types?.join() }, Boolean(options.types)];
-    yield* this.#coder.showAll(follow<HistoryEvent>(this.transport, "/v1/events", query, { after, isNew }));
+    const query = { instance, type: options.types?.join() };
+    yield* this.#coder.showAll(follow<HistoryEvent>(this.transport, "/v1/events", query, { after }));
   }
 
   /**

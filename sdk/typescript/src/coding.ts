@@ -2,12 +2,12 @@
 // as they leave and arrive, so the rest of the SDK sees only plain values. docs/reference/code-protocol.md has the format,
 // which the Python SDK shares.
 import { createHash } from "node:crypto";
-import { ApiError, UnreadableValueError } from "./errors.js";
+import { UnreadableValueError } from "./errors.js";
 import { fetchBytes, storeBytes, type FileValue } from "./files.js";
 import { warnOnce } from "./options.js";
 import { mentionedHashes, storedAmong, warnOfUnlisted } from "./references.js";
 import type { Transport } from "./transport.js";
-import { decode, encodePlain, INLINE_BYTES_MAX, VALUE_BYTES_MAX } from "./values.js";
+import { decode, encodePlain, VALUE_BYTES_MAX } from "./values.js";
 
 // An encrypted argument in place of none, so that a worker without the key cannot run the function.
 const MARKER = "$codec";
@@ -212,11 +212,7 @@ export class Coder {
   async #fit(holder: Fields, names: string[], size: number): Promise<void> {
     if (size <= USUAL_BYTES || !this.transport || !this.stores) return;
     const limits = this.transport.request<{ value_max: number }>({ method: "GET", path: "/v1/limits" });
-    const { value_max: limit } = await limits.catch((error: unknown) => {
-      if (!(error instanceof ApiError && [403, 404].includes(error.status))) throw error;
-      if (size <= INLINE_BYTES_MAX) return { value_max: size };
-      throw new RangeError(`a value of ${size} bytes exceeds value_max, and so needs release 0.5 on all servers`);
-    });
+    const { value_max: limit } = await limits;
     for (const name of size > limit ? names : []) {
       if (sizeOf(holder[name]) > Math.max(Math.floor(limit / (2 * names.length)), REFERENCE_BYTES))
         holder[name] = await this.#store(holder[name]);

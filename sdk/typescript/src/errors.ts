@@ -45,7 +45,7 @@ export class ApiError extends ClusterdError {
 
 /**
  * Whether a node has looked for the object and found none. A 404 from a proxy or for a wrong URL does not say so.
- * Only the text tells an unknown route apart, and it is the same in all releases.
+ * Only the text tells an unknown route apart.
  */
 export function isAbsent(error: unknown): boolean {
   const detail = error instanceof ApiError && error.code === "not_found" && error.problem.detail;
@@ -242,7 +242,7 @@ export interface Description {
   type: string;
   message: string;
   traceback: string;
-  /** The members `details` and `caused_by` as JSON, each after a comma. Only protocol 2 has them. */
+  /** The members `details` and `caused_by` as JSON, each after a comma. */
   extras?: string;
 }
 

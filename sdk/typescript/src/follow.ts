@@ -32,11 +32,11 @@ export async function* follow<T>(
   transport: Transport,
   path: string,
   query: Query,
-  { after, signal, isNew }: { after?: number; signal?: AbortSignal; isNew: boolean },
+  { after, signal }: { after?: number; signal?: AbortSignal },
 ): AsyncGenerator<T> {
   for (;;) {
     const node = transport.node;
-    const request = { method: "GET", path: withQuery(path, { ...query, after }), timeoutMs: SILENCE_MS, isNew };
+    const request = { method: "GET", path: withQuery(path, { ...query, after }), timeoutMs: SILENCE_MS };
     try {
       const response = await transport.open(node, request, signal);
       if (response.headers["clusterd-after"]) after ??= Number(response.headers["clusterd-after"]);

@@ -45,7 +45,7 @@ export interface Failure {
   readonly instance: number;
   /** The number of the step's attempt. A workflow function has none. */
   readonly attempt?: number;
-  /** Whether another attempt follows, provided that nobody cancels the call. An older cluster may not tell. */
+  /** Whether another attempt follows, provided that nobody cancels the call. A pool program is not told. */
   readonly willRetry: boolean | undefined;
 }
 

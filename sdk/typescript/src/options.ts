@@ -220,13 +220,6 @@ export function filterQuery(filter: ListOptions): Query {
   };
 }
 
-/** Whether a query has a parameter that release 0.3 does not know. */
-export function hasNewParameter(query: Query): boolean {
-  return ["labels", "deadline", "redeliver", "error", "waiting", "forked_from"].some(
-    (name) => query[name] !== undefined,
-  );
-}
-
 export function scheduleMembers(schedule: string | Schedule): object {
   if (typeof schedule === "string") return { cron: schedule };
   checkOptions("a schedule", schedule, ["cron", "timezone", "overlap", "catchUp"]);

@@ -10,7 +10,7 @@
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
-import { failed, mayHaveRetryTimes, resultMembers, withoutRetryTimes } from "./calls.js";
+import { failed, resultMembers } from "./calls.js";
 import type { Assignment, Attempt, CallId, Failed, Release, Result } from "./calls.js";
 import type { Host } from "./code/host.js";
 import { isInSlice } from "./code/turns.js";
@@ -77,11 +77,6 @@ interface PollResponse {
   taken: CallId[];
   timed_out?: CallId[];
   reset: boolean;
-  protocol?: number;
-  retry_times?: boolean;
-  keeping?: boolean;
-  successors?: boolean;
-  sequences?: boolean;
   warnings?: { process: string; message: string }[];
   signatures?: { process: string; signature: string }[];
 }
@@ -123,12 +118,6 @@ export class Poller {
   #warnings = new Set<string>();
   readonly #stoppingCalls = new Set<CallId>(); // Cancelled, but their code still runs.
   readonly #lateCalls = new Set<CallId>(); // Likewise, even after their timeouts. That holds back their retries.
-  protocol = 1; // What the node has said, or 0 before release 0.3. A node refuses the members of later protocols.
-  /** Whether the cluster takes `kept` in the command of a run. */
-  mayKeep = false;
-  #takesRetryTimes = false;
-  #takesRetiring?: Pinned; // The node that has said that it accepts `retiring`.
-  #takesSequence?: Pinned; // Likewise for `sequence`.
   #sequence = 0;
   #wantsSuccessor = false;
   #responded?: Pinned; // The node of the last response, which the watchdog would poll.
@@ -165,10 +154,6 @@ export class Poller {
     return this.#pinned.node;
   }
 
-  get #plain(): boolean {
-    return this.protocol === 0;
-  }
-
   /** Sends a poll soon, because the worker's offer has changed. */
   offerAgain(): void {
     this.#offerChanged = true;
@@ -181,7 +166,7 @@ export class Poller {
 
   log(call: CallId, text: string, ref?: number): void {
     // With a codec, logs stay here, because they may contain values.
-    if (this.#plain || this.#transport.coder.codec || !this.#held.has(call)) return printLog(call, text);
+    if (this.#transport.coder.codec || !this.#held.has(call)) return printLog(call, text);
     const last = this.#logs.at(-1);
     const same = last?.call === call && last.ref === ref;
     if (this.#logCharacters >= LOG_CHARACTERS) {
@@ -216,7 +201,7 @@ export class Poller {
       clearTimeout(this.#beat?.timer);
       // Only leaving tells the node that calls which are still held were not lost in a crash.
       // Only a process that retires is sure to exit, so any other could hold a retry for ever.
-      const holdsRetries = this.isRetiring && this.protocol >= 2 && this.#held.size === 0 && this.#lateCalls.size > 0;
+      const holdsRetries = this.isRetiring && this.#held.size === 0 && this.#lateCalls.size > 0;
       for (const call of this.#held.keys()) this.#forget(call);
       await Promise.all([holdsRetries ? this.#listLateCalls() : this.#leave(this.#pinned), this.#leaveFormer()]);
       this.#polls.abort();
@@ -251,12 +236,8 @@ export class Poller {
 
   /** Returns false if the node did not confirm. It then notices the silence. */
   async #leave(pinned: Pinned): Promise<boolean> {
-    const leave = (processes: unknown[]) =>
-      this.#post(pinned, JSON.stringify({ worker: this.worker, processes, concurrency: 0, leave: true }), 2000);
-    // A node refuses the bare name of a workflow, and one from before release 0.3 refuses anything else.
-    return leave(this.#processes.map(({ name, workflow }) => (workflow ? { name, workflow } : name)))
-      .catch((error) => (error instanceof ApiError ? leave(this.#processes.map(({ name }) => name)) : undefined))
-      .then(Boolean, () => false);
+    const body = JSON.stringify({ worker: this.worker, processes: this.#processes, concurrency: 0, leave: true });
+    return this.#post(pinned, body, 2000).then(Boolean, () => false);
   }
 
   async #leaveFormer(): Promise<void> {
@@ -397,9 +378,6 @@ export class Poller {
     for (const call of this.#unsent) {
       const held = this.#held.get(call)!;
       if (sizeOf(held) > BATCH_CHARACTERS || this.#logging.has(call)) continue;
-      // Only a response tells whether this node takes the details of an error, and retry times.
-      const hasDetails = typeof held.result === "object" && held.result.extras;
-      if (this.#responded !== this.#pinned && (hasDetails || mayHaveRetryTimes(held.result!))) continue;
       size += sizeOf(held);
       if (batch.size > 0 && (held.alone || size > BATCH_CHARACTERS)) break;
       batch.set(call, held);
@@ -420,14 +398,8 @@ export class Poller {
   }
 
   #introduction(): object {
-    const plain = this.#plain;
-    return {
-      worker: this.worker,
-      host: plain ? undefined : this.#host,
-      pid: plain ? undefined : process.pid,
-      allocation: this.protocol >= 2 ? this.#allocation : undefined,
-      processes: plain ? this.#processes.map(({ name }) => name) : this.#processes,
-    };
+    const { worker } = this;
+    return { worker, host: this.#host, pid: process.pid, allocation: this.#allocation, processes: this.#processes };
   }
 
   /** Tells the watchdog how to poll while the event loop is blocked. */
@@ -448,35 +420,28 @@ export class Poller {
   }
 
   #takeBody(batch: Map<CallId, Held>, logs: LogText[], waitMs: number, large: boolean): string {
-    const plain = this.#plain;
     const head = JSON.stringify(this.#introduction());
     const state = JSON.stringify({
       concurrency: this.#target || this.stopping ? 0 : this.#service.concurrency(),
       wait: duration(waitMs),
-      retiring: (this.#wantsSuccessor && this.#takesRetiring === this.#pinned) || undefined,
-      sequence: this.#takesSequence === this.#pinned ? ++this.#sequence : undefined,
+      retiring: this.#wantsSuccessor || undefined,
+      sequence: ++this.#sequence,
       held: [...this.#held.keys()].filter((call) => !batch.has(call)), // A result says so too.
-      stopping: this.protocol >= 2 ? [...new Set([...this.#stoppingCalls, ...this.#lateCalls])] : undefined,
+      stopping: [...new Set([...this.#stoppingCalls, ...this.#lateCalls])],
       heartbeats: large ? undefined : this.#heartbeats.splice(0).filter((call) => this.#held.has(call)),
-      logs: plain || logs.length === 0 ? undefined : logs,
+      logs: logs.length === 0 ? undefined : logs,
     });
     this.#offerChanged &&= large;
-    for (const held of this.#takesRetryTimes ? [] : batch.values())
-      if ((held.isActivation || typeof held.result === "object") && mayHaveRetryTimes(held.result!))
-        held.result = withoutRetryTimes(held.result!);
-    const results = [...batch].map(
-      ([call, held]) => `{"call":${JSON.stringify(call)},${resultMembers(held.result!, this.protocol)}}`,
-    );
+    const results = [...batch].map(([call, held]) => `{"call":${JSON.stringify(call)},${resultMembers(held.result!)}}`);
     return `${head.slice(0, -1)},${state.slice(1, -1)},"results":[${results.join(",")}]}`;
   }
 
   async #poll(batch: Map<CallId, Held>, large: boolean): Promise<void> {
     const { signal } = this.#polls;
-    const [node, plain] = [this.#node, this.#plain];
+    const node = this.#node;
     const draining = this.#target || (this.#stops > 0 && !this.#drained);
     const mayBeLast = draining && this.#open === 0 && !large && !this.#uploading;
-    const more =
-      large || (this.#responded !== this.#pinned && this.#unsent.size > 0) || (batch.size > 0 && this.#unsent.size > 0);
+    const more = large || (batch.size > 0 && this.#unsent.size > 0);
     const logs = this.#takeLogs((call) => (large ? batch.has(call) : !this.#logging.has(call)));
     const logging = logs.filter(({ call }) => !batch.has(call));
     for (const { call } of logging) this.#logging.add(call);
@@ -497,8 +462,6 @@ export class Poller {
     } catch (error) {
       if (signal.aborted || !this.#finish) return;
       if (isTemporary(error)) this.#recover(node, error);
-      else if (!plain && error instanceof ApiError && error.message.startsWith('unknown member "host"'))
-        this.#startOver(0);
       else if (!this.#isolate(batch, error)) this.#finish(error);
     } finally {
       if (large) this.#uploading = false;
@@ -513,13 +476,12 @@ export class Poller {
     this.#target = undefined;
     if (!target || target !== this.#transport.leader) return;
     this.#former = this.#pinned;
-    this.#startOver(1, target);
+    this.#startOver(target);
   }
 
-  /** Continues with a node that may not have the results, or has refused the protocol. */
-  #startOver(protocol: number, node?: Node): void {
-    if (node) this.#pinned = new Pinned(this.#transport, node);
-    this.protocol = protocol;
+  /** Continues with a node that may not have the results. */
+  #startOver(node: Node): void {
+    this.#pinned = new Pinned(this.#transport, node);
     this.#sendResultsAgain();
   }
 
@@ -529,13 +491,6 @@ export class Poller {
 
   #receive(response: PollResponse): void {
     this.#failures = 0;
-    if (this.#allocation && this.protocol === 1 && (response.protocol ?? 1) >= 2) this.offerAgain();
-    if (!this.#plain) this.protocol = response.protocol ?? 1;
-    this.#takesRetryTimes = response.retry_times ?? false;
-    this.mayKeep = response.keeping ?? false;
-    if (response.successors && this.#wantsSuccessor && this.#takesRetiring !== this.#pinned) this.offerAgain();
-    this.#takesSequence = response.sequences ? this.#pinned : undefined;
-    this.#takesRetiring = response.successors ? this.#pinned : undefined;
     // A lost response may have had `reset`. The delay keeps frequent errors from doubling the results that are sent.
     if (this.#pinned.mayHaveLostResponse(WAIT_MS) || response.reset) this.#sendResultsAgain();
     for (const call of response.taken) this.#forget(call, true);
@@ -592,7 +547,7 @@ export class Poller {
       this.#polls.abort();
       this.#polls = newController();
       this.#target = undefined;
-      this.#startOver(1, this.#transport.node);
+      this.#startOver(this.#transport.node);
     }
     this.#drained = this.#stops > 0; // A node that fails or refuses must not keep it from stopping.
     this.#sendResultsAgain();

@@ -1,7 +1,7 @@
 // Serves calls as a pool program: one JSON object per line, on standard input and output.
 import {
   Attempt,
-  resultMembers,
+  poolResultMembers,
   type Slots,
   startStep,
   type Assignment,
@@ -34,7 +34,7 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, slots: S
     const result = await task.result;
     if (typeof result !== "string" && result.retryAfterMs !== undefined)
       warnOnce("the `after` of a RetryableError has no effect in a pool program; start it as a worker");
-    write(`{"call":${encode(call)},${resultMembers(result, 0)}}\n`);
+    write(`{"call":${encode(call)},${poolResultMembers(result)}}\n`);
     tasks.delete(call);
   };
   const heartbeats = setInterval(() => {

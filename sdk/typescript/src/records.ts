@@ -41,11 +41,11 @@ export interface Instance {
   deadline_ms: number | null;
   /** The instance that it is a fork of. */
   forked_from: number | null;
-  /** The error that has failed its function. Nodes before release 0.5 leave it out. */
+  /** The error that has failed its function. */
   failure?: { type: string; message: string; details?: unknown; caused_by?: SentCause } | null;
-  /** Its build of a worker job, such as "shop@3". A node of release 0.4 leaves it out. */
+  /** Its build of a worker job, such as "shop@3". */
   build?: string | null;
-  /** The id that was given to `workflow keep`: its own, or an ancestor's. Nodes before release 0.10 leave it out. */
+  /** The id that was given to `workflow keep`: its own, or an ancestor's. */
   keep_id?: number | null;
 }
 

@@ -2,7 +2,6 @@
 //
 // A hash that is not that of a stored file is a part of the private value. So the cluster is told only its first digits,
 // and responds with the files that begin with those.
-import { ApiError } from "./errors.js";
 import { warnOnce } from "./options.js";
 import type { Transport } from "./transport.js";
 
@@ -28,15 +27,10 @@ export function warnOfUnlisted(why: string): void {
 export async function storedAmong(transport: Transport, hashes: string[]): Promise<string[]> {
   const starts = [...new Set(hashes.map((hash) => hash.slice(0, ASKED_DIGITS)))].sort();
   const stored = new Set<string>();
-  try {
-    for (let at = 0; at < starts.length; at += ASKED_MAX) {
-      const path = `/v1/files?starts=${starts.slice(at, at + ASKED_MAX).join(",")}`;
-      const { prefixes } = await transport.request<{ prefixes: string[] }>({ method: "GET", path });
-      for (const prefix of prefixes) stored.add(prefix);
-    }
-  } catch (error) {
-    if (!(error instanceof ApiError && [403, 404, 405, 501].includes(error.status))) throw error;
-    warnOfUnlisted("other references need release 0.8 on all nodes");
+  for (let at = 0; at < starts.length; at += ASKED_MAX) {
+    const path = `/v1/files?starts=${starts.slice(at, at + ASKED_MAX).join(",")}`;
+    const { prefixes } = await transport.request<{ prefixes: string[] }>({ method: "GET", path });
+    for (const prefix of prefixes) stored.add(prefix);
   }
   return hashes.filter((hash) => stored.has(hash.slice(0, PREFIX_DIGITS))).sort();
 }

@@ -23,7 +23,7 @@ export async function sendRequest<T>(
   const timeoutMs = options.timeoutMs === Infinity ? Infinity : wholeNumber("timeoutMs", options.timeoutMs);
   const limits = limitsOf({ ...options, timeoutMs });
   const isPending = ({ state }: Progress) => state === "pending";
-  let progress = await transport.waits.write<Progress>({ method: "POST", path, ...rest, isNew: true }, query, limits);
+  let progress = await transport.waits.write<Progress>({ method: "POST", path, ...rest }, query, limits);
   while (progress.state === "pending") {
     if (steadyNow() >= limits.deadline)
       throw new TimeoutError(`workflow ${progress.instance} has not yet replied to request ${progress.id}`);

@@ -17,7 +17,7 @@ export function undecodable(why: string): string {
 
 async function seal(coder: Coder, result: Result, isAnswer: boolean): Promise<Result> {
   if (typeof result === "string" && isAnswer) return encodePlain(await coder.seal(decode(result) as never));
-  const { output, error, details } = await coder.seal(decode(`{${resultMembers(result, 2)}}`) as never);
+  const { output, error, details } = await coder.seal(decode(`{${resultMembers(result)}}`) as never);
   if (typeof result === "string") return encodePlain(output);
   if (error === result.message && !coder.codec) return result;
   const extras = details === undefined ? "" : `,"details":${encodePlain(details)}`;

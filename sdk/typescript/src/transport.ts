@@ -48,7 +48,6 @@ export interface Request {
   isProbe?: boolean; // Set if it must not keep the program alive.
   isOnce?: boolean; // Set if the runtime must not repeat it.
   isWrapped?: boolean; // Set if its values have been through an Outbox.
-  isNew?: boolean; // Set if a node from before release 0.4 does not know its route or one of its parameters.
 }
 
 export type Query = Record<string, string | number | undefined>;
@@ -364,7 +363,7 @@ export class Transport {
     }
   }
 
-  /** Returns the id of a node at this address, or "" for a release that does not tell it. */
+  /** Returns the id of a node at this address, or "" if a proxy removes that header. */
   async identify(node: Node, timeoutMs: number, signal = interruption.getStore()): Promise<string> {
     node.monitor?.noteUse();
     const response = await this.#send(node, { method: "GET", path: "/v1/health", timeoutMs }, signal);
@@ -392,9 +391,6 @@ export class Transport {
     const status = response.statusCode ?? 0;
     const target = status >= 300 && status < 400 && String(response.headers.location ?? "").slice(0, 300);
     if (target) throw new ApiError(status, { detail: `HTTP status ${status}: a redirect to ${target}; check the URL` });
-    const release = request.isNew && [400, 404].includes(status) && (await this.#releaseOf(node, request));
-    if (problem && release && /^0\.[1-3]\./.test(release))
-      problem.detail = `this needs release 0.4 or later, but the node runs ${release}; upgrade the cluster (${problem.detail})`;
     throw new ApiError(status, problem ?? {});
   }
 
@@ -404,14 +400,6 @@ export class Transport {
     if (node !== this.#node || !this.#fallbackToken) return;
     if (response.statusCode === 401) this.#headers.authorization = `Bearer ${this.#fallbackToken}`;
     this.#fallbackToken = undefined;
-  }
-
-  /** Returns undefined if the node does not respond, or the token may not ask. */
-  #releaseOf(node: Node, { deadline }: Request): Promise<string | undefined> {
-    return this.#send(node, { method: "GET", path: "/v1/status", timeoutMs: CHECK_MS, deadline })
-      .then((response) => readJson<{ version?: string }>(response))
-      .then(({ version }) => version)
-      .catch(() => undefined);
   }
 
   async #locate(node: Node, directory: string): Promise<void> {
@@ -518,11 +506,11 @@ export class Transport {
   }
 
   /** Yields the items of all pages of a list. */
-  async *list<T>(path: string, filters: Query = {}, isNew = false): AsyncGenerator<T> {
+  async *list<T>(path: string, filters: Query = {}): AsyncGenerator<T> {
     type Page = { items: T[]; next: string | number | null };
     let after: string | number | undefined;
     do {
-      const page = await this.request<Page>({ method: "GET", path: withQuery(path, { ...filters, after }), isNew });
+      const page = await this.request<Page>({ method: "GET", path: withQuery(path, { ...filters, after }) });
       yield* page.items;
       after = page.next ?? undefined;
     } while (after !== undefined);
@@ -558,7 +546,7 @@ export class Pinned {
     return this.#identity ? { [NODE_HEADER]: this.#identity } : undefined;
   }
 
-  /** Whether both have reached one node. A release that does not tell its id is known by its address. */
+  /** Whether both have reached one node. A node whose id a proxy hides is known by its address. */
   isSame(other: Pinned): boolean {
     return this.#identity === other.#identity && (Boolean(this.#identity) || this.node === other.node);
   }

@@ -19,8 +19,6 @@ function textOf([{ call }, { stream, offset, seq, values }]: Taken): string {
 }
 
 function refusalOf(error: unknown): Refusal {
-  if (error instanceof ApiError && [404, 501].includes(error.status))
-    return { reason: "limit", message: "streams need a cluster in which all servers run release 0.4 or later" };
   const isFinal = error instanceof ApiError && error.status < 500;
   return {
     reason: isFinal ? "limit" : "unavailable",
@@ -94,9 +92,7 @@ export class HttpUplink implements Uplink {
         const request = { method: "POST", path: "/v1/workers/chunks", body };
         return (await this.session.read<{ refused: (Refusal & { batch: number })[] }>(request)).refused;
       } catch (error) {
-        const mayPass =
-          error instanceof UnavailableError ||
-          (error instanceof ApiError && error.status >= 500 && error.status !== 501);
+        const mayPass = error instanceof UnavailableError || (error instanceof ApiError && error.status >= 500);
         if (!mayPass || this.session.stopping) throw error;
         await sleep(backoff(5));
       }

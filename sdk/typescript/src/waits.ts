@@ -1,7 +1,7 @@
 // Lets a client wait for any number of results over a bounded number of connections. The first waits each hold a request
 // open, which is fastest. The others share a loop that asks the node which of them have finished.
 import { setMaxListeners } from "node:events";
-import { ApiError, TimeoutError, UnavailableError } from "./errors.js";
+import { TimeoutError, UnavailableError } from "./errors.js";
 import { warnOnce } from "./options.js";
 import { clearTimeout, setTimeout, sleep, steadyNow } from "./timers.js";
 import { GRACE_MS, route, waiting, type Query, type Request, type Transport } from "./transport.js";
@@ -12,8 +12,6 @@ const IDS_MAX = 1000;
 const TICK_MS = 8;
 const INTERVAL_MAX_MS = 512;
 const OPTIONAL = { "clusterd-wait": "optional" }; // A node with too many waits then responds at once.
-const UNKNOWN_ROUTE = [403, 404, 405];
-const OLD_NODE = Symbol("the node is older than release 0.7");
 const PENDING = Symbol("it has not finished by the deadline");
 
 type Kind = "instances" | "requests" | "jobs";
@@ -133,7 +131,6 @@ export class Waits {
       if (!isPending(known) || hasWaited || this.transport.isSimulated) return known;
     }
     const outcome = await this.#watch({ kind, id: Number(id), since, due: 0, deadline }, limits);
-    if (outcome === OLD_NODE) return this.#get(kind, id, deadline, limits);
     return outcome === PENDING ? known : ((outcome as T | null) ?? this.read(kind, id, limits));
   }
 
@@ -161,8 +158,7 @@ export class Waits {
           while (due.length > 0) await this.#check(kind, due.splice(-IDS_MAX), signal);
         }
       } catch (error) {
-        const isOld = error instanceof ApiError && UNKNOWN_ROUTE.includes(error.status);
-        all.forEach((one) => (isOld ? one.resolve(OLD_NODE) : one.reject(error)));
+        all.forEach((one) => one.reject(error));
       }
       this.#due = [...this.#watched].reduce((first, { due }) => Math.min(first, due), Infinity);
     }

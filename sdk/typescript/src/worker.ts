@@ -1,13 +1,13 @@
 // The worker: JavaScript functions that serve processes, steps and workflows.
 import { isDeepStrictEqual } from "node:util";
-import { NO_RETRY_TIMES, Slots, type Call, type Handler } from "./calls.js";
+import { Slots, type Call, type Handler } from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
 import { checks } from "./code/checks.js";
 import { renamedArgument } from "./code/comparison.js";
 import { findFilled, outline } from "./code/defaults.js";
 import { Host } from "./code/host.js";
-import { mayLackFileTypes, NO_FILE_TYPES, withoutFileTypes, type Declared } from "./declarations.js";
+import type { Declared } from "./declarations.js";
 import { checkOptions, describeIssues, ofType, wholeNumber } from "./definitions.js";
 import type {
   Schema,
@@ -35,7 +35,6 @@ import { backoff, readJson } from "./transport.js";
 import { encode } from "./values.js";
 import { watch } from "./watchdog.js";
 
-const UPGRADE_CHECK_MS = 2000;
 const SAME_SIGTERM_MS = 1000; // A wrapper such as npm forwards the signal that the whole process group has got.
 const EXIT_MS = 5000; // For the program's own clean-up after `run`.
 const STEP_SETTINGS = {
@@ -98,12 +97,12 @@ function isBuild(): boolean {
   return Boolean(process.env.CLUSTERD_BUILD);
 }
 
-function declaredSettings(settings: StepSettings, takesJitter = true): object {
+function declaredSettings(settings: StepSettings): object {
   const numbers = Object.entries(STEP_SETTINGS).map(([name, member]) => [
     member,
     wholeNumber(name, settings[name as keyof typeof STEP_SETTINGS]),
   ]);
-  const jitter = (takesJitter && ofType("jitter", settings.jitter, "boolean")) || undefined;
+  const jitter = ofType("jitter", settings.jitter, "boolean") || undefined;
   return { ...Object.fromEntries(numbers), rate: settings.rate, limit_by: settings.limitBy, jitter };
 }
 
@@ -309,57 +308,26 @@ export class Worker {
   }
 
   async #declare(signal?: AbortSignal): Promise<Definition[]> {
-    try {
-      return await this.#declareWith((declared) => declared, signal);
-    } catch (error) {
-      const all = [...this.#declarations, ...this.functions.settings.values()];
-      const types = ({ parameters, result }: Declared) => encode({ parameters, result });
-      if (!mayLackFileTypes(error) || all.every((one) => types(one) === types(withoutFileTypes(one)))) throw error;
-    }
-    const definitions = await this.#declareWith(withoutFileTypes, signal);
-    warnOnce(NO_FILE_TYPES);
-    return definitions;
-  }
-
-  /** An older cluster refuses `jitter`. That was the reason if it accepts the same declarations without it. */
-  async #declareWith(adapt: typeof withoutFileTypes, signal?: AbortSignal): Promise<Definition[]> {
-    try {
-      return await this.#sendDeclarations(adapt, true, signal);
-    } catch (error) {
-      const hasJitter = [...this.functions.settings.values()].some(({ jitter }) => jitter);
-      if (!(error instanceof ApiError && error.status === 400 && hasJitter)) throw error;
-    }
-    const definitions = await this.#sendDeclarations(adapt, false, signal);
-    warnOnce(NO_RETRY_TIMES);
-    return definitions;
-  }
-
-  async #sendDeclarations(
-    adapt: typeof withoutFileTypes,
-    takesJitter: boolean,
-    signal?: AbortSignal,
-  ): Promise<Definition[]> {
     const steps: object[] = [];
-    let tasks: object[] | undefined; // 0.4 refuses this member.
+    const tasks: object[] = [];
     for (const [name, settings] of this.functions.settings) {
       const task = this.functions.tasks.get(name);
-      const { parameters, result } = adapt(settings);
-      const step = { name, settings: declaredSettings(settings, takesJitter), parameters, result };
-      (task ? (tasks ??= []) : steps).push({ ...step, ...task });
+      const { parameters, result } = settings;
+      const step = { name, settings: declaredSettings(settings), parameters, result };
+      (task ? tasks : steps).push({ ...step, ...task });
     }
-    const workflows = this.#declarations.map((each) => ({ ...adapt(each) }));
-    if (steps.length + workflows.length === 0 && !tasks && !isBuild()) return [];
+    const workflows = this.#declarations.map((each) => ({ ...each }));
+    if (steps.length + workflows.length + tasks.length === 0 && !isBuild()) return [];
     const pinned = isBuild() ? this.#pinned : undefined;
-    const move = isBuild() && this.#moves.size > 0 ? Object.fromEntries(this.#moves) : undefined; // 0.4 refuses it.
+    const move = isBuild() ? Object.fromEntries(this.#moves) : undefined;
     const newest = process.env.CLUSTERD_DECLARE_NEWEST === "1" ? { newest: true } : {};
     const { transport } = this.#connect();
-    for (const each of transport.coder.codec ? ([...workflows, ...(tasks ?? [])] as { schedule?: object }[]) : [])
+    for (const each of transport.coder.codec ? ([...workflows, ...tasks] as { schedule?: object }[]) : [])
       each.schedule &&= await transport.coder.seal({ ...each.schedule, args: {} });
     const request = {
       method: "POST",
       path: "/v1/declarations",
       body: encode({ steps, workflows, tasks, pinned, move, ...newest }),
-      isNew: workflows.some(({ schedule }) => schedule),
     };
     type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
     const { processes, diagnostics = [] } = await transport.retry(async (node) => {
@@ -429,16 +397,8 @@ export class Worker {
       if (isPool) return await this.#servePool();
       const { signal } = (this.#starting = new AbortController());
       await watch();
-      const isDeclared = await this.#tryToDeclare(signal, true);
-      if (signal.aborted) return;
-      let refusal: unknown;
-      const declareAfterUpgrade = async () => {
-        do await sleep(UPGRADE_CHECK_MS, undefined, { signal }).catch(() => {});
-        while (!(await this.#tryToDeclare(signal, false)));
-      };
-      if (!isDeclared) declareAfterUpgrade().catch((error) => ((refusal = error), this.#poller?.stop()));
-      await this.#poll();
-      if (refusal) throw refusal;
+      await this.#tryToDeclare(signal);
+      if (!signal.aborted) await this.#poll();
     } finally {
       this.#starting?.abort();
       await this.#reporter?.finish();
@@ -448,8 +408,8 @@ export class Worker {
     }
   }
 
-  /** Waits for a node, or until the worker is stopped. Returns false if the cluster is too old for declarations. */
-  async #tryToDeclare(signal: AbortSignal, warn: boolean): Promise<boolean> {
+  /** Waits for a node, or until the worker is stopped. */
+  async #tryToDeclare(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
         await this.#declare(signal);
@@ -457,16 +417,11 @@ export class Worker {
       } catch (error) {
         // With the role work, it serves what others have declared.
         if (signal.aborted || (error instanceof ApiError && error.status === 403 && !isBuild())) break;
-        if (error instanceof ApiError && [404, 501].includes(error.status)) {
-          if (warn) console.error(`warning: workflows and steps wait until all servers are upgraded: ${error.message}`);
-          return false;
-        }
         if (!(error instanceof UnavailableError)) throw error;
         console.error(`declaring failed, retrying: ${error.message}`);
         await sleep(backoff(5));
       }
     }
-    return true;
   }
 
   #servePool(): Promise<void> {

@@ -17,7 +17,7 @@ from ..targets import Instance, Start, key_for_start, link_members
 from ..transport import Seconds, duration, quote, time_limit, with_query
 from ..values import from_json, to_json
 from ..waits import OPTIONAL, Wait
-from .base import Base, needs_new_release, once, pass_on_warning
+from .base import Base, once, pass_on_warning
 from .starts import prepare_start
 
 
@@ -67,8 +67,7 @@ class Applications(Base):
             def send(seconds: float) -> Any:
                 target = with_query(path, **query, wait=duration(seconds))
                 sealed = self._coder.seal_request(target, encode(body))
-                with self._needing_new_release():
-                    return pass_on_warning(self.transport.write("POST", target, sealed, headers, seconds))
+                return pass_on_warning(self.transport.write("POST", target, sealed, headers, seconds))
 
             row = yield from wait.write(send)
             while row["state"] == "pending":
@@ -91,8 +90,7 @@ class Applications(Base):
             type: The type to convert the values to. Default: plain JSON.
             successful: Omit the chunks of failed attempts. Those of a step then come when it has succeeded.
         """
-        with self._needing_new_release():
-            yield from follow(self.transport, self._stream_feed(instance, name, after, type, successful))
+        yield from follow(self.transport, self._stream_feed(instance, name, after, type, successful))
 
     def _stream_feed(self, instance: Instance, name: str, after: int, hint: Any, successful: bool) -> Feed:
         return Feed(self._path(self._id(instance), f"/streams/{quote(name)}"), after, lambda item: Chunk(
@@ -100,7 +98,6 @@ class Applications(Base):
             item["position"], item["ref"], item["attempt"]
         ), successful="true" if successful else None)
 
-    @needs_new_release
     def link(
         self, instance: Instance, *, ttl: Seconds | None = None, signal: str | None = None, key: Any = None
     ) -> str:
@@ -113,7 +110,6 @@ class Applications(Base):
         body = encode(link_members(ttl, signal, key))
         return str(self.transport.request("POST", self._path(instance, "/links"), body)["url"])
 
-    @needs_new_release
     def start_link(
         self, workflow: str | Callable[..., Awaitable[Any]], *, ttl: Seconds | None = None, credentials: bool = False
     ) -> str:
@@ -126,7 +122,6 @@ class Applications(Base):
         body = encode({**link_members(ttl), "credentials": credentials})
         return str(self.transport.request("POST", f"/v1/workflows/{quote(_name_of(workflow))}/links", body)["url"])
 
-    @needs_new_release
     def revoke_links(
         self, *, link: str | None = None, instance: Instance | None = None,
         workflow: str | Callable[..., Awaitable[Any]] | None = None, everything: bool = False,

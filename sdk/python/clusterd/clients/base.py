@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import base64
-import contextlib
 import functools
 import os
 import warnings
 from pathlib import Path
-from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union, cast
+from typing import Any, Callable, Iterator, Mapping, Sequence, Union, cast
 
 from .. import surroundings
 from ..coding import Codec, Coder
-from ..errors import APIError, DefinitionWarning, Error
+from ..errors import DefinitionWarning
 from ..json_text import encode
 from ..logs import log
 from ..middleware import Middleware, around_client
@@ -21,10 +20,7 @@ from ..transport import Transport, quote, with_query
 from ..marks import without_marks
 from ..waits import OPTIONAL
 
-Method = TypeVar("Method", bound=Callable[..., Any])
 StrPath = Union[str, "os.PathLike[str]"]
-
-MACHINE_VERSION = 5  # That of release 0.4.
 
 
 def warn_about(response: Any) -> Any:
@@ -59,17 +55,6 @@ def once(idempotency_key: str | None) -> dict[str, str]:
     return {} if idempotency_key is None else {"Idempotency-Key": as_text("idempotency_key", idempotency_key)}
 
 
-def needs_new_release(method: Method) -> Method:
-    """A decorator for the methods whose routes release 0.4 has added."""
-
-    @functools.wraps(method)
-    def call(self: Base, /, *args: Any, **options: Any) -> Any:
-        with self._needing_new_release():
-            return method(self, *args, **options)
-
-    return cast(Method, call)
-
-
 class Base:
     _find: Callable[[], Transport]
     _middleware: Sequence[Middleware]
@@ -98,25 +83,6 @@ class Base:
     def _shown(self, row: dict[str, Any]) -> dict[str, Any]:
         """A row keeps the values that are in files, or that this client cannot decrypt, in their encoded form."""
         return dict(without_marks(Coder(self._codec).open(row, strict=False)))
-
-    def _needing_new_release(self, needed: object = True) -> ContextManager[None]:
-        return self._explaining_old_release() if needed else contextlib.nullcontext()
-
-    @contextlib.contextmanager
-    def _explaining_old_release(self) -> Iterator[None]:
-        """An older node says only that it does not know a route or a parameter. This adds what to do about it."""
-        try:
-            yield
-        except APIError as error:
-            if error.status in (400, 404) and self._is_old():
-                error.args = (f"this needs release 0.4 or later on all servers; upgrade them ({error})",)
-            raise
-
-    def _is_old(self) -> bool:
-        try:
-            return bool(self.transport.request("GET", "/v1/status").get("machine_version", 0) < MACHINE_VERSION)
-        except Error:  # A token that may not read the status belongs to a newer release.
-            return False
 
     def _post(
         self, operation: str, name: str, path: str, body: bytes, idempotency_key: str | None, wait: float = 0.0

@@ -15,7 +15,7 @@ from ..roundtrip import to_checked_message
 from ..targets import Key, Signal, checked_labels
 from ..transport import quote, timestamp, with_query
 from ..values import to_json
-from .base import Base, needs_new_release, once, pass_on_warning, warn_about
+from .base import Base, once, pass_on_warning, warn_about
 from .instances import fork_members
 
 FILTERS = (
@@ -110,12 +110,10 @@ class Groups(Base):
         given = {name: value for name, value in locals().items() if name in FILTERS}
         return self._pages("/v1/instances", limit, **_parameters(given))
 
-    @needs_new_release
     def count(self, /, **filter: Any) -> int:
         """Returns the number of instances that match a filter, which is as for `instances`."""
         return int(self.transport.request("GET", with_query("/v1/instance-counts", **_parameters(filter)))["count"])
 
-    @needs_new_release
     def bulk(
         self, /, action: str, *, everything: bool = False, signal: Signal | None = None, from_ref: int | None = None,
         force: bool = False, idempotency_key: str | None = None,
@@ -157,7 +155,6 @@ class Groups(Base):
             if after is None:
                 return result
 
-    @needs_new_release
     def set_queue(self, name: str, concurrency: int | None) -> None:
         """Lets the queue with this name run `concurrency` instances at a time. None removes the setting.
 
@@ -169,12 +166,10 @@ class Groups(Base):
         else:
             self.transport.write("PUT", path, encode({"concurrency": concurrency}))
 
-    @needs_new_release
     def queues(self) -> dict[str, int]:
         """Returns what `set_queue` has set."""
         return {item["pattern"]: item["concurrency"] for item in self._pages("/v1/queue-limits")}
 
-    @needs_new_release
     def schedule(
         self, name: str, cron: str, workflow: str | Callable[..., Any], /, *args: Any,
         named: Arguments | None = None, timezone: str | None = None, overlap: str | None = None,

@@ -12,7 +12,7 @@ from ..roundtrip import to_checked_message
 from ..targets import Instance
 from ..transport import quote, with_query
 from ..values import from_json, to_json
-from .base import needs_new_release, pass_on_warning
+from .base import pass_on_warning
 from .storage import Storage
 
 
@@ -101,7 +101,6 @@ class Instances(Storage):
         """Continues a failed instance. Raises APIError "conflict" if it has not failed, or has compensated."""
         pass_on_warning(self.transport.write("POST", self._path(instance, "/retry")))
 
-    @needs_new_release
     def fork(self, instance: Instance, *, from_ref: int | None = None, force: bool = False) -> int:
         """Starts a new instance with the arguments of this one, and returns its id.
 
@@ -115,7 +114,6 @@ class Instances(Storage):
         body = encode(fork_members(from_ref, force))
         return int(pass_on_warning(self.transport.write("POST", self._path(instance, "/fork"), body))["id"])
 
-    @needs_new_release
     def move(self, instance: Instance, *, force: bool = False) -> None:
         """Tries again to move an unfinished instance to the current build of its worker job.
 

@@ -208,22 +208,19 @@ class Starts(Base, Starting[int]):
     ) -> tuple[dict[str, Any], Any]:
         """Returns the instance's row and the type of its result."""
         (name, arguments, hint, _), query = prepare_start(workflow, values, **options)
-        is_new = redeliver or query["labels"] or query.get("deadline")
         if signal is None:
             if redeliver:
                 raise TypeError("redeliver needs a signal")
             query.update(wait=duration(wait) if wait > 0 else None, reuse_key="true" if reuse_key else None)
             path = with_query(f"/v1/workflows/{quote(name)}/start", **query)
-            with self._needing_new_release(is_new):
-                return self._post("start", name, path, encode(arguments), idempotency_key, wait), hint
+            return self._post("start", name, path, encode(arguments), idempotency_key, wait), hint
         if not query["key"]:
             raise ValueError("a start with a signal needs a key")
         query["signal_key"] = None if signal.key is None else encode(to_json(signal.key)).decode()
         query["redeliver"] = "true" if redeliver else None
         path = with_query(f"/v1/workflows/{quote(name)}/signals/{quote(signal.name)}", **query)
         body = {"args": arguments, "value": to_checked_message(signal.value, f"the signal {signal.name}")}
-        with self._needing_new_release(is_new):
-            return {**self._post("signal", signal.name, path, encode(body), idempotency_key), "state": "running"}, hint
+        return {**self._post("signal", signal.name, path, encode(body), idempotency_key), "state": "running"}, hint
 
     def start_many(
         self, /, workflow: str | Callable[..., Any], arguments: Iterable[Arguments], *,

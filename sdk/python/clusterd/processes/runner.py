@@ -202,7 +202,7 @@ class ProcessRunner(Runner):
     @property
     def refuses_calls(self) -> bool:
         """The timeout of a call would run while a new child imports the program."""
-        return self.may_give_back and not self._idle
+        return not self._idle
 
     def _prepare(self, definition: Definition, call: Call) -> Attempt:
         """The function of this attempt only returns the message for the child, which runs all code of the program."""

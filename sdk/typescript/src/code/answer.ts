@@ -20,17 +20,17 @@ export function extend(command: Command, members: string): void {
   command.run = undefined;
 }
 
-export function textOf({ text, extras }: Command, protocol: number): string {
-  return extras && protocol >= 2 ? `${text.slice(0, -1)}${extras}}` : text;
+export function textOf({ text, extras }: Command): string {
+  return extras ? `${text.slice(0, -1)}${extras}}` : text;
 }
 
 /** Removes as many commands as one answer can hold, and returns that answer. */
-export function takeAnswer(execution: Execution, token: string, protocol: number): string {
+export function takeAnswer(execution: Execution, token: string): string {
   const { commands } = execution;
   let count = 0;
   let texts = "";
   for (let bytes = 0; count < commands.length && count < ANSWER_COMMANDS; count++) {
-    const text = textOf(commands[count]!, protocol);
+    const text = textOf(commands[count]!);
     bytes += commands.length > 1 ? Buffer.byteLength(text) + 1 : 0; // A single command always fits.
     if (bytes > ANSWER_BYTES && count > 0) break;
     texts += count > 0 ? `,${text}` : text;

@@ -92,8 +92,6 @@ function createLink(members: string): Promise<string> {
 interface IssueOptions {
   convert?: (value: unknown, outcome: Success) => unknown;
   run?: Run;
-  /** Names the feature, if a cluster of release 0.3 cannot carry it out. */
-  needs?: string;
   /** The id of the instance that it asks, if that is known. */
   instance?: number;
 }
@@ -167,7 +165,7 @@ export class Context<Args = object> {
     op: string,
     name: string,
     members: string,
-    { convert = unpack, run, needs, instance }: IssueOptions = {},
+    { convert = unpack, run, instance }: IssueOptions = {},
   ): Issued<T> {
     const execution = this.#durable;
     let settle!: (value: unknown) => void;
@@ -179,7 +177,7 @@ export class Context<Args = object> {
       if (op === "run" && outcome.isPlain) return settle(outcome.value);
       settle(WITHOUT_RESULT.includes(op) ? undefined : convert(outcome.value, outcome));
     };
-    const ref = execution.issue({ op, name, resolve, reject, instance }, members, run, needs);
+    const ref = execution.issue({ op, name, resolve, reject, instance }, members, run);
     operation[REF] = ref;
     operation.execution = execution;
     (operation as unknown as Issued<T>).cancel = cancelling(() => this.#durable.cancel(ref, `${name} was cancelled`));
@@ -217,8 +215,7 @@ export class Context<Args = object> {
     const run = new Run(this.#execution, name, work as () => unknown, args?.slice(), timeoutMs);
     const isLimited = options?.concurrency !== undefined || typeof options?.rate === "string";
     run.waitsForCall = isLimited || options?.retries === 0; // A crash must not repeat a run that has no retry.
-    const needs = isLimited ? "a limit of ctx.run()" : options?.interruptible ? "an interruptible run" : undefined;
-    return this.#issue("run", name, members, { convert: unpackExact, run, needs });
+    return this.#issue("run", name, members, { convert: unpackExact, run });
   }
 
   /**
@@ -232,7 +229,7 @@ export class Context<Args = object> {
     const args = [encodeValue(linkMembers(name, options), "the key")];
     const run = new Run(this.#execution, "link", createLink, args, RUN_TIMEOUT_MS);
     [run.waitsForCall, run.isUnchanged] = [true, () => true];
-    return this.#issue("run", "link", ',"name":"link"', { convert: unpackExact, run, needs: "ctx.link()" });
+    return this.#issue("run", "link", ',"name":"link"', { convert: unpackExact, run });
   }
 
   /**
@@ -258,8 +255,7 @@ export class Context<Args = object> {
   start(workflow: string | Workflow<never>, args: unknown = {}, options: ChildOptions = {}): Child<unknown> {
     const name = nameOf(workflow);
     const members = `,"name":${encodeName(name)},"args":${encodeArguments(args)}${childMembers(options)}`;
-    const needs = options.labels || options.deadlineMs ? "a child's label or deadline" : undefined;
-    const operation = this.#issue("start", name, members, { needs });
+    const operation = this.#issue("start", name, members);
     const child = member("child", operation[REF]);
     const stop = () => this.#issue<void>("stop", "stop", child);
     const methods = {
@@ -270,7 +266,7 @@ export class Context<Args = object> {
         this.#message<void>("send", child, signal, value, options),
       ask: <Reply>(request: string, value?: unknown, options: AskOptions = {}) => {
         checkOptions("ask()", options, ["key", "timeoutMs"]);
-        return this.#message<Reply>("ask", child, request, value, options, { needs: "ask()" });
+        return this.#message<Reply>("ask", child, request, value, options);
       },
     };
     return Object.assign(operation, checkMethods("child", methods));
@@ -287,8 +283,7 @@ export class Context<Args = object> {
    */
   send(instance: InstanceId, name: string, value?: unknown, options: SendOptions = {}): Operation<void> {
     checkOptions("ctx.send()", options, ["key", "start", "redeliver"]);
-    const needs = typeof instance === "object" ? "ctx.send() to a key" : undefined;
-    return this.#message("send", targetMembers(instance, options), name, value, options, { needs });
+    return this.#message("send", targetMembers(instance, options), name, value, options);
   }
 
   /**
@@ -298,7 +293,7 @@ export class Context<Args = object> {
    */
   ask<T = unknown>(instance: InstanceId, name: string, value?: unknown, options: AskOptions = {}): Operation<T> {
     checkOptions("ctx.ask()", options, ["key", "start", "timeoutMs"]);
-    const how = { needs: "ctx.ask()", instance: typeof instance === "number" ? instance : undefined };
+    const how = { instance: typeof instance === "number" ? instance : undefined };
     return this.#message("ask", targetMembers(instance, options), name, value, options, how);
   }
 
@@ -308,7 +303,7 @@ export class Context<Args = object> {
    * @throws StepError if there is no such instance, or it fails or is cancelled.
    */
   wait<T = unknown>(instance: InstanceId): Operation<T> {
-    return this.#issue("await", "await", targetMembers(instance), { needs: "ctx.wait()" });
+    return this.#issue("await", "await", targetMembers(instance));
   }
 
   /** Waits for `ms` milliseconds. The timer is in the cluster, and needs no worker meanwhile. */
@@ -461,12 +456,12 @@ export class Context<Args = object> {
   /** Sets a label of this instance, or removes it with `null`. */
   label(name: string, value: string | null): void {
     checkLabel(name, value === null ? "" : value);
-    this.#durable.tell("label", member("name", name) + member("value", value), "ctx.label()");
+    this.#durable.tell("label", member("name", name) + member("value", value));
   }
 
   /** Returns a stream of this instance. A replay does not repeat its chunks. Inside a run, use `call.stream`. */
   stream<T = unknown>(name: string): Stream<T> {
-    const close = () => this.#durable.tell("close", member("name", name), "closing a stream");
+    const close = () => this.#durable.tell("close", member("name", name));
     return openStream(name, this.#execution.warn, (text) => this.#durable.write(name, text), close);
   }
 

@@ -561,7 +561,7 @@ export class Execution {
    * Issues an operation, and returns its ref, or 0 if it has no effect and will never settle. `members` is the rest of
    * its command, as JSON with a leading comma.
    */
-  issue(open: Omit<Open, "branch" | "run" | "position">, members: string, run?: Run, needs?: string): number {
+  issue(open: Omit<Open, "branch" | "run" | "position">, members: string, run?: Run): number {
     const [branch, position] = [scopes.getStore(), this.position];
     const hasEnded = this.#endedBy || (this.#endLater && !ancestry(branch).some((one) => one.isShield));
     if (hasEnded && (isStep(open) || isMessage(open)) && currentPlayer() === this)
@@ -588,7 +588,7 @@ export class Execution {
     const isCleanUp = isStep(open) && ancestry(branch).some((one) => one.cancellation && !one.isShield);
     const trace = isMessage(open) && this.outgoingTrace ? `,"traceparent":"${this.outgoingTrace}"` : "";
     const extras = (isCleanUp ? ',"cleanup":true' : trace) + (draws > 0 ? `,"draws":${draws}` : "");
-    if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run, ref, needs });
+    if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run, ref });
     if (!run) return ref;
     run.isCleanUp = isCleanUp;
     run.ref = ref;
@@ -654,8 +654,8 @@ export class Execution {
   }
 
   /** Issues a command that is not an operation, and that a replay does not repeat. */
-  tell(op: string, members: string, needs?: string): void {
-    if (this.#mayAct() && !this.#replaying) this.commands.push({ text: `{"op":"${op}"${members}}`, needs });
+  tell(op: string, members: string): void {
+    if (this.#mayAct() && !this.#replaying) this.commands.push({ text: `{"op":"${op}"${members}}` });
   }
 
   write(stream: string, text: string): void {

@@ -59,7 +59,6 @@ class Serving {
   constructor(
     readonly assignment: Assignment,
     readonly until: number,
-    readonly protocol: number,
     readonly finish: Finish,
   ) {}
 }
@@ -187,7 +186,7 @@ export class Host {
     }
     const { activation } = input as { activation?: Activation };
     if (!activation) return this.#startRun(assignment, finish);
-    const serving = new Serving(assignment, activation.until, this.session.protocol, finish);
+    const serving = new Serving(assignment, activation.until, finish);
     const stalled = this.#stalled.get(instance);
     if (stalled) finish(blocked("stalled", stalled));
     else if (activation.check) void this.#try(assignment, activation).catch(unreadable).then(finish);
@@ -285,9 +284,6 @@ export class Host {
     execution.onRun = undefined;
     if (execution.blocked) return this.#block(serving, execution.blocked.reason, execution.blocked.message);
     if (serving.released) return;
-    const needs = serving.protocol < 2 && execution.commands.find((command) => command.needs)?.needs;
-    if (needs)
-      return this.#block(serving, "error", `${needs} needs a cluster in which all servers run release 0.4 or later`);
     if (execution.outbox?.batches.length)
       (serving.outbox = execution.outbox.split()).connect(this.#uplink, assignment.call);
     if (execution.logged) this.session.log(assignment.call, execution.logged);
@@ -321,7 +317,7 @@ export class Host {
       else if (early && execution.isOpen(early.attempt.ref)) extend(command, '"started":true');
     }
     const token = `${this.#tokenPrefix}-${++this.#answers}`;
-    const answer = takeAnswer(execution, token, serving.protocol);
+    const answer = takeAnswer(execution, token);
     if (execution.ending && execution.commands.length === 0) serving.ended = execution;
     if (!serving.released) this.#keep(execution, token, serving.until);
     serving.finish(answer);
@@ -344,10 +340,10 @@ export class Host {
   #report({ assignment }: Serving, execution: Execution, command: Command, { attempt, ended }: Early): void {
     this.#takeEarly(attempt.instance, attempt.ref);
     attempt.logTo((text) => this.session.log(assignment.call, text, attempt.ref));
-    const keeps = attempt.kept !== undefined && typeof ended === "string" && this.session.mayKeep;
+    const keeps = attempt.kept !== undefined && typeof ended === "string";
     if (keeps) (execution.kept ??= new Map()).set(attempt.ref, attempt.kept);
     attempt.kept = undefined;
-    extend(command, (keeps ? '"kept":true,' : "") + resultMembers(ended!, this.session.protocol));
+    extend(command, (keeps ? '"kept":true,' : "") + resultMembers(ended!));
   }
 
   // --- runs

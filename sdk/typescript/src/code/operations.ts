@@ -19,14 +19,12 @@ export interface Origin {
 export interface Command {
   /** A JSON object. */
   text: string;
-  /** More members, which only protocol 2 has. */
+  /** More members, as JSON with a leading comma. */
   extras?: string;
   /** Set for an operation that the function can await. */
   ref?: number;
   /** The operation, if this is a run that the worker may still start before it sends the command. */
   run?: Run;
-  /** Names the feature, if a cluster of release 0.3 cannot carry it out. */
-  needs?: string;
 }
 
 /** An operation that a rehearsal has issued while it got the outcome at `position`. */

@@ -254,8 +254,7 @@ export class Model {
     this.logged += execution.logged;
     execution.logged = "";
     if (execution.outbox) this.#uplink(0, 1).send(execution.outbox);
-    for (const command of execution.commands.splice(0))
-      this.#carryOut(decode(textOf(command, 2)) as Command, command.run);
+    for (const command of execution.commands.splice(0)) this.#carryOut(decode(textOf(command)) as Command, command.run);
     for (const attempt of this.#held.splice(0)) this.world.later(0, attempt);
     this.#recordMessage();
   }
