@@ -67,6 +67,30 @@ add_compat_test(released_sdks workers.sh ${last} ${programs} released released)
 add_compat_test(tables tables.sh ${last} ${programs})
 add_compat_test(column_names column_names.sh ${last} ${programs})
 
+# The programs in its manual and its examples, each run by that release's own test
+set(tree ${CMAKE_CURRENT_BINARY_DIR}/programs)
+add_test(NAME compat/unpack_programs
+  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/unpack_programs.sh ${last} ${tree} $<TARGET_FILE:libclusterd> ${CMAKE_C_COMPILER})
+set_tests_properties(compat/unpack_programs PROPERTIES FIXTURES_SETUP released_programs)
+set(environment PKG_CONFIG_PATH=${CMAKE_BINARY_DIR}/src/client LD_LIBRARY_PATH=${CMAKE_BINARY_DIR}/src/client RUN_DOCS_SECONDS=300)
+function(add_program_test name script)
+  add_test(NAME compat/${name} COMMAND ${own_network} bash ${tree}/tests/${script} ${ARGN})
+  set_tests_properties(compat/${name} PROPERTIES
+    SKIP_RETURN_CODE 77 TIMEOUT 330 FIXTURES_REQUIRED released_programs ENVIRONMENT "${environment}")
+endfunction()
+file(STRINGS released/${last}/pages.txt pages)
+foreach(page ${pages})
+  string(REGEX REPLACE "^(docs/)?(.*)\\.md$" "manual/\\2" name ${page})
+  add_program_test(${name} docs/run_docs.sh ${tree}/${page} ${tree} $<TARGET_FILE_DIR:clusterd> $<TARGET_FILE_DIR:clusterctl>)
+endforeach()
+foreach(script cluster/workflows/examples cluster/workflows/everyday_examples cluster/workflows/map_reduce cluster/workflows/variants
+    cluster/data/word_count cluster/jobs/job_workflow sdk/python sdk/typescript sdk/typescript_code)
+  cmake_path(GET script FILENAME name)
+  add_program_test(examples/${name} ${script}.sh ${programs})
+endforeach()
+add_program_test(examples/python_code sdk/one_file.sh ${programs} test_examples.py)
+add_program_test(examples/c cluster/data/library.sh ${programs} ${tree}/c-examples $<TARGET_FILE:library_away>)
+
 # Its nodes, which the first of these tests builds
 add_compat_test(upgrade upgrade_short.sh ${last} ${programs} $<TARGET_FILE:compat_refusals>)
 add_compat_test(scoped_commands scoped_commands.sh $<TARGET_FILE:clusterctl> ${last})

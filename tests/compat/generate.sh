@@ -42,6 +42,7 @@ list_extension_symbols "$CLUSTERD" >"$released/extension_symbols.txt"
 pack "$released/headers.tar.xz" -C "$source_dir/src/client" clusterd.h -C ../extension clusterd_extension.h
 build_sdks "$source_dir" "$work/sdks"
 pack "$released/sdks.tar.xz" -C "$work/sdks" .
+(cd "$source_dir" && grep -rlE '^```console|<!-- run: ' --include='*.md' README.md docs | xargs grep -L '^<!-- run by: ' | sort) >"$released/pages.txt"
 bash list_log.sh "$source_dir" >"$released/log.txt"
 list_compose_jobs >"$released/compose.flow"
 cc -D_GNU_SOURCE -I"$source_dir/src" list_statements.c "$build"/src/{queries/libclusterd_queries,records/libclusterd_records,base/libclusterd_base}.a \
