@@ -1,4 +1,4 @@
-# Machines for machines.sh and recovery.sh. Each is a systemd in namespaces of its own, on a writable copy of $image, and has one address on a
+# Machines for the scripts beside it. Each is a systemd in namespaces of its own, on a writable copy of $image, and has one address on a
 # bridge in the test's network namespace. It cannot change the settings or devices of the real machine.
 # Sourcing this file runs the test again in namespaces of its own. Its first argument is the image.
 # shellcheck shell=bash

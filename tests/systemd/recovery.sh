@@ -32,7 +32,6 @@ has_everything() { # WHEN
 	await answers
 	check "the application reads every row and file $1" 0 "$content" ask read
 }
-tasks() { pgrep -x 'httpd|postgres' --oldest && production sql "SELECT id FROM allocation WHERE state = 'running'"; }
 owners() { on "$1" sh -c "find $volumes/*/*/ -printf '%U:%G\n' | sort -u | xargs"; }
 is_upgraded() { ! production status -o json | grep -q '"machine_version":6'; }
 is_healthy() { production problems >/dev/null 2>&1; }
@@ -104,13 +103,10 @@ check "backups go to S3" 0 "*created the repository*" production backup configur
 	--env AWS_ACCESS_KEY_ID=tester --secret AWS_SECRET_ACCESS_KEY=s3 --schedule @yearly
 
 # --- An upgrade is undone
-before=$(tasks)
-check "the machines are upgraded" 0 "*saved * files*done*" production machine upgrade --package /new.deb
+check "the machines are upgraded" 0 "*saved * files*done*" production machine upgrade --package /new.deb --yes
 await is_upgraded
 check "a repeated add records the cluster's id" 0 "*" production machine add root@a
 check "in the configuration" 0 'cluster = "*"' on a grep '^cluster ' /etc/clusterd/clusterd.conf
-check "no task has restarted" 0 "$before" tasks
-check "the tasks restart under the new release" 0 "*" production --timeout 5m compose -f /shop/compose.yaml restart
 await answers
 add_orders
 if on a test -d /var/backups/clusterd; then first=a second=b; else first=b second=a; fi
@@ -124,7 +120,7 @@ check "the other machine joins" 0 "*" on laptop first=$first second=$second name
 check "the cluster is of 0.5" 0 '*"machine_version":6*' production status -o json
 has_everything "after the rollback"
 check "the stored file is there" 0 "*" production --timeout 2m job dispatch model --wait
-check "the upgrade is repeated" 0 "*done*" production machine upgrade --package /new.deb
+check "the upgrade is repeated" 0 "*done*" production machine upgrade --package /new.deb --yes
 await is_upgraded
 
 # --- The service keeps the owners on a disk whose root has another group

@@ -7,11 +7,11 @@
 #   CLUSTERD_SYSTEMD_PARTS   the parts to run (default: all)
 #   CLUSTERD_PACKAGE         a package to test instead of building one; tests/systemd/make_package.sh makes one from any build
 #                            `clouds` and `apparmor` also need the self-contained package beside it
-#   CLUSTERD_BUILD_0_4       a build of release 0.4, and likewise for 0.5; see tools/released-build
+#   CLUSTERD_BUILD_0_10      a build of release 0.10, and likewise for 0.5 and 0.6; see tools/released-build
 . "$(dirname "$0")/../build_lib.sh"
 
 work=build/systemd
-parts=${CLUSTERD_SYSTEMD_PARTS:-machines clouds recovery guest steps apparmor}
+parts=${CLUSTERD_SYSTEMD_PARTS:-machines stop_all clouds recovery guest steps apparmor}
 
 in_root() { chroot "$root" env DEBIAN_FRONTEND=noninteractive LC_ALL=C "$@"; }
 
@@ -89,8 +89,14 @@ check_recovery() {
 
 check_machines() {
 	need_machine
-	tests/systemd/make_package.sh "$(tools/released-build 0.4)" "$work/old.deb"
+	tests/systemd/make_package.sh "$(tools/released-build 0.10)" "$work/old.deb"
 	timeout 3600 tests/systemd/machines.sh "$root" "$work/old.deb" "$package"
+}
+
+check_stop_all() {
+	need_machine
+	tests/systemd/make_package.sh "$(tools/released-build 0.6)" "$work/0.6.deb"
+	timeout 3600 tests/systemd/stop_all.sh "$root" "$work/0.6.deb" "$package"
 }
 
 check_clouds() {

@@ -34,7 +34,7 @@ same "the node is ready meanwhile" "$(status_field b ready)" true
 until_true "the problem does not wait for problem_after" problem_is a "the voter has yet to fetch 1 stored file (3.0 MiB)"
 # The rest of that script needs systemd.
 said=$(voters="b=$work/b/clusterd.sock" bash -c "ctl() { '$CLUSTERCTL' --timeout ${slowness}s \"\$@\"; }; fail() { echo \"\$1\" && exit 1; }
-	$(sed -n '/^for voter/,/^done/p' "$here/../../../tools/clusterctl/machines/upgrade.sh")" 2>&1) && fail "machine upgrade goes on"
+	$(sed -n '/^\tfor voter/,/^\tdone/p' "$here/../../../tools/clusterctl/machines/upgrade.sh")" 2>&1) && fail "machine upgrade goes on"
 has "machine upgrade stops before the next server" "$said" "the voter b has not fetched all stored files"
 stop_member b
 restart b --file-max 1M

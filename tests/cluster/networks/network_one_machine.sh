@@ -56,6 +56,11 @@ same "and serves a workflow" "$(of a workflow start Find --wait 2>/dev/null | ta
 kill -9 "$(router_of b)"
 until_true "a task of an image is attached to the next router" answers web-1 within "$web" 'timeout 2 wget -qO- web-1/name'
 
+stop_with_tasks b
+same "node stop returns only when the router has exited" "$(router_of b)" ""
+restart b --role agent --join 127.0.0.1:9189
+until_true "the node runs its task again" has_tasks web 2 healthy
+
 stop_all
 until_true "stopping everything leaves nothing" eval '! pgrep clusterd-router >/dev/null && [ -z "$(nft list ruleset; ip -o link | grep " cd")" ]'
 finish

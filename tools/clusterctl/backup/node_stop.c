@@ -3,13 +3,16 @@
 #include "support.h"
 #include "ask.h"
 
+#include "overlay/protocol.h"
 #include "process/strays.h"
 #include "store/lock.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <limits.h>
 #include <signal.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -43,6 +46,16 @@ static int signal_tasks(void)
 	return count;
 }
 
+/* The router exits by itself when the daemon and the tasks are gone. Until then, a new daemon would take it over. */
+static bool router_runs(void)
+{
+	int lock = open("allocations/" ROUTER_DIRECTORY "/" ROUTER_LOCK, O_RDONLY | O_CLOEXEC);
+	bool runs = lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) != 0;
+	if (lock >= 0)
+		close(lock);
+	return runs;
+}
+
 int run_node_stop(struct context *context, const struct arguments *arguments)
 {
 	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
@@ -60,12 +73,12 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "cannot signal the daemon of %s; stop it yourself, and repeat this for its tasks",
 		                 directory);
-	for (int left; (left = lock_is_held(".") ? 1 : signal_tasks()) != 0;) {
+	for (int left; (left = lock_is_held(".") ? 1 : signal_tasks()) != 0 || router_runs();) {
 		if (left < 0)
 			return FAIL_WITH(EXIT_FAILED, "cannot stop the tasks of %s: %s; run this as root", directory,
 			                 strerror(errno));
 		if (wait_more(&waiting, NULL) != 0)
-			return FAIL_WITH(EXIT_TIME, "the node or a task is still stopping; repeat this command");
+			return FAIL_WITH(EXIT_TIME, "the node, a task or the router is still stopping; repeat this command");
 	}
 	fprintf(stderr, "The node and its tasks have stopped. If it is a service, disable that, or it starts at the "
 	                "next boot.\n");

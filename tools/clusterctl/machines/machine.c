@@ -341,7 +341,17 @@ int run_machine_forget(struct context *context, const struct arguments *argument
 struct pending {
 	const char *target;
 	const char *node;
+	const char *inspected; /* its report, as JSON */
+	bool is_upgraded;      /* set only for a cluster that has to be stopped */
 };
+
+/* Calls a function of upgrade.sh. */
+static int run_upgrade_script(struct context *context, const struct pending *machine, const char *function,
+                              struct remote_call call, struct remote_report *ret_report)
+{
+	call.script = text_format(&context->arena, "%s%s\n", script_upgrade, function);
+	return remote_run(context, machine->target, &call, ret_report);
+}
 
 /* Returns the names of the members that are on none of the machines, and do not run `version`. */
 static const char *other_members(struct arena *arena, const struct remote_report *report,
@@ -365,12 +375,12 @@ static const char *other_members(struct arena *arena, const struct remote_report
 static int inspect(struct context *context, const char *cluster, struct pending *machines, size_t *count,
                    struct remote_report *ret_report)
 {
-	struct remote_call call = {.settings = (const char *const[]){"patience", "10s", NULL}, .script = "report\n"};
+	struct remote_call call = {.settings = (const char *const[]){"patience", "10s", NULL}};
 	const char *down = "";
 	size_t up = 0;
 	int failure = EXIT_DONE;
 	for (size_t i = 0; i < *count; i++) {
-		int code = remote_run(context, machines[i].target, &call, ret_report);
+		int code = run_upgrade_script(context, &machines[i], "inspect", call, ret_report);
 		if (code != 0) {
 			failure = code;
 			list_append(&context->arena, &down, ", ", machines[i].target);
@@ -382,7 +392,9 @@ static int inspect(struct context *context, const char *cluster, struct pending 
 			return FAIL_WITH(EXIT_FAILED, "nothing was upgraded, because %s is in another cluster",
 			                 machines[i].target);
 		cluster = found;
-		machines[up++] = (struct pending){machines[i].target, status_text(&context->arena, ret_report, "node")};
+		machines[up++] = (struct pending){.target = machines[i].target,
+		                                  .node = status_text(&context->arena, ret_report, "node"),
+		                                  .inspected = arena_string(&context->arena, ret_report->json)};
 	}
 	*count = up;
 	if (failure != 0 && (up == 0 || other_members(&context->arena, ret_report, machines, up, NULL)[0] != '\0'))
@@ -395,8 +407,8 @@ static int inspect(struct context *context, const char *cluster, struct pending 
 	return EXIT_DONE;
 }
 
-static int upgrade(struct context *context, struct pending *machines, size_t count, struct package package,
-                   struct remote_report *report)
+static int upgrade_one_at_a_time(struct context *context, struct pending *machines, size_t count,
+                                 struct package package, struct remote_report *report)
 {
 	struct arena *arena = &context->arena;
 	bool has_snapshot = false;
@@ -416,14 +428,105 @@ static int upgrade(struct context *context, struct pending *machines, size_t cou
 				                        json_keep(arena, json_get(member, "address"))));
 		}
 		const char *const settings[] = {"voters", voters, "snapshot", has_snapshot ? "" : "yes", NULL};
-		struct remote_call call = {.settings = settings, .script = script_upgrade, .package = package};
-		int code = remote_run(context, machines[done].target, &call, report);
+		struct remote_call call = {.settings = settings, .package = package};
+		int code = run_upgrade_script(context, &machines[done], "upgrade_running", call, report);
 		if (code != 0)
 			return FAIL_WITH(code,
 			                 "the upgrade has stopped after %zu of %zu machines; repeat it to continue",
 			                 done, count);
 		has_snapshot = has_snapshot || json_get_bool(report->json, "upgraded");
 	}
+	return EXIT_DONE;
+}
+
+/* Releases 0.1 and 0.2 tell no version of their members. */
+static bool is_before_0_10(struct arena *arena, struct slice node)
+{
+	return strverscmp(json_keep(arena, json_get(node, "version")), "0.10") < 0;
+}
+
+/* Whether a machine, or a member that it sees, has a release that cannot run beside the new one. */
+static bool must_stop_all(struct arena *arena, const struct pending *machines, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		struct slice report = slice_of(machines[i].inspected);
+		if (is_before_0_10(arena, json_get(report, "status")))
+			return true;
+		JSON_EACH (member, json_get(report, "members")) {
+			if (json_is(json_get(member, "state"), "alive") && is_before_0_10(arena, member))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Unlike other commands, this one does not go on if there is nobody to ask. */
+static int confirm_outage(const char *nodes, bool is_confirmed)
+{
+	char answer[8];
+	fprintf(stderr,
+	        "A cluster from before release 0.10 cannot be upgraded while it runs. These nodes, with all their "
+	        "tasks and services, will be down until the upgrade ends: %s\n",
+	        nodes);
+	if (is_confirmed)
+		return EXIT_DONE;
+	if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+		return FAIL_WITH(EXIT_FAILED, "nothing was upgraded; to accept that, repeat the command with --yes");
+	fputs("Continue? [y/N] ", stderr);
+	if (fgets(answer, sizeof answer, stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y'))
+		return EXIT_DONE;
+	return FAIL_WITH(EXIT_FAILED, "nothing was upgraded");
+}
+
+static int upgrade_all_at_once(struct context *context, struct pending *machines, size_t count, struct package package,
+                               bool is_confirmed, struct remote_report *report)
+{
+	static const char *const phases[] = {"stop", "install_stopped", "await_upgraded"};
+	const char *others = other_members(&context->arena, report, machines, count, NULL);
+	if (others[0] != '\0')
+		return FAIL_WITH(
+			EXIT_FAILED,
+			"nothing was upgraded, because a cluster from before release 0.10 must be upgraded as a whole, "
+			"and these members are left out: %s; name all machines with machine upgrade USER@HOST…, or use "
+			"member remove for one that is gone",
+			others);
+	const char *nodes = "";
+	bool has_snapshot = false;
+	for (size_t i = 0; i < count; i++) {
+		int code = run_upgrade_script(context, &machines[i], "prepare",
+		                              (struct remote_call){.package = package}, report);
+		if (code != 0)
+			return FAIL_WITH(code,
+			                 "the upgrade has stopped before it changed any node; repeat it to continue");
+		machines[i].is_upgraded = json_get_bool(report->json, "upgraded");
+		has_snapshot = has_snapshot || machines[i].is_upgraded || json_get_bool(report->json, "stopped");
+		if (!machines[i].is_upgraded)
+			list_append(&context->arena, &nodes, ", ", machines[i].node);
+	}
+	int code = nodes[0] != '\0' ? confirm_outage(nodes, is_confirmed) : EXIT_DONE;
+	if (code != 0)
+		return code;
+	for (size_t phase = 0; phase < sizeof phases / sizeof phases[0]; phase++) {
+		bool is_last = phase + 1 == sizeof phases / sizeof phases[0];
+		for (size_t i = 0; i < count; i++) {
+			if (machines[i].is_upgraded && !is_last)
+				continue;
+			const char *const settings[] = {"inspected", machines[i].inspected, "snapshot",
+			                                has_snapshot ? "" : "yes", NULL};
+			struct remote_call call = {.settings = settings, .package = package};
+			if ((code = run_upgrade_script(context, &machines[i], phases[phase], call, report)) != 0)
+				return FAIL_WITH(
+					code,
+					"the upgrade has stopped, and the cluster may be down; repeat it to continue");
+			has_snapshot = true;
+		}
+	}
+	return EXIT_DONE;
+}
+
+static int check_all_upgraded(struct arena *arena, const struct pending *machines, size_t count,
+                              const struct remote_report *report)
+{
 	const char *version = status_text(arena, report, "version");
 	const char *others = other_members(arena, report, machines, count, version);
 	if (others[0] != '\0')
@@ -459,7 +562,12 @@ int run_machine_upgrade(struct context *context, const struct arguments *argumen
 	if (code == 0)
 		code = inspect(context, saved.fields[SAVED_CLUSTER], machines, &count, &report);
 	if (code == 0)
-		code = upgrade(context, machines, count, package, &report);
+		code = must_stop_all(&context->arena, machines, count)
+		               ? upgrade_all_at_once(context, machines, count, package, flag_given(arguments, "--yes"),
+		                                     &report)
+		               : upgrade_one_at_a_time(context, machines, count, package, &report);
+	if (code == 0)
+		code = check_all_upgraded(&context->arena, machines, count, &report);
 	buffer_finish(&package.ordinary);
 	buffer_finish(&package.self_contained);
 	return code;
