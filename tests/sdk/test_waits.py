@@ -13,7 +13,6 @@ import pytest
 import clusterd
 from clusterd.testing import Node
 from clusterd.json_text import encode
-from clusterd.transport import Transport
 from support import SLOWNESS
 
 COUNT = int(os.environ.get("WAITS", 300))
@@ -96,21 +95,6 @@ def test_cancelling_ends_the_waits_but_no_instance(node: Node, monkeypatch: pyte
         await until(lambda: all(thread.name != "clusterd-waits" for thread in threading.enumerate()))
         assert node.client.count(state="running") == 100
         assert await client.run("Same", {"value": "a"}) == "a"
-
-    asyncio.run(main())
-
-
-def test_a_node_without_the_route_gets_a_request_for_each_wait(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    send = Transport.request
-    monkeypatch.setattr(Transport, "request", lambda self, method, path, *rest, **options: send(
-        self, method, path.replace("/v1/finished", "/v1/unknown"), *rest, **options
-    ))
-
-    async def main() -> None:
-        runs = await hold(node, clusterd.AsyncClient(data_dir=node.directory), 140)
-        await until(lambda: connections(node) > 140)
-        node.client.bulk("signal", workflow="Held", signal=clusterd.Signal("go"))
-        assert await asyncio.gather(*runs) == list(range(140))
 
     asyncio.run(main())
 

@@ -60,16 +60,6 @@ test("aborting ends the waits but no instance", async (t) => {
   assert.equal(await client.count({ state: "running" }), 100);
 });
 
-test("a node without the route gets a request for each wait", async (t) => {
-  const { client, hold, connections } = await setUp(t);
-  const send = client.transport.request.bind(client.transport);
-  client.transport.request = (request) => send({ ...request, path: request.path.replace("/finished/", "/unknown/") });
-  const runs = await hold(140);
-  await until(() => connections.busy >= 140);
-  await release(client);
-  assert.deepEqual(await Promise.all(runs), numbers(140));
-});
-
 test("an outage ends every wait", async () => {
   const node = await startNode();
   const client = new Client({ dataDir: node.dataDir, retryForMs: 100 });

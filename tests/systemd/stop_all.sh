@@ -13,7 +13,10 @@ daemons() { on_each systemctl show -P MainPID clusterd; }
 tasks() { on_each pgrep -xf 'sleep 100000'; }
 runs_everywhere() { [ "$(tasks | wc -w)" = 3 ]; }
 upgrade() { production machine upgrade --package /new.deb "$@"; }
-answer() { on laptop sh -c "echo $1 | script -qec 'clusterctl --context production machine upgrade --package /new.deb' /dev/null"; }
+answer() { # y|n: at a terminal
+	echo "$1" | script -qec "nsenter --all --root --wd --target ${init[laptop]} env -i HOME=/root PATH=/usr/bin \
+		clusterctl --context production machine upgrade --package /new.deb" /dev/null
+}
 
 for name in laptop a b c; do create $name; done
 cp "$2" "$work/laptop/root/old.deb" && cp "$3" "$work/laptop/root/new.deb"
