@@ -277,7 +277,7 @@ enum isolation_level { ISOLATES_IMAGES, ISOLATES_SANDBOXES, ISOLATES_NOTHING };
 
 struct node_config {
 	const char *name;
-	const char *address;                /* HOST:PORT, as others reach it */
+	const char *address; /* HOST:PORT, as others reach it */
 	const char *listening, *network_id; /* HOST:PORT as it listens, and its address_network_id; NULL: unknown */
 	const char *datacenter;
 	const char *tags;            /* JSON object */
@@ -311,9 +311,9 @@ struct node_config {
 		machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
 	msec dead_grace;         /* who has failed or left is forgotten after it; 0: an hour */
 	msec election_timeout;   /* from NODE_ELECTION_MIN_MS to NODE_ELECTION_MAX_MS; 0: the minimum */
-	const char *
-		cluster; /* joins only this one or its successor (records/cluster_id.h); outlives the node; NULL: any */
-	uint32_t expect; /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
+	const char
+		*cluster; /* joins only this one or its successor (records/cluster_id.h); outlives the node; NULL: any */
+	uint32_t expect;  /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
 };
 
 /* The minimum is also Raft's promise_ms, which every release keeps: it can never change. It leaves time for two heartbeats. */
@@ -359,8 +359,8 @@ void node_peer_path(struct node *node, uint64_t member, struct path_state state)
 void node_peer_message(struct node *node, uint64_t member, int frame_type, uint32_t stream,
                        const ProtobufCMessage *message, struct slice payload);
 /* The host's own response to a request that the member has forwarded. It may be called from a callback. */
-void node_respond_to_member(struct node *node, uint64_t member, uint32_t stream,
-                            const Clusterd__Wire__Response *response, struct slice payload);
+void node_respond_to_member(struct node *node, uint64_t member, uint32_t stream, const Clusterd__Wire__Response *response,
+                            struct slice payload);
 enum port_answer { PORT_SILENT, PORT_REFUSED, PORT_OPEN };
 void node_port_probed(struct node *node, uint64_t member, enum port_answer answer);
 /* Declared dead, or it has left: what it ran is handed out anew. Alive (again): it may run calls. */

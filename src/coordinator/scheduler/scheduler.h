@@ -67,16 +67,14 @@ void scheduler_node_remove(struct scheduler *scheduler, uint64_t id); /* its all
 void scheduler_job_add(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, uint32_t from,
                        uint32_t to);
 void scheduler_task_waits(struct scheduler *scheduler, uint64_t job, uint32_t task, msec not_before);
-void scheduler_task_ended(struct scheduler *scheduler, uint64_t job,
-                          uint32_t task); /* It no longer waits. It has no placement. */
+void scheduler_task_ended(struct scheduler *scheduler, uint64_t job, uint32_t task); /* It no longer waits. It has no placement. */
 /* What decides a job's turn besides its settings. It lasts until scheduler_job_remove, and may be given before scheduler_job_add. */
 struct scheduler_role {
 	uint64_t instance; /* whose step it runs; 0: none */
 	int32_t priority;  /* of that instance */
-	bool yields;    /* a hold may restrain it, if it is a step with resources or scheduler_restrain_jobs says so */
+	bool yields; /* a hold may restrain it, if it is a step with resources or scheduler_restrain_jobs says so */
 	uint64_t owner; /* the worker job whose build it is; 0: none */
-	uint32_t
-		needed_at; /* It waits as lasting work of this priority does, because such work needs it. 0: none does. */
+	uint32_t needed_at; /* It waits as lasting work of this priority does, because such work needs it. 0: none does. */
 };
 void scheduler_job_role(struct scheduler *scheduler, uint64_t job, struct scheduler_role role);
 /* Overrides the priority in the settings of a known job, also for its allocations. */
@@ -85,7 +83,7 @@ void scheduler_restrain_jobs(struct scheduler *scheduler, bool restrain);
 /* The node that a job or its replacement holds, or the first of several. */
 struct scheduler_hold {
 	uint64_t node; /* 0: there is no hold */
-	bool stalled;  /* no awaited task has ended for SCHEDULER_STALL_MS or more, so it restrains nothing */
+	bool stalled; /* no awaited task has ended for SCHEDULER_STALL_MS or more, so it restrains nothing */
 };
 #define SCHEDULER_OVERTAKEN_MS 30000
 #define SCHEDULER_STALL_MS 600000
@@ -228,13 +226,11 @@ void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owne
  * jobs that have changed, so that no claim takes the room that another task has just left. */
 void scheduler_search_room(struct scheduler *scheduler, uint64_t job);
 /* Whether the job has exactly these claims. */
-bool scheduler_has_room(const struct scheduler *scheduler, uint64_t job, const struct scheduler_claim *claims,
-                        size_t count);
+bool scheduler_has_room(const struct scheduler *scheduler, uint64_t job, const struct scheduler_claim *claims, size_t count);
 
 /* Visits the job of each batch task that has what the job or its replacement waits for. A job may be visited repeatedly. */
 typedef void scheduler_job_visitor(void *context, uint64_t job);
-void scheduler_each_in_the_way(const struct scheduler *scheduler, uint64_t job, scheduler_job_visitor *visit,
-                               void *context);
+void scheduler_each_in_the_way(const struct scheduler *scheduler, uint64_t job, scheduler_job_visitor *visit, void *context);
 
 /* The node to which a task returns, if job_has_homes. A required home without a node keeps the task waiting. */
 struct scheduler_home {

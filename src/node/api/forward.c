@@ -296,9 +296,8 @@ static void give(struct node *node, struct parked *parked, const Clusterd__Wire_
 	parked->refused = false;
 	parked_rests(parked);
 	node->counts.forwarded++;
-	bulk_send(node, leader,
-	          &(struct bulk_frame){FRAME_FORWARD, (uint32_t)parked->id, head.sequence != 0 ? head.session : 0,
-	                               &head.base, &payload, payload.size != 0});
+	bulk_send(node, leader, &(struct bulk_frame){FRAME_FORWARD, (uint32_t)parked->id, head.sequence != 0 ? head.session : 0,
+	                                                &head.base, &payload, payload.size != 0});
 }
 
 /* The request, which can be read: this node has packed it. */
@@ -505,8 +504,7 @@ static void refuse_unreachable(struct node *node, struct parked *parked)
 /* The host fetches files. While responses arrive over a slow link, asking again would only repeat their bytes. */
 static void extend_deadline(const struct node *node, struct parked *parked)
 {
-	msec last = parked->connection == NODE_HOST_CONNECTION ? bulk_last_piece(node, parked->member, BULK_RESPONSES)
-	                                                       : 0;
+	msec last = parked->connection == NODE_HOST_CONNECTION ? bulk_last_piece(node, parked->member, BULK_RESPONSES) : 0;
 	if (parked->target != 0 && last > parked->arrived && last + PIECE_MS > parked->deadline)
 		parked->deadline = last + PIECE_MS;
 }

@@ -31,18 +31,8 @@ struct request {
 };
 
 /* What the answer of a command is made into; `more` of who waits for it. */
-enum answer_form {
-	ANSWER_PLAIN,
-	ANSWER_AWAITED /* the end of what was started */,
-	ANSWER_WRITTEN,
-	ANSWER_LEASE,
-	ANSWER_PUBLISHED,
-	ANSWER_SUBSCRIBED,
-	ANSWER_REGISTERED,
-	ANSWER_ASKED,
-	ANSWER_REPLY,
-	ANSWER_TOKENS
-};
+enum answer_form { ANSWER_PLAIN, ANSWER_AWAITED /* the end of what was started */, ANSWER_WRITTEN, ANSWER_LEASE,
+                   ANSWER_PUBLISHED, ANSWER_SUBSCRIBED, ANSWER_REGISTERED, ANSWER_ASKED, ANSWER_REPLY, ANSWER_TOKENS };
 
 /* requests.c: handles a request again from the start, with the caller that it already has. */
 void request_resume(const struct request *request);
@@ -75,16 +65,14 @@ bool request_args(const struct request *request, const struct definition *defini
                   size_t word_count, struct buffer *ret_args, struct buffer *ret_warning);
 
 /* Whether request_args would accept them for this version. Nothing is answered. */
-bool request_args_fit(const struct request *request, const struct definition *definition, char **words,
-                      size_t word_count);
+bool request_args_fit(const struct request *request, const struct definition *definition, char **words, size_t word_count);
 
 /* request_files.c: whether the files that a value, or the attachments of a registration, refer to are on a majority of the
  * voters. If not, the request is refused, or handled again when they are. */
 bool request_files_ready(const struct request *request, struct slice shape, struct slice json);
 bool request_value_ready(const struct request *request, const struct type *type, struct slice json);
 bool request_attachments_ready(const struct request *request);
-bool request_program_ready(const struct request *request, struct slice hash,
-                           uint64_t size); /* The same for a submitted program. */
+bool request_program_ready(const struct request *request, struct slice hash, uint64_t size); /* The same for a submitted program. */
 /* Serves an OpenFile without a hash. Its payload is `starts` of the HTTP route listFiles, and the response is that route's. */
 void request_list_files(const struct request *request);
 bool request_mentions_ready(const struct request *request, const struct command *command); /* in values of any type */
@@ -141,11 +129,8 @@ void respond_text(const struct request *request, struct slice text);
 /* It is answered when what it waits for comes. */
 void request_wait(const struct request *request, enum wait_kind kind, uint64_t first, uint64_t second, uint64_t more);
 /* Answers with the end of an instance, now or when it comes; `form` is of who waits for it. */
-enum awaited_form {
-	AWAITED_ANSWER,
-	AWAITED_SETTLED /* the catalog's file is to have it, too */,
-	AWAITED_OTHER_ARGUMENTS /* a start whose key was first used with other arguments */
-};
+enum awaited_form { AWAITED_ANSWER, AWAITED_SETTLED /* the catalog's file is to have it, too */,
+                    AWAITED_OTHER_ARGUMENTS /* a start whose key was first used with other arguments */ };
 void request_await(const struct request *request, uint64_t instance, enum awaited_form form);
 
 #endif

@@ -12,7 +12,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#define FILL_STRETCH_US 5000  /* then the next turn goes on */
+#define FILL_STRETCH_US 5000 /* then the next turn goes on */
 #define ASSIGNED_AT_ONCE 1000 /* of one command too: a server has to be able to read it */
 /* Of one command: an entry has a bounded number of elements, and no more of them once they have so many bytes. */
 #define RESULTS_AT_ONCE 1000
@@ -59,7 +59,7 @@ void node_calls_finish(struct node *node)
 	struct calls *calls = node->calls;
 	struct report *report;
 	struct report *next_report;
-	HASH_ITER (hh, calls->reports, report, next_report) {
+	HASH_ITER(hh, calls->reports, report, next_report) {
 		HASH_DELETE(hh, calls->reports, report);
 		mem_free(report);
 	}
@@ -115,12 +115,10 @@ const struct call *node_calls_open(struct node *node, uint64_t instance, uint32_
 /* Of a workflow that has failed nothing begins any more. The attempt is one that was not started in time. */
 static void give_up(struct node *node, struct call_id call)
 {
-	node_calls_fail(node, call, CAUSE_TIMEOUT, true,
-	                "it was lost where it ran, and does not begin again: its workflow has failed");
+	node_calls_fail(node, call, CAUSE_TIMEOUT, true, "it was lost where it ran, and does not begin again: its workflow has failed");
 }
 
-static void offer_attempt(struct node *node, const struct call *call, struct call_id id, enum offer_cause cause,
-                          void *ticket)
+static void offer_attempt(struct node *node, const struct call *call, struct call_id id, enum offer_cause cause, void *ticket)
 {
 	bool is_scheduled = process_is_scheduled(&call->process->settings);
 	if (is_scheduled && ticket == NULL && admissions_adopt(node, call))
@@ -137,40 +135,25 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	rates_load(node, call);
 	struct code_affinity affinity = code_affinity_of(call);
 	struct build_route route = builds_route(node, call);
-	bool paused = lookups_hold(node, call) || route.held || call_is_paused(node->machine, call) ||
-	              stops_hold(node, call);
+	bool paused = lookups_hold(node, call) || route.held || call_is_paused(node->machine, call) || stops_hold(node, call);
 	const struct ready_options needs = calls_site_needs(node, call);
-	struct ready_options options = {needs.before,
-	                                call->owner->priority,
-	                                paused,
-	                                cause == OFFER_REFUSED,
-	                                affinity.worker,
-	                                affinity.turn,
-	                                route.build,
-	                                cause == OFFER_READY,
-	                                call_is_of_notice(call),
-	                                crashes_company(call),
-	                                ticket,
-	                                deferred_earlier_wait(node, call),
-	                                needs.input_bytes,
-	                                needs.filled_disk};
+	struct ready_options options = {needs.before, call->owner->priority, paused, cause == OFFER_REFUSED,
+	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
+	                                call_is_of_notice(call),  crashes_company(call), ticket,      deferred_earlier_wait(node, call),
+	                                needs.input_bytes,        needs.filled_disk};
 	options.group = is_scheduled ? admissions_group(call) : options.group;
-	msec since = ticket != NULL ? deferred_since(node, call->process, call->entry.ready_ms)
-	                            : node->host->clock.now(node->context);
+	msec since = ticket != NULL ? deferred_since(node, call->process, call->entry.ready_ms) : node->host->clock.now(node->context);
 	dispatch_ready(node->calls->dispatch, since, id, call->process, options);
 }
 
 void node_calls_offer_after(struct node *node, const struct call *call, uint64_t last, enum offer_cause cause)
 {
-	offer_attempt(node, call,
-	              (struct call_id){call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))}, cause,
-	              NULL);
+	offer_attempt(node, call, (struct call_id){call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))}, cause, NULL);
 }
 
 void node_calls_offer_ready(struct node *node, const struct call *call, void *ticket)
 {
-	struct call_id id = {call->owner->id, call->ref,
-	                     attempt_after(node_calls_last_attempt(node, call), raft_term(node->raft))};
+	struct call_id id = {call->owner->id, call->ref, attempt_after(node_calls_last_attempt(node, call), raft_term(node->raft))};
 	offer_attempt(node, call, id, call_became_ready_in_term(node, call) ? OFFER_READY : OFFER_AGAIN, ticket);
 	if (code_run_is_unwanted(call))
 		node_calls_review(node, call);
@@ -197,8 +180,7 @@ void node_calls_review(struct node *node, const struct call *call)
 	if (!process_is_scheduled(&call->process->settings))
 		dispatch_regroup(dispatch, id.instance, id.ref, route.build);
 	dispatch_pause(dispatch, node->host->clock.now(node->context), id.instance, id.ref,
-	               lookups_hold(node, call) || route.held || call_is_paused(node->machine, call) ||
-	                       stops_hold(node, call));
+	               lookups_hold(node, call) || route.held || call_is_paused(node->machine, call) || stops_hold(node, call));
 	if (stops_hold(node, call))
 		backlog_exempt(node, call);
 }
@@ -239,8 +221,7 @@ void node_calls_failing(struct node *node, uint64_t instance)
 		    dispatch_where(calls->dispatch, id) == NULL) {
 			bool is_new = dispatch_is_new(calls->dispatch, instance, call->ref);
 			dispatch_withdraw(calls->dispatch, instance, call->ref);
-			if (is_new || process_is_scheduled(&call->process->settings) ||
-			    !orphan_await_unrecorded(node, call))
+			if (is_new || process_is_scheduled(&call->process->settings) || !orphan_await_unrecorded(node, call))
 				give_up(node, id);
 			continue;
 		}
@@ -262,8 +243,7 @@ void node_calls_note(struct node *node, struct site *site, struct call_id call, 
 	mem_grow(site->assigned, site->assigned_capacity, site->assigned_count + 1);
 	if (calls->assigned_count == 0)
 		calls->assigned_since = node->host->clock.now(node->context);
-	site->assigned[site->assigned_count++] = (struct command_assignment){call.instance, call.ref, call.attempt,
-	                                                                     after_refusal};
+	site->assigned[site->assigned_count++] = (struct command_assignment){call.instance, call.ref, call.attempt, after_refusal};
 	calls->assigned_count++;
 }
 
@@ -303,15 +283,13 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.timeout_ms = (uint64_t)process->settings.timeout,
 		.heartbeat_ms = (uint64_t)process->settings.heartbeat,
 		.definition = process,
-		.args = is_trial                 ? trial_input(node, assignment->call)
-	                : assignment->queue_runs ? activation_input_queuing_runs(call)
-	                                         : code_call_input(call),
+		.args = is_trial ? trial_input(node, assignment->call)
+		        : assignment->queue_runs ? activation_input_queuing_runs(call) : code_call_input(call),
 		.words = is_trial ? WORDS_NORMAL : running_word_form(call->owner),
 		.traceparent = is_trial ? SLICE("") : running_traceparent(node->machine, call->owner),
 		.started_ms = is_trial ? 0 : call->owner->started_ms,
 		.urgent = !is_trial && call_is_of_notice(call),
-		.keep_failed = process->settings.exec_count != 0 && !is_trial &&
-	                       running_keeps_failed(node->machine, call->owner),
+		.keep_failed = process->settings.exec_count != 0 && !is_trial && running_keeps_failed(node->machine, call->owner),
 	};
 	if (!is_trial && !ref_is_activation(call->ref) && spot->place != 0) {
 		order.attempts_left = (uint64_t)call_retries_left(call) + 1;
@@ -351,8 +329,7 @@ void node_calls_pump(struct node *node)
 	backlog_begin_turn(node);
 	backlog_fill(node, until);
 	lookups_run(node, until);
-	while (may_dispatch(node) &&
-	       dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment)) {
+	while (may_dispatch(node) && dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment)) {
 		if (assignment.place == calls->admissions.place)
 			admissions_add(node, assignment.call);
 		else if (!site_is_refused(node, &assignment))
@@ -378,7 +355,7 @@ void node_calls_propose_assigned(struct node *node)
 	struct site *site;
 	if (calls->assigned_count == 0)
 		return;
-	TAILQ_FOREACH (site, &calls->sites.all, link) {
+	TAILQ_FOREACH(site, &calls->sites.all, link) {
 		for (size_t i = 0; i < site->assigned_count; i += ASSIGNED_AT_ONCE) {
 			struct command command = {.kind = COMMAND_ASSIGNED};
 			size_t left = site->assigned_count - i;
@@ -394,8 +371,7 @@ void node_calls_propose_assigned(struct node *node)
 
 /* --- what comes back ----------------------------------------------------------------------------------------------- */
 
-void node_calls_fail(struct node *node, struct call_id call, enum failure_cause cause, bool final, const char *format,
-                     ...)
+void node_calls_fail(struct node *node, struct call_id call, enum failure_cause cause, bool final, const char *format, ...)
 {
 	struct error text;
 	va_list args;
@@ -435,8 +411,7 @@ static void take_output(struct node *node, const struct call *call, const struct
 	}
 	const char *fault = result->metadata != NULL ? metadata_fault(text_slice(result->metadata)) : NULL;
 	int code = node_calls_accept(node, call, value, &error);
-	struct returned returned = {
-		.ref = id.ref, .attempt = id.attempt, .outcome = OUTCOME_RETURNED, .usage = result->usage};
+	struct returned returned = {.ref = id.ref, .attempt = id.attempt, .outcome = OUTCOME_RETURNED, .usage = result->usage};
 	if (code != 0 || fault != NULL) {
 		returned.outcome = OUTCOME_FAILED;
 		returned.cause = code == ERR_LIMIT ? CAUSE_LIMIT : CAUSE_TYPE;
@@ -630,8 +605,7 @@ void node_calls_propose_results(struct node *node)
 	uint64_t instance;
 	struct returned *returned;
 	uint32_t count;
-	while (backpressure_admits_results(node) &&
-	       sequencer_next(node->calls->sequencer, &instance, &returned, &count)) {
+	while (backpressure_admits_results(node) && sequencer_next(node->calls->sequencer, &instance, &returned, &count)) {
 		while (count > 0) {
 			uint32_t share = command_share(returned, count);
 			propose_results(node, instance, returned, share);
@@ -667,8 +641,7 @@ void node_calls_stop_at(struct node *node, const struct site *site, struct call_
 void node_calls_abandoned(struct node *node, struct call_id call)
 {
 	const struct place *place = dispatch_close(node->calls->dispatch, call);
-	struct site *site = place != NULL ? ((const struct spot *)dispatch_place_context(place))->site
-	                                  : orphan_site(node, call);
+	struct site *site = place != NULL ? ((const struct spot *)dispatch_place_context(place))->site : orphan_site(node, call);
 	if (site != NULL)
 		stops_request(node, site, call);
 	activation_closed(node, call);

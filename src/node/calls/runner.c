@@ -75,7 +75,7 @@ void runner_finish(struct node *node)
 	struct runner *runner = &node->calls->runner;
 	struct run *run;
 	struct run *next;
-	HASH_ITER (hh, runner->runs, run, next)
+	HASH_ITER(hh, runner->runs, run, next)
 		run_forget(runner, run);
 	runner_release_stops(node);
 	workers_release(runner);
@@ -104,17 +104,17 @@ static void tell_run(struct node *node, struct run *run)
 	struct text *value = text_hold(run->value);
 	struct text *metadata = text_hold(run->metadata);
 	tell_result(node, &(struct call_result){
-				  .call = run->call,
-				  .failed = run->failed,
-				  .final = run->final,
-				  .timed_out = run->timed_out,
-				  .lost = run->lost,
-				  .left = run->left,
-				  .pool_calls = run->pool_calls,
-				  .value = value,
-				  .metadata = metadata,
-				  .usage = run->usage,
-			  });
+		.call = run->call,
+		.failed = run->failed,
+		.final = run->final,
+		.timed_out = run->timed_out,
+		.lost = run->lost,
+		.left = run->left,
+		.pool_calls = run->pool_calls,
+		.value = value,
+		.metadata = metadata,
+		.usage = run->usage,
+	});
 	text_release(value);
 	text_release(metadata);
 }
@@ -212,8 +212,8 @@ static void part_add_run(struct report_parts *parts, struct run *run)
 {
 	part_room(parts, 1);
 	mem_grow(parts->runs, parts->run_capacity, parts->report.run_count + 1);
-	parts->runs[parts->report.run_count++] = (struct run_report){run->call,
-	                                                             run->worker != NULL ? run->worker->place : 0};
+	parts->runs[parts->report.run_count++] =
+		(struct run_report){run->call, run->worker != NULL ? run->worker->place : 0};
 	run->news = false;
 }
 
@@ -221,12 +221,12 @@ static void part_add_worker(struct report_parts *parts, struct worker *worker)
 {
 	bool takes = worker->connection != 0 && !parts->node->calls->runner.draining;
 	part_add_place(parts, (struct place_report){
-				      .place = worker->place,
-				      .credit = takes ? worker->credit : 0,
-				      .offers = worker->offers,
-				      .offer_count = worker->offer_count,
-				      .origin = worker->origin,
-			      });
+		.place = worker->place,
+		.credit = takes ? worker->credit : 0,
+		.offers = worker->offers,
+		.offer_count = worker->offer_count,
+		.origin = worker->origin,
+	});
 	worker->changed = false;
 }
 
@@ -382,9 +382,8 @@ void runner_order(struct node *node, const struct call_order *order)
 		return;
 	}
 	struct slice missing;
-	const struct definition *definition = order->definition != NULL
-	                                              ? order->definition
-	                                              : definition_of(node, order->process, order->version);
+	const struct definition *definition =
+		order->definition != NULL ? order->definition : definition_of(node, order->process, order->version);
 	if (definition != NULL && supply_is_complete(node, definition, &missing))
 		begin_here(node, order, definition);
 	else
@@ -456,8 +455,7 @@ void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_cal
 	if (run == NULL || run->worker != NULL || run->state != RUN_RUNS)
 		return;
 	run_forget(&node->calls->runner, run);
-	tell_result(node,
-	            &(struct call_result){.call = call, .failed = true, .refused = true, .pool_calls = pool_calls});
+	tell_result(node, &(struct call_result){.call = call, .failed = true, .refused = true, .pool_calls = pool_calls});
 }
 
 void node_worker_missed(struct node *node, uint64_t connection, struct call_id call)
@@ -538,7 +536,7 @@ static void look_at_waiting(struct node *node, msec now)
 bool runner_misses(struct node *node, struct slice *ret_hash)
 {
 	const struct run *run;
-	TAILQ_FOREACH (run, &node->calls->runner.waiting, link) {
+	TAILQ_FOREACH(run, &node->calls->runner.waiting, link) {
 		const struct definition *definition = definition_of(node, slice_of(run->process), run->version);
 		if (definition != NULL && !supply_is_complete(node, definition, ret_hash))
 			return true;

@@ -12,7 +12,7 @@
 
 #define PIECE_SIZE (1u << 20)
 #define SUPPLY_SIZE_MAX (64u << 20) /* of one unit or file; more is not taken */
-#define FAILED_MS 1000              /* from a file that was not what it should be to the next question for it */
+#define FAILED_MS 1000  /* from a file that was not what it should be to the next question for it */
 #define SILENCE_MS 30000 /* a piece may take long on a thin line; frames are lost with their connection only */
 
 /* --- who has them --------------------------------------------------------------------------------------------------- */
@@ -58,9 +58,8 @@ void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetc
 	struct buffer content = BUFFER_EMPTY;
 	struct slice piece = SLICE("");
 	bool executable = false;
-	int code = fetch->hash[0] != '\0'
-	                   ? catalog_file_read(node->catalog, slice_of(fetch->hash), &executable, &content)
-	                   : read_unit(node, fetch->unit, &content);
+	int code = fetch->hash[0] != '\0' ? catalog_file_read(node->catalog, slice_of(fetch->hash), &executable, &content)
+	                                  : read_unit(node, fetch->unit, &content);
 	struct error error;
 	if (code == 0 && fetch->hash[0] != '\0' && fetch->offset == 0)
 		code = node_file(node, slice_of(fetch->hash), &content, &error); /* verifies it */
@@ -120,8 +119,7 @@ bool supply_is_complete(struct node *node, const struct definition *process, str
 	if (supplied != NULL)
 		return true;
 	for (uint32_t i = 0; i < process->settings.file_count; i++) {
-		if (process_file_is_in_catalog(&process->settings.files[i]) &&
-		    !supply_has_file(node, process->settings.files[i].hash)) {
+		if (process_file_is_in_catalog(&process->settings.files[i]) && !supply_has_file(node, process->settings.files[i].hash)) {
 			*ret_missing = process->settings.files[i].hash;
 			return false;
 		}
@@ -159,8 +157,7 @@ void supply_turn(struct node *node, msec now)
 {
 	struct supply *supply = &node->calls->supply;
 	struct slice missing;
-	if (!node->agent || node->calls->runner.leader == 0 ||
-	    (supply->asking && !supply->lost && now < supply->asked_at + SILENCE_MS))
+	if (!node->agent || node->calls->runner.leader == 0 || (supply->asking && !supply->lost && now < supply->asked_at + SILENCE_MS))
 		return;
 	if (supply->asking)
 		ask(node, now);
@@ -178,8 +175,7 @@ msec supply_deadline(const struct node *node)
 {
 	const struct calls *calls = node->calls;
 	const struct supply *supply = &calls->supply;
-	bool waits = supply->asking ||
-	             (supply->failed && (!TAILQ_EMPTY(&calls->runner.waiting) || supply->task_file[0] != '\0'));
+	bool waits = supply->asking || (supply->failed && (!TAILQ_EMPTY(&calls->runner.waiting) || supply->task_file[0] != '\0'));
 	if (!node->agent || calls->runner.leader == 0 || !waits)
 		return MSEC_NEVER;
 	return supply->asked_at + (supply->asking ? SILENCE_MS : FAILED_MS);
@@ -251,8 +247,8 @@ static void take_file(struct node *node, bool executable)
 void supply_got(struct node *node, const Clusterd__Wire__Fetched *fetched, struct slice piece)
 {
 	struct supply *supply = &node->calls->supply;
-	if (!node->agent || !supply->asking || fetched->unit != supply->unit ||
-	    strcmp(fetched->hash, supply->hash) != 0 || fetched->offset != supply->got.size)
+	if (!node->agent || !supply->asking || fetched->unit != supply->unit || strcmp(fetched->hash, supply->hash) != 0 ||
+	    fetched->offset != supply->got.size)
 		return;
 	bool too_large = fetched->size > SUPPLY_SIZE_MAX || fetched->offset + piece.size > fetched->size;
 	supply->asking = false;
@@ -277,7 +273,7 @@ void supply_finish(struct node *node)
 	struct calls *calls = node->calls;
 	struct supplied *supplied;
 	struct supplied *next;
-	HASH_ITER (hh, calls->supply.supplied, supplied, next) {
+	HASH_ITER(hh, calls->supply.supplied, supplied, next) {
 		HASH_DELETE(hh, calls->supply.supplied, supplied);
 		mem_free(supplied);
 	}

@@ -48,11 +48,10 @@ static size_t gather(const struct node *node, struct slice *said)
 		uint64_t id = configuration->members[i].id;
 		struct gossip_member member;
 		struct slice text = slice_of(cluster->compared.text);
-		if (!configuration->members[i].voter || (id != node->id && (!gossip_find(node->gossip, id, &member) ||
-		                                                            !gossip_value(&member, KEY_TABLES, &text))))
+		if (!configuration->members[i].voter ||
+		    (id != node->id && (!gossip_find(node->gossip, id, &member) || !gossip_value(&member, KEY_TABLES, &text))))
 			continue;
-		if (text.size > cluster->compared.place &&
-		    memcmp(text.data, cluster->compared.text, cluster->compared.place) == 0)
+		if (text.size > cluster->compared.place && memcmp(text.data, cluster->compared.text, cluster->compared.place) == 0)
 			said[count++] = text;
 	}
 	return count;

@@ -13,11 +13,11 @@
  * voter that stays away is replaced when there is somebody to take its seat, and who has left or was forgotten goes. A leader without room,
  * or whose disk hangs, lets another one lead. */
 
-#define RETRY_MS 100     /* after a change that could not be begun now */
-#define AWAY_MS 10000    /* a voter that has failed so long loses its seat to a learner */
-#define BETTER_MS 1000   /* between two attempts to let another one lead that holds up nobody */
-#define NOTED_AT_ONCE 64 /* rows in one turn */
-#define JUDGE_MS 60000   /* from one look at rows of which gossip knows nothing to the next */
+#define RETRY_MS 100        /* after a change that could not be begun now */
+#define AWAY_MS 10000       /* a voter that has failed so long loses its seat to a learner */
+#define BETTER_MS 1000      /* between two attempts to let another one lead that holds up nobody */
+#define NOTED_AT_ONCE 64    /* rows in one turn */
+#define JUDGE_MS 60000      /* from one look at rows of which gossip knows nothing to the next */
 
 /* What the leader has proposed of a member. */
 struct noted {
@@ -102,8 +102,7 @@ static bool note(struct node *node, const struct gossip_member *member)
 	uint64_t successor = refusals_successor(node, member);
 	if (successor != 0 && gossip_is_live(member)) {
 		refusals_dismiss(node, member, successor);
-		node->cluster->autopilot.roster_at = node->host->clock.now(node->context) +
-		                                     RETRY_MS; /* the message can be lost */
+		node->cluster->autopilot.roster_at = node->host->clock.now(node->context) + RETRY_MS; /* the message can be lost */
 		return false;
 	}
 	if (successor != 0 && machine_node(node->machine, member->id) == NULL)
@@ -234,7 +233,7 @@ struct standing {
 	struct gossip_member member;
 	bool known;
 	bool live;
-	bool away; /* failed for some time, left, forgotten or replaced: its seat may go to another */
+	bool away;  /* failed for some time, left, forgotten or replaced: its seat may go to another */
 	bool leaving;
 	bool ready; /* a learner that has caught up, and stays */
 	struct slice datacenter;
@@ -264,8 +263,7 @@ static bool is_away(const struct node *node, const struct standing *standing, ms
 {
 	if (standing->live)
 		return false;
-	bool missed = !standing->known || standing->member.state == GOSSIP_LEFT ||
-	              now - standing->member.since >= AWAY_MS;
+	bool missed = !standing->known || standing->member.state == GOSSIP_LEFT || now - standing->member.since >= AWAY_MS;
 	if (missed && may_judge(node, now) && !still_votes(node, standing->seat, now))
 		return true;
 	return standing->known && standing->seat->voter && cluster_is_replaced(node, &standing->member);
@@ -280,9 +278,8 @@ static struct standing standing_of(const struct node *node, const struct raft_me
 	                !(seat->voter && cluster_is_replaced(node, &standing.member));
 	standing.away = is_away(node, &standing, now);
 	standing.leaving = standing.live && cluster_is_leaving(&standing.member);
-	standing.ready = !seat->voter && standing.live && !standing.leaving &&
-	                 raft_progress(node->raft, seat->id, &progress) && progress.keeps_up &&
-	                 now - progress.heard_at < NODE_ELECTION_MIN_MS &&
+	standing.ready = !seat->voter && standing.live && !standing.leaving && raft_progress(node->raft, seat->id, &progress) &&
+	                 progress.keeps_up && now - progress.heard_at < NODE_ELECTION_MIN_MS &&
 	                 refusals_successor(node, &standing.member) == 0;
 	standing.datacenter = SLICE("");
 	if (standing.known)
@@ -299,8 +296,7 @@ static void look_at_all(const struct node *node, msec now, struct standings *ret
 		all[i] = standing_of(node, &configuration->members[i], now);
 	for (uint32_t i = 0; i < configuration->count; i++) {
 		for (uint32_t j = 0; j < configuration->count; j++)
-			all[i].votes += all[j].seat->voter && !all[j].away &&
-			                slice_equal(all[i].datacenter, all[j].datacenter);
+			all[i].votes += all[j].seat->voter && !all[j].away && slice_equal(all[i].datacenter, all[j].datacenter);
 	}
 }
 
@@ -349,8 +345,7 @@ static bool next_farewell(const struct node *node, const struct standings *stand
 		const struct standing *standing = &standings->all[i];
 		uint64_t id = standing->seat->id;
 		bool vacant = id != node->id && is_vacant(node, standing);
-		if (!vacant &&
-		    (id == node->id || !standing->seat->voter || !standing->leaving || !cluster_spares_one(node)))
+		if (!vacant && (id == node->id || !standing->seat->voter || !standing->leaving || !cluster_spares_one(node)))
 			continue;
 		*ret_change = (struct raft_change){vacant ? RAFT_REMOVE : RAFT_DEMOTE, id};
 		return true;
@@ -450,8 +445,7 @@ void roster_displace(struct node *node, uint64_t voter)
 static void tell_displaced(struct node *node)
 {
 	struct autopilot *autopilot = &node->cluster->autopilot;
-	if (cluster_has_vote(node, autopilot->displaced) ||
-	    raft_configuration(node->raft)->index > machine_applied_index(node->machine))
+	if (cluster_has_vote(node, autopilot->displaced) || raft_configuration(node->raft)->index > machine_applied_index(node->machine))
 		return;
 	node_on_voter_replaced(node, autopilot->displaced);
 	autopilot->displaced = 0;
@@ -468,9 +462,8 @@ uint64_t roster_successor(const struct node *node, bool with_room)
 		const struct raft_member *seat = &configuration->members[i];
 		struct raft_progress progress;
 		struct gossip_member member;
-		if (!seat->voter || !raft_progress(node->raft, seat->id, &progress) ||
-		    progress.state != RAFT_REPLICATE || !gossip_find(node->gossip, seat->id, &member) ||
-		    !gossip_is_live(&member))
+		if (!seat->voter || !raft_progress(node->raft, seat->id, &progress) || progress.state != RAFT_REPLICATE ||
+		    !gossip_find(node->gossip, seat->id, &member) || !gossip_is_live(&member))
 			continue;
 		if (cluster_is_leaving(&member) || (with_room && !cluster_has_room(&member)) || progress.match < most)
 			continue;
@@ -511,8 +504,7 @@ void roster_turn(struct node *node, msec now)
 	if (now >= autopilot->judge_at && catalog_committing(node->catalog))
 		autopilot->judge_at = now + RETRY_MS;
 	if (now >= autopilot->judge_at)
-		autopilot->judge_at = now +
-		                      (catalog_nodes(node->catalog, judge_unknown, node) == 0 ? JUDGE_MS : RETRY_MS);
+		autopilot->judge_at = now + (catalog_nodes(node->catalog, judge_unknown, node) == 0 ? JUDGE_MS : RETRY_MS);
 	autopilot->roster_at = autopilot->judge_at;
 	if (autopilot->displaced != 0)
 		tell_displaced(node);
@@ -541,7 +533,7 @@ static void forget(struct node *node)
 {
 	struct noted *noted;
 	struct noted *next;
-	HASH_ITER (hh, node->cluster->autopilot.noted, noted, next) {
+	HASH_ITER(hh, node->cluster->autopilot.noted, noted, next) {
 		HASH_DELETE(hh, node->cluster->autopilot.noted, noted);
 		mem_free(noted);
 	}

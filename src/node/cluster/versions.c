@@ -24,8 +24,7 @@ static uint32_t known_by_all(const struct node *node)
 		struct gossip_member member;
 		if (configuration->members[i].id == node->id)
 			continue;
-		uint32_t known = gossip_find(node->gossip, configuration->members[i].id, &member) ? version_of(&member)
-		                                                                                  : 0;
+		uint32_t known = gossip_find(node->gossip, configuration->members[i].id, &member) ? version_of(&member) : 0;
 		version = known < version ? known : version;
 	}
 	return version;

@@ -132,8 +132,7 @@ static void stop_outdated_backups(struct node *node, const struct job *job)
 {
 	const struct job *run;
 	LIST_FOREACH (run, &job->runs, of_periodic) {
-		if (run->live == 0 && run->state != JOB_STOPPING &&
-		    run->definition->version != job->definition->version)
+		if (run->live == 0 && run->state != JOB_STOPPING && run->definition->version != job->definition->version)
 			node_propose(node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job.job = run->id}, true);
 	}
 }

@@ -80,19 +80,19 @@ struct tenant {
 	struct ids taken;
 	struct listed_copies copies;
 	struct buffer used_volumes; /* lines that wait for `copies`; see volume_copies.c */
-	uint64_t network_hash;      /* of the map that it was sent last; 0: none */
+	uint64_t network_hash; /* of the map that it was sent last; 0: none */
 	struct known_pull *pulls;
 	size_t pull_count;
 	size_t pull_capacity;
-	bool absent;         /* the catalog does not list it as alive */
-	msec absent_since;   /* when this leader first saw that */
-	msec router_seen;    /* when another node last said that its router answers */
-	uint64_t failures;   /* node_use.failures at that time */
-	msec fences_from;    /* no deadline of its fenced tasks counts from later than this */
-	bool volumes_listed; /* it has just listed its directories */
-	bool stop_announced; /* its daemon waits for the confirmation of a planned stop */
-	uint64_t stop_entry; /* the stamp of the entry that records the stop */
-	bool tasks_end;      /* together with that daemon */
+	bool absent;                    /* the catalog does not list it as alive */
+	msec absent_since;              /* when this leader first saw that */
+	msec router_seen;               /* when another node last said that its router answers */
+	uint64_t failures;              /* node_use.failures at that time */
+	msec fences_from;               /* no deadline of its fenced tasks counts from later than this */
+	bool volumes_listed;            /* it has just listed its directories */
+	bool stop_announced;            /* its daemon waits for the confirmation of a planned stop */
+	uint64_t stop_entry;            /* the stamp of the entry that records the stop */
+	bool tasks_end;                 /* together with that daemon */
 	struct stopped_port port;
 	struct fence_request asked;     /* received */
 	struct fence_request confirmed; /* received before the confirming entry was proposed */
@@ -114,24 +114,24 @@ struct known_job {
 	uint32_t priority;
 	const struct definition *definition;
 	uint32_t count;
-	uint32_t missing;     /* tasks that nodes did not have when it was told */
-	uint64_t rollout;     /* the revision of its rollout at that time */
-	uint32_t reached;     /* tasks before this one were placed once all is applied that is proposed */
-	bool awaits_others;   /* job_order.c polls it */
-	bool updating;        /* it may have a rollout, or tasks to replace */
-	msec update_at;       /* when to examine it next */
-	uint64_t passed;      /* the last allocation for whose replacement there was no capacity */
+	uint32_t missing;   /* tasks that nodes did not have when it was told */
+	uint64_t rollout;   /* the revision of its rollout at that time */
+	uint32_t reached;   /* tasks before this one were placed once all is applied that is proposed */
+	bool awaits_others; /* job_order.c polls it */
+	bool updating;      /* it may have a rollout, or tasks to replace */
+	msec update_at;     /* when to examine it next */
+	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
 	struct table crashes; /* This is the cache of job_room_derive. */
 	struct earlier_nodes earlier;
-	bool avoids_nodes;              /* The scheduler was last told to keep this service off failing nodes. */
+	bool avoids_nodes; /* The scheduler was last told to keep this service off failing nodes. */
 	struct failure_streaks streaks; /* They are kept only for an array. */
-	uint32_t old_task_failures;     /* This many tasks have failed beside its canaries. */
-	msec old_task_at;               /* No such task starts again before this time. */
+	uint32_t old_task_failures; /* This many tasks have failed beside its canaries. */
+	msec old_task_at;           /* No such task starts again before this time. */
 	struct replacement_wait replacement;
 	enum replacement_step step; /* as last decided for that replacement */
-	bool lacks_room;            /* the last replacement that was tried could not start */
-	uint64_t awaited;           /* the stamp of the last command proposed for it by updates.c */
-	msec retry_at;              /* a task failed: no replacement starts before this */
+	bool lacks_room;    /* the last replacement that was tried could not start */
+	uint64_t awaited;   /* the stamp of the last command proposed for it by updates.c */
+	msec retry_at;      /* a task failed: no replacement starts before this */
 	UT_hash_handle hh;
 };
 
@@ -146,11 +146,11 @@ struct placing {
 	struct command_allocation *changes;
 	size_t change_count;
 	size_t change_capacity;
-	struct arena texts;      /* of the changes */
-	struct ids stopping;     /* to be proposed */
-	struct table stops;      /* This leader has proposed to stop these allocations, which have not ended. */
-	msec follower_probes_at; /* restarts.c */
-	struct table serving;    /* by allocation: what was last proposed about its check `serves` */
+	struct arena texts;               /* of the changes */
+	struct ids stopping;              /* to be proposed */
+	struct table stops;               /* This leader has proposed to stop these allocations, which have not ended. */
+	msec follower_probes_at;          /* restarts.c */
+	struct table serving;             /* by allocation: what was last proposed about its check `serves` */
 	struct check_cause *check_causes; /* by allocation (reports.c) */
 	struct network_news networks;
 	msec leading_since;
@@ -191,14 +191,13 @@ void updates_add(struct placing *placing, struct known_job *known);
 /* The job is not examined until the command with this stamp has been applied. */
 void updates_await(struct placing *placing, struct known_job *known, uint64_t stamp);
 /* A task has failed. `partner` is its other allocation, or NULL. */
-void updates_note_failure(const struct node *node, struct known_job *known, const struct job *job,
-                          const struct allocation *partner);
+void updates_note_failure(const struct node *node, struct known_job *known, const struct job *job, const struct allocation *partner);
 void updates_wake(struct placing *placing, uint64_t job); /* examines the job in the next turn */
 #define STOPPED_BY_DRAIN "its node is drained"
 #define STOPPED_BY_TEMPLATE "its templates have changed"
 
 /* homes.c */
-scheduler_home_finder homes_find;                                                  /* its context is the node */
+scheduler_home_finder homes_find; /* its context is the node */
 const struct node_use *homes_live_node(const struct node *node, const char *name); /* or NULL */
 /* Whether the task cannot run, because the node of its volumes is drained, or has been away for `lost_after`. `one` is
  * its allocation, or NULL. */
@@ -231,8 +230,8 @@ void volume_stamps_take(struct listed_copies *copies, struct slice list);
 void volume_stamps_clear(struct listed_copies *copies);
 /* Whether the node has listed this version of the volume, a later one, or a replaced one with further writes. */
 struct catalog_volume;
-bool volume_stamps_is_ahead(const struct node *node, const struct node_use *use, const struct catalog_volume *volume,
-                            const struct volume_stamp *stamp);
+bool volume_stamps_is_ahead(const struct node *node, const struct node_use *use,
+                            const struct catalog_volume *volume, const struct volume_stamp *stamp);
 /* Appends the command that adopts each copy of the task's volumes on a live node other than `except`. */
 void volume_stamps_offer_copies(const struct node *node, const struct definition *definition, uint32_t task,
                                 const char *except, struct buffer *why);
@@ -251,8 +250,7 @@ void batch_work_name(const struct node *node, const struct job *job, struct buff
 void job_order_wake(struct placing *placing);
 /* Whether the job's tasks have to wait for another job. Appends the reason to `why`, unless that is NULL. */
 bool job_awaits_others(const struct node *node, const struct job *job, struct buffer *why);
-struct slice job_failed_need(const struct node *node,
-                             const struct job *job);            /* a batch job that holds it; empty: none */
+struct slice job_failed_need(const struct node *node, const struct job *job); /* a batch job that holds it; empty: none */
 bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
 void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
 
@@ -286,8 +284,7 @@ enum image_state pulls_prepare(struct node *node, const struct allocation *old, 
 bool pulls_explain(const struct node *node, const struct job *job, struct buffer *why); /* false: no node is pulling */
 
 /* task_image.c */
-void task_image_pack(const struct isolation_settings *isolation, Clusterd__Wire__TaskIsolation *packed,
-                     struct arena *arena);
+void task_image_pack(const struct isolation_settings *isolation, Clusterd__Wire__TaskIsolation *packed, struct arena *arena);
 bool task_image_is_valid(const Clusterd__Wire__TaskIsolation *packed);
 void task_image_pull(struct node *node, const Clusterd__Wire__ImagePull *pull);
 
@@ -315,8 +312,7 @@ void fences_attach(struct node *node, const struct tenant *tenant, Clusterd__Wir
 const struct definition *job_next_definition(const struct node *node, const struct job *job);
 struct known_job *job_known(const struct placing *placing, uint64_t id); /* NULL: the scheduler does not have it */
 uint32_t job_missing(const struct job *job);                             /* so many of its tasks no node has */
-uint64_t placing_propose_stop(struct node *node, const struct ids *ids,
-                              struct slice reason); /* Returns the last stamp. */
+uint64_t placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason); /* Returns the last stamp. */
 
 /* reports.c */
 bool placing_note_stop(struct placing *placing, uint64_t id); /* false: it is proposed already that it ends */

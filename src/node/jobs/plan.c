@@ -292,8 +292,8 @@ bool plan_growth(const struct node *node, uint64_t id, uint32_t count, struct bu
 	return fits;
 }
 
-static void warn_if_unplaced(const struct node *node, const struct definition *definition,
-                             struct scheduler_placement *places, struct buffer *out)
+static void warn_if_unplaced(const struct node *node, const struct definition *definition, struct scheduler_placement *places,
+                             struct buffer *out)
 {
 	const struct job *job = machine_job_named(node->machine, definition->name);
 	struct buffer why = BUFFER_EMPTY;
@@ -303,8 +303,7 @@ static void warn_if_unplaced(const struct node *node, const struct definition *d
 	count = count < TASKS_PLANNED_MAX ? count : TASKS_PLANNED_MAX;
 	if (!is_explained &&
 	    homes_plan(node, job != NULL ? job->id : 0, definition, count, places, TASKS_PLANNED_MAX, &why) < count) {
-		buffer_format(out, "warning: beside what runs now, job %.*s cannot be placed",
-		              SLICE_ARGS(definition->name));
+		buffer_format(out, "warning: beside what runs now, job %.*s cannot be placed", SLICE_ARGS(definition->name));
 		end_warning(out, &why);
 	}
 	buffer_finish(&why);
@@ -316,8 +315,7 @@ void plan_warn_of_placement(const struct node *node, const struct registration *
 	for (uint32_t i = 0; i < registration->count && node->placing->scheduler != NULL; i++) {
 		const struct definition *definition = registration->entries[i].definition;
 		if (definition->kind == DEFINITION_JOB &&
-		    (job_declared_type(definition->job) == JOB_SERVICE ||
-		     job_declared_type(definition->job) == JOB_WORKER) &&
+		    (job_declared_type(definition->job) == JOB_SERVICE || job_declared_type(definition->job) == JOB_WORKER) &&
 		    strcmp(job_run_change(node->machine, definition), "unchanged") != 0)
 			warn_if_unplaced(node, definition, places, out);
 	}
@@ -331,10 +329,8 @@ void plan_warn_of_secrets(const struct node *node, const struct registration *re
 		const struct definition *definition = registration->entries[i].definition;
 		bool is_job = definition->kind == DEFINITION_JOB;
 		buffer_clear(&why);
-		if (secrets_obstacle(node, is_job ? definition->job->secrets : definition->settings.secrets, node->id,
-		                     &why) != NULL)
-			buffer_format(out, "warning: %.*s cannot run yet: %s\n", SLICE_ARGS(definition->name),
-			              buffer_string(&why));
+		if (secrets_obstacle(node, is_job ? definition->job->secrets : definition->settings.secrets, node->id, &why) != NULL)
+			buffer_format(out, "warning: %.*s cannot run yet: %s\n", SLICE_ARGS(definition->name), buffer_string(&why));
 	}
 	buffer_finish(&why);
 }
@@ -345,8 +341,7 @@ static uint64_t job_to_explain(const struct node *node, uint64_t id)
 	const struct job *job = machine_job(node->machine, id);
 	const struct job *child = job != NULL && job_kind(job) == JOB_WORKER ? LIST_FIRST(&job->runs) : NULL;
 	for (uint32_t version = 0; child != NULL; child = LIST_NEXT(child, of_periodic)) {
-		if (child->count > 0 && child->definition->version > version &&
-		    (job_missing(child) > 0 || child->started_ms == 0)) {
+		if (child->count > 0 && child->definition->version > version && (job_missing(child) > 0 || child->started_ms == 0)) {
 			version = child->definition->version;
 			id = child->id;
 		}
@@ -359,8 +354,7 @@ static bool explain_batch_work(const struct node *node, const struct job *job, s
 	const struct known_job *known = job_known(node->placing, job->id);
 	if (known == NULL || (known->step != REPLACE_IS_PATIENT && known->step != REPLACE_AWAITS_BATCH))
 		return false;
-	buffer_format(why, "batch work has the room for the next task of version %u\n",
-	              known->replacement.version->version);
+	buffer_format(why, "batch work has the room for the next task of version %u\n", known->replacement.version->version);
 	scheduler_explain_replacement(node->placing->scheduler, job->id, why);
 	why->size -= why->data[why->size - 1] == '\n';
 	return true;
@@ -387,8 +381,7 @@ static bool explain_drain(const struct node *node, const struct job *job, struct
 		return false;
 	if (explain_batch_work(node, job, why))
 		return true;
-	buffer_format(why, "task %u cannot leave %s before the drain's deadline, because %s\n", held->task,
-	              held->use->name,
+	buffer_format(why, "task %u cannot leave %s before the drain's deadline, because %s\n", held->task, held->use->name,
 	              settings->group ? "the other nodes cannot take the whole group" : "no other node can take it");
 	if (!settings->group)
 		scheduler_explain_move(scheduler, job->id, settings, why);
@@ -417,8 +410,7 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 	const char *reason = job_explain_secrets(node, job, why);
 	if (reason == NULL && waiting > 0 && machine_settings(node->machine)->paused) {
 		reason = "paused";
-		buffer_append_string(why,
-		                     "the cluster is paused; resume it with `clusterctl setting set paused false`");
+		buffer_append_string(why, "the cluster is paused; resume it with `clusterctl setting set paused false`");
 	}
 	if (reason == NULL && waiting > 0 && job->schedule.paused) {
 		reason = "paused";

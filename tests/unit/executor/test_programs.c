@@ -43,8 +43,8 @@ static struct {
 	bool uploading;
 	bool wanted;     /* a job refers to it; who does not have it knows that only … */
 	bool everywhere; /* … then */
-	bool lies;       /* what store 0 reads for others is altered */
-	bool hangs;      /* store 0 never answers */
+	bool lies;      /* what store 0 reads for others is altered */
+	bool hangs;     /* store 0 never answers */
 	unsigned silent; /* that many answers get lost as "not there" */
 	struct {
 		int count;
@@ -101,7 +101,7 @@ static void ask(void *context, uint32_t stream, const Clusterd__Wire__Request *r
 		Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 		fixture.silent -= fixture.silent > 0;
 		error.code = ERR_TIMEOUT;
-		error.text = (char *)(uintptr_t) "lost";
+		error.text = (char *)(uintptr_t)"lost";
 		response.error = &error;
 		programs_answered(fixture.stores[index_of(context)], stream, &response, SLICE(""));
 		return;
@@ -110,8 +110,7 @@ static void ask(void *context, uint32_t stream, const Clusterd__Wire__Request *r
 }
 
 /* All others, in their order; names are not looked at. */
-static size_t holders(const void *context, const struct slice *names, size_t count,
-                      struct file_peer ret_peers[FILE_PEERS_MAX])
+static size_t holders(const void *context, const struct slice *names, size_t count, struct file_peer ret_peers[FILE_PEERS_MAX])
 {
 	size_t found = 0;
 	(void)names, (void)count;
@@ -161,8 +160,7 @@ static struct job_program program(void)
 static void review(void *context)
 {
 	struct job_program kept = program();
-	if (fixture.wanted && !fixture.uploading &&
-	    (fixture.everywhere || files_in(index_of(context), fixture.hash) > 0))
+	if (fixture.wanted && !fixture.uploading && (fixture.everywhere || files_in(index_of(context), fixture.hash) > 0))
 		programs_keep(fixture.stores[index_of(context)], &kept);
 }
 
@@ -182,10 +180,9 @@ static void open_store_keeping(size_t index, msec kept)
 	struct error error = {0};
 	char directory[100];
 	snprintf(directory, sizeof directory, "%s/%zu", fixture.top, index);
-	const struct programs_options options = {
-		.directory = directory, .size_max = 3000000, .kept = kept, .seed = 7 + index, .agent = true};
-	if (programs_create(fixture.loop, &options, &handler, (void *)(uintptr_t)index, &fixture.stores[index],
-	                    &error) != 0)
+	const struct programs_options options = {.directory = directory, .size_max = 3000000, .kept = kept,
+	                                         .seed = 7 + index, .agent = true};
+	if (programs_create(fixture.loop, &options, &handler, (void *)(uintptr_t)index, &fixture.stores[index], &error) != 0)
 		fail_msg("%s", error.text);
 	replicator_set_cluster(programs_replicator(fixture.stores[index]),
 	                       (struct cluster_view){holders, NULL, is_live, node_name_of, (void *)(uintptr_t)index});
@@ -263,8 +260,7 @@ static int send_piece(uint64_t connection, uint64_t upload, uint64_t offset, str
 static int send_from(uint64_t upload, uint64_t offset)
 {
 	size_t rest = SIZE - (size_t)offset;
-	return send_piece(ALICE, upload, offset,
-	                  (struct slice){fixture.program + offset, rest < 1000000 ? rest : 1000000});
+	return send_piece(ALICE, upload, offset, (struct slice){fixture.program + offset, rest < 1000000 ? rest : 1000000});
 }
 
 static uint64_t begin(void)
@@ -419,8 +415,7 @@ static void pieces_come_in_order_and_fit(void **state)
 	assert_int_equal(send_from(upload, 2000000), ERR_CONFLICT); /* one is missing */
 	assert_int_equal(send_from(upload, 0), ERR_CONFLICT);       /* it is there already */
 	assert_int_equal(send_piece(ALICE, upload, 1000000, SLICE("")), ERR_LIMIT);
-	assert_int_equal(send_piece(ALICE, upload, 1000000, (struct slice){fixture.program, PROGRAM_PIECE_MAX + 1}),
-	                 ERR_LIMIT);
+	assert_int_equal(send_piece(ALICE, upload, 1000000, (struct slice){fixture.program, PROGRAM_PIECE_MAX + 1}), ERR_LIMIT);
 	assert_int_equal(send_from(upload, 1000000), 0);
 	assert_int_equal(send_piece(ALICE, upload, 2000000, (struct slice){fixture.program, 1000000}), ERR_INVALID);
 	assert_int_equal(send_from(upload, 2000000), 0);
@@ -434,7 +429,7 @@ static void what_can_be_no_program_is_refused(void **state)
 	(void)state;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_UPLOAD_PROGRAM;
 	request.upload_program = &body;
-	body.hash = (char *)(uintptr_t) "../../../../etc/passwd";
+	body.hash = (char *)(uintptr_t)"../../../../etc/passwd";
 	body.size = 5;
 	programs_request(fixture.stores[0], ALICE, 1, &request, SLICE(""));
 	assert_int_equal(fixture.answer.code, ERR_INVALID);
@@ -582,8 +577,7 @@ static void look_again(void *context)
 
 static void run_until_files(size_t store, const char *name, int count)
 {
-	struct look look = {
-		.store = store, .name = name, .count = count, .deadline = loop_now(fixture.loop) + DEADLINE_MS};
+	struct look look = {.store = store, .name = name, .count = count, .deadline = loop_now(fixture.loop) + DEADLINE_MS};
 	look.timer = loop_timer_create(fixture.loop, look_again, &look);
 	loop_timer_set(look.timer, loop_now(fixture.loop));
 	loop_run(fixture.loop);

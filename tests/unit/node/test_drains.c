@@ -29,8 +29,7 @@ static void serve(struct placing_world *world, const char *source)
 
 static void begin_draining(struct placing_world *world, uint64_t member, msec within)
 {
-	struct command command = {.kind = COMMAND_DRAIN,
-	                          .drain = {.node = member, .state = DRAIN_UNDER_WAY, .within = within}};
+	struct command command = {.kind = COMMAND_DRAIN, .drain = {.node = member, .state = DRAIN_UNDER_WAY, .within = within}};
 	node_propose(world->fixture.node, &command, true);
 }
 
@@ -54,8 +53,7 @@ static uint32_t stopping(const struct placing_world *world)
 {
 	const struct job *job = machine_job(world->fixture.node->machine, world->job);
 	uint32_t count = 0;
-	for (const struct allocation *allocation = job->allocations; allocation != NULL;
-	     allocation = allocation->by_task.next)
+	for (const struct allocation *allocation = job->allocations; allocation != NULL; allocation = allocation->by_task.next)
 		count += allocation->stopping;
 	return count;
 }
@@ -85,8 +83,7 @@ static void task_of_a_service_stays_until_another_node_has_room(void **state)
 
 static void group_stays_until_there_is_room_for_all_of_it(void **state)
 {
-	serve(*state,
-	      "job s { type = service exec = [\"s\"] count = 2 cpu = 60 group = restart register_timeout = 1h }");
+	serve(*state, "job s { type = service exec = [\"s\"] count = 2 cpu = 60 group = restart register_timeout = 1h }");
 	waits_for_room(*state, 2);
 }
 
@@ -99,8 +96,7 @@ static void task_stays_where_each_other_node_has_one_of_its_job(void **state)
 static void task_that_is_to_be_on_this_node_stays_until_the_deadline(void **state)
 {
 	struct placing_world *world = *state;
-	serve(world, "job s { type = service exec = [\"s\"] count = 2 cpu = 0.001 placement = pinned nodes = "
-	             "[\"alice\", \"bob\"] }");
+	serve(world, "job s { type = service exec = [\"s\"] count = 2 cpu = 0.001 placement = pinned nodes = [\"alice\", \"bob\"] }");
 	drain_bob(world, 3000);
 	assert_int_equal(stopping(world), 0);
 	node_fixture_pass(&world->fixture, 2500);

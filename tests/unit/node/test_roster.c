@@ -422,7 +422,7 @@ static void rows_of_those_that_nobody_knows_any_more_go(void **state)
 		node_fixture_pass(&world->fixture, 1000);
 	}
 	assert_false(is_written_down(world, AGENT));
-	assert_true(is_written_down(world, ALICE));   /* who has a seat */
+	assert_true(is_written_down(world, ALICE)); /* who has a seat */
 	assert_true(is_written_down(world, DRAINED)); /* it would get tasks when it comes back */
 	assert_int_equal(remove_member(world, "drained"), 0);
 	assert_false(is_written_down(world, DRAINED));
@@ -446,7 +446,7 @@ static void dead_one_without_a_seat_is_removed_and_who_watches_hears_of_it(void 
 	struct placing_world *world = *state;
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__CatalogWatch body = CLUSTERD__WIRE__CATALOG_WATCH__INIT;
-	char *tables[] = {(char *)(uintptr_t) "executor", (char *)(uintptr_t) "member"};
+	char *tables[] = {(char *)(uintptr_t)"executor", (char *)(uintptr_t)"member"};
 	note_node_as(world, 10, "agent", "{}", "failed");
 	note_node(world, 11, "agent", "{}");
 	body.from = node_applied_index(world->fixture.node) + 1;
@@ -504,8 +504,7 @@ static void hear_of_another_entry(struct placing_world *world, uint64_t term, ui
 		.term = 20,
 		.append_request = {.prev_index = last - 1, .prev_term = term, .count = 1, .entries = &entry},
 	};
-	node_fixture_hear(fixture, BOB, FRAME_RAFT, 0, &raft_pack(&message, &outgoing, &world->arena)->base,
-	                  buffer_slice(&body));
+	node_fixture_hear(fixture, BOB, FRAME_RAFT, 0, &raft_pack(&message, &outgoing, &world->arena)->base, buffer_slice(&body));
 	node_fixture_settle(fixture);
 	buffer_finish(&body);
 }

@@ -67,9 +67,7 @@ static void open_node(struct node_fixture *fixture)
 		.id = NODE_FIXTURE_SELF,
 		.term = fixture->term,
 		.voted_for = fixture->voted_for,
-		.identity = {.cluster_id = "00000000000000000000000000c0ffee",
-	                     .founder_count = fixture->voters,
-	                     .founders = {7, 8, 9}},
+		.identity = {.cluster_id = "00000000000000000000000000c0ffee", .founder_count = fixture->voters, .founders = {7, 8, 9}},
 		.first_index = 1,
 		.last_index = fixture->entry_count,
 		.facts = &facts,
@@ -196,10 +194,8 @@ bool node_fixture_hear_others(struct node_fixture *fixture)
 	}
 	if (fixture->leader != 0 && fixture->leader_said + LEADER_SAYS_MS <= fixture->now) {
 		fixture->leader_said = fixture->now;
-		hear_raft(fixture, &(struct raft_message){.kind = RAFT_HEARTBEAT,
-		                                          .from = fixture->leader,
-		                                          .to = NODE_FIXTURE_SELF,
-		                                          .term = fixture->leader_term});
+		hear_raft(fixture, &(struct raft_message){.kind = RAFT_HEARTBEAT, .from = fixture->leader,
+		                                          .to = NODE_FIXTURE_SELF, .term = fixture->leader_term});
 		any = true;
 	}
 	return any;
@@ -258,8 +254,8 @@ uint32_t node_fixture_expect(struct node_fixture *fixture, uint64_t connection, 
 {
 	uint32_t stream = fixture->next_stream++;
 	mem_grow(fixture->requests, fixture->request_capacity, fixture->request_count + 1);
-	fixture->requests[fixture->request_count++] = (struct asked){connection, stream, (int)request->body_case,
-	                                                             may_wait(request), false};
+	fixture->requests[fixture->request_count++] =
+		(struct asked){connection, stream, (int)request->body_case, may_wait(request), false};
 	return stream;
 }
 
@@ -334,11 +330,9 @@ uint64_t node_fixture_open_session(struct node_fixture *fixture, uint64_t connec
 
 void source_request_init(struct source_request *asked, const char *source)
 {
-	*asked = (struct source_request){CLUSTERD__WIRE__REQUEST__INIT,
-	                                 CLUSTERD__WIRE__REGISTER__INIT,
-	                                 CLUSTERD__WIRE__SOURCE_FILE__INIT,
+	*asked = (struct source_request){CLUSTERD__WIRE__REQUEST__INIT, CLUSTERD__WIRE__REGISTER__INIT, CLUSTERD__WIRE__SOURCE_FILE__INIT,
 	                                 {&asked->file}};
-	asked->file.path = (char *)(uintptr_t) "test.flow";
+	asked->file.path = (char *)(uintptr_t)"test.flow";
 	asked->file.text = (ProtobufCBinaryData){strlen(source), (uint8_t *)(uintptr_t)source};
 	asked->body.files = asked->files;
 	asked->body.n_files = 1;
@@ -413,8 +407,8 @@ void node_fixture_follow(struct node_fixture *fixture, uint64_t leader, uint64_t
 	fixture->leader_said = fixture->now;
 	message.kind = leader != 0 ? RAFT_HEARTBEAT : RAFT_VOTE_REQUEST;
 	if (leader == 0)
-		message.vote_request = (struct raft_vote_request){
-			.transfer = true, .for_term = term, .last_index = 1000, .last_term = term - 1};
+		message.vote_request = (struct raft_vote_request){.transfer = true, .for_term = term, .last_index = 1000,
+		                                                  .last_term = term - 1};
 	hear_raft(fixture, &message);
 	node_fixture_settle(fixture);
 }
@@ -498,8 +492,7 @@ bool node_fixture_sent(struct node_fixture *fixture, int type, struct peer_frame
 			continue;
 		*ret_frame = fixture->frames[i];
 		fixture->frame_count--;
-		memmove(fixture->frames + i, fixture->frames + i + 1,
-		        (fixture->frame_count - i) * sizeof *fixture->frames);
+		memmove(fixture->frames + i, fixture->frames + i + 1, (fixture->frame_count - i) * sizeof *fixture->frames);
 		return true;
 	}
 	return false;

@@ -97,8 +97,8 @@ static void respond_checked(const struct request *request, const struct buffer *
 }
 
 /* Jobs that are to run, and cannot, are told before their files are registered: who begins them by name gets the newest version. */
-static int check_jobs(const struct node *node, const struct registration *registration, bool check_build,
-                      bool is_applied, struct error *error)
+static int check_jobs(const struct node *node, const struct registration *registration, bool check_build, bool is_applied,
+                      struct error *error)
 {
 	int code = 0;
 	for (uint32_t i = 0; i < registration->count && code == 0; i++) {
@@ -150,12 +150,10 @@ static bool check_registration(const struct request *request, const struct comma
 		attachments[i] = (struct attachment){command->registering.attachments[i].path,
 		                                     command->registering.attachments[i].hash,
 		                                     command->registering.attachments[i].content};
-	int code = registry_register_as(machine_registry(node->machine), versions_current(node),
-	                                command_is_apply(command), files, file_count, attachments, attachment_count,
-	                                true, &registration, &diagnostics, &error);
+	int code = registry_register_as(machine_registry(node->machine), versions_current(node), command_is_apply(command), files,
+	                                file_count, attachments, attachment_count, true, &registration, &diagnostics, &error);
 	/* Apply refuses this too, but the checks below compare each service with all others. */
-	if (code == 0 && command->kind == COMMAND_PROJECT &&
-	    (code = project_check_size(command, &registration, &error)) != 0) {
+	if (code == 0 && command->kind == COMMAND_PROJECT && (code = project_check_size(command, &registration, &error)) != 0) {
 		registration_finish(&registration);
 		buffer_clear(&diagnostics);
 	}
@@ -189,8 +187,7 @@ static bool check_registration(const struct request *request, const struct comma
 		if (code != 0)
 			buffer_clear(&diagnostics); /* warnings only */
 		for (uint32_t i = 0; i < registration.count; i++)
-			buffer_format(names, "%s%.*s", i != 0 ? ", " : "",
-			              SLICE_ARGS(registration.entries[i].definition->name));
+			buffer_format(names, "%s%.*s", i != 0 ? ", " : "", SLICE_ARGS(registration.entries[i].definition->name));
 		registration_finish(&registration);
 	}
 	if (code != 0)
@@ -258,8 +255,7 @@ void request_register(const struct request *request)
 	if (request->message->caller != NULL && request->message->caller->kind == CREDENTIAL_TASK)
 		request_declare_build(request);
 	else
-		request_register_as(request,
-		                    (struct command){.kind = body->run_jobs ? COMMAND_RUN_JOBS : COMMAND_REGISTER});
+		request_register_as(request, (struct command){.kind = body->run_jobs ? COMMAND_RUN_JOBS : COMMAND_REGISTER});
 }
 
 void request_register_as(const struct request *request, struct command command)
@@ -327,9 +323,8 @@ int accept_start_args(const struct node *node, const struct definition *definiti
 	int code = json.size <= limit ? definition_accept_sent_args(version, definition, json, ret_args, error) : 0;
 	size_t size = json.size <= limit ? ret_args->size : json.size; /* defaults are filled in */
 	if (code == 0 && size > limit)
-		return error_set(error, ERR_LIMIT,
-		                 "the arguments have %zu bytes; at most %u are allowed (setting value_max)", size,
-		                 limit);
+		return error_set(error, ERR_LIMIT, "the arguments have %zu bytes; at most %u are allowed (setting value_max)",
+		                 size, limit);
 	return code;
 }
 
@@ -341,8 +336,7 @@ bool request_args(const struct request *request, const struct definition *defini
 	struct slice json = request->payload.size != 0 ? request->payload : SLICE("{}");
 	int code = 0;
 	if (word_count != 0) {
-		code = arguments_from_words(definition, (const char *const *)words, word_count, &written, ret_warning,
-		                            &error);
+		code = arguments_from_words(definition, (const char *const *)words, word_count, &written, ret_warning, &error);
 		json = buffer_slice(&written);
 	}
 	if (code == 0)
@@ -353,8 +347,7 @@ bool request_args(const struct request *request, const struct definition *defini
 	return code == 0 && request_files_ready(request, required_argument_files(definition), buffer_slice(ret_args));
 }
 
-bool request_args_fit(const struct request *request, const struct definition *definition, char **words,
-                      size_t word_count)
+bool request_args_fit(const struct request *request, const struct definition *definition, char **words, size_t word_count)
 {
 	struct buffer written = BUFFER_EMPTY;
 	struct buffer accepted = BUFFER_EMPTY;
@@ -422,8 +415,7 @@ static bool frees_space(const struct node *node, const Clusterd__Wire__Request *
 	const struct job *job;
 	switch (message->body_case) {
 	case CLUSTERD__WIRE__REQUEST__BODY_REGISTER: /* A worker declares its functions before it takes any work. */
-		return message->register_->n_files == 1 &&
-		       strcmp(message->register_->files[0]->path, DECLARATION_PATH) == 0 &&
+		return message->register_->n_files == 1 && strcmp(message->register_->files[0]->path, DECLARATION_PATH) == 0 &&
 		       message->register_->n_attachments == 0 && node->room != NODE_ROOM_EXHAUSTED;
 	case CLUSTERD__WIRE__REQUEST__BODY_CANCEL:
 		return has_room_to_cancel(node);
@@ -439,8 +431,7 @@ static bool frees_space(const struct node *node, const Clusterd__Wire__Request *
 		job = machine_job(node->machine, message->scale_job->job);
 		return job == NULL || message->scale_job->count <= job->count;
 	case CLUSTERD__WIRE__REQUEST__BODY_CHANGE_PROJECT:
-		return message->change_project->action == PROJECT_DOWN ||
-		       message->change_project->action == PROJECT_STOP;
+		return message->change_project->action == PROJECT_DOWN || message->change_project->action == PROJECT_STOP;
 	case CLUSTERD__WIRE__REQUEST__BODY_SET_QUEUE_LIMIT:
 		return message->set_queue_limit->concurrency != 0;
 	case CLUSTERD__WIRE__REQUEST__BODY_SET_ELIGIBLE:
@@ -467,9 +458,7 @@ static bool admit(const struct request *request)
 	if (node->refusal != NULL && !is_done && !frees_space(node, message)) {
 		node->counts.busy++;
 		request_refuse(request, ERR_BUSY, "%s%s", node->refusal,
-		               has_room_to_cancel(node)
-		                       ? ""
-		                       : "; to cancel workflows, first lower the setting retention_count");
+		               has_room_to_cancel(node) ? "" : "; to cancel workflows, first lower the setting retention_count");
 		return false;
 	}
 	if (node_overloaded(node) && !is_done) {
@@ -482,7 +471,8 @@ static bool admit(const struct request *request)
 	if (message->body_case == CLUSTERD__WIRE__REQUEST__BODY_OPEN_SESSION)
 		return admit_session(request);
 	if (message->session == 0 || message->sequence == 0) {
-		request_refuse(request, ERR_INVALID, "a write request needs a session and a sequence number");
+		request_refuse(request, ERR_INVALID,
+		               "a write request needs a session and a sequence number");
 		return false;
 	}
 	if (message->sequence >= SEQUENCE_END) {
@@ -492,8 +482,7 @@ static bool admit(const struct request *request)
 	}
 	int known = machine_session_answer(node->machine, message->session, message->sequence, &answer);
 	if (known < 0) {
-		consistency_read(
-			request); /* this node may lead no more, and another one know it: request_of_unknown_session */
+		consistency_read(request); /* this node may lead no more, and another one know it: request_of_unknown_session */
 		return false;
 	}
 	if (!request_shows_secret(request))
@@ -509,14 +498,8 @@ static bool admit(const struct request *request)
 	}
 	if (known == 1) {
 		enum answer_form form = form_of(message);
-		struct waiter waiter = {WAIT_ANSWER,
-		                        message->session,
-		                        message->sequence,
-		                        request->connection,
-		                        request->stream,
-		                        form,
-		                        NULL,
-		                        0};
+		struct waiter waiter = {WAIT_ANSWER,         message->session, message->sequence,
+		                        request->connection, request->stream,  form, NULL, 0};
 		respond_answer(node, &waiter, answer);
 		return false;
 	}

@@ -12,8 +12,7 @@
 
 static struct slice shown_secret(const struct request *request)
 {
-	return (struct slice){(const char *)request->message->session_secret.data,
-	                      request->message->session_secret.len};
+	return (struct slice){(const char *)request->message->session_secret.data, request->message->session_secret.len};
 }
 
 /* The session of a named token or a task belongs to that credential, with or without a secret. */
