@@ -54,7 +54,7 @@ static void started(void *context, struct clusterd_reply *reply, const struct cl
 	}
 }
 
-/* Release 0.5 sent no fingerprint, so a key that is in use is first tried without one. */
+/* The idempotency keys that release 0.5 has stored have no fingerprint, so a key that is in use is first tried without one. */
 static void signalled(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct input *input = context;

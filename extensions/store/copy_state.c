@@ -192,13 +192,11 @@ void copy_state_handle_question(struct store *store, const struct clusterd_rpc_m
 	clusterd_rpc_reply(store->extension, message->call, store->copy.fill == FILL_DONE ? "1" : "0", 1);
 }
 
-/* A peer of a release before 0.10 cannot say whether it is filled, so it counts as filled. */
 static void peer_answered(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error)
 {
 	struct copy_state *copy = &((struct store *)context)->copy;
 	copy->question = 0;
-	copy->peer_is_filled = reply != NULL ? reply->size == 1 && *(const char *)reply->data == '1'
-	                                     : error->code == CLUSTERD_ERR_VERSION;
+	copy->peer_is_filled = reply != NULL && reply->size == 1 && *(const char *)reply->data == '1';
 }
 
 /* The peer is asked whether it is filled before the round's first request, so a yes holds for the whole round. */

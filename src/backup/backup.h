@@ -44,7 +44,7 @@
 
 /* A restore acts only while its client waits for it. Before each change, the task puts BACKUP_KEY_QUESTION and its job's
  * id as a key, and the client answers by deleting that. A lease would outlive a killed client. The job's own key starts with
- * BACKUP_ATTENDED, unless the client is of release 0.4, which cannot answer and cannot replace a volume. */
+ * BACKUP_ATTENDED. */
 #define BACKUP_KEY_QUESTION "cluster_backup/question/"
 #define BACKUP_ATTENDED "attended-restore-"
 
@@ -325,7 +325,7 @@ struct backup_tally {
 	unsigned failed;
 };
 
-/* "true" or "false", or "" if the node does not tell, as before release 0.6. */
+/* "true" or "false", or "" if the node does not tell. */
 const char *backup_node_is_root(struct backup *backup, const char *node);
 /* A volume that fails is counted, and the others are still saved if the repository takes data. */
 int backup_save_volumes(struct backup *backup, const char *origin, const char *id, struct buffer *manifest,

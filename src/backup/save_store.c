@@ -61,14 +61,13 @@ static bool lists_store(struct backup *backup, struct slice extensions)
 	return found;
 }
 
-/* Lists the store's copies from the inventory. A leader before release 0.10 has no inventory, so the list is then
- * empty. */
+/* Lists the store's copies from the inventory. */
 static int list_copies(struct backup *backup, struct slice *ret_copies)
 {
 	Clusterd__Wire__ListCopies body = CLUSTERD__WIRE__LIST_COPIES__INIT;
 	int code = backup_ask(backup, BACKUP_REQUEST(LIST_COPIES, list_copies, &body), SLICE(""));
 	*ret_copies = SLICE("[]");
-	if (code != 0 && code != ERR_UNSUPPORTED && code != ERR_INVALID && code != ERR_VERSION)
+	if (code != 0)
 		return backup_fail("cannot list the replicas of the store: %s", backup->error.text);
 	JSON_EACH (data, json_get(backup->payload, "data")) {
 		if (json_is(json_get(data, "kind"), "store"))

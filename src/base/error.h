@@ -30,7 +30,7 @@ enum {
 };
 
 /* What a caller may act on where the code is too coarse, so that none has to read the text. These numbers are sent as
- * Error.reason, and a node before release 0.6 sends none. */
+ * Error.reason. */
 enum error_reason {
 	REASON_NONE = 0,
 	REASON_NO_TOKEN = 1,    /* a connection was refused, and the user had named no token */

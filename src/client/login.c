@@ -74,10 +74,6 @@ void login_explain(const struct tls *tls, bool has_token, struct error *error)
 void login_refused(const char *address, const struct error *refusal, bool own, struct error *ret_error)
 {
 	enum error_reason reason = refusal->reason;
-	if (reason == REASON_NONE) /* an older node says it only in words */
-		reason = strcmp(refusal->text, CONNECTION_WRONG_TOKEN) == 0 ? REASON_WRONG_TOKEN
-		         : strcmp(refusal->text, CONNECTION_NO_TOKEN) == 0  ? REASON_NO_TOKEN
-		                                                            : REASON_NONE;
 	char *file = own ? secret_file_own() : NULL;
 	error_set(ret_error, ERR_DENIED, "the node at %s refused the connection: %s%s%s", address, refusal->text,
 	          file != NULL ? "; the default token is derived from " : "", file != NULL ? file : "");

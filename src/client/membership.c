@@ -42,9 +42,7 @@ static bool has_told(struct watcher *watcher, const struct clusterd_reply *reply
 	if (!watcher_has(watcher, reply, error, CLUSTERD__WIRE__RESPONSE__BODY_TEXT))
 		return false;
 	struct slice told = buffer_slice(&reply->payload);
-	if (reply->response->text->seen == 0)
-		error_set(&failure, ERR_UNSUPPORTED, "this node runs an older version that cannot report changes; upgrade it");
-	else if (json_check(told, &failure) == 0 && json_kind(told) != kind)
+	if (json_check(told, &failure) == 0 && json_kind(told) != kind)
 		request_unexpected(&failure);
 	if (failure.code != 0) {
 		client_say(&why, &failure);

@@ -28,7 +28,7 @@ enum task_state { TASK_STARTING, TASK_RUNNING, TASK_STOPPING, TASK_ENDED, TASK_L
 /* The start of the text of a task that is reported as lost without having run, so that it is placed again. The port follows. */
 #define ALLOCATION_PORT_IN_USE "not started: another program uses port "
 
-/* Release 0.3 has no field `declined`. In its reports and its log entries, only this text says so. */
+/* The stored log entries of release 0.3 have no field `declined`, so only this text says so. */
 static inline bool declined_in_release_0_3(struct slice text)
 {
 	struct slice prefix = SLICE(ALLOCATION_PORT_IN_USE);
@@ -46,12 +46,12 @@ enum task_wait {
 	TASK_WAITS,
 };
 
-/* The start of the text of such a task. The volume's path follows. Release 0.3 sends and understands only these. */
+/* The start of the text of such a task. The volume's path follows. */
 #define ALLOCATION_VOLUME_MISSING "waiting for the missing volume "
 #define ALLOCATION_VOLUME_OUTDATED "waiting because a move has outdated the volume "
 #define ALLOCATION_VOLUME_EXPORTED "waiting for the export of the volume "
 #define ALLOCATION_VOLUME_STRAY "waiting for a task of another data directory to release the volume "
-#define ALLOCATION_VOLUME_IN_DOUBT "waiting because the catalog has another stamp than the directory " /* since 0.6 */
+#define ALLOCATION_VOLUME_IN_DOUBT "waiting because the catalog has another stamp than the directory "
 
 /* The result of the check `serves`. Sent in a TaskReport message. */
 enum task_serving { TASK_SERVING_UNKNOWN, TASK_SERVING_NO, TASK_SERVING_YES };

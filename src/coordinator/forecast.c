@@ -80,10 +80,6 @@ static void add_new_calls(struct forecast *forecast, struct progress *progress, 
 		step->reason = reuse_why_not(machine, call);
 		if (step->reason == NULL && !reuse_key_now(machine, call, &step->key))
 			step->reason = "its command cannot be evaluated";
-		if (forecast->has_written_keys && step->key.written_hash[0] != '\0') {
-			memcpy(step->key.hash, step->key.written_hash, sizeof step->key.hash);
-			step->key.written_hash[0] = '\0';
-		}
 	}
 }
 

@@ -7,9 +7,6 @@
 
 #include <stdint.h>
 
-/* Follows a service's name in the refusal of an `up`, where the client of release 0.5 looks for it. */
-#define PROJECT_OLD_VARIABLE " has a changed variable that release 0.4 stored outside its version"
-
 enum project_action {
 	PROJECT_UP,
 	PROJECT_DOWN,

@@ -117,7 +117,7 @@ static bool has_store_file(struct host *host)
 	return host->has_store_file;
 }
 
-/* The numbers of the metric copy_state are those of extensions/store/copy_state.c. An older store has no such metric. */
+/* The numbers of the metric copy_state are those of extensions/store/copy_state.c. */
 static enum replica_report store_report(struct host *host)
 {
 	static const enum replica_report states[] = {REPLICA_WHOLE, REPLICA_COPYING, REPLICA_NEW, REPLICA_BEHIND,

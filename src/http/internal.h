@@ -243,7 +243,7 @@ struct query {
 	size_t count;
 };
 struct query query_begin(const char *sql);
-struct query query_begin_jobs(const struct exchange *exchange, const char *sql); /* after WITH_LISTED_JOBS */
+struct query query_begin_jobs(const char *sql); /* after WITH_LISTED_JOBS */
 /* Appends SQL with one `?`, which stands for the value. */
 void query_add_text(struct exchange *exchange, struct query *query, const char *sql, const char *value);
 void query_add_number(struct exchange *exchange, struct query *query, const char *sql, int64_t value);

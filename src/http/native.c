@@ -11,7 +11,6 @@
 #include "wire/crypto/digest.h"
 #include "wire/message.h"
 #include "wire/request.h"
-#include "wire/request_needs.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -179,33 +178,6 @@ void *native_bind(struct exchange *exchange)
 	return body;
 }
 
-/* The node refuses whatever the cluster is too old for. These refusals come first, because they name the parameters. */
-static void check_needs(const struct native *native, struct error *error)
-{
-	static const char reuse[] = "reusing results needs release 0.8 on all servers; upgrade them first";
-	static const char applied[] = "message and skip need release 0.8 on all servers; upgrade them first";
-	static const struct need_wording wordings[] = {
-		{"Start.release_files", "release_files needs release 0.8 on all servers; upgrade them first"},
-		{"Start.keep_failed", "keep_failed needs release 0.9 on all servers; upgrade them first"},
-		{"Start.keep_going", "keep_going needs release 0.10 on all servers; upgrade them first"},
-		{"Start.resume", reuse},
-		{"Start.no_cache", reuse},
-		{"Start.rerun", reuse},
-		{"apply with a message", applied},
-		{"skip in an applied revert", applied},
-		{"skip", "skip needs release 0.9 on all servers; upgrade them first"},
-		{.name = NULL},
-	};
-	const struct request_need *need = NULL;
-	unsigned version = MACHINE_VERSION;
-	while (version > 0 && !node_has_feature(native->exchange->http->node, version))
-		version--;
-	while (error->code == 0 && (need = request_next_need(&native->message, version, need)) != NULL) {
-		if (request_need_wording(need, wordings) != NULL)
-			request_need_error(need, wordings, error);
-	}
-}
-
 /* The node relies on the checks that a message gets when it arrives over the wire. */
 static bool check(struct native *native)
 {
@@ -232,8 +204,6 @@ static bool check(struct native *native)
 	const char *traceparent = exchange_header(exchange, "traceparent");
 	if (traceparent != NULL && request_type_of(&native->message)->kind == REQUEST_WRITE)
 		native->message.traceparent = arena_string(&exchange->arena, traceparent_accept(slice_of(traceparent)));
-	if (request_type_of(&native->message)->kind == REQUEST_WRITE)
-		check_needs(native, &error);
 	/* Leave room for the session and the timeout. */
 	if (!message_fits(FRAME_REQUEST, &native->message.base, (struct slice){NULL, native->payload.size + 64}))
 		error_set(&error, ERR_LIMIT, "the request is too large to be passed between nodes");

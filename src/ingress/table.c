@@ -189,12 +189,7 @@ int table_load(struct ingress_node *node, struct ingress_table *table, struct sl
 int table_query(struct ingress_node *node, struct ingress_table *table)
 {
 	struct buffer text = BUFFER_EMPTY;
-	int code = ingress_ask(node, SQL(META_VALUE, "machine_version"));
-	if (code == 0 && json_number(ingress_cell(node, 0)) >= FEATURE_APPLY)
-		code = ingress_ask(node, SQL(table->old ? INGRESS_OLD_TABLE("WITH") : INGRESS_TABLE_SQL));
-	else if (code == 0)
-		code = ingress_ask(
-			node, SQL(table->old ? INGRESS_OLD_TABLE(INGRESS_WITHOUT_ORDER ",") : INGRESS_TABLE_OF_0_6));
+	int code = ingress_ask(node, SQL(table->old ? INGRESS_OLD_TABLE : INGRESS_TABLE_SQL));
 	if (code == 0)
 		code = table_load(node, table, slice_of(json_text(ingress_cell(node, 0), &text)));
 	buffer_finish(&text);

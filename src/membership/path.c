@@ -36,23 +36,19 @@ void path_remove(struct paths *paths, struct path *path)
 
 void path_sent(struct path *path)
 {
-	if (path->waiting || (path->connected && !path->acknowledges))
+	if (path->waiting)
 		return;
 	path->waiting = true;
 	path->ticks = 0;
 }
 
-void path_opened(struct path *path, uint64_t relay, bool acknowledges)
+void path_opened(struct path *path, uint64_t relay)
 {
 	assert(relay != path->id);
 	path->connected = true;
-	path->acknowledges = acknowledges;
 	path->state.relay = relay;
 	path->age = 0;
-	if (acknowledges)
-		path_sent(path);
-	else
-		path_acknowledged(path, PATH_ACK_PROGRESS);
+	path_sent(path);
 }
 
 void path_closed(struct path *path)
@@ -101,7 +97,7 @@ static uint64_t next_relay(const struct paths *paths, struct path *path)
 	const struct path *other;
 	uint64_t next = 0;
 	TAILQ_FOREACH (other, &paths->all, entry) {
-		bool suits = other->member.server && other->connected && other->acknowledges &&
+		bool suits = other->member.server && other->connected &&
 		             path_accepts_relayed(other);
 		if (suits && (next == 0 || other->id - path->last_relay - 1 < next - path->last_relay - 1))
 			next = other->id;
@@ -124,7 +120,7 @@ struct path_actions path_tick(const struct paths *paths, struct path *path)
 	path->age++;
 	bool is_idle = !path->waiting && path->ticks >= IDLE_TICKS_MIN && path->ticks >= idle_ticks;
 	/* Heartbeats are small, so a busy connection needs a large probe too. */
-	if (path->connected && path->acknowledges && !path->state.silent)
+	if (path->connected && !path->state.silent)
 		actions.probe = path->age % LARGE_PROBE_TICKS == 0 ? LARGE_PROBE_SIZE : is_idle;
 	if (actions.probe != 0 && !path->waiting) {
 		path->waiting = true;

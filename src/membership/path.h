@@ -52,7 +52,6 @@ struct path {
 	struct path_member member;
 	struct path_state state, reported;
 	bool connected;
-	bool acknowledges;   /* false for a member before 0.7, which counts as answering while it is connected */
 	bool waiting;        /* for an acknowledgement */
 	uint32_t ticks;      /* since `waiting` last changed */
 	uint32_t age;        /* of the connection, in ticks */
@@ -80,7 +79,7 @@ void path_remove(struct paths *paths, struct path *path);
 /* How to make a connection that is not a spare one: a relay, PATH_DIAL_BACK, or 0 for a direct one. */
 uint64_t path_route(const struct paths *paths, struct path *path);
 void path_sent(struct path *path); /* or wanted to, without a connection */
-void path_opened(struct path *path, uint64_t relay, bool acknowledges);
+void path_opened(struct path *path, uint64_t relay);
 void path_closed(struct path *path);
 void path_acknowledged(struct path *path, uint32_t bits);
 /* The acknowledgement of the member's own connection. The path may be NULL. */

@@ -429,8 +429,6 @@ void node_worker_is_stopping(struct node *node, uint64_t connection, struct call
 bool node_worker_still_runs(struct node *node, uint64_t connection, const struct call_id *calls, size_t count);
 /* A scoped worker may write to the log of a call only with its receipt. */
 bool node_worker_may_log(struct node *node, uint64_t connection, struct call_id call, uint64_t receipt);
-/* Whether the cluster uses this feature of records/version.h. */
-bool node_has_feature(const struct node *node, unsigned feature);
 /* Whether this node knows of a step or workflow that a worker has declared. */
 bool node_has_functions(struct node *node);
 /* A number that rises when definitions are added. On an agent it also asks the leader for new ones. */

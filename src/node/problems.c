@@ -299,8 +299,3 @@ bool node_visit_problems(const struct node *node, void (*each)(void *context, co
 	/* The node's next write reports a failure of the catalog. */
 	return catalog_problems(node->catalog, each, context) == 0;
 }
-
-bool node_has_feature(const struct node *node, unsigned feature)
-{
-	return versions_in_use(node, feature);
-}

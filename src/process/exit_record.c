@@ -68,7 +68,7 @@ static bool parse(const char *text, struct supervised_exit *ret_how)
 	           &how.ended_ms, &how.dropped, &at) != 7 ||
 	    at == 0)
 		return false;
-	if (text[at] == ' ') /* Release 0.7 neither writes nor reads the usage. */
+	if (text[at] == ' ') /* A record that release 0.7 has stored has no usage. */
 		sscanf(text + at, "%" SCNu64 " %" SCNu64, &how.usage.cpu_ms, &how.usage.peak_memory);
 	/* An empty line is white space to sscanf. */
 	const char *line = strchr(text, '\n');

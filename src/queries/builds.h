@@ -4,16 +4,10 @@
 
 /* clang-format off */
 
-/* A column that an older server lacks. There the name refers to the NULL of the enclosing query. */
-#define NEWER_BUILD_COLUMN(name) \
-	", (SELECT (SELECT " name " FROM worker_build AS own WHERE own.job = listed.job AND own.build = listed.build)" \
-	" FROM (SELECT NULL AS " name ")) AS " name
-
 /* The builds of the worker job with the id ?1. */
 #define BUILDS_OF_JOB \
 	"SELECT build, job, state, tasks, healthy, instances, failed, created_ms, promoted_ms, check_state, check_report" \
-	NEWER_BUILD_COLUMN("activity") NEWER_BUILD_COLUMN("commit_id") NEWER_BUILD_COLUMN("author") \
-	NEWER_BUILD_COLUMN("move") NEWER_BUILD_COLUMN("env") NEWER_BUILD_COLUMN("reverted") \
+	", activity, commit_id, author, move, env, reverted" \
 	" FROM worker_build AS listed WHERE job = (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER) AND type = 'worker')"
 
 /* The same as `b`, for the following statements. */
@@ -116,21 +110,18 @@
 
 /* A JSON array with an object for each name whose last owner is a stopped worker job. `waiting` has the ids of up to 11
  * instances that wait for the name. `in_project` says whether a project still has the job. */
-#define FREE_NAMES_WITH(waiting, in_project) \
+#define FREE_NAMES \
 	"WITH owner AS MATERIALIZED (SELECT d.value ->> '$.name' AS name, b.job, max(b.promoted)" \
 	"  FROM build AS b, " DECLARED_BY_BUILD " WHERE b.state IN ('current', 'old')" \
 	"  AND EXISTS (SELECT 1 FROM build AS s WHERE s.state = 'current' AND NOT " WORKER_NOT_STOPPED("s.job") ")" \
 	"  GROUP BY 1 HAVING sum(" WORKER_NOT_STOPPED("b.job") ") = 0)" \
-	" SELECT json_group_array(json_object('name', name, 'job', job, 'in_project', " in_project "," \
-	"  'waiting', json((SELECT json_group_array(id) FROM (" waiting " LIMIT 11))))) FROM owner"
-#define FREE_NAMES \
-	FREE_NAMES_WITH("SELECT id FROM pi_instance INDEXED BY pi_instance_open WHERE finished_ms IS NULL" \
-	                " AND process || ' ' || version || ' ' || ifnull(worker_job, '') BETWEEN owner.name || ' '" \
-	                " AND owner.name || '!' UNION ALL SELECT e.instance FROM call_queue AS q" \
-	                " CROSS JOIN call_entry AS e ON e.queue = q.id WHERE q.process = owner.name", \
-	                "EXISTS (SELECT 1 FROM project_service WHERE job_name = owner.job AND target > 0)")
-#define FREE_NAMES_OF_0_6 \
-	FREE_NAMES_WITH("SELECT id FROM pi_instance WHERE finished_ms IS NULL AND process = owner.name", "0")
+	" SELECT json_group_array(json_object('name', name, 'job', job, 'in_project', " \
+	"  EXISTS (SELECT 1 FROM project_service WHERE job_name = owner.job AND target > 0)," \
+	"  'waiting', json((SELECT json_group_array(id) FROM (" \
+	"   SELECT id FROM pi_instance INDEXED BY pi_instance_open WHERE finished_ms IS NULL" \
+	"   AND process || ' ' || version || ' ' || ifnull(worker_job, '') BETWEEN owner.name || ' ' AND owner.name || '!'" \
+	"   UNION ALL SELECT e.instance FROM call_queue AS q CROSS JOIN call_entry AS e ON e.queue = q.id" \
+	"   WHERE q.process = owner.name LIMIT 11))))) FROM owner"
 
 /* ?1 is an earlier result of FREE_NAMES, and ?2 is a JSON array with the `name` or `job` of each job that has been
  * started since. For each of these and each stopped job, a row has: the two jobs, whether the names have passed
@@ -198,7 +189,7 @@
 	"SELECT id, name FROM node WHERE state <> 'left' AND EXISTS (SELECT 1 " FROM_BUILDS " AND state = 'old' AND EXISTS" \
 	" (SELECT 1 FROM definition_reference WHERE name = b.job AND version = b.build AND kind = 'prepared')) ORDER BY name"
 
-/* A row if a task of the worker job named ?1 is older than the secret ?2 that it has. See references.h. */
+/* A row if a task of the worker job named ?1 is older than the secret ?2 that it has. */
 #define TASK_HAS_OLD_SECRET \
 	"SELECT 1 FROM job AS j JOIN allocation AS a ON a.job = j.id JOIN secret AS s ON s.name = ?2" \
 	" JOIN definition_reference AS r ON r.name = j.name AND r.version = j.version AND kind = 'secret' AND target = ?2" \

@@ -51,7 +51,7 @@
 #define LIVE_NODE_ID "SELECT ?1, max(id) FROM node WHERE name = ?1 AND state = 'alive'"
 #define KEYS_BELOW "SELECT key FROM kv WHERE key > ?1 || '/' AND key < ?1 || '0'"
 
-/* Adds the column `resources` to a table of a release before 0.8, and changes nothing if the table has it. */
+/* This changes nothing. It remains because nodes of release 0.10 allow only this text of NODE_TABLE to a personal token. */
 #define WITH_RESOURCES " NATURAL LEFT JOIN (SELECT NULL AS resources WHERE 0)"
 
 /* The node with the name or id ?1, or all. ?2 is a JSON object with what gossip knows of each node's id, and ?3 is NODE_ROOM. */

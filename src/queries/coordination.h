@@ -4,9 +4,6 @@
 
 /* clang-format off */
 
-/* Has a row from release 0.8 on. */
-#define HAS_COORDINATION_VIEWS "SELECT name FROM sqlite_master WHERE name = 'lock_queue'"
-
 /* All clients, or those in the job with the id ?1 and in its builds and runs. */
 #define COORDINATION_TABLE \
 	"SELECT kind, name, role, part, partitions, token, value, job_name, job, task, node_name, owner," \

@@ -1,5 +1,5 @@
 /* The health of a job, for every list and badge. It only reads the leader's list of problems, so that no two of them
- * disagree. The server must have FEATURE_PROBLEMS. */
+ * disagree. */
 #ifndef CLUSTERD_QUERIES_HEALTH_H
 #define CLUSTERD_QUERIES_HEALTH_H
 
@@ -29,15 +29,12 @@
 	" (SELECT 'paused' FROM schedule WHERE schedule.job = " j ".id AND schedule.paused), " j ".state)"
 
 /* The start of every statement that lists or shows jobs. It defines `listed_job`, which is the table `job` with each job's
- * health and verdict, as far as the servers have FEATURE_PROBLEMS and FEATURE_VERDICTS. */
-#define WITH_LISTED_JOBS(has_problems, has_verdicts) \
-	((has_verdicts) ? LISTED_JOBS(JOB_HEALTH("j"), JOB_PROBLEM("j"), OF_VERDICT) \
-	 : (has_problems) ? LISTED_JOBS(JOB_HEALTH("j"), JOB_PROBLEM("j"), NO_VERDICT) : LISTED_JOBS("j.state", "NULL", NO_VERDICT))
+ * health and verdict. */
+#define WITH_LISTED_JOBS \
+	"WITH listed_job AS NOT MATERIALIZED (SELECT j.*, " JOB_HEALTH("j") " AS health, " JOB_PROBLEM("j") " AS problem, " \
+	OF_VERDICT("verdict") " AS verdict, " OF_VERDICT("cause") " AS verdict_cause, " \
+	OF_VERDICT("reason") " AS verdict_reason FROM job AS j) "
 #define OF_VERDICT(column) "(SELECT " column " FROM verdict WHERE job = j.id)"
-#define NO_VERDICT(column) "NULL"
-#define LISTED_JOBS(health, problem, of) \
-	"WITH listed_job AS NOT MATERIALIZED (SELECT j.*, " health " AS health, " problem " AS problem, " \
-	of("verdict") " AS verdict, " of("cause") " AS verdict_cause, " of("reason") " AS verdict_reason FROM job AS j) "
 #define VERDICT_OF_LISTED_JOB "verdict, verdict_cause, verdict_reason"
 
 /* clang-format on */

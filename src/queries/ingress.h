@@ -36,13 +36,10 @@
 	" AND finished_ms IS NULL AND state = 'running') FROM job WHERE name = '" INGRESS_JOB \
 	"' AND finished_ms IS NULL"
 
-/* A server before release 0.7 lacks the table route_order. */
-#define INGRESS_WITHOUT_ORDER "WITH route_order (job_name, job, first_job) AS (SELECT '', 0, 0 WHERE 0)"
-#define INGRESS_TABLE_OF_0_6 INGRESS_WITHOUT_ORDER " " INGRESS_TABLE_SQL
 
 /* The ingress of release 0.4 serves the routes of the newest version, from the tasks of all versions. */
-#define INGRESS_OLD_TABLE(with) \
-	with " rollout AS (SELECT * FROM main.rollout WHERE 0), endpoint AS (SELECT job, job_id, allocation, address," \
+#define INGRESS_OLD_TABLE \
+	"WITH rollout AS (SELECT * FROM main.rollout WHERE 0), endpoint AS (SELECT job, job_id, allocation, address," \
 	" port_name, port, (SELECT version FROM job WHERE id = job_id) AS version FROM main.endpoint) " INGRESS_TABLE_SQL
 
 /* The encrypted value of the secret ?1. */

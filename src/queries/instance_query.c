@@ -3,7 +3,6 @@
 
 #include "base/json.h"
 #include "catalog/fork_queries.h"
-#include "queries/builds.h"
 #include "records/labels.h"
 
 #include <inttypes.h>
@@ -324,17 +323,15 @@ static void add_action_conditions(struct buffer *sql, unsigned only)
 		buffer_append_string(sql, " AND +finished_ms IS NOT NULL AND state <> 'expired'");
 	if ((only & ONLY_UNCANCELLED) != 0)
 		buffer_append_string(sql, " AND pi_instance.phase IS NOT 'cancelling'");
-	if ((only & ONLY_OLD_BUILDS) != 0)
-		buffer_append_string(sql, " AND (pi_instance.worker_job, pi_instance.build) IN "
-		                          "(SELECT job, build FROM build WHERE state = 'old')");
 	if ((only & ONLY_OLD_BUILDS_OR_TASKS) != 0)
 		buffer_append_string(sql,
 		                     " AND ((pi_instance.worker_job, pi_instance.build) IN "
 		                     "(SELECT job, build FROM build WHERE state = 'old') OR pi_instance.build IS NULL"
 		                     " AND pi_instance.process || '@' || pi_instance.version IN (SELECT e.value"
-		                     " FROM (SELECT 1" NEWER_BUILD_COLUMN(
-					     "task_versions") " FROM build AS listed"
-		                                              " WHERE state = 'old'), json_each(task_versions) AS e))");
+		                     " FROM (SELECT 1, (SELECT (SELECT task_versions FROM worker_build AS own"
+		                     " WHERE own.job = listed.job AND own.build = listed.build)"
+		                     " FROM (SELECT NULL AS task_versions)) AS task_versions FROM build AS listed"
+		                     " WHERE state = 'old'), json_each(task_versions) AS e))");
 	const char *awaited = "EXISTS (SELECT 1 FROM instance_parent AS link"
 			      " WHERE link.instance = pi_instance.id AND link.ref <> 0)";
 	if ((only & ONLY_UNAWAITED) != 0)

@@ -11,7 +11,7 @@
 
 #define INSTANCE_QUERY_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms"
 
-/* A column that servers with an older schema lack. There the name refers to the NULL of the enclosing query. */
+/* This is simply the column. The form remains because nodes of release 0.10 allow only these texts to a token with a scope. */
 #define INSTANCE_NEWER_COLUMN(name)                                                                                  \
 	"(SELECT (SELECT " name " FROM pi_instance AS own WHERE own.id = pi_instance.id) FROM (SELECT NULL AS " name \
 	"))"
@@ -19,7 +19,6 @@
 	INSTANCE_NEWER_COLUMN("queue") \
 	" AS queue, " INSTANCE_NEWER_COLUMN("phase") " AS phase, " INSTANCE_NEWER_COLUMN("due_ms") " AS due_ms"
 
-/* Only servers of release 0.4 have the tables of these columns. */
 #define INSTANCE_LABELS(aggregate) \
 	"(SELECT " aggregate " FROM instance_label AS own WHERE own.instance = pi_instance.id)"
 #define INSTANCE_OPTION_COLUMNS                                                                              \
@@ -47,11 +46,10 @@ enum {
 	ONLY_FINISHED = 2,
 	ONLY_UNCANCELLED = 4,
 	ONLY_UNFORKED = 8,              /* neither they nor their ancestors have a fork */
-	ONLY_OLD_BUILDS = 16,           /* clients of release 0.5 send it */
 	ONLY_UNAWAITED = 32,            /* no parent would see their end */
 	ONLY_BEHIND_QUEUE = 64,         /* they are queued, or await a descendant that is */
-	ONLY_OLD_BUILDS_OR_TASKS = 128, /* also the plain tasks that an old build will run */
-	ONLY_AWAITED = 256,             /* servers before 0.7 refuse it to a token with a scope */
+	ONLY_OLD_BUILDS_OR_TASKS = 128, /* they run on an old build, or will as plain tasks */
+	ONLY_AWAITED = 256,             /* a parent would see their end */
 };
 
 /* NULL and 0 mean "any". */

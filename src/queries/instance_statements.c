@@ -3,18 +3,12 @@
 
 #include "queries/usage.h"
 
-static const char *const list_columns[] = {"id",
-                                           SQL_LIST_COLUMNS,
-                                           SQL_LIST_TABLE_COLUMNS,
-                                           SQL_LABELED_COLUMNS,
-                                           SQL_LABELED_TABLE_COLUMNS,
-                                           SQL_KEPT_COLUMNS};
+static const char *const list_columns[] = {"id", SQL_LIST_COLUMNS, SQL_LABELED_TABLE_COLUMNS, SQL_KEPT_COLUMNS};
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): the statements are concatenated on purpose */
 static const char *const statements[] = {
 	SQL_INSTANCE_EXISTS,
 	SQL_INSTANCE_OPTIONS,
-	SQL_HAS_LABELS,
 	SQL_MACHINE_VERSION,
 	SQL_INSTANCE_MAY_LOG,
 	SQL_INSTANCE_RESULT,
@@ -23,7 +17,6 @@ static const char *const statements[] = {
 	SQL_HISTORY_TABLE,
 	SQL_KEEP_ID,
 	SQL_MOVES,
-	SQL_HAS_PARENTS,
 	SQL_PARENT,
 	SQL_WARNINGS,
 	SQL_REUSED_HOST_PATHS,
@@ -33,7 +26,6 @@ static const char *const statements[] = {
 	SQL_ERROR_OF_CALL,
 	SQL_FAILED_ITEMS,
 	INSTANCE_USAGE_PAGE,
-	SQL_HAS_REQUESTS,
 	SQL_REQUESTS_OWED,
 	SQL_PUBLISHED(SQL_WHOLE_VALUE),
 	SQL_PUBLISHED(SQL_SHORT_VALUE),
@@ -46,6 +38,10 @@ static const char *const statements[] = {
 	SQL_TIMELINE_CALLS(SQL_SHORT_CALL_VALUES) SQL_PAGE("ref"),
 	SQL_TIMELINE_SOURCES SQL_PAGE("ref"),
 	SQL_TIMELINE_CAUSES SQL_PAGE("seq"),
+	/* The clusterctl of release 0.10 sends these. */
+	"SELECT 1 FROM sqlite_schema WHERE name = 'instance_label'",
+	"SELECT 1 FROM sqlite_schema WHERE name = 'instance_parent'",
+	"SELECT 1 FROM sqlite_schema WHERE name = 'request'",
 };
 /* NOLINTEND(bugprone-suspicious-missing-comma) */
 

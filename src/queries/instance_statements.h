@@ -1,8 +1,8 @@
 /* The SQL with which clusterctl reads instances. A node runs no other SQL for the client of an `app` token, and limits
  * these statements to the token's workflows (catalog/scoped_query.h). List a new one in instance_statements.c.
  *
- * An older node refuses a newer statement, which clusterctl's try_ask returns as ERR_UNSUPPORTED. A command that has worked
- * without that statement must then still work, as tests/compat/scoped_commands.sh checks. */
+ * A node of the previous release refuses a statement that is new or changed. A command that has worked without that
+ * statement must then still work, as tests/compat/scoped_commands.sh checks. */
 #ifndef CLUSTERD_QUERIES_INSTANCE_STATEMENTS_H
 #define CLUSTERD_QUERIES_INSTANCE_STATEMENTS_H
 
@@ -15,7 +15,6 @@
 	"id, process || '@' || version AS process, " \
 	"state || coalesce(' (' || " INSTANCE_NEWER_COLUMN("phase") " || ')', '') AS state, key, " \
 	"datetime(started_ms / 1000, 'unixepoch') AS started, finished_ms - started_ms AS ms, coalesce(result, error) AS outcome"
-#define SQL_HAS_LABELS "SELECT 1 FROM sqlite_schema WHERE name = 'instance_label'"
 #define SQL_MACHINE_VERSION "SELECT value FROM meta WHERE key = 'machine_version'"
 #define SQL_LABELED_COLUMNS SQL_LIST_COLUMNS ", " INSTANCE_OPTION_COLUMNS
 #define SQL_KEPT_COLUMNS SQL_LABELED_COLUMNS ", " INSTANCE_NEWER_COLUMN("keep_id") " AS keep_id"
@@ -41,7 +40,6 @@
 	" group_concat(coalesce('from ' || (detail ->> '$.from') || ' ', '') || 'to ' || (detail ->> '$.build') || ' at '" \
 	" || datetime(time_ms / 1000, 'unixepoch'), ', ') FROM (SELECT * FROM (SELECT seq, time_ms, detail FROM pi_history" \
 	" WHERE instance = CAST(?1 AS INTEGER) AND kind = 'moved' ORDER BY seq DESC LIMIT 10) ORDER BY seq)"
-#define SQL_HAS_PARENTS "SELECT 1 FROM sqlite_schema WHERE name = 'instance_parent'"
 #define SQL_PARENT "SELECT parent FROM instance_parent WHERE instance = ?1 AND started"
 #define SQL_WARNINGS \
 	"SELECT ref, json_extract(detail, '$.message') FROM pi_history WHERE instance = ?1 AND kind GLOB '*_warning'" \
@@ -59,7 +57,6 @@
 	" AND c.ref = h.ref WHERE h.kind = 'step_warning' GROUP BY 1, 2" \
 	" ORDER BY row_number() OVER (PARTITION BY process ORDER BY min(seq)), min(seq) LIMIT 10"
 #define SQL_STREAMS "SELECT name, chunks, bytes FROM stream WHERE instance = ?1 ORDER BY name"
-#define SQL_HAS_REQUESTS "SELECT 1 FROM sqlite_schema WHERE name = 'request'"
 #define SQL_REQUESTS_OWED \
 	"SELECT id, name, datetime(created_ms / 1000, 'unixepoch') FROM request" \
 	" WHERE instance = ?1 AND received AND finished_ms IS NULL ORDER BY seq LIMIT 1000"

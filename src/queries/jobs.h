@@ -3,9 +3,9 @@
  * same answer.
  *
  * They are not views in the catalog, because a client or an agent may be newer than the server that runs its query. For
- * the same reason, a statement uses only tables and columns that are as old as the feature that it shows.
+ * the same reason, a statement of an existing command uses only the tables and columns of the previous release.
  *
- * An older server binds all parameters as text. A statement that ends in a condition can be continued with " AND …". */
+ * A statement that ends in a condition can be continued with " AND …". */
 #ifndef CLUSTERD_QUERIES_JOBS_H
 #define CLUSTERD_QUERIES_JOBS_H
 
@@ -47,7 +47,7 @@
  * With ?3, that time considers only the newest jobs that lack an allocation of some task.
  * A task counts as started if it has ended on its node, because the start of a short one is not reported. */
 #define LOG_TASKS LOG_TASKS_OF(COMPOSE_SERVICES)
-#define LOG_TASKS_OF_APPLIED LOG_TASKS_OF(APPLIED_JOBS) /* It needs release 0.7. */
+#define LOG_TASKS_OF_APPLIED LOG_TASKS_OF(APPLIED_JOBS)
 /* These give the name, version and service of each job definition that the project ?2 has had. */
 #define COMPOSE_SERVICES \
 	"SELECT p.name, p.version, s.value AS service FROM job_setting AS p" \
@@ -96,11 +96,8 @@
 	"(a.finished_ms IS NULL OR a.id IN (SELECT max(id) FROM allocation WHERE job IN " JOB_AND_BUILDS " GROUP BY job, task)" \
 	" AND (a.state <> 'stopped' OR j.finished_ms IS NOT NULL))"
 
-/* allocation.serving of `a`, which a server of release 0.4 lacks; see NEWER_BUILD_COLUMN. */
-#define ALLOCATION_SERVING "(SELECT (SELECT serving FROM allocation WHERE id = a.id) FROM (SELECT NULL AS serving))"
 
-/* Like the view `endpoint`, but with all healthy tasks of a job with `serves`. It is no view, so that it works on a server
- * of release 0.4. */
+/* Like the view `endpoint`, but with all healthy tasks of a job with `serves`. */
 #define HEALTHY_ENDPOINTS "(" ENDPOINTS_WHERE("(a.healthy OR NOT p.checked)") ")"
 
 /* The endpoints of the job with the id ?1, or of all jobs with the name ?1, as in DNS. */
@@ -292,7 +289,7 @@
 	" (SELECT allocation FROM endpoint WHERE job_id = a.job), 'yes', 'no') AS serving" \
 	" FROM allocation AS a LEFT JOIN node AS n ON n.id = a.node" \
 	" WHERE a.job = CAST(?1 AS INTEGER) AND a.finished_ms IS NULL" \
-	" AND " ALLOCATION_SERVING " IS NOT NULL ORDER BY 4 DESC, 1 LIMIT 40"
+	" AND a.serving IS NOT NULL ORDER BY 4 DESC, 1 LIMIT 40"
 
 #define NEWEST_EVENTS \
 	"SELECT e.time_ms, e.event, a.task, a.attempt, a.id AS allocation, coalesce(n.name, a.node) AS node, CASE" \

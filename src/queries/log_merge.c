@@ -352,25 +352,6 @@ static void seek_tail(const struct log_merge *merge, struct stream *stream, uint
 	stream->offset = (int64_t)(begin + at);
 }
 
-/* A node before 0.5 returns plain output. Its lines get the time of the task's start. */
-static void take_plain(const struct log_merge *merge, struct stream *stream, const Clusterd__Wire__Output *output,
-                       struct slice text)
-{
-	bool last = text.size < merge->reading.size;
-	const char *newline = text.size > 0 ? memrchr(text.data, '\n', text.size) : NULL;
-	if (!output->ended && !(last && merge->filter.flush))
-		text.size = newline != NULL ? (size_t)(newline + 1 - text.data) : last ? 0 : text.size;
-	stream->offset = (int64_t)(output->offset + text.size);
-	stream->end = last ? (uint64_t)stream->offset : stream->end;
-	for (size_t at = 0, end; at < text.size; at = end + 1) {
-		newline = memchr(text.data + at, '\n', text.size - at);
-		end = newline != NULL ? (size_t)(newline - text.data) : text.size;
-		buffer_append_u64(&stream->buffer, merge->filter.start_us);
-		buffer_append(&stream->buffer, text.data + at, end - at);
-		buffer_append_char(&stream->buffer, '\n');
-	}
-}
-
 static void take_output(struct log_merge *merge, const Clusterd__Wire__Output *output, struct slice payload)
 {
 	struct stream *stream = merge->read;
@@ -385,9 +366,7 @@ static void take_output(struct log_merge *merge, const Clusterd__Wire__Output *o
 	buffer_finish(&stream->buffer);
 	stream->at = 0;
 	stream->over = output->ended;
-	if (output->lines == NULL) {
-		take_plain(merge, stream, output, payload);
-	} else if (!output->lines->gone) {
+	if (!output->lines->gone) {
 		buffer_append_slice(&stream->buffer, payload);
 		stream->offset = (int64_t)output->lines->next;
 		stream->end = output->lines->end < stream->end ? output->lines->end : stream->end;
@@ -399,7 +378,6 @@ static void take_output(struct log_merge *merge, const Clusterd__Wire__Output *o
 
 void log_merge_take(struct log_merge *merge, const Clusterd__Wire__Response *response, struct slice payload)
 {
-	const struct log_query *query = &merge->query;
 	struct stream *stream = merge->read;
 	if (merge->phase == LISTING && response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_ROWS) {
 		take_rows(merge, payload, response->rows->truncated);
@@ -407,8 +385,8 @@ void log_merge_take(struct log_merge *merge, const Clusterd__Wire__Response *res
 		log_merge_fail(merge, ERR_INVALID, "unexpected response from the node");
 	} else if (stream->seeking) {
 		seek_tail(merge, stream, response->output->offset, payload);
-	} else if (response->output->lines == NULL && (query->grep != NULL || query->since != 0 || query->until != 0)) {
-		log_merge_fail(merge, ERR_VERSION, "it cannot filter logs until it is upgraded to 0.5");
+	} else if (response->output->lines == NULL) {
+		log_merge_fail(merge, ERR_INVALID, "unexpected response from the node");
 	} else {
 		if (find_failed(merge, stream) != NULL)
 			find_failed(merge, stream)->told = false;
@@ -422,8 +400,7 @@ void log_merge_fail(struct log_merge *merge, int code, const char *text)
 	struct stream *stream = merge->read;
 	if (merge->phase == LISTING || code == ERR_DENIED) {
 		merge->phase = ENDED;
-		if (!merge->asks_again || code != ERR_INVALID) /* An older server has no applied projects. */
-			error_set(&merge->error, code, "%s", text);
+		error_set(&merge->error, code, "%s", text);
 		return;
 	}
 	if (stream->seeking && code == ERR_NOT_FOUND) { /* A LineFilter tells whether the output or the node is gone. */

@@ -8,15 +8,14 @@
 /* clang-format off */
 
 /* This gives the version of the state machine, the name of the caller's token, and the Unix user of a personal token.
- * The server replaces both parameters with those names. A server before release 0.10 returns them as they were sent. */
+ * The server replaces both parameters with those names. */
 #define WHO_ASKS "SELECT value, ?1 AS token, ?2 AS user FROM meta WHERE key = 'machine_version'"
 
-/* One of these follows WITH_LISTED_JOBS, and defines `shown_job`, which adds `owner` and `label`. The first needs
- * FEATURE_PEOPLE. The last is for personal tokens, and has only the columns that everybody may see. */
+/* One of these follows WITH_LISTED_JOBS, and defines `shown_job`, which adds `owner` and `label`. The second is
+ * for personal tokens, and has only the columns that everybody may see. */
 #define SHOWN_JOBS_OF(columns) ", shown_job AS NOT MATERIALIZED (SELECT " columns " FROM listed_job) "
 #define OWNER_AND_LABEL "coalesce(job_owner, started_by) AS owner, job_label AS label"
 #define SHOWN_JOBS SHOWN_JOBS_OF("*, " OWNER_AND_LABEL)
-#define SHOWN_JOBS_WITHOUT_OWNERS SHOWN_JOBS_OF("*, NULL AS owner, NULL AS label")
 #define PUBLIC_JOBS \
 	SHOWN_JOBS_OF("id, name, version, type, state, priority, count, running, completed, failed, lost, submitted_ms," \
 	" started_ms, next_ms, finished_ms, parent, health, verdict, verdict_cause, NULL AS verdict_reason, NULL AS error, " \
@@ -28,7 +27,7 @@
 /* This is JOB_OF_NAME for a caller who may have jobs of that name: those that the token ?2 has made with plain `submit`,
  * and the personal jobs of the user ?3 with that label. If there are any, the name means no other caller's submission.
  * It still means the jobs of a registered definition too, unless ?2 is empty, as it is for a personal token.
- * A third column has the id of the newest of all these jobs, or NULL if the caller has none. It needs FEATURE_PEOPLE. */
+ * A third column has the id of the newest of all these jobs, or NULL if the caller has none. */
 #define JOB_OF_OWN_NAME \
 	"WITH submitted AS MATERIALIZED (SELECT version FROM process WHERE name = ?1 AND source LIKE " SUBMITTED_SOURCE ")," \
 	" own AS MATERIALIZED (SELECT id, finished_ms, state FROM (SELECT 1 FROM submitted LIMIT 1) CROSS JOIN job" \
@@ -40,7 +39,7 @@
 	" SELECT coalesce(max(iif(active, id, NULL)), max(id)), sum(active), max(id) FROM meant HAVING count(*) > 0" \
 	" UNION ALL SELECT *, NULL FROM (" JOB_OF_NAME ") WHERE NOT EXISTS (SELECT 1 FROM own)"
 
-/* The Unix user of the job ?1. There is a row only if that is a personal job. It needs FEATURE_PEOPLE. */
+/* The Unix user of the job ?1. There is a row only if that is a personal job. */
 #define USER_OF_JOB "SELECT job_owner FROM job WHERE id = CAST(?1 AS INTEGER) AND job_owner IS NOT NULL"
 
 /* What each task of the job ?1 reserves. */

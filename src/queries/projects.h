@@ -16,8 +16,6 @@
 	"SELECT p.name, revision, count(*) AS definitions, time_ms AS applied_ms FROM project AS p" \
 	" JOIN project_revision AS r USING (revision) JOIN project_definition USING (project)" \
 	" WHERE r.project = p.name AND NOT pruned GROUP BY 1 ORDER BY 1"
-/* Servers of release 0.7 lack that view. */
-#define APPLIED_REVISION_OF_0_7 " applied_revision (project, revision, message, outcome) AS (SELECT 0, 0, 0, 0 WHERE 0) "
 #define APPLIED_REVISIONS \
 	"SELECT revision, action, time_ms, a.outcome, a.message, summary AS changes FROM project_revision" \
 	" LEFT JOIN applied_revision AS a USING (project, revision)" \
@@ -51,8 +49,6 @@
 
 #define PROJECT_OWNED \
 	", owned AS (SELECT * FROM project_definition), applied AS (SELECT project FROM project_source)"
-#define PROJECT_OWNED_OF_0_6 \
-	", owned (name, project, version, pruned) AS (SELECT 0, 0, 0, 0 WHERE 0), applied AS (SELECT 0 WHERE 0)"
 
 /* A list of projects, after WITH_LISTED_JOBS and PROJECT_OWNED.
  * The services are the active jobs, which need not have been
@@ -255,32 +251,10 @@
 	" LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)" \
 	" ORDER BY a.id DESC LIMIT 1"
 
-/* A service also becomes `stopped` when its last task succeeds. Servers before release 0.8 do not record that. */
-#define HAS_EXITED_OF_0_7 \
-	" j.state = 'stopped' AND EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state <> 'stopped'" \
-	"  AND exit_code = 0 AND finished_ms = (SELECT max(finished_ms) FROM allocation WHERE job = j.id AND version = j.version)" \
-	"  AND j.finished_ms = (SELECT max(finished_ms) FROM allocation WHERE job = j.id))"
-
-/* How far the jobs in ?2, between blanks, have come. clusterctl's compose/progress.c names the columns. A server
- * without FEATURE_VERDICTS lacks the last three. */
-#define PROJECT_PROGRESS PROJECT_PROGRESS_JUDGED("s.exited_job = j.id")
-#define PROJECT_PROGRESS_OF_0_7 PROJECT_PROGRESS_JUDGED(HAS_EXITED_OF_0_7)
-#define PROJECT_PROGRESS_JUDGED(has_exited) \
-	PROJECT_PROGRESS_WITH(has_exited, "v.verdict, v.cause, v.reason", " LEFT JOIN verdict AS v ON v.job = j.id")
-#define PROJECT_PROGRESS_OF_0_6 PROJECT_PROGRESS_WITH(HAS_EXITED_OF_0_7, "NULL, NULL, NULL", "")
-#define PROJECT_PROGRESS_WITH(has_exited, verdict, join) \
-	"SELECT j.id, s.service, j.type, j.state, j.error, r.state, r.previous_version > 0" \
-	" AND r.kind = 'update', coalesce(nullif(r.reason, ''), (SELECT 'task ' || task || ' has '" \
-	"  || coalesce('failed: ' || nullif(error, ''), 'exited with code ' || exit_code) FROM allocation" \
-	"  WHERE job = j.id AND version = j.version AND finished_ms IS NOT NULL AND state <> 'stopped'" \
-	"  ORDER BY id DESC LIMIT 1))," \
-	/* A replica that has exited and will not restart is not awaited. */ \
-	" min(j.count, j.count - j.next_task + (SELECT count(*) FROM job_task WHERE job = j.id)" \
-	"  + (SELECT count(*) FROM allocation WHERE job = j.id AND finished_ms IS NULL))," \
-	" (SELECT count(DISTINCT allocation) FROM " HEALTHY_ENDPOINTS " WHERE job_id = j.id)," \
+/* How far the jobs in ?2, between blanks, have come. clusterctl's compose/progress.c names the columns. */
+#define PROJECT_PROGRESS \
+	"SELECT j.id, s.service, j.type, j.state, j.error, r.state," \
 	" (SELECT count(*) FROM allocation WHERE job = j.id AND state = 'running')," \
-	" (SELECT min(id) FROM allocation WHERE job = j.id AND state = 'running' AND healthy = 0" \
-	"  AND version = j.version AND NOT stopping)," \
 	" EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state = 'running'" \
 	"  AND version = j.version AND NOT stopping)," \
 	" s.job_name, s.step, s.state, s.reason, (SELECT revision FROM project WHERE name = ?1)," \
@@ -290,9 +264,10 @@
 	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN" \
 	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation" \
 	" WHERE job = j.id AND task = a.task))," \
-	" " has_exited "," \
-	" (SELECT paused FROM schedule WHERE job = j.id), s.version, j.version, r.version, " verdict \
-	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" join \
+	" s.exited_job = j.id," \
+	" (SELECT paused FROM schedule WHERE job = j.id), s.version, j.version, r.version, v.verdict, v.cause, v.reason" \
+	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" \
+	" LEFT JOIN verdict AS v ON v.job = j.id" \
 	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id"
 
 #define PROJECT_SERVICES "SELECT service FROM project_service WHERE project = ?1 UNION SELECT s.value FROM " PROJECT_JOBS
@@ -318,7 +293,7 @@
 	"  WHEN a.exit_code >= 0 OR stopped THEN 'exited (' || " EXIT_STATUS \
 	" || ')' ELSE a.state END AS state, CASE WHEN a.finished_ms IS NULL AND n.state = 'alive'" \
 	"  THEN nullif(trim(CASE a.healthy WHEN 1 THEN 'healthy' WHEN 0 THEN 'unhealthy' ELSE '' END" \
-	"   || iif(" ALLOCATION_SERVING " AND NOT a.stopping, ', serving', ''), ', '), '') END AS health," \
+	"   || iif(a.serving AND NOT a.stopping, ', serving', ''), ', '), '') END AS health," \
 	" (SELECT group_concat(" PORT_ADDRESS " || ':' || e.port || '->' || " PORT_TARGET ", ', ')" \
 	"  FROM " PUBLISHED_PORTS " AND e.allocation = a.id) AS ports" \
 	" FROM wanted, " PROJECT_JOBS " LEFT JOIN allocation AS a ON " PS_IS_OF_JOB \
@@ -377,7 +352,7 @@
 
 #define PROJECT_REVISION "SELECT revision FROM project WHERE name = ?1"
 
-/* Each service with a variable that is older than a secret of the project, and these two. See references.h. */
+/* Each service with a variable that is older than a secret of the project, and these two. */
 #define PROJECT_OLD_VALUES \
 	"WITH used AS (SELECT service, v.name, v.updated_ms FROM project_service AS s" \
 	" JOIN definition_reference AS r ON r.name = job_name AND r.version = s.target AND kind = 'secret'" \

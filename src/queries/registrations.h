@@ -13,7 +13,7 @@
 	" AND instr(', ' || object || ',', ', ' || " p ".name || ',')) ORDER BY id DESC LIMIT 1)"
 
 /* For the retry ?1, this gives the version of the job that it repeats, and the token that registered its own version,
- * unless that token also started the retry. It needs FEATURE_STEERING. */
+ * unless that token also started the retry. */
 #define ORIGIN_OF_RETRY \
 	"SELECT (SELECT version FROM job WHERE id < j.id AND retried_by = j.id ORDER BY id DESC LIMIT 1)," \
 	" nullif(" REGISTERING_TOKEN("p") ", j.started_by)" \

@@ -94,7 +94,7 @@ const char *table_suggest(struct slice unknown)
 	sort_tables(tables);
 	for (const struct table *table = tables; table < tables + TABLE_COUNT; table++) {
 		if (slice_is(suggestion.wanted, table->name))
-			return NULL; /* The name is right, but the node is of an older release. */
+			return NULL; /* The name is right, but the node is of the previous release. */
 		bool nearer = is_nearer(&suggestion, table->name);
 		if (strncmp(table->name, WORKFLOW_PREFIX, strlen(WORKFLOW_PREFIX)) == 0)
 			nearer |= is_nearer(&suggestion, table->name + strlen(WORKFLOW_PREFIX));

@@ -6,11 +6,10 @@
 
 /* clang-format off */
 
-/* All versions of all definitions, and only the newest version of each. `paused` is "0" for a server without that table. */
-#define HAS_PAUSED_PROCESSES "SELECT 1 FROM sqlite_schema WHERE name = 'paused_process'"
+/* All versions of all definitions, and only the newest version of each. */
 #define PROCESS_IS_PAUSED "name IN (SELECT name FROM paused_process)"
-#define DEFINITION_VERSIONS(paused) "SELECT name, version, kind, signature, registered_ms, " paused " AS paused FROM process AS p"
-#define DEFINITION_LISTING(paused) DEFINITION_VERSIONS(paused) " WHERE version = (SELECT max(version) FROM process WHERE name = p.name)"
+#define DEFINITION_VERSIONS "SELECT name, version, kind, signature, registered_ms, " PROCESS_IS_PAUSED " AS paused FROM process AS p"
+#define DEFINITION_LISTING DEFINITION_VERSIONS " WHERE version = (SELECT max(version) FROM process WHERE name = p.name)"
 
 /* Version ?2 of the definition ?1. Version 0 means the newest. */
 #define DEFINITION_OF_NAME \

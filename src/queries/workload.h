@@ -3,7 +3,7 @@
 #define CLUSTERD_QUERIES_WORKLOAD_H
 
 /* clang-format off */
-/* A column of the row's job. The outer query stands in for the column on a server before release 0.10. */
+/* A column of the row's job. Nodes of release 0.10 allow only this form of it to a personal token. */
 #define OF_WORK(column) \
 	"(SELECT (SELECT " column " FROM job AS o WHERE o.id = workload.job) FROM (SELECT NULL AS " column "))"
 
@@ -40,8 +40,7 @@
 	" UNION ALL SELECT 1 FROM (SELECT NULL AS job_label) WHERE EXISTS (SELECT 1 FROM job WHERE job_label = ?1) LIMIT 1"
 #define NODE_NAME_OF "SELECT name FROM node WHERE ?1 IN (name, id || '')"
 
-/* The parameter ?3 of NODE_TABLE. Nodes before release 0.9 have no such view. */
-#define HAS_NODE_ROOM "SELECT 1 FROM sqlite_master WHERE name = 'node_room'"
+/* The parameter ?3 of NODE_TABLE. */
 #define NODE_ROOM \
 	"SELECT json_group_object(CAST(node AS TEXT), json_array(reserved_cpu / 1000.0, free_cpu / 1000.0, reserved_memory," \
 	" free_memory)) FROM node_room"

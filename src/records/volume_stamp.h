@@ -17,11 +17,8 @@
 #define VOLUME_STAMP_SIZE 512 /* of its text, with the NUL: one sector, which a disk writes atomically */
 #define VOLUME_DOUBT_REMEDY "see `clusterctl problems`, and choose a copy with `clusterctl volume adopt`"
 
-/* An SQL expression for the stamp of the volume `v`, or '0'. A server before release 0.6 lacks the column, and takes the
- * name from the outer query. */
-#define VOLUME_STAMP_SQL                                                                                    \
-	"coalesce((SELECT (SELECT stamp FROM volume WHERE job = v.job AND name = v.name AND task = v.task)" \
-	" FROM (SELECT NULL AS stamp)), '0')"
+/* An SQL expression for the stamp of the volume `v`, or '0'. */
+#define VOLUME_STAMP_SQL "coalesce(v.stamp, '0')"
 
 struct volume_version {
 	uint64_t id; /* 0: none */

@@ -49,16 +49,16 @@ enum frame_type {
 	FRAME_SURVEY,        /* Survey: the leader asks for it */
 	FRAME_FETCH,         /* Fetch: a node without a catalog asks for definitions and files */
 	FRAME_FETCHED,       /* Fetched: some bytes of them; payload: the bytes */
-	FRAME_SET_BACK,      /* the receiver's data is outdated, so it must stop; no message; since 0.6, a payload may say why */
+	FRAME_SET_BACK,      /* the receiver's data is outdated, so it must stop; no message; a payload may say why */
 	FRAME_TASKS,         /* Tasks: what the leader wants a node to run of jobs */
 	FRAME_TASK_REPORTS,  /* TaskReports: what became of it */
-	FRAME_RPC,           /* no message; payload: see extension/channel.h. Only for members that know it */
-	FRAME_TLS_POLICY,    /* TlsPolicy. Only for members that know it */
-	FRAME_TOKENS,        /* Tokens: the list of named tokens, or its confirmation. Only for members that know it */
-	FRAME_PROBE,         /* no message; payload: padding. Only with CONNECTION_FEATURE_PATHS */
+	FRAME_RPC,           /* no message; payload: see extension/channel.h */
+	FRAME_TLS_POLICY,    /* TlsPolicy */
+	FRAME_TOKENS,        /* Tokens: the list of named tokens, or its confirmation */
+	FRAME_PROBE,         /* no message; payload: padding */
 	FRAME_PROBE_ACK,     /* on the connection whose bytes have arrived; stream: PATH_ACK_ bits; payload: why it is silent back */
-	FRAME_GOSSIP,        /* no message; payload: see node/cluster/outbound.c. Only for members that know it */
-	FRAME_PIECE,         /* no message; payload: see node/replication/bulk.h. Only for members that know it */
+	FRAME_GOSSIP,        /* no message; payload: see node/cluster/outbound.c */
+	FRAME_PIECE,         /* no message; payload: see node/replication/bulk.h */
 	FRAME_PIECE_ACK,
 	FRAME_TYPE_END,
 };

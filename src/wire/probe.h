@@ -1,6 +1,5 @@
 /* A probe asks a node whether it can serve the requests that need the cluster. It is a status request that requires no
- * permission. The response is a JSON object, which has the member PROBE_UNAVAILABLE with a reason if the node cannot.
- * A node before 0.7 sends its ordinary status or a refusal at once, and so counts as available. */
+ * permission. The response is a JSON object, which has the member PROBE_UNAVAILABLE with a reason if the node cannot. */
 #ifndef CLUSTERD_WIRE_PROBE_H
 #define CLUSTERD_WIRE_PROBE_H
 
@@ -10,7 +9,7 @@
 #define PROBE_SEEN UINT64_MAX /* Status.seen; no status has this number */
 #define PROBE_UNAVAILABLE "unavailable"
 /* For publishers: the node's advertised address, where it listens and in which network namespace, whether it accepts no
- * connections, and whether some member has another host. A node before 0.9 sends only the first and the last. */
+ * connections, and whether some member has another host. */
 #define PROBE_ADDRESS "address"
 #define PROBE_LISTENING "listening"
 #define PROBE_NETWORK_ID "network_id"

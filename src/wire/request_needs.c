@@ -100,18 +100,8 @@ bool request_need_is_misread(const struct request_need *need, const Clusterd__Wi
 
 /* --- refusing --- */
 
-const char *request_need_wording(const struct request_need *need, const struct need_wording *wordings)
+int request_need_error(const struct request_need *need, struct error *error)
 {
-	while (wordings->name != NULL && strcmp(wordings->name, need->name) != 0)
-		wordings++;
-	return wordings->text;
-}
-
-int request_need_error(const struct request_need *need, const struct need_wording *wordings, struct error *error)
-{
-	const char *text = request_need_wording(need, wordings);
-	if (text != NULL)
-		return error_set(error, ERR_UNSUPPORTED, "%s", text);
 	/* Release 0.N has version N + 1 of the state machine. */
 	return error_set(error, ERR_UNSUPPORTED, "%s needs release 0.%u on every server; upgrade all servers first",
 	                 need->subject, need->since - 1);

@@ -1,6 +1,6 @@
 /* Tells which versions of the state machine a request needs, from the "since" comments of wire.proto. The leader refuses a
  * request that needs more than the cluster has. An older leader would ignore a field that it does not know, so a forwarding
- * node, the HTTP API and clusterctl refuse such a request before it gets there.
+ * node and clusterctl refuse such a request before it gets there.
  *
  * A check that depends on the cluster's state, such as the type of a job, belongs to the request's handler. */
 #ifndef CLUSTERD_WIRE_REQUEST_NEEDS_H
@@ -30,14 +30,7 @@ const struct request_need *request_next_need(const Clusterd__Wire__Request *requ
 /* Whether a leader can know the request's type and still lack the need. It would then misread the request. */
 bool request_need_is_misread(const struct request_need *need, const Clusterd__Wire__Request *request);
 
-/* A refusal in the terms of one interface, such as its name for an option. A row without a name ends a list. */
-struct need_wording {
-	const char *name;
-	const char *text;
-};
-/* Returns NULL if the list has no text for the need. */
-const char *request_need_wording(const struct request_need *need, const struct need_wording *wordings);
-/* Sets ERR_UNSUPPORTED with the text from the list, or else with one that names the release which the servers need. */
-int request_need_error(const struct request_need *need, const struct need_wording *wordings, struct error *error);
+/* Sets ERR_UNSUPPORTED, with a text that names the release which the servers need. */
+int request_need_error(const struct request_need *need, struct error *error);
 
 #endif

@@ -6,6 +6,7 @@ CLUSTERD=$1 CLUSTERCTL=$2 release=0.1
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
 newest=$(sed -n 's/^#define MACHINE_VERSION //p' "$compat/../../src/records/version.h")
+oldest=$(sed -n 's/^#define MACHINE_VERSION_OLDEST //p' "$compat/../../src/records/version.h")
 open_gate
 cd "$work" || exit 1
 for job in service yearly; do grep "^job $job " "$compat/fixture.flow" >$job.flow; done
@@ -66,7 +67,7 @@ cat >requests <<'END'
 2 node drain test --force --detach
 END
 
-for ((version = 2; version < newest; version++)); do
+for ((version = oldest; version < newest; version++)); do
 	data=$work/data$version
 	CLUSTERD_TEST_MACHINE_VERSION=$version start_node --resource gpu=0
 	until_true "the node uses version $version" sql_is $version "SELECT value FROM meta WHERE key = 'machine_version'"

@@ -115,7 +115,7 @@ void paths_delivered(struct server *from, struct server *to, bool is_probe)
 void paths_opened(struct server *from, struct server *to)
 {
 	struct link *link = link_between(from, to);
-	path_opened(&link->path, relay_id(link->relay, to), true);
+	path_opened(&link->path, relay_id(link->relay, to));
 	report(from, to);
 }
 

@@ -4,7 +4,6 @@
 #include "jobs/job_query.h"
 
 #include "os/clock.h"
-#include "queries/instance_statements.h"
 #include "records/version.h"
 #include "wire/request_needs.h"
 #include "workflows/registration.h"
@@ -12,43 +11,15 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-/* A node runs only the statements of its own release for a token with a scope. If it denies one that this release allows,
- * but runs one that every release allows, then the cause is its age and not the token. */
-static bool is_too_new(struct context *context, const Clusterd__Wire__Query *query)
-{
-	struct error ignored;
-	return instance_statement_is_known(query->sql, (const char *const *)query->parameters, query->n_parameters) &&
-	       client_ask(context->client, SQL(SQL_HAS_LABELS), SLICE(""), NULL, &ignored) == 0;
-}
-
 int check_needs(struct context *context, const Clusterd__Wire__Request *request)
 {
-	static const char reuse[] = "reusing results needs release 0.8 on all servers; upgrade them first";
-	static const char applied[] = "--message and --skip need release 0.8 on every server; upgrade them first";
-	static const struct need_wording wordings[] = {
-		{"Start.release_files", "--release-files needs release 0.8 on all servers; upgrade them first"},
-		{"Start.keep_failed", "--keep-failed needs release 0.9 on all servers; upgrade them first"},
-		{"Start.keep_going", "--keep-going needs release 0.10 on all servers; upgrade them first"},
-		{"Start.resume", reuse},
-		{"Start.no_cache", reuse},
-		{"Start.rerun", reuse},
-		{"apply with a message", applied},
-		{"skip in an applied revert", applied},
-		{"skip", "--skip needs release 0.9 on every server; upgrade them first"},
-		{"StartJob.retry", "job retry needs release 0.8 on every server"},
-		{"StartJob.latest", "job retry --latest needs release 0.9 on every server"},
-		{"SCHEDULE_SET_PRIORITY", "job priority needs release 0.9 on every server"},
-		{.name = NULL},
-	};
-	/* A node before release 0.8 does not tell every token its version, so the needs up to then are left to the node. */
-	unsigned known = context->machine_version != 0 ? context->machine_version : FEATURE_APPLY;
+	unsigned known = context->machine_version != 0 ? context->machine_version : MACHINE_VERSION_OLDEST;
 	for (const struct request_need *need = NULL; (need = request_next_need(request, known, need)) != NULL;) {
-		bool is_ignored = need->value == 0 && request_need_is_misread(need, request);
-		if (!is_ignored && request_need_wording(need, wordings) == NULL)
+		if (need->value != 0 || !request_need_is_misread(need, request))
 			continue;
 		int has = cluster_has_feature(context, (int)need->since);
 		if (has != 1)
-			return has < 0 ? has : request_need_error(need, wordings, &context->error);
+			return has < 0 ? has : request_need_error(need, &context->error);
 		known = context->machine_version = need->since;
 	}
 	return 0;
@@ -57,14 +28,7 @@ int check_needs(struct context *context, const Clusterd__Wire__Request *request)
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
 {
 	int code = check_needs(context, request);
-	if (code == 0)
-		code = client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
-	if (code == ERR_DENIED && request->body_case == CLUSTERD__WIRE__REQUEST__BODY_QUERY &&
-	    is_too_new(context, request->query))
-		return error_set(&context->error, ERR_UNSUPPORTED,
-		                 "the node runs an older release, which cannot do this for a token with a scope; "
-		                 "upgrade the node, or use a token without a scope");
-	return code;
+	return code != 0 ? code : client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
 }
 
 int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Request *request, struct reply *ret_reply)

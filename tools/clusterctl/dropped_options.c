@@ -75,19 +75,5 @@ void attach_options(struct context *context, const char *subject, const char *pa
 {
 	char key[KEY_SIZE];
 	snprintf(key, KEY_SIZE, JOB_OPTIONS_KEY "%s", subject);
-	if (context->parts != NULL)
-		parts_append(context, PART_OPTIONS, time, key, slice_of(list_given(context, passing)));
-}
-
-void remember_options(struct context *context, const char *subject, const char *passing)
-{
-	char key[KEY_SIZE];
-	long long version;
-	if (context->parts != NULL)
-		return;
-	const char *last = read_last(context, subject, key, &version);
-	char *value = mem_format("%lld,%s", version, list_given(context, passing));
-	if (strcmp(last, value) != 0)
-		try_send(context, REQUEST(put, Put, .key = key), slice_of(value));
-	mem_free(value);
+	parts_append(context, PART_OPTIONS, time, key, slice_of(list_given(context, passing)));
 }

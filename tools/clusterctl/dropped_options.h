@@ -9,9 +9,8 @@
 
 /* `subject` is the name of the job that the command changes. */
 void warn_of_dropped_options(struct context *context, const char *subject);
-/* Call the first before the command's request, and the second once the options are in force. The first acts if the cluster
- * supports parts, and otherwise the second. `passing` lists, with commas, the options that need not be repeated. */
+/* Records the options as a part of the command's request, so it needs parts_begin.
+ * `passing` lists, with commas, the options that need not be repeated. */
 void attach_options(struct context *context, const char *subject, const char *passing, enum part_time time);
-void remember_options(struct context *context, const char *subject, const char *passing);
 
 #endif

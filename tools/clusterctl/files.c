@@ -386,7 +386,7 @@ static void warn_if_absent(struct context *context, struct slice text)
 		            file.hash);
 }
 
-/* If the query fails, as on an older server, the limit stays. */
+/* If the query fails, the limit stays. */
 void allow_time_for_files(struct context *context, struct slice text)
 {
 	struct buffer hashes = BUFFER_EMPTY;

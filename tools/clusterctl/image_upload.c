@@ -10,35 +10,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* Earlier ones run no images. */
-static bool is_release_0_3(struct slice release)
-{
-	return slice_is(release, "0.3") || (release.size > 4 && memcmp(release.data, "0.3.", 4) == 0);
-}
-
-/* A server of an earlier release would delete the parts, and no such node can join them. */
-static bool cluster_takes_parts(struct context *context)
-{
-	struct reply reply;
-	struct slice releases = SLICE("{}");
-	struct slice value;
-	struct slice release;
-	struct json_iterator iterator;
-	long long version;
-	if (try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply) != 0)
-		return false;
-	bool takes = json_check(reply.payload, NULL) == 0 &&
-	             json_member(reply.payload, SLICE("member_versions"), &releases);
-	/* Only live members are counted. A server also knows whether one that is away has been upgraded. */
-	if (takes && json_member(reply.payload, SLICE("role"), &value) && !slice_is(value, "\"agent\""))
-		takes = json_member(reply.payload, SLICE("machine_version"), &value) &&
-		        json_integer(value, FEATURE_CONTAINERS, INT32_MAX, &version) == 0;
-	for (json_iterate(&iterator, releases); json_next(&iterator, &release, &value);)
-		takes = takes && !is_release_0_3(release);
-	reply_finish(&reply);
-	return takes;
-}
-
 static int upload_parts(struct context *context, int archive, const char *path, bool only_hash, struct outline *outline,
                         struct file_id *ret_file)
 {
@@ -80,8 +51,7 @@ int upload_image(struct context *context, const char *path, bool only_hash, stru
 		close(archive);
 		return code;
 	}
-	if (cluster_takes_parts(context))
-		outline_plan(archive, ret_outline);
+	outline_plan(archive, ret_outline);
 	int code = upload_open_file(context, archive, path, only_hash || ret_outline->count > 0, ret_file);
 	/* The hash is part of a job's version. An archive that was once uploaded whole must not restart its job. */
 	if (code == 0 && ret_outline->count > 0 && cluster_has_file(context, ret_file->hash))
@@ -98,8 +68,7 @@ int upload_new_image(struct context *context, const char *path, struct file_id *
 	int archive = open_regular_file(path, &ret_file->size, &context->error);
 	if (archive < 0)
 		return archive;
-	if (cluster_takes_parts(context))
-		outline_plan(archive, &outline);
+	outline_plan(archive, &outline);
 	int code = outline.count > 0 ? upload_parts(context, archive, path, false, &outline, ret_file)
 	                             : upload_open_file(context, archive, path, false, ret_file);
 	close(archive);

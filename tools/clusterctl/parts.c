@@ -11,11 +11,9 @@ struct parts {
 	size_t count, capacity;
 };
 
-int parts_begin(struct context *context)
+void parts_begin(struct context *context)
 {
-	int supported = cluster_has_feature(context, FEATURE_PARTS);
-	context->parts = supported == 1 ? arena_alloc(&context->arena, sizeof *context->parts) : NULL;
-	return supported < 0 ? report(context) : EXIT_DONE;
+	context->parts = arena_alloc(&context->arena, sizeof *context->parts);
 }
 
 Clusterd__Wire__Part *parts_append(struct context *context, enum part_kind kind, enum part_time time, const char *name,

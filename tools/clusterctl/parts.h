@@ -1,5 +1,4 @@
-/* Collects the writes of a command as parts (records/part.h) of its one request. Until all servers run release 0.7,
- * `context->parts` stays NULL, and the command sends a request for each write. */
+/* Collects the writes of a command as parts (records/part.h) of its one request. */
 #ifndef CLUSTERCTL_PARTS_H
 #define CLUSTERCTL_PARTS_H
 
@@ -7,12 +6,12 @@
 
 #include "records/part.h"
 
-/* Sets `context->parts` if the cluster supports them. Needs a connection, and returns an exit code. */
-int parts_begin(struct context *context);
+/* Sets `context->parts`, so that the following writes are collected. */
+void parts_begin(struct context *context);
 /* Copies the name and the value. The caller may set further fields of the result. */
 Clusterd__Wire__Part *parts_append(struct context *context, enum part_kind kind, enum part_time time, const char *name,
                                    struct slice value);
-/* Puts a key, or deletes it if `value` is NULL: as a part if possible, and otherwise now. Returns an exit code. */
+/* Puts a key, or deletes it if `value` is NULL: as a part after parts_begin, and otherwise now. Returns an exit code. */
 int parts_write_key(struct context *context, const char *key, const char *value);
 /* As try_ask, with the parts that have been collected. If the request is refused, they remain for the next one. */
 int parts_send(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply);

@@ -110,7 +110,7 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
 	welcome.version = STREAM_VERSION;
 	welcome.schema = (char *)(uintptr_t)config->schema;
 	welcome.life = config->life;
-	welcome.counts_once = true;
+	welcome.counts_once = true; /* Subscribers of release 0.10 open no standby connection without it. */
 	welcome.nonce = (ProtobufCBinaryData){GREETING_NONCE_SIZE, greeting->nonce};
 	if (config->secret != NULL) {
 		prove(greeting, true, hello->nonce.data, config->topic, proof);
@@ -150,7 +150,6 @@ static int take_welcome(struct greeting *greeting, const Clusterd__Stream__Welco
 		message.proof = (ProtobufCBinaryData){sizeof proof, proof};
 	}
 	greeting->life = welcome->life;
-	greeting->counts_once = welcome->counts_once != 0;
 	memcpy(greeting->schema, welcome->schema, strlen(welcome->schema) + 1);
 	append_frame(out, STREAM_PROOF, &message.base);
 	greeting->open = true;

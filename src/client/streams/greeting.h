@@ -42,7 +42,6 @@ struct greeting {
 	uint64_t life;
 	uint64_t session;
 	uint64_t subscriber;
-	bool counts_once; /* connections with the same `subscriber` count as one */
 	uint64_t from;
 	bool no_state;
 	bool no_changes;

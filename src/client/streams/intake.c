@@ -84,7 +84,7 @@ static void check_outage(void *context)
 		intake->interrupted = true;
 	} else if (!intake->interrupted) {
 		standby_close(&intake->standby); /* Nobody reads it, so it would block the publisher. */
-	} else if (intake->allows_standby && intake->current && !intake->superseded && !intake->subscriber->paused) {
+	} else if (intake->config.subscriber != 0 && intake->current && !intake->superseded && !intake->subscriber->paused) {
 		open_standby(intake, intake->epochs.from, false);
 	}
 }
@@ -381,7 +381,6 @@ static void visited(void *context, const struct greeting *greeting, struct chann
 		restarted(intake);
 	intake->reopened = false;
 	intake->config.life = greeting->life;
-	intake->allows_standby = greeting->counts_once && intake->config.subscriber != 0;
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_CONNECTED,
 	                                                              .part = intake->part});
 	take_input(intake);

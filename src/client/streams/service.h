@@ -4,7 +4,7 @@
 
 #include "client/clusterd_streams.h"
 
-/* A response with this number answers no call, so callers before 0.9 ignore it. It says that the service is stopping:
+/* A response with this number answers no call. It says that the service is stopping:
  * the caller sends no further request, and awaits its answers even if the name passes to a successor. */
 #define SERVICE_STOPPING 0
 

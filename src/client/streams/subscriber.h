@@ -39,7 +39,6 @@ struct intake {
 	struct timer move;    /* to leave the superseded publisher */
 	bool interrupted;     /* the publisher's machine was silent, and its program has sent nothing since */
 	struct timer outage;  /* to check for that */
-	bool allows_standby;  /* a publisher before 0.7 would count it as another subscriber */
 	struct standby standby;
 	msec pause;
 	struct timer timer; /* to connect again, or to go on with what was read */

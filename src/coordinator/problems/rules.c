@@ -283,7 +283,7 @@ static const char *refusal_cause(unsigned faults)
 		return "another program holds a write lock on its catalog.db";
 	if (faults & FAULT_CATALOG_READER)
 		return "a long-running reader of its catalog.db blocks checkpoints";
-	return "its disk is full or another program holds its catalog"; /* a node before release 0.7 gives no cause */
+	return "its disk is full or another program holds its catalog"; /* The cause has not arrived yet. */
 }
 
 static void rule_disks(struct problem_list *list, const struct node_facts *node)

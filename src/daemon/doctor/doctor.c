@@ -292,9 +292,7 @@ static void take_answer(struct collection *collection, struct member *member, co
                         struct slice payload)
 {
 	const Clusterd__Wire__Error *error = response->error;
-	if (error != NULL && error->code == ERR_UNSUPPORTED)
-		member->problem = "it runs a release before 0.5, which cannot examine itself; upgrade it";
-	else if (error != NULL)
+	if (error != NULL)
 		member->problem = arena_string(&collection->arena, slice_of(error->text));
 	else if (json_check(payload, NULL) != 0 || json_kind(payload) != JSON_OBJECT)
 		member->problem = "its report is malformed";

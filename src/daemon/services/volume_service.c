@@ -2,7 +2,7 @@
  * that is deleted is therefore renamed there, and only emptied on the other thread.
  *
  * The catalog gives a volume up before its files go, so the node must raise its objections first. A request for the list
- * with the action DELETE is refused if the volume `other` could not be deleted; older nodes just list. The deletion that
+ * with the action DELETE is refused if the volume `other` could not be deleted. The deletion that
  * follows has `other` too, and ends an export that has begun in between. */
 #include "daemon/services/volume_service.h"
 

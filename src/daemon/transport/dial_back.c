@@ -42,8 +42,7 @@ static void closed(void *context, struct stream *stream, const char *reason)
 
 bool dial_back_is_possible(const struct peer *peer)
 {
-	return peer != NULL && peer->in != NULL &&
-	       (connection_features(peer->in->connection) & CONNECTION_FEATURE_PATHS) != 0;
+	return peer != NULL && peer->in != NULL;
 }
 
 void dial_back_request(struct peers *peers, const struct peer *peer, struct stream *take_stream, bool relayed)

@@ -8,11 +8,6 @@
 #define ANY_RELAY UINT64_MAX
 #define OVERDUE_TICKS 3
 
-static bool acknowledges(const struct link *link)
-{
-	return (connection_features(link->connection) & CONNECTION_FEATURE_PATHS) != 0;
-}
-
 /* These frames are not the handler's, so they are not counted. */
 static void send_own(struct link *link, enum frame_type type, uint32_t stream, struct slice payload)
 {
@@ -110,12 +105,11 @@ static bool is_overdue(const struct peers *peers, const struct path *path)
 	       path->ticks > OVERDUE_TICKS;
 }
 
-/* A member before 0.7 has already dropped the old connection for the spare one. */
 static void take_acknowledgement(struct link *link, uint32_t bits)
 {
 	struct peers *peers = link->peers;
 	struct peer *peer = peer_find(peers, link->member);
-	if (link->purpose.spare && acknowledges(link) && !path_prefers(&peer->path, link->relay) &&
+	if (link->purpose.spare && !path_prefers(&peer->path, link->relay) &&
 	    !is_overdue(peers, &peer->path)) {
 		peer_connection_destroy(link);
 		return;
@@ -132,19 +126,17 @@ static void take_acknowledgement(struct link *link, uint32_t bits)
 
 void probes_begin(struct link *link)
 {
-	if (!link->exchanges && link->purpose.relay_to == 0 && acknowledges(link))
+	if (!link->exchanges && link->purpose.relay_to == 0)
 		send_probe(link, PATH_FIRST_PROBE_SIZE);
 }
 
 void probes_link_open(struct link *link)
 {
 	if (!link->purpose.spare) {
-		path_opened(&link->peer->path, link->relay, acknowledges(link));
+		path_opened(&link->peer->path, link->relay);
 		report(link->peers, link->peer);
-	} else if (acknowledges(link)) {
-		loop_timer_set(link->timer, loop_now(link->peers->loop) + link->peers->connect_ms);
 	} else {
-		take_acknowledgement(link, PATH_ACK_PROGRESS);
+		loop_timer_set(link->timer, loop_now(link->peers->loop) + link->peers->connect_ms);
 	}
 }
 

@@ -5,21 +5,6 @@
 
 #include <assert.h>
 
-bool has_option_tables(const struct exchange *exchange)
-{
-	return node_has_feature(exchange->http->node, FEATURE_LABELS);
-}
-
-bool need_option_tables(struct exchange *exchange, const char *what)
-{
-	struct error error;
-	if (has_option_tables(exchange))
-		return true;
-	error_set(&error, ERR_UNSUPPORTED, "%s needs release 0.4 on every server; upgrade all servers first", what);
-	reply_error(exchange, error.code, error.text);
-	return false;
-}
-
 static const char *text_or_null(const struct exchange *exchange, const char *name)
 {
 	return parameter_text(exchange, name)[0] != '\0' ? parameter_text(exchange, name) : NULL;
@@ -50,8 +35,7 @@ bool filter_read(struct exchange *exchange, struct instance_filter *ret_filter)
 		reply_error(exchange, error.code, error.text);
 		return false;
 	}
-	return (ret_filter->labels == NULL && ret_filter->forked_from == 0) ||
-	       need_option_tables(exchange, "a filter by label or fork");
+	return true;
 }
 
 static void found_waiting(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)

@@ -25,10 +25,6 @@
 	QUERY("until", AS_NUMBER, "Only instances started before this time")
 /* clang-format on */
 
-/* Whether every server has the tables of labels, deadlines, forks, queue limits and activity. */
-bool has_option_tables(const struct exchange *exchange);
-/* The same, but responds with an error if not. */
-bool need_option_tables(struct exchange *exchange, const char *what);
 /* Returns false if it has responded with an error. An empty parameter counts as absent. */
 bool filter_read(struct exchange *exchange, struct instance_filter *ret_filter);
 /* Runs `next`, after asking the leader if the filter needs that. exchange->state must begin with the filter. */

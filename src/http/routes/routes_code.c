@@ -50,8 +50,7 @@ bool by_key_failed(struct exchange *exchange, const Clusterd__Wire__Error *error
 	}
 	if (error->code != ERR_REUSED)
 		return false;
-	/* The first request may have named the instance by its id, or have reached a node of release 0.3, which
-	 * records the id in place of the key. */
+	/* The first request may have named the instance by its id. */
 	exchange->instance_key = NULL;
 	exchange_defer(exchange, exchange->route->handle);
 	return true;

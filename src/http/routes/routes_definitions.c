@@ -311,9 +311,7 @@ static void run_jobs(struct exchange *exchange)
 
 static void list_definitions(struct exchange *exchange)
 {
-	struct query query = query_begin(node_has_feature(exchange->http->node, FEATURE_PAUSED_PROCESSES)
-	                                         ? DEFINITION_LISTING(PROCESS_IS_PAUSED)
-	                                         : DEFINITION_LISTING("0"));
+	struct query query = query_begin(DEFINITION_LISTING);
 	query_filter(exchange, &query, "AND instr(lower(name), lower(?))", "search");
 	query_filter(exchange, &query, "AND kind = ?", "kind");
 	query_filter(exchange, &query, "AND name > ?", "after");

@@ -217,10 +217,6 @@ static void download(struct exchange *exchange)
 
 static void list(struct exchange *exchange)
 {
-	if (!node_has_feature(exchange->http->node, FEATURE_STORED_FILES)) {
-		reply_error(exchange, ERR_UNSUPPORTED, "listing files needs release 0.8 on all servers");
-		return;
-	}
 	native_bind(exchange);
 	native_send(&exchange->native, slice_of(parameter_text(exchange, "starts")), reply_payload);
 }

@@ -54,19 +54,13 @@ static void job_found(struct exchange *exchange, const Clusterd__Wire__Response 
 	exchange->then(exchange);
 }
 
-static bool has_owners(const struct exchange *exchange)
-{
-	return node_has_feature(exchange->http->node, FEATURE_PEOPLE);
-}
-
 /* An HTTP client is no Unix user, so it names a personal job by its id. */
 static void resolve_name(struct exchange *exchange, native_done *done)
 {
 	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
-	bool knows_caller = credential != NULL && has_owners(exchange);
 	struct query query = query_begin("");
-	query_add_text(exchange, &query, knows_caller ? JOB_OF_OWN_NAME : JOB_OF_NAME, parameter_text(exchange, "job"));
-	if (knows_caller) {
+	query_add_text(exchange, &query, credential != NULL ? JOB_OF_OWN_NAME : JOB_OF_NAME, parameter_text(exchange, "job"));
+	if (credential != NULL) {
 		query_add_text(exchange, &query, "", credential->name);
 		query_add_text(exchange, &query, "", "");
 	}
@@ -145,8 +139,7 @@ static void send_start(struct exchange *exchange, const Clusterd__Wire__Response
 
 static void start_job(struct exchange *exchange)
 {
-	if (has_owners(exchange) &&
-	    json_integer(slice_of(parameter_text(exchange, "job")), 0, INT64_MAX, &(long long){0}) != 0)
+	if (json_integer(slice_of(parameter_text(exchange, "job")), 0, INT64_MAX, &(long long){0}) != 0)
 		resolve_name(exchange, send_start);
 	else
 		send_start(exchange, NULL, SLICE("[]"));
@@ -159,28 +152,21 @@ static void dispatch(struct exchange *exchange)
 	native_send(&exchange->native, exchange->body, dispatched);
 }
 
-struct query query_begin_jobs(const struct exchange *exchange, const char *sql)
+struct query query_begin_jobs(const char *sql)
 {
-	const struct node *node = exchange->http->node;
-	struct query query = query_begin(
-		WITH_LISTED_JOBS(node_has_feature(node, FEATURE_PROBLEMS), node_has_feature(node, FEATURE_VERDICTS)));
+	struct query query = query_begin(WITH_LISTED_JOBS);
 	buffer_append_string(&query.sql, sql);
 	return query;
 }
 
-static struct query select_jobs(const struct exchange *exchange)
+static struct query select_jobs(void)
 {
-	return query_begin_jobs(exchange, has_owners(exchange) ? SHOWN_JOBS "SELECT " JOB_MEMBERS
-	                                                       : SHOWN_JOBS_WITHOUT_OWNERS "SELECT *");
+	return query_begin_jobs(SHOWN_JOBS "SELECT " JOB_MEMBERS);
 }
 
 static void list_jobs(struct exchange *exchange)
 {
-	if (parameter_text(exchange, "owner")[0] != '\0' && !has_owners(exchange)) {
-		reply_error(exchange, ERR_UNSUPPORTED, "selecting jobs by owner needs release 0.10 on every server");
-		return;
-	}
-	struct query query = select_jobs(exchange);
+	struct query query = select_jobs();
 	if (parameter_number(exchange, "rollout"))
 		buffer_append_string(&query.sql, ", (SELECT state FROM rollout WHERE job = job.id) AS rollout");
 	buffer_append_string(&query.sql, " FROM shown_job AS job WHERE 1");
@@ -201,7 +187,7 @@ static void list_jobs(struct exchange *exchange)
 
 static void show_job(struct exchange *exchange)
 {
-	struct query query = select_jobs(exchange);
+	struct query query = select_jobs();
 	query_add_number(exchange, &query, "FROM shown_job WHERE id = ?", (int64_t)exchange->id);
 	query_reply_row(exchange, &query, "job", parameter_text(exchange, "job"));
 }

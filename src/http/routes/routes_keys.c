@@ -239,7 +239,6 @@ static void send_lease(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), reply_lease);
 }
 
-/* The task comes in a header, because older nodes refuse an unknown member. */
 static void grant_lease(struct exchange *exchange)
 {
 	Clusterd__Wire__GrantLease *body = native_bind(exchange);

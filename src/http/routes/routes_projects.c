@@ -19,20 +19,15 @@
 	"]"
 #define CHANGE_SHAPE "ProjectChange{" CHANGE_MEMBERS "," PLAN_MEMBERS "}"
 
-static struct query begin_listing(const struct exchange *exchange)
+static struct query begin_listing(void)
 {
-	bool has_table = node_has_feature(exchange->http->node, FEATURE_APPLY);
-	struct query query = query_begin_jobs(exchange, has_table ? PROJECT_OWNED : PROJECT_OWNED_OF_0_6);
-	if (!node_has_feature(exchange->http->node, FEATURE_APPLY_SKIPS))
-		buffer_append_string(&query.sql, "," APPLIED_REVISION_OF_0_7);
-	buffer_append_string(&query.sql, PROJECT_LISTING);
-	return query;
+	return query_begin_jobs(PROJECT_OWNED PROJECT_LISTING);
 }
 
 /* A project that is down is not listed, but can still be shown. */
 static void list_projects(struct exchange *exchange)
 {
-	struct query query = begin_listing(exchange);
+	struct query query = begin_listing();
 	buffer_append_string(&query.sql, " UNION SELECT project FROM owned WHERE NOT pruned) AS p");
 	query_filter(exchange, &query, "WHERE name > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY name");
@@ -40,7 +35,7 @@ static void list_projects(struct exchange *exchange)
 
 static void get_project(struct exchange *exchange)
 {
-	struct query query = begin_listing(exchange);
+	struct query query = begin_listing();
 	query_add_text(exchange, &query, "UNION SELECT name FROM project) AS p WHERE name = ?",
 	               parameter_text(exchange, "name"));
 	query_reply_row(exchange, &query, "project", parameter_text(exchange, "name"));

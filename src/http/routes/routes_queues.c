@@ -8,8 +8,6 @@
 
 static void list_limits(struct exchange *exchange)
 {
-	if (!need_option_tables(exchange, "the limit of a queue"))
-		return;
 	struct query query = query_begin(
 		"SELECT name || iif(is_prefix, '*', '') AS pattern, concurrency FROM queue_limit");
 	query_filter(exchange, &query, "WHERE pattern > ?", "after");
@@ -46,8 +44,6 @@ static void list_activity(struct exchange *exchange)
 		reply_invalid(exchange, "step must be a whole number of minutes, from 1m to 24h");
 		return;
 	}
-	if (!need_option_tables(exchange, "the activity of workflows"))
-		return;
 	struct query query = query_begin(activity_sql);
 	query_add_number(exchange, &query, "", parameter_number(exchange, "since"));
 	query_add_number(exchange, &query, "", step);

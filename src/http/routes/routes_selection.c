@@ -21,7 +21,7 @@ static const struct instance_action *narrow(struct exchange *exchange, struct in
 		reply_invalid(exchange, "%s", error.text);
 		return NULL;
 	}
-	return (filter->only & ONLY_UNFORKED) == 0 || need_option_tables(exchange, "forking") ? action : NULL;
+	return action;
 }
 
 static const char *const cursor_prefixes[] = {[PASS_QUEUED] = "q", [PASS_AWAITING] = "a", [PASS_REST] = ""};
@@ -243,7 +243,6 @@ static void awaited_counted(struct exchange *exchange, const Clusterd__Wire__Res
 	act_on_next(exchange);
 }
 
-/* See ONLY_AWAITED. */
 static bool count_refused(struct exchange *exchange, const Clusterd__Wire__Error *error)
 {
 	(void)error;

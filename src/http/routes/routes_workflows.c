@@ -176,8 +176,7 @@ static void start(struct exchange *exchange)
 	Clusterd__Wire__Start *body = native_bind(exchange);
 	msec split_at = msec_earlier(exchange->wait_until, loop_now(exchange->http->loop) + COMBINED_START_MS);
 	body->key = start_key(exchange);
-	exchange->has_scoped_key = auth_is_scoped(exchange) && parameter_find(exchange, "key") == NULL &&
-	                           node_has_feature(exchange->http->node, FEATURE_KEPT_INSTANCES);
+	exchange->has_scoped_key = auth_is_scoped(exchange) && parameter_find(exchange, "key") == NULL;
 	/* The response to a start that waits has no room for a warning about these options. */
 	bool may_warn = body->key[0] != '\0' && (body->priority != 0 || parameter_find(exchange, "at") != NULL ||
 	                                         parameter_find(exchange, "delay") != NULL || body->labels[0] != '\0' ||
@@ -225,21 +224,15 @@ static void signal_with_start(struct exchange *exchange)
 
 /* --- instances ---------------------------------------------------------------------------------------------------- */
 
-/* The server that runs the query may be too old to have the table of parents, unless something has been declared. */
 static const char *instance_columns(struct exchange *exchange)
 {
 	struct buffer text = BUFFER_EMPTY;
 	buffer_format(&text, "%s, priority, " INSTANCE_WAIT_COLUMNS ", %s AS parent, %s",
 	              parameter_number(exchange, "brief") ? BRIEF_INSTANCE_COLUMNS : INSTANCE_QUERY_COLUMNS,
-	              node_has_functions(exchange->http->node) ? PARENT_COLUMN : "NULL",
-	              has_option_tables(exchange) ? INSTANCE_OPTION_COLUMNS
-	                      ", worker_job || '@' || build AS build, refusal AS not_moved"
-	                                          : "'{}' AS labels, NULL AS deadline_ms, NULL AS forked_from,"
-	                                            " NULL AS build, NULL AS not_moved");
-	buffer_format(&text, ", %s AS keep_id", INSTANCE_NEWER_COLUMN("keep_id"));
+	              PARENT_COLUMN,
+	              INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build AS build, refusal AS not_moved, keep_id");
 	if (!parameter_number(exchange, "brief"))
-		buffer_format(&text, ", %s AS \"$failure\"",
-		              node_has_functions(exchange->http->node) ? FAILURE_COLUMN : "NULL");
+		buffer_format(&text, ", %s AS \"$failure\"", FAILURE_COLUMN);
 	const char *columns = arena_string(&exchange->arena, buffer_slice(&text));
 	buffer_finish(&text);
 	return columns;
@@ -315,7 +308,7 @@ static void list_calls(struct exchange *exchange)
 	              "version, attempt & 65535 AS attempt, step, started_ms, due_ms, lost, " PROGRESS_COLUMN
 	              " AS progress, %s AS \"$reused_from\" FROM pi_call",
 	              parameter_number(exchange, "brief") ? SHORT_VALUES : "args, result",
-	              node_has_feature(exchange->http->node, FEATURE_REUSE) ? REUSED_COLUMN : "NULL");
+	              REUSED_COLUMN);
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND process = ?", "process");
 	query_filter(exchange, &query, CALL_HAS_TEXT, "search");

@@ -35,7 +35,7 @@ static int check_member(const struct node *node, const Clusterd__Wire__Request *
 	unsigned version = gossip_find(node->gossip, id, &member) ? versions_of_member(&member) : MACHINE_VERSION;
 	for (const struct request_need *need = NULL; (need = request_next_need(message, version, need)) != NULL;) {
 		if (request_need_is_misread(need, message))
-			return request_need_error(need, &(struct need_wording){0}, error);
+			return request_need_error(need, error);
 	}
 	return 0;
 }

@@ -116,9 +116,6 @@ bool leaving_announced(const struct node *node); /* gossip has been told that th
 bool cluster_has_room(const struct gossip_member *member);
 /* By name or id; false: nobody. */
 bool cluster_find(const struct node *node, const char *name_or_id, struct gossip_member *ret_member);
-/* Whether the cluster uses this version or a later one. An agent applies no log, so it goes by what all servers know. */
-bool versions_in_use(const struct node *node, uint32_t version);
-bool versions_is_older(const struct node *node, uint64_t id, uint32_t version); /* false for an unknown member */
 bool cluster_is_seated(const struct node *node, uint64_t id); /* in the Raft configuration, with or without a vote */
 bool cluster_has_vote(const struct node *node, uint64_t id);
 bool cluster_is_learner(const struct node *node, uint64_t id);                      /* seated without one */

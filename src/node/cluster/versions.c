@@ -45,28 +45,6 @@ bool versions_suffice(const struct node *node, const struct gossip_member *membe
 	return version_of(member) >= versions_current(node);
 }
 
-bool versions_is_older(const struct node *node, uint64_t id, uint32_t version)
-{
-	struct gossip_member member;
-	return gossip_find(node->gossip, id, &member) && version_of(&member) < version;
-}
-
-bool versions_in_use(const struct node *node, uint32_t version)
-{
-	struct gossip_member member;
-	bool found = false;
-	if (!node->agent)
-		return versions_current(node) >= version;
-	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (!cluster_is_server(&member) || member.state == GOSSIP_LEFT)
-			continue;
-		if (version_of(&member) < version)
-			return false;
-		found = true;
-	}
-	return found;
-}
-
 bool versions_left_behind(const struct node *node)
 {
 	struct gossip_member member;

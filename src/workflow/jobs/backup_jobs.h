@@ -1,6 +1,6 @@
 /* The jobs that `clusterctl backup configure` defines. They give backups a schedule, a node, secrets, a time limit and logs.
- * Their command is `clusterctl backup task REQUEST`, which a node of release 0.4 runs as it stands. Any later node does the
- * work with its own executable instead; see executor/tasks/task_backup.h. */
+ * Their command is `clusterctl backup task REQUEST`, which stored definitions have had since release 0.4. A node recognizes
+ * it, and does the work with its own executable; see executor/tasks/task_backup.h. */
 #ifndef CLUSTERD_WORKFLOW_JOBS_BACKUP_JOBS_H
 #define CLUSTERD_WORKFLOW_JOBS_BACKUP_JOBS_H
 

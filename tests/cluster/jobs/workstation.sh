@@ -1,6 +1,6 @@
 #!/bin/bash
 # An agent offers a part of its machine, and only to work that selects it.
-# workstation.sh CLUSTERD CLUSTERCTL [OLDER_CLUSTERD]     The server begins as release 0.8, and is then upgraded.
+# workstation.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2034,SC2154,SC2016 # variables of the sourced files, and of tasks
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
@@ -8,7 +8,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/job_words.sh"
 
 has "a server takes any work" "$("$CLUSTERD" --data-dir "$work/x" --only-selected 2>&1)" "needs --role agent"
-CLUSTERD_TEST_MACHINE_VERSION=9 CLUSTERD=${3:-$1} start a --election-timeout 500ms
+start a --election-timeout 500ms
 echo 'offer_memory = 256M' >"$work/w.conf"
 start_agent() {
 	start w --role agent --join "$(address_of a)" --config "$work/w.conf" --only-selected --tag desk=1 --offer-cpus 1 --resource memory=8G
@@ -36,14 +36,6 @@ gets_no_other_work() {
 }
 tagged=$(run_job a tagged)
 selected=$(of a workflow start Selected)
-sleep 2 # The agent looks at the servers' releases every second.
-gets_no_other_work
-same "before the upgrade it takes no task" "$(value_of a "SELECT state FROM job WHERE id = $tagged")" pending
-same "and no step" "$(value_of a "SELECT state FROM pi_instance WHERE id = $selected")" running
-has "and says why" "$(of w status 2>&1)" "until every server has release 0.9"
-kill_member a
-restart a --election-timeout 500ms
-until_true "the server is upgraded" agree a w
 same "a job selects it by a tag" "$(nodes_of "$tagged")" w
 same "so does a step" "$(of a workflow wait "$selected")" '"w"'
 job_file named 'job named { nodes = ["w"] exec = ["true"] }'

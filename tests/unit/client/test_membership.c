@@ -124,8 +124,6 @@ static void who_leads_is_told_when_that_has_changed(void **state)
 	assert_string_equal(told, "");
 	say("{\"node\":\"a\",\"state\":\"inactive\",\"leader\":\"\",\"term\":2,\"requests\":2}", 72);
 	assert_string_equal(told, "inactive ");
-	say("{}", 0); /* an older node numbers nothing, and would answer at once for ever */
-	assert_int_equal(ended, CLUSTERD_ERR_UNSUPPORTED);
 	clusterd_lead_watch_destroy(watch);
 }
 

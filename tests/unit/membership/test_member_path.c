@@ -15,7 +15,7 @@ static void add(struct path *path, uint64_t id, bool server)
 {
 	path_add(&paths, path, id);
 	path->member = (struct path_member){.live = true, .server = server};
-	path_opened(path, 0, true);
+	path_opened(path, 0);
 	path_acknowledged(path, PATH_ACK_PROGRESS);
 }
 
@@ -44,7 +44,7 @@ static void only_progress_ends_a_silence(void **state)
 	assert_false(pass(4).try_direct);
 	assert_true(pass(1).try_direct);
 	path_closed(&target);
-	path_opened(&target, 0, true);
+	path_opened(&target, 0);
 	path_acknowledged(&target, 0);
 	pass(1);
 	assert_true(target.state.silent);
@@ -78,7 +78,7 @@ static void only_servers_with_a_direct_path_relay(void **state)
 	path_sent(&target);
 	assert_int_equal(pass(5).try_relay, 3);
 	assert_int_equal(pass(1).try_relay, 4);
-	path_opened(&servers[0], 4, true);
+	path_opened(&servers[0], 4);
 	assert_int_equal(pass(1).try_relay, 4);
 	path_opened(&servers[1], 0, false);
 	assert_int_equal(pass(1).try_relay, 0);
@@ -91,10 +91,10 @@ static void dialing_back_ranks_between_direct_and_relayed(void **state)
 	assert_false(pass(5).try_dial_back);
 	target.member.may_dial_back = true;
 	assert_true(pass(1).try_dial_back);
-	path_opened(&target, servers[0].id, true);
+	path_opened(&target, servers[0].id);
 	path_acknowledged(&target, PATH_ACK_PROGRESS);
 	assert_true(path_prefers(&target, PATH_DIAL_BACK));
-	path_opened(&target, PATH_DIAL_BACK, true);
+	path_opened(&target, PATH_DIAL_BACK);
 	assert_true(path_prefers(&target, 0));
 	assert_false(path_prefers(&target, servers[0].id));
 	assert_true(path_accepts_relayed(&target));

@@ -7,6 +7,7 @@
 
 /* cmocka needs the headers above. */
 #include "node/api/person_rules.h"
+#include "queries/health.h"
 #include "queries/people.h"
 #include "queries/request_builder.h"
 #include "wire/actions.h"
@@ -49,12 +50,8 @@ static void private_statements_need_the_job(void **state)
 	assert_int_equal(decide(SQL(JOB_HISTORY)), DENIED);
 	assert_int_equal(decide(typed), DENIED);
 	assert_int_equal(decide(SQL(USER_OF_JOB " UNION SELECT error FROM job", "7")), DENIED);
-	assert_int_equal(
-		decide(SQL(LISTED_JOBS(JOB_HEALTH("j"), JOB_PROBLEM("j"), OF_VERDICT) PUBLIC_JOBS JOBS_AS_JSON)),
-		PUBLIC);
-	assert_int_equal(
-		decide(SQL(LISTED_JOBS(JOB_HEALTH("j"), JOB_PROBLEM("j"), OF_VERDICT) SHOWN_JOBS JOBS_AS_JSON)),
-		DENIED);
+	assert_int_equal(decide(SQL(WITH_LISTED_JOBS PUBLIC_JOBS JOBS_AS_JSON)), PUBLIC);
+	assert_int_equal(decide(SQL(WITH_LISTED_JOBS SHOWN_JOBS JOBS_AS_JSON)), DENIED);
 }
 
 static void an_open_request_has_closed_options(void **state)

@@ -119,15 +119,6 @@ static const struct command_line commands[] = {
 		.run = run_node_stop,
 		.no_cluster = true,
 	},
-	{
-		.words = "backup task",
-		.usage = "REQUEST",
-		.summary = "do the work of a backup job; only a node of release 0.4 runs this",
-		.example = "clusterctl backup task '[\"verify\"]'",
-		.values_min = 1,
-		.values_max = 1,
-		.run = run_backup_task,
-	},
 };
 /* clang-format on */
 

@@ -17,6 +17,5 @@ int run_recover(struct context *context, const struct arguments *arguments);
 int run_backup_forget_store(struct context *context, const struct arguments *arguments);
 int run_backup_resume(struct context *context, const struct arguments *arguments);
 int run_backup_take_over(struct context *context, const struct arguments *arguments);
-int run_backup_task(struct context *context, const struct arguments *arguments);
 
 #endif

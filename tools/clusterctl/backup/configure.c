@@ -209,17 +209,11 @@ static int create_keys(struct backup *backup)
 	return code;
 }
 
-/* Only `admin` can, and only once all servers run release 0.5. Nodes that are not strict need no approval. */
+/* Only `admin` can approve. Nodes that are not strict need no approval. */
 static void approve(struct backup *backup, const char *digests, enum part_time time)
 {
-	if (context_of(backup)->parts != NULL)
-		parts_append(context_of(backup), PART_BACKUP_APPROVAL, time, BACKUP_APPROVAL_SETTING, slice_of(digests))
-			->if_permitted = true;
-	else if (time == PART_NOW)
-		try_ask(context_of(backup),
-		        REQUEST(set_setting, SetSetting, .name = unconst(BACKUP_APPROVAL_SETTING),
-		                .value = unconst(digests)),
-		        NULL);
+	parts_append(context_of(backup), PART_BACKUP_APPROVAL, time, BACKUP_APPROVAL_SETTING, slice_of(digests))
+		->if_permitted = true;
 }
 
 static int switch_jobs(struct backup *backup, const struct buffer *tool, const struct buffer *schedule,
@@ -227,13 +221,9 @@ static int switch_jobs(struct backup *backup, const struct buffer *tool, const s
 {
 	struct context *context = context_of(backup);
 	int code = create_keys(backup);
-	if (context->parts != NULL) {
-		parts_append(context, PART_BACKUP_TOOL, PART_NOW, "backup.flow", buffer_slice(tool));
-		approve(backup, digests, PART_NOW);
-		attach_options(context, BACKUP_JOB, "", PART_NOW);
-	} else if (code == EXIT_DONE) {
-		code = submit(backup, tool, REGISTRATION_ONLY);
-	}
+	parts_append(context, PART_BACKUP_TOOL, PART_NOW, "backup.flow", buffer_slice(tool));
+	approve(backup, digests, PART_NOW);
+	attach_options(context, BACKUP_JOB, "", PART_NOW);
 	return code == EXIT_DONE ? submit(backup, schedule, REGISTRATION_RUN) : code;
 }
 
@@ -265,8 +255,6 @@ static int install_jobs(struct backup *backup, const char *node)
 			fprintf(stderr, "The configuration is unchanged.\n");
 		if (code == EXIT_DONE)
 			code = switch_jobs(backup, &tool, &schedule, after);
-		if (context_of(backup)->parts == NULL)
-			approve(backup, code == EXIT_DONE ? after : before, PART_NOW);
 	}
 	buffer_finish(&schedule);
 	buffer_finish(&tool);
@@ -305,12 +293,12 @@ static int configure(struct backup *backup)
 		code = backup_refuse_paused_cluster(backup, BACKUP_SETUP_JOB);
 	if (code == EXIT_DONE && !flag_given(arguments, "--node") && flag_or(arguments, "--repository", "")[0] == '/')
 		code = backup_status(backup, "node", &node);
-	if (code != EXIT_DONE || (code = parts_begin(context_of(backup))) != EXIT_DONE)
+	if (code != EXIT_DONE)
 		return code;
+	parts_begin(context_of(backup));
 	warn_of_dropped_options(context_of(backup), BACKUP_JOB);
 	if ((code = install_jobs(backup, node)) != EXIT_DONE)
 		return code;
-	remember_options(context_of(backup), BACKUP_JOB, "");
 	return describe(backup, node);
 }
 BACKUP_HANDLER(backup_configure, configure)

@@ -61,23 +61,8 @@ static void explain_wait(struct context *context, const char *name, uint64_t job
 	buffer_finish(&told);
 }
 
-/* A node before `release` says only that it has no such action. */
-static void explain_old_node(struct backup *backup, uint64_t node, const char *release)
-{
-	struct slice members;
-	try_json(context_of(backup), REQUEST(members, Members, NO_FIELDS), &members);
-	JSON_EACH (member, members) {
-		if ((uint64_t)json_get_number(member, "id") == node &&
-		    strverscmp(backup_member(backup, member, "version"), release) < 0)
-			backup_fail("this needs release %s on the backup's node %s; upgrade that node, or pass "
-			            "--repository and --password-file",
-			            release, backup_member(backup, member, "name"));
-	}
-}
-
-/* A task that is lost with its node starts again on another, so the messages may come from several. `release` is the
- * first that has the action, or NULL if all have it. */
-static int follow(struct backup *backup, const char *name, const char *id, bool attended, const char *release)
+/* A task that is lost with its node starts again on another, so the messages may come from several. */
+static int follow(struct backup *backup, const char *name, const char *id, bool attended)
 {
 	struct context *context = context_of(backup);
 	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
@@ -103,8 +88,6 @@ static int follow(struct backup *backup, const char *name, const char *id, bool 
 		}
 	} while (cell_number(row, 1) == 0 && (code = wait_more(&waiting, consequence)) == EXIT_DONE);
 	bool explained = read.offset > 0 && cell_number(row, 4) != 0;
-	if (release != NULL && cell_number(row, 4) != 0)
-		explain_old_node(backup, read.node, release);
 	if (code == EXIT_DONE && !json_is(json_at(row, 0), "completed"))
 		code = explained ? EXIT_FAILED
 		                 : backup_fail("job %s is %s%s%s", id, json_keep(&backup->arena, json_at(row, 0)),
@@ -138,7 +121,7 @@ int backup_dispatch(struct backup *backup, const char *job, uint32_t version, co
 		return code;
 	const char *id = backup_format(backup, "%llu", (unsigned long long)started_id(reply.response->started));
 	reply_finish(&reply);
-	return follow(backup, job, id, attended, restores_files ? "0.9" : NULL);
+	return follow(backup, job, id, attended);
 }
 
 int backup_run_tool(struct backup *backup, const char *const *request)
@@ -191,14 +174,3 @@ static int forget_store(struct backup *backup)
 	return code != EXIT_DONE ? code : backup_put(backup, BACKUP_KEY_STORE_ID, NULL);
 }
 BACKUP_HANDLER(backup_forget_store, forget_store)
-
-/* A daemon of release 0.4 runs this, until it is restarted after an upgrade. */
-int run_backup_task(struct context *context, const struct arguments *arguments)
-{
-	const char *socket = getenv("CLUSTERD_SOCKET");
-	const char *allocation = getenv("CLUSTERD_ALLOCATION");
-	(void)context;
-	if (socket == NULL || allocation == NULL)
-		return backup_fail("`backup task` is only for the jobs that `backup configure` creates");
-	return backup_task(socket, allocation, arguments->values[0], false);
-}

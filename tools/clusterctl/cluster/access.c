@@ -85,7 +85,7 @@ static void print_token(const struct context *context, const struct arguments *a
 	json_write_string(&json, "role", flag_value(arguments, "--role"));
 	json_write_string(&json, "token", token);
 	json_write_raw(&json, "unconfirmed",
-	               unconfirmed_nodes(payload, "they accept the token once they are upgraded and reach the leader"));
+	               unconfirmed_nodes(payload, "they accept the token once they reach the leader"));
 	json_end_object(&json);
 	puts(context->form == OUTPUT_TABLE ? token : buffer_string(&text));
 	buffer_finish(&text);

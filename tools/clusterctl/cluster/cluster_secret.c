@@ -20,13 +20,7 @@ struct cluster_state {
 static int ask_state(struct context *context, struct cluster_state *ret_state)
 {
 	int code = ask_json(context, REQUEST(list_secret_keys, ListSecretKeys, NO_FIELDS), &ret_state->members);
-	if (code != 0)
-		return code;
-	/* A server of release 0.1 has no such view, and a cluster that has such a server stores no values. */
-	bool upgraded = true;
-	JSON_EACH (member, ret_state->members)
-		upgraded = upgraded && json_kind(json_get(member, "upgraded")) != JSON_FALSE;
-	return upgraded ? ask_json(context, SQL(VALUES_BY_SECRET), &ret_state->values) : EXIT_DONE;
+	return code != 0 ? code : ask_json(context, SQL(VALUES_BY_SECRET), &ret_state->values);
 }
 
 static void print_state_json(const struct cluster_state *state)
@@ -88,9 +82,7 @@ static bool member_obstacle(const struct keyring *keyring, struct slice member, 
 	struct slice accepts = slice_of(json_keep(arena, json_get(member, "accepts")));
 	size_t index = 0;
 	keyring_format_id(keyring->keys[0].id, in_use);
-	if (!json_get_bool(member, "upgraded"))
-		error_set(ret_obstacle, ERR_CONFLICT, "runs a version that cannot rotate secrets; upgrade it");
-	else if (uses.size == 0)
+	if (uses.size == 0)
 		error_set(ret_obstacle, ERR_CONFLICT, "has not announced its secrets; start it or remove it");
 	else if (memmem(accepts.data, accepts.size, in_use, strlen(in_use)) == NULL)
 		error_set(ret_obstacle, ERR_CONFLICT, "does not accept %s; copy the current file to it", in_use);

@@ -93,8 +93,7 @@ void warn_of_lost_replica(struct context *context, const char *node)
 	}
 	if (!is_lost && replicas < 2)
 		return;
-	bool is_recorded = cluster_has_feature(context, FEATURE_COPIES) == 1;
-	while (is_recorded && try_row(context, SQL(LOST_REPLICA_PROBLEM, node), &row) == 0 && row.size == 0 &&
+	while (try_row(context, SQL(LOST_REPLICA_PROBLEM, node), &row) == 0 && row.size == 0 &&
 	       waiting_time(&waiting) < LEADER_RESPONSE_MS && wait_more(&waiting, NULL) == 0)
 		continue;
 	print_error("warning: the former %s had a replica of the store, and this node has no copy of it. %s", node,
@@ -187,10 +186,6 @@ int run_copies(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	code = try_json(context, REQUEST(list_copies, ListCopies, NO_FIELDS), &inventory);
-	if (code == ERR_UNSUPPORTED || code == ERR_INVALID || code == ERR_VERSION)
-		return FAIL_WITH(EXIT_FAILED,
-		                 "counting copies needs release 0.10 on this node and on the leader; until "
-		                 "then, see `clusterctl node holdings`");
 	if (code != 0)
 		return report(context);
 	if (context->form != OUTPUT_TABLE) {

@@ -6,7 +6,7 @@
 
 #define LEADER_RESPONSE_MS 5000 /* A command that can do without the leader waits no longer for it. */
 
-/* Returns the inventory. It is empty if the leader does not respond, or has a release before 0.10. */
+/* Returns the inventory. It is empty if the leader does not respond. */
 struct slice copies_of(struct context *context);
 /* Returns a JSON array of the copies of that kind, or an empty slice. */
 struct slice copies_of_kind(struct slice inventory, const char *kind);

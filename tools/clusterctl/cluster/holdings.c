@@ -12,10 +12,9 @@ struct slice holdings_of(struct context *context, const char *node)
 	struct slice json;
 	client_set_timeout(context->client, msec_earlier(context->timeout, RESPONSE_MS));
 	int code = try_json(context, REQUEST(list_holdings, ListHoldings, .member = unconst(node)), &json);
-	/* The leader is older, or the volumes have outlasted their node. */
-	if (code == ERR_UNSUPPORTED || code == ERR_INVALID || code == ERR_VERSION || code == ERR_NOT_FOUND) {
-		code = try_row(context, SQL(VOLUMES_OF_NODE, node), &json);
-		json = slice_of(code == ERR_INVALID ? "{}" : cell_text(context, json, 0)); /* 0.2 has no volumes */
+	if (code == ERR_NOT_FOUND) { /* The volumes may have outlasted their node. */
+		try_row(context, SQL(VOLUMES_OF_NODE, node), &json);
+		json = slice_of(cell_text(context, json, 0));
 	}
 	client_set_timeout(context->client, context->timeout);
 	return json;

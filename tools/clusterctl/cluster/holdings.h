@@ -4,7 +4,7 @@
 
 #include "command.h"
 
-/* By the node's name or id. Empty if the cluster does not respond; before release 0.7, it tells only the volumes. */
+/* By the node's name or id. Empty if the cluster does not respond. */
 struct slice holdings_of(struct context *context, const char *node);
 /* The names in one of its lists, such as "tasks", separated by commas. */
 const char *holdings_names(struct context *context, struct slice holdings, const char *list);

@@ -11,7 +11,6 @@ static void write_snapshot(struct json_writer *json, struct slice row)
 	struct buffer location = BUFFER_EMPTY;
 	char id[BACKUP_ID_SIZE];
 	long long time_ms;
-	/* A node of an earlier release answers with its members, which have none of these. */
 	if (!json_member(row, SLICE("node"), &node) || !json_member(row, SLICE("alive"), &alive) ||
 	    !json_member(row, SLICE("bytes"), &bytes) || !json_member(row, SLICE("time_ms"), &time) ||
 	    json_integer(time, 0, INT64_MAX, &time_ms) != 0)

@@ -77,13 +77,7 @@ static int hand_over_files(struct context *context, const char *name, bool *ret_
 	struct slice state;
 	msec show_at = 0;
 	int code = try_json(context, REQUEST(hand_over_files, HandOverFiles, .begin = true), &state);
-	if (code == ERR_UNSUPPORTED || code == ERR_VERSION) {
-		print_error(
-			"warning: %s is too old to hand over its stored files; keep `programs` from its data directory",
-			name);
-		return 0;
-	}
-	if (code == ERR_INVALID) /* from the last voter, or from release 0.1; the leave tells them apart */
+	if (code == ERR_INVALID) /* It is the last voter, which the leave then reports. */
 		return 0;
 	while (code == 0 && !json_get_bool(state, "done")) {
 		if (json_get_number(state, "files") > 0 && waiting_time(&waiting) >= show_at) {

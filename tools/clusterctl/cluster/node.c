@@ -240,7 +240,7 @@ int run_setting_list(struct context *context, const struct arguments *arguments)
 	return print_query(context, SETTING_LISTING " ORDER BY name", NULL, 0);
 }
 
-/* Servers of every version take a whole number with at most one unit of time, so other spellings are converted here. */
+/* The state machine takes only a whole number with at most one unit of time, so other spellings are converted here. */
 static char *setting_value(const char *name, const char *text)
 {
 	uint64_t bytes;

@@ -104,8 +104,7 @@ int await_status(struct context *context, struct slice *ret_status)
 			break;
 		client_set_timeout(context->client, left > 2 * PROGRESS_MS ? left - PROGRESS_MS : PROGRESS_MS);
 		code = try_json(context, REQUEST(status, Status, NO_FIELDS), ret_status);
-		/* The status of a release before 0.9 does not say that a server lacks its vote. */
-		if (has_joined(*ret_status) && json_kind(json_get(*ret_status, "files_missing")) == JSON_NUMBER)
+		if (has_joined(*ret_status))
 			break;
 		if (code == 0 && show_progress(context, *ret_status, &least) && !context->timeout_given)
 			progress_at = waiting_time(&waiting);
@@ -115,24 +114,12 @@ int await_status(struct context *context, struct slice *ret_status)
 	return code != 0 ? report(context) : 0;
 }
 
-/* An older server does not say whether it has its files. A server that is alone can have replaced none. */
-static void warn_of_older_server(struct slice status)
-{
-	if (json_kind(json_get(status, "files_missing")) != JSON_NUMBER &&
-	    json_is(json_get(status, "role"), "server") && json_get_number(status, "members_live") > 1)
-		fputs("clusterctl: warning: this server has a release before 0.9, which does not wait for its stored "
-		      "files; "
-		      "if it is new or rebuilt, upgrade it before you wipe another server\n",
-		      stderr);
-}
-
 int check_joined(struct context *context, struct slice status)
 {
 	const char *problem = json_keep(&context->arena, json_get(status, "problem"));
 	const char *failure = json_keep(&context->arena, json_get(status, "files_error"));
 	long long files = json_get_number(status, "files_missing");
 	fflush(stdout);
-	warn_of_older_server(status);
 	if (has_joined(status) && json_get_number(status, "predecessor_had_store") != 0)
 		warn_of_lost_replica(context, json_keep(&context->arena, json_get(status, "node")));
 	if (has_joined(status))

@@ -6,7 +6,6 @@
 #include "parts.h"
 #include "workflows/registration.h"
 
-#include "queries/references.h"
 #include "records/version.h"
 
 #include <stdlib.h>
@@ -29,13 +28,6 @@ int compose_read_revision(struct compose *compose)
 {
 	struct compose_words cells;
 	int code = need_client(compose->context);
-	int supported = code == EXIT_DONE ? cluster_has_feature(compose->context, FEATURE_PROJECTS) : 1;
-	if (supported < 0)
-		return report(compose->context);
-	if (supported == 0)
-		return FAIL_WITH(EXIT_FAILED,
-		                 "this command needs release 0.5 on every server; upgrade the servers, or use "
-		                 "the clusterctl of their release");
 	if (code == EXIT_DONE && (code = compose_query(compose, PROJECT_REVISION, NULL, &cells)) == EXIT_DONE)
 		compose->revision = cells.count > 0 ? strtoull(cells.all[0], NULL, 10) : 0;
 	return code == EXIT_DONE && GIVEN(compose, "--no-deps") ? omit_unknown(compose) : code;
@@ -87,10 +79,8 @@ int compose_show(struct compose *compose, struct slice json, bool waits)
 /* A variable has the values that its secrets had at the last `up` with its text. */
 static void warn_of_old_values(struct compose *compose)
 {
-	const char *sql = WITH_REFERENCES(cluster_has_feature(compose->context, FEATURE_REFERENCES) == 1,
-	                                  PROJECT_OLD_VALUES);
 	struct compose_words cells = {0};
-	compose_query(compose, sql, NULL, &cells);
+	compose_query(compose, PROJECT_OLD_VALUES, NULL, &cells);
 	for (size_t i = 0; i < cells.count; i += 3)
 		fprintf(stderr,
 		        "warning: %s: the variable in %s is older than the secret %s; if it contains that, run `up` "

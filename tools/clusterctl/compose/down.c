@@ -130,14 +130,15 @@ static int down(struct compose *compose)
 		code = find_own_volumes(compose);
 	if (code == EXIT_DONE && deletes && (code = compose_read_revision(compose)) == EXIT_DONE)
 		code = delete_volumes(compose, true);
-	bool renews_with_it = code == EXIT_DONE && !deletes && compose->project.like_docker &&
-	                      (code = parts_begin(compose->context)) == EXIT_DONE && compose->context->parts != NULL;
-	if (renews_with_it)
+	bool renews_with_it = code == EXIT_DONE && !deletes && compose->project.like_docker;
+	if (renews_with_it) {
+		parts_begin(compose->context);
 		code = compose_renew(compose, compose->named, false);
+	}
 	if (code == EXIT_DONE && (code = name_one_offs(compose)) == EXIT_DONE)
 		code = compose_change(compose, PROJECT_DOWN, compose->named, 0);
 	if (code == EXIT_DONE && !deletes && !renews_with_it)
-		code = compose_renew(compose, compose->named, !compose->project.like_docker);
+		code = compose_renew(compose, compose->named, true);
 	if (code == EXIT_DONE)
 		code = await_one_offs(compose);
 	if (code == EXIT_DONE && deletes)

@@ -57,7 +57,7 @@ static int add_policy(struct compose *compose, Clusterd__Wire__DescribeImage *bo
 	return code;
 }
 
-/* The jobs get the digest that was described, so a tag is looked up once. A node of release 0.4 names none. */
+/* The jobs get the digest that was described, so a tag is looked up once. */
 static void add_pin(struct compose *compose, const char *image, struct slice description)
 {
 	struct slice digest;

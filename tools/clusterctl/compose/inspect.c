@@ -16,16 +16,12 @@
 static int report_steps(struct compose *compose)
 {
 	struct compose_words cells = {0};
-	int code = cluster_has_feature(compose->context, FEATURE_PROJECTS) == 1
-	                   ? compose_query(compose, PROJECT_UNFINISHED_STEPS, NULL, &cells)
-	                   : EXIT_DONE;
+	int code = compose_query(compose, PROJECT_UNFINISHED_STEPS, NULL, &cells);
 	for (size_t i = 0; i < cells.count; i += 2)
 		fprintf(stderr, "%s: %s\n", cells.all[i], cells.all[i + 1]);
-	if (code != EXIT_DONE || cluster_has_feature(compose->context, FEATURE_VERDICTS) != 1)
+	if (code != EXIT_DONE)
 		return code;
-	code = compose_query(compose,
-	                     compose_format(&compose->arena, "%s" PROJECT_BAD_VERDICTS, WITH_LISTED_JOBS(true, true)),
-	                     compose_join(compose, compose->named), &cells);
+	code = compose_query(compose, WITH_LISTED_JOBS PROJECT_BAD_VERDICTS, compose_join(compose, compose->named), &cells);
 	for (size_t i = 0; i < cells.count; i += 2)
 		fprintf(stderr, "%s: %s\n", cells.all[i], cells.all[i + 1]);
 	return code;

@@ -19,12 +19,7 @@ enum column {
 	STATE,
 	ERROR,
 	ROLLOUT,
-	FALLS_BACK,
-	REASON,
-	COUNT,
-	HEALTHY,
 	RUNNING,
-	UNHEALTHY,
 	BEGUN,
 	JOB_NAME,
 	STEP,
@@ -47,12 +42,9 @@ enum column {
 struct watched {
 	struct awaited *job;
 	const char *name;
-	struct slice needs; /* a JSON array of names; older servers do not send it */
+	struct slice needs; /* a JSON array of names */
 	bool is_changed;
 	bool is_held;        /* It has failed, or cannot begin because another has. */
-	bool is_judged_here; /* The servers store no verdicts. The next three members are only for that case. */
-	struct catalog_awaited awaited;
-	struct verdict_watch watch;
 	struct buffer obstacle;
 	bool is_dependency; /* this command does not change it, so a failed update is no failure of the command */
 	bool stops;
@@ -81,34 +73,13 @@ static enum outcome say(struct buffer *out, enum outcome outcome, const char *te
 	return outcome;
 }
 
-/* Applies the leader's rules to the facts that a server of release 0.5 or 0.6 has. */
-static enum verdict_cause judge_here(const char *const *row, struct watched *watched, msec now, struct buffer *out)
-{
-	struct verdict_facts facts = {
-		.rollout = ROLLOUT_REVERTED,
-		.falls_back = is(row, FALLS_BACK, "1") || is(row, TYPE, "worker"),
-		.is_complete = !is(row, TYPE, "service") ||
-	                       strtol(row[HEALTHY], NULL, 10) >= strtol(row[COUNT], NULL, 10),
-		.runs = !is(row, RUNNING, "0"),
-		.has_begun = is(row, BEGUN, "1"),
-		.unhealthy = strtoull(row[UNHEALTHY], NULL, 10),
-		.awaited = watched->awaited,
-		.failure = slice_of(row[REASON]),
-	};
-	while (facts.rollout > ROLLOUT_RUNNING && !is(row, ROLLOUT, rollout_state_names[facts.rollout]))
-		facts.rollout--;
-	verdict_judge(&facts, &watched->watch, now, out);
-	return watched->watch.cause;
-}
-
-static enum outcome read_verdict(const char *const *row, struct watched *watched, msec now, struct buffer *out)
+static enum outcome read_verdict(const char *const *row, struct watched *watched, struct buffer *out)
 {
 	struct buffer reason = BUFFER_EMPTY;
 	buffer_append_string(&reason, row[VERDICT_REASON]);
-	enum verdict_cause cause = watched->is_judged_here ? judge_here(row, watched, now, &reason)
-	                                                   : verdict_cause_named(slice_of(row[CAUSE]));
+	enum verdict_cause cause = verdict_cause_named(slice_of(row[CAUSE]));
 	/* A newer server may have further causes. */
-	enum outcome outcome = waiter_outcome(watched->is_judged_here ? verdict_name(verdict_of(cause)) : row[VERDICT]);
+	enum outcome outcome = waiter_outcome(row[VERDICT]);
 	watched->is_left = cause == BECAUSE_ABSENT_NODES;
 	if (watched->is_left)
 		fprintf(stderr, "warning: %s %s\n", row[SERVICE], buffer_string(&reason));
@@ -123,7 +94,7 @@ static enum outcome read_verdict(const char *const *row, struct watched *watched
 }
 
 /* A job that has ended, a batch job and a schedule have a state instead of a verdict. */
-static enum outcome judge(const char *const *row, struct watched *watched, msec now, struct buffer *out)
+static enum outcome judge(const char *const *row, struct watched *watched, struct buffer *out)
 {
 	bool serves = is(row, TYPE, "service");
 	if (watched->only_starts && is(row, HAS_STARTED, "1"))
@@ -150,10 +121,10 @@ static enum outcome judge(const char *const *row, struct watched *watched, msec 
 		return say(out, READY, is(row, IS_PAUSED, "1") ? "scheduled, but paused" : "scheduled", "");
 	if (is(row, TYPE, "batch"))
 		return say(out, WAITING, is(row, RUNNING, "0") ? "" : "running", "");
-	return read_verdict(row, watched, now, out);
+	return read_verdict(row, watched, out);
 }
 
-static enum outcome judge_step(const char *const *row, struct watched *watched, msec now, struct buffer *out)
+static enum outcome judge_step(const char *const *row, struct watched *watched, struct buffer *out)
 {
 	bool stops = is(row, STEP, "stop") || is(row, STEP, "remove");
 	bool is_over = is(row, STATE, "") || is(row, STATE, "completed") || is(row, STATE, "failed") ||
@@ -168,7 +139,6 @@ static enum outcome judge_step(const char *const *row, struct watched *watched, 
 	if (is(row, STEP_STATE, "blocked"))
 		return say(out, FAILED, is_over ? "not started" : "not updated", row[STEP_REASON]);
 	if (is(row, STEP_STATE, "waiting")) {
-		watched->watch.since = now;
 		if (is(row, STEP, "recreate") && is(row, TYPE, "batch") && is(row, STATE, "running"))
 			return say(out, WAITING, "the update waits for its earlier run, which only `stop` interrupts",
 			           "");
@@ -180,18 +150,15 @@ static enum outcome judge_step(const char *const *row, struct watched *watched, 
 		fprintf(stderr, "warning: %s: its update is unfinished: %s\n", row[SERVICE], row[STEP_REASON]);
 	watched->has_warned = true;
 	return is(row, STATE, "") ? say(out, READY, "completed", "")
-	                          : judge(row, watched, now, out); /* it may have expired */
+	                          : judge(row, watched, out); /* it may have expired */
 }
 
 static enum outcome show(struct compose *compose, const char *const *row, struct watched *watched, bool explains)
 {
 	struct buffer line = BUFFER_EMPTY;
 	const struct compose_job *job = compose_job_of(&compose->project, row[SERVICE]);
-	if (job != NULL)
-		watched->awaited = (struct catalog_awaited){job->check.grace, job->check.interval, job->check.timeout,
-		                                            (uint32_t)job->check.retries, false};
 	watched->only_starts = compose->only_starts && !(job != NULL && job->is_awaited);
-	enum outcome outcome = judge_step(row, watched, client_clock(compose->context->client), &line);
+	enum outcome outcome = judge_step(row, watched, &line);
 	if (waiter_is_news(watched->job, buffer_slice(&line)))
 		fprintf(stderr, "%s: %s\n", row[SERVICE], buffer_string(&line));
 	if (outcome != WAITING && watched->is_changed && !is(row, ROLLOUT, "") && !watched->has_checked_gap) {
@@ -205,7 +172,7 @@ static enum outcome show(struct compose *compose, const char *const *row, struct
 	if (outcome == FAILED && is(row, HAS_STARTED, "1") && GIVEN(compose, "--detach"))
 		compose_note(compose, "`up --detach` waits until the services are ready");
 	if (outcome == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops &&
-	    (watched->is_judged_here || is(row, TYPE, "batch")))
+	    is(row, TYPE, "batch"))
 		watched->is_left = tell_any_obstacle(compose->context, strtoull(row[ID], NULL, 10), row[SERVICE],
 		                                     &watched->obstacle);
 	buffer_finish(&line);
@@ -220,7 +187,7 @@ static bool is_held(const struct following *following, const struct watched *wat
 	     other++) {
 		if (!other->is_held)
 			continue;
-		if (other->stops || watched->needs.size == 0)
+		if (other->stops)
 			return true;
 		JSON_EACH (need, watched->needs) {
 			if (json_is(need, other->name))
@@ -298,10 +265,6 @@ char *compose_awaited(struct compose *compose)
 int compose_follow(struct compose *compose, struct slice services)
 {
 	struct compose_words names = {0};
-	int has_verdicts = cluster_has_feature(compose->context, FEATURE_VERDICTS);
-	int has_exits = has_verdicts == 1 ? cluster_has_feature(compose->context, FEATURE_APPLY_SKIPS) : has_verdicts;
-	if (has_exits < 0)
-		return report(compose->context);
 	JSON_EACH (item, services)
 		compose_words_add(&names, &compose->arena, json_keep(&compose->arena, json_get(item, "job")));
 	struct awaited *jobs = arena_alloc(&compose->arena, (names.count + 1) * sizeof *jobs);
@@ -309,9 +272,7 @@ int compose_follow(struct compose *compose, struct slice services)
 	struct following following = {{COMPOSE_WAITING(compose), jobs, 0, look, pause_following},
 	                              compose,
 	                              watched,
-	                              has_exits      ? PROJECT_PROGRESS
-	                              : has_verdicts ? PROJECT_PROGRESS_OF_0_7
-	                                             : PROJECT_PROGRESS_OF_0_6,
+	                              PROJECT_PROGRESS,
 	                              compose_join(compose, names)};
 	JSON_EACH (item, services) {
 		struct slice change = json_get(item, "change");
@@ -322,8 +283,6 @@ int compose_follow(struct compose *compose, struct slice services)
 			json_get(item, "needs"),
 			.is_changed = !json_is(change, "kept") &&
 		                      (!json_is(change, "unchanged") || json_get(item, "count").size != 0),
-			.is_judged_here = has_verdicts == 0,
-			.watch = {.since = client_clock(compose->context->client)},
 			.is_dependency = json_is(change, "kept"),
 			.stops = json_is(change, "stopped")};
 	}

@@ -370,11 +370,6 @@ static int name_displaced(struct compose *compose, struct plan *plan)
 	int code = ask_json(compose->context, REQUEST_WITH(prepare_volume, &plan->files), &json);
 	if (code != EXIT_DONE)
 		return code;
-	if (!json_member(json, SLICE("displaced"), &(struct slice){0}))
-		fprintf(stderr,
-		        "warning: until %s is upgraded, it does not keep the files that an import replaces or "
-		        "removes\n",
-		        plan->node);
 	volume_name_displaced(json, plan->files.name);
 	return EXIT_DONE;
 }

@@ -299,8 +299,7 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 static void delete_old_variables(struct compose *compose)
 {
 	struct compose_words names = {0};
-	if (compose->project.secret_count > 0 && compose->revision > PROJECT_REVISIONS_KEPT &&
-	    cluster_has_feature(compose->context, FEATURE_REFERENCES) == 1)
+	if (compose->project.secret_count > 0 && compose->revision > PROJECT_REVISIONS_KEPT)
 		compose_query(compose, PROJECT_FORGOTTEN_VARIABLES, NULL, &names);
 	for (size_t i = 0; i < names.count; i++) /* If it fails, the next `up` tries again. */
 		try_ask(compose->context, REQUEST(delete_secret, DeleteSecret, .name = unconst(names.all[i])), NULL);
@@ -424,9 +423,9 @@ static int start_services(struct compose *compose)
 	                GIVEN(compose, "--exit-code-from") || GIVEN(compose, "--attach-dependencies");
 	if (attaches && detaches)
 		return FAIL_WITH(EXIT_USAGE, "an `up` that watches its services cannot have --detach or --wait");
-	int code = compose->selected.count > 0 ? parts_begin(compose->context) : EXIT_DONE;
-	if (code == EXIT_DONE)
-		code = apply_option(compose);
+	if (compose->selected.count > 0)
+		parts_begin(compose->context);
+	int code = apply_option(compose);
 	if (code == EXIT_DONE && GIVEN(compose, "--renew-anon-volumes"))
 		code = compose_renew(compose, named_or_all(compose), false);
 	if (code == EXIT_DONE && compose->dry_run)
@@ -437,19 +436,6 @@ static int start_services(struct compose *compose)
 	if (!detaches)
 		compose_note(compose, "`up` acts as with --wait, and prints no logs");
 	return compose_apply(compose, !returns);
-}
-
-/* An older server would ignore these two, and make the change. */
-static int check_release(struct compose *compose)
-{
-	int supported = compose->dry_run || compose->project.strict
-	                        ? cluster_has_feature(compose->context, FEATURE_APPLY)
-	                        : 1;
-	if (supported != 0)
-		return supported < 0 ? report(compose->context) : EXIT_DONE;
-	return FAIL_WITH(EXIT_FAILED,
-	                 "%s needs release 0.7 on every server, so nothing has changed; upgrade the servers",
-	                 compose->dry_run ? "--dry-run" : "`strict` in x-clusterd");
 }
 
 static int up(struct compose *compose)
@@ -474,8 +460,6 @@ static int up(struct compose *compose)
 	}
 	if (code == EXIT_DONE)
 		code = compose_read_revision(compose); /* before anything else is read from the cluster */
-	if (code == EXIT_DONE)
-		code = check_release(compose);
 	if (code == EXIT_DONE && (code = compose_learn_renewals(compose)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
 	if (code == EXIT_DONE)

@@ -7,15 +7,8 @@
 int run_coordination(struct context *context, const struct arguments *arguments)
 {
 	struct job_ref job = {0};
-	struct slice row;
 	const char *wanted = flag_value(arguments, "--job");
-	int code = ask_row(context, QUERY(HAS_COORDINATION_VIEWS, NULL, 0), &row);
-	if (code == 0 && row.size == 0)
-		return FAIL_WITH(
-			EXIT_FAILED,
-			"this needs release 0.8 on the servers; until then, use \"topic list\" and \"lease list\"");
-	if (code == 0 && wanted != NULL)
-		code = find_job(context, wanted, &job);
+	int code = wanted != NULL ? find_job(context, wanted, &job) : 0;
 	if (code == 0 && wanted != NULL)
 		code = need_row(context, "job", "job", job.text);
 	return code != 0 ? code : print_query(context, COORDINATION_TABLE, &(const char *){job.text}, 1);

@@ -19,36 +19,13 @@ static char *secret_of(const struct arguments *arguments)
 	return NULL;
 }
 
-/* A node of an earlier release would store the secret, and not use it. */
-static int check_version(struct context *context)
-{
-	struct slice payload;
-	int code = ask_json(context, REQUEST(status, Status, NO_FIELDS), &payload);
-	int64_t version = json_check(payload, NULL) == 0 ? json_get_number(payload, "machine_version") : 0;
-	if (version > 0 && version < FEATURE_REGISTRY_LOGINS)
-		print_error("warning: only nodes of release 0.5 or later use the login; until all are upgraded, set "
-		            "`image_secret`");
-	return code;
-}
-
-/* A leader of release 0.5 says it only in words. */
-static enum error_reason older_reason(const char *text)
-{
-	if (strstr(text, IMAGE_WRONG_LOGIN) != NULL)
-		return REASON_WRONG_LOGIN;
-	return strstr(text, "manifest unknown") != NULL || strstr(text, "denies access") != NULL ? REASON_NO_IMAGE
-	                                                                                         : REASON_NONE;
-}
-
 /* The leader asks for an image that need not exist, because a registry checks the login first. */
 static void try_login(struct context *context, const char *host)
 {
 	char *name = mem_format("%s/clusterd/login", host);
 	int code = try_ask(context, REQUEST(describe_image, DescribeImage, .name = name), NULL);
 	const char *text = code != 0 ? client_whole_text(context->client, &context->error) : "";
-	enum error_reason reason = code == 0                              ? REASON_NONE
-	                           : context->error.reason != REASON_NONE ? context->error.reason
-	                                                                  : older_reason(text);
+	enum error_reason reason = code == 0 ? REASON_NONE : context->error.reason;
 	if (reason == REASON_WRONG_LOGIN)
 		print_error("warning: the login is stored, but %s says that " IMAGE_WRONG_LOGIN "; log in again", host);
 	else if (code != 0 && reason != REASON_NO_IMAGE)
@@ -62,9 +39,7 @@ int run_registry_login(struct context *context, const struct arguments *argument
 	if (user == NULL || user[0] == '\0' || strchr(user, ':') != NULL)
 		return FAIL_WITH(EXIT_USAGE, "a login needs --username, with a name that has no colon");
 	char *secret = secret_of(arguments);
-	int code = secret != NULL ? check_version(context) : EXIT_USAGE;
-	if (code == EXIT_DONE)
-		code = put_secret_from_input(context, secret, user);
+	int code = secret != NULL ? put_secret_from_input(context, secret, user) : EXIT_USAGE;
 	if (code == EXIT_DONE)
 		try_login(context, arguments->value_count > 0 ? arguments->values[0] : IMAGE_DEFAULT_REGISTRY);
 	mem_free(secret);

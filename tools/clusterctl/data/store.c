@@ -206,9 +206,7 @@ int run_store_forget(struct context *context, const struct arguments *arguments)
 	const struct error refusal = context->error;
 	int recorded = try_ask_within(context, msec_earlier(context->timeout, LEADER_RESPONSE_MS),
 	                              REQUEST(forget_replica, ForgetReplica, .member = unconst(node)), NULL);
-	bool is_unknown = recorded == ERR_NOT_FOUND || recorded == ERR_UNSUPPORTED || recorded == ERR_INVALID ||
-	                  recorded == ERR_VERSION;
-	if (code == 0 && recorded != 0 && !is_unknown)
+	if (code == 0 && recorded != 0 && recorded != ERR_NOT_FOUND)
 		print_error("warning: the leader still expects this replica, so repeat the command later: %s",
 		            context->error.text);
 	if (code == 0 || (recorded == 0 && code != ERR_TIMEOUT))
@@ -281,12 +279,7 @@ int store_hand_over(struct context *context, const char *name, bool *ret_frozen)
 	client_set_timeout(context->client, context->timeout = usual);
 	*ret_frozen = code == 0;
 	if (!answered) {
-		/* A node that does not know the request has no extensions. */
-		if (code != ERR_UNSUPPORTED && code != ERR_INVALID && code != ERR_VERSION)
-			return report(context);
-	} else if (code == ERR_INVALID) {
-		print_error("warning: this node's store is too old to hand over its latest writes; keep "
-		            "extensions/store/store.db from its data directory");
+		return report(context);
 	} else if (code == ERR_TIMEOUT) {
 		return FAIL_WITH(EXIT_TIME,
 		                 "the node stays, because it is still sending the store's records to the other "

@@ -71,20 +71,10 @@ static const struct pack_entry *first_link(const struct pack *pack)
 	return NULL;
 }
 
-/* A cluster that is being upgraded gets copies. So does a printed job, because `job run` would send all that is behind a
- * link, without the rules for a project. */
-static int adapt_links(struct context *context, const struct arguments *arguments, struct pack_rules *rules,
-                       struct pack *pack)
+/* A printed job gets copies, because `job run` would send all that is behind a link, without the rules for a project. */
+static int copy_links(struct context *context, struct pack_rules *rules, struct pack *pack)
 {
-	if (flag_given(arguments, "--print")) {
-		fprintf(stderr, "warning: the printed job has copies in place of links, such as %s\n",
-		        first_link(pack)->name);
-	} else {
-		int code = need_client(context);
-		int known = code == EXIT_DONE ? cluster_has_feature(context, FEATURE_FILE_LINKS) : 1;
-		if (known != 0)
-			return known < 0 ? report(context) : code;
-	}
+	fprintf(stderr, "warning: the printed job has copies in place of links, such as %s\n", first_link(pack)->name);
 	rules->follows_links = true;
 	pack_finish(pack);
 	return pack_select(pack, rules, ".", "", &context->error) == 0 ? EXIT_DONE : report(context);
@@ -99,8 +89,8 @@ static int select_files(struct context *context, const struct arguments *argumen
 	if (read_included(arguments, &included, &context->error) != 0 ||
 	    pack_select(pack, &rules, ".", "", &context->error) != 0)
 		code = report(context);
-	else if (first_link(pack) != NULL)
-		code = adapt_links(context, arguments, &rules, pack);
+	else if (flag_given(arguments, "--print") && first_link(pack) != NULL)
+		code = copy_links(context, &rules, pack);
 	pack_paths_finish(&included);
 	if (code != EXIT_DONE)
 		return code;
@@ -204,7 +194,8 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 		.chosen = pack, .archive = options_archive(arguments), .commit = find_commit(arguments, &head)};
 	int code = need_client(context);
 	bool creates_token = false;
-	if (code == EXIT_DONE && (code = parts_begin(context)) == EXIT_DONE)
+	parts_begin(context);
+	if (code == EXIT_DONE)
 		warn_of_dropped_options(context, name);
 	if (code == EXIT_DONE && !check)
 		attach_options(context, name, PASSING_OPTIONS, PART_IF_ROLLED_OUT);
@@ -215,7 +206,7 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	if (code == EXIT_DONE && register_project(context, SOURCE_PATH, text, files,
 	                                          check ? REGISTRATION_CHECK_BUILD : REGISTRATION_RUN, &json) != 0)
 		code = report(context);
-	if (creates_token && (code == EXIT_DONE || context->parts == NULL))
+	if (creates_token && code == EXIT_DONE)
 		steps_token_announce(name, flag_value(arguments, "--workflows"));
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
@@ -223,10 +214,6 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 		code = check ? follow_check(context, name, job) : follow_build(context, name, job, before);
 		takeovers_warn(context, free_names, json_get(buffer_slice(&json), "jobs"));
 	}
-	if (code == EXIT_DONE && !check)
-		remember_options(context, name, PASSING_OPTIONS);
-	if (code == EXIT_DONE && !check && flag_given(arguments, "--token-env") && context->parts == NULL)
-		code = steps_token_deliver(context, name, flag_value(arguments, "--workflows"));
 	buffer_finish(&head);
 	buffer_finish(&json);
 	return code;
@@ -248,7 +235,7 @@ static int plan_job(struct context *context, const struct arguments *arguments, 
 {
 	const struct project_files files = {.chosen = pack, .archive = options_archive(arguments)};
 	struct buffer json = BUFFER_EMPTY;
-	int code = need_plans(context);
+	int code = need_client(context);
 	if (code == EXIT_DONE)
 		warn_of_dropped_options(context, name);
 	if (code == EXIT_DONE && register_project(context, SOURCE_PATH, text, files, REGISTRATION_PLAN, &json) != 0)

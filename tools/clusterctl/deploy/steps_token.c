@@ -8,7 +8,6 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "jobs/job_query.h"
-#include "queries/references.h"
 #include "wire/content.h"
 #include "records/version.h"
 #include "queries/builds.h"
@@ -48,24 +47,6 @@ static int find_token(struct context *context, const char *name, bool *ret_exist
 	return 0;
 }
 
-static int revoke_token(struct context *context, char *name)
-{
-	return try_ask(context, REQUEST(revoke_token, RevokeToken, .name = name), NULL);
-}
-
-static int put_secret(struct context *context, char *name, const char *token)
-{
-	if (client_library(context->client)->base.plaintext)
-		return error_set(&context->error, ERR_INVALID,
-		                 "a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT");
-	if (context->parts != NULL) {
-		parts_append(context, PART_SECRET, PART_NOW, name, slice_of(token));
-		return 0;
-	}
-	return client_ask(context->client, REQUEST(put_secret, PutSecret, .name = name), slice_of(token), NULL,
-	                  &context->error);
-}
-
 static int create_token(struct context *context, char *name, const char *patterns)
 {
 	unsigned char random[TOKEN_RANDOM_SIZE];
@@ -75,13 +56,7 @@ static int create_token(struct context *context, char *name, const char *pattern
 		return error_set(&context->error, ERR_IO, "cannot get random numbers: %s", strerror(errno));
 	token_format(random, token);
 	token_derive(slice_of(token), &key);
-	Clusterd__Wire__Request *request = REQUEST(
-		create_token, CreateToken, .name = name, .role = unconst(token_role_wire_name(TOKEN_ROLE_APP)),
-		.workflows = unconst(patterns), .identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, key.identity},
-		.key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, key.key});
-	int code = put_secret(context, name, token);
-	if (code != 0 || context->parts == NULL)
-		return code != 0 ? code : try_ask(context, request, NULL);
+	parts_append(context, PART_SECRET, PART_NOW, name, slice_of(token));
 	char value[TOKEN_IDENTITY_SIZE + TOKEN_KEY_SIZE];
 	memcpy(mempcpy(value, key.identity, TOKEN_IDENTITY_SIZE), key.key, TOKEN_KEY_SIZE);
 	parts_append(context, PART_TOKEN, PART_NOW, name, (struct slice){value, sizeof value})->scope = unconst(
@@ -98,14 +73,12 @@ int steps_token_provide(struct context *context, const char *job, const char *pa
 	bool works = false;
 	steps_token_name(job, patterns, name);
 	int code = find_token(context, name, &exists, &works);
-	if (code == 0 && exists && !works && context->parts == NULL)
-		code = revoke_token(context, name);
 	if (code != 0 || (!works && create_token(context, name, patterns) != 0)) {
 		error_prefix(&context->error, "--token-env: cannot create the token %s", name);
 		return report(context);
 	}
 	*ret_creates = !works;
-	if (delivers && context->parts != NULL)
+	if (delivers)
 		code = ask_row(context, SQL(works ? TASK_HAS_OLD_SECRET : TASK_HAS_SECRET, job, name), &row);
 	if (row.size != 0) {
 		fprintf(stderr, "%s: restarting its tasks, which have an earlier token %s, after the rollout\n", job,
@@ -120,18 +93,4 @@ void steps_token_announce(const char *job, const char *patterns)
 	char name[TOKEN_NAME_MAX + 1];
 	steps_token_name(job, patterns, name);
 	fprintf(stderr, "%s: created the token %s for %s, and a secret of that name\n", job, name, patterns);
-}
-
-int steps_token_deliver(struct context *context, const char *job, const char *patterns)
-{
-	const char *sql = WITH_REFERENCES(cluster_has_feature(context, FEATURE_REFERENCES) == 1, TASK_HAS_OLD_SECRET);
-	char name[TOKEN_NAME_MAX + 1];
-	struct slice row;
-	struct job_ref ref;
-	steps_token_name(job, patterns, name);
-	int code = ask_row(context, SQL(sql, job, name), &row);
-	if (code != EXIT_DONE || row.size == 0 || (code = find_job(context, job, &ref)) != EXIT_DONE)
-		return code;
-	fprintf(stderr, "%s: restarting its tasks, which have an earlier token %s\n", job, name);
-	return restart_job(context, &ref);
 }

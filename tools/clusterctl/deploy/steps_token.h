@@ -13,7 +13,5 @@ void steps_token_name(const char *job, const char *patterns, char ret_name[TOKEN
 int steps_token_provide(struct context *context, const char *job, const char *patterns, bool delivers,
                         bool *ret_creates);
 void steps_token_announce(const char *job, const char *patterns);
-/* After a deployment without parts: restarts the job if one of its tasks has an earlier token. Returns an exit code. */
-int steps_token_deliver(struct context *context, const char *job, const char *patterns);
 
 #endif

@@ -201,8 +201,6 @@ static void write_settings(struct enabling *enabling)
 
 static int store(struct enabling *enabling, const char *kind, const char *host, struct slice value)
 {
-	if (enabling->context->parts == NULL)
-		return secret_store(enabling->node, kind, host, value);
 	char *name = mem_format(INGRESS_SECRET_PREFIX "%s%s", kind, host);
 	parts_append(enabling->context, PART_SECRET, PART_NOW, name, value);
 	mem_free(name);
@@ -362,21 +360,16 @@ static int enable(struct enabling *enabling)
 		return report(context);
 	warn_of_dropped_options(context, INGRESS_JOB);
 	write_settings(enabling);
-	int code = parts_begin(context);
-	if (code != EXIT_DONE || store_secrets(enabling) != 0)
-		return code != EXIT_DONE ? code : report(context);
+	parts_begin(context);
+	if (store_secrets(enabling) != 0)
+		return report(context);
 	struct slice before = table_value(&enabling->table, SETTINGS, "");
 	attach_options(context, INGRESS_JOB, PASSING_OPTIONS, PART_IF_ROLLED_OUT);
-	if (context->parts != NULL && before.size != 0)
+	if (before.size != 0)
 		parts_append(context, PART_SECRET, PART_OTHERWISE, INGRESS_SECRET_PREFIX SETTINGS, before);
-	if (context->parts != NULL && enabling->email == NULL)
+	if (enabling->email == NULL)
 		parts_append(context, PART_STOP, PART_IF_ROLLED_OUT, ISSUER_JOB, SLICE(""));
-	code = run_jobs(enabling);
-	if (code == EXIT_DONE)
-		remember_options(context, INGRESS_JOB, PASSING_OPTIONS);
-	if (code == EXIT_FAILED && context->parts == NULL && before.size != 0 &&
-	    secret_store(enabling->node, SETTINGS, "", before) != 0)
-		report(context); /* A failed update is reverted, and so are its settings. */
+	int code = run_jobs(enabling);
 	return code == EXIT_DONE && enabling->email == NULL ? stop_job(context, ISSUER_JOB, "service") : code;
 }
 

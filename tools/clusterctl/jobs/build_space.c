@@ -6,7 +6,6 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/size_text.h"
-#include "queries/references.h"
 #include "records/version.h"
 #include "queries/builds.h"
 #include "workflows/registration.h"
@@ -42,9 +41,7 @@ static int ask_nodes(struct context *context, const struct job_ref *job, const c
 {
 	struct buffer node = BUFFER_EMPTY;
 	struct reply reply;
-	const char *sql = WITH_REFERENCES(cluster_has_feature(context, FEATURE_REFERENCES) == 1,
-	                                  NODES_WITH_PREPARED_BUILDS);
-	int code = ask_query(context, sql, (const char *[]){job->text}, 1, &reply);
+	int code = ask_query(context, NODES_WITH_PREPARED_BUILDS, (const char *[]){job->text}, 1, &reply);
 	if (code != 0)
 		return code;
 	client_set_timeout(context->client, msec_earlier(context->timeout, NODE_WAIT_MS));
@@ -82,10 +79,8 @@ int print_build_space(struct context *context, const struct job_ref *job)
 	struct buffer name = BUFFER_EMPTY;
 	struct reply reply;
 	size_t count = 0;
-	int code = cluster_has_feature(context, FEATURE_PRIVATE_FILES);
-	if (code != 1)
-		return code < 0 ? report(context) : EXIT_DONE;
-	if ((code = ask_query(context, OLD_BUILD_FILES, (const char *[]){job->text}, 1, &reply)) != 0)
+	int code = ask_query(context, OLD_BUILD_FILES, (const char *[]){job->text}, 1, &reply);
+	if (code != 0)
 		return code;
 	struct space *all = mem_array(json_count(reply.payload) + 1, sizeof *all);
 	JSON_EACH (value, reply.payload) {

@@ -84,16 +84,13 @@ static int await_replacements(struct drain *drain)
 	struct slice row;
 	const char *first = DECIMAL(drain->first_allocation);
 	char progress[sizeof drain->shown];
-	int code = 0;
-	try_row(drain->context, SQL(DRAINED_BOUND, drain->node, first), &row); /* an earlier release lacks the table */
+	int code = ask_row(drain->context, SQL(DRAINED_BOUND, drain->node, first), &row);
 	long long bound = cell_number(row, 0);
 	if (bound > 0)
 		fprintf(stderr, "%s: tasks that stay stopped because their volumes are on this node: %lld\n",
 		        drain->name, bound);
 	while (code == 0 && drain->first_allocation != 0) {
-		int asked = try_row(drain->context, SQL(DRAINED_UNHEALTHY, drain->node, first), &row);
-		if (asked != 0 && asked != ERR_INVALID) /* a server of the previous release lacks the tables */
-			code = report(drain->context);
+		code = ask_row(drain->context, SQL(DRAINED_UNHEALTHY, drain->node, first), &row);
 		long long unhealthy = cell_number(row, 0) - bound;
 		if (unhealthy <= 0)
 			break;

@@ -79,16 +79,11 @@ static int begin(struct session *session, struct reply *ret_reply)
 	options.directory = unconst(call->directory != NULL ? call->directory : "");
 	options.env = unconst(call->env);
 	options.n_env = call->env_count;
-	int code = exchange(session,
-	                    REQUEST(begin_exec, BeginExec, .node = call->node, .allocation = call->allocation,
-	                            .exec = session->exec, .argv = options.argv, .n_argv = plain ? call->argc : 0,
-	                            .terminal = session->terminal, .options = plain ? NULL : &options),
-	                    SLICE(""), ret_reply);
-	if (code == ERR_LIMIT && !plain && strstr(session->context->error.text, "arguments, not 0") != NULL)
-		return error_set(
-			&session->context->error, ERR_UNSUPPORTED,
-			"the task's node runs a release before 0.5, which cannot set a user, directory or variable");
-	return code;
+	return exchange(session,
+	                REQUEST(begin_exec, BeginExec, .node = call->node, .allocation = call->allocation,
+	                        .exec = session->exec, .argv = options.argv, .n_argv = plain ? call->argc : 0,
+	                        .terminal = session->terminal, .options = plain ? NULL : &options),
+	                SLICE(""), ret_reply);
 }
 
 static int go_on(struct session *session, bool over, struct reply *ret_reply)
@@ -201,9 +196,6 @@ static int converse(struct session *session)
 		return EXEC_NOT_WAITING;
 	if (code == 0 && session->terminal != NULL && reply.response->exec->terminal)
 		exec_terminal_make_raw();
-	else if (code == 0 && session->terminal != NULL)
-		fprintf(stderr,
-		        "clusterctl: the command has no terminal, because its node runs a release before 0.4\n");
 	for (;;) {
 		if (code != 0) {
 			exec_terminal_restore();

@@ -187,11 +187,8 @@ int run_job_start(struct context *context, const struct arguments *arguments)
 	const char *job = name;
 	code = prefer_own_job(context, &job);
 	body.job = unconst(job);
-	int known = code == 0 ? cluster_has_feature(context, FEATURE_JOB_START) : 1;
-	code = code != 0    ? code
-	       : known < 0  ? report(context)
-	       : known == 0 ? FAIL_WITH(EXIT_FAILED, "job start needs release 0.6 on every server; use `job run FILE`")
-	                    : ask(context, REQUEST_WITH(start_job, &body), &reply);
+	if (code == 0)
+		code = ask(context, REQUEST_WITH(start_job, &body), &reply);
 	mem_free(name);
 	if (code != 0)
 		return code;
@@ -448,9 +445,7 @@ int run_node_status(struct context *context, const struct arguments *arguments)
 	struct buffer methods = BUFFER_EMPTY;
 	struct reply reply;
 	struct slice room;
-	int code = ask_row(context, SQL(HAS_NODE_ROOM), &room);
-	if (code == 0 && room.size != 0)
-		code = ask_row(context, SQL(NODE_ROOM), &room);
+	int code = ask_row(context, SQL(NODE_ROOM), &room);
 	if (code == 0)
 		code = memory_limits_of_nodes(context, &methods);
 	if (code != 0)

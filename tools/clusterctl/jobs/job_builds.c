@@ -6,7 +6,6 @@
 
 #include <inttypes.h>
 
-/* A server of an earlier release lacks these tables, but has no worker jobs either. */
 int print_builds(struct context *context, const struct job_ref *job)
 {
 	const char *parameters[] = {job->text};
@@ -45,7 +44,7 @@ int find_build(struct context *context, const char *build, struct job_ref *job)
 	                 name, name);
 }
 
-/* A server of release 0.3 has no builds, so an error is not reported. */
+/* Returns 0 after an error, because the number serves only a hint. */
 long long current_build(struct context *context, const struct job_ref *job)
 {
 	struct slice row;

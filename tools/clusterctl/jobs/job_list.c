@@ -30,25 +30,11 @@ bool check_job_filters(const struct arguments *arguments)
 	       check_text(flag_or(arguments, "--owner", ""), "the owner");
 }
 
-int read_owner_filter(struct context *context, const struct arguments *arguments, const char **ret_owner)
-{
-	struct caller caller;
-	*ret_owner = flag_or(arguments, "--owner", "");
-	int code = find_caller(context, &caller);
-	if (code == 0 && flag_given(arguments, "--owner") && caller.version < FEATURE_PEOPLE)
-		return FAIL_WITH(EXIT_FAILED, "--owner needs release 0.10 on every server");
-	return code;
-}
-
 static int with_jobs(struct context *context, bool is_whole, const char *sql, struct buffer *out)
 {
 	struct caller caller;
 	int code = find_caller(context, &caller);
-	buffer_format(out, "%s%s%s",
-	              WITH_LISTED_JOBS(caller.version >= FEATURE_PROBLEMS, caller.version >= FEATURE_VERDICTS),
-	              caller.version < FEATURE_PEOPLE     ? SHOWN_JOBS_WITHOUT_OWNERS
-	              : is_whole || caller.person == NULL ? SHOWN_JOBS
-	                                                  : PUBLIC_JOBS,
+	buffer_format(out, "%s%s%s", WITH_LISTED_JOBS, is_whole || caller.person == NULL ? SHOWN_JOBS : PUBLIC_JOBS,
 	              sql);
 	return code;
 }
@@ -64,7 +50,7 @@ int with_whole_jobs(struct context *context, const char *sql, struct buffer *out
 }
 
 /* A table without the health does not show a pause, and neither does the health of a job that also has a problem. Scripts
- * read the table, so this goes to a terminal only. An old server lacks the table `schedule`, so an error is not reported. */
+ * read the table, so this goes to a terminal only. */
 static void tell_of_hidden_pauses(struct context *context, const char *const *filters, bool shows_health)
 {
 	struct buffer sql = BUFFER_EMPTY;
@@ -92,7 +78,8 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	struct buffer sql = BUFFER_EMPTY;
 	if (!check_job_filters(arguments))
 		return EXIT_USAGE;
-	int code = read_owner_filter(context, arguments, &parameters[4]);
+	parameters[4] = flag_or(arguments, "--owner", "");
+	int code = need_client(context);
 	if (code != EXIT_DONE)
 		return code;
 	bool folds = on_terminal && !flag_given(arguments, "--all");

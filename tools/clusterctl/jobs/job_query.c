@@ -14,8 +14,7 @@ int find_caller(struct context *context, struct caller *ret_caller)
 {
 	int code = context->caller.size != 0 ? 0 : ask_row(context, SQL(WHO_ASKS, "", ""), &context->caller);
 	const char *person = cell_text(context, context->caller, 2);
-	*ret_caller = (struct caller){.version = cell_number(context->caller, 0),
-	                              .token = cell_text(context, context->caller, 1),
+	*ret_caller = (struct caller){.token = cell_text(context, context->caller, 1),
 	                              .person = person[0] != '\0' ? person : NULL};
 	return code;
 }
@@ -34,9 +33,7 @@ static int look_up_name(struct context *context, const char *name, struct job_re
 	int code = check_text(name, "the job name") ? find_caller(context, &caller) : EXIT_USAGE;
 	if (code != 0)
 		return code;
-	if (caller.version < FEATURE_PEOPLE)
-		code = ask_row(context, SQL(JOB_OF_NAME, name), &row);
-	else if (caller.person != NULL)
+	if (caller.person != NULL)
 		code = ask_row(context, SQL(JOB_OF_OWN_NAME, name, "", caller.person), &row);
 	else
 		code = ask_row(context, SQL(JOB_OF_OWN_NAME, name, caller.token, own_user_name(context)), &row);
@@ -77,10 +74,7 @@ int prefer_own_job(struct context *context, const char **word)
 int find_job_user(struct context *context, const struct job_ref *job, const char **ret_user)
 {
 	struct slice row = {0};
-	struct caller caller;
-	int code = find_caller(context, &caller);
-	if (code == 0 && caller.version >= FEATURE_PEOPLE)
-		code = ask_row(context, SQL(USER_OF_JOB, job->text), &row);
+	int code = ask_row(context, SQL(USER_OF_JOB, job->text), &row);
 	*ret_user = row.size != 0 ? cell_text(context, row, 0) : NULL;
 	return code;
 }

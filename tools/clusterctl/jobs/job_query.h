@@ -14,7 +14,6 @@ struct job_ref {
 
 /* Whom the cluster takes this command for. The strings last as long as the command. */
 struct caller {
-	long long version; /* of the state machine */
 	const char *token;
 	const char *person; /* This is the Unix user of a personal token, and NULL for any other credential. */
 };
@@ -39,8 +38,6 @@ bool check_job_filters(const struct arguments *arguments);
  * personal token gets only the public columns, unless it uses the second function for one of its own jobs. */
 int with_listed_jobs(struct context *context, const char *sql, struct buffer *out);
 int with_whole_jobs(struct context *context, const char *sql, struct buffer *out);
-/* Gives the value of --owner, or the empty string. Returns an exit code. */
-int read_owner_filter(struct context *context, const struct arguments *arguments, const char **ret_owner);
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */
 int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters);
 #define OBSTACLE_MS 2000 /* of waiting, before a command asks why */

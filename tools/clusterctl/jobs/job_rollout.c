@@ -31,7 +31,7 @@ enum column {
 	REASON
 };
 
-/* These commands show the rollout itself, also that of an older server, so they apply the rule to its row. */
+/* These commands show the rollout itself, so they apply the rule to its row. */
 static bool is_recovering(struct slice row)
 {
 	const struct verdict_facts facts = {
@@ -147,7 +147,6 @@ void warn_of_gap(struct context *context, const char *job)
 		        cell_text(context, row, 0), cell_text(context, row, 1));
 }
 
-/* A server of the previous release has no table rollout, so an error is not reported. */
 void print_rollout_summary(struct context *context, const struct job_ref *job)
 {
 	struct slice row;
@@ -312,10 +311,6 @@ static int control(struct context *context, const struct arguments *arguments, u
 		fprintf(stderr, "Nothing to do: %s.\n", context->error.text);
 		return EXIT_DONE;
 	}
-	if (code == ERR_INVALID && action == ROLLOUT_ON_WIRE(CORRECT) &&
-	    strcmp(context->error.text, "unknown rollout action 4") == 0)
-		error_set(&context->error, ERR_UNSUPPORTED,
-		          "`job env` needs release 0.5 on every server; upgrade all servers first");
 	if (code != 0)
 		return report(context);
 	if (action != ROLLOUT_ON_WIRE(CORRECT) && flag_given(arguments, "--wait"))

@@ -98,7 +98,7 @@ static bool take_time(const char *text, const char *flag, uint64_t *ret_time)
 	return true;
 }
 
-/* A date means the beginning of that day. Only the node knows the job's time zone; one of release 0.7 does not answer. */
+/* A date means the beginning of that day. Only the node knows the job's time zone. */
 static void warn_of_later_runs(struct context *context, const char *date, const Clusterd__Wire__ControlSchedule *body)
 {
 	Clusterd__Wire__InspectProcess what = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
@@ -147,16 +147,15 @@ int run_job_skipped(struct context *context, const struct arguments *arguments)
 	return code != 0 ? code : print_query(context, SKIPPED_TIMES, parameters, 1);
 }
 
-/* A server of an earlier release lacks the tables, so an error is not reported. */
 int print_schedule(struct context *context, const struct job_ref *job)
 {
 	const char *parameters[] = {job->text};
 	struct slice row;
-	try_row(context, SQL(SCHEDULE_BACKLOG, job->text), &row);
+	int code = ask_row(context, SQL(SCHEDULE_BACKLOG, job->text), &row);
 	if (cell_number(row, 0) != 0)
 		printf("\nThe schedule is paused. Continue with `clusterctl job resume %s`.\n", job->text);
 	if (cell_number(row, 1) != 0)
 		printf("\nScheduled times waiting for their run: %lld\n", cell_number(row, 1));
 	return row.size != 0 ? print_part(context, "Newest skipped times", SKIPPED_TIMES " LIMIT 12", parameters)
-	                     : EXIT_DONE;
+	                     : code;
 }

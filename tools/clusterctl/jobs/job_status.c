@@ -31,19 +31,18 @@ static void print_needs_met_by_others(struct context *context, const struct job_
 		       cell_text(context, need, 0), cell_number(need, 1), cell_text(context, need, 2));
 }
 
-static int print_registered_job(struct context *context, const struct job_ref *job, const struct caller *caller)
+static int print_registered_job(struct context *context, const struct job_ref *job)
 {
 	const char *parameters[] = {job->text};
 	print_problems_of_job(context, job->text);
-	if (caller->version >= FEATURE_PEOPLE)
-		print_needs_met_by_others(context, job);
+	print_needs_met_by_others(context, job);
 	print_rollout_summary(context, job);
 	int code = print_builds(context, job);
 	if (code == EXIT_DONE)
 		code = print_build_space(context, job);
 	if (code == EXIT_DONE)
 		code = print_part(context, "Tasks by their newest attempt", TASK_COUNTS, parameters);
-	if (code == EXIT_DONE && caller->version >= FEATURE_ARRAYS)
+	if (code == EXIT_DONE)
 		code = print_part(context, "Tasks that did not complete", INCOMPLETE_TASKS, parameters);
 	if (code == EXIT_DONE)
 		print_waiting(context, job->id);
@@ -124,5 +123,5 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	safe_streams_begin_report();
 	if (!sees_all)
 		return print_public_parts(context, &job);
-	return user != NULL ? print_personal_job(context, &job) : print_registered_job(context, &job, &caller);
+	return user != NULL ? print_personal_job(context, &job) : print_registered_job(context, &job);
 }

@@ -113,7 +113,8 @@ static int choose_owner(struct context *context, const struct arguments *argumen
                         const char **ret_only_personal)
 {
 	struct caller caller;
-	int code = read_owner_filter(context, arguments, ret_owner);
+	*ret_owner = flag_or(arguments, "--owner", "");
+	int code = need_client(context);
 	if (code != 0 || (code = find_caller(context, &caller)) != 0 || caller.person == NULL)
 		return code;
 	if (flag_given(arguments, "--owner") && strcmp(*ret_owner, caller.person) != 0)

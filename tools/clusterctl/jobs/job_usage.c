@@ -45,7 +45,7 @@ void print_usage(struct context *context, const struct job_ref *job)
 	struct reply reply;
 	struct error error;
 	if (client_ask(context->client, QUERY(sql, &parameter, 1), SLICE(""), &reply, &error) != 0)
-		return; /* a server of release 0.2 */
+		return;
 	client_set_timeout(context->client, msec_earlier(context->timeout, TASK_USAGE_WAIT_MS));
 	for (uint64_t node = 0, run = 0; task_listing_next(reply.payload, &node, &run);)
 		ask_node(context, node, run, &usage);

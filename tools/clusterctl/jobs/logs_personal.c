@@ -46,11 +46,7 @@ int print_personal_logs(struct context *context, const struct arguments *argumen
 	const char *task = flag_or(arguments, "--task", "");
 	Clusterd__Wire__PersonalInput *input = NULL;
 	struct slice rows = SLICE("[]");
-	int code = need_client(context);
-	int has_people = code == 0 ? cluster_has_feature(context, FEATURE_PEOPLE) : 0;
-	if (has_people != 0)
-		code = has_people < 0 ? report(context)
-		                      : ask_json(context, SQL(PERSONAL_TASKS, job->text, task), &rows);
+	int code = ask_json(context, SQL(PERSONAL_TASKS, job->text, task), &rows);
 	*ret_is_personal = code == 0 && json_count(rows) != 0;
 	if (!*ret_is_personal || (code = read_input(context, job->id, &input)) != 0)
 		return code;

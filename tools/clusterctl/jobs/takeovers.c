@@ -18,10 +18,7 @@ static void warn_of_failure(const struct context *context)
 const char *takeovers_read_free_names(struct context *context)
 {
 	struct slice row = {0};
-	int has_index = cluster_has_feature(context, FEATURE_CALL_INDEX);
-	if (has_index < 0 || (has_index == 0 && cluster_has_feature(context, FEATURE_BUILDS) != 1))
-		return "[]"; /* If the node does not answer, the change itself reports that. */
-	if (try_row(context, SQL(has_index ? FREE_NAMES : FREE_NAMES_OF_0_6), &row) == 0)
+	if (try_row(context, SQL(FREE_NAMES), &row) == 0)
 		return cell_text(context, row, 0);
 	if (context->error.code != ERR_DENIED)
 		warn_of_failure(context);

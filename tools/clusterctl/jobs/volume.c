@@ -634,10 +634,9 @@ int run_volume_list(struct context *context, const struct arguments *arguments)
 	return code;
 }
 
-/* A server of an earlier release lacks the table, so an error is not reported. */
 int print_volumes(struct context *context, const struct job_ref *job)
 {
 	struct slice row;
-	try_row(context, SQL(VOLUMES_OF_JOB, job->text), &row);
-	return row.size != 0 ? print_part(context, "Volumes", VOLUMES_OF_JOB, (const char *[]){job->text}) : EXIT_DONE;
+	int code = ask_row(context, SQL(VOLUMES_OF_JOB, job->text), &row);
+	return row.size != 0 ? print_part(context, "Volumes", VOLUMES_OF_JOB, (const char *[]){job->text}) : code;
 }

@@ -18,8 +18,6 @@ int run_notices_test(struct context *context, const struct arguments *arguments)
 int run_heartbeat_enable(struct context *context, const struct arguments *arguments);
 int run_heartbeat_disable(struct context *context, const struct arguments *arguments);
 
-/* Connects, and fails unless the cluster keeps a list of problems. Returns an exit code. `ret_version` may be NULL. */
-int need_problems(struct context *context, long long *ret_version);
 /* Asks the node whether most voters are missing, and if so, says it on stderr. It needs a connection. */
 void tell_of_lost_quorum(struct context *context);
 /* For `status` and `job status`, whose other parts matter even if the problems cannot be read. */

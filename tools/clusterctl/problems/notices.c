@@ -67,7 +67,7 @@ static int set_receiver(struct context *context, const char *workflow)
 static int need_receiver(struct context *context, const char **ret_workflow)
 {
 	struct slice row;
-	int code = need_problems(context, NULL);
+	int code = need_client(context);
 	if (code != EXIT_DONE || (code = ask_row(context, SQL(NOTICE_STATE), &row)) != EXIT_DONE)
 		return code;
 	if (*(*ret_workflow = cell_text(context, row, 0)) == '\0')
@@ -94,7 +94,7 @@ int run_notices_enable(struct context *context, const struct arguments *argument
 		return FAIL_WITH(EXIT_USAGE, "--format must be json or text, and needs --url-secret");
 	if (workflow != NULL && !check_text(workflow, "--workflow"))
 		return EXIT_USAGE;
-	int code = need_problems(context, NULL);
+	int code = need_client(context);
 	if (code == EXIT_DONE && secret != NULL && (code = need_secret(context, secret)) == EXIT_DONE) {
 		struct buffer text = BUFFER_EMPTY;
 		notices_write_webhook(secret, format != NULL && strcmp(format, "text") == 0, &text);
@@ -106,7 +106,7 @@ int run_notices_enable(struct context *context, const struct arguments *argument
 int run_notices_disable(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
-	int code = need_problems(context, NULL);
+	int code = need_client(context);
 	return code == EXIT_DONE ? set_receiver(context, "") : code;
 }
 
@@ -114,7 +114,7 @@ int run_notices_status(struct context *context, const struct arguments *argument
 {
 	struct reply reply;
 	(void)arguments;
-	int code = need_problems(context, NULL);
+	int code = need_client(context);
 	if (code == EXIT_DONE)
 		code = ask_query(context, NOTICE_STATUS, NULL, 0, &reply);
 	if (code != EXIT_DONE)
@@ -185,7 +185,7 @@ int run_heartbeat_enable(struct context *context, const struct arguments *argume
 	struct buffer text = BUFFER_EMPTY;
 	if (secret == NULL)
 		return FAIL_WITH(EXIT_USAGE, "give --url-secret SECRET");
-	int code = need_problems(context, NULL);
+	int code = need_client(context);
 	if (code == EXIT_DONE)
 		code = need_secret(context, secret);
 	if (code != EXIT_DONE)

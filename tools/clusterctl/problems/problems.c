@@ -13,19 +13,6 @@ enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKN
 #define SUMMARY_MAX 8
 #define ACKNOWLEDGED_DEFAULT_MS (24 * 3600 * 1000)
 
-/* Until then the view is missing or empty, which must not be taken for health. */
-int need_problems(struct context *context, long long *ret_version)
-{
-	struct slice row;
-	int code = ask_row(context, SQL(PROBLEMS_VERSION), &row);
-	if (ret_version != NULL)
-		*ret_version = cell_number(row, 0);
-	if (code == EXIT_DONE && cell_number(row, 0) < FEATURE_PROBLEMS)
-		return FAIL_WITH(EXIT_FAILED,
-		                 "the list of problems needs release 0.4 on every server; upgrade all servers first");
-	return code;
-}
-
 /* Causes and remedies are sentences, which do not fit into the columns of a table. */
 static void print_paragraphs(struct slice rows)
 {
@@ -47,10 +34,10 @@ static void print_paragraphs(struct slice rows)
 	buffer_finish(&text);
 }
 
-static int ask_problems(struct context *context, bool for_people, long long version, const char *job,
+static int ask_problems(struct context *context, bool for_people, const char *job,
                         struct reply *ret_reply)
 {
-	char *sql = problem_statement(for_people, version >= FEATURE_LASTING_PROBLEMS);
+	char *sql = problem_statement(for_people, true);
 	int code = try_ask(context, QUERY(sql, &job, 1), ret_reply);
 	mem_free(sql);
 	return code;
@@ -59,7 +46,7 @@ static int ask_problems(struct context *context, bool for_people, long long vers
 void print_problems_of_job(struct context *context, const char *job)
 {
 	struct reply reply;
-	if (ask_problems(context, true, 0, job, &reply) != 0)
+	if (ask_problems(context, true, job, &reply) != 0)
 		return;
 	if (json_count(reply.payload) > 0) {
 		puts("\nProblems");
@@ -73,7 +60,7 @@ void print_problem_summary(struct context *context)
 	struct buffer text = BUFFER_EMPTY;
 	struct reply reply;
 	size_t count = 0;
-	if (ask_problems(context, true, 0, "", &reply) != 0) {
+	if (ask_problems(context, true, "", &reply) != 0) {
 		printf("\nThe problems are unknown: %s\n", context->error.text);
 		return;
 	}
@@ -156,15 +143,12 @@ static int need_leader(struct context *context, struct quorum *quorum)
 int run_problems(struct context *context, const struct arguments *arguments)
 {
 	bool for_people = context->form == OUTPUT_TABLE;
-	long long version;
 	struct reply reply;
 	struct quorum quorum = {0};
 	int code = need_leader(context, &quorum);
-	if (code == EXIT_DONE)
-		code = need_problems(context, &version);
 	if (code != EXIT_DONE)
 		return code;
-	if (ask_problems(context, for_people, version, "", &reply) != 0)
+	if (ask_problems(context, for_people, "", &reply) != 0)
 		return report(context);
 	if (!for_people)
 		output_rows(context->form, &reply, stdout);

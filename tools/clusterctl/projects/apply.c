@@ -76,7 +76,7 @@ static int find_sources(const struct context *context, const char *path, struct 
 static int read_revision(struct context *context, const char *name, bool must_exist, uint64_t *ret_revision)
 {
 	struct slice row = {0};
-	int code = check_text(name, "the project") ? need_plans(context) : EXIT_USAGE;
+	int code = check_text(name, "the project") ? need_client(context) : EXIT_USAGE;
 	if (code != EXIT_DONE || (code = ask_row(context, SQL(APPLIED_REVISION, name), &row)) != EXIT_DONE)
 		return code;
 	*ret_revision = (uint64_t)cell_number(row, 0);
@@ -107,8 +107,7 @@ static void suggest_skip(struct context *context, const char *name, struct slice
 	long long revision = json_get_number(json, "revision");
 	long long source = json_get_number(json, "reverted_to");
 	struct slice row;
-	if (cluster_has_feature(context, FEATURE_APPLY_SKIPS) != 1 ||
-	    try_row(context, SQL(APPLIED_SKIP_OPTIONS, name, DECIMAL((uint64_t)revision)), &row) != 0)
+	if (try_row(context, SQL(APPLIED_SKIP_OPTIONS, name, DECIMAL((uint64_t)revision)), &row) != 0)
 		return;
 	JSON_EACH (options, row) {
 		if (json_kind(options) == JSON_STRING)
@@ -239,7 +238,7 @@ static int list(struct context *context, const struct arguments *arguments, cons
 	struct reply reply;
 	uint64_t revision;
 	int code = arguments->value_count > 0 ? read_revision(context, arguments->values[0], true, &revision)
-	                                      : need_plans(context);
+	                                      : need_client(context);
 	if (code != EXIT_DONE ||
 	    (code = ask_query(context, sql, arguments->values, (size_t)arguments->value_count, &reply)) != EXIT_DONE)
 		return code;
@@ -256,20 +255,10 @@ int run_project_list(struct context *context, const struct arguments *arguments)
 
 int run_project_show(struct context *context, const struct arguments *arguments)
 {
-	char *sql = mem_format("%s " APPLIED_DEFINITIONS, WITH_LISTED_JOBS(true, true));
-	int code = list(context, arguments, sql);
-	mem_free(sql);
-	return code;
+	return list(context, arguments, WITH_LISTED_JOBS APPLIED_DEFINITIONS);
 }
 
 int run_project_revisions(struct context *context, const struct arguments *arguments)
 {
-	int code = need_client(context);
-	if (code != EXIT_DONE)
-		return code;
-	int has_view = cluster_has_feature(context, FEATURE_APPLY_SKIPS);
-	if (has_view < 0)
-		return report(context);
-	return list(context, arguments,
-	            has_view ? APPLIED_REVISIONS : "WITH" APPLIED_REVISION_OF_0_7 APPLIED_REVISIONS);
+	return list(context, arguments, APPLIED_REVISIONS);
 }

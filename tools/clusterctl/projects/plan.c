@@ -142,12 +142,3 @@ int plan_exit(int code)
 {
 	return code == EXIT_FAILED ? EXIT_USAGE : code;
 }
-
-int need_plans(struct context *context)
-{
-	int code = need_client(context);
-	int supported = code == EXIT_DONE ? cluster_has_feature(context, FEATURE_APPLY) : 1;
-	if (supported == 0)
-		return FAIL_WITH(EXIT_FAILED, "this command needs release 0.7 on every server; upgrade them first");
-	return supported < 0 ? report(context) : code;
-}

@@ -11,7 +11,5 @@ int print_plan(struct context *context, struct slice json);
 void print_plan_lines(struct slice plan);
 /* The exit code for a dry run that has failed with `code`. It is never 1, which stands for changes. */
 int plan_exit(int code);
-/* Connects, and fails unless all servers can apply and plan. Returns an exit code. */
-int need_plans(struct context *context);
 
 #endif

@@ -25,8 +25,6 @@ int run_workflow_recreate(struct context *context, const struct arguments *argum
 int run_file_list(struct context *context, const struct arguments *arguments);
 int run_file_release(struct context *context, const struct arguments *arguments);
 int run_file_forget(struct context *context, const struct arguments *arguments);
-/* Returns an ERR_ code unless all servers record their stored files. `what` needs that. */
-int check_file_records(struct context *context, const char *what);
 /* Names the files that no live node has after the removal of a member. Returns false if it could not check all. */
 bool warn_of_lost_files(struct context *context, const char *removed);
 int run_file_put(struct context *context, const struct arguments *arguments);

@@ -167,6 +167,5 @@ static int run_in(struct context *context, struct catalog *catalog, const char *
 
 int run_dry(struct context *context, const struct arguments *arguments)
 {
-	return check_file_records(context, "--dry-run") != 0 ? report(context)
-	                                                     : with_scratch_catalog(context, run_in, arguments);
+	return with_scratch_catalog(context, run_in, arguments);
 }

@@ -171,7 +171,6 @@ static int copy_rerun(struct dry_run *run, struct slice row)
 static int open_forecast(struct dry_run *run, struct slice cluster)
 {
 	run->forecast = (struct forecast){.fetch = fetch_results, .context = run};
-	run->forecast.has_written_keys = json_get_number(cluster, "machine_version") < FEATURE_NORMAL_KEYS;
 	int code = check_written(run, catalog_meta_set_number(run->catalog, "first_new_unit",
 	                                                      (uint64_t)json_get_number(cluster, "last_old_unit") + 1));
 	return code != 0 ? code

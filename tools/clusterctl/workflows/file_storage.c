@@ -10,21 +10,6 @@
 
 #define NAMED_FILES_MAX 20
 
-int check_file_records(struct context *context, const char *what)
-{
-	int found = cluster_has_feature(context, FEATURE_STORED_FILES);
-	if (found == 0)
-		return error_set(&context->error, ERR_UNSUPPORTED,
-		                 "%s needs release 0.8 on all servers; upgrade them first", what);
-	return found < 0 ? found : 0;
-}
-
-static int need_file_records(struct context *context, const struct arguments *arguments)
-{
-	int code = need_client(context);
-	return code == 0 && check_file_records(context, arguments->command->words) != 0 ? report(context) : code;
-}
-
 static int find_file(struct context *context, const char *hash, bool *ret_found)
 {
 	int code = try_ask(context, REQUEST(find_file, FindFile, .hash = unconst(hash)), NULL);
@@ -84,8 +69,6 @@ bool warn_of_lost_files(struct context *context, const char *removed)
 {
 	struct buffer missing = BUFFER_EMPTY;
 	size_t named = 0;
-	if (cluster_has_feature(context, FEATURE_STORED_FILES) != 1)
-		return false;
 	int code = collect_missing(context, 0, false, &missing);
 	size_t count = json_count(buffer_slice(&missing));
 	if (count > 0)
@@ -105,7 +88,7 @@ bool warn_of_lost_files(struct context *context, const char *removed)
 int run_file_list(struct context *context, const struct arguments *arguments)
 {
 	uint64_t id = 0;
-	int code = need_file_records(context, arguments);
+	int code = need_client(context);
 	if (code == 0 && arguments->value_count > 0 && (code = find_instance(context, arguments->values[0], &id)) == 0)
 		code = need_row(context, "workflow", "pi_instance", DECIMAL(id));
 	if (code != 0)
@@ -117,21 +100,9 @@ int run_file_list(struct context *context, const struct arguments *arguments)
 	               : print_query(context, FILE_USAGE, NULL, 0);
 }
 
-/* An agent of release 0.7 does not tell a scoped token the cluster's version, but it does forward the release. */
-static int check_release(struct context *context, const struct arguments *arguments)
-{
-	int code = need_client(context);
-	if (code != 0)
-		return code;
-	code = check_file_records(context, arguments->command->words);
-	return code == 0 || code == ERR_DENIED ? 0 : report(context);
-}
-
 int run_file_release(struct context *context, const struct arguments *arguments)
 {
-	bool has_target = arguments->value_count > 0 || flag_given(arguments, "--all");
-	int code = has_target ? check_release(context, arguments) : 0; /* Printing the usage needs no cluster. */
-	return code != 0 ? code : run_action(context, arguments, "release", &(struct action_options){0});
+	return run_action(context, arguments, "release", &(struct action_options){0});
 }
 
 static int check_lost(struct context *context, const struct arguments *arguments)
@@ -165,7 +136,7 @@ int run_file_forget(struct context *context, const struct arguments *arguments)
 		if (!digest_is_hex(slice_of(arguments->values[i])))
 			return FAIL_WITH(EXIT_USAGE, "argument %d is not a SHA-256 of 64 lowercase hex digits", i + 1);
 	}
-	int code = need_file_records(context, arguments);
+	int code = need_client(context);
 	if (code == 0)
 		code = check_lost(context, arguments);
 	for (int i = 0; i < arguments->value_count && code == 0; i++)

@@ -13,7 +13,6 @@ static void warn_of(struct slice process, const char *path)
 	            SLICE_ARGS(process), path, SLICE_ARGS(process));
 }
 
-/* An older node refuses the query to a token with a scope, but it has not recorded any path either. */
 void host_paths_warn_of_instance(struct context *context, uint64_t id)
 {
 	struct slice rows;

@@ -207,11 +207,7 @@ static const struct type *ask_parameters(struct context *context, const Clusterd
 	what.parameters = true;
 	if (try_describe(context, &what, &context->arena, &json) != 0)
 		return NULL;
-	if (json_kind(json_get(json, "parameters")) == JSON_OBJECT)
-		return type_json_read(&context->arena, json_get(json, "parameters"));
-	error_set(&context->error, ERR_UNSUPPORTED,
-	          "--set and --sheet need release 0.8 on the servers; use --args until then");
-	return NULL;
+	return type_json_read(&context->arena, json_get(json, "parameters"));
 }
 
 int add_named_arguments(struct context *context, const struct arguments *arguments, Clusterd__Wire__Start *start,

@@ -5,20 +5,9 @@
 
 int run_process_list(struct context *context, const struct arguments *arguments)
 {
-	struct slice has_pauses;
-	int code = ask_row(context, SQL(HAS_PAUSED_PROCESSES), &has_pauses);
-	if (code != 0)
-		return code;
-	if (flag_given(arguments, "--all"))
-		return print_query(context,
-		                   has_pauses.size != 0
-		                           ? DEFINITION_VERSIONS(PROCESS_IS_PAUSED) " ORDER BY name, version"
-		                           : DEFINITION_VERSIONS("0") " ORDER BY name, version",
-		                   NULL, 0);
-	return print_query(context,
-	                   has_pauses.size != 0 ? DEFINITION_LISTING(PROCESS_IS_PAUSED) " ORDER BY name"
-	                                        : DEFINITION_LISTING("0") " ORDER BY name",
-	                   NULL, 0);
+	const char *sql = flag_given(arguments, "--all") ? DEFINITION_VERSIONS " ORDER BY name, version"
+	                                                 : DEFINITION_LISTING " ORDER BY name";
+	return print_query(context, sql, NULL, 0);
 }
 
 static int set_paused(struct context *context, const char *name, bool paused)

@@ -29,6 +29,5 @@ int run_queue_reset(struct context *context, const struct arguments *arguments)
 int run_queue_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
-	int code = need_labels(context, "queue list");
-	return code != 0 ? code : print_query(context, QUEUE_TABLE, NULL, 0);
+	return print_query(context, QUEUE_TABLE, NULL, 0);
 }

@@ -188,8 +188,6 @@ int run_workflow_recreate(struct context *context, const struct arguments *argum
 	int code = find_instance(context, arguments->values[0], &recreation.instance);
 	if (code != 0 || (code = need_row(context, "workflow", "pi_instance", DECIMAL(recreation.instance))) != 0)
 		return code;
-	if (cluster_has_feature(context, FEATURE_KEEP_FAILED) == 0)
-		return FAIL_WITH(EXIT_FAILED, "workflow recreate needs release 0.9 on all servers; upgrade them first");
 	if (describe(&recreation, context->timeout) != 0 ||
 	    make_empty_directory(recreation.directory, &context->error) != 0)
 		return report(context);

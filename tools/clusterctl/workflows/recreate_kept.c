@@ -60,8 +60,7 @@ static int start_export(const struct recreation *recreation, Clusterd__Wire__Con
 			return code;
 		if (code != ERR_NOT_FOUND)
 			error_set(&cause, code, "cannot fetch the directory from node %s: %s",
-			          cell_text(context, node, 1),
-			          code == ERR_UNSUPPORTED ? "it needs release 0.9" : context->error.text);
+			          cell_text(context, node, 1), context->error.text);
 	}
 	context->error = cause;
 	return cause.code;

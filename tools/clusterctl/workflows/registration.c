@@ -179,8 +179,6 @@ int cluster_has_feature(struct context *context, int feature)
 {
 	struct slice row;
 	int code = try_row(context, SQL(SQL_MACHINE_VERSION), &row);
-	if (code == ERR_UNSUPPORTED) /* A node before release 0.8 does not tell a token with a scope. */
-		return 0;
 	return code != 0 ? code : cell_number(row, 0) >= feature;
 }
 
@@ -204,20 +202,6 @@ static void choose_entry(struct parcel *parcel, const struct pack_entry *entry, 
 		.may_travel_inline = is_named || parcel->members <= INLINE_MEMBERS_MAX,
 	};
 	HASH_ADD_KEYPTR(hh, parcel->items, item->name, strlen(item->name), item);
-}
-
-/* The cluster is only asked whether it knows links if there is one. */
-static int select_files(struct parcel *parcel, const char *name, const char *path, struct pack *pack)
-{
-	bool has_link = false;
-	int code = pack_select(pack, &parcel->rules, path, name, &parcel->context->error);
-	for (size_t i = 0; i < pack->count; i++)
-		has_link = has_link || pack->entries[i]->kind == PACK_LINK;
-	if (code != 0 || !has_link || (code = cluster_has_feature(parcel->context, FEATURE_FILE_LINKS)) != 0)
-		return code < 0 ? code : 0;
-	parcel->rules.follows_links = true;
-	pack_finish(pack);
-	return pack_select(pack, &parcel->rules, path, name, &parcel->context->error);
 }
 
 /* `file` is relative to the directory of one of the sources: the first where it exists. */
@@ -265,13 +249,8 @@ static int check_place(struct parcel *parcel, const char *name)
 		const char *other = name_map_get(&parcel->places, slice_of(part));
 		if (other == NULL || strcmp(other, place_of(parcel, part)) == 0)
 			continue;
-		int is_possible = image_archive_path(slice_of(name)).data != NULL ? 0
-		                  : parcel->has_local_names                       ? 1
-		                                            : cluster_has_feature(parcel->context, FEATURE_APPLY_SKIPS);
-		if (is_possible < 0)
-			return is_possible;
 		parcel->has_local_names = true;
-		if (!is_possible)
+		if (image_archive_path(slice_of(name)).data != NULL)
 			return error_set(&parcel->context->error, ERR_CONFLICT,
 			                 "the attachment %s stands for both %s and %s; rename one, or apply them as two projects",
 			                 part, other, place_of(parcel, part));
@@ -295,7 +274,7 @@ static int choose(struct parcel *parcel, const char *name)
 	                       &status);
 	int code = archive != NULL && S_ISDIR(status.st_mode)
 	                   ? error_set(error, ERR_INVALID, "the image %s is a directory, not a tar file", name)
-	                   : select_files(parcel, name, path, &pack);
+	                   : pack_select(&pack, &parcel->rules, path, name, &parcel->context->error);
 	for (size_t i = 0; i < pack.count && code == 0; i++) {
 		parcel->members += i > 0;
 		choose_entry(parcel, pack.entries[i], i == 0);
@@ -362,9 +341,6 @@ static int add_attachments(struct parcel *parcel, struct error *error)
 		code = choose_by_source(parcel);
 	for (size_t at = 0; code == 0 && !parcel->is_applied && at < names.size; at += strlen(names.data + at) + 1)
 		code = choose(parcel, names.data + at);
-	if (code == 0 && parcel->message.private_files && parcel->message.run_jobs && parcel->items != NULL &&
-	    cluster_has_feature(parcel->context, FEATURE_PRIVATE_FILES) == 0)
-		fprintf(stderr, "warning: until all servers run release 0.5, tokens with the role read can read these files\n");
 	for (const struct item *item = parcel->items; item != NULL && code == 0; item = item->hh.next)
 		code = leave_to_node(parcel, item->is_named, add_item(parcel, item));
 	HASH_CLEAR(hh, parcel->items);

@@ -12,7 +12,6 @@
 
 #include <inttypes.h>
 
-/* A node before release 0.10 does not list what a definition uses. */
 static void warn_of_other_definitions(struct context *context, const char *workflow, struct slice registered)
 {
 	Clusterd__Wire__InspectProcess what = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;

@@ -1,5 +1,4 @@
-/* Reads and prints an instance's parent, children and published values. A server of an earlier release has neither
- * these tables nor such instances. */
+/* Reads and prints an instance's parent, children and published values. */
 #include "show_code.h"
 #include "ask.h"
 
@@ -19,7 +18,7 @@ int code_details_load(struct context *context, uint64_t id, struct code_details 
 	char sql[300];
 	*ret_details = (struct code_details){0};
 	int code = instance_options_load(context, id, &ret_details->options);
-	if (code != 0 || (code = ask_row(context, SQL(SQL_HAS_PARENTS), &row)) != 0 || row.size == 0)
+	if (code != 0)
 		return code;
 	code = ask_row(context, SQL(SQL_PARENT, text), &row);
 	ret_details->parent = (uint64_t)cell_number(row, 0);
@@ -29,7 +28,7 @@ int code_details_load(struct context *context, uint64_t id, struct code_details 
 		print_error("showing the first %d children; the table \"instance_parent\" has all", CHILDREN_SHOWN);
 	if (code == 0 && for_people)
 		code = ask_json(context, SQL(SQL_WARNINGS, text), &ret_details->warnings);
-	if (code == 0 && for_people && (code = ask_row(context, SQL(SQL_HAS_REQUESTS), &row)) == 0 && row.size != 0)
+	if (code == 0 && for_people)
 		code = ask_json(context, SQL(SQL_REQUESTS_OWED, text), &ret_details->requests);
 	const char *published = for_people ? SQL_PUBLISHED(SQL_SHORT_VALUE) : SQL_PUBLISHED(SQL_WHOLE_VALUE);
 	return code != 0 ? code : ask_json(context, SQL(published, text), &ret_details->published);

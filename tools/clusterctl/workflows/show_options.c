@@ -1,4 +1,4 @@
-/* Reads and prints the labels, the deadline, the origin and the build of an instance. A server of an earlier release has none. */
+/* Reads and prints the labels, the deadline, the origin and the build of an instance. */
 #include "show_options.h"
 #include "ask.h"
 
@@ -19,19 +19,12 @@ static void write_text(struct json_writer *json, const char *key, const char *te
 int instance_options_load(struct context *context, uint64_t id, struct instance_options *ret_options)
 {
 	struct slice row = {0}, moves = {0}, kept = {0};
-	bool has_tables = false;
-	int code = ask_has_labels(context, &has_tables);
-	if (has_tables)
-		code = ask_row(context, SQL(SQL_INSTANCE_OPTIONS, DECIMAL(id)), &row);
+	int code = ask_row(context, SQL(SQL_INSTANCE_OPTIONS, DECIMAL(id)), &row);
 	const char *build = cell_text(context, row, 3);
-	/* A server of release 0.4 does not know this statement, and refuses it to an `app` token. */
-	if (build[0] != '\0' && try_row(context, SQL(SQL_MOVES, DECIMAL(id)), &moves) != 0 &&
-	    context->error.code != ERR_UNSUPPORTED)
-		code = report(context);
-	/* A server before release 0.10 does not know SQL_KEEP_ID, and refuses it to an `app` token. */
-	if (code == 0 && try_row(context, SQL(SQL_KEEP_ID, DECIMAL(id)), &kept) != 0 &&
-	    context->error.code != ERR_UNSUPPORTED)
-		code = report(context);
+	if (build[0] != '\0')
+		code = ask_row(context, SQL(SQL_MOVES, DECIMAL(id)), &moves);
+	if (code == 0)
+		code = ask_row(context, SQL(SQL_KEEP_ID, DECIMAL(id)), &kept);
 	long long keep_id = kept.size != 0 ? cell_number(kept, 0) : -1;
 	*ret_options = (struct instance_options){
 		.labels = row.size != 0 ? cell_text(context, row, 0) : "{}",

@@ -19,10 +19,9 @@ static const char *const columns[] = {"ref",    "process", "attempt",     "alloc
 int usage_load(struct context *context, const struct timeline *timeline, struct buffer *rows)
 {
 	struct json_writer json = {.out = rows};
-	int known = cluster_has_feature(context, FEATURE_USAGE);
-	int code = known < 0 ? report(context) : 0;
+	int code = 0;
 	uint64_t last = 0;
-	for (size_t i = 0; i < timeline->count && known == 1; i++)
+	for (size_t i = 0; i < timeline->count; i++)
 		last = timeline->calls[i].ref > last ? timeline->calls[i].ref : last;
 	json_begin_array(&json, NULL);
 	for (uint64_t after = 0; after < last && code == 0; after += CALLS_PER_PAGE) {

@@ -4,7 +4,7 @@
 
 #include "timeline.h"
 
-/* Appends a JSON array of rows, which is empty on a cluster of an older release. Returns an exit code. */
+/* Appends a JSON array of rows. Returns an exit code. */
 int usage_load(struct context *context, const struct timeline *timeline, struct buffer *rows);
 /* Writes the member "usage". */
 void usage_write(struct slice rows, struct json_writer *json);

@@ -1,5 +1,4 @@
-/* See show_values.h. A failed query is not reported here: the output is right without these details, and a node of
- * release 0.7 refuses them to scoped tokens. */
+/* See show_values.h. A failed query is not reported here: the output is right without these details. */
 #include "show_values.h"
 
 #include "ask.h"

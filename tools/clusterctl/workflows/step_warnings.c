@@ -5,7 +5,6 @@
 
 #include "queries/instance_statements.h"
 
-/* An older node may refuse the query, but it has not recorded any warning either. */
 void step_warnings_print(struct context *context, uint64_t instance)
 {
 	struct slice rows;

@@ -161,9 +161,6 @@ static void take_source(void *timeline, uint64_t ref, struct json_iterator *cell
 int timeline_add_sources(struct context *context, struct timeline *timeline)
 {
 	char sql[200];
-	int known = cluster_has_feature(context, FEATURE_REUSE);
-	if (known <= 0)
-		return known < 0 ? report(context) : 0;
 	snprintf(sql, sizeof sql, SQL_TIMELINE_SOURCES, (unsigned long long)timeline->id);
 	return read_pages(timeline_source_of(context), sql, "ref", take_source, timeline);
 }

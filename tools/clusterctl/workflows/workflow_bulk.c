@@ -110,12 +110,8 @@ static int act_on_one(struct run *run, const char *word)
 		code = need_client(run->context);
 	if (code == 0)
 		allow_time_for_files(run->context, run->options.value);
-	if (code == 0 && await_action(run, id, send_action(run, id), &started) != 0) {
-		if (strcmp(run->context->error.text, "the action must be pause, resume, terminate or delete") == 0)
-			error_set(&run->context->error, ERR_UNSUPPORTED,
-			          "the leader's release does not have this command; upgrade all servers first");
+	if (code == 0 && await_action(run, id, send_action(run, id), &started) != 0)
 		code = report(run->context);
-	}
 	if (code == 0)
 		tell_where_outcome_is(run, DECIMAL(id));
 	if (started != 0)
@@ -131,7 +127,7 @@ static int can_retry(struct context *context, uint64_t id, bool *ret_can)
 	struct slice payload, reason;
 	*ret_can = true;
 	if (try_json(context, REQUEST(explain_instance, ExplainInstance, .instance = id), &payload) != 0)
-		return context->error.code == ERR_UNSUPPORTED ? 0 : report(context);
+		return report(context);
 	*ret_can = !json_member(payload, SLICE("no_retry"), &reason);
 	if (!*ret_can)
 		print_error("%s", json_keep(&context->arena, reason));
@@ -195,19 +191,6 @@ static int try_count(struct context *context, struct instance_filter filter, lon
 		*ret_count = cell_number(row, 0);
 	instance_query_finish(&query);
 	return code;
-}
-
-/* A node of release 0.4 refuses the earlier passes to a token with a scope. The filter that finds this out matches no id. */
-static enum action_pass choose_first_pass(const struct run *run)
-{
-	enum action_pass pass = action_first_pass(run->action, &run->filter);
-	const struct instance_filter none = {.only = ONLY_BEHIND_QUEUE, .before_id = 1};
-	long long ignored;
-	if (pass == PASS_REST || try_count(run->context, none, &ignored) != ERR_UNSUPPORTED)
-		return pass;
-	print_error("warning: the node runs an older release, so a queued workflow may begin before it is %s",
-	            run->action->past);
-	return PASS_REST;
 }
 
 /* A queued child is taken after its parents. If one of those has its queue's turn, the child may get that turn. */
@@ -306,7 +289,7 @@ static int await_match(struct run *run, uint64_t id, struct sent_request *take_s
 	return 0;
 }
 
-/* Also false if the server does not tell; see ONLY_AWAITED. */
+/* Also false if the server does not respond. */
 static bool none_is_awaited(struct context *context, const struct instance_filter *page, uint64_t last_id)
 {
 	long long awaited;
@@ -399,12 +382,12 @@ static int act_on_all(struct run *run, const struct arguments *arguments)
 	}
 	if (run->filter.state != NULL)
 		snprintf(run->state, sizeof run->state, "%s ", run->filter.state);
-	int code = (run->filter.only & ONLY_UNFORKED) != 0 ? need_labels(run->context, "forking") : 0;
-	if (code == 0 && flag_given(arguments, "--dry-run"))
+	if (flag_given(arguments, "--dry-run"))
 		return print_selected(run);
-	if (code != 0 || (code = count(run)) != 0)
+	int code = count(run);
+	if (code != 0)
 		return code;
-	run->first_pass = choose_first_pass(run);
+	run->first_pass = action_first_pass(run->action, &run->filter);
 	if ((code = warn_of_children(run)) != 0)
 		return code;
 	if (run->total > 0 && !flag_given(arguments, "--yes") && !confirm(run))

@@ -121,33 +121,12 @@ int selection_read(struct context *context, const struct arguments *arguments, s
 	filter->labels = selection->labels.size != 0 ? buffer_string(&selection->labels) : NULL;
 	if (instance_filter_check(filter, &member, &context->error) != 0)
 		return FAIL_WITH(EXIT_USAGE, "--%s: %s", member, context->error.text);
-	if (filter->labels != NULL || filter->forked_from != 0)
-		code = need_labels(context, "a filter by label or fork");
-	else if (filter->build != NULL)
-		code = need_labels(context, "a filter by build");
-	return code == 0 && instance_filter_asks_leader(filter) ? ask_waiting(context, selection) : code;
+	return instance_filter_asks_leader(filter) ? ask_waiting(context, selection) : 0;
 }
 
 void selection_finish(struct selection *selection)
 {
 	buffer_finish(&selection->labels);
-}
-
-int ask_has_labels(struct context *context, bool *ret_has)
-{
-	struct slice row;
-	int code = ask_row(context, SQL(SQL_HAS_LABELS), &row);
-	*ret_has = row.size != 0;
-	return code;
-}
-
-int need_labels(struct context *context, const char *what)
-{
-	bool has = false;
-	int code = ask_has_labels(context, &has);
-	if (code != 0 || has)
-		return code;
-	return FAIL_WITH(EXIT_FAILED, "%s needs release 0.4 on every server; upgrade all servers first", what);
 }
 
 int ask_instances(struct context *context, const struct instance_filter *filter, const char *columns,
@@ -163,18 +142,6 @@ int ask_instances(struct context *context, const struct instance_filter *filter,
 
 int ask_instance_list(struct context *context, const struct instance_filter *filter, struct reply *ret_reply)
 {
-	bool has_labels = false;
-	int code = ask_has_labels(context, &has_labels);
-	if (code != 0)
-		return code;
-	if (context->form == OUTPUT_TABLE)
-		return ask_instances(context, filter, has_labels ? SQL_LABELED_TABLE_COLUMNS : SQL_LIST_TABLE_COLUMNS,
-		                     ret_reply);
-	/* A server before release 0.10 refuses the newest columns to a token with a scope, and refuses SQL_KEEP_ID too. */
-	struct slice row;
-	if (has_labels && try_row(context, SQL(SQL_KEEP_ID, "0"), &row) == 0)
-		return ask_instances(context, filter, SQL_KEPT_COLUMNS, ret_reply);
-	if (has_labels && context->error.code != ERR_UNSUPPORTED)
-		return report(context);
-	return ask_instances(context, filter, has_labels ? SQL_LABELED_COLUMNS : SQL_LIST_COLUMNS, ret_reply);
+	const char *columns = context->form == OUTPUT_TABLE ? SQL_LABELED_TABLE_COLUMNS : SQL_KEPT_COLUMNS;
+	return ask_instances(context, filter, columns, ret_reply);
 }

@@ -22,10 +22,6 @@ const char *given_filter(const struct arguments *arguments);
 /* Reads the filter options, and asks the leader if the filter needs that. */
 int selection_read(struct context *context, const struct arguments *arguments, struct selection *selection);
 void selection_finish(struct selection *selection);
-/* Whether the server has the tables of labels, deadlines, forks and queue limits. */
-int ask_has_labels(struct context *context, bool *ret_has);
-/* Fails unless it has them. */
-int need_labels(struct context *context, const char *what);
 int ask_instances(struct context *context, const struct instance_filter *filter, const char *columns,
                   struct reply *ret_reply);
 /* The same with the columns of `workflow list`. */
