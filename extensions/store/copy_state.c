@@ -195,6 +195,7 @@ void copy_state_handle_question(struct store *store, const struct clusterd_rpc_m
 static void peer_answered(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error)
 {
 	struct copy_state *copy = &((struct store *)context)->copy;
+	(void)error;
 	copy->question = 0;
 	copy->peer_is_filled = reply != NULL && reply->size == 1 && *(const char *)reply->data == '1';
 }

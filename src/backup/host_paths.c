@@ -2,7 +2,6 @@
  * shared volume of the jobs on that node, under its path as the name. */
 #include "backup/backup.h"
 
-
 #include <stdlib.h>
 
 #define IS_ACTIVE "(name, version) IN (SELECT name, max(version) FROM job WHERE finished_ms IS NULL GROUP BY name)"

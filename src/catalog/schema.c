@@ -1,3 +1,4 @@
+/* The schema is a list of migrations. All remain, because a data directory or a backup may be of any release. */
 #include "catalog/schema.h"
 
 #include "catalog/catalog.h"

@@ -119,11 +119,6 @@ void clusterd_client_destroy(struct clusterd_client *client)
 	mem_free(client);
 }
 
-void clusterd_client_use_plaintext(struct clusterd_client *client)
-{
-	client->base.plaintext = true;
-}
-
 const char *clusterd_client_address(const struct clusterd_client *client)
 {
 	return link_address(client->link);

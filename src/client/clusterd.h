@@ -120,9 +120,6 @@ int clusterd_client_create(const struct clusterd_client_options *options, struct
 /* Closes the connections at once. Requests that are under way are given up without a call; watches, leases, contenders and workers of it
  * must have been destroyed before. */
 void clusterd_client_destroy(struct clusterd_client *client);
-/* TCP connections use TLS, and the token is never sent. After this call, new ones are plain text and reveal the token, as nodes
- * without TLS need. Setting CLUSTERD_PLAINTEXT=1 in the environment does the same for every client. */
-void clusterd_client_use_plaintext(struct clusterd_client *client);
 /* Blocks until a node has said welcome, to see whether one is there: each address is tried once. CLUSTERD_ERR_CLOSED: none can be reached;
  * CLUSTERD_ERR_DENIED; CLUSTERD_ERR_TIMEOUT. No need to: requests connect, and go on trying until their time is out. */
 int clusterd_client_connect(struct clusterd_client *client, int timeout_ms, struct clusterd_error *error);

@@ -198,22 +198,18 @@ static void prepare_hello(struct link *link)
 	char own[SECRET_TOKEN_SIZE];
 	link->shows_own = link->base->token[0] == '\0' && !address_is_file(link_address(link)) &&
 	                  address_is_loopback(&link->choices[link->choice - 1]);
-	if (link->shows_own) {
+	if (link->shows_own)
 		login_own_token(own);
-		link->config.token = own;
-	}
-	link->has_token = link->config.token[0] != '\0';
+	const char *token = link->shows_own ? own : link->base->token;
+	link->has_token = token[0] != '\0';
 	link->config.cluster_id = keeps_to_cluster(link->base) ? link->base->cluster : "";
 	link->connection = connection_create(&link->config);
-	if (!address_is_file(link_address(link)) && !link->base->plaintext) {
-		link->tls = login_start_tls(link->config.token);
-		connection_set_encrypted(link->connection);
-	}
+	if (!address_is_file(link_address(link)))
+		link->tls = login_start_tls(token);
 	connection_begin(link->connection, &hello);
 	outbox_append(&link->outbox, hello.data, hello.size);
 	buffer_finish(&hello);
 	explicit_bzero(own, sizeof own);
-	link->config.token = link->base->token;
 	link->base->now = timers_now(); /* loading OpenSSL can be slow, so it happens before any deadline starts */
 }
 
@@ -450,7 +446,7 @@ static void take_encrypted(struct link *link, struct slice received)
 	take_input(link);
 	if (code == 0 || link->connection == NULL)
 		return;
-	login_explain(link->tls, link->has_token, &error);
+	login_explain(link->has_token, &error);
 	link_flush(link); /* the alert */
 	failed_with(link, &error);
 }
@@ -581,7 +577,6 @@ struct link *link_create(struct link_base *base, Clusterd__Wire__Role role, cons
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = "",
 		.name = base->name,
-		.token = base->token,
 		.role = role,
 	};
 	TAILQ_INSERT_TAIL(&base->links, link, entry);
@@ -651,11 +646,6 @@ bool link_is_open(const struct link *link)
 bool link_is_hung_up(const struct link *link)
 {
 	return link_is_open(link) && poll(&(struct pollfd){link->descriptor, POLLRDHUP, 0}, 1, 0) > 0;
-}
-
-bool link_is_plaintext(const struct link *link)
-{
-	return link->base->plaintext && !address_is_file(link_address(link));
 }
 
 const char *link_address(const struct link *link)

@@ -36,7 +36,6 @@ struct link_base {
 	size_t address_count;
 	char *name;
 	char *token; /* "": none was named */
-	bool plaintext; /* the user has asked for TCP without TLS */
 	msec silence; /* of a node that is to answer */
 	/* The cluster that a node was of: others are refused until none of it has been there for a while. Who was emptied, and is a
 	 * cluster by itself now, does not answer in its place. */
@@ -86,7 +85,6 @@ void link_expect(struct link *link, bool expects);
 bool link_is_open(const struct link *link);
 /* Whether the node has closed the connection, which the loop has yet to notice. */
 bool link_is_hung_up(const struct link *link);
-bool link_is_plaintext(const struct link *link); /* its current address is reached by TCP without TLS */
 const char *link_address(const struct link *link);
 msec link_since(const struct link *link); /* when it turned to this address; 0: it has had no other */
 /* The last reason why there is no connection; code 0: there is none. */

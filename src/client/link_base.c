@@ -31,7 +31,6 @@ int link_base_init(struct link_base *base, const char *addresses, const char *na
 	TAILQ_INIT(&base->graves);
 	base->name = mem_string(name);
 	base->token = mem_string(token);
-	base->plaintext = login_wants_plaintext();
 	if (strlen(name) > CONNECTION_NAME_MAX)
 		return error_set(error, ERR_LIMIT, "the program name is longer than %d bytes", CONNECTION_NAME_MAX);
 	if (strchr(addresses, ',') == NULL || access(addresses, F_OK) == 0) {

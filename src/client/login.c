@@ -8,19 +8,7 @@
 #include "wire/crypto/token.h"
 
 #include <stdlib.h>
-#include <strings.h>
 #include <unistd.h>
-
-bool login_wants_plaintext(void)
-{
-	static const char *const words[] = {"1", "true", "yes", "on"};
-	const char *value = secure_getenv("CLUSTERD_PLAINTEXT");
-	for (size_t i = 0; value != NULL && i < sizeof words / sizeof words[0]; i++) {
-		if (strcasecmp(value, words[i]) == 0)
-			return true;
-	}
-	return false;
-}
 
 void login_own_token(char ret_token[SECRET_TOKEN_SIZE])
 {
@@ -53,16 +41,11 @@ struct tls *login_start_tls(const char *token)
 	return tls;
 }
 
-void login_explain(const struct tls *tls, bool has_token, struct error *error)
+void login_explain(bool has_token, struct error *error)
 {
 	if (error->code == ERR_DENIED) {
 		error_set(error, ERR_DENIED, has_token ? CONNECTION_WRONG_TOKEN : CONNECTION_NO_TOKEN);
 		error->reason = has_token ? REASON_WRONG_TOKEN : REASON_NO_TOKEN;
-	} else if (error->code == ERR_VERSION && connection_is_plain_reply(tls_first_bytes(tls))) {
-		error_set(
-			error, ERR_VERSION,
-			"it runs an older version without TLS; upgrade it, or use --plaintext (CLUSTERD_PLAINTEXT=1), "
-			"which sends the token in clear text");
 	} else if (error->code == ERR_VERSION) {
 		error_set(error, ERR_CLOSED, "the reply is not from a clusterd node; check the address and the port");
 		error->reason = REASON_NOT_A_NODE;

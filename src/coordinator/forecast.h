@@ -29,7 +29,7 @@ struct forecast {
 	struct simulation *simulation;
 	struct forecast_step *steps;
 	size_t count, capacity;
-	bool is_cut;           /* at FORECAST_CALLS_MAX */
+	bool is_cut; /* at FORECAST_CALLS_MAX */
 	/* Calls forecast_add_result for the cluster's results with the keys of these steps. Returns 0 or an ERR_ code. */
 	int (*fetch)(void *context, const struct forecast_step *steps, size_t count);
 	void *context;

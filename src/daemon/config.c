@@ -10,6 +10,7 @@
 #include "executor/calls/executor.h"
 #include "lang/parser.h"
 #include "os/file.h"
+#include "os/log.h"
 #include "overlay/map.h"
 #include "node/node.h"
 #include "discovery/discovery.h"
@@ -398,7 +399,11 @@ static void put_setting(struct config *config, const struct syntax_setting *sett
 {
 	const struct option *option = option_find(setting->key.text, '_');
 	const struct syntax_value *value = setting->value;
-	if (option == NULL) {
+	if (slice_is(setting->key.text, "require_tls") || slice_is(setting->key.text, "allow_plaintext_peers") ||
+	    slice_is(setting->key.text, "plaintext")) {
+		log_write(LOG_WARNING, "config", "%.*s in the configuration file has no effect: nodes accept only TLS",
+		          SLICE_ARGS(setting->key.text));
+	} else if (option == NULL) {
 		report_unknown(&setting->key, diagnostics);
 	} else if (value->kind == SYNTAX_VALUE_LIST &&
 	           (option->kind == OPTION_TAG || option->kind == OPTION_JOIN || option->kind == OPTION_WORDS)) {

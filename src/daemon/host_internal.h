@@ -23,7 +23,6 @@
 #include "daemon/services/router_control.h"
 #include "daemon/host.h"
 #include "daemon/transport/network.h"
-#include "daemon/transport/policy_files.h"
 #include "executor/programs/programs.h"
 #include "daemon/storage/disk_users.h"
 #include "daemon/storage/other_disks.h"

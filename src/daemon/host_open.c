@@ -178,17 +178,6 @@ static int open_network(struct host *host, const struct node_config *node, struc
 	return network_open(host->loop, &options, &host_network_handler, host, &host->network, error);
 }
 
-/* A node that starts a cluster by itself never has to talk to a node without TLS. */
-static void load_tls_policy(struct host *host, struct node_config *node)
-{
-	node->tls_policy = policy_files_load(host->config->data_dir);
-	if (node->identity.founder_count == 1 && node->last_index == 0) {
-		node->tls_policy.peers = true;
-		policy_files_save(host->config->data_dir, node->tls_policy);
-	}
-	service_set_policy(network_service(host->network), node->tls_policy);
-}
-
 static int open_discovery(struct host *host, const struct node_config *node, struct error *error)
 {
 	struct discovery_options options = {
@@ -236,7 +225,6 @@ static int open_all(struct host *host, struct error *error)
 		code = open_discovery(host, &node, error);
 	if (code != 0)
 		return code;
-	load_tls_policy(host, &node);
 	node.name = config->name;
 	node.address = network_address(host->network);
 	char network_id[ADDRESS_TEXT_SIZE];

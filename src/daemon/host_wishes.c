@@ -57,15 +57,6 @@ static void host_save_identity(void *context, const struct node_identity *identi
 	disk_save_identity(host->disk, &state);
 }
 
-static void host_tls_policy(void *context, struct tls_policy policy)
-{
-	struct host *host = context;
-	log_write(LOG_INFO, "network", "connections without TLS are now %s from nodes and %s from clients",
-	          policy.peers ? "refused" : "accepted", policy.clients ? "refused" : "accepted");
-	policy_files_save(host->config->data_dir, policy);
-	service_set_policy(network_service(host->network), policy);
-}
-
 static void host_close_client(void *context, uint64_t connection, const struct error *reason)
 {
 	service_close(network_service(((struct host *)context)->network), connection, reason);
@@ -522,7 +513,6 @@ const struct node_host host_wishes = {
 	.tasks.retire_volume = host_retire_volume,
 	.tasks.set_network = host_set_network,
 	.process.save_identity = host_save_identity,
-	.process.tls_policy = host_tls_policy,
 	.process.status = host_status,
 	.process.left = host_left,
 	.process.fail = host_fail,

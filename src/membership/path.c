@@ -97,8 +97,7 @@ static uint64_t next_relay(const struct paths *paths, struct path *path)
 	const struct path *other;
 	uint64_t next = 0;
 	TAILQ_FOREACH (other, &paths->all, entry) {
-		bool suits = other->member.server && other->connected &&
-		             path_accepts_relayed(other);
+		bool suits = other->member.server && other->connected && path_accepts_relayed(other);
 		if (suits && (next == 0 || other->id - path->last_relay - 1 < next - path->last_relay - 1))
 			next = other->id;
 	}

@@ -296,7 +296,7 @@ static int receive_first(struct tls *tls, struct slice *received, struct buffer 
 		tls->first[tls->first_size++] = *received->data++;
 	if (tls->first_size < TLS_DETECT_SIZE)
 		return 0;
-	tls->received = tls_first_bytes(tls);
+	tls->received = (struct slice){tls->first, tls->first_size};
 	if (!tls_detect(tls->received))
 		return error_set(error, ERR_VERSION, "the other side does not use TLS");
 	return receive(tls, plain, error);
@@ -387,9 +387,4 @@ bool tls_is_established(const struct tls *tls)
 struct slice tls_identity(const struct tls *tls)
 {
 	return (struct slice){(const char *)tls->identity, tls->identity_size};
-}
-
-struct slice tls_first_bytes(const struct tls *tls)
-{
-	return (struct slice){tls->first, tls->first_size};
 }

@@ -39,7 +39,7 @@ void tls_destroy(struct tls *tls); /* NULL is fine */
 /* Consumes all of `received` and appends what it decrypts to `plain`, which is authentic even if an error follows.
  * After an error the connection is unusable:
  *   ERR_DENIED   the handshake failed because the two sides do not have the same key
- *   ERR_VERSION  the other side does not use TLS; tls_first_bytes shows what it sent
+ *   ERR_VERSION  the other side does not use TLS
  *   ERR_INVALID  the handshake failed for another reason
  *   ERR_CORRUPT  a record was altered, replayed or reordered
  *   ERR_CLOSED   the other side ended the connection with an alert */
@@ -59,6 +59,5 @@ size_t tls_queued(const struct tls *tls);
 bool tls_is_established(const struct tls *tls);
 /* On a server, the identity that the client offered last, known or not; empty if it has offered none. */
 struct slice tls_identity(const struct tls *tls);
-struct slice tls_first_bytes(const struct tls *tls); /* at most TLS_DETECT_SIZE */
 
 #endif

@@ -51,12 +51,6 @@ struct node_identity {
 	uint64_t founders[RAFT_VOTERS_MAX];
 };
 
-/* Which TCP connections must use TLS. */
-struct tls_policy {
-	bool peers;   /* every member supports it, and the setting allow_plaintext_peers is off */
-	bool clients; /* the setting require_tls */
-};
-
 /* Connections of other nodes, for whom this one answers requests: their ids have this bit, and the member's id below. */
 #define NODE_PEER_CONNECTION (UINT64_C(1) << 63)
 
@@ -246,8 +240,6 @@ struct node_host {
 	struct {
 		/* Make this durable, then node_identity_saved. */
 		void (*save_identity)(void *context, const struct node_identity *identity);
-		/* The policy has changed: enforce it, and keep it for the next start. May be NULL. */
-		void (*tls_policy)(void *context, struct tls_policy policy);
 		/* Facts for `status` that only the host has: appends `"name":value` pairs, each after a comma. */
 		void (*status)(void *context, struct buffer *out);
 		/* This node has left the cluster for good, as it was asked to: end the process. */
@@ -286,7 +278,6 @@ struct node_config {
 	uint64_t term; /* the last one voted in */
 	uint64_t voted_for;
 	struct node_identity identity;
-	struct tls_policy tls_policy; /* as the host has kept it */
 	/* The log: its first and last entry (an empty one: last = first − 1), and what log_facts says of the entries after the catalog's
 	 * applied index. Borrowed for the call. */
 	uint64_t first_index;
@@ -528,7 +519,6 @@ void node_tasks_end_with_daemon(struct node *node);
 void node_machine_shuts_down(struct node *node);
 bool node_quiet(const struct node *node);
 bool node_ready(const struct node *node);
-bool node_requires_tls(const struct node *node); /* the setting require_tls; agents know it too */
 bool node_only_server(const struct node *node);  /* of its group */
 uint64_t node_leader(const struct node *node);   /* as far as it knows; 0: nobody */
 msec node_clock_offset(const struct node *node); /* the sum of all corrections of the cluster's time */

@@ -118,8 +118,7 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 	case FRAME_SET_BACK:
 		standing_told(node, member, payload);
 		break;
-	case FRAME_TLS_POLICY:
-		tls_policy_take(node, (const Clusterd__Wire__TlsPolicy *)message);
+	case FRAME_TLS_POLICY: /* A leader of release 0.10 sends it to all members. */
 		break;
 	case FRAME_GOSSIP:
 		outbound_take_frame(node, member, stream, payload);

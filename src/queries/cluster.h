@@ -11,7 +11,9 @@
 	"  GROUP BY node) AS used ON used.node = node.id"
 
 /* The cluster settings that have been changed. */
-#define SETTING_LISTING "SELECT name, value FROM setting"
+/* The two rows that releases up to 0.10 may have stored have no effect. */
+#define SETTING_LISTING \
+	"SELECT name, value FROM (SELECT * FROM setting WHERE name NOT IN ('require_tls', 'allow_plaintext_peers'))"
 
 /* The id and the name of each live node. */
 #define LIVE_NODES "SELECT max(id), name FROM node WHERE state = 'alive' GROUP BY name"

@@ -9,7 +9,7 @@
 
 /* A row has a type, a name that is also the field of TaskIsolation and the key in the task's file, and a text. If the
  * text is not empty, a node with sandbox-strict refuses the setting, and lists the text in its message. Zero must mean
- * that the setting is absent, which is what an earlier release sends and stores. */
+ * that the setting is absent, which is what the stored task records of earlier releases have. */
 /* clang-format off */
 #define CONFINEMENT_SETTINGS(ROW) \
 	ROW(uint32_t, added_capabilities, "added `capabilities`, ") /* bit N: Linux's capability N */ \

@@ -23,7 +23,7 @@ struct problem_row {
 	msec acknowledged_until_ms;
 };
 
-/* A failed service was the warning job_failed in release 0.4, and alerts depend on that. So programs get the one problem
+/* The manual also lists a failed service as the warning job_failed, and alerts depend on that. So programs get the one problem
  * under both kinds: in the metrics, in the lists of a notice, and in the view `problem`. */
 static inline bool problem_row_alias(const struct problem_row *row, struct problem_row *ret_alias)
 {

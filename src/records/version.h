@@ -11,19 +11,16 @@
 #define MACHINE_VERSION_OLDEST 11
 #define RELEASE_OLDEST "0.10"
 
-/* The table of features. The value of each is the first version that has it, so a test reads
- * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
+/* The table of features. Those up to MACHINE_VERSION_OLDEST remain for stored data: a server may replay log entries of
+ * any release, and compiles each stored definition as its version did. The value of each is the first version that has
+ * it, so a test reads `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
 enum {
 	/* Release 0.1 */
-	FEATURE_COMPARE = 2,         /* servers compare hashes of their tables */
-	FEATURE_GONE = 2,            /* the row of a dead node can be deleted */
-	FEATURE_RENEW = 2,           /* a retry takes up new versions of processes */
 	FEATURE_RETENTION_COUNT = 2, /* the number of finished instances is limited */
 
 	/* Release 0.2 */
 	FEATURE_ACCESS = 3,            /* named tokens and the audit table */
 	FEATURE_ARGUMENT_WARNINGS = 3, /* a repeated start with other arguments warns */
-	FEATURE_CALLER = 3,            /* nodes do not pass on a `caller` that their client has made up */
 	FEATURE_CALL_LIMITS = 3,       /* `concurrency` and `rate`; lost attempts are counted */
 	FEATURE_CHECKPOINTS = 3,
 	FEATURE_COMMON_SPELLINGS = 3, /* more ways to write declarations, durations, sizes and schedules */
@@ -31,9 +28,7 @@ enum {
 	FEATURE_ENCRYPTION = 3, /* of connections and gossip */
 	FEATURE_ENDPOINTS = 3,
 	FEATURE_EXPRESSIONS = 3, /* `if`, `case` on literals, operators and functions */
-	FEATURE_EXTENSION_RPC = 3,
-	FEATURE_FILES = 3, /* stored files, and large files and directories in `files` */
-	FEATURE_IDEMPOTENCY_KEYS = 3,
+	FEATURE_FILES = 3,       /* stored files, and large files and directories in `files` */
 	FEATURE_IMPORTS = 3,
 	FEATURE_ISOLATION = 3,
 	FEATURE_LATEST = 3,     /* `@latest` */
@@ -61,7 +56,6 @@ enum {
 	FEATURE_NORMAL_TEXT = 4,      /* `text` does not depend on the layout of its operand */
 	FEATURE_OPTIONAL_TYPES = 4,
 	FEATURE_PAUSED_JOB_STEPS = 4,
-	FEATURE_PLANNED_RESTARTS = 4, /* the tasks of a daemon that stops on purpose remain endpoints */
 	FEATURE_QUEUES = 4,
 	FEATURE_SCHEDULE_CONTROL = 4, /* pause, backfill and skipped times */
 	FEATURE_SEQUENCES = 4,        /* `do` and `finally` */
@@ -75,7 +69,6 @@ enum {
 
 	/* Release 0.4 */
 	FEATURE_ACTIVITY = 5,      /* the table workflow_activity */
-	FEATURE_AWAITED_NODES = 5, /* a restored cluster waits for the volumes of its former nodes */
 	FEATURE_BUILDS = 5,        /* worker jobs */
 	FEATURE_CLEANUP_WAITS = 5, /* until the attempts that it cleans up after have ended */
 	FEATURE_CODE_SCHEDULES = 5,
@@ -94,8 +87,7 @@ enum {
 	FEATURE_QUEUE_LIMITS = 5,
 	FEATURE_RENAMED_NODES = 5, /* volumes follow the name of their node */
 	FEATURE_REQUESTS = 5,
-	FEATURE_ROUTES = 5,     /* routes() in a template */
-	FEATURE_RUN_LIMITS = 5, /* `rate`, `concurrency` and `limit_by` of ctx.run */
+	FEATURE_ROUTES = 5, /* routes() in a template */
 	FEATURE_SCOPED_TOKENS = 5,
 	FEATURE_STREAMS = 5,
 	FEATURE_STRUCTURED_KEYS = 5, /* an object or a list as the key of a signal is compared by its value */
@@ -105,7 +97,6 @@ enum {
 	FEATURE_ATTACHED_JOBS = 6, /* also the settings `cpu_limit`, `outbound` and `end_alone` */
 	FEATURE_BACKUP_APPROVAL = 6,
 	FEATURE_BUILD_REPAIRS = 6, /* a build's origin, the correction of its environment, and reverts to five builds */
-	FEATURE_EARLY_CANCEL = 6,  /* a cancellation does not wait for a function or a run that no worker was given */
 	FEATURE_FILE_LINKS = 6,    /* symbolic links among the attachments */
 	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */
 	FEATURE_INGRESS = 6,       /* on several nodes; also lists of routes, wildcard hosts and redirects */
@@ -116,20 +107,18 @@ enum {
 	FEATURE_PLAIN_TASKS = 6,      /* steps that can be started, many starts in one command, and debouncing */
 	FEATURE_PROJECTS = 6,         /* a project is one object, with revisions and an order */
 	FEATURE_QUEUE_WARNINGS = 6,   /* when a queue goes on while steps or children are still stopping */
-	FEATURE_REGISTRY_LOGINS = 6,
-	FEATURE_ENCODED_VALUES = 6, /* values that an SDK has encrypted or moved to a file have no type */
-	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */
-	FEATURE_REPLICAS = 6,       /* `max_per_node`, `serves`, `keys`, and `any_replica` of a backup */
-	FEATURE_SCHEDULE_STOPS = 6, /* stopping a worker job stops the schedules that its workflows declare */
-	FEATURE_SEVERAL_NAMES = 6,  /* one wait for signals of several names */
-	FEATURE_CLOSED_STREAMS = 6, /* also reading only the chunks of successful attempts */
-	FEATURE_VOLUME_IMPORTS = 6, /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
+	FEATURE_ENCODED_VALUES = 6,   /* values that an SDK has encrypted or moved to a file have no type */
+	FEATURE_RELEASED_FILES = 6,   /* a released build keeps no list of files */
+	FEATURE_REPLICAS = 6,         /* `max_per_node`, `serves`, `keys`, and `any_replica` of a backup */
+	FEATURE_SCHEDULE_STOPS = 6,   /* stopping a worker job stops the schedules that its workflows declare */
+	FEATURE_SEVERAL_NAMES = 6,    /* one wait for signals of several names */
+	FEATURE_CLOSED_STREAMS = 6,   /* also reading only the chunks of successful attempts */
+	FEATURE_VOLUME_IMPORTS = 6,   /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
 
 	/* Release 0.6 */
 	/* A worker's planned exit, and the retries of the calls of a crashed one. */
 	FEATURE_DISPOSABLE_WORKERS = 7,
 	FEATURE_GOOD_VERSIONS = 7,  /* a revert skips versions that keep crashing */
-	FEATURE_JOB_CLIENTS = 7,    /* the tasks of a worker job can start its workflows */
 	FEATURE_PASSED_NAMES = 7,   /* another job can take over a name that only old builds declare */
 	FEATURE_PORT_ADDRESSES = 7, /* job_setting has the address on which a port is published */
 	FEATURE_REFERENCES = 7,     /* the table definition_reference has the rows of every definition */
@@ -149,18 +138,13 @@ enum {
 
 	/* Release 0.7 */
 	FEATURE_APPLY = 8,      /* projects of .flow files, and plans */
-	FEATURE_CALL_INDEX = 8, /* every server has the table call_entry */
-	FEATURE_PARTS = 8,      /* writes that travel with another command; see records/part.h */
 	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */
 	FEATURE_VERDICTS = 8,   /* the table verdict; a revert names what it skips */
-	FEATURE_VOLUME_MOVES = 8,
 
 	/* Release 0.8 */
-	FEATURE_ARRAYS = 9,    /* `max_failures`, and `job retry` */
-	FEATURE_DIAL_BACK = 9, /* agents that accept no connections, and FRAME_GOSSIP */
-	FEATURE_RESOURCES = 9, /* `gpus` and other counted resources */
-	FEATURE_USAGE = 9,     /* the CPU time and peak memory of attempts */
-	FEATURE_PAUSED_PROCESSES = 9,
+	FEATURE_ARRAYS = 9,       /* `max_failures`, and `job retry` */
+	FEATURE_RESOURCES = 9,    /* `gpus` and other counted resources */
+	FEATURE_USAGE = 9,        /* the CPU time and peak memory of attempts */
 	FEATURE_STARTUP_TIME = 9, /* job_setting has how long a project's service needed to become healthy */
 	/* `cpu` and `memory` of a process, the setting hold_jobs, and the timeout of a job step */
 	FEATURE_STEP_RESOURCES = 9,
@@ -186,12 +170,9 @@ enum {
 	FEATURE_FINAL_OUTCOMES = 10,    /* a revision that has succeeded stays so, as does its migration */
 	FEATURE_SKIP_ANYWHERE = 10,     /* --skip of `apply` and `compose revert` */
 	FEATURE_STEERING = 10,          /* the pause and the priority of a batch job, and `job retry --latest` */
-	FEATURE_ONLY_SELECTED = 10,     /* agents that get only the work that selects them */
 	FEATURE_CUDA_WARNING = 10,      /* about CUDA_VISIBLE_DEVICES in `env` beside `gpus` */
 	FEATURE_STARTED_BY = 10,        /* jobs and instances record the token that started them */
-	FEATURE_POOLS = 10,             /* the problem pool_full */
 	FEATURE_OUTPUTS = 10,           /* `output`, and `stdout = file` */
-	FEATURE_KEEP_FAILED = 10,       /* a start can keep the directories of failed steps */
 	FEATURE_REPLACED_RESULTS = 10,  /* the table outdated_result; a rerun also outdates running attempts */
 	FEATURE_NORMAL_KEYS = 10,       /* the key of a call ignores the layout of its arguments */
 	FEATURE_REUSE_WARNINGS = 10,    /* the event `reused` names a host path in the command */
@@ -213,6 +194,9 @@ enum {
 	FEATURE_STEP_SETUP = 11,        /* A process has `stdin` and `prepare`, and a step can leave warnings. */
 	FEATURE_UNHANDLED_SIGNALS = 11, /* An accepted signal that no function handles is reported. */
 	FEATURE_CHANGED_KINDS = 11,     /* The limits of a task end when its name becomes a workflow. */
+
+	/* Release 0.11 */
+	FEATURE_TLS_ONLY = 12, /* No hint names the settings require_tls and allow_plaintext_peers. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

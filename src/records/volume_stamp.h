@@ -18,7 +18,8 @@
 #define VOLUME_DOUBT_REMEDY "see `clusterctl problems`, and choose a copy with `clusterctl volume adopt`"
 
 /* An SQL expression for the stamp of the volume `v`, or '0'. */
-#define VOLUME_STAMP_SQL "coalesce(v.stamp, '0')"
+#define VOLUME_STAMP_SQL \
+	"coalesce((SELECT stamp FROM volume WHERE job = v.job AND name = v.name AND task = v.task), '0')"
 
 struct volume_version {
 	uint64_t id; /* 0: none */

@@ -1,7 +1,6 @@
 #include "wire/connection.h"
 
 #include "base/memory.h"
-#include "wire/crypto/introduction.h"
 #include "wire/message.h"
 
 #include <assert.h>
@@ -31,7 +30,6 @@ struct connection {
 	char *peer;
 	char *cluster;
 	enum connection_refusal refusal;
-	bool encrypted;
 	connection_guard *guard;
 	void *guard_context;
 	/* Peers. */
@@ -42,8 +40,6 @@ struct connection {
 	uint64_t peer_generation;
 	uint64_t peer_process;
 	char *peer_address;
-	const struct secret *secret; /* as of hello or welcome */
-	struct buffer transcript;    /* what is proved; empty once it is */
 };
 
 static void move(struct connection *connection, enum state to)
@@ -70,24 +66,13 @@ void connection_destroy(struct connection *connection)
 	mem_free(connection->peer);
 	mem_free(connection->cluster);
 	mem_free(connection->peer_address);
-	buffer_finish(&connection->transcript);
 	mem_free(connection);
-}
-
-void connection_set_encrypted(struct connection *connection)
-{
-	connection->encrypted = true;
 }
 
 void connection_set_guard(struct connection *connection, connection_guard *guard, void *context)
 {
 	connection->guard = guard;
 	connection->guard_context = context;
-}
-
-bool connection_is_plain_reply(struct slice first)
-{
-	return first.size >= 6 && first.data[4] == FRAME_WELCOME && first.data[5] == 0;
 }
 
 /* --- what is sent ------------------------------------------------------------------------------------------------- */
@@ -122,20 +107,18 @@ struct connection_purpose connection_purpose(const struct connection *connection
 	return connection->purpose;
 }
 
-/* What this node says of itself; the nonce is in `ret_nonce`. */
-static void introduce(struct connection *connection, Clusterd__Wire__Introduction *introduction,
-                      unsigned char ret_nonce[CONNECTION_NONCE_SIZE])
+/* Fills in what this node says of itself. */
+static void introduce(const struct connection *connection, Clusterd__Wire__Introduction *introduction)
 {
+	static unsigned char nonce[32]; /* Nodes of release 0.10 check its size, and `has_secret`. */
 	const struct connection_node *node = connection->config->node;
 	clusterd__wire__introduction__init(introduction);
-	node->nonce(node->context, ret_nonce);
-	connection->secret = connection->encrypted ? NULL : node->secret;
 	introduction->node = node->id;
 	introduction->generation = node->generation;
 	introduction->process = node->process;
 	introduction->address = borrowed(node->address);
-	introduction->nonce = (ProtobufCBinaryData){CONNECTION_NONCE_SIZE, ret_nonce};
-	introduction->has_secret = node->secret != NULL;
+	introduction->nonce = (ProtobufCBinaryData){sizeof nonce, nonce};
+	introduction->has_secret = true;
 	introduction->exchanges = connection->exchanges;
 }
 
@@ -144,7 +127,6 @@ void connection_begin(struct connection *connection, struct buffer *out)
 	const struct connection_config *config = connection->config;
 	Clusterd__Wire__Hello hello = CLUSTERD__WIRE__HELLO__INIT;
 	Clusterd__Wire__Introduction introduction;
-	unsigned char nonce[CONNECTION_NONCE_SIZE];
 	if (config->side == CONNECTION_SERVER)
 		return;
 	hello.magic = PROTOCOL_MAGIC;
@@ -154,13 +136,11 @@ void connection_begin(struct connection *connection, struct buffer *out)
 	hello.name = borrowed(config->name);
 	hello.role = config->role;
 	hello.features = config->features;
-	hello.token = borrowed(connection->encrypted ? "" : config->token);
 	if (config->role == CLUSTERD__WIRE__ROLE__ROLE_PEER) {
-		introduce(connection, &introduction, nonce);
+		introduce(connection, &introduction);
 		introduction.spare = connection->purpose.spare;
 		introduction.relay_to = connection->purpose.relay_to;
 		hello.peer = &introduction;
-		introduction_add_hello(&connection->transcript, &hello);
 	}
 	append(out, FRAME_HELLO, &hello.base);
 }
@@ -169,18 +149,14 @@ static void send_welcome(struct connection *connection, Clusterd__Wire__Error *r
 {
 	Clusterd__Wire__Welcome welcome = CLUSTERD__WIRE__WELCOME__INIT;
 	Clusterd__Wire__Introduction introduction;
-	unsigned char nonce[CONNECTION_NONCE_SIZE];
-	unsigned char proof[SECRET_PROOF_SIZE];
 	welcome.error = refusal;
 	welcome.version = connection->version;
 	welcome.cluster_id = borrowed(connection->config->cluster_id);
 	welcome.node = borrowed(connection->config->name);
 	welcome.features = connection->config->features;
 	if (refusal == NULL && connection->role == CLUSTERD__WIRE__ROLE__ROLE_PEER) {
-		introduce(connection, &introduction, nonce);
+		introduce(connection, &introduction);
 		welcome.peer = &introduction;
-		introduction_add_welcome(&connection->transcript, &welcome);
-		introduction_prove(connection->secret, INTRODUCTION_WELCOME_LABEL, &connection->transcript, proof, &welcome.proof);
 	}
 	append(out, FRAME_WELCOME, &welcome.base);
 }
@@ -246,22 +222,18 @@ static int check_cluster(struct connection *connection, const char *theirs, cons
 	return 0;
 }
 
-/* What the other node says of itself, before any proof of it. */
+/* Checks what the other node says of itself. */
 static int accept_introduction(struct connection *connection, const Clusterd__Wire__Introduction *introduction,
-                               uint64_t features, struct error *error)
+                               struct error *error)
 {
 	const struct connection_node *node = connection->config->node;
-	int code = introduction_check(introduction, error);
-	if (code == 0)
-		code = check_name(introduction->address, "an address", error);
+	if (introduction == NULL)
+		return error_set(error, ERR_INVALID, "the peer did not identify itself");
+	if (introduction->node == 0 || introduction->generation == 0)
+		return error_set(error, ERR_INVALID, "the peer sent no node id or generation");
+	int code = check_name(introduction->address, "an address", error);
 	if (code != 0)
 		return code;
-	if (!connection->encrypted && (features & connection->config->features & CONNECTION_FEATURE_TLS) != 0)
-		return refused(connection, REFUSAL_PLAINTEXT,
-		               error_set(error, ERR_DENIED,
-		                         "the nodes at %s and %s both support TLS and do not talk in plain text; if this "
-		                         "persists, something between them is interfering with TLS",
-		                         introduction->address, node->address));
 	bool same = introduction->node == node->id;
 	if (same && introduction->generation == node->generation && strcmp(introduction->address, node->address) == 0)
 		return refused(connection, REFUSAL_ITSELF,
@@ -272,23 +244,11 @@ static int accept_introduction(struct connection *connection, const Clusterd__Wi
 		                         "the node at %s has the same id %llu as the node at %s; one of them runs on a "
 		                         "copy of the other's data directory",
 		                         introduction->address, (unsigned long long)node->id, node->address));
-	if (introduction->has_secret != (node->secret != NULL))
-		return refused(connection, REFUSAL_NO_SECRET,
-		               error_set(error, ERR_DENIED,
-		                         "the node at %s has %s cluster secret, but the node at %s has %s; give both "
-		                         "the same --secret-file",
-		                         introduction->address, introduction->has_secret ? "a" : "no", node->address,
-		                         introduction->has_secret ? "none" : "one"));
 	connection->peer_id = introduction->node;
 	connection->peer_generation = introduction->generation;
-	connection->peer_process = introduction->process != 0 ? introduction->process : introduction->generation;
+	connection->peer_process = introduction->process;
 	connection->peer_address = mem_string(introduction->address);
 	return 0;
-}
-
-static int wrong_proof(struct connection *connection, struct error *error)
-{
-	return refused(connection, REFUSAL_PROOF, error_set(error, ERR_DENIED, CONNECTION_WRONG_SECRET));
 }
 
 static int accept_hello(struct connection *connection, const Clusterd__Wire__Hello *hello, struct error *error)
@@ -326,15 +286,12 @@ static int accept_hello(struct connection *connection, const Clusterd__Wire__Hel
 		return refused(
 			connection, REFUSAL_ROLE,
 			error_set(error, ERR_DENIED, "this address does not accept connections from other nodes"));
-	code = is_peer ? accept_introduction(connection, hello->peer, hello->features, error) : 0;
+	code = is_peer ? accept_introduction(connection, hello->peer, error) : 0;
 	if (code != 0)
 		return code;
 	connection->exchanges = is_peer && hello->peer->exchanges;
-	/* The proofs of a plain handshake do not cover these fields. */
-	if (is_peer && connection->encrypted && !connection->exchanges && (hello->features & CONNECTION_FEATURE_PATHS) != 0)
+	if (is_peer && !connection->exchanges)
 		connection->purpose = (struct connection_purpose){hello->peer->spare, hello->peer->relay_to};
-	if (is_peer)
-		introduction_add_hello(&connection->transcript, hello);
 	connection->version = hello->version_high < config->version_high ? hello->version_high : config->version_high;
 	connection->role = hello->role;
 	connection->features = hello->features;
@@ -354,18 +311,14 @@ static void take_text(struct error *error, const Clusterd__Wire__Error *from, co
 	}
 }
 
-/* The node that was meant, and has shown that it has the secret. */
+/* Checks that this is the node that was meant, and completes the handshake. */
 static int accept_peer(struct connection *connection, const Clusterd__Wire__Welcome *welcome, struct buffer *out,
                        struct error *error)
 {
 	Clusterd__Wire__Proof proof = CLUSTERD__WIRE__PROOF__INIT;
-	unsigned char bytes[SECRET_PROOF_SIZE];
-	int code = accept_introduction(connection, welcome->peer, welcome->features, error);
+	int code = accept_introduction(connection, welcome->peer, error);
 	if (code != 0)
 		return code;
-	introduction_add_welcome(&connection->transcript, welcome);
-	if (!introduction_is_proof(connection->secret, INTRODUCTION_WELCOME_LABEL, &connection->transcript, &welcome->proof))
-		return wrong_proof(connection, error);
 	if (connection->aimed_at != 0 && connection->peer_id != connection->aimed_at)
 		return refused(connection, REFUSAL_OTHER_NODE,
 		               error_set(error, ERR_CONFLICT,
@@ -373,17 +326,7 @@ static int accept_peer(struct connection *connection, const Clusterd__Wire__Welc
 		                         "or the address was reassigned",
 		                         (unsigned long long)connection->aimed_at, connection->peer_address,
 		                         (unsigned long long)connection->peer_id));
-	introduction_prove(connection->secret, INTRODUCTION_PROOF_LABEL, &connection->transcript, bytes, &proof.proof);
 	append(out, FRAME_PROOF, &proof.base);
-	buffer_finish(&connection->transcript);
-	return 0;
-}
-
-static int accept_proof(struct connection *connection, const Clusterd__Wire__Proof *proof, struct error *error)
-{
-	if (!introduction_is_proof(connection->secret, INTRODUCTION_PROOF_LABEL, &connection->transcript, &proof->proof))
-		return wrong_proof(connection, error);
-	buffer_finish(&connection->transcript);
 	return 0;
 }
 
@@ -486,9 +429,7 @@ static int greet(struct connection *connection, const struct frame *frame, struc
 	int code = message_unpack(message_of_frame(frame->type), frame->message, &arena, &message, error);
 	if (code == 0 && frame->type == FRAME_HELLO)
 		code = accept_hello(connection, (const Clusterd__Wire__Hello *)message, error);
-	else if (code == 0 && frame->type == FRAME_PROOF)
-		code = accept_proof(connection, (const Clusterd__Wire__Proof *)message, error);
-	else if (code == 0)
+	else if (code == 0 && frame->type == FRAME_WELCOME)
 		code = accept_welcome(connection, (const Clusterd__Wire__Welcome *)message, out, error);
 	if (code == 0) {
 		bool half = frame->type == FRAME_HELLO && connection->role == CLUSTERD__WIRE__ROLE__ROLE_PEER;

@@ -1,5 +1,5 @@
-/* The protocol of one connection, for both sides: hello and welcome, which frames may come, and how it ends. Between nodes
- * (role peer) each side also proves that it has the cluster secret, unless TLS has done so; nothing else is taken before.
+/* The protocol of one connection, for both sides: hello and welcome, which frames may come, and how it ends. It authenticates
+ * nobody: TLS or the permissions of the Unix socket have done that. A node (role peer) confirms the welcome with an empty Proof.
  * Pure: bytes go in, frames and bytes to send come out.
  *
  *   do {
@@ -25,11 +25,7 @@
 /* Frames before the connection is open: nobody knows yet who the other is. */
 #define HELLO_SIZE_MAX 4096
 #define CONNECTION_NAME_MAX 255 /* bytes of a name, a cluster id, an address */
-#define CONNECTION_NONCE_SIZE 32
-/* A feature of nodes. Two nodes that have it refuse to talk in plain text. The proofs cover the features, so a relay
- * cannot hide it. */
-#define CONNECTION_FEATURE_TLS (UINT64_C(1) << 32)
-/* The node acknowledges what it receives, and knows spare and relayed connections (membership/path.h). */
+/* Nodes of release 0.10 use probes, and spare and relayed connections, only with a node that announces this. */
 #define CONNECTION_FEATURE_PATHS (UINT64_C(1) << 33)
 
 #define CONNECTION_TO_ITSELF "connected to itself"
@@ -45,10 +41,7 @@ struct connection_node {
 	uint64_t generation;         /* grows with each start of the node */
 	uint64_t process;            /* random for each start, because two copies can have the same generation */
 	const char *address;         /* HOST:PORT, as others reach it; never NULL */
-	const struct secret *secret; /* NULL: none, and none is asked for */
-	/* Bytes that nobody can foretell and that never come twice. */
-	void (*nonce)(void *context, unsigned char ret_nonce[CONNECTION_NONCE_SIZE]);
-	void *context;
+	const struct secret *secret; /* The transport derives its TLS keys from it. */
 };
 
 /* Shared by many connections; must outlive them. Strings are never NULL. */
@@ -58,7 +51,6 @@ struct connection_config {
 	uint32_t version_high;
 	const char *cluster_id; /* client: "" any; server: "" none yet, accepts any */
 	const char *name;       /* of the node; client: for people */
-	const char *token;      /* client: sent in the hello, unless the connection is encrypted */
 	uint64_t features;      /* what this side can do; each side learns the other's */
 	Clusterd__Wire__Role role; /* client: as what it connects */
 	const struct connection_node *node; /* role peer: who connects; server: NULL, peers are not taken here */
@@ -72,8 +64,8 @@ enum connection_refusal {
 	REFUSAL_CLUSTER,    /* of another cluster */
 	REFUSAL_TOKEN,
 	REFUSAL_ROLE,       /* no peers at this door */
-	REFUSAL_NO_SECRET,  /* one of the two has a secret, the other has none */
-	REFUSAL_PROOF,      /* the proof is wrong: another secret, or somebody in between */
+	REFUSAL_NO_SECRET,  /* the address is remote, and this node was given no secret */
+	REFUSAL_PROOF,      /* the TLS handshake has failed: the other node has another secret */
 	REFUSAL_ITSELF,     /* a node has reached itself */
 	REFUSAL_SAME_ID,    /* another node that says to be this one: a copy of its data directory */
 	REFUSAL_OTHER_NODE, /* at this address is another node than the one that was meant */
@@ -109,13 +101,9 @@ struct connection_purpose {
 };
 void connection_set_purpose(struct connection *connection, struct connection_purpose purpose);
 struct connection_purpose connection_purpose(const struct connection *connection);
-/* Before the hello: the connection runs inside TLS, which authenticates both sides. No token or proof is sent. */
-void connection_set_encrypted(struct connection *connection);
 /* Server: decides on a well-formed hello, and sets `error` if it refuses. Without a guard, every client is accepted. */
 typedef enum connection_refusal connection_guard(void *context, const Clusterd__Wire__Hello *hello, struct error *error);
 void connection_set_guard(struct connection *connection, connection_guard *guard, void *context);
-/* Whether the first six bytes of a server's reply to a TLS handshake are from a node that does not support TLS. */
-bool connection_is_plain_reply(struct slice first);
 /* What is sent first: the client's hello; nothing for a server. */
 void connection_begin(struct connection *connection, struct buffer *out);
 /* Takes at most one frame off the front of `input`, `ret_size` bytes (set with every event). What is to be sent
@@ -141,9 +129,9 @@ uint64_t connection_features(const struct connection *connection); /* of the oth
 Clusterd__Wire__Role connection_role(const struct connection *connection);
 const char *connection_peer(const struct connection *connection);    /* name of the other side; "" before */
 const char *connection_cluster(const struct connection *connection); /* the client's: as the server said; "" before */
-/* Peers, likewise; proved when there is a secret. */
+/* These tell the same of a peer. */
 uint64_t connection_peer_id(const struct connection *connection);
-uint64_t connection_peer_process(const struct connection *connection); /* before release 0.6, its generation */
+uint64_t connection_peer_process(const struct connection *connection);
 uint64_t connection_peer_generation(const struct connection *connection);
 const char *connection_peer_address(const struct connection *connection); /* as it says that others reach it */
 bool connection_exchanges(const struct connection *connection);           /* it is for exchanges only */

@@ -1,6 +1,5 @@
-/* A start is sent as one of four requests with the same body. A node ignores fields that it does not know, but refuses
- * an unknown request. So a start that must not lose its options on an older node is sent as `start_with`, or as
- * `start_extended` if they came with release 0.4, or as `start_debounced`. */
+/* A start is sent as one of four requests with the same body. The clients of release 0.10 send all four,
+ * and a node reads `ask` and `redeliver` only from `start_extended`. */
 #ifndef CLUSTERD_WIRE_START_H
 #define CLUSTERD_WIRE_START_H
 

@@ -115,14 +115,7 @@ static void try_connection(struct slice bytes, struct random *random, const stru
 	buffer_finish(&out);
 }
 
-/* Without a secret, of which no chance finds a proof; test_introduction has that. */
-static void draw_nonce(void *context, unsigned char ret_nonce[CONNECTION_NONCE_SIZE])
-{
-	(void)context;
-	memset(ret_nonce, 1, CONNECTION_NONCE_SIZE);
-}
-
-static const struct connection_node node = {.id = 1, .generation = 1, .address = "h:1", .nonce = draw_nonce};
+static const struct connection_node node = {.id = 1, .generation = 1, .address = "h:1"};
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -135,7 +128,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	                                   .version_high = 3,
 	                                   .cluster_id = "c",
 	                                   .name = "name",
-	                                   .token = "",
 	                                   .node = &node,
 	                                   .role = (Clusterd__Wire__Role)(1 + (mode >> ROLE_SHIFT & 3) % 3)};
 	struct buffer whole = BUFFER_EMPTY;

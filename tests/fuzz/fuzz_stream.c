@@ -10,7 +10,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 #define LISTENS 1
 #define REPAIR 2
 #define READS 4
-#define HAS_TOKEN 8
 #define HELD_MAX 10000
 
 static void repair(struct buffer *bytes)
@@ -41,22 +40,15 @@ static void greet(struct slice bytes, unsigned mode)
 	                                 .kind = CLUSTERD__STREAM__KIND__KIND_STREAM,
 	                                 .schema = "",
 	                                 .name = ""};
-	unsigned char nonce[GREETING_NONCE_SIZE] = "not drawn";
-	struct secret *secret = NULL;
 	struct greeting greeting;
 	struct buffer out = BUFFER_EMPTY;
 	struct error error = {0};
 	size_t taken;
-	if ((mode & HAS_TOKEN) != 0)
-		secret_create(SLICE("0123456789abcdef"), &secret, NULL);
-	config.secret = secret;
-	greeting_begin(&greeting, &config, nonce, &out);
+	greeting_begin(&greeting, &config, &out);
 	int code = greeting_take(&greeting, bytes, &taken, &out, &error);
 	assert(taken <= bytes.size);
 	assert(code == 0 || (error.code == code && error.text[0] != '\0' && !greeting.open));
-	assert(!greeting.open || secret == NULL); /* nobody guesses a proof */
 	assert(out.size < 4 * STREAM_GREETING_MAX);
-	secret_destroy(secret);
 	buffer_finish(&out);
 }
 

@@ -40,7 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	struct slice input = {(const char *)data + 1, size - 1};
 	if (input.size >= TLS_DETECT_SIZE && tls_detect(input)) {
-		assert(frame_parse_header(input, &header, NULL) <= 0 && !connection_is_plain_reply(input));
+		assert(frame_parse_header(input, &header, NULL) <= 0);
 		tls_has_record(input);
 	}
 	feed(tls_server_create(find_key, NULL), input, (size_t)data[0] + 1);

@@ -12,7 +12,7 @@ lasting_tables=(
 	stored_file                    # see list_file_records
 )
 # The node's own state, whose size has bounds of its own.
-lasting_files='^(log/|catalog\.db|backups/|tls-only-|task-.*-port$|servers$|step-logs/removed$|usage/|allocations/(token-key|network/(key|key-seed|resolv.conf|.*-lock))$)'
+lasting_files='^(log/|catalog\.db|backups/|task-.*-port$|servers$|step-logs/removed$|usage/|allocations/(token-key|network/(key|key-seed|resolv.conf|.*-lock))$)'
 # These are removed after a time that only a restart of the daemon can shorten.
 kept_files='(images|programs|allocations/(ended|cache)|step-logs)/'
 memory_allowance=$((48 << 10)) # KiB; SQLite alone may cache 32 MiB

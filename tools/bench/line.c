@@ -33,7 +33,7 @@ static void stream_is_closed(void *context, struct stream *stream, const char *r
 	error_set(&error, ERR_CLOSED, "the connection was lost: %s", reason);
 	if (stream_tls_failure(stream) != 0) {
 		error.code = stream_tls_failure(stream);
-		login_explain(stream_tls(stream), ((struct line *)context)->config.token[0] != '\0', &error);
+		login_explain(getenv("CLUSTERD_TOKEN") != NULL, &error);
 	}
 	end(context, &error);
 }
@@ -80,7 +80,6 @@ int line_create(struct loop *loop, const char *address, Clusterd__Wire__Role rol
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = "",
 		.name = "clusterd-bench",
-		.token = token != NULL ? token : "",
 		.role = role,
 	};
 	int code = stream_connect(loop, address, &stream_handler, line, &line->stream, error);
@@ -89,9 +88,8 @@ int line_create(struct loop *loop, const char *address, Clusterd__Wire__Role rol
 		return code;
 	}
 	line->connection = connection_create(&line->config);
-	if (!address_is_file(address) && !login_wants_plaintext()) {
-		stream_start_tls(line->stream, login_start_tls(line->config.token));
-		connection_set_encrypted(line->connection);
+	if (!address_is_file(address)) {
+		stream_start_tls(line->stream, login_start_tls(token != NULL ? token : ""));
 	}
 	connection_begin(line->connection, &line->out);
 	stream_write(line->stream, line->out.data, line->out.size);

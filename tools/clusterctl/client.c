@@ -417,8 +417,6 @@ int client_open(const struct client_options *options, struct client **ret_client
 		code = join_loop(client, error);
 	if (code == 0)
 		client->library->base.required = options->cluster;
-	if (code == 0 && options->plaintext)
-		clusterd_client_use_plaintext(client->library);
 	if (code == 0)
 		code = connect_first(client, error);
 	if (code != 0)

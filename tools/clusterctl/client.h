@@ -22,7 +22,6 @@ struct client_options {
 	msec timeout;        /* to connect and for each answer; MSEC_NEVER: none */
 	const char *token;   /* shown over TCP; NULL: that of the user's own secret */
 	const char *cluster; /* the id of the only cluster to talk to; outlives the client; NULL: any */
-	bool plaintext;      /* TCP without TLS */
 	enum clusterd_consistency consistency; /* of what is read, where a request does not say otherwise */
 };
 

@@ -20,8 +20,6 @@ const struct flag global_flags[FLAGS_MAX + 1] = {
 	{"--token-file", NULL, "FILE",
          "file with the token that authenticates TCP connections, such as a node's DIR/token (default: CLUSTERD_TOKEN, the data "
          "directory's token, or the token of your own secret)"},
-	{"--plaintext", NULL, NULL,
-         "connect without TLS and send the token in clear text, for nodes that have not been upgraded (default: CLUSTERD_PLAINTEXT)"},
 	{"--context", NULL, "NAME", "use the addresses and token of this saved context (default: CLUSTERD_CONTEXT)"},
 };
 

@@ -50,7 +50,6 @@ struct context {
 	const char *context_name;     /* of the saved context that applies; NULL: none */
 	const char *cluster;          /* the id that this context requires; NULL: none */
 	struct arena arena;           /* lasts as long as the command */
-	bool plaintext;
 	enum output_form form;
 	bool form_given;
 	msec timeout;

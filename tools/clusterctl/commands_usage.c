@@ -55,8 +55,7 @@ static void print_response(const struct context *context, struct slice response,
 		output_json(response, stdout);
 	}
 	JSON_EACH (node, json_get(response, "unavailable"))
-		print_error("warning: node %s is not included, because it is down or busy",
-		            json_text(node, &text));
+		print_error("warning: node %s is not included, because it is down or busy", json_text(node, &text));
 	if (json_get_number(response, "omitted") > 0)
 		print_error("warning: the %lld rows with the least memory are left out; name a job or use --node",
 		            json_get_number(response, "omitted"));

@@ -175,7 +175,7 @@ int run_man(struct context *context, const struct arguments *arguments)
 		printf("\n.EE\n");
 	}
 	printf(".SH EXIT STATUS\n" EXIT_CODES_TEXT ".\n.SH ENVIRONMENT\n"
-	       "CLUSTERD_CONTEXT, CLUSTERD_SOCKET, CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR, CLUSTERD_TOKEN, CLUSTERD_PLAINTEXT, "
+	       "CLUSTERD_CONTEXT, CLUSTERD_SOCKET, CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR, CLUSTERD_TOKEN, "
 	       "CLUSTERD_CONSISTENCY, "
 	       "NO_COLOR\n.SH SEE ALSO\nclusterd(8), sqlite3(1)\n");
 	return EXIT_DONE;

@@ -79,7 +79,6 @@ struct client_options client_options_of(const struct context *context)
 		.timeout = context->timeout,
 		.token = context->token,
 		.cluster = context->cluster,
-		.plaintext = context->plaintext,
 		.consistency = context->consistency,
 	};
 }
@@ -476,7 +475,6 @@ static int run(int argc, char **argv)
 		print_command_help(command);
 		return EXIT_DONE;
 	}
-	context.plaintext = global_value(&typed, "--plaintext") != NULL;
 	code = choose_node(&context, command, global_value(&typed, "--context"), global_value(&typed, "--address"),
 	                   global_value(&typed, "--token-file"));
 	if (code == 0)

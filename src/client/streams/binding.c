@@ -35,7 +35,6 @@ struct clusterd_binding {
 	char *schema;
 	bool wait;
 	size_t calls_max;
-	struct secret *secret;
 	struct greeting_config config;
 	struct finder *finder;
 	char *address; /* NULL: not known */
@@ -73,7 +72,6 @@ static void binding_free(struct clusterd_binding *binding)
 	mem_free(binding->topic);
 	mem_free(binding->schema);
 	mem_free(binding->address);
-	secret_destroy(binding->secret);
 	mem_free(binding);
 }
 
@@ -327,15 +325,12 @@ int clusterd_service_bind(struct clusterd_client *client, const struct clusterd_
                           struct clusterd_binding **ret_binding, struct clusterd_error *error)
 {
 	struct clusterd_binding_options known = CLUSTERD_BINDING_OPTIONS;
-	struct secret *secret = NULL;
 	struct error failure = {0};
 	memcpy(&known, options, options->size < sizeof known ? options->size : sizeof known);
 	if (known.topic == NULL || strlen(known.topic) > GREETING_TOPIC_MAX)
 		error_set(&failure, ERR_INVALID, "a service name of at most %d bytes is required", GREETING_TOPIC_MAX);
 	else if (known.address != NULL)
 		address_check(known.address, &failure);
-	if (failure.code == 0)
-		door_secret(client->base.token, &secret, &failure);
 	if (failure.code != 0)
 		return client_say(error, &failure);
 	struct clusterd_binding *binding = mem_zero(sizeof *binding);
@@ -347,12 +342,10 @@ int clusterd_service_bind(struct clusterd_client *client, const struct clusterd_
 	binding->visitor = (struct visitor){.client = client, .listed = !binding->fixed};
 	binding->wait = known.wait;
 	binding->calls_max = known.calls_max != 0 ? known.calls_max : CALLS_DEFAULT;
-	binding->secret = secret;
 	binding->config = (struct greeting_config){
 		.topic = binding->topic,
 		.kind = CLUSTERD__STREAM__KIND__KIND_SERVICE,
 		.schema = binding->fixed && binding->schema != NULL ? binding->schema : "",
-		.secret = secret,
 		.name = client->base.name,
 	};
 	binding->timer = (struct timer){.call = time_has_come, .context = binding};

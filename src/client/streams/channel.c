@@ -119,19 +119,13 @@ static int decrypt(struct channel *channel, struct slice received, struct buffer
 	return code != 0 ? error_set(error, code, "%s", failure.text) : 0;
 }
 
-int channel_encrypt(struct channel *channel, struct tls *take_tls, struct slice received, struct buffer *input, struct error *error)
+void channel_encrypt(struct channel *channel, struct tls *take_tls)
 {
 	channel->tls = take_tls;
-	return received.size != 0 ? decrypt(channel, received, input, error) : 0;
 }
 
 ssize_t channel_read(struct channel *channel, struct buffer *input, size_t size, struct error *error)
 {
-	if (channel->tls == NULL) {
-		ssize_t got = receive(channel, buffer_reserve(input, size), size, error);
-		input->size += got > 0 ? (size_t)got : 0;
-		return got;
-	}
 	char *bytes = buffer_reserve(&channel->base->encrypted, size);
 	size_t before = input->size;
 	ssize_t got = receive(channel, bytes, size, error);
@@ -160,7 +154,7 @@ bool channel_has_output(const struct channel *channel)
 }
 
 /* Takes more only when all that it took before has gone out. */
-static ssize_t write_encrypted(struct channel *channel, const struct iovec *parts, size_t count, struct error *error)
+ssize_t channel_write(struct channel *channel, const struct iovec *parts, size_t count, struct error *error)
 {
 	size_t taken = 0;
 	int code = channel_drain(channel, &channel->plain, error);
@@ -173,23 +167,6 @@ static ssize_t write_encrypted(struct channel *channel, const struct iovec *part
 	}
 	code = channel_drain(channel, &channel->plain, error);
 	return code != 0 ? code : (ssize_t)taken;
-}
-
-ssize_t channel_write(struct channel *channel, const struct iovec *parts, size_t count, struct error *error)
-{
-	if (channel->tls != NULL)
-		return write_encrypted(channel, parts, count, error);
-	struct msghdr message = {.msg_iov = (struct iovec *)(uintptr_t)parts, .msg_iovlen = count};
-	ssize_t written;
-	do
-		written = sendmsg(channel->descriptor, &message, MSG_NOSIGNAL);
-	while (written < 0 && errno == EINTR);
-	if (written < 0 && is_only_for_now())
-		return 0;
-	if (written < 0)
-		return error_set(error, ERR_CLOSED, "the connection was lost: %s", strerror(errno));
-	wrote(channel);
-	return written;
 }
 
 bool channel_has_ended(const struct channel *channel)

@@ -23,8 +23,8 @@ struct channel {
 	struct timer timer; /* to look whether the other one is still there */
 	bool waits;         /* at the last look something was not acknowledged, and `acked` bytes were */
 	uint64_t acked;
-	struct tls *tls;          /* NULL: plain text */
-	struct outbox plain;      /* with TLS: taken by channel_write, and not encrypted yet */
+	struct tls *tls;              /* NULL for a listener, and while it connects */
+	struct outbox plain;          /* taken by channel_write, and not encrypted yet */
 	LIST_ENTRY(channel) admitted; /* in a door's list, so that it can end connections that lose their right */
 	bool is_admitted;
 };
@@ -32,13 +32,13 @@ struct channel {
 /* Takes the descriptor, which does not block. */
 struct channel *channel_create(struct link_base *base, int take_descriptor, channel_ready *ready, void *context);
 void channel_destroy(struct channel *channel); /* closes it; NULL is fine */
-/* Everything goes through TLS from now on. `received` has been read already, and is decrypted into `input`. Errors as channel_read. */
-int channel_encrypt(struct channel *channel, struct tls *take_tls, struct slice received, struct buffer *input, struct error *error);
+/* It must be called before the channel reads or writes. */
+void channel_encrypt(struct channel *channel, struct tls *take_tls);
 /* It belongs to another one from now on. */
 void channel_pass(struct channel *channel, channel_ready *ready, void *context);
 void channel_watch(struct channel *channel, uint32_t events); /* and its end (EPOLLRDHUP); 0: nothing, not even that */
 /* Bytes added to `input`, up to `size`; 0: none are there now; ERR_CLOSED, or during a TLS handshake an error of tls_receive.
- * With TLS it may be up to a record more than `size`. */
+ * It may be up to a record more than `size`. */
 ssize_t channel_read(struct channel *channel, struct buffer *input, size_t size, struct error *error);
 /* Bytes written; 0: it takes none now; ERR_CLOSED. */
 ssize_t channel_write(struct channel *channel, const struct iovec *parts, size_t count, struct error *error);

@@ -75,8 +75,7 @@ int dialogue_next(struct dialogue *dialogue, struct stream_frame *ret_frame, str
 {
 	struct slice rest = {dialogue->input.data + dialogue->taken, dialogue->input.size - dialogue->taken};
 	size_t size;
-	bool verify = dialogue->channel == NULL || dialogue->channel->tls == NULL;
-	int got = stream_frame_read(rest, STREAM_MESSAGE_MAX, verify, ret_frame, &size, error);
+	int got = stream_frame_read(rest, STREAM_MESSAGE_MAX, false, ret_frame, &size, error);
 	if (got == 1) {
 		dialogue->taken += size;
 	} else if (got == 0) {

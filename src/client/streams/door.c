@@ -13,8 +13,6 @@
 #define ACCEPTS_PER_TURN 32
 #define PAUSE_MS 100 /* when the system has no descriptors left */
 #define READ_SIZE 4096
-#define FRAME_TYPE_OFFSET 8
-#define DETECT_SIZE 12
 
 struct stranger {
 	struct door *door;
@@ -25,19 +23,15 @@ struct stranger {
 	struct buffer out;
 	struct timer timer;
 	bool answered; /* It may take the connection for open, so it is no longer turned away. */
-	bool detected; /* whether it uses TLS is known */
 };
 
 struct door {
 	struct link_base *base;
-	struct greeting_config config;     /* for plain connections, which prove the token in the greeting */
-	struct greeting_config tls_config;
+	struct greeting_config config;
 	struct stream_auth *auth;
 	LIST_HEAD(, channel) admitted;
-	bool loopback;
 	const char *refusal; /* see door_refuse */
 	struct channel *channel;
-	struct secret *secret;
 	struct timer pause;
 	char *topic;
 	char *schema;
@@ -76,7 +70,7 @@ static void is_late(void *context)
 
 static int check_access(const struct door *door, const struct channel *channel, struct error *error)
 {
-	return stream_auth_check(door->auth, channel->tls != NULL ? tls_identity(channel->tls) : SLICE(""), error);
+	return stream_auth_check(door->auth, tls_identity(channel->tls), error);
 }
 
 /* Their owners read the end, and close them. */
@@ -112,35 +106,12 @@ static void let_in(struct stranger *stranger)
 	buffer_finish(&rest);
 }
 
-/* A plain frame starts with a checksum, which could look like TLS; its type cannot. */
-static bool starts_with_hello(struct slice input)
-{
-	static const char type[] = {STREAM_HELLO, 0, 0, 0};
-	return memcmp(input.data + FRAME_TYPE_OFFSET, type, sizeof type) == 0;
-}
-
-static int detect(struct stranger *stranger, struct error *error)
-{
-	struct door *door = stranger->door;
-	struct buffer received = stranger->input;
-	stranger->detected = true;
-	if (starts_with_hello(buffer_slice(&received)) || !tls_detect(buffer_slice(&received)))
-		return 0;
-	stranger->input = BUFFER_EMPTY;
-	stranger->greeting.config = &door->tls_config;
-	int code = channel_encrypt(stranger->channel, tls_server_create(stream_auth_find_key, door->auth),
-	                           buffer_slice(&received), &stranger->input, error);
-	buffer_finish(&received);
-	return code;
-}
-
 static int take_input(struct stranger *stranger, struct error *error)
 {
 	size_t taken = 0;
-	int code = !stranger->detected && stranger->input.size >= DETECT_SIZE ? detect(stranger, error) : 0;
-	if (code != 0 || !stranger->detected || stranger->input.size == 0)
-		return code;
-	code = check_access(stranger->door, stranger->channel, error);
+	if (stranger->input.size == 0)
+		return 0;
+	int code = check_access(stranger->door, stranger->channel, error);
 	if (code == 0 && stranger->door->refusal != NULL && !stranger->answered)
 		code = error_set(error, ERR_BUSY, "%s %s", stranger->door->topic, stranger->door->refusal);
 	if (code != 0) {
@@ -175,18 +146,14 @@ static void stranger_ready(void *context, uint32_t events)
 static void receive(struct door *door, int descriptor)
 {
 	struct stranger *stranger = mem_zero(sizeof *stranger);
-	unsigned char nonce[GREETING_NONCE_SIZE];
 	channel_tune(descriptor);
 	stranger->door = door;
 	stranger->timer = (struct timer){.call = is_late, .context = stranger};
 	stranger->channel = channel_create(door->base, descriptor, stranger_ready, stranger);
 	TAILQ_INSERT_TAIL(&door->strangers, stranger, entry);
 	door->stranger_count++;
-	if (channel_draw(nonce, sizeof nonce, NULL) != 0) {
-		send_off(stranger);
-		return;
-	}
-	greeting_begin(&stranger->greeting, &door->config, nonce, &stranger->out);
+	channel_encrypt(stranger->channel, tls_server_create(stream_auth_find_key, door->auth));
+	greeting_begin(&stranger->greeting, &door->config, &stranger->out);
 	timers_set(&door->base->timers, &stranger->timer, door->base->now + DOOR_GREETING_MS);
 	channel_watch(stranger->channel, EPOLLIN);
 	if (door->stranger_count > DOOR_STRANGERS_MAX)
@@ -222,8 +189,7 @@ static void door_ready(void *context, uint32_t events)
 static int listen_at(struct door *door, const struct address *address, const char *text, bool listed, struct error *error)
 {
 	int on = 1;
-	door->loopback = address_is_loopback(address);
-	if (door->secret == NULL && !listed && !door->loopback)
+	if (door->base->token[0] == '\0' && !listed && !address_is_loopback(address))
 		return error_set(error, ERR_DENIED,
 		                 "%s is reachable from other hosts; publishing an unlisted topic there requires the cluster's client token",
 		                 text);
@@ -278,12 +244,6 @@ static int say_where(struct door *door, const char *advertise, struct error *err
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
-int door_secret(const char *token, struct secret **ret_secret, struct error *error)
-{
-	*ret_secret = NULL;
-	return token[0] == '\0' ? 0 : secret_create(slice_of(token), ret_secret, error);
-}
-
 static int check(const struct door_options *options, struct error *error)
 {
 	size_t size = strlen(options->topic);
@@ -302,8 +262,6 @@ static int open_it(struct door *door, const struct door_options *options, struct
 	struct address choices[ADDRESS_CHOICES];
 	size_t count;
 	int code = check(options, error);
-	if (code == 0)
-		code = door_secret(door->base->token, &door->secret, error);
 	door->config.life = options->life;
 	if (code == 0 && options->life == 0)
 		code = channel_draw(&door->config.life, sizeof door->config.life, error);
@@ -333,14 +291,10 @@ int door_open(struct clusterd_client *client, const struct door_options *options
 	door->config.topic = door->topic;
 	door->config.schema = door->schema;
 	door->config.kind = options->kind;
-	door->config.secret = door->secret;
 	door->config.name = "";
-	door->tls_config = door->config;
-	door->tls_config.secret = NULL;
 	struct stream_auth_options auth = {
 		.target = {options->kind == CLUSTERD__STREAM__KIND__KIND_SERVICE, door->topic, door_address(door), options->allocation},
 		.listed = options->listed,
-		.loopback = door->loopback,
 		.refreshed = end_unauthorized,
 		.context = door,
 	};
@@ -361,7 +315,6 @@ void door_close(struct door *door)
 	stream_auth_destroy(door->auth);
 	timers_set(&door->base->timers, &door->pause, MSEC_NEVER);
 	channel_destroy(door->channel);
-	secret_destroy(door->secret);
 	buffer_finish(&door->address);
 	mem_free(door->topic);
 	mem_free(door->schema);

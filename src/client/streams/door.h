@@ -42,7 +42,5 @@ const char *door_address(const struct door *door);   /* as others reach it */
 uint64_t door_life(const struct door *door);
 /* HOST:PORT of a door that listens at `port`. ERR_INVALID. */
 int door_advertised(const char *advertise, uint16_t port, struct buffer *ret_address, struct error *error);
-/* The secret of a client's token; NULL: it has none. ERR_LIMIT. */
-int door_secret(const char *token, struct secret **ret_secret, struct error *error);
 
 #endif

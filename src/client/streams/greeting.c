@@ -38,29 +38,8 @@ void refusal_read(const struct stream_frame *frame, struct error *ret_error)
 	arena_finish(&arena);
 }
 
-/* --- proofs -------------------------------------------------------------------------------------------------------- */
-
-/* Of everything that both have said. `listener`: whose proof it is. */
-static void prove(const struct greeting *greeting, bool listener, const unsigned char *theirs, const char *topic,
-                  unsigned char ret_proof[SECRET_PROOF_SIZE])
-{
-	const struct greeting_config *config = greeting->config;
-	const unsigned char *of_hello = config->listens ? theirs : greeting->nonce;
-	const unsigned char *of_welcome = config->listens ? greeting->nonce : theirs;
-	struct buffer bytes = BUFFER_EMPTY;
-	buffer_append(&bytes, of_hello, GREETING_NONCE_SIZE);
-	buffer_append(&bytes, of_welcome, GREETING_NONCE_SIZE);
-	buffer_append_u32(&bytes, (uint32_t)config->kind);
-	buffer_append_string(&bytes, topic);
-	secret_prove(config->secret, listener ? "data plane, who listens" : "data plane, who connects",
-	             buffer_slice(&bytes), ret_proof);
-	buffer_finish(&bytes);
-}
-
-static bool is_proof(ProtobufCBinaryData proof, const unsigned char expected[SECRET_PROOF_SIZE])
-{
-	return proof.len == SECRET_PROOF_SIZE && secret_equal(proof.data, expected, SECRET_PROOF_SIZE);
-}
+/* The library of release 0.10 requires a nonce of this size in a hello and a welcome, but does not use it inside TLS. */
+static unsigned char nonce[32];
 
 /* --- each side ----------------------------------------------------------------------------------------------------- */
 
@@ -78,9 +57,6 @@ static int check_hello(const struct greeting_config *config, const Clusterd__Str
 		return error_set(error, ERR_VERSION,
 		                 "stream protocol version mismatch: the publisher supports %d, the client %u to %u",
 		                 STREAM_VERSION, hello->version_low, hello->version_high);
-	if (hello->nonce.len != GREETING_NONCE_SIZE)
-		return error_set(error, ERR_INVALID, "invalid handshake: the nonce must be %d bytes long, not %zu", GREETING_NONCE_SIZE,
-		                 hello->nonce.len);
 	if (strcmp(hello->topic, config->topic) != 0)
 		return error_set(error, ERR_NOT_FOUND, "this address serves topic %s, not %.*s", config->topic,
 		                 GREETING_TOPIC_MAX, hello->topic);
@@ -97,7 +73,6 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
                       struct error *error)
 {
 	const struct greeting_config *config = greeting->config;
-	unsigned char proof[SECRET_PROOF_SIZE];
 	Clusterd__Stream__Welcome welcome = CLUSTERD__STREAM__WELCOME__INIT;
 	int code = check_hello(config, hello, error);
 	if (code != 0)
@@ -111,12 +86,7 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
 	welcome.schema = (char *)(uintptr_t)config->schema;
 	welcome.life = config->life;
 	welcome.counts_once = true; /* Subscribers of release 0.10 open no standby connection without it. */
-	welcome.nonce = (ProtobufCBinaryData){GREETING_NONCE_SIZE, greeting->nonce};
-	if (config->secret != NULL) {
-		prove(greeting, true, hello->nonce.data, config->topic, proof);
-		prove(greeting, false, hello->nonce.data, config->topic, greeting->proof_expected);
-		welcome.proof = (ProtobufCBinaryData){sizeof proof, proof};
-	}
+	welcome.nonce = (ProtobufCBinaryData){sizeof nonce, nonce};
 	append_frame(out, STREAM_WELCOME, &welcome.base);
 	return 0;
 }
@@ -124,48 +94,16 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
 static int take_welcome(struct greeting *greeting, const Clusterd__Stream__Welcome *welcome, struct buffer *out,
                         struct error *error)
 {
-	const struct greeting_config *config = greeting->config;
-	unsigned char proof[SECRET_PROOF_SIZE];
 	Clusterd__Stream__Proof message = CLUSTERD__STREAM__PROOF__INIT;
 	if (welcome->version != STREAM_VERSION)
 		return error_set(error, ERR_VERSION,
 		                 "the publisher chose stream protocol version %u, which was not offered",
 		                 welcome->version);
-	if (welcome->nonce.len != GREETING_NONCE_SIZE || strlen(welcome->schema) > GREETING_SCHEMA_MAX)
+	if (strlen(welcome->schema) > GREETING_SCHEMA_MAX)
 		return error_set(error, ERR_INVALID, "malformed handshake response");
-	if (config->secret == NULL && welcome->proof.len != 0)
-		return error_set(error, ERR_DENIED,
-		                 "authentication failed: %s requires the cluster's client token, but none was given",
-		                 config->topic);
-	if (config->secret != NULL && welcome->proof.len == 0)
-		return error_set(error, ERR_DENIED,
-		                 "authentication failed: the publisher of %s did not prove that it has the cluster's client token",
-		                 config->topic);
-	if (config->secret != NULL) {
-		prove(greeting, true, welcome->nonce.data, config->topic, proof);
-		if (!is_proof(welcome->proof, proof))
-			return error_set(error, ERR_DENIED, "authentication failed: the publisher of %s uses a different token",
-			                 config->topic);
-		prove(greeting, false, welcome->nonce.data, config->topic, proof);
-		message.proof = (ProtobufCBinaryData){sizeof proof, proof};
-	}
 	greeting->life = welcome->life;
 	memcpy(greeting->schema, welcome->schema, strlen(welcome->schema) + 1);
 	append_frame(out, STREAM_PROOF, &message.base);
-	greeting->open = true;
-	return 0;
-}
-
-static int take_proof(struct greeting *greeting, const Clusterd__Stream__Proof *message, struct error *error)
-{
-	const struct greeting_config *config = greeting->config;
-	if (config->secret == NULL && message->proof.len != 0)
-		return error_set(error, ERR_DENIED,
-		                 "authentication failed: %s is published without a token, but the client uses one",
-		                 config->topic);
-	if (config->secret != NULL && !is_proof(message->proof, greeting->proof_expected))
-		return error_set(error, ERR_DENIED, "authentication failed: %s requires the cluster's client token",
-		                 config->topic);
 	greeting->open = true;
 	return 0;
 }
@@ -199,7 +137,7 @@ static int take_frame(struct greeting *greeting, const struct stream_frame *fram
 	else if (due == STREAM_WELCOME)
 		code = take_welcome(greeting, (const Clusterd__Stream__Welcome *)message, out, error);
 	else
-		code = take_proof(greeting, (const Clusterd__Stream__Proof *)message, error);
+		greeting->open = true;
 	arena_finish(&arena);
 	return code;
 }
@@ -227,12 +165,10 @@ int greeting_take(struct greeting *greeting, struct slice input, size_t *ret_siz
 	return 0;
 }
 
-void greeting_begin(struct greeting *greeting, const struct greeting_config *config,
-                    const unsigned char nonce[GREETING_NONCE_SIZE], struct buffer *out)
+void greeting_begin(struct greeting *greeting, const struct greeting_config *config, struct buffer *out)
 {
 	Clusterd__Stream__Hello hello = CLUSTERD__STREAM__HELLO__INIT;
 	*greeting = (struct greeting){.config = config};
-	memcpy(greeting->nonce, nonce, GREETING_NONCE_SIZE);
 	if (config->listens)
 		return;
 	hello.magic = STREAM_MAGIC;
@@ -240,7 +176,7 @@ void greeting_begin(struct greeting *greeting, const struct greeting_config *con
 	hello.topic = (char *)(uintptr_t)config->topic;
 	hello.kind = config->kind;
 	hello.schema = (char *)(uintptr_t)config->schema;
-	hello.nonce = (ProtobufCBinaryData){GREETING_NONCE_SIZE, greeting->nonce};
+	hello.nonce = (ProtobufCBinaryData){sizeof nonce, nonce};
 	hello.name = (char *)(uintptr_t)config->name;
 	hello.from = config->from;
 	hello.session = config->session;

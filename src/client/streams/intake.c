@@ -84,7 +84,8 @@ static void check_outage(void *context)
 		intake->interrupted = true;
 	} else if (!intake->interrupted) {
 		standby_close(&intake->standby); /* Nobody reads it, so it would block the publisher. */
-	} else if (intake->config.subscriber != 0 && intake->current && !intake->superseded && !intake->subscriber->paused) {
+	} else if (intake->config.subscriber != 0 && intake->current && !intake->superseded &&
+	           !intake->subscriber->paused) {
 		open_standby(intake, intake->epochs.from, false);
 	}
 }
@@ -295,7 +296,7 @@ static void take_input(struct intake *intake)
 		struct slice rest = {intake->input.data + taken, intake->input.size - taken};
 		struct stream_frame frame;
 		size_t size;
-		got = stream_frame_read(rest, STREAM_FRAME_MAX, intake->channel->tls == NULL, &frame, &size, &error);
+		got = stream_frame_read(rest, STREAM_FRAME_MAX, false, &frame, &size, &error);
 		if (got != 1)
 			break;
 		taken += size;
@@ -490,7 +491,6 @@ void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, 
 	                                    : CLUSTERD__STREAM__KIND__KIND_STREAM,
 		/* Where the cluster was asked, it has compared them. */
 		.schema = subscriber->finder == NULL && options->schema != NULL ? options->schema : "",
-		.secret = subscriber->secret,
 		.name = subscriber->client->base.name,
 		.no_state = options->wanted == CLUSTERD_CHANGES,
 		.no_changes = options->wanted == CLUSTERD_STATE,

@@ -98,7 +98,6 @@ static bool ask_other(const struct clusterd_client *client, const char *address,
 	options.token = client->base.token;
 	if (clusterd_client_create(&options, &other, NULL) != 0)
 		return false;
-	other->base.plaintext = client->base.plaintext;
 	other->base.required = client->base.cluster[0] != '\0' ? client->base.cluster : NULL;
 	bool found = clusterd_client_connect(other, client_left(deadline), NULL) == 0 &&
 	             ask_node(other, client_left(deadline), arena, ret_reachable, &is_elsewhere, NULL) == 0;

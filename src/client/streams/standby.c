@@ -10,8 +10,7 @@ static void find_start(struct standby *standby)
 	struct stream_frame frame;
 	struct error error;
 	size_t size;
-	int got = stream_frame_read(buffer_slice(&standby->input), STREAM_FRAME_MAX, standby->channel->tls == NULL,
-	                            &frame, &size, &error);
+	int got = stream_frame_read(buffer_slice(&standby->input), STREAM_FRAME_MAX, false, &frame, &size, &error);
 	channel_watch(standby->channel, got == 0 ? EPOLLIN : 0);
 	if (got == 1 && frame.type == (standby->with_state ? STREAM_STATE : STREAM_START)) {
 		standby->ready = true;

@@ -26,7 +26,6 @@ struct stream_auth {
 	uint64_t holders_index;
 	bool denied; /* the node refuses the publisher's own token */
 	msec node_time;
-	bool require_tls;
 	struct clusterd_request *request;
 	struct timer timer;
 	msec answered_at;
@@ -68,7 +67,6 @@ static void take_keys(struct stream_auth *auth, const struct clusterd_reply *rep
 	memcpy(auth->keys, reply->payload.data, reply->payload.size);
 	auth->key_count = count;
 	auth->node_time = keys->now_ms;
-	auth->require_tls = keys->require_tls != 0;
 	auth->denied = false;
 	take_holders(auth, keys);
 }
@@ -134,27 +132,6 @@ static bool has_token(const struct stream_auth *auth)
 	return auth->client->base.token[0] != '\0';
 }
 
-static bool is_weak(const struct stream_auth *auth, struct slice identity)
-{
-	return identity.size == 0 || (identity.size == TOKEN_IDENTITY_SIZE && !has_token(auth));
-}
-
-static int check_weak(const struct stream_auth *auth, struct error *error)
-{
-	if (auth->require_tls)
-		return error_set(error, ERR_DENIED,
-		                 "%s accepts only encrypted and authenticated connections, because require_tls is set; "
-		                 "upgrade the client, and let it find the topic through a node",
-		                 auth->topic);
-	if (!has_token(auth) && !auth->options.loopback)
-		return error_set(
-			error, ERR_DENIED,
-			"%s accepts only clients with a ticket from a node; upgrade the client, and let it find "
-			"the topic through a node",
-			auth->topic);
-	return 0;
-}
-
 static bool is_valid_holder(const struct stream_auth *auth, uint64_t holder)
 {
 	return holder == TICKET_HOLDER_LOCAL || auth->holders == NULL ||
@@ -168,7 +145,12 @@ int stream_auth_check(const struct stream_auth *auth, struct slice identity, str
 		return error_set(error, ERR_CLOSED, "the token of the publisher of %s is no longer valid", auth->topic);
 	if (ticket_parse(identity, &claims) && !is_valid_holder(auth, claims.holder))
 		return error_set(error, ERR_CLOSED, "the token of this ticket for %s is no longer valid", auth->topic);
-	return is_weak(auth, identity) ? check_weak(auth, error) : 0;
+	if (identity.size == TOKEN_IDENTITY_SIZE && !has_token(auth) && auth->options.listed)
+		return error_set(
+			error, ERR_DENIED,
+			"%s accepts only clients with a ticket from a node; let the client find it through a node",
+			auth->topic);
+	return 0;
 }
 
 bool stream_auth_find_key(void *context, struct slice identity, unsigned char ret_key[TICKET_KEY_SIZE])

@@ -1,13 +1,12 @@
-/* Decides who may connect to a publisher or service. There are three ways in:
+/* Decides who may connect to a publisher or service. There are two ways in:
  *
  *   - TLS with a ticket from a node (wire/crypto/ticket.h), if the topic is listed in the cluster.
  *   - TLS with a key derived from the publisher's own token. This needs no node.
- *   - The plain protocol of release 0.1, with a proof of that token, until the setting require_tls.
  *
- * If the publisher has no token, the last two authenticate nobody. They are then open only on a loopback address, and
- * only until require_tls.
+ * If the publisher has no token, the second way authenticates nobody. It is then open only for an unlisted topic, which
+ * must have a loopback address.
  *
- * A ticket is valid only while the node accepts the token that it was issued to. All three ways are closed while the
+ * A ticket is valid only while the node accepts the token that it was issued to. Both ways are closed while the
  * node refuses the publisher's own token. */
 #ifndef CLUSTERD_CLIENT_STREAMS_STREAM_AUTH_H
 #define CLUSTERD_CLIENT_STREAMS_STREAM_AUTH_H
@@ -21,9 +20,8 @@
 struct stream_auth;
 
 struct stream_auth_options {
-	struct ticket_target target; /* copied */
-	bool listed;                 /* otherwise no node is ever asked */
-	bool loopback;
+	struct ticket_target target;      /* copied */
+	bool listed;                      /* otherwise no node is ever asked */
 	void (*refreshed)(void *context); /* open connections that fail stream_auth_check must end now */
 	void *context;
 };
@@ -33,7 +31,7 @@ void stream_auth_destroy(struct stream_auth *auth); /* NULL is fine */
 
 /* A tls_find_key whose context is the stream_auth. */
 bool stream_auth_find_key(void *context, struct slice identity, unsigned char ret_key[TICKET_KEY_SIZE]);
-/* Whether a connection with this TLS identity, or a plain one if that is empty, may be open now. ERR_DENIED, or
+/* Whether a connection with this TLS identity may be open now. ERR_DENIED, or
  * ERR_CLOSED if the client should try again. */
 int stream_auth_check(const struct stream_auth *auth, struct slice identity, struct error *error);
 

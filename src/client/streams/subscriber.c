@@ -13,7 +13,6 @@ static void subscriber_free(struct clusterd_subscriber *subscriber)
 	for (size_t i = 0; i < subscriber->intake_count; i++)
 		intake_finish(&subscriber->intakes[i]);
 	mem_free(subscriber->intakes);
-	secret_destroy(subscriber->secret);
 	mem_free((char *)(uintptr_t)subscriber->options.topic);
 	mem_free((char *)(uintptr_t)subscriber->options.schema);
 	mem_free(subscriber);
@@ -137,14 +136,12 @@ int clusterd_subscriber_create(struct clusterd_client *client, const struct clus
                                struct clusterd_subscriber **ret_subscriber, struct clusterd_error *error)
 {
 	struct clusterd_subscriber_options known = CLUSTERD_SUBSCRIBER_OPTIONS;
-	struct secret *secret = NULL;
 	struct error failure = {0};
 	memcpy(&known, options, options->size < sizeof known ? options->size : sizeof known);
-	if (check(&known, &failure) != 0 || door_secret(client->base.token, &secret, &failure) != 0)
+	if (check(&known, &failure) != 0)
 		return client_say(error, &failure);
 	struct clusterd_subscriber *subscriber = mem_zero(sizeof *subscriber);
 	subscriber->client = client;
-	subscriber->secret = secret;
 	subscriber->options = known;
 	subscriber->options.topic = mem_string(known.topic);
 	subscriber->options.schema = mem_string(known.schema);

@@ -47,8 +47,7 @@ struct intake {
 struct clusterd_subscriber {
 	struct clusterd_client *client;
 	struct clusterd_subscriber_options options; /* texts are its own */
-	struct secret *secret;
-	struct finder *finder; /* NULL: the address is known */
+	struct finder *finder;                      /* NULL: the address is known */
 	struct intake *intakes;
 	size_t intake_count;
 	uint64_t frontier;

@@ -14,13 +14,12 @@
 #define OUTAGE_WAIT_MS 100   /* for a ticket, if the connection to the node is lost */
 #define RETRY_MS 200         /* for the publisher to ask its node about a key or token that is new to it */
 
-enum way { WAY_TICKET, WAY_TOKEN, WAY_PLAIN };
+enum way { WAY_TICKET, WAY_TOKEN };
 
 struct visit {
 	struct link_base *base;
 	struct visitor *visitor;
 	struct greeting_config config;
-	const struct secret *secret; /* for WAY_PLAIN */
 	enum way way;
 	struct clusterd_request *request;
 	struct error no_ticket; /* why the node gave none */
@@ -73,15 +72,10 @@ static void end(struct visit *visit, const struct error *error)
 static void start(struct visit *visit, enum way way);
 static void give_time(struct visit *visit, msec time);
 
+/* Without a token, WAY_TOKEN authenticates nobody, so a listed publisher is then reached only with a ticket. */
 static bool has_token(const struct visit *visit)
 {
 	return visit->base->token[0] != '\0';
-}
-
-/* Without a token, WAY_TOKEN does not authenticate the publisher. */
-static bool may_use_token(const struct visit *visit)
-{
-	return has_token(visit) || (!visit->visitor->require_tls && address_is_loopback(&visit->choices[0]));
 }
 
 /* A listed publisher may not have its keys yet, so the visitor can try again. */
@@ -99,19 +93,11 @@ static void end_unauthenticated(struct visit *visit)
 	end(visit, &error);
 }
 
-/* A publisher of release 0.1 answers with a short refusal, whose length has a second byte of 0. Another program
- * that has taken over the port is no reason to give up. */
-static bool is_released_publisher(const struct visit *visit)
-{
-	struct slice first = tls_first_bytes(visit->channel->tls);
-	return first.size == TLS_DETECT_SIZE && first.data[TLS_DETECT_SIZE - 1] == 0;
-}
-
 static void handshake_failed(struct visit *visit, struct error *error)
 {
-	if (error->code == ERR_VERSION && !is_released_publisher(visit))
+	if (error->code == ERR_VERSION)
 		error_set(error, ERR_INVALID, "the remote side does not use the clusterd stream protocol");
-	if (error->code == ERR_DENIED && visit->way == WAY_TICKET && may_use_token(visit)) {
+	if (error->code == ERR_DENIED && visit->way == WAY_TICKET && has_token(visit)) {
 		start(visit, WAY_TOKEN);
 	} else if (error->code == ERR_DENIED && visit->visitor->listed && visit->no_ticket.code == 0 && !visit->retried) {
 		visit->retried = true;
@@ -120,14 +106,7 @@ static void handshake_failed(struct visit *visit, struct error *error)
 		give_time(visit, RETRY_MS);
 	} else if (error->code == ERR_DENIED) {
 		end_unauthenticated(visit);
-	} else if (error->code == ERR_VERSION && visit->base->plaintext) {
-		start(visit, WAY_PLAIN);
 	} else {
-		if (error->code == ERR_VERSION)
-			error_set(error, ERR_VERSION,
-			          "the publisher of %s does not support TLS; upgrade it, or allow unencrypted connections with "
-			          "--plaintext or CLUSTERD_PLAINTEXT=1",
-			          visit->config.topic);
 		end(visit, error);
 	}
 }
@@ -141,7 +120,7 @@ static void greet(struct visit *visit, uint32_t events)
 	int code = 0;
 	if (events & (EPOLLIN | EPOLLHUP | EPOLLERR | EPOLLRDHUP))
 		got = channel_read(channel, &visit->input, READ_SIZE, &error);
-	if (got < 0 && channel->tls != NULL && !tls_is_established(channel->tls)) {
+	if (got < 0 && !tls_is_established(channel->tls)) {
 		handshake_failed(visit, &error);
 		return;
 	}
@@ -229,27 +208,19 @@ static void visit_ready(void *context, uint32_t events)
 	visit->connected = true;
 	give_time(visit, VISIT_MS);
 	channel_tune(visit->channel->descriptor);
-	if (visit->way != WAY_PLAIN)
-		channel_encrypt(visit->channel, create_tls(visit), SLICE(""), &visit->input, NULL);
+	channel_encrypt(visit->channel, create_tls(visit));
 	greet(visit, 0);
 }
 
 /* Each way has a connection of its own. */
 static void start(struct visit *visit, enum way way)
 {
-	struct error error = {0};
-	unsigned char nonce[GREETING_NONCE_SIZE];
-	if (channel_draw(nonce, sizeof nonce, &error) != 0) {
-		end(visit, &error);
-		return;
-	}
 	visit->way = way;
-	visit->config.secret = way == WAY_PLAIN ? visit->secret : NULL;
 	visit->connected = false;
 	visit->choice = 0;
 	buffer_clear(&visit->input);
 	buffer_clear(&visit->out);
-	greeting_begin(&visit->greeting, &visit->config, nonce, &visit->out);
+	greeting_begin(&visit->greeting, &visit->config, &visit->out);
 	dial_next(visit, 0);
 }
 
@@ -267,11 +238,10 @@ static void ticket_answered(void *context, struct clusterd_reply *reply, const s
 	} else {
 		memcpy(&visitor->ticket, reply->payload.data, sizeof visitor->ticket);
 		visitor->has_ticket = true;
-		visitor->require_tls = reply->response->ticket->require_tls != 0;
 	}
 	if (visit->no_ticket.code == ERR_DENIED)
 		end(visit, error);
-	else if (visitor->has_ticket || may_use_token(visit))
+	else if (visitor->has_ticket || has_token(visit))
 		start(visit, visitor->has_ticket ? WAY_TICKET : WAY_TOKEN);
 	else
 		end_unauthenticated(visit);
@@ -335,7 +305,6 @@ struct visit *visit_begin(struct visitor *visitor, const char *address, const st
 	visit->base = base;
 	visit->visitor = visitor;
 	visit->config = *config;
-	visit->secret = config->secret;
 	visit->address = mem_string(address);
 	visit->done = done;
 	visit->context = context;

@@ -17,7 +17,6 @@ struct visitor {
 	bool listed; /* the address is from the cluster, so a node is asked for a ticket */
 	uint64_t allocation; /* of that publication */
 	bool has_ticket;
-	bool require_tls;
 	struct ticket ticket;
 };
 
@@ -25,7 +24,7 @@ struct visitor {
 typedef void visit_done(void *context, const struct greeting *greeting, struct channel *take_channel, struct buffer *take_rest,
                         const struct error *error);
 
-/* Tries the ways in of stream_auth.h in their order; the plain one only if the client allows plain text and the other side has no TLS.
+/* Tries the ways in of stream_auth.h in their order.
  * `visitor` and the strings of `config` must outlive it. Never calls from inside. */
 struct visit *visit_begin(struct visitor *visitor, const char *address, const struct greeting_config *config, visit_done *done,
                           void *context);

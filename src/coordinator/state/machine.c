@@ -88,9 +88,10 @@ static const struct cluster_rule setting_rules[] = {
 	{SETTING(audit_count), 1, 10000000, false, FEATURE_ACCESS},
 	{SETTING(lost_after), 0, 24 * 3600 * 1000, true, FEATURE_LOST_TASKS},
 	{SETTING(problem_after), 0, 24 * 3600 * 1000, true, FEATURE_PROBLEMS},
-	{SETTING(require_tls), 0, 1, false, FEATURE_ENCRYPTION}, /* a range up to 1 is true or false */
+	/* A range up to 1 is true or false. A row of size 0 has no effect, and remains for stored rows and log entries. */
+	{"require_tls", 0, 0, 0, 1, false, FEATURE_ENCRYPTION},
 	{SETTING(paused), 0, 1, false, FEATURE_CLUSTER_PAUSE},
-	{SETTING(allow_plaintext_peers), 0, 1, false, FEATURE_ENCRYPTION},
+	{"allow_plaintext_peers", 0, 0, 0, 1, false, FEATURE_ENCRYPTION},
 	{SETTING(problem_quiet), 1000, 24 * 3600 * 1000, true, FEATURE_LASTING_PROBLEMS},
 	{SETTING(problem_repeat), 1000, 365ll * 24 * 3600 * 1000, true, FEATURE_LASTING_PROBLEMS},
 	{SETTING(hold_jobs), 0, 1, false, FEATURE_STEP_RESOURCES},
@@ -112,7 +113,7 @@ static void setting_put(struct machine_settings *settings, const struct cluster_
 		*(bool *)member = value != 0;
 	else if (rule->size == sizeof(uint32_t))
 		*(uint32_t *)member = (uint32_t)value;
-	else
+	else if (rule->size == sizeof(uint64_t))
 		*(uint64_t *)member = (uint64_t)value;
 }
 
@@ -153,7 +154,8 @@ static int setting_apply(struct machine *machine, uint64_t version, struct slice
 	for (size_t i = 0; i < sizeof setting_rules / sizeof setting_rules[0]; i++) {
 		const struct cluster_rule *rule = &setting_rules[i];
 		long long number = 0;
-		if (version >= FEATURE_SETTING_HINTS && version >= rule->since)
+		if (version >= FEATURE_SETTING_HINTS && version >= rule->since &&
+		    (rule->size != 0 || version < FEATURE_TLS_ONLY))
 			suggestion_try(&similar, slice_of(rule->name));
 		if (!slice_is(name, rule->name) || version < rule->since)
 			continue;

@@ -32,17 +32,15 @@ struct machine_settings {
 	uint32_t instances_cached; /* instances_cached: idle ones kept in memory; default 20,000 */
 	uint64_t changes_kept;   /* changes_kept: of keys, for those who watch; default 100,000 */
 	uint64_t change_bytes_kept; /* change_bytes_kept: their keys and values; default 64 MiB */
-	uint32_t topic_entries;  /* topic_entries: publications and subscriptions in all; default 200,000 */
-	uint32_t session_entries; /* session_entries: those of one session; default 10,000 */
-	uint32_t voters;         /* voters: so many servers have a vote, if there are so many; default 5 */
-	msec compare_every;      /* compare_every: servers compare their tables; default 1 d */
-	msec drift;              /* drift: a server's clock may be so far ahead of most others'; default 500 ms */
-	uint64_t retention_count; /* retention_count: finished instances that are kept; default 1,000,000 */
-	msec lost_after;         /* lost_after: how long a failed node keeps its work; default 20 s; since version 3 */
-	bool require_tls;        /* require_tls: of clients; since version 3 */
-	bool allow_plaintext_peers; /* allow_plaintext_peers: also once all members support TLS; since version 3 */
-	bool paused;                /* paused: the leader starts no work; since version 4 */
-	msec audit_retention;       /* audit_retention: default 365 d; since version 3 */
+	uint32_t topic_entries;     /* topic_entries: publications and subscriptions in all; default 200,000 */
+	uint32_t session_entries;   /* session_entries: those of one session; default 10,000 */
+	uint32_t voters;            /* voters: so many servers have a vote, if there are so many; default 5 */
+	msec compare_every;         /* compare_every: servers compare their tables; default 1 d */
+	msec drift;                 /* drift: a server's clock may be so far ahead of most others'; default 500 ms */
+	uint64_t retention_count;   /* retention_count: finished instances that are kept; default 1,000,000 */
+	msec lost_after;      /* lost_after: how long a failed node keeps its work; default 20 s; since version 3 */
+	bool paused;          /* paused: the leader starts no work; since version 4 */
+	msec audit_retention; /* audit_retention: default 365 d; since version 3 */
 	uint64_t audit_count; /* audit_count: rows of the audit table that are kept; default 100,000; since version 3 */
 	msec problem_after; /* problem_after: how long a passing condition lasts before it is a problem; since version 5 */
 	msec problem_quiet;  /* problem_quiet: how long a failure counts; default 1 h; since version 6 */

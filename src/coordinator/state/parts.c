@@ -113,7 +113,7 @@ static int put_key(struct machine *machine, const struct part *part, uint32_t ve
 	return code;
 }
 
-/* Older clients take the names of the volumes from the key's version too, so that is where the number must be. */
+/* Clients take the names of the volumes from the key's version too, so that is where the number must be. */
 static int renew(struct machine *machine, const struct part *part)
 {
 	uint64_t version = (uint64_t)json_number(part->value);

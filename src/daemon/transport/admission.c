@@ -46,60 +46,26 @@ static enum connection_refusal refuse_token(bool has_token, struct error *error)
 	return REFUSAL_TOKEN;
 }
 
-void admission_tls_required(struct error *ret_error)
+enum connection_refusal admission_check_hello(void *context, const Clusterd__Wire__Hello *hello, struct error *error)
 {
-	error_set(ret_error, ERR_DENIED,
-	          "this cluster requires TLS (setting require_tls); upgrade the client, and do not use --plaintext or "
-	          "CLUSTERD_PLAINTEXT");
-}
-
-static enum connection_refusal check_peer(const struct admission *admission, struct error *error)
-{
-	const struct peers *peers = admission->rules->peers;
-	if (admission->tls != NULL && peer_key_id(tls_identity(admission->tls)) == 0)
-		return refuse(REFUSAL_ROLE, "a client token cannot be used to connect as a node", error);
-	if (admission->tls == NULL && peers != NULL && !peers_plain_allowed(peers))
-		return refuse(REFUSAL_PLAINTEXT, PEERS_TLS_REQUIRED, error);
-	return REFUSAL_NONE;
-}
-
-static enum connection_refusal check_client(struct admission *admission, const char *token, struct error *error)
-{
-	const struct admission_rules *rules = admission->rules;
-	if (admission->tls != NULL) {
-		struct slice identity = tls_identity(admission->tls);
+	struct admission *admission = context;
+	if (admission->tls == NULL)
+		return refuse(REFUSAL_PLAINTEXT,
+		              "this node accepts only TLS; upgrade the program or node that connects, and do not use "
+		              "--plaintext or CLUSTERD_PLAINTEXT",
+		              error);
+	struct slice identity = tls_identity(admission->tls);
+	if (hello->role != CLUSTERD__WIRE__ROLE__ROLE_PEER) {
 		if (identity.size != TOKEN_IDENTITY_SIZE)
 			return refuse(REFUSAL_ROLE, "the key of a node cannot be used to connect as a client", error);
 		memcpy(admission->identity, identity.data, TOKEN_IDENTITY_SIZE);
 		return REFUSAL_NONE;
 	}
-	if (rules->require_tls) {
-		admission_tls_required(error);
-		return REFUSAL_PLAINTEXT;
-	}
-	const struct credential *credential = rules->node != NULL
-	                                              ? node_credential_of_token(rules->node, slice_of(token))
-	                                              : NULL;
-	if (credential == NULL && token[0] != '\0' && rules->node != NULL && node_credentials_pending(rules->node)) {
-		error_set(error, ERR_BUSY, "this node has just started and does not know the tokens yet; try again");
-		return REFUSAL_TOKEN;
-	}
-	if (credential == NULL)
-		return refuse_token(token[0] != '\0', error);
-	memcpy(admission->identity, credential->key.identity, TOKEN_IDENTITY_SIZE);
-	return REFUSAL_NONE;
-}
-
-enum connection_refusal admission_check_hello(void *context, const Clusterd__Wire__Hello *hello, struct error *error)
-{
-	const struct admission *admission = context;
-	if (hello->role != CLUSTERD__WIRE__ROLE__ROLE_PEER)
-		return check_client(context, hello->token, error);
-	enum connection_refusal refusal = check_peer(admission, error);
-	/* In plain text, the peer has not proved yet that it has the secret. */
-	if (refusal == REFUSAL_NONE && admission->tls != NULL && admission->rules->node != NULL && hello->peer != NULL)
+	if (peer_key_id(identity) == 0)
+		return refuse(REFUSAL_ROLE, "a client token cannot be used to connect as a node", error);
+	if (admission->rules->node != NULL && hello->peer != NULL)
 		node_heard_cluster(admission->rules->node, hello->cluster_id, hello->peer->address);
-	return refusal;
+	return REFUSAL_NONE;
 }
 
 bool admission_is_premature(const struct admission *admission)

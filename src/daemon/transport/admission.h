@@ -1,5 +1,5 @@
 /* Decides who may use the TCP port: finds the key for a TLS identity, and checks each hello against the way its
- * connection was authenticated and against the cluster's policy on plain text. service.c owns the connections. */
+ * connection was authenticated. service.c owns the connections. */
 #ifndef CLUSTERD_DAEMON_TRANSPORT_ADMISSION_H
 #define CLUSTERD_DAEMON_TRANSPORT_ADMISSION_H
 
@@ -12,13 +12,12 @@
 struct admission_rules {
 	struct node *node;   /* has the credentials of clients; NULL: no client is admitted */
 	struct peers *peers; /* NULL: no node is admitted */
-	bool require_tls;    /* of clients */
 };
 
 /* One connection. */
 struct admission {
 	const struct admission_rules *rules;
-	const struct tls *tls;                       /* NULL: plain text */
+	const struct tls *tls;                       /* NULL: plain text, which is refused */
 	unsigned char identity[TOKEN_IDENTITY_SIZE]; /* of a client's token, once its hello is accepted */
 };
 
@@ -30,7 +29,5 @@ enum connection_refusal admission_check_hello(void *context, const Clusterd__Wir
 enum connection_refusal admission_explain(const struct admission *admission, struct error *error);
 /* Whether the TLS identity may be that of a named token that this agent has not heard of yet. */
 bool admission_is_premature(const struct admission *admission);
-/* The error for a plain-text client while TLS is required. */
-void admission_tls_required(struct error *ret_error);
 
 #endif

@@ -217,31 +217,12 @@ static void link_readable(void *context, struct stream *stream, struct buffer *i
 		link_free(link);
 }
 
-/* The reply that led here is not authenticated. If the node does support TLS, the plain handshake fails. */
-static void redial_plain(struct link *link)
-{
-	stream_destroy(link->stream);
-	connection_destroy(link->connection);
-	link->stream = NULL;
-	link->connection = NULL;
-	link->plain = true;
-	move(link, LINK_WAITING);
-	link_wake(link);
-}
-
 static void handshake_failed(struct link *link, int code, const char *reason)
 {
 	enum connection_refusal refusal = REFUSAL_MALFORMED;
 	if (code == ERR_DENIED) {
 		refusal = REFUSAL_PROOF;
 		reason = CONNECTION_WRONG_SECRET;
-	} else if (code == ERR_VERSION && connection_is_plain_reply(tls_first_bytes(stream_tls(link->stream)))) {
-		if (link->peers->plain_allowed) {
-			redial_plain(link);
-			return;
-		}
-		refusal = REFUSAL_PLAINTEXT;
-		reason = PEERS_TLS_REQUIRED;
 	}
 	peers_refused(link->peers, refusal, link->address, reason);
 	link_fail(link, reason);
@@ -289,12 +270,7 @@ static void greet(struct link *link, struct stream *take_stream)
 	link->stream = take_stream;
 	stream_set_patience(link->stream, peers->stall_ms * PATIENCE);
 	link->connection = connection_create(&peers->config);
-	link->revision = secret_revision(peers->self.secret);
-	link->plain = link->plain && peers->plain_allowed;
-	if (!link->plain) {
-		stream_start_tls(link->stream, peers_tls_client(peers));
-		connection_set_encrypted(link->connection);
-	}
+	stream_start_tls(link->stream, peers_tls_client(peers));
 	connection_aim(link->connection, link->member, link->exchanges);
 	connection_set_purpose(link->connection, link->purpose);
 	connection_begin(link->connection, &peers->out);
@@ -434,8 +410,6 @@ struct link *link_take(struct peers *peers, struct stream *take_stream, struct c
 	TAILQ_INSERT_TAIL(&peers->links, link, entry);
 	stream_set_patience(take_stream, peers->stall_ms * PATIENCE);
 	stream_set_handler(take_stream, &stream_handler, link);
-	link->plain = stream_tls(take_stream) == NULL;
-	link->revision = secret_revision(peers->self.secret);
 	peers_tls_link_open(link);
 	return link;
 }

@@ -191,8 +191,7 @@ static void received(void *context, const struct address *from, struct slice byt
 	struct slice message;
 	char text[ADDRESS_TEXT_SIZE];
 	address_format(from, text);
-	enum seal_refusal refusal = datagrams_open(network->datagrams, peers_plain_allowed(network->peers), text, bytes,
-	                                           &message);
+	enum seal_refusal refusal = datagrams_open(network->datagrams, text, bytes, &message);
 	if (refusal != SEAL_INTACT) {
 		network->refused[refusal]++;
 		return;
@@ -211,7 +210,7 @@ void network_datagram(struct network *network, const char *address, struct slice
 	if (resolver_find(network->resolver, address, addresses, &count, &error) <= 0)
 		return;
 	buffer_clear(&network->out);
-	datagrams_seal(network->datagrams, peers_plain_allowed(network->peers), address, bytes, &network->out);
+	datagrams_seal(network->datagrams, address, bytes, &network->out);
 	/* The first may be of a family that this node does not speak. */
 	bool sent = false;
 	for (size_t i = 0; i < count && !sent; i++) {
@@ -343,11 +342,6 @@ struct resolver *network_resolver(const struct network *network)
 	return network->resolver;
 }
 
-struct datagrams *network_datagrams(const struct network *network)
-{
-	return network->datagrams;
-}
-
 const char *network_address(const struct network *network)
 {
 	return network->address;
@@ -379,7 +373,6 @@ void network_status(const struct network *network, struct buffer *out)
 	              peers->frames_sent, peers->frames_received, peers->frames_dropped);
 	buffer_format(out, ",\"peers_failed\":%" PRIu64 ",\"peers_stalled\":%" PRIu64 ",\"peers_replaced\":%" PRIu64,
 	              peers->failed, peers->stalled, peers->replaced);
-	service_tls_status(network->service, out);
 	buffer_append_string(out, ",\"handshakes_refused\":{");
 	for (int refusal = REFUSAL_NONE + 1; refusal < REFUSAL_COUNT; refusal++)
 		add_count(out, &first, connection_refusal_name((enum connection_refusal)refusal),

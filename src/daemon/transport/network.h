@@ -34,7 +34,6 @@ void network_close(struct network *network); /* NULL is fine */
 struct service *network_service(const struct network *network);
 struct peers *network_peers(const struct network *network);
 struct resolver *network_resolver(const struct network *network);
-struct datagrams *network_datagrams(const struct network *network);
 const char *network_address(const struct network *network); /* HOST:PORT, as others reach this node */
 const struct secret *network_secret(const struct network *network);
 /* Atomically replaces a one-line file in the data directory, or removes it if `line` is NULL. */

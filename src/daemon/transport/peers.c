@@ -3,8 +3,6 @@
 #include "base/memory.h"
 #include "os/log.h"
 
-#include <sys/random.h>
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -238,12 +236,11 @@ void peers_link_open(struct link *link)
 	link->peer->is_up = true;
 	link->peer->failure[0] = '\0';
 	peers->counts.connected++;
-	log_write(LOG_INFO, "peers", "connected to %s at %s%s%s%s", connection_peer(link->connection), link->address,
+	log_write(LOG_INFO, "peers", "connected to %s at %s%s%s", connection_peer(link->connection), link->address,
 	          relay != NULL      ? " through the server at "
 	          : link->relay != 0 ? ", which has dialed back"
 	                             : "",
-	          relay != NULL ? relay->address : "",
-	          link->plain ? " without encryption, because that node has not been upgraded" : "");
+	          relay != NULL ? relay->address : "");
 	peers->handler->up(peers->context, link->peer->id);
 }
 
@@ -466,16 +463,6 @@ void peers_set_reading(struct peers *peers, bool reading)
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
-static void draw_nonce(void *context, unsigned char ret_nonce[CONNECTION_NONCE_SIZE])
-{
-	(void)context;
-	/* Blocks only before the system has gathered randomness once, at boot. Without it no proof is worth anything. */
-	while (getrandom(ret_nonce, CONNECTION_NONCE_SIZE, 0) != CONNECTION_NONCE_SIZE) {
-		if (errno != EINTR)
-			abort();
-	}
-}
-
 static void names_changed(void *context)
 {
 	struct peers *peers = context;
@@ -515,7 +502,6 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 		.process = random_below(&peers->random, UINT64_MAX) + options->generation,
 		.address = peers->address,
 		.secret = options->secret,
-		.nonce = draw_nonce,
 	};
 	peers->config = (struct connection_config){
 		.side = CONNECTION_CLIENT,
@@ -523,8 +509,7 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = peers->cluster_id,
 		.name = peers->name,
-		.token = "",
-		.features = CONNECTION_FEATURE_TLS | CONNECTION_FEATURE_PATHS,
+		.features = CONNECTION_FEATURE_PATHS,
 		.role = CLUSTERD__WIRE__ROLE__ROLE_PEER,
 		.node = &peers->self,
 	};

@@ -74,20 +74,12 @@ struct peers_options {
 #define PEERS_QUEUE_MAX \
 	(32u << 20) /* bytes queued to a member: beyond, Raft's frames, which may be lost, are dropped */
 
-#define PEERS_TLS_REQUIRED                                                                                    \
-	"this cluster accepts only nodes that use TLS; upgrade the old node, or run `clusterctl setting set " \
-	"allow_plaintext_peers true`"
-
 /* `resolver` must outlive it. */
 struct peers *peers_create(struct loop *loop, const struct peers_options *options, struct resolver *resolver,
                            const struct peers_handler *handler, void *context);
 void peers_destroy(struct peers *peers); /* NULL is fine */
 /* This node belongs to a cluster now; connections that are open stay. */
 void peers_set_cluster(struct peers *peers, const char *cluster_id);
-/* Whether nodes that do not support TLS are accepted and dialed. They are until this is called with false, which also
- * closes their connections. */
-void peers_allow_plain(struct peers *peers, bool allowed);
-bool peers_plain_allowed(const struct peers *peers);
 /* The keys of the secret have changed. Closes the connections that may have been made with a removed key. */
 void peers_keys_changed(struct peers *peers);
 /* As this node introduces itself; for whoever greets peers that connect. */
@@ -130,6 +122,5 @@ struct peers_counts {
 	uint64_t refused[REFUSAL_COUNT];
 };
 const struct peers_counts *peers_counts(const struct peers *peers);
-uint32_t peers_plain_count(const struct peers *peers); /* open connections without TLS */
 
 #endif

@@ -44,9 +44,7 @@ struct link {
 	bool hopeless; /* it has failed already, which is told by the timer */
 	bool tell_down; /* the connection before it was up, and nobody has been told that it is gone */
 	bool stall_watched;
-	bool plain;        /* the other side does not support TLS */
-	uint64_t revision; /* of the secret, when the link was dialed or taken */
-	msec deadline;     /* WAITING, GREETING: until it must be open; MSEC_NEVER: not dialled yet */
+	msec deadline; /* WAITING, GREETING: until it must be open; MSEC_NEVER: not dialled yet */
 	msec opened_at;
 	msec progress_at;      /* when the other side was last seen to take something */
 	struct buffer pending; /* frames until it is open */
@@ -114,7 +112,6 @@ struct peers {
 	uint32_t exchanges_in;
 	uint32_t exchanges_out;
 	bool reading;
-	bool plain_allowed;
 	struct loop_timer *review; /* closes the links that are no longer acceptable */
 	struct buffer out;
 	struct arena arena;

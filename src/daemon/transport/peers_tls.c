@@ -1,4 +1,4 @@
-/* TLS between nodes: the key to dial with, and closing connections that a new policy or a key rotation has made
+/* TLS between nodes: the key to dial with, and closing connections that a key rotation has made
  * unacceptable. */
 #include "daemon/transport/peers_internal.h"
 
@@ -14,28 +14,16 @@ struct tls *peers_tls_client(const struct peers *peers)
 	return tls;
 }
 
-uint32_t peers_plain_count(const struct peers *peers)
-{
-	const struct link *link;
-	uint32_t count = 0;
-	TAILQ_FOREACH (link, &peers->links, entry)
-		count += link->plain && link->phase == LINK_OPEN;
-	return count;
-}
-
 /* --- connections that are no longer acceptable -------------------------------------------------------------------- */
 
-/* NULL if the link may stay. The key of a plain connection is not known, so any change of the keys ends it. */
+/* NULL if the link may stay. */
 static const char *objection(const struct link *link)
 {
 	const struct secret *secret = link->peers->self.secret;
 	size_t index = 0;
 	if (link->phase != LINK_GREETING && link->phase != LINK_OPEN)
 		return NULL;
-	if (link->plain && !link->peers->plain_allowed)
-		return PEERS_TLS_REQUIRED;
-	if (link->plain ? link->revision != secret_revision(secret)
-	                : !secret_find_key(secret, peer_key_id(tls_identity(stream_tls(link->stream))), &index))
+	if (!secret_find_key(secret, peer_key_id(tls_identity(stream_tls(link->stream))), &index))
 		return "the cluster secret has changed";
 	return NULL;
 }
@@ -69,20 +57,8 @@ void peers_keys_changed(struct peers *peers)
 	review_soon(peers);
 }
 
-void peers_allow_plain(struct peers *peers, bool allowed)
-{
-	peers->plain_allowed = allowed;
-	review_soon(peers);
-}
-
-bool peers_plain_allowed(const struct peers *peers)
-{
-	return peers->plain_allowed;
-}
-
 void peers_tls_init(struct peers *peers)
 {
-	peers->plain_allowed = true;
 	peers->review = loop_timer_create(peers->loop, review, peers);
 }
 

@@ -109,8 +109,7 @@ static void take_acknowledgement(struct link *link, uint32_t bits)
 {
 	struct peers *peers = link->peers;
 	struct peer *peer = peer_find(peers, link->member);
-	if (link->purpose.spare && !path_prefers(&peer->path, link->relay) &&
-	    !is_overdue(peers, &peer->path)) {
+	if (link->purpose.spare && !path_prefers(&peer->path, link->relay) && !is_overdue(peers, &peer->path)) {
 		peer_connection_destroy(link);
 		return;
 	}

@@ -50,8 +50,7 @@ static char *make_secret(const char *directory, struct error *error)
 static void warn_of_encoding(const char *path, struct slice text)
 {
 	if (secret_has_byte_order_mark(text))
-		log_write(LOG_WARNING, "network",
-		          "secret file %s starts with a byte order mark; remove it once every node is upgraded", path);
+		log_write(LOG_WARNING, "network", "secret file %s starts with a byte order mark; remove it", path);
 	else if (text_file_is_wide(text))
 		log_write(LOG_WARNING, "network",
 		          "secret file %s looks like UTF-16, and will not match a copy saved as UTF-8", path);

@@ -19,7 +19,6 @@
 
 #define FILE_CHUNK (1u << 20)
 #define DESCRIPTORS_ELSEWHERE 384 /* files, children, other nodes */
-#define PLAIN_QUIET_MS 60000      /* between two warnings about clients without TLS */
 
 /* A file on its way to a client. */
 struct transfer {
@@ -71,9 +70,6 @@ struct service {
 	struct loop_timer *hello_timer;
 	bool hello_timer_set;
 	msec hello_ms;
-	uint64_t plain_total; /* clients that were admitted without TLS */
-	char *plain_last;     /* the last of them; NULL: none */
-	msec plain_quiet_until;
 	uint32_t connections_max;
 	uint32_t pending_max;
 	struct client *clients;
@@ -242,26 +238,6 @@ static void client_close(struct client *client, const struct error *reason)
 	stream_finish(client->stream);
 }
 
-static bool is_plain_client(const struct client *client)
-{
-	return client->open && !client->ended && client->door == &client->service->tcp && client->admission.tls == NULL;
-}
-
-static void note_plain_client(struct client *client)
-{
-	struct service *service = client->service;
-	service->plain_total++;
-	mem_free(service->plain_last);
-	service->plain_last = mem_format("%s at %s", connection_peer(client->connection), stream_peer(client->stream));
-	if (loop_now(service->loop) < service->plain_quiet_until)
-		return;
-	service->plain_quiet_until = loop_now(service->loop) + PLAIN_QUIET_MS;
-	log_write(LOG_WARNING, "service",
-	          "client %s connected without TLS and sent its token in clear text (%" PRIu64 " such connections so far); "
-	          "upgrade it, then run `clusterctl setting set require_tls true`",
-	          service->plain_last, service->plain_total);
-}
-
 static int take_worker_frame(struct client *client, const struct frame *frame, const ProtobufCMessage *message,
                              struct error *error)
 {
@@ -300,20 +276,9 @@ static void take_frame(struct client *client, const struct frame *frame, struct 
 	const ProtobufCMessage *message = unpack(client, frame, out, &error);
 	if (message == NULL)
 		return;
-	if (frame->type == FRAME_REQUEST && is_plain_client(client) &&
-	    ((const Clusterd__Wire__Request *)message)->body_case == CLUSTERD__WIRE__REQUEST__BODY_PUT_SECRET) {
-		error_set(&error, ERR_DENIED, "a secret cannot be put without TLS, and this value may have been seen on the network");
-		connection_fail(client->connection, &error, out);
-		client_end(client, &error);
-	} else if (frame->type == FRAME_REQUEST && is_plain_client(client) &&
-	           ((const Clusterd__Wire__Request *)message)->body_case ==
-	                   CLUSTERD__WIRE__REQUEST__BODY_OPEN_INGRESS_SECRET &&
-	           !((const Clusterd__Wire__Request *)message)->open_ingress_secret->without_key) {
-		error_set(&error, ERR_DENIED, "the certificates of the ingress cannot be read without TLS");
-		connection_fail(client->connection, &error, out);
-		client_end(client, &error);
-	} else if (frame->type == FRAME_REQUEST) {
-		node_request(service->node, client->id, frame->stream, (const Clusterd__Wire__Request *)message, frame->payload);
+	if (frame->type == FRAME_REQUEST) {
+		node_request(service->node, client->id, frame->stream, (const Clusterd__Wire__Request *)message,
+		             frame->payload);
 	} else if (take_worker_frame(client, frame, message, &error) != 0) {
 		connection_fail(client->connection, &error, out);
 		client_end(client, &error);
@@ -350,15 +315,13 @@ static bool client_opened(struct client *client, struct buffer *out)
 		connection_end(client->connection, &error, 0, out);
 		client_end(client, &error);
 	}
-	if (is_plain_client(client))
-		note_plain_client(client);
 	return true;
 }
 
 /* --- TLS handshakes ------------------------------------------------------------------------------------------------ */
 
-/* Returns whether the connection is plain text. A TLS connection costs nothing until its first record is complete, and
- * then waits for its turn. */
+/* Returns whether the connection is plain text, whose hello the guard then refuses with a reason. A TLS
+ * connection costs nothing until its first record is complete, and then waits for its turn. */
 static bool decide_protocol(struct client *client, struct slice first)
 {
 	struct service *service = client->service;
@@ -378,7 +341,6 @@ static void start_handshake(struct client *client)
 {
 	struct tls *tls = tls_server_create(admission_find_key, &client->admission);
 	client->admission.tls = tls;
-	connection_set_encrypted(client->connection);
 	stream_start_tls(client->stream, tls);
 	stream_set_reading(client->stream, true);
 	/* The rest of a split ClientHello would cause a key exchange outside the limit per turn. */
@@ -564,33 +526,6 @@ void service_close(struct service *service, uint64_t connection, const struct er
 		client_close(client, reason);
 }
 
-void service_set_policy(struct service *service, struct tls_policy policy)
-{
-	struct error reason = {0};
-	service->rules.require_tls = policy.clients;
-	peers_allow_plain(service->peers, !policy.peers);
-	admission_tls_required(&reason);
-	for (struct client *client = service->clients; client != NULL && policy.clients; client = client->hh.next) {
-		if (is_plain_client(client))
-			client_close(client, &reason);
-	}
-}
-
-void service_tls_status(const struct service *service, struct buffer *out)
-{
-	uint32_t open = 0;
-	for (const struct client *client = service->clients; client != NULL; client = client->hh.next)
-		open += is_plain_client(client);
-	buffer_format(out, ",\"require_tls\":%s,\"plaintext_clients\":%u,\"plaintext_clients_total\":%" PRIu64,
-	              service->rules.require_tls ? "true" : "false", open, service->plain_total);
-	buffer_format(out, ",\"plaintext_peers_allowed\":%s,\"plaintext_peers\":%u,\"last_plaintext_client\":",
-	              peers_plain_allowed(service->peers) ? "true" : "false", peers_plain_count(service->peers));
-	if (service->plain_last != NULL)
-		json_quote(out, slice_of(service->plain_last));
-	else
-		buffer_append_string(out, "null");
-}
-
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
 /* Each connection takes a descriptor, and what else the node does needs some. */
@@ -619,7 +554,6 @@ static int door_open(struct service *service, struct door *door, const char *add
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = service->cluster_id,
 		.name = service->node_name,
-		.token = "",
 	};
 	/* One more of each, which is told that there is no room. */
 	return listener_create(service->loop, address, service->connections_max + service->pending_max + 2, accepted, door,
@@ -640,7 +574,7 @@ int service_create(struct loop *loop, const struct service_options *options, str
 	TAILQ_INIT(&service->handshakes);
 	set_limits(service, options->connections_max);
 	int code = door_open(service, &service->tcp, options->listen, error);
-	service->tcp.config.features = CONNECTION_FEATURE_TLS | CONNECTION_FEATURE_PATHS;
+	service->tcp.config.features = CONNECTION_FEATURE_PATHS;
 	if (code == 0)
 		code = door_open(service, &service->local, options->socket_path, error);
 	if (code != 0) {
@@ -683,7 +617,6 @@ void service_destroy(struct service *service)
 	arena_finish(&service->arena);
 	mem_free(service->cluster_id);
 	mem_free(service->node_name);
-	mem_free(service->plain_last);
 	loop_timer_destroy(service->hello_timer);
 	loop_timer_destroy(service->handshake_timer);
 	mem_free(service);

@@ -32,8 +32,6 @@ void service_set_node(struct service *service, struct node *node);
 /* Other nodes are taken from now on, over TCP. */
 void service_set_peers(struct service *service, struct peers *peers);
 void service_set_cluster(struct service *service, const char *cluster_id);
-/* Applies to the peers too. Open connections that the policy forbids are closed. */
-void service_set_policy(struct service *service, struct tls_policy policy);
 void service_destroy(struct service *service); /* NULL is fine */
 uint16_t service_port(const struct service *service);
 /* false: what workers send is left in the system until it is true again. */
@@ -59,7 +57,5 @@ struct service_counts {
 	uint64_t failed; /* ended because the peer broke the rules */
 };
 const struct service_counts *service_counts(const struct service *service);
-/* Appends `,"name":value` pairs about connections without TLS, for `status`. */
-void service_tls_status(const struct service *service, struct buffer *out);
 
 #endif

@@ -1,6 +1,6 @@
 /* See volume_records.h. A record is one line, "MEMBER OUTDATED WRITER", that ends with a NUL. It is overwritten in
  * place, which needs no space on a full disk and keeps the lock of volume_hold. So is a stamp, which is padded with NULs
- * to one sector. It has a file of its own, because older releases overwrite the record. */
+ * to one sector. It has a file of its own, as in the volumes that earlier releases have stored. */
 #include "executor/tasks/volume_records.h"
 
 #include "base/json_writer.h"
@@ -25,7 +25,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SUPERSEDED 2 /* as OUTDATED; older releases only compare that with 0 */
+#define SUPERSEDED 2 /* as OUTDATED */
 #define STAMP ".stamp"
 #define ON_OTHER_DISK \
 	(VOLUME_STAMP_SIZE - 1) /* This byte of its file is 1 if the directory was mounted from elsewhere. */

@@ -49,7 +49,7 @@ static void append_chunks(struct exchange *exchange)
 
 /* --- pages --- */
 
-/* Clients of release 0.4 were promised that `next` is null, so `more` says that the list goes on. */
+/* Programs expect `next` to be null here, so `more` says that the list goes on. */
 static void reply_streams(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	struct json_iterator rows;

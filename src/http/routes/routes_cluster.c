@@ -323,8 +323,8 @@ static void get_snapshot(struct exchange *exchange)
 	"cluster:string,problem:string,address:string,term:integer,raft_role?:string,version:string,hung_disks?:" \
 	"string,has_quorum?:"                                                                                     \
 	"boolean,"                                                                                                \
-	"member_versions:{*:integer},unserved?:string?,require_tls:boolean,plaintext_peers_allowed:boolean,"      \
-	"last_plaintext_client:string?,secret_file_problem?:string?,handshakes_refused:{*:integer},"              \
+	"member_versions:{*:integer},unserved?:string?,"                                                          \
+	"secret_file_problem?:string?,handshakes_refused:{*:integer},"                                            \
 	"datagrams_refused:{*:integer},discovery:[{source:string,found:[string],looks:integer,errors:integer,"    \
 	"problem:string}],network_tunnel?:string,network_problem?:string,"                                        \
 	"waiting_for?:string,files_error?:string,*:integer}"

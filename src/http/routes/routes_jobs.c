@@ -59,7 +59,8 @@ static void resolve_name(struct exchange *exchange, native_done *done)
 {
 	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
 	struct query query = query_begin("");
-	query_add_text(exchange, &query, credential != NULL ? JOB_OF_OWN_NAME : JOB_OF_NAME, parameter_text(exchange, "job"));
+	query_add_text(exchange, &query, credential != NULL ? JOB_OF_OWN_NAME : JOB_OF_NAME,
+	               parameter_text(exchange, "job"));
 	if (credential != NULL) {
 		query_add_text(exchange, &query, "", credential->name);
 		query_add_text(exchange, &query, "", "");

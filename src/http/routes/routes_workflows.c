@@ -307,8 +307,7 @@ static void list_calls(struct exchange *exchange)
 	              "SELECT ref, instance, process, state, %s, error, attempts, node, called_ms, returned_ms, kind, "
 	              "version, attempt & 65535 AS attempt, step, started_ms, due_ms, lost, " PROGRESS_COLUMN
 	              " AS progress, %s AS \"$reused_from\" FROM pi_call",
-	              parameter_number(exchange, "brief") ? SHORT_VALUES : "args, result",
-	              REUSED_COLUMN);
+	              parameter_number(exchange, "brief") ? SHORT_VALUES : "args, result", REUSED_COLUMN);
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND process = ?", "process");
 	query_filter(exchange, &query, CALL_HAS_TEXT, "search");

@@ -410,8 +410,6 @@ void cluster_turn(struct node *node, msec now)
 	if (node->leader && !node->failed)
 		roster_turn(node, now);
 	if (node->leader && node->ready && !node->failed)
-		tls_policy_lead(node, now);
-	if (node->leader && node->ready && !node->failed)
 		copies_lead(node);
 }
 
@@ -604,7 +602,6 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 		                 "address, and at most %zu tags of %d bytes in total; got name %s, address %s, tags %s",
 		                 GOSSIP_NAME_MAX, tags_max, GOSSIP_PROFILE_SIZE_MAX, config->name, config->address,
 		                 config->tags);
-	node->cluster->tls.policy = config->tls_policy;
 	node->cluster->wanted = config->cluster;
 	node->cluster->bootstrap.expect = config->expect;
 	node->cluster->entered = config->identity.cluster_id[0] != '\0';

@@ -150,7 +150,7 @@ size_t tags_of(struct slice object, char **ret_words, struct slice **ret_tags);
 
 /* tls_policy.c */
 void tls_policy_send(struct node *node, uint64_t id); /* if this node leads */
-void tls_policy_take(struct node *node, const Clusterd__Wire__TlsPolicy *message);
+void tls_policy_begin_term(struct node *node);
 
 /* versions.c */
 /* The highest state machine version that a member supports. Agents report it since version 3; 0: not reported. */

@@ -47,14 +47,6 @@ struct leave {
 	msec leave_at;
 };
 
-/* tls_policy.c */
-struct tls_state {
-	struct tls_policy policy;
-	uint64_t term;                  /* of the leader that it was last heard from */
-	Clusterd__Wire__TlsPolicy sent; /* what this node last announced as the leader */
-	msec check_at;
-};
-
 struct cluster {
 	uint64_t correction_term, correction_index; /* of the last correction of the time that this node proposed */
 	struct clock
@@ -99,7 +91,6 @@ struct cluster {
 	struct bootstrap bootstrap;
 	struct autopilot autopilot;
 	struct leave leave;
-	struct tls_state tls;
 	struct copies_state copies;
 };
 
@@ -180,9 +171,6 @@ void secret_keys_find_problem(const struct node *node, const struct gossip_membe
 /* tags.c */
 /* Of a JSON object, up to `room`, as gossip has them; in the arena. */
 size_t tags_as_pairs(struct slice tags, struct gossip_pair *pairs, size_t room, struct arena *arena);
-
-/* tls_policy.c */
-void tls_policy_lead(struct node *node, msec now); /* each turn of a leader that is ready */
 
 /* versions.c */
 /* The leader's: from now on the highest one that all servers of the group know. */

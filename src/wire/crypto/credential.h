@@ -32,8 +32,7 @@ enum token_role {
 	TOKEN_ROLE_TASK = 5, /* of one sandboxed task or step; no named token has it */
 	/* The scoped roles have no permission below. node/api/scope_rules.c lists what they may do. */
 	TOKEN_ROLE_APP = 6,
-	/* Users know it as `work` with workflows. It has its own name on the wire, which releases before 0.4 reject;
-	 * they would ignore the workflows of a `work` token. */
+	/* Users know it as `work` with workflows. It has its own name on the wire and in stored tokens. */
 	TOKEN_ROLE_SCOPED_WORK = 7,
 	TOKEN_ROLE_LINK = 8,   /* of a request made with a link; node/api/link_rules.c lists what it may do */
 	TOKEN_ROLE_SUBMIT = 9, /* This makes a personal token. node/api/person_rules.c lists what it may do. */

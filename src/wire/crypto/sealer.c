@@ -145,10 +145,10 @@ enum seal_refusal sealer_open(struct sealer *sealer, struct slice datagram, stru
                               uint64_t *ret_sender)
 {
 	size_t index = 0;
-	if (datagram.size < MARK_SIZE || memcmp(datagram.data, MARK, MARK_SIZE) != 0)
-		return SEAL_UNKNOWN;
 	if (datagram.size < SEALER_OVERHEAD || datagram.size > SEAL_DATAGRAM_MAX)
 		return SEAL_SIZE_WRONG;
+	if (memcmp(datagram.data, MARK, MARK_SIZE) != 0)
+		return SEAL_UNKNOWN;
 	struct slice header = {datagram.data, HEADER_SIZE};
 	struct slice body = {datagram.data + HEADER_SIZE, datagram.size - HEADER_SIZE};
 	buffer_clear(&sealer->opened);
@@ -165,4 +165,11 @@ enum seal_refusal sealer_open(struct sealer *sealer, struct slice datagram, stru
 	*ret_message = (struct slice){plain + PREFIX_SIZE, sealer->opened.size - PREFIX_SIZE};
 	*ret_sender = sender;
 	return SEAL_INTACT;
+}
+
+const char *seal_refusal_name(enum seal_refusal refusal)
+{
+	static const char *const names[] = {"intact", "size", "unknown", "seal", "replayed", "recipient"};
+	_Static_assert(sizeof names / sizeof names[0] == SEAL_REFUSAL_COUNT, "each has a name");
+	return names[refusal];
 }

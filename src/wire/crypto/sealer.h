@@ -14,12 +14,24 @@
 #ifndef CLUSTERD_WIRE_SEALER_H
 #define CLUSTERD_WIRE_SEALER_H
 
-#include "wire/crypto/seal.h"
+#include "wire/crypto/secret.h"
 
+#define SEAL_DATAGRAM_MAX 1232 /* So many bytes pass every IPv6 path (1,280 − 48). */
 #define SEALER_OVERHEAD 52
 #define SEALER_MESSAGE_MAX (SEAL_DATAGRAM_MAX - SEALER_OVERHEAD)
 #define SEALER_WINDOW 64         /* a datagram that is this far behind its sender's latest is rejected */
 #define SEALER_SENDERS_MAX 16384 /* beyond this, the sender that has been silent longest is forgotten */
+
+enum seal_refusal {
+	SEAL_INTACT,
+	SEAL_SIZE_WRONG, /* The datagram is shorter than its header, or too long. */
+	SEAL_UNKNOWN,    /* It is not of this protocol. */
+	SEAL_BROKEN,     /* It was sealed with another secret, or changed on the way. */
+	SEAL_REPLAYED,   /* It was seen before, or is too old to tell. */
+	SEAL_RECIPIENT,  /* It is meant for another node. */
+	SEAL_REFUSAL_COUNT,
+};
+const char *seal_refusal_name(enum seal_refusal refusal);
 
 struct sealer;
 

@@ -16,8 +16,9 @@ struct secret; /* for one thread at a time, also where it is const: proofs are w
 
 /* Blanks and line ends around the text are not part of it. ERR_LIMIT: shorter or longer than it may be.
  *
- * A byte order mark is part of the key that proofs are made with, because nodes of release 0.1 expect that. But a proof is accepted
- * whether it was made with or without the mark, so copies of a secret file that differ only in the mark work together. */
+ * A byte order mark is part of the key that proofs are made with, because the tokens and links in use depend on that.
+ * But a proof is accepted whether it was made with or without the mark,
+ * so copies of a secret file that differ only in the mark work together. */
 int secret_create(struct slice text, struct secret **ret_secret, struct error *error);
 struct secret *secret_copy(const struct secret *secret);
 bool secret_has_byte_order_mark(struct slice text);

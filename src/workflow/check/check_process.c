@@ -103,7 +103,7 @@ static bool is_written_as_text(const struct type *type)
 
 static void apply_stdout(struct setting_context *context, const struct syntax_setting *setting)
 {
-	/* The message about a wrong value lists these, and must be the same on servers of older releases. */
+	/* The message about a wrong value lists these, and must stay the same for stored log entries. */
 	bool has_file = context->checker->version >= FEATURE_OUTPUTS || slice_is(setting->value->text, "file");
 	const char *const forms[] = {"json", "text", "lines", "none", has_file ? "file" : NULL, NULL};
 	static const enum stdout_form values[] = {STDOUT_JSON, STDOUT_TEXT, STDOUT_LINES, STDOUT_NONE, STDOUT_JSON};

@@ -80,7 +80,7 @@ void settings_check_gpus(const struct setting_context *context, const struct res
 	                 has_cuda_advice ? GPUS_DEVICES_HINT GPUS_ALL_DEVICES : GPUS_DEVICES_HINT);
 }
 
-/* A node of an older release declares no resources, so it gets no such job. */
+/* Only a node that declares the resources gets such a job. */
 void job_gpus(struct setting_context *context, const struct syntax_setting *setting)
 {
 	add(context, &setting->key, SLICE(RESOURCE_GPU), setting->value, &context->definition->job->resources);

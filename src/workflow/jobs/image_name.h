@@ -6,7 +6,7 @@
 #include "workflow/jobs/image.h"
 
 #define IMAGE_DEFAULT_REGISTRY "docker.io"
-#define IMAGE_DEFAULT_HOST "registry-1.docker.io"             /* which serves it */
+#define IMAGE_DEFAULT_HOST "registry-1.docker.io" /* which serves it */
 #define IMAGE_WRONG_LOGIN "the user or the password is wrong"
 #define IMAGE_LOGIN_PREFIX "clusterd.registry."
 #define IMAGE_PART_SIZE (IMAGE_NAME_SIZE_MAX + 32)

@@ -2,7 +2,7 @@
  *
  * Version numbers come from registering all units in order, so a unit cannot be deleted. Its source is replaced by one
  * line for each version. The line has the fingerprint, because a later unit may repeat the job without making a new
- * version. It is also a valid job, because agents of release 0.4 compile it. */
+ * version. It is also a valid job, as in the catalogs stored since release 0.4. */
 #ifndef CLUSTERD_WORKFLOW_RELEASED_H
 #define CLUSTERD_WORKFLOW_RELEASED_H
 

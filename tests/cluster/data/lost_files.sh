@@ -24,7 +24,7 @@ witness         kill  starts   starts   starts
 OTHERS          kill  starts   starts   starts
 catalog.db-sums kill  starts   starts   -
 servers         kill  -        -        starts'
-others='catalog.db-shm token http-endpoint lock tls-only-peers'
+others='catalog.db-shm token http-endpoint lock'
 kinds=${4:-deleted empty truncated flipped older}
 
 flip() { # FILE OFFSET

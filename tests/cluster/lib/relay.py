@@ -7,7 +7,7 @@
 
 Recordings are in WORK/traffic, one file for each direction of a connection and one for each node's datagrams. The file
 WORK/NAME.mode changes what is sent to the node: "alter" flips a bit after the handshake, "repeat" sends those bytes
-twice, and "downgrade" makes the node reply to TLS as release 0.1 does.
+twice, and "downgrade" breaks the first TLS record, so that the node replies in plain text.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Records all traffic of three nodes and their clients, and finds nothing readable in it. Altered and replayed traffic
-# is rejected, and a relay cannot make nodes or clients fall back to plain text.
+# is rejected, and a relay cannot make clients fall back to plain text.
 #   encryption.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
@@ -8,7 +8,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/nodes.sh"
 . "$(dirname "$0")/../lib/relay_lib.sh"
 
-start_relays a b c d e client
+start_relays a b c client
 start_relayed a --expect 3 --tag rack=a-private-tag
 start_relayed b --expect 3 --join "$(relay_of a)"
 start_relayed c --expect 3 --join "$(relay_of a)"
@@ -19,13 +19,13 @@ cat >"$work/echo.flow" <<'END'
 process Echo(text: Text) -> {text: Text}
 workflow Repeat(text: Text) -> Text { Echo(text).text }
 END
-use_cluster() { # OPTION...
-	via a "$@" kv put a-private-key a-private-value >/dev/null || fail "cannot write a key"
-	same "a key is read from another node" "$(via b "$@" kv get a-private-key)" a-private-value
-	via c "$@" process register "$work/echo.flow" >/dev/null || fail "cannot register a workflow"
-	"$CLUSTERCTL" --address "$(relay_of b)" --token-file "$work/a/token" "$@" worker run -p Echo -- \
+use_cluster() {
+	via a kv put a-private-key a-private-value >/dev/null || fail "cannot write a key"
+	same "a key is read from another node" "$(via b kv get a-private-key)" a-private-value
+	via c process register "$work/echo.flow" >/dev/null || fail "cannot register a workflow"
+	"$CLUSTERCTL" --address "$(relay_of b)" --token-file "$work/a/token" worker run -p Echo -- \
 		sed -un 's/"input":/"output":/; s/argument/result/p' >"$work/worker.log" 2>&1 &
-	same "a worker runs a step" "$(via c "$@" workflow start Repeat a-private-argument --wait)" '"a-private-result"'
+	same "a worker runs a step" "$(via c workflow start Repeat a-private-argument --wait)" '"a-private-result"'
 	kill $! && wait $!
 }
 recorded() { # TEXT...: prints those that are in the traffic
@@ -50,9 +50,10 @@ cluster=$(of a status -o json | grep -oE '"cluster":"[0-9a-f]{32}' | cut -d '"' 
 hidden=("$(cat "$secret")" "$(cat "$work/named")" a-private-password a-private-tag "$cluster")
 [ -s "$work/traffic/a.udp" ] || fail "no gossip datagram was recorded"
 same "nothing is readable in the traffic" "$(recorded "${visible[@]}" "${hidden[@]}")" ""
-same "no client has used plain text" "$(status_field a last_plaintext_client)" null
-use_cluster --plaintext
-same "with --plaintext, the search finds what clients send" "$(recorded "${visible[@]}")" "$(printf '%s\n' "${visible[@]}")"
+relay_port=$(relay_of client)
+echo a-private-value >"/dev/tcp/${relay_port%:*}/${relay_port##*:}"
+finds_plain_text() { [ -n "$(recorded a-private-value)" ]; }
+until_true "the search finds what is sent without TLS" finds_plain_text
 
 # A recorded connection is of no use a second time.
 via client kv put once 1 >/dev/null
@@ -69,9 +70,8 @@ until_true "an altered request is rejected" grep -q "closed: received an invalid
 of a kv get altered >/dev/null 2>&1 && fail "the altered write was applied"
 
 set_mode client downgrade
-count=$(status_field a plaintext_clients_total)
-has "a client does not fall back to plain text" "$(via client status 2>&1)" "use --plaintext"
-same "and does not try it" "$(status_field a plaintext_clients_total)" "$count"
+has "a client does not fall back to plain text" "$(via client --timeout 2s status 2>&1)" "not from a clusterd node"
+same "and does not try it" "$(status_field a plaintext)" 0
 
 for mode in alter repeat; do
 	failures=$(status_field c peers_failed)
@@ -81,11 +81,4 @@ for mode in alter repeat; do
 	rm "$work/c.mode"
 	of c kv put after $mode >/dev/null || fail "the cluster does not recover"
 done
-
-# These two are in no cluster yet, so they would talk to a node of release 0.1.
-set_mode d downgrade
-start_relayed d --expect 2
-start_relayed e --expect 2 --join "$(relay_of d)"
-until_true "two new nodes refuse to talk in plain text" grep -q "both support TLS" "$work/e.log"
-same "so they have no plain connection" "$(status_field d plaintext_peers) $(status_field e plaintext_peers)" "0 0"
 finish

@@ -86,7 +86,6 @@ static void append_hello(struct buffer *out)
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = "",
 		.name = "mischief",
-		.token = "",
 		.role = CLUSTERD__WIRE__ROLE__ROLE_CLIENT,
 	};
 	struct connection *connection = connection_create(&config);

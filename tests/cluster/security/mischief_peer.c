@@ -5,7 +5,7 @@
 #include "wire/connection.h"
 #include "wire/message.h"
 #include "wire/crypto/peer_key.h"
-#include "wire/crypto/seal.h"
+#include "wire/crypto/sealer.h"
 #include "wire/crypto/token.h"
 
 #include <errno.h>
@@ -13,7 +13,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -33,13 +32,6 @@ static int open_socket(const char *address, int type)
 		exit(2);
 	}
 	return descriptor;
-}
-
-static void draw_nonce(void *context, unsigned char ret_nonce[CONNECTION_NONCE_SIZE])
-{
-	(void)context;
-	if (getrandom(ret_nonce, CONNECTION_NONCE_SIZE, 0) != CONNECTION_NONCE_SIZE)
-		exit(2);
 }
 
 struct conversation {
@@ -143,7 +135,7 @@ static void misbehave(struct conversation *with, const char *what)
 	converse(with);
 }
 
-/* "plain" connects like release 0.1, and "token" with a client's key. Without a secret there is no key. */
+/* "plain" connects without TLS, and "token" with a client's key. Without a secret there is no key. */
 static struct tls *start_tls(const char *what, const struct secret *secret)
 {
 	char token[SECRET_TOKEN_SIZE];
@@ -162,15 +154,13 @@ static struct tls *start_tls(const char *what, const struct secret *secret)
 
 static int greet(const char *address, const char *what, const struct secret *secret, uint64_t id, const char *cluster)
 {
-	struct connection_node node = {
-		.id = id, .generation = 1, .address = "127.0.0.1:1", .secret = secret, .nonce = draw_nonce};
+	struct connection_node node = {.id = id, .generation = 1, .address = "127.0.0.1:1", .secret = secret};
 	struct connection_config config = {
 		.side = CONNECTION_CLIENT,
 		.version_low = PROTOCOL_VERSION,
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = cluster,
 		.name = "mischief",
-		.token = "",
 		.role = CLUSTERD__WIRE__ROLE__ROLE_PEER,
 		.node = &node,
 	};
@@ -178,8 +168,6 @@ static int greet(const char *address, const char *what, const struct secret *sec
 	struct conversation with = {.descriptor = open_socket(address, SOCK_STREAM), .connection = connection_create(&config)};
 	outbox_init(&with.outbox);
 	with.tls = start_tls(what, secret);
-	if (with.tls != NULL)
-		connection_set_encrypted(with.connection);
 	connection_begin(with.connection, &out);
 	say(&with, out.data, out.size);
 	converse(&with);
@@ -194,7 +182,7 @@ static int greet(const char *address, const char *what, const struct secret *sec
 	return 0;
 }
 
-/* One of each kind: too short, not of this protocol, without a seal, with another secret's, changed, too long. */
+/* One of each kind: too short, not of this protocol, too long, with another secret. */
 static void send_datagrams(const char *address)
 {
 	static char zeros[3000];
@@ -206,12 +194,11 @@ static void send_datagrams(const char *address)
 	send(descriptor, "hello", 5, 0);
 	send(descriptor, zeros, 100, 0);
 	send(descriptor, zeros, sizeof zeros, 0);
-	seal_append(&out, NULL, SLICE("hello"));
+	struct sealer *sealer = sealer_create(other, 1, "127.0.0.1:1");
+	sealer_append(sealer, sealer_recipient(address), SLICE("hello"), &out);
+	sealer_destroy(sealer);
 	send(descriptor, out.data, out.size, 0);
-	buffer_clear(&out);
-	seal_append(&out, other, SLICE("hello"));
-	send(descriptor, out.data, out.size, 0);
-	puts("6 datagrams");
+	puts("5 datagrams");
 	buffer_finish(&out);
 	secret_destroy(other);
 	close(descriptor);

@@ -95,8 +95,6 @@ refused "a short value" "at least 4 bytes" < <(echo abc)
 refused "a NUL byte" "NUL byte" < <(printf 'abc\0def')
 refused "an endless value" "limit of 32768 bytes" </dev/zero
 refused "a bad name" "invalid secret name" a/b < <(echo value)
-has "plain TCP" "$(echo value | "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/a/token" --plaintext \
-	secret put db 2>&1)" "never sent without TLS"
 has "deleting an unknown secret" "$(of a secret delete db 2>&1)" 'there is no secret "db"'
 typed() { # KEYS: types them once the prompt has appeared
 	rm -f "$work/screen"

@@ -1,9 +1,9 @@
 #!/bin/bash
-# A node refuses to store a secret that arrives over plain TCP, or over plain HTTP on a listener that is not limited to
-# loopback. That listener is opened only in a network namespace of the test's own.
-#   secrets_plaintext.sh CLUSTERD CLUSTERCTL PUT_SECRET
+# A node refuses to store a secret that arrives over plain HTTP on a listener that is not limited to loopback.
+# That listener is opened only in a network namespace of the test's own.
+#   secrets_plaintext.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
-CLUSTERD=$1 CLUSTERCTL=$2 put_secret=$3
+CLUSTERD=$1 CLUSTERCTL=$2
 isolated=(unshare --net)
 [ "$(id -u)" -eq 0 ] || isolated+=(--map-root-user)
 if [ -z "${IN_NAMESPACE:-}" ] && "${isolated[@]}" ip link set lo up 2>/dev/null; then
@@ -28,10 +28,6 @@ http_put() { # PATH
 		--data-binary hunter2 "http://127.0.0.1:$port$1"
 }
 
-refusal=$(CLUSTERD_PLAINTEXT=1 "$put_secret" "$address" "$token" hunter2 2>&1) && fail "plain TCP was accepted"
-has "plain TCP is refused" "$refusal" "a secret cannot be put without TLS"
-same "and stores nothing" "$(stored)" 0
-
 if [ -n "${IN_NAMESPACE:-}" ]; then
 	has "plain HTTP accepts other writes" "$(http_put /v1/kv/greeting)" " 200"
 	refusal=$(http_put /v1/secrets/db)
@@ -42,6 +38,6 @@ else
 	echo "skipped: network namespaces are not available"
 fi
 
-"$put_secret" "$address" "$token" hunter2 || fail "TLS was refused"
+echo hunter2 | "$CLUSTERCTL" --address "$address" --token-file "$data/token" secret put db || fail "TLS was refused"
 same "the same request is accepted with TLS" "$(stored)" 1
 finish

@@ -58,24 +58,15 @@ id=$(sql "SELECT id FROM node")
 cluster=$(sql "SELECT value FROM meta WHERE key = 'cluster_id'")
 peer "a node of the cluster" "open" hello "$secret" 4711 "$cluster"
 peer "a node without a cluster yet" "open" hello "$secret"
-peer "a node without TLS" "accepts only nodes that use TLS" plain "$secret"
+peer "a node without TLS" "accepts only TLS" plain "$secret"
 peer "a client token in place of a node's key" "a client token cannot be used to connect as a node" token "$secret"
 peer "a node with another secret" "authentication failed" hello "this is not the secret"
-ctl setting set allow_plaintext_peers true
-peer "a node without TLS, once that is allowed" "open" plain "$secret"
-peer "and without a secret" "has no cluster secret" plain ""
-peer "or with another secret" "has a different cluster secret" plain "this is not the secret"
-ctl setting set allow_plaintext_peers false
-plain_refused() { ctl status -o json | grep -q '"plaintext_peers_allowed":false'; }
-until_true "nodes without TLS are refused again" plain_refused
 peer "a node of another cluster" "the connecting side expects cluster 0123456789abcdef" hello "$secret" 4711 0123456789abcdef0123456789abcdef
 peer "a node with the id of this one" "has the same id $id" hello "$secret" "$id" "$cluster"
 peer "garbage of a node" "frame 3 at byte" garbage "$secret"
 peer "an oversize frame of a node" "raft frame of 2139062143 bytes (limit 17825792)" oversize "$secret"
 peer "a node that asks like a client" "may not send a request frame" request "$secret"
 peer "a message that is none" "RaftMessage" message "$secret"
-same "refused for lack of a secret" "$(status_of no_secret)" 1
-same "refused by it for a wrong secret" "$(status_of by_peer)" 1
 same "refused for a wrong key" "$(status_of proof)" 1
 same "refused for plain text" "$(status_of plaintext)" 1
 same "refused for their cluster" "$(status_of cluster)" 1
@@ -84,11 +75,11 @@ same "refused for their token" "$(status_of token)" 2
 same "broke the rules after the greeting" "$(status_of peers_failed)" 4
 
 # Datagrams.
-same "datagrams of every bad kind" "$("$MISCHIEF" "$address" peer datagrams)" "6 datagrams"
+same "datagrams of every bad kind" "$("$MISCHIEF" "$address" peer datagrams)" "5 datagrams"
 all_refused() {
 	local counts
 	counts=$(ctl status -o json | grep -o '"datagrams_refused":{[^}]*}')
-	[ "$counts" = '"datagrams_refused":{"size":3,"unknown":1,"no_secret":1,"seal":1,"replayed":0,"recipient":0,"not_encrypted":0}' ]
+	[ "$counts" = '"datagrams_refused":{"size":3,"unknown":1,"seal":1,"replayed":0,"recipient":0}' ]
 }
 until_true "are refused, each for its reason" all_refused
 same "none of them was taken" "$(status_of datagrams_received)" 0

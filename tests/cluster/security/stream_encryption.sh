@@ -1,10 +1,9 @@
 #!/bin/bash
 # Streams and services between clients with different tokens, through a relay that must find no payload, and
-# their end when a token ends. With CLUSTERD_RELEASED_BUILD, also with the clusterctl of release 0.1 on either side.
+# their end when a token ends.
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
-released=${CLUSTERD_RELEASED_BUILD:+$CLUSTERD_RELEASED_BUILD/tools/clusterctl/clusterctl}
 
 PATH=$(dirname "$CLUSTERCTL"):$PATH # A sandbox shows the clusterctl on the daemon's PATH.
 (umask 077 && head -c 32 /dev/urandom | base64 >"$work/secret")
@@ -18,7 +17,7 @@ cp "$data/token" "$work/admin"
 client() {
 	local where=(--address "$address" --token-file "$work/$1")
 	[ "$1" != socket ] || where=(--address "$data/clusterd.sock")
-	exec "${program:-$CLUSTERCTL}" "${where[@]}" --timeout $((20 * slowness))s "${@:2}"
+	exec "$CLUSTERCTL" "${where[@]}" --timeout $((20 * slowness))s "${@:2}"
 }
 relay() { # TOPIC
 	local port
@@ -64,28 +63,7 @@ END
 	ctl job stop boxed >/dev/null || fail "cannot stop the job"
 fi
 
-if [ -n "$released" ]; then
-	program=$released client admin service announce elderly -- cat 2>"$work/old.log" &
-	has "a new caller refuses a released service" "$(client admin service call elderly 1 --wait 2>&1)" \
-		"does not support TLS; upgrade it, or allow unencrypted connections with --plaintext"
-	same "unless it is told otherwise" "$(client admin --plaintext service call elderly 1)" 1
-
-	mkfifo "$work/input"
-	exec 3<>"$work/input"
-	client admin topic publish ticker --advertise 127.0.0.2 --subscribers 1 <"$work/input" 2>"$work/ticker.log" &
-	relay ticker
-	# The Unix socket stays open to released clients, so only the publisher can shut this one out.
-	"$released" --data-dir "$data" topic subscribe ticker >"$work/old" 2>"$work/old.log" &
-	old=$!
-	echo confidential >&3
-	until_true "a released subscriber reads from a new publisher" grep -q confidential "$work/old"
-	grep -qa confidential "$work/ticker.tcp" || fail "the test cannot recognize plain text"
-	ctl setting set require_tls true >/dev/null
-	until_true "require_tls shuts it out" grep -q "require_tls is set" "$work/old.log"
-	wait $old && fail "the released subscriber reports success"
-fi
-ctl setting set require_tls true >/dev/null
-same "tickets work with require_tls" "$(client socket service call mirror 2)" 2
+same "a caller without a token gets a ticket" "$(client socket service call mirror 2)" 2
 
 # Subscribers whose tokens end are stopped first, so that only the publisher can close their connections.
 declare -A pid_of

@@ -47,6 +47,37 @@ static void ready(void *context, uint32_t events)
 	buffer_finish(&input);
 }
 
+static bool find_key(void *context, struct slice identity, unsigned char ret_key[TLS_KEY_SIZE])
+{
+	(void)context, (void)identity;
+	memset(ret_key, 0, TLS_KEY_SIZE);
+	return true;
+}
+
+/* The other end completes the handshake, and reads nothing afterwards. */
+static void shake_hands(void)
+{
+	struct tls *server = tls_server_create(find_key, NULL);
+	struct buffer nothing = BUFFER_EMPTY;
+	struct outbox out;
+	struct error error;
+	char bytes[4096];
+	outbox_init(&out);
+	channel_encrypt(channel, tls_client_create(SLICE("test"), (unsigned char[TLS_KEY_SIZE]){0}));
+	while (!tls_is_established(server)) {
+		assert_int_equal(channel_read(channel, &nothing, sizeof bytes, &error), 0);
+		assert_int_equal(channel_flush(channel, &nothing, &error), 0);
+		ssize_t got = recv(other, bytes, sizeof bytes, MSG_DONTWAIT);
+		if (got > 0)
+			assert_int_equal(tls_receive(server, (struct slice){bytes, (size_t)got}, &nothing, &error), 0);
+		while (tls_has_output(server, &out))
+			assert_true(outbox_write(tls_output(server, &out), other, true) > 0);
+	}
+	tls_destroy(server);
+	outbox_finish(&out);
+	buffer_finish(&nothing);
+}
+
 static int set_up(void **state)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
@@ -66,6 +97,7 @@ static int set_up(void **state)
 	options.addresses = "127.0.0.1:1";
 	assert_int_equal(clusterd_client_create(&options, &client, NULL), 0);
 	channel = channel_create(&client->base, descriptor, ready, NULL);
+	shake_hands();
 	channel_watch(channel, EPOLLIN);
 	ended = 0;
 	return 0;

@@ -344,7 +344,7 @@ static void refused_token_ends_it(void **state)
 {
 	(void)state;
 	begin(ANSWERS, ANSWERS);
-	fakes[0].config.token = fakes[1].config.token = "secret";
+	fakes[0].knows_no_token = fakes[1].knows_no_token = true;
 	assert_int_equal(put(CLUSTERD_NO_TIMEOUT).code, CLUSTERD_ERR_DENIED);
 }
 

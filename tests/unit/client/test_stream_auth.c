@@ -35,7 +35,6 @@ static struct clusterd_client *client;
 static struct clusterd_service *service;
 static struct caller callers[8];
 static size_t caller_count;
-static bool require_tls;
 static uint64_t key_id;
 static uint64_t holders[] = {3, 5};
 static size_t holder_count;
@@ -56,7 +55,6 @@ static void take(struct fake *fake, uint32_t stream, const Clusterd__Wire__Reque
 	keys.n_holders = holder_count;
 	keys.holders_index = holders_index;
 	keys.now_ms = NOW;
-	keys.require_tls = require_tls;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PUBLICATION_KEYS;
 	response.publication_keys = &keys;
 	fake->payload = KEY;
@@ -109,14 +107,13 @@ static void turn(void)
 static int connect_with(struct tls *take_tls)
 {
 	struct caller *caller = &callers[caller_count++];
-	unsigned char nonce[GREETING_NONCE_SIZE] = {0};
 	struct buffer out = BUFFER_EMPTY;
 	struct address address;
 	size_t before = clusterd_service_callers(service);
 	*caller = (struct caller){.descriptor = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), .tls = take_tls};
 	assert_true(address_parse(clusterd_service_address(service), &address));
 	assert_int_equal(connect(caller->descriptor, &address.any, address.size), 0);
-	greeting_begin(&caller->greeting, &config, nonce, &out);
+	greeting_begin(&caller->greeting, &config, &out);
 	outbox_init(&caller->out);
 	outbox_append(&caller->out, out.data, out.size);
 	buffer_finish(&out);
@@ -161,7 +158,6 @@ static int set_up(void **state)
 	struct clusterd_client_options client_options = CLUSTERD_CLIENT_OPTIONS;
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
 	(void)state;
-	require_tls = false;
 	key_id = KEY_ID;
 	holder_count = 2;
 	holders_index = 10;
@@ -247,18 +243,13 @@ static void an_older_list_disconnects_no_caller(void **state)
 	assert_int_equal(callers[0].error.code, 0);
 }
 
-static void require_tls_shuts_out_plain_and_anonymous_callers(void **state)
+static void plain_and_anonymous_callers_are_refused(void **state)
 {
 	(void)state;
-	assert_int_equal(connect_with(NULL), 0);
-	assert_int_equal(connect_with(token("")), 0);
-	assert_int_equal(connect_with(ticket(KEY_ID, NOW, NOW)), 0);
-	require_tls = true;
-	until(callers[0].error.code != 0 && callers[1].error.code != 0 && clusterd_service_callers(service) == 1);
-	assert_int_equal(connect_with(NULL), ERR_DENIED);
-	assert_non_null(strstr(callers[3].error.text, "require_tls is set"));
+	assert_int_not_equal(connect_with(NULL), 0);
 	assert_int_equal(connect_with(token("")), ERR_DENIED);
-	assert_int_equal(callers[2].error.code, 0);
+	assert_non_null(strstr(callers[1].error.text, "only clients with a ticket"));
+	assert_int_equal(connect_with(ticket(KEY_ID, NOW, NOW)), 0);
 }
 
 static void tickets_differ_by_seed_and_by_target(void **state)
@@ -290,7 +281,7 @@ int main(void)
 		TEST(rotation_changes_the_keys_and_keeps_the_connections),
 		TEST(a_ticket_ends_with_its_token),
 		TEST(an_older_list_disconnects_no_caller),
-		TEST(require_tls_shuts_out_plain_and_anonymous_callers),
+		TEST(plain_and_anonymous_callers_are_refused),
 		cmocka_unit_test(tickets_differ_by_seed_and_by_target),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Encrypted gossip datagrams, and the plain ones of an upgrade. */
+/* Encrypted gossip datagrams. */
 #include "daemon/transport/datagrams.h"
 #include "wire/crypto/sealer.h"
 
@@ -54,13 +54,13 @@ static int tear_down(void **state)
 static void send_from(struct datagrams *sender, const char *to, size_t index)
 {
 	buffer_clear(&sent[index]);
-	datagrams_seal(sender, true, to, SLICE("some gossip"), &sent[index]);
+	datagrams_seal(sender, to, SLICE("some gossip"), &sent[index]);
 }
 
 static enum seal_refusal receive(struct datagrams *receiver, size_t index)
 {
 	struct slice message;
-	enum seal_refusal refusal = datagrams_open(receiver, true, C, buffer_slice(&sent[index]), &message);
+	enum seal_refusal refusal = datagrams_open(receiver, C, buffer_slice(&sent[index]), &message);
 	assert_true(refusal != SEAL_INTACT || slice_is(message, "some gossip"));
 	datagrams_handled(receiver);
 	return refusal;
@@ -117,7 +117,7 @@ static void only_the_recipient_accepts_it(void **state)
 	assert_int_equal(receive(a, 0), SEAL_RECIPIENT);
 
 	/* The reply goes to an address that a does not advertise. */
-	assert_int_equal(datagrams_open(b, true, C, buffer_slice(&sent[0]), &message), SEAL_INTACT);
+	assert_int_equal(datagrams_open(b, C, buffer_slice(&sent[0]), &message), SEAL_INTACT);
 	send_from(b, C, 1);
 	datagrams_handled(b);
 	assert_int_equal(receive(a, 1), SEAL_INTACT);
@@ -136,25 +136,6 @@ static void any_accepted_key_opens(void **state)
 	assert_int_equal(receive(a, 0), SEAL_INTACT);
 	secret_replace(secrets[0], secret_of(NEW, NULL));
 	assert_int_equal(receive(a, 1), SEAL_BROKEN);
-}
-
-static void plain_text_is_only_for_released_members_during_an_upgrade(void **state)
-{
-	struct slice message;
-	(void)state;
-	datagrams_set_released(a, B, 7);
-	datagrams_forget(a, B, 8);
-	send_from(a, B, 0);
-	assert_int_equal(seal_open(secrets[1], buffer_slice(&sent[0]), &message), SEAL_INTACT);
-	assert_int_equal(datagrams_open(b, false, A, buffer_slice(&sent[0]), &message), SEAL_NOT_ENCRYPTED);
-	assert_int_equal(datagrams_open(b, true, A, buffer_slice(&sent[0]), &message), SEAL_INTACT);
-	send_from(b, A, 1);
-	datagrams_seal(a, false, B, SLICE("some gossip"), &sent[2]);
-	send_from(a, C, 3);
-	datagrams_set_released(a, B, 0);
-	send_from(a, B, 4);
-	assert_true(is_readable(0));
-	assert_false(is_readable(1) || is_readable(2) || is_readable(3) || is_readable(4));
 }
 
 static void longest_silent_sender_is_forgotten_at_the_limit(void **state)
@@ -179,7 +160,6 @@ int main(void)
 		TEST(replays_are_refused_and_reordering_is_not),
 		TEST(only_the_recipient_accepts_it),
 		TEST(any_accepted_key_opens),
-		TEST(plain_text_is_only_for_released_members_during_an_upgrade),
 		TEST(longest_silent_sender_is_forgotten_at_the_limit),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

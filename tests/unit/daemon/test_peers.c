@@ -8,6 +8,8 @@
 
 #include "base/memory.h"
 #include "net/stream.h"
+#include "net/tls.h"
+#include "wire/crypto/peer_key.h"
 #include "wire/message.h"
 
 #include <netinet/in.h>
@@ -68,7 +70,7 @@ static uint16_t port_of(const struct instance *instance)
 	return (uint16_t)atoi(strrchr(instance->address, ':') + 1);
 }
 
-/* The other end of a connection, spoken by the test. Like release 0.1, it does not support TLS. */
+/* The other end of a connection, spoken by the test. */
 struct rogue {
 	struct connection_node node;
 	struct connection_config config;
@@ -82,13 +84,6 @@ struct rogue {
 };
 
 static struct rogue rogue;
-
-static void rogue_nonce(void *context, unsigned char ret_nonce[CONNECTION_NONCE_SIZE])
-{
-	static unsigned char number;
-	(void)context;
-	memset(ret_nonce, ++number, CONNECTION_NONCE_SIZE);
-}
 
 static void rogue_readable(void *context, struct stream *stream, struct buffer *input)
 {
@@ -123,14 +118,13 @@ static const struct stream_handler rogue_handler = {rogue_readable, rogue_closed
 static void rogue_init(enum connection_side side, uint64_t id)
 {
 	memset(&rogue, 0, sizeof rogue);
-	rogue.node = (struct connection_node){.id = id, .generation = 1, .address = "127.0.0.1:1", .nonce = rogue_nonce};
+	rogue.node = (struct connection_node){.id = id, .generation = 1, .address = "127.0.0.1:1"};
 	rogue.node.secret = fixture_secret;
 	rogue.config = (struct connection_config){.side = side,
 	                                          .version_low = PROTOCOL_VERSION,
 	                                          .version_high = PROTOCOL_VERSION,
 	                                          .cluster_id = "",
 	                                          .name = "rogue",
-	                                          .token = "",
 	                                          .role = CLUSTERD__WIRE__ROLE__ROLE_PEER,
 	                                          .node = &rogue.node};
 }
@@ -153,11 +147,23 @@ static void rogue_connect(const struct instance *to, uint64_t id)
 	struct error error;
 	rogue_init(CONNECTION_CLIENT, id);
 	assert_int_equal(stream_connect(fixture_loop, to->address, &rogue_handler, NULL, &rogue.stream, &error), 0);
+	struct peer_key key;
+	peer_key_derive(fixture_secret, 0, &key);
+	stream_start_tls(rogue.stream, tls_client_create((struct slice){key.identity, sizeof key.identity}, key.key));
 	rogue.connection = connection_create(&rogue.config);
 	connection_begin(rogue.connection, &out);
 	stream_write(rogue.stream, out.data, out.size);
 	buffer_finish(&out);
 	run_until(rogue_is_open, NULL);
+}
+
+static bool find_rogue_key(void *context, struct slice identity, unsigned char ret_key[TLS_KEY_SIZE])
+{
+	struct peer_key key;
+	(void)context, (void)identity;
+	peer_key_derive(fixture_secret, 0, &key);
+	memcpy(ret_key, key.key, TLS_KEY_SIZE);
+	return true;
 }
 
 /* Greets who connects, and does nothing more. */
@@ -166,10 +172,11 @@ static void rogue_accepted(void *context, int take_descriptor, const char *peer)
 	(void)context;
 	(void)peer;
 	rogue.accepted++;
-	stream_destroy(rogue.stream); /* the attempt with TLS */
+	stream_destroy(rogue.stream);
 	connection_destroy(rogue.connection);
 	rogue.connection = connection_create(&rogue.config);
 	rogue.stream = stream_create(fixture_loop, take_descriptor, &rogue_handler, NULL);
+	stream_start_tls(rogue.stream, tls_server_create(find_rogue_key, NULL));
 }
 
 static void rogue_listen(uint64_t id, char ret_address[64])
@@ -473,21 +480,6 @@ static void other_secret_is_refused(void **state)
 	stop_two();
 	secret_destroy(one);
 	secret_destroy(other);
-}
-
-static void secret_on_one_side_only_is_refused(void **state)
-{
-	(void)state;
-	char address[64];
-	instance_init(&a, 1);
-	instance_start(&a, 0);
-	rogue_listen(7, address);
-	rogue.node.secret = NULL;
-	peers_exchange(a.peers, address, SLICE("ping"));
-	await_refusal(&a, REFUSAL_BY_PEER);
-	assert_int_equal(connection_refusal(rogue.connection), REFUSAL_NO_SECRET);
-	rogue_finish();
-	instance_stop(&a);
 }
 
 static void other_cluster_is_refused(void **state)
@@ -930,45 +922,6 @@ static void further_exchanges_do_not_postpone_the_timeout(void **state)
 
 /* --- TLS */
 
-static void released_node_is_dialed_in_plain_text_until_that_is_forbidden(void **state)
-{
-	(void)state;
-	char address[64];
-	instance_init(&a, 1);
-	instance_start(&a, 0);
-	rogue_listen(7, address);
-	peers_address(a.peers, 7, address);
-	peers_connect(a.peers, 7);
-	run_until(is_up, &a);
-	assert_int_equal(rogue.accepted, 2);
-	assert_int_equal(a.downs, 0);
-	assert_int_equal(peers_plain_count(a.peers), 1);
-	peers_allow_plain(a.peers, false);
-	run_until(is_down, &a);
-	listener_release(rogue.listener);
-	listener_release(rogue.listener);
-	await_refusal(&a, REFUSAL_PLAINTEXT);
-	assert_int_equal(rogue.accepted, 3);
-	assert_int_equal(a.ups, 1);
-	rogue_finish();
-	instance_stop(&a);
-}
-
-static void plain_connection_is_closed_when_tls_becomes_required(void **state)
-{
-	(void)state;
-	start_two();
-	instance_send(&a, &b, FRAME_PLACES, 1, "x");
-	rogue_connect(&b, 7);
-	run_until(b_has_two, NULL);
-	assert_int_equal(peers_plain_count(b.peers), 1);
-	peers_allow_plain(b.peers, false);
-	run_until(rogue_is_closed, NULL);
-	assert_int_equal(peers_counts(b.peers)->incoming, 1);
-	rogue_finish();
-	stop_two();
-}
-
 static void set_keys(struct instance *instance, struct secret *secret, const char *first, const char *second)
 {
 	struct secret *keys = secret_of(first);
@@ -1042,7 +995,6 @@ int main(void)
 		TEST(nothing_is_read_while_it_is_switched_off),
 		TEST(same_secret_opens),
 		TEST(other_secret_is_refused),
-		TEST(secret_on_one_side_only_is_refused),
 		TEST(other_cluster_is_refused),
 		TEST(cluster_that_was_joined_counts_from_then_on),
 		TEST(other_node_at_the_address_is_refused),
@@ -1066,8 +1018,6 @@ int main(void)
 		TEST(peer_that_takes_nothing_is_closed_and_memory_stays_bounded),
 		TEST(exchange_that_is_not_answered_fails),
 		TEST(further_exchanges_do_not_postpone_the_timeout),
-		TEST(released_node_is_dialed_in_plain_text_until_that_is_forbidden),
-		TEST(plain_connection_is_closed_when_tls_becomes_required),
 		TEST(connection_lasts_until_its_key_is_removed),
 		TEST(stalled_handshake_is_closed_at_the_deadline),
 	};

@@ -79,7 +79,6 @@ static int setup(void **state)
 	                                                .version_high = PROTOCOL_VERSION,
 	                                                .cluster_id = "",
 	                                                .name = "test",
-	                                                .token = "",
 	                                                .role = CLUSTERD__WIRE__ROLE__ROLE_CLIENT};
 	static const struct stream_handler handler = {readable, was_closed, NULL};
 	struct buffer hello = BUFFER_EMPTY;

@@ -61,17 +61,6 @@ static void an_idle_connection_is_probed(void **state)
 	assert_true(target.state.silent);
 }
 
-static void an_older_member_is_never_probed_or_silent_while_connected(void **state)
-{
-	(void)state;
-	path_opened(&target, 0, false);
-	for (int i = 0; i < 100; i++) {
-		path_sent(&target);
-		assert_false(pass(1).probe);
-		assert_false(target.state.silent);
-	}
-}
-
 static void only_servers_with_a_direct_path_relay(void **state)
 {
 	(void)state;
@@ -80,7 +69,7 @@ static void only_servers_with_a_direct_path_relay(void **state)
 	assert_int_equal(pass(1).try_relay, 4);
 	path_opened(&servers[0], 4);
 	assert_int_equal(pass(1).try_relay, 4);
-	path_opened(&servers[1], 0, false);
+	path_closed(&servers[1]);
 	assert_int_equal(pass(1).try_relay, 0);
 }
 
@@ -117,7 +106,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(only_progress_ends_a_silence, set_up),
 		cmocka_unit_test_setup(an_idle_connection_is_probed, set_up),
-		cmocka_unit_test_setup(an_older_member_is_never_probed_or_silent_while_connected, set_up),
 		cmocka_unit_test_setup(only_servers_with_a_direct_path_relay, set_up),
 		cmocka_unit_test_setup(dialing_back_ranks_between_direct_and_relayed, set_up),
 		cmocka_unit_test_setup(an_outbound_only_agent_is_never_dialed, set_up),

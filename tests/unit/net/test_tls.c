@@ -174,7 +174,6 @@ static void a_plain_reply_is_recognized(void **state)
 	assert_true(tls_detect(buffer_slice(&hello)) && tls_has_record(buffer_slice(&hello)));
 	assert_false(tls_has_record((struct slice){hello.data, hello.size - 1}));
 	assert_int_equal(give(&client, frame), ERR_VERSION);
-	assert_memory_equal(tls_first_bytes(client.tls).data, frame.data, TLS_DETECT_SIZE);
 	buffer_finish(&hello);
 	end_finish(&client);
 }

@@ -1,28 +1,74 @@
 #include "fake_node.h"
 
 #include "base/arena.h"
+#include "client/login.h"
+#include "net/tls.h"
+#include "wire/crypto/token.h"
 #include "wire/message.h"
 #include "wire/probe.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+#define SECRET "the secret of the user who runs this test"
+
+static char home[] = "/tmp/clusterd-test-XXXXXX";
+static char directory[sizeof home + 20], secret_path[sizeof directory + 20];
+static pid_t home_owner;
+
+static void remove_home(void)
+{
+	if (getpid() != home_owner)
+		return;
+	unlink(secret_path);
+	rmdir(directory);
+	rmdir(home);
+}
+
+/* A client without a token authenticates on loopback with its user's own secret, so the test gets one. */
+static void create_home(void)
+{
+	home_owner = getpid();
+	assert_non_null(mkdtemp(home));
+	atexit(remove_home);
+	snprintf(directory, sizeof directory, "%s/clusterd", home);
+	snprintf(secret_path, sizeof secret_path, "%s/secret", directory);
+	assert_int_equal(mkdir(directory, 0700), 0);
+	int file = open(secret_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	assert_int_equal(write(file, SECRET, strlen(SECRET)), strlen(SECRET));
+	close(file);
+	setenv("XDG_CONFIG_HOME", home, 1);
+}
+
+static bool find_key(void *context, struct slice identity, unsigned char ret_key[TLS_KEY_SIZE])
+{
+	char token[SECRET_TOKEN_SIZE];
+	struct token_key key;
+	(void)identity;
+	login_own_token(token);
+	token_derive(slice_of(token), &key);
+	memcpy(ret_key, key.key, TLS_KEY_SIZE);
+	return !((const struct fake *)context)->knows_no_token;
+}
 
 void fake_start(struct fake *fake, enum manner manner)
 {
 	struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	socklen_t size = sizeof address;
-	setenv("CLUSTERD_PLAINTEXT", "1", 1); /* it does not speak TLS */
+	if (home_owner == 0)
+		create_home();
 	*fake = (struct fake){.manner = manner, .descriptor = -1};
 	fake->config = (struct connection_config){.side = CONNECTION_SERVER,
 	                                          .version_low = PROTOCOL_VERSION,
 	                                          .version_high = PROTOCOL_VERSION,
 	                                          .cluster_id = "c",
-	                                          .name = "fake",
-	                                          .token = ""};
+	                                          .name = "fake"};
 	fake->listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	assert_int_equal(bind(fake->listener, (struct sockaddr *)&address, size), 0);
 	assert_int_equal(listen(fake->listener, 16), 0);
@@ -37,6 +83,8 @@ static void fake_hang_up(struct fake *fake)
 	fake->descriptor = -1;
 	connection_destroy(fake->connection);
 	fake->connection = NULL;
+	tls_destroy(fake->tls);
+	fake->tls = NULL;
 	buffer_finish(&fake->input);
 }
 
@@ -50,8 +98,12 @@ void fake_stop(struct fake *fake)
 
 static void fake_send(struct fake *fake, const void *data, size_t size)
 {
-	if (size != 0)
-		assert_int_equal(send(fake->descriptor, data, size, MSG_NOSIGNAL), size);
+	struct outbox out;
+	outbox_init(&out);
+	outbox_append(&out, data, size);
+	while (tls_has_output(fake->tls, &out))
+		assert_true(outbox_write(tls_output(fake->tls, &out), fake->descriptor, true) > 0);
+	outbox_finish(&out);
 }
 
 void fake_say(struct fake *fake, enum frame_type type, uint32_t stream, const ProtobufCMessage *message)
@@ -137,15 +189,6 @@ static void fake_take(struct fake *fake, const struct frame *frame)
 	buffer_finish(&out);
 }
 
-static enum connection_refusal check_token(void *context, const Clusterd__Wire__Hello *hello, struct error *error)
-{
-	const char *demanded = ((const struct fake *)context)->config.token;
-	if (demanded[0] == '\0' || strcmp(hello->token, demanded) == 0)
-		return REFUSAL_NONE;
-	error_set(error, ERR_DENIED, hello->token[0] != '\0' ? CONNECTION_WRONG_TOKEN : CONNECTION_NO_TOKEN);
-	return REFUSAL_TOKEN;
-}
-
 static void fake_accept(struct fake *fake)
 {
 	int descriptor = accept4(fake->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -154,7 +197,8 @@ static void fake_accept(struct fake *fake)
 	fake_hang_up(fake);
 	fake->descriptor = descriptor;
 	fake->connection = connection_create(&fake->config);
-	connection_set_guard(fake->connection, check_token, fake);
+	if (fake->manner != SAYS_GARBAGE)
+		fake->tls = tls_server_create(find_key, fake);
 	if (fake->manner == SAYS_GARBAGE)
 		fake_send(fake, "SSH-2.0-OpenSSH_9.2p1 Debian-2+deb12u3\r\n", 41);
 	if (fake->manner == CLOSES)
@@ -169,12 +213,21 @@ void fake_turn(struct fake *fake)
 	fake_accept(fake);
 	if (fake->descriptor < 0 || fake->manner == IS_SILENT)
 		return;
-	ssize_t got = recv(fake->descriptor, buffer_reserve(&fake->input, 65536), fake->takes != 0 ? fake->takes : 65536, 0);
+	static char bytes[65536];
+	ssize_t got = recv(fake->descriptor, bytes, fake->takes != 0 ? fake->takes : sizeof bytes, 0);
 	if (got == 0 || (got < 0 && errno != EAGAIN)) {
 		fake_hang_up(fake);
 		return;
 	}
-	fake->input.size += got > 0 ? (size_t)got : 0;
+	if (got > 0 && fake->tls != NULL) {
+		int code = tls_receive(fake->tls, (struct slice){bytes, (size_t)got}, &fake->input, &(struct error){0});
+		if (!tls_is_established(fake->tls) || code == 0)
+			fake_send(fake, "", 0); /* It sends its part of the handshake, or an alert. */
+		if (code != 0) {
+			fake_hang_up(fake);
+			return;
+		}
+	}
 	enum connection_event event = CONNECTION_OPENED;
 	while (fake->connection != NULL && event != CONNECTION_MORE && fake->manner != SAYS_GARBAGE) {
 		struct frame frame;

@@ -40,6 +40,8 @@ struct fake {
 	char address[40];
 	struct connection_config config;
 	struct connection *connection;
+	struct tls *tls;
+	bool knows_no_token; /* It refuses every client. */
 	struct buffer input;
 	int welcomed;
 	int frames[FRAME_TYPE_END]; /* that it was sent, of each type */

@@ -26,7 +26,6 @@ static int setup(void **state)
 	                                           .version_high = PROTOCOL_VERSION,
 	                                           .cluster_id = "c1",
 	                                           .name = "node-1",
-	                                           .token = "",
 	                                           .features = 6};
 	client_config = server_config;
 	client_config.side = CONNECTION_CLIENT;
@@ -172,35 +171,23 @@ static void node_without_a_cluster_takes_any(void **state)
 	open_both();
 }
 
-static enum connection_refusal check_token(void *context, const Clusterd__Wire__Hello *hello, struct error *failure)
+static enum connection_refusal check_name(void *context, const Clusterd__Wire__Hello *hello, struct error *failure)
 {
 	(void)context;
-	if (strcmp(hello->token, "secret") == 0)
+	if (strcmp(hello->name, "secret") == 0)
 		return REFUSAL_NONE;
-	error_set(failure, ERR_DENIED, "got \"%s\"", hello->token);
+	error_set(failure, ERR_DENIED, "got \"%s\"", hello->name);
 	return REFUSAL_TOKEN;
 }
 
 static void guard_decides_on_the_hello(void **state)
 {
 	(void)state;
-	client_config.token = "secrets";
+	client_config.name = "secrets";
 	create();
-	connection_set_guard(server, check_token, NULL);
+	connection_set_guard(server, check_name, NULL);
 	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: got \"secrets\"");
 	assert_int_equal(connection_refusal(server), REFUSAL_TOKEN);
-}
-
-static void encrypted_hello_has_no_token(void **state)
-{
-	(void)state;
-	client_config.token = "secret";
-	create();
-	buffer_clear(&to_server);
-	connection_set_encrypted(client);
-	connection_begin(client, &to_server);
-	connection_set_guard(server, check_token, NULL);
-	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: got \"\"");
 }
 
 static void wrong_magic_is_refused(void **state)
@@ -311,15 +298,8 @@ static void second_hello_is_refused(void **state)
 	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: a client may not send a hello frame");
 }
 
-static void draw_nonce(void *context, unsigned char ret_nonce[CONNECTION_NONCE_SIZE])
-{
-	static unsigned char number;
-	(void)context;
-	memset(ret_nonce, ++number, CONNECTION_NONCE_SIZE);
-}
-
-static const struct connection_node one_node = {.id = 1, .generation = 1, .address = "h1:1", .nonce = draw_nonce};
-static const struct connection_node other_node = {.id = 2, .generation = 1, .address = "h2:1", .nonce = draw_nonce};
+static const struct connection_node one_node = {.id = 1, .generation = 1, .address = "h1:1"};
+static const struct connection_node other_node = {.id = 2, .generation = 1, .address = "h2:1"};
 
 static void open_peers(bool exchanges)
 {
@@ -615,7 +595,6 @@ int main(void)
 		TEST(another_cluster_is_refused),
 		TEST(node_without_a_cluster_takes_any),
 		TEST(guard_decides_on_the_hello),
-		TEST(encrypted_hello_has_no_token),
 		TEST(wrong_magic_is_refused),
 		TEST(role_that_is_not_known_is_refused),
 		TEST(versions_in_the_wrong_order_are_refused),

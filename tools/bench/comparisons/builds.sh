@@ -14,9 +14,8 @@ measure_workflows() { # BUILD NODES
 	bench workflows_per_s node_cpu_us --only "$([ "$2" = 1 ] && echo native || echo cluster)/steps-3/64"
 }
 
-measure_puts() { # BUILD NODES tls|plain [leader]
+measure_puts() { # BUILD NODES [leader]
 	use_build "$1"
-	[ "$3" = tls ] || export CLUSTERD_PLAINTEXT=1
 	[ "$2" != 1 ] || { bench_puts && return; }
 	start a --expect 3
 	for name in b c; do start "$name" --expect 3 --join "$(address_of a)"; done
@@ -24,7 +23,7 @@ measure_puts() { # BUILD NODES tls|plain [leader]
 	wait_for "all three vote" voters_are 3 a
 	local addresses
 	addresses=$(address_of a),$(address_of b),$(address_of c)
-	[ -z "${4:-}" ] || addresses=$(address_of "$leader")
+	[ -z "${3:-}" ] || addresses=$(address_of "$leader")
 	CLUSTERD_TOKEN=$(cat a/token) bench_puts --address "$addresses"
 }
 
@@ -35,7 +34,7 @@ build_ratios() { # VARIABLE
 	for nodes in 1 3; do
 		title="$nodes node$([ "$nodes" = 1 ] || echo s)"
 		ratio "$1: workflows/s, $title" rate "workflows build $nodes" "workflows $1 $nodes"
-		ratio "$1: puts/s, $title" rate "puts build $nodes tls" "puts $1 $nodes tls"
+		ratio "$1: puts/s, $title" rate "puts build $nodes" "puts $1 $nodes"
 	done
 }
 
@@ -45,5 +44,5 @@ plan_release() { has_bench release && has_release && build_ratios release; }
 plan_scaling() {
 	has_bench scaling || return
 	ratio "3 nodes / 1 node: workflows/s" rate "workflows build 3" "workflows build 1"
-	ratio "3 nodes / 1 node: puts/s" rate "puts build 3 tls" "puts build 1 tls"
+	ratio "3 nodes / 1 node: puts/s" rate "puts build 3" "puts build 1"
 }

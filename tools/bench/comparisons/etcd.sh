@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
-# Key writes to three members of etcd, with TLS on all connections and on none. builds.sh measures clusterd, whose nodes
-# always use TLS with each other.
+# Key writes to three members of etcd, with TLS on all connections and on none. builds.sh measures clusterd, which always
+# uses TLS.
 
 etcd_puts() { "$build/tools/bench/etcd-puts" "$@" "$members"; } # [--tls FILE] ADDRESSES CONNECTIONS WARM-UP SECONDS
 
@@ -41,8 +41,8 @@ etcd_ratios() { # TITLE [leader]
 	etcd --version | head -n 1
 	for mode in tls plain; do
 		title="$1, $([ $mode = tls ] && echo with || echo without) TLS"
-		ratio "$title: puts/s" rate "puts build 3 $mode${2:+ $2}" "etcd $mode${2:+ $2}"
-		ratio "$title: p99 ms" latency "puts build 3 $mode${2:+ $2}" "etcd $mode${2:+ $2}"
+		ratio "$title: puts/s" rate "puts build 3${2:+ $2}" "etcd $mode${2:+ $2}"
+		ratio "$title: p99 ms" latency "puts build 3${2:+ $2}" "etcd $mode${2:+ $2}"
 	done
 }
 

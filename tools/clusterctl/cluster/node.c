@@ -111,10 +111,12 @@ static int follow_members(struct context *context, const struct arguments *argum
 /* The fields of the status that an operator checks first. Null and missing fields are omitted. */
 static void print_status_summary(struct context *context, struct slice status)
 {
-	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
-	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "tasks_waiting", "problem",
-	                                    "files_missing", "files_error",
-	                                    "unserved", "last_plaintext_client", "version", "member_versions", "extension_store_damaged"};
+	static const char *const names[] = {"node",          "address",         "role",
+	                                    "state",         "ready",           "leader",
+	                                    "members_live",  "members_dead",    "calls_running",
+	                                    "calls_waiting", "tasks_waiting",   "problem",
+	                                    "files_missing", "files_error",     "unserved",
+	                                    "version",       "member_versions", "extension_store_damaged"};
 	struct buffer summary = BUFFER_EMPTY;
 	struct json_writer json = {.out = &summary};
 	json_begin_object(&json, NULL);

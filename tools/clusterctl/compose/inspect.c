@@ -21,7 +21,8 @@ static int report_steps(struct compose *compose)
 		fprintf(stderr, "%s: %s\n", cells.all[i], cells.all[i + 1]);
 	if (code != EXIT_DONE)
 		return code;
-	code = compose_query(compose, WITH_LISTED_JOBS PROJECT_BAD_VERDICTS, compose_join(compose, compose->named), &cells);
+	code = compose_query(compose, WITH_LISTED_JOBS PROJECT_BAD_VERDICTS, compose_join(compose, compose->named),
+	                     &cells);
 	for (size_t i = 0; i < cells.count; i += 2)
 		fprintf(stderr, "%s: %s\n", cells.all[i], cells.all[i + 1]);
 	return code;

@@ -44,7 +44,7 @@ struct watched {
 	const char *name;
 	struct slice needs; /* a JSON array of names */
 	bool is_changed;
-	bool is_held;        /* It has failed, or cannot begin because another has. */
+	bool is_held; /* It has failed, or cannot begin because another has. */
 	struct buffer obstacle;
 	bool is_dependency; /* this command does not change it, so a failed update is no failure of the command */
 	bool stops;
@@ -171,8 +171,7 @@ static enum outcome show(struct compose *compose, const char *const *row, struct
 		fprintf(stderr, "See: clusterctl compose -p %s logs %s\n", compose->name, row[SERVICE]);
 	if (outcome == FAILED && is(row, HAS_STARTED, "1") && GIVEN(compose, "--detach"))
 		compose_note(compose, "`up --detach` waits until the services are ready");
-	if (outcome == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops &&
-	    is(row, TYPE, "batch"))
+	if (outcome == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops && is(row, TYPE, "batch"))
 		watched->is_left = tell_any_obstacle(compose->context, strtoull(row[ID], NULL, 10), row[SERVICE],
 		                                     &watched->obstacle);
 	buffer_finish(&line);

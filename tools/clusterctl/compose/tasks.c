@@ -23,8 +23,7 @@ static int ask_tasks(struct compose *compose, Clusterd__Wire__Request *request, 
 		body->allocation = strtoull(cells.all[i], NULL, 10);
 		body->node = strtoull(cells.all[i + 1], NULL, 10);
 		if (try_ask(compose->context, request, &reply) != 0) {
-			error_prefix(&compose->context->error, "the node of %s must answer",
-			             cells.all[i + 2]);
+			error_prefix(&compose->context->error, "the node of %s must answer", cells.all[i + 2]);
 			code = report(compose->context);
 			continue;
 		}

@@ -148,9 +148,7 @@ static int find_secrets(struct compose *compose, unsigned jobs, bool spares_used
 		secret->name = unconst(from->name);
 		secret->value = (ProtobufCBinaryData){from->value.size, unconst(from->value.data)};
 	}
-	if (files->secret_count == 0 || !client_library(compose->context->client)->base.plaintext)
-		return EXIT_DONE;
-	return FAIL_WITH(EXIT_USAGE, "a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT");
+	return EXIT_DONE;
 }
 
 int compose_check_secrets(struct compose *compose, bool keeps)

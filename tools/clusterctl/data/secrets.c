@@ -103,9 +103,6 @@ int put_secret_from_input(struct context *context, const char *name, const char 
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	if (client_library(context->client)->base.plaintext)
-		return FAIL_WITH(EXIT_USAGE,
-		                 "a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT");
 	code = read_value(name, user, &value, &context->error) != 0
 	               ? report(context)
 	               : ask_simple(context, REQUEST(put_secret, PutSecret, .name = unconst(name)),

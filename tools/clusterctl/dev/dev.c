@@ -225,7 +225,7 @@ static void supervise(struct dev *dev)
 
 static int check_arguments(const struct arguments *arguments)
 {
-	static const char *const refused[] = {"--address", "--token-file", "--plaintext", "--output", "--consistency"};
+	static const char *const refused[] = {"--address", "--token-file", "--output", "--consistency"};
 	for (int i = 0; i < arguments->given_count; i++) {
 		const char *name = arguments->given[i].flag->name;
 		for (size_t j = 0; j < sizeof refused / sizeof refused[0]; j++) {

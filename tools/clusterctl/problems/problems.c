@@ -34,8 +34,7 @@ static void print_paragraphs(struct slice rows)
 	buffer_finish(&text);
 }
 
-static int ask_problems(struct context *context, bool for_people, const char *job,
-                        struct reply *ret_reply)
+static int ask_problems(struct context *context, bool for_people, const char *job, struct reply *ret_reply)
 {
 	char *sql = problem_statement(for_people, true);
 	int code = try_ask(context, QUERY(sql, &job, 1), ret_reply);

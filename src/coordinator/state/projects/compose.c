@@ -248,10 +248,11 @@ static int check_variables(const struct plan *plan, const struct definition *def
 		         SLICE_ARGS(job->project_service), SLICE_ARGS(use->variable));
 		if (slice_is(use->name, name) && machine_secret(plan->machine, use->name).size != 0 &&
 		    changes_secret(plan, use->name))
-			return error_set(refusal, ERR_CONFLICT,
-			                 "the service %.*s has a changed variable that release 0.4 stored outside its version"
-			                 "; give the new text of %.*s another name",
-			                 SLICE_ARGS(job->project_service), SLICE_ARGS(use->name));
+			return error_set(
+				refusal, ERR_CONFLICT,
+				"the service %.*s has a changed variable that release 0.4 stored outside its version"
+				"; give the new text of %.*s another name",
+				SLICE_ARGS(job->project_service), SLICE_ARGS(use->name));
 	}
 	return 0;
 }

@@ -6,7 +6,7 @@
  * updates or stops an ordinary job (steps.c). So a job keeps its old version, and restarts its tasks with that, until
  * the services that it needs are ready in their new ones. A step runs once, so a project at rest undoes nothing.
  *
- * Each command first adopts what has been done to the jobs outside the project, such as by a client of release 0.4.
+ * Each command first adopts what has been done to the jobs outside the project, such as by `job run`.
  * Projects are not kept in memory: whoever needs one reads it from the catalog. */
 #ifndef CLUSTERD_COORDINATOR_STATE_PROJECTS_H
 #define CLUSTERD_COORDINATOR_STATE_PROJECTS_H

@@ -371,7 +371,13 @@ void request_set_setting(const struct request *request)
 	struct command command = {.kind = COMMAND_SET_SETTING};
 	command.set_setting.name = slice_of(request->message->set_setting->name);
 	command.set_setting.value = slice_of(request->message->set_setting->value);
-	request_propose(request, &command);
+	const struct slice name = command.set_setting.name, value = command.set_setting.value;
+	if ((slice_is(name, "require_tls") && !slice_is(value, "true")) ||
+	    (slice_is(name, "allow_plaintext_peers") && !slice_is(value, "false")))
+		request_refuse(request, ERR_INVALID, "the setting %.*s has been removed, because nodes accept only TLS",
+		               SLICE_ARGS(name));
+	else
+		request_propose(request, &command);
 }
 
 static bool admit_session(const struct request *request)
