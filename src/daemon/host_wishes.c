@@ -377,6 +377,12 @@ static void host_status(void *context, struct buffer *out)
 	              executor_running(host->executor), host->longest_stall_us, resident_bytes(), (int)getpid());
 }
 
+static void host_too_old(void *context, const char *text)
+{
+	(void)context;
+	log_write(LOG_WARNING, "cluster", "%s", text);
+}
+
 /* Agents may be many. */
 static void host_member(void *context, bool server, const char *name, const char *address, const char *change)
 {
@@ -472,6 +478,7 @@ const struct node_host host_wishes = {
 	.peers.apart = host_apart,
 	.peers.diagnosis = host_diagnosis,
 	.peers.member = host_member,
+	.peers.too_old = host_too_old,
 	.clients.respond = host_respond,
 	.clients.send = host_send,
 	.clients.query = host_query,

@@ -151,6 +151,8 @@ struct node_host {
 		const char *(*diagnosis)(void *context, uint64_t member);
 		/* Another member, a server or an agent, has joined or come back, failed or left. May be NULL. */
 		void (*member)(void *context, bool server, const char *name, const char *address, const char *change);
+		/* This node has begun to refuse a node of an old release. The text names it and the remedy. May be NULL. */
+		void (*too_old)(void *context, const char *text);
 	} peers;
 
 	struct {

@@ -69,6 +69,10 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 {
 	if (node->failed)
 		return;
+	if (old_nodes_refuse_frame(node, member)) {
+		node->counts.messages_refused++;
+		return;
+	}
 	switch (frame_type) {
 	case FRAME_RAFT:
 		/* A founder that took entries before it knows the group would never hear who began it. */

@@ -404,6 +404,8 @@ void faults_end(struct sim *sim);
 
 /* sim_upgrade.c */
 void upgrade_init(struct sim *sim);
+void upgrade_choose_too_old(struct server *server);
+void upgrade_check(struct server *server);
 void upgrade_before_start(struct server *server);
 bool upgrade_is_done(const struct sim *sim);
 

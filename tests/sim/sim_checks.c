@@ -128,7 +128,9 @@ static void check_applied(struct server *server)
 		}
 	}
 	server->checked = applied;
-	if (machine_version(server->node->machine) > server->machine_version)
+	upgrade_check(server);
+	/* A server that only claims to be too old can apply entries until the others have recognized it. */
+	if (machine_version(server->node->machine) > server->machine_version && server->machine_version >= MACHINE_VERSION_OLDEST)
 		server_fail(server, "the state machine has version %" PRIu64 ", which its program does not know",
 		            machine_version(server->node->machine));
 }

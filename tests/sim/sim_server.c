@@ -671,6 +671,7 @@ struct server *server_create(struct sim *sim, uint32_t number)
 	server->due = MSEC_NEVER;
 	server->drain_until = MSEC_NEVER;
 	server->machine_version = sim->now == 0 ? sim->first_version : MACHINE_VERSION;
+	upgrade_choose_too_old(server);
 	disk_init(server);
 	return server;
 }

@@ -1,7 +1,12 @@
 /* A rolling upgrade during the loads and faults. The first machines claim an older version of the state machine. An
- * operator restarts one after another with the present version, and a restart after a fault may bring that too. */
+ * operator restarts one after another with the present version, and a restart after a fault may bring that too.
+ * In some runs one founder claims an unsupported version, and the others must work without it until then. */
 #define SIM_STREAM STREAM_UPGRADE
 #include "sim/sim_jobs.h"
+
+#include "node/cluster/cluster.h"
+
+#include <inttypes.h>
 
 #define DRAIN_MS 3000
 
@@ -26,6 +31,26 @@ static void restart_next(void *subject, uint64_t pause_max, uint64_t unused)
 		sim_after(sim, 1 + (msec)sim_below(sim, sim->calm ? DRAIN_MS : pause_max), restart_next, pause_max,
 		          unused);
 		return;
+	}
+}
+
+void upgrade_choose_too_old(struct server *server)
+{
+	const struct sim *sim = server->sim;
+	if (server->machine_version < MACHINE_VERSION && sim->options.seed % 3 == 0 && sim->founder_count >= 3 &&
+	    !sim->forms && server->number == sim->founder_count - 1)
+		server->machine_version = MACHINE_VERSION_OLDEST - 1;
+}
+
+void upgrade_check(struct server *server)
+{
+	const struct node *node = server->node;
+	struct gossip_member member;
+	if (node->leader && node->ready && machine_version(node->machine) < MACHINE_VERSION_OLDEST)
+		server_fail(server, "serves writes with version %" PRIu64, machine_version(node->machine));
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (!member.self && versions_of_member(&member) < MACHINE_VERSION_OLDEST)
+			server_fail(server, "has admitted %s, whose release is too old", member.name);
 	}
 }
 

@@ -221,6 +221,8 @@ static bool decode(struct node *node, struct slice bytes, struct gossip_message 
 {
 	struct error error = {0};
 	int code = gossip_decode(bytes, &node->arena, ret_message, &error);
+	if (code == 0)
+		old_nodes_filter(node, ret_message);
 	if (code == 0 || code == ERR_VERSION)
 		return true;
 	node->counts.messages_refused++;
@@ -396,6 +398,7 @@ void cluster_turn(struct node *node, msec now)
 {
 	secret_keys_turn(node);
 	refusals_turn(node, now);
+	old_nodes_turn(node, now);
 	contacts_turn(node, now);
 	if (gossip_deadline(node->gossip) <= now) {
 		struct gossip_event event = event_of(node, GOSSIP_TICK);
@@ -614,6 +617,7 @@ void cluster_destroy(struct node *node)
 {
 	struct cluster *cluster = node->cluster;
 	roster_destroy(node);
+	old_nodes_destroy(node);
 	contacts_destroy(node);
 	failing_nodes_destroy(node);
 	gossip_destroy(node->gossip);

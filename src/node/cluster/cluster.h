@@ -148,6 +148,9 @@ void cluster_print_secret_keys(const struct node *node, struct buffer *out); /* 
 /* "gpu" and "gpu=a100" for each member of the object, and how many they are; both are to be freed. */
 size_t tags_of(struct slice object, char **ret_words, struct slice **ret_tags);
 
+/* old_nodes.c */
+bool old_nodes_refuse_frame(const struct node *node, uint64_t sender);
+
 /* tls_policy.c */
 void tls_policy_send(struct node *node, uint64_t id); /* if this node leads */
 void tls_policy_begin_term(struct node *node);

@@ -337,6 +337,8 @@ const char *cluster_problem(const struct node *node, uint64_t leader, struct err
 		tell_mistake, tell_hung_disks, tell_unreachable, tell_snapshot,     tell_apart,
 		tell_held_up, correction_tell, tell_paused,      slow_disks_problem};
 	*ret_problem = node->cluster->problem;
+	if (ret_problem->code == 0 && leader == 0)
+		old_nodes_explain(node, ret_problem);
 	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
 		tell_unreachable(node, ret_problem);
 	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')

@@ -63,6 +63,7 @@ struct cluster {
 	bool seeds_due;     /* gossip is to be told of them */
 	msec others_heard;  /* when a node of another cluster was, last; 0: never */
 	char ancestor[GOSSIP_ADDRESS_MAX + 1];
+	struct old_node *old_nodes; /* old_nodes.c */
 	struct slow_disk {
 		msec announced;    /* the time of a sync, as told by gossip; 0: not slow */
 		msec hand_over_at; /* a leader tries no earlier */
@@ -167,6 +168,18 @@ void roster_destroy(struct node *node);
 /* secret_keys.c */
 void secret_keys_turn(struct node *node);
 void secret_keys_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list);
+
+/* old_nodes.c */
+/* Removes the old nodes from a message that has arrived, and makes gossip refuse the message if one of them has sent it. */
+void old_nodes_filter(struct node *node, struct gossip_message *message);
+void old_nodes_turn(struct node *node, msec now);
+/* If this node refuses an old node, this sets an error with its name and the remedy. */
+void old_nodes_explain(const struct node *node, struct error *ret_error);
+void old_nodes_find_problems(const struct node *node, const struct gossip_member *member, struct problem_list *list);
+void old_nodes_destroy(struct node *node);
+
+/* releases.c */
+const char *release_of_version(uint32_t version); /* of the state machine */
 
 /* tags.c */
 /* Of a JSON object, up to `room`, as gossip has them; in the arena. */

@@ -116,6 +116,7 @@ static void look_at_node(const struct node *node, const struct node_use *use, wo
 			contacts_find_problems(node, &member, list);
 			failing_nodes_find_problem(node, &member, list);
 			refusals_find_problem(node, &member, list);
+			old_nodes_find_problems(node, &member, list);
 			secret_keys_find_problem(node, &member, list);
 		}
 	}

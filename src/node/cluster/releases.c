@@ -24,16 +24,20 @@ const char *release_of_build(void)
 	return CLUSTERD_VERSION;
 }
 
-struct slice release_of_member(const struct gossip_member *member)
+const char *release_of_version(uint32_t version)
 {
-	/* By state machine version. An agent of release 0.1 reports none. */
+	/* An agent of release 0.1 reports no version. */
 	static const char *const releases[MACHINE_VERSION + 1] = {"0.1", "0.1", "0.1", "0.2", "0.3",  "0.4", "0.5",
 	                                                          "0.6", "0.7", "0.8", "0.9", "0.10", "0.11"};
+	return version <= MACHINE_VERSION && releases[version] != NULL ? releases[version] : "unknown";
+}
+
+struct slice release_of_member(const struct gossip_member *member)
+{
 	struct slice release;
 	if (gossip_value(member, KEY_RELEASE, &release) && is_release(release))
 		return release;
-	uint32_t version = versions_of_member(member);
-	return version <= MACHINE_VERSION && releases[version] != NULL ? slice_of(releases[version]) : SLICE("unknown");
+	return slice_of(release_of_version(versions_of_member(member)));
 }
 
 void releases_status(const struct node *node, struct buffer *out)
