@@ -6,7 +6,8 @@ clusterd_extension(older TEST SOURCES older_extension.c) # only for its warnings
 
 add_executable(compat_statements statements.c)
 target_link_libraries(compat_statements PRIVATE clusterd_flags clusterd_queries)
-add_test(NAME compat/statements COMMAND compat_statements ${CMAKE_CURRENT_SOURCE_DIR}/released/${last}/statements.txt)
+add_test(NAME compat/statements WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/released/${last}
+  COMMAND bash -c [["$0" <(grep -vxFf <(sed -n 's/^statements.txt: //p' removed.txt) statements.txt)]] $<TARGET_FILE:compat_statements>)
 
 # A program that links checked_log aborts at a log entry that a server of the entry's version cannot read.
 add_library(log_check OBJECT log_check.c)
