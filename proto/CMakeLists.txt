@@ -8,13 +8,14 @@ foreach(file wire log gossip stream)
     DEPENDS ${file}.proto VERBATIM)
   list(APPEND sources ${output}.c ${output}.h)
 endforeach()
-foreach(file wire log)
-  set(versions ${CMAKE_CURRENT_BINARY_DIR}/proto/${file}_versions.h)
-  add_custom_command(OUTPUT ${versions}
-    COMMAND ${CMAKE_COMMAND} -DINPUT=${file}.proto -DOUTPUT=${versions} -P ${file}_versions.cmake
-    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS ${file}.proto ${file}_versions.cmake VERBATIM)
-  list(APPEND sources ${versions})
-endforeach()
+set(generated ${CMAKE_CURRENT_BINARY_DIR}/proto)
+add_custom_command(OUTPUT ${generated}/wire_versions.h
+  COMMAND ${CMAKE_COMMAND} -DINPUT=wire.proto -DOUTPUT=${generated}/wire_versions.h -P wire_versions.cmake
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS wire.proto wire_versions.cmake VERBATIM)
+add_custom_command(OUTPUT ${generated}/log_macros.h ${generated}/log_checks.h
+  COMMAND ${CMAKE_COMMAND} -DINPUT=log.proto -DOUTPUT=${generated} -P log_macros.cmake
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS log.proto log_macros.cmake VERBATIM)
+list(APPEND sources ${generated}/wire_versions.h ${generated}/log_macros.h ${generated}/log_checks.h)
 add_library(clusterd_proto STATIC ${sources})
 target_include_directories(clusterd_proto PUBLIC ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(clusterd_proto PUBLIC PkgConfig::PROTOBUF_C)

@@ -1,1 +1,1 @@
-clusterd_library(coordinator USES clusterd_base clusterd_workflow clusterd_catalog)
+clusterd_library(coordinator USES clusterd_base clusterd_proto clusterd_workflow clusterd_catalog)

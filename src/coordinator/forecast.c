@@ -108,14 +108,11 @@ static int look_up(struct forecast *forecast, struct progress *progress, struct 
 	step->action = FORECAST_REUSE;
 	step->source_instance = row.source_instance - SIMULATION_INSTANCE;
 	step->source_ref = row.source_ref;
-	const struct command_returned hit = {.ref = call->ref,
-	                                     .attempt = call->process->version,
-	                                     .value = text_slice(value),
-	                                     .metadata = SLICE(""),
-	                                     .reused_instance = row.instance,
-	                                     .reused_ref = row.ref};
-	int code = simulation_apply(
-		simulation, &(struct command){.kind = COMMAND_RESULTS, .results = {SIMULATION_INSTANCE, &hit, 1}});
+	const Log__Returned hit = LOG_RETURNED(.ref = call->ref, .attempt = call->process->version,
+	                                       .value = to_bytes(text_slice(value)), .reused_instance = row.instance,
+	                                       .reused_ref = row.ref);
+	int code = simulation_apply(simulation, &ENTRY_RESULTS(.instance = SIMULATION_INSTANCE,
+	                                                       .returned = LOG_ONE(&hit), .n_returned = 1));
 	text_release(value);
 	return code;
 }
@@ -130,7 +127,7 @@ static int fire_timer(struct forecast *forecast, const struct progress *progress
 	    (progress->has_unknown && due > simulation->now))
 		return code;
 	simulation->now = due > simulation->now ? due : simulation->now;
-	code = simulation_apply(simulation, &(struct command){.kind = COMMAND_TIMERS});
+	code = simulation_apply(simulation, &ENTRY_TIMERS());
 	return code != 0 ? code : 1;
 }
 
@@ -175,9 +172,8 @@ int forecast_run(struct forecast *forecast, const struct definition *workflow, s
 {
 	struct simulation *simulation = forecast->simulation;
 	struct progress progress = {0};
-	struct command start = {
-		.kind = COMMAND_START,
-		.start = {.process = workflow->name, .version = workflow->version, .args = args, .reuse = options}};
+	Log__Entry start = ENTRY_START(.process = to_bytes(workflow->name), .version = workflow->version,
+	                               .args = to_bytes(args), .reuse = to_bytes(options));
 	if (args.size > simulation->machine->settings.value_max)
 		return error_set(simulation->error, ERR_LIMIT,
 		                 "the arguments are larger than %u bytes (setting value_max)",

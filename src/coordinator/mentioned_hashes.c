@@ -7,73 +7,71 @@
 #define SLOT_DIGITS 4
 #define SLOTS (1u << (4 * SLOT_DIGITS))
 
-#define ADD(...)                                                               \
-	do {                                                                   \
-		const struct slice texts[] = {__VA_ARGS__};                    \
-		for (size_t at = 0; at < sizeof texts / sizeof *texts; at++) { \
-			if (texts[at].size > FILE_HASH_DIGITS)                 \
-				file_ids_add_mentions(files, texts[at]);       \
-		}                                                              \
+#define ADD(...)                                                                   \
+	do {                                                                       \
+		const ProtobufCBinaryData texts[] = {__VA_ARGS__};                 \
+		for (size_t at = 0; at < sizeof texts / sizeof *texts; at++) {     \
+			if (texts[at].len > FILE_HASH_DIGITS)                      \
+				file_ids_add_mentions(files, to_slice(texts[at])); \
+		}                                                                  \
 	} while (0)
 
-static void add_written(struct file_ids *files, const struct command_write *writes, size_t count)
+static void add_written(struct file_ids *files, Log__Write *const *writes, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
-		ADD(writes[i].value);
+		ADD(writes[i]->value);
 }
 
-void command_add_mentions(const struct command *command, struct file_ids *files)
+void command_add_mentions(const Log__Entry *command, struct file_ids *files)
 {
 	ADD(command->idempotency_key);
-	for (size_t i = 0; i < command->part_count; i++)
-		ADD(command->parts[i].value);
-	switch (command->kind) {
+	for (size_t i = 0; i < command->n_parts; i++)
+		ADD(command->parts[i]->value);
+	switch (command_kind(command)) {
 	case COMMAND_PUT:
-		ADD(command->put.value);
+		ADD(command->put->value);
 		break;
 	case COMMAND_TRANSACT:
-		add_written(files, command->transact.writes, command->transact.write_count);
-		add_written(files, command->transact.otherwise, command->transact.otherwise_count);
+		add_written(files, command->transact->writes, command->transact->n_writes);
+		add_written(files, command->transact->otherwise, command->transact->n_otherwise);
 		break;
 	case COMMAND_START:
-		ADD(command->start.args, command->start.key, command->start.queue, command->start.labels,
-		    command->start.signal, command->start.signal_key, command->start.signal_value);
+		ADD(command->start->args, command->start->key, command->start->queue, command->start->labels,
+		    command->start->signal, command->start->signal_key, command->start->signal_value);
 		break;
 	case COMMAND_SIGNAL:
-		ADD(command->signal.name, command->signal.key, command->signal.value);
+		ADD(command->signal->name, command->signal->key, command->signal->value);
 		break;
 	case COMMAND_CHUNKS:
-		for (size_t i = 0; i < command->chunks.count; i++)
-			ADD(command->chunks.batches[i].stream, command->chunks.batches[i].values);
+		for (size_t i = 0; i < command->chunks->n_batches; i++)
+			ADD(command->chunks->batches[i]->stream, command->chunks->batches[i]->values);
 		break;
 	case COMMAND_RESULTS:
-		for (size_t i = 0; i < command->results.count; i++)
-			ADD(command->results.returned[i].value, command->results.returned[i].metadata);
+		for (size_t i = 0; i < command->results->n_returned; i++)
+			ADD(command->results->returned[i]->value, command->results->returned[i]->metadata);
 		break;
 	case COMMAND_ALLOCATIONS:
-		for (size_t i = 0; i < command->allocations.count; i++)
-			ADD(command->allocations.changes[i].value, command->allocations.changes[i].text);
+		for (size_t i = 0; i < command->allocations->n_changes; i++)
+			ADD(command->allocations->changes[i]->value, command->allocations->changes[i]->text);
 		break;
 	case COMMAND_DISPATCH_JOB:
-		ADD(command->dispatch_job.args, command->dispatch_job.key);
+		ADD(command->dispatch_job->args, command->dispatch_job->key);
 		break;
 	case COMMAND_REGISTER:
-	case COMMAND_RUN_JOBS:
-	case COMMAND_PROJECT:
-		for (size_t i = 0; i < command->registering.file_count; i++)
-			ADD(command->registering.files[i].text);
+		for (size_t i = 0; i < command->register_->n_files; i++)
+			ADD(command->register_->files[i]->text);
 		break;
 	case COMMAND_QUEUE_LIMIT:
-		ADD(command->queue_limit.pattern);
+		ADD(command->queue_limit->pattern);
 		break;
 	case COMMAND_GRANT_LEASE:
-		ADD(command->grant_lease.owner);
+		ADD(command->grant_lease->owner);
 		break;
 	case COMMAND_PUBLISH:
-		ADD(command->publish.topic, command->publish.schema, command->publish.address);
+		ADD(command->publish->topic, command->publish->schema, command->publish->address);
 		break;
 	case COMMAND_SUBSCRIBE:
-		ADD(command->subscribe.topic, command->subscribe.schema);
+		ADD(command->subscribe->topic, command->subscribe->schema);
 		break;
 	default:
 		break;
@@ -107,7 +105,7 @@ static void add_all(struct mentioned_hashes *hashes, const struct file_ids *file
 		mentioned_hashes_add(hashes, files->all[i].hash, index);
 }
 
-void mentioned_hashes_apply(struct mentioned_hashes *hashes, const struct command *command, uint64_t index)
+void mentioned_hashes_apply(struct mentioned_hashes *hashes, const Log__Entry *command, uint64_t index)
 {
 	struct file_ids files = {0};
 	if (index != hashes->applied + 1)

@@ -19,12 +19,12 @@ struct mentioned_hashes {
 
 void mentioned_hashes_finish(struct mentioned_hashes *hashes);
 void mentioned_hashes_add(struct mentioned_hashes *hashes, const char *hash, uint64_t index);
-void mentioned_hashes_apply(struct mentioned_hashes *hashes, const struct command *command, uint64_t index);
+void mentioned_hashes_apply(struct mentioned_hashes *hashes, const Log__Entry *command, uint64_t index);
 /* Forgets the mentions before `index`, except for those that a search at that index has found. */
 void mentioned_hashes_reset(struct mentioned_hashes *hashes, const struct file_ids *found, uint64_t index);
 bool mentioned_hashes_may_have(const struct mentioned_hashes *hashes, const char *hash);
 
 /* Adds the hashes that are mentioned in those texts of a command that the catalog stores. */
-void command_add_mentions(const struct command *command, struct file_ids *files);
+void command_add_mentions(const Log__Entry *command, struct file_ids *files);
 
 #endif

@@ -108,7 +108,7 @@ static void take_new_calls(struct simulation *simulation)
 	}
 }
 
-int simulation_apply(struct simulation *simulation, struct command *command)
+int simulation_apply(struct simulation *simulation, Log__Entry *command)
 {
 	struct machine *machine = simulation->machine;
 	uint64_t stamp = (uint64_t)simulation->now << 16;
@@ -130,8 +130,8 @@ int simulation_apply(struct simulation *simulation, struct command *command)
 
 static int start_attempt(struct simulation *simulation, struct call_id id)
 {
-	struct command_assignment assignment = {id.instance, id.ref, id.attempt, false};
-	struct command command = {.kind = COMMAND_ASSIGNED, .assigned = {SLICE("simulated"), &assignment, 1}};
+	Log__Assignment assignment = LOG_ASSIGNMENT(.instance = id.instance, .ref = id.ref, .attempt = id.attempt);
+	Log__Entry command = ENTRY_ASSIGNED(.node = BYTES("simulated"), .calls = LOG_ONE(&assignment), .n_calls = 1);
 	dispatch_reported(simulation->dispatch, id, false); /* the event takes care of the timeout */
 	int code = simulation_apply(simulation, &command);
 	const struct call *call = machine_call(simulation->machine, id.instance, id.ref);
@@ -140,17 +140,18 @@ static int start_attempt(struct simulation *simulation, struct call_id id)
 	return code;
 }
 
-static int apply_outcome(struct simulation *simulation, const struct command_returned *returned)
+static int apply_outcome(struct simulation *simulation, const Log__Returned *returned)
 {
-	struct command command = {.kind = COMMAND_RESULTS, .results = {SIMULATION_INSTANCE, returned, 1}};
+	Log__Entry command = ENTRY_RESULTS(.instance = SIMULATION_INSTANCE, .returned = LOG_ONE(returned),
+	                                   .n_returned = 1);
 	return simulation_apply(simulation, &command);
 }
 
 static int fail_attempt(struct simulation *simulation, struct call_id id, enum failure_cause cause, const char *message)
 {
 	simulation->retries++;
-	struct command_returned returned = {
-		id.ref, id.attempt, true, false, cause, slice_of(message), .metadata = SLICE("")};
+	Log__Returned returned = LOG_RETURNED(.ref = id.ref, .attempt = id.attempt, .failed = true, .cause = cause,
+	                                      .value = bytes_of(message));
 	return apply_outcome(simulation, &returned);
 }
 
@@ -191,18 +192,16 @@ static int deliver(struct simulation *simulation, const struct event *event)
 	simulation->value_bytes += value.size;
 	if (code == 0 && call->kind == INSTANCE_CALL_SIGNAL) {
 		struct text *key = text_hold(call->args);
-		struct command command = {.kind = COMMAND_SIGNAL};
-		command.signal.instance = SIMULATION_INSTANCE;
-		command.signal.name = call->name;
-		command.signal.key = text_slice(key);
-		command.signal.value = buffer_slice(&value);
+		Log__Entry command = ENTRY_SIGNAL();
+		command.signal->instance = SIMULATION_INSTANCE;
+		command.signal->name = to_bytes(call->name);
+		command.signal->key = to_bytes(text_slice(key));
+		command.signal->value = to_bytes(buffer_slice(&value));
 		code = simulation_apply(simulation, &command);
 		text_release(key);
 	} else if (code == 0) {
-		struct command_returned returned = {.ref = call->ref,
-		                                    .attempt = call->attempt,
-		                                    .value = buffer_slice(&value),
-		                                    .metadata = SLICE("")};
+		Log__Returned returned = LOG_RETURNED(.ref = call->ref, .attempt = call->attempt,
+		                                      .value = to_bytes(buffer_slice(&value)));
 		code = apply_outcome(simulation, &returned);
 	}
 	buffer_finish(&value);
@@ -236,7 +235,7 @@ static int advance(struct simulation *simulation, const char **stopped)
 	simulation->now = next > simulation->now ? next : simulation->now;
 	enum expiry expiry;
 	if (next == timer)
-		return simulation_apply(simulation, &(struct command){.kind = COMMAND_TIMERS});
+		return simulation_apply(simulation, &ENTRY_TIMERS());
 	if (dispatch_expired(simulation->dispatch, simulation->now, &assignment.call, &expiry, &assignment.process))
 		return fail_attempt(simulation, assignment.call, CAUSE_TIMEOUT,
 		                    "it was not started within its start_timeout");

@@ -44,7 +44,7 @@ struct simulation {
 int simulation_open(struct simulation *simulation, struct catalog *catalog, msec now, struct error *error);
 void simulation_finish(struct simulation *simulation); /* also after a failure to open it */
 /* Applies a command at the current virtual time, and acts on its effects. */
-int simulation_apply(struct simulation *simulation, struct command *command);
+int simulation_apply(struct simulation *simulation, Log__Entry *command);
 
 /* simulation_setup.c */
 /* Registers the files, checks the rules, and starts the workflow. */

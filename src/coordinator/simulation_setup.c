@@ -41,22 +41,23 @@ static int register_with(struct simulation *simulation, const struct simulation_
 {
 	static const char hash[] = "00000000000000000000000000000000";
 	struct arena arena = {0};
-	struct command_file *files = arena_alloc(&arena, options->file_count * sizeof *files);
+	Log__SourceFile *files = arena_alloc(&arena, options->file_count * sizeof *files);
 	struct attachment *attachments = arena_alloc(&arena, paths.size * sizeof *attachments);
-	struct command_attachment *contents = arena_alloc(&arena, paths.size * sizeof *contents);
+	Log__Attachment *contents = arena_alloc(&arena, paths.size * sizeof *contents);
 	size_t count = 0;
 	for (size_t i = 0; i < options->file_count; i++)
-		files[i] = (struct command_file){options->files[i].path, options->files[i].text};
+		files[i] = LOG_SOURCE_FILE(.path = to_bytes(options->files[i].path),
+		                           .text = to_bytes(options->files[i].text));
 	for (size_t at = 0; at < paths.size; at += strlen(paths.data + at) + 1, count++) {
 		attachments[count] = (struct attachment){slice_of(paths.data + at), SLICE(hash), SLICE("")};
-		contents[count] = (struct command_attachment){attachments[count].path, SLICE(hash), false, SLICE("")};
+		contents[count] = LOG_ATTACHMENT(.path = to_bytes(attachments[count].path), .hash = BYTES(hash));
 	}
 	struct registry *registry = machine_registry(simulation->machine);
 	struct registration registration;
 	struct buffer name = BUFFER_EMPTY;
 	int code = 0;
 	for (size_t i = 0; i < options->file_count && code == 0; i++)
-		code = hidden_lines_check(files[i].path, files[i].text, simulation->error);
+		code = hidden_lines_check(to_slice(files[i].path), to_slice(files[i].text), simulation->error);
 	if (code == 0)
 		code = registry_register(registry, options->files, options->file_count, attachments, count, true,
 		                         &registration, diagnostics, simulation->error);
@@ -64,11 +65,9 @@ static int register_with(struct simulation *simulation, const struct simulation_
 		code = choose_workflow(simulation, &registration, options->workflow, &name);
 		registration_finish(&registration);
 	}
-	struct command command = {.kind = COMMAND_REGISTER,
-	                          .registering = {.files = files,
-	                                          .file_count = options->file_count,
-	                                          .attachments = contents,
-	                                          .attachment_count = count}};
+	Log__Entry command = ENTRY_REGISTER(.files = LOG_LIST(&arena, files, options->file_count),
+	                                    .n_files = options->file_count,
+	                                    .attachments = LOG_LIST(&arena, contents, count), .n_attachments = count);
 	if (code == 0)
 		code = simulation_apply(simulation, &command);
 	simulation->workflow = code == 0 ? registry_find(registry, buffer_slice(&name), 0) : NULL;
@@ -189,10 +188,10 @@ static int start_workflow(struct simulation *simulation, const struct simulation
 		code = make_up_arguments(simulation, options->word_count, &json);
 	if (code == 0)
 		code = definition_accept_args(simulation->workflow, buffer_slice(&json), &args, simulation->error);
-	struct command command = {.kind = COMMAND_START};
-	command.start.process = simulation->workflow->name;
-	command.start.args = buffer_slice(&args);
-	command.start.reuse = SLICE("{\"no_cache\":true}");
+	Log__Entry command = ENTRY_START();
+	command.start->process = to_bytes(simulation->workflow->name);
+	command.start->args = to_bytes(buffer_slice(&args));
+	command.start->reuse = BYTES("{\"no_cache\":true}");
 	if (code == 0)
 		code = simulation_apply(simulation, &command);
 	buffer_finish(&warning);

@@ -136,16 +136,19 @@ static int open_transaction(struct node *node, struct error *error)
 }
 
 /* Opens the transaction for an entry. ERR_BUSY: the entry must wait. */
-static int admit(struct node *node, uint64_t term, const struct command *command, struct error *error)
+static int admit(struct node *node, uint64_t term, const Log__Entry *command, struct error *error)
 {
 	struct apply *apply = node->apply;
 	bool in_memory = machine_applies_in_memory(node->machine, term, command);
 	/* A watch that a put wakes reads from SQLite. */
-	apply->blocked = sqlite_unavailable(node) && (!in_memory || watches_wait_for(node, command->put.key));
+	apply->blocked = sqlite_unavailable(node) &&
+	                 (!in_memory || watches_wait_for(node, to_slice(command->put->key)));
 	int code = apply->blocked ? ERR_BUSY : open_transaction(node, error);
 	if (code != 0 || in_memory)
 		return code;
-	apply->open_entries += 1 + (command->kind == COMMAND_PLACE ? command->place.count * ENTRIES_PER_PLACEMENT : 0);
+	apply->open_entries += 1 + (command_kind(command) == COMMAND_PLACE
+	                                    ? command->place->n_placements * ENTRIES_PER_PLACEMENT
+	                                    : 0);
 	code = catalog_resume(node->catalog);
 	return code != 0 ? error_set(error, code, "the catalog cannot begin a transaction: %s",
 	                             catalog_error(node->catalog))
@@ -155,40 +158,43 @@ static int admit(struct node *node, uint64_t term, const struct command *command
 /* 1: the entry must wait. */
 static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct slice body, struct error *error)
 {
-	struct command command;
+	Log__Entry *command;
 	int code = command_decode(body, &node->arena, &command, error);
 	if (code != 0) {
 		error_prefix(error, "log entry %" PRIu64, index);
 		return code;
 	}
-	code = admit(node, term, &command, error);
+	code = admit(node, term, command, error);
 	if (code != 0) {
 		arena_reset(&node->arena);
 		return node->apply->blocked || node->apply->locked ? 1 : code;
 	}
 	node->apply->open_bytes += body.size;
-	replica_raise_clock(node, command.stamp);
-	code = machine_apply(node->machine, index, term, &command, error);
-	if (code == 0 && command.kind == COMMAND_ASSIGNED)
-		node_calls_recorded(node, &command);
-	if (code == 0 && command.kind == COMMAND_DELETE_SECRET)
-		secrets_deleted(node, command.secret.name);
+	replica_raise_clock(node, command->stamp);
+	code = machine_apply(node->machine, index, term, command, error);
+	if (code == 0 && command_kind(command) == COMMAND_ASSIGNED)
+		node_calls_recorded(node, command);
+	if (code == 0 && command_kind(command) == COMMAND_DELETE_SECRET)
+		secrets_deleted(node, to_slice(command->put_secret->name));
 	if (code == 0) {
-		metrics_count_command(node, &command);
-		mentioned_hashes_apply(&node->mentioned, &command, index);
+		metrics_count_command(node, command);
+		mentioned_hashes_apply(&node->mentioned, command, index);
 	}
+	/* The command lies in the arena, which those who are told below may use. */
+	enum command_kind kind = command_kind(command);
+	bool has_parts = command->n_parts > 0;
+	bool changes_members = kind == COMMAND_CONFIGURATION || kind == COMMAND_NODE ||
+	                       (kind == COMMAND_JOB_CONTROL &&
+	                        (command->job_control->action == JOB_ACTION_END_AWAITING ||
+	                         command->job_control->action == JOB_ACTION_SET_REPLICA));
 	arena_reset(&node->arena);
-	if (code == 0 &&
-	    (command.kind == COMMAND_CONFIGURATION || command.kind == COMMAND_NODE ||
-	     (command.kind == COMMAND_JOB_CONTROL && (command.job_control.action == JOB_ACTION_END_AWAITING ||
-	                                              command.job_control.action == JOB_ACTION_SET_REPLICA))))
+	if (code == 0 && changes_members)
 		node_tell(node, WAIT_CONFIGURATION, index);
-	if (code == 0 && command.kind == COMMAND_STORED_FILES)
+	if (code == 0 && kind == COMMAND_STORED_FILES)
 		uploads_recorded(node, index);
-	if (code == 0 &&
-	    (command.kind == COMMAND_TOKEN || command.kind == COMMAND_CORRECT_CLOCK || command.part_count > 0))
+	if (code == 0 && (kind == COMMAND_TOKEN || kind == COMMAND_CORRECT_CLOCK || has_parts))
 		tokens_changed(node);
-	if (code == 0 && command.kind == COMMAND_COMPARE)
+	if (code == 0 && kind == COMMAND_COMPARE)
 		node->apply->compare_due = index;
 	return code;
 }

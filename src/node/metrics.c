@@ -74,17 +74,17 @@ static void count_attempt(struct node_metrics *metrics, const struct ended_attem
 }
 
 /* A run that ended within an activation is given the duration of that activation. */
-void metrics_count_command(struct node *node, const struct command *command)
+void metrics_count_command(struct node *node, const Log__Entry *command)
 {
-	if ((command->kind != COMMAND_RESULTS && command->kind != COMMAND_ALLOCATIONS) || !counts(node))
+	if ((command_kind(command) != COMMAND_RESULTS && command_kind(command) != COMMAND_ALLOCATIONS) || !counts(node))
 		return;
 	const struct dispatch *dispatch = calls_dispatcher(node);
 	const struct ended_attempts *ended = machine_ended_attempts(node->machine);
 	msec now = node->host->clock.now(node->context);
 	msec activated = MSEC_NEVER;
-	for (size_t i = 0; command->kind == COMMAND_RESULTS && i < command->results.count; i++) {
-		const struct command_returned *returned = &command->results.returned[i];
-		struct call_id call = {command->results.instance, returned->ref, returned->attempt};
+	for (size_t i = 0; command_kind(command) == COMMAND_RESULTS && i < command->results->n_returned; i++) {
+		const Log__Returned *returned = command->results->returned[i];
+		struct call_id call = {command->results->instance, returned->ref, returned->attempt};
 		if (ref_is_activation(returned->ref))
 			activated = msec_earlier(activated, dispatch_started(dispatch, call));
 	}

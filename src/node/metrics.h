@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_NODE_METRICS_H
 #define CLUSTERD_NODE_METRICS_H
 
+#include "coordinator/command.h"
 #include "base/histogram.h"
 #include "base/slice.h"
 #include "base/time.h"
@@ -15,7 +16,6 @@
 #define METRIC_NAMES_MAX 200 /* in each table */
 #define METRIC_OTHER_NAMES "(other)"
 
-struct command;
 struct effect;
 struct node;
 
@@ -75,7 +75,7 @@ bool node_visit_problems(const struct node *node, void (*each)(void *context, co
 
 /* For node.c, apply.c and effects.c. */
 void metrics_finish(struct node_metrics *metrics);
-void metrics_count_command(struct node *node, const struct command *command);
+void metrics_count_command(struct node *node, const Log__Entry *command);
 void metrics_count_effect(struct node *node, const struct effect *effect);
 
 #endif

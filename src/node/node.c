@@ -157,7 +157,7 @@ void node_on_term_started(struct node *node)
 	 * wait for a server that is down, because that server can return only with a release that knows the version. */
 	if (versions_current(node) < MACHINE_VERSION_OLDEST)
 		replica_raise_version(node, MACHINE_VERSION_OLDEST);
-	node_propose(node, &(struct command){.kind = COMMAND_NOOP}, true);
+	node_propose(node, &ENTRY_NOOP(), true);
 	roster_begin_term(node);
 	tls_policy_begin_term(node);
 	calls_timers_changed(node, true);
@@ -246,7 +246,7 @@ static void housekeeping(struct node *node)
 	comparing_ask(node);
 	node->next_housekeeping = now + (leased ? LEASED_SESSIONS_MS : HOUSEKEEPING_MS);
 	if (machine_has_expired(node->machine, node_time(node)) > 0) {
-		node_propose(node, &(struct command){.kind = COMMAND_EXPIRE}, true);
+		node_propose(node, &ENTRY_EXPIRE(), true);
 		node->next_housekeeping = now + EXPIRING_MS;
 	}
 }

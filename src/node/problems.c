@@ -168,8 +168,20 @@ static int find_all(struct look *look)
 
 static void propose(struct node *node, const struct problem_rows *rows, struct slice workflow, struct slice args)
 {
-	struct command command = {.kind = COMMAND_PROBLEMS, .problems = {rows->all, rows->count, workflow, args, 0}};
+	struct arena arena = {0};
+	Log__ProblemRow *all = arena_alloc(&arena, rows->count * sizeof *all);
+	for (size_t i = 0; i < rows->count; i++) {
+		const struct problem_row *row = &rows->all[i];
+		all[i] = LOG_PROBLEM_ROW(.kind = to_bytes(row->kind), .subject = to_bytes(row->subject),
+		                         .severity = to_bytes(row->severity), .cause = to_bytes(row->cause),
+		                         .remedy = to_bytes(row->remedy), .since_ms = row->since_ms,
+		                         .instance = row->instance, .job = row->job, .ended_ms = row->ended_ms,
+		                         .announced = row->announced, .deleted = row->deleted);
+	}
+	Log__Entry command = ENTRY_PROBLEMS(.rows = LOG_LIST(&arena, all, rows->count), .n_rows = rows->count,
+	                                    .workflow = to_bytes(workflow), .args = to_bytes(args));
 	node_propose(node, &command, true);
+	arena_finish(&arena);
 	node->problems->proposed_index = raft_last_index(node->raft);
 }
 

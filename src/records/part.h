@@ -4,10 +4,6 @@
 #ifndef CLUSTERD_RECORDS_PART_H
 #define CLUSTERD_RECORDS_PART_H
 
-#include "base/slice.h"
-
-#include <stdint.h>
-
 enum part_kind {
 	PART_PUT_KEY,
 	PART_DELETE_KEY,
@@ -29,13 +25,6 @@ enum part_time {
 	PART_IF_ROLLED_OUT,
 	PART_OTHERWISE, /* The job has ended or left this version without completing a rollout. */
 	PART_TIME_END,
-};
-
-struct part {
-	enum part_kind kind;
-	enum part_time time;
-	struct slice name, value, scope;
-	struct slice author; /* The name of the client's token, for the audit table. */
 };
 
 #endif

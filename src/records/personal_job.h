@@ -14,9 +14,9 @@
 #define PERSONAL_NAME_PREFIX "user-"  /* With the owner, this is the job's name, which no definition can have. */
 #define PERSONAL_INPUT_PURPOSE "personal_input" /* This is the purpose of the input's envelope, and its table. */
 
-/* What a log entry says of a new personal job. */
+/* A new personal job, from a log entry or from the rows of the job that it retries. */
 struct personal_job {
-	struct slice owner; /* If this is empty, the job is not personal. */
+	struct slice owner;
 	struct slice label;
 	struct slice settings; /* These are lines as in a job file. */
 	bool is_confined; /* A personal token has asked for it, so it never runs as root or as a node's own user. */

@@ -1,7 +1,7 @@
 /* See personal_input.h. */
 #include "wire/personal_input.h"
 
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/message.h"
 
 static bool has_zero(ProtobufCBinaryData bytes)

@@ -147,17 +147,17 @@ static int unpack_snapshot(const Clusterd__Wire__SnapshotHead *packed, struct ar
 static int decode_configuration(struct slice body, struct arena *arena, const struct raft_configuration **ret_configuration,
                                 struct error *error)
 {
-	struct command command;
+	Log__Entry *command;
 	int code = command_decode(body, arena, &command, error);
 	if (code != 0)
 		return code;
-	if (command.kind != COMMAND_CONFIGURATION)
+	if (command_kind(command) != COMMAND_CONFIGURATION)
 		return error_set(error, ERR_INVALID, "an entry marked as a Raft configuration does not contain one");
 	struct raft_configuration *configuration = arena_alloc(arena, sizeof *configuration);
-	*configuration = (struct raft_configuration){.count = (uint32_t)command.configuration.count};
-	for (size_t i = 0; i < command.configuration.count; i++)
-		configuration->members[i] =
-			(struct raft_member){command.configuration.members[i].id, command.configuration.members[i].voter};
+	*configuration = (struct raft_configuration){.count = (uint32_t)command->configuration->n_members};
+	for (size_t i = 0; i < command->configuration->n_members; i++)
+		configuration->members[i] = (struct raft_member){command->configuration->members[i]->id,
+		                                                 command->configuration->members[i]->voter};
 	*ret_configuration = configuration;
 	return 0;
 }

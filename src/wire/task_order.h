@@ -3,7 +3,7 @@
 #define CLUSTERD_WIRE_TASK_ORDER_H
 
 #include "proto/wire.pb-c.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "workflow/jobs/job.h"
 
 /* `i` is less than JOB_VOLUMES_MAX. */

@@ -8,7 +8,7 @@
 
 __typeof__(command_encode) __real_command_encode, __wrap_command_encode;
 
-void __wrap_command_encode(const struct command *command, struct arena *scratch, struct buffer *out)
+void __wrap_command_encode(const Log__Entry *command, struct arena *scratch, struct buffer *out)
 {
 	size_t begin = out->size;
 	__real_command_encode(command, scratch, out);

@@ -3,7 +3,7 @@
 
 #include "coordinator/command.h"
 #include "proto/log.pb-c.h"
-#include "proto/log_versions.h"
+#include "proto/log_macros.h"
 
 #include <assert.h>
 
@@ -90,5 +90,5 @@ static const char *find_newer(const ProtobufCMessageDescriptor *message, struct 
 
 const char *log_check_find_newer(struct slice entry, uint32_t version)
 {
-	return find_newer(&clusterd__log__entry__descriptor, entry, version);
+	return find_newer(&log__entry__descriptor, entry, version);
 }

@@ -7,8 +7,8 @@ cd "$work" || exit 1
 
 build() { # SED_SCRIPT: builds with a changed log.proto
 	sed "$1" "$root/proto/log.proto" >log.proto
-	"$cmake" -DINPUT=log.proto -DOUTPUT=proto/log_versions.h -P "$root/proto/log_versions.cmake" &&
-		"$cc" -fsyntax-only -D_GNU_SOURCE -I. -I"$root/src" "$root/src/wire/commands/log_versions.c"
+	"$cmake" -DINPUT=log.proto -DOUTPUT=proto -P "$root/proto/log_macros.cmake" && protoc-c --c_out=proto log.proto &&
+		"$cc" -fsyntax-only -D_GNU_SOURCE -I. -I"$root/src" "$root/src/wire/commands/validation.c"
 }
 refused() { # WHAT SED_SCRIPT MESSAGE
 	build "$2" >build.log 2>&1 && fail "the build accepts $1"
@@ -18,9 +18,10 @@ refused "a field without a version" '/^message Start /a\  bool extra = 999;' 'si
 refused "a command without a version" '/oneof command/a\    Noop extra = 999;  // new' 'since N'
 refused "a field on the line of its message" 's/^message Noop {/& bool extra = 1; /' 'since N'
 refused "an enum value without a version" 's/\(DRAIN_DONE = 2;\).*/\1/' 'since N'
-refused "a value that only the C code has" '/DRAIN_DONE/d' 'add the new value to DrainState'
+refused "a value that only the C code has" '/PART_OTHERWISE/d' 'add the new value to PartTime'
 refused "a value with another number" 's/DRAIN_DONE = 2/DRAIN_DONE = 3/' 'DRAIN_DONE has another number'
-refused "an unknown enum" 's/; enum DrainState/&s/' 'DrainStates, which is not declared'
+refused "an unknown enum" 's/, enum DrainState/&s/' 'DrainStates,'
+refused "a remark in the place of a rule" '/ stamp = /s/since 1;/since 1,/' 'is not'
 refused "a future version" '/ stamp = /s/since 1/since 999/' 'Entry.stamp in log.proto is newer'
 build '' || fail "the build refuses log.proto"
 
@@ -39,12 +40,11 @@ declared_for() { # VERSION: in the format of list_log.sh
 		$values{$1}++ if /^\tX\((\w+), \w+, \d+, (\d+)\)/ && $2 <= $ENV{VERSION};
 		print "$2 $values{$1}\n" if /^\tX\((\w+), (\w+), \d+\)/ && $values{$1};
 		END { print join(" ", $_, sort { $a <=> $b } @{$fields{$_}}), "\n" for keys %fields }
-	' proto/log_versions.h | LC_ALL=C sort
+	' proto/log_macros.h | LC_ALL=C sort
 }
 # Release 0.N has version N + 1 of the state machine.
 for directory in "$root"/tests/compat/released/0.*; do
 	same "release ${directory##*/} reads exactly what is declared for it" \
 		"$(declared_for $((${directory##*.} + 1)) | diff - "$directory/log.txt" 2>&1)" ""
 done
-same "each enumeration that the decoder checks is declared" "$(declared_for 999 | diff - <(bash "$root/tests/compat/list_log.sh" "$root"))" ""
 finish

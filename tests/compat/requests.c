@@ -119,7 +119,7 @@ static void describe_error(const struct answered *answered, struct buffer *out)
 }
 
 /* The description has the command, its small numbers and flags, and its audit name. */
-static void describe_entry(const Clusterd__Log__Entry *entry, struct buffer *out)
+static void describe_entry(const Log__Entry *entry, struct buffer *out)
 {
 	const ProtobufCMessage *command = &entry->noop->base; /* All commands share one place. */
 	buffer_format(out, "logs %s",
@@ -149,11 +149,10 @@ static char *serve(struct node_fixture *fixture, const struct probe *probe)
 	node_fixture_cancel(fixture, CLIENT, stream);
 	for (; logged < fixture->entry_count && text.size == 0; logged++) {
 		struct slice bytes = text_slice(fixture->entries[logged].body);
-		Clusterd__Log__Entry *entry = clusterd__log__entry__unpack(NULL, bytes.size,
-		                                                           (const uint8_t *)bytes.data);
+		Log__Entry *entry = log__entry__unpack(NULL, bytes.size, (const uint8_t *)bytes.data);
 		if (entry->session == request.session)
 			describe_entry(entry, &text);
-		clusterd__log__entry__free_unpacked(entry, NULL);
+		log__entry__free_unpacked(entry, NULL);
 	}
 	if (text.size == 0 && fixture->answered.count != answers && fixture->answered.code != 0)
 		describe_error(&fixture->answered, &text);
@@ -168,17 +167,17 @@ static char *describe_properties(struct node *node, const struct probe *probe)
 	static const char *const routes[] = {"leader", "consistent", "any server", "this node", "named node"};
 	const struct request_type *type = request_type_of(probe->request);
 	struct buffer text = BUFFER_EMPTY;
-	struct command command = {.audit.object = SLICE("")};
 	buffer_format(&text, "%s, %s%s; roles:", kinds[type->kind], routes[type->route],
 	              type->blocks(probe->request) ? ", blocks" : "");
 	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_TASK; role++) {
 		if (token_role_allows(role, request_permission(probe->request)))
 			buffer_format(&text, " %s", token_role_name(role));
 	}
-	audit_describe(&(struct request){.node = node, .message = probe->request, .payload = probe->payload}, &command,
-	               NULL);
-	if (command.audit.action.size != 0)
-		buffer_format(&text, "; audit: %.*s", SLICE_ARGS(command.audit.action));
+	Log__Audit audit = audit_describe(
+		&(struct request){.node = node, .message = probe->request, .payload = probe->payload}, &LOG_AUDIT(),
+		NULL);
+	if (audit.action.len != 0)
+		buffer_format(&text, "; audit: %.*s", SLICE_ARGS(to_slice(audit.action)));
 	return keep(&text);
 }
 

@@ -29,7 +29,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
 	&clusterd__wire__inspect__descriptor,
 	&clusterd__wire__registered__descriptor,
 	&clusterd__wire__rows__descriptor,
-	&clusterd__log__entry__descriptor,
+	&log__entry__descriptor,
 	/* At the end: the first byte of the inputs counts from the beginning. */
 	&clusterd__wire__raft_message__descriptor,
 	&clusterd__wire__presence__descriptor,

@@ -140,14 +140,14 @@ uint64_t __wrap_replica_applicable(const struct node *node)
 	return sim_planted == PLANT_APPLIED_UNSYNCED ? raft_commit_index(node->raft) : __real_replica_applicable(node);
 }
 
-void __real_node_propose(struct node *node, struct command *command, bool urgent);
-void __wrap_node_propose(struct node *node, struct command *command, bool urgent);
+void __real_node_propose(struct node *node, Log__Entry *command, bool urgent);
+void __wrap_node_propose(struct node *node, Log__Entry *command, bool urgent);
 
-void __wrap_node_propose(struct node *node, struct command *command, bool urgent)
+void __wrap_node_propose(struct node *node, Log__Entry *command, bool urgent)
 {
 	room_check_proposal(node, command);
 	bool fresh = node->host->clock.now(node->context) - node->cluster->autopilot.leader_since < FRESH_MS;
-	if (sim_planted == PLANT_NO_FIRST_ENTRY && command->kind == COMMAND_NOOP)
+	if (sim_planted == PLANT_NO_FIRST_ENTRY && command_kind(command) == COMMAND_NOOP)
 		return;
 	/* The next leader does not know what was answered. */
 	if (sim_planted == PLANT_SEQUENCE_FORGOTTEN && fresh && raft_term(node->raft) > 1)
@@ -221,14 +221,16 @@ bool __wrap_lease_clock_keep(struct lease_clock *clock, uint64_t lease, msec now
 	return __real_lease_clock_keep(clock, lease, now);
 }
 
-int __real_apply_put(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int __wrap_apply_put(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int __real_apply_put(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int __wrap_apply_put(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
-int __wrap_apply_put(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int __wrap_apply_put(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct command changed = *command;
-	if (sim_planted == PLANT_CONDITION_IGNORED && changed.put.lease != 0)
-		changed.put.condition.given = false;
+	Log__Put put = *command->put;
+	Log__Entry changed = *command;
+	changed.put = &put;
+	if (sim_planted == PLANT_CONDITION_IGNORED && changed.put->lease != 0)
+		changed.put->conditional = false;
 	int code = __real_apply_put(machine, &changed, ret_answer);
 	bool given = code == 0 && ret_answer->number == machine->applied_index;
 	if (sim_planted == PLANT_TOKEN_AGAIN && given && machine->applied_index % 4 == 0)

@@ -3,11 +3,11 @@
 #include "sim/sim_deployments.h"
 
 #include "base/json_reader.h"
-#include "coordinator/project_change.h"
+#include "coordinator/command.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "sim/sim_client.h"
 #include "sim/sim_jobs.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/content.h"
 
 #include <assert.h>
@@ -220,9 +220,9 @@ static Clusterd__Wire__Register *pack_file(const struct deployment *command)
 	content_hash(slice_of(content), hash);
 	template.path = path;
 	template.hash = hash;
-	template.content = to_bytes(slice_of(content));
+	template.content = bytes_of(content);
 	snprintf(value, sizeof value, "%04u", command->secret);
-	secret.value = to_bytes(slice_of(value));
+	secret.value = bytes_of(value);
 	body.files = &files;
 	body.n_files = 1;
 	body.attachments = &attachments;

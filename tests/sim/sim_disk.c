@@ -80,12 +80,13 @@ static void release_first(struct server *server)
 static struct text *emptied(struct slice body)
 {
 	struct arena arena = {0};
-	struct command command = {0};
+	Log__Entry *command;
 	struct error error;
 	struct buffer empty = BUFFER_EMPTY;
 	if (command_decode(body, &arena, &command, &error) == 0) {
-		command.kind = COMMAND_NOOP;
-		command_encode(&command, &arena, &empty);
+		command->command_case = LOG__ENTRY__COMMAND_NOOP;
+		command->noop = &LOG_NOOP();
+		command_encode(command, &arena, &empty);
 	}
 	struct text *text = text_create(buffer_slice(&empty));
 	buffer_finish(&empty);

@@ -497,9 +497,9 @@ bool __wrap_step_key_compute(const struct step_key_input *input, struct step_key
 	return __real_step_key_compute(&changed, ret_key);
 }
 
-bool __wrap_request_mentions_ready(const struct request *request, const struct command *command)
+bool __wrap_request_mentions_ready(const struct request *request, const Log__Entry *command)
 {
-	return (sim_planted == PLANT_KEY_BEFORE_FILE && command->kind == COMMAND_PUT) ||
+	return (sim_planted == PLANT_KEY_BEFORE_FILE && command_kind(command) == COMMAND_PUT) ||
 	       __real_request_mentions_ready(request, command);
 }
 

@@ -10,7 +10,7 @@
 #include "base/json.h"
 #include "base/json_reader.h"
 #include "coordinator/assignment.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/crypto/user_secret.h"
 
 #include <stdlib.h>

@@ -135,13 +135,15 @@ static struct job_settings *settings_of(const struct definition *definition)
 	return (struct job_settings *)(uintptr_t)definition->job;
 }
 
-int __real_apply_job_due(struct machine *machine, const struct command *command);
-int __wrap_apply_job_due(struct machine *machine, const struct command *command);
+int __real_apply_job_due(struct machine *machine, const Log__Entry *command);
+int __wrap_apply_job_due(struct machine *machine, const Log__Entry *command);
 
-int __wrap_apply_job_due(struct machine *machine, const struct command *command)
+int __wrap_apply_job_due(struct machine *machine, const Log__Entry *command)
 {
-	struct job *job = job_find(machine, command->job_due.job);
-	struct command changed = *command;
+	struct job *job = job_find(machine, command->job_due->job);
+	Log__JobDue due = *command->job_due;
+	Log__Entry changed = *command;
+	changed.job_due = &due;
 	if (job == NULL)
 		return __real_apply_job_due(machine, command);
 	struct job_settings *settings = settings_of(job->definition);
@@ -149,21 +151,21 @@ int __wrap_apply_job_due(struct machine *machine, const struct command *command)
 	const struct job *last = LIST_FIRST(&job->runs);
 	msec next = job->next_ms;
 	if (sim_planted == PLANT_DUE_TWICE)
-		changed.job_due.due = next;
+		changed.job_due->due = next;
 	if (sim_planted == PLANT_OVERLAP_IGNORED)
 		settings->overlap = JOB_OVERLAP_ALLOW;
 	int code = __real_apply_job_due(machine, &changed);
 	settings->overlap = overlap;
-	if (code == 0 && command->job_due.due != 0 && (job->next_ms != next || LIST_FIRST(&job->runs) != last))
-		due_check(job, command->job_due.due, machine->applied_index);
+	if (code == 0 && command->job_due->due != 0 && (job->next_ms != next || LIST_FIRST(&job->runs) != last))
+		due_check(job, command->job_due->due, machine->applied_index);
 	return code;
 }
 
-int __real_apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int __wrap_apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int __real_apply_allocations(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int __wrap_apply_allocations(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* All of its group have registered, when it has. */
-static void register_all(struct machine *machine, const struct command_allocation *change)
+static void register_all(struct machine *machine, const Log__AllocationChange *change)
 {
 	const struct allocation *allocation = allocation_find(machine, change->id);
 	if (change->event != ALLOCATION_EVENT_REGISTERED || allocation == NULL)
@@ -172,16 +174,15 @@ static void register_all(struct machine *machine, const struct command_allocatio
 		other->registered = other->registered || other != allocation;
 }
 
-static int apply_one(struct machine *machine, const struct command *command, const struct command_allocation *change,
+static int apply_one(struct machine *machine, const Log__Entry *command, const Log__AllocationChange *change,
                      struct answer *ret_answer)
 {
-	struct command one = *command;
+	Log__Entry one = *command;
 	const struct allocation *allocation = allocation_find(machine, change->id);
 	bool alone = sim_planted == PLANT_GROUP_ALONE && allocation != NULL && allocation->stopping;
 	struct job_settings *settings = alone ? settings_of(allocation->definition) : NULL;
 	bool group = alone && settings->group;
-	one.allocations.changes = change;
-	one.allocations.count = 1;
+	one.allocations = &LOG_ALLOCATIONS(.changes = LOG_ONE(change), .n_changes = 1);
 	if (sim_planted == PLANT_BARRIER_EARLY)
 		register_all(machine, change);
 	if (group)
@@ -192,18 +193,18 @@ static int apply_one(struct machine *machine, const struct command *command, con
 	return code;
 }
 
-int __wrap_apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int __wrap_apply_allocations(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	int code = 0;
 	for (struct job *job = machine->jobs; job != NULL && sim_planted == PLANT_VOLUME_SHARED; job = job->hh.next) {
 		if (job->definition->job->volume_count > 0)
 			settings_of(job->definition)->update.stop_first = JOB_STOP_FIRST_OFF;
 	}
-	for (size_t i = 0; i < command->allocations.count; i++)
-		rollouts_check_loss(machine, &command->allocations.changes[i]);
+	for (size_t i = 0; i < command->allocations->n_changes; i++)
+		rollouts_check_loss(machine, command->allocations->changes[i]);
 	if (sim_planted != PLANT_GROUP_ALONE && sim_planted != PLANT_BARRIER_EARLY)
 		return __real_apply_allocations(machine, command, ret_answer);
-	for (size_t i = 0; i < command->allocations.count && code == 0; i++)
-		code = apply_one(machine, command, &command->allocations.changes[i], ret_answer);
+	for (size_t i = 0; i < command->allocations->n_changes && code == 0; i++)
+		code = apply_one(machine, command, command->allocations->changes[i], ret_answer);
 	return code;
 }

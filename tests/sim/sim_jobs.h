@@ -8,6 +8,7 @@
 #ifndef CLUSTERD_SIM_SIM_JOBS_H
 #define CLUSTERD_SIM_SIM_JOBS_H
 
+#include "coordinator/command.h"
 #include "executor/tasks/allocations.h"
 #include "records/volume_stamp.h"
 #include "sim/sim_load.h"
@@ -17,7 +18,6 @@
 #include <uthash.h>
 
 struct client_request;
-struct command_allocation;
 struct sim_client;
 
 #define SIM_CPU 4000u /* of each machine */
@@ -197,7 +197,7 @@ bool jobs_lacks_nodes(const struct sim *sim, const struct client_request *reques
 
 /* sim_rollouts.c */
 /* Called before a change of an allocation is applied. */
-void rollouts_check_loss(const struct machine *machine, const struct command_allocation *change);
+void rollouts_check_loss(const struct machine *machine, const Log__AllocationChange *change);
 
 /* sim_job_checks.c */
 void jobs_check_start(struct server *server, const struct sim_ran *ran); /* it is about to run */

@@ -286,18 +286,18 @@ static void check_stored(struct machine *machine, struct slice file)
 	project_finish(&project);
 }
 
-int __real_apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int __wrap_apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int __real_apply_project(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int __wrap_apply_project(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
-int __wrap_apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int __wrap_apply_project(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	uint64_t units = machine_unit_count(machine);
 	int code = __real_apply_project(machine, command, ret_answer);
 	if (code == 0 && ret_answer->code != 0 && machine_unit_count(machine) != units)
 		sim_fail(sim_running, "a refused file has left its definitions");
-	if (code == 0 && ret_answer->code == 0 && command->registering.file_count > 0 &&
-	    slice_is(command->registering.files[0].path, "app"))
-		check_stored(machine, command->registering.files[0].text);
+	if (code == 0 && ret_answer->code == 0 && command->register_->n_files > 0 &&
+	    slice_is(to_slice(command->register_->files[0]->path), "app"))
+		check_stored(machine, to_slice(command->register_->files[0]->text));
 	return code;
 }
 

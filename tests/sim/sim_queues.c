@@ -48,15 +48,15 @@ static struct limit_change {
 } changes[LIMIT_CHANGES_MAX];
 static size_t change_count;
 
-static void note_change(const struct machine *machine, const struct command *command)
+static void note_change(const struct machine *machine, const Log__Entry *command)
 {
 	if (change_count > 0 && changes[change_count - 1].index >= machine->applied_index)
 		return;
 	assert(change_count < LIMIT_CHANGES_MAX);
 	struct limit_change *change = &changes[change_count++];
 	*change = (struct limit_change){machine->applied_index, machine->history_seq, "",
-	                                command->queue_limit.concurrency};
-	snprintf(change->pattern, sizeof change->pattern, "%.*s", SLICE_ARGS(command->queue_limit.pattern));
+	                                command->queue_limit->concurrency};
+	snprintf(change->pattern, sizeof change->pattern, "%.*s", SLICE_ARGS(to_slice(command->queue_limit->pattern)));
 }
 
 void queues_forget_limits_after(uint64_t index)
@@ -158,14 +158,14 @@ int __real_catalog_queue_first(struct catalog *catalog, struct slice queue, uint
 int __wrap_catalog_queue_first(struct catalog *catalog, struct slice queue, uint64_t *ret_instance);
 int __real_catalog_queue_join(struct catalog *catalog, struct slice queue, uint64_t instance, uint64_t position);
 int __wrap_catalog_queue_join(struct catalog *catalog, struct slice queue, uint64_t instance, uint64_t position);
-int __real_apply_queue_limit(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int __wrap_apply_queue_limit(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int __real_apply_queue_limit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int __wrap_apply_queue_limit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 int __real_running_give_turn(struct machine *machine, uint64_t id);
 int __wrap_running_give_turn(struct machine *machine, uint64_t id);
 int __real_catalog_queue_concurrency(struct catalog *catalog, struct slice queue, uint32_t *ret_concurrency);
 int __wrap_catalog_queue_concurrency(struct catalog *catalog, struct slice queue, uint32_t *ret_concurrency);
 
-int __wrap_apply_queue_limit(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int __wrap_apply_queue_limit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	note_change(machine, command);
 	return __real_apply_queue_limit(machine, command, ret_answer);

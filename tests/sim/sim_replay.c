@@ -59,13 +59,13 @@ static void apply_entry(struct sim *sim, struct sim_reference *replay, uint64_t 
 {
 	const struct sim_entry *entry = log_at(&sim->committed, index);
 	struct arena arena = {0};
-	struct command command;
+	Log__Entry *command;
 	struct error error = {0};
 	if (command_decode(text_slice(entry->body), &arena, &command, &error) != 0)
 		sim_fail(sim, "entry %" PRIu64 " of the log cannot be read: %s", index, error.text);
-	if (command.stamp <= machine_last_stamp(replay->machine))
+	if (command->stamp <= machine_last_stamp(replay->machine))
 		sim_fail(sim, "entry %" PRIu64 " of the log is not stamped above the one before", index);
-	if (machine_apply(replay->machine, index, entry->term, &command, &error) != 0)
+	if (machine_apply(replay->machine, index, entry->term, command, &error) != 0)
 		sim_fail(sim, "entry %" PRIu64 " of the log cannot be applied in a replay: %s", index, error.text);
 	arena_finish(&arena);
 }

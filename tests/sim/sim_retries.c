@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/instance_keys.h"
+#include "coordinator/state/instances/requests.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"
@@ -276,14 +277,12 @@ const struct sim_load load_of_retries = {
 /* --- watching the state machine, and injected bugs --- */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-int __real_apply_start(struct machine *machine, const struct command *command, struct answer *answer,
-                       struct error *error);
-int __wrap_apply_start(struct machine *machine, const struct command *command, struct answer *answer,
-                       struct error *error);
-int __real_apply_starts(struct machine *machine, const struct command *command, struct answer *answer,
-                        struct error *error);
-int __wrap_apply_starts(struct machine *machine, const struct command *command, struct answer *answer,
-                        struct error *error);
+int __real_apply_start(struct machine *machine, const Log__Entry *command, struct signal_source from,
+                       struct answer *answer, struct error *error);
+int __wrap_apply_start(struct machine *machine, const Log__Entry *command, struct signal_source from,
+                       struct answer *answer, struct error *error);
+int __real_apply_starts(struct machine *machine, const Log__Entry *command, struct answer *answer, struct error *error);
+int __wrap_apply_starts(struct machine *machine, const Log__Entry *command, struct answer *answer, struct error *error);
 bool __real_running_is_ending(const struct machine *machine, const struct running *running, struct slice signal);
 bool __wrap_running_is_ending(const struct machine *machine, const struct running *running, struct slice signal);
 int __real_instance_key_check_retry(struct machine *machine, uint64_t id, struct answer *ret_answer);
@@ -292,24 +291,23 @@ int __real_schedule_adopt_retry(struct machine *machine, uint64_t instance, stru
 int __wrap_schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slice args, bool *ret_waits);
 
 /* No answer names the instance of a scheduled run, so the client learns of all its instances here. */
-static int note_start(int code, const struct command *command, const struct answer *answer)
+static int note_start(int code, const Log__Entry *command, const struct answer *answer)
 {
-	if (code == 0 && answer->code == 0 && slice_is(command->start.process, "Keyed"))
+	if (code == 0 && answer->code == 0 && slice_is(to_slice(command->start->process), "Keyed"))
 		note_instance(&load.keyed, answer->number);
-	if (code == 0 && answer->code == 0 && slice_is(command->start.process, "Nightly"))
+	if (code == 0 && answer->code == 0 && slice_is(to_slice(command->start->process), "Nightly"))
 		note_instance(&load.nightly, answer->number);
 	return code;
 }
 
-int __wrap_apply_start(struct machine *machine, const struct command *command, struct answer *answer,
-                       struct error *error)
+int __wrap_apply_start(struct machine *machine, const Log__Entry *command, struct signal_source from,
+                       struct answer *answer, struct error *error)
 {
-	return note_start(__real_apply_start(machine, command, answer, error), command, answer);
+	return note_start(__real_apply_start(machine, command, from, answer, error), command, answer);
 }
 
 /* A client's start calls apply_start within one file, where the linker cannot come between. */
-int __wrap_apply_starts(struct machine *machine, const struct command *command, struct answer *answer,
-                        struct error *error)
+int __wrap_apply_starts(struct machine *machine, const Log__Entry *command, struct answer *answer, struct error *error)
 {
 	return note_start(__real_apply_starts(machine, command, answer, error), command, answer);
 }

@@ -14,14 +14,14 @@
 
 /* --- rollouts ------------------------------------------------------------------------------------------------------ */
 
-void __real_apply_stop_allocations(struct machine *machine, const struct command *command);
-void __wrap_apply_stop_allocations(struct machine *machine, const struct command *command);
+void __real_apply_stop_allocations(struct machine *machine, const Log__Entry *command);
+void __wrap_apply_stop_allocations(struct machine *machine, const Log__Entry *command);
 
 /* An update stops an old task only after its replacement has run for min_healthy. Other stops give a reason. */
-void __wrap_apply_stop_allocations(struct machine *machine, const struct command *command)
+void __wrap_apply_stop_allocations(struct machine *machine, const Log__Entry *command)
 {
-	for (size_t i = 0; i < command->stop_allocations.count && command->stop_allocations.reason.size == 0; i++) {
-		const struct allocation *old = allocation_find(machine, command->stop_allocations.ids[i]);
+	for (size_t i = 0; i < command->stop_allocations->n_ids && command->stop_allocations->reason.len == 0; i++) {
+		const struct allocation *old = allocation_find(machine, command->stop_allocations->ids[i]);
 		const struct allocation *new = old != NULL && !old->stopping ? old->replacement : NULL;
 		verdicts_check_stop(machine, old);
 		if (new == NULL || old->job->definition->job->group)
@@ -32,8 +32,8 @@ void __wrap_apply_stop_allocations(struct machine *machine, const struct command
 			         "allocation %" PRIu64 " is stopped after its replacement has run for %lld ms", old->id,
 			         (long long)ran);
 	}
-	if (slice_is(command->stop_allocations.reason, STOPPED_BY_TEMPLATE) &&
-	    !ran_of(sim_running, command->stop_allocations.ids[0])->health.is_outdated)
+	if (slice_is(to_slice(command->stop_allocations->reason), STOPPED_BY_TEMPLATE) &&
+	    !ran_of(sim_running, command->stop_allocations->ids[0])->health.is_outdated)
 		sim_fail(sim_running, "a task is restarted although its template has not changed");
 	__real_apply_stop_allocations(machine, command);
 }
@@ -111,10 +111,11 @@ void __wrap_placing_lose(struct placing *placing, uint64_t id, struct slice reas
 	__real_placing_lose(placing, id, reason);
 }
 
-void rollouts_check_loss(const struct machine *machine, const struct command_allocation *change)
+void rollouts_check_loss(const struct machine *machine, const Log__AllocationChange *change)
 {
 	const struct allocation *allocation = allocation_find(machine, change->id);
-	if (allocation == NULL || !slice_is(change->text, "its node is gone") || allocation_is_unwanted(allocation))
+	if (allocation == NULL || !slice_is(to_slice(change->text), "its node is gone") ||
+	    allocation_is_unwanted(allocation))
 		return;
 	if (strcmp(allocation->use->name, NODE_OF_BACKUP) == 0)
 		return; /* It cannot join a restored cluster. */

@@ -18,11 +18,11 @@
 #ifndef CLUSTERD_SIM_SIM_ROOM_H
 #define CLUSTERD_SIM_SIM_ROOM_H
 
+#include "coordinator/command.h"
 #include "sim/sim_jobs.h"
 
 #define ROOM_MINUTE ((msec)60000)
 
-struct command;
 struct effect;
 struct job;
 struct node_use;
@@ -67,7 +67,7 @@ void people_fill(struct sim *sim, uint64_t number, Clusterd__Wire__Request *mess
 /* sim_room_checks.c */
 void room_note_effect(const struct node *node, const struct effect *effect);
 void room_check_turn(const struct node *leader);
-void room_check_proposal(const struct node *leader, const struct command *command);
+void room_check_proposal(const struct node *leader, const Log__Entry *command);
 /* Whether the task fits on a usable node if the batch tasks with an id above `ignored_above` are not counted. */
 bool room_fits(const struct node *leader, const struct node_use *use, const struct job_settings *settings,
                uint64_t ignored_above);

@@ -125,11 +125,11 @@ static bool would_overlap_when_idle(const struct node *leader, const struct job_
 }
 
 /* Only an update stops a task without giving a reason. */
-static void check_gap(const struct node *leader, const struct command *command)
+static void check_gap(const struct node *leader, const Log__Entry *command)
 {
-	if (command->kind != COMMAND_STOP_ALLOCATIONS || command->stop_allocations.reason.size != 0)
+	if (command_kind(command) != COMMAND_STOP_ALLOCATIONS || command->stop_allocations->reason.len != 0)
 		return;
-	const struct allocation *old = machine_allocation(leader->machine, command->stop_allocations.ids[0]);
+	const struct allocation *old = machine_allocation(leader->machine, command->stop_allocations->ids[0]);
 	if (old == NULL || !is_own_service(old->job) || task_health(leader, old) < HEALTH_UNCONFIRMED)
 		return;
 	for (const struct allocation *one = old->job->allocations; one != NULL; one = allocation_next(one)) {
@@ -298,12 +298,12 @@ static void note_stop(const struct node *leader, const struct allocation *old, s
 }
 
 /* The task is owed room on both nodes, if the target still has the free room that the client has seen. */
-static void note_move(const struct node *leader, const struct job_control *control)
+static void note_move(const struct node *leader, const Log__JobControl *control)
 {
 	const struct job *job = machine_job_named(leader->machine, SLICE("roomdisk"));
 	const struct allocation *writer = job != NULL ? job->allocations : NULL;
 	const struct node_use *target = machine_nodes(leader->machine);
-	while (target != NULL && !(target->alive && slice_is(control->node_name, target->name)))
+	while (target != NULL && !(target->alive && slice_is(to_slice(control->node_name), target->name)))
 		target = target->hh.next;
 	watch.is_moving = true;
 	if (job != NULL)
@@ -314,17 +314,18 @@ static void note_move(const struct node *leader, const struct job_control *contr
 		table_put(&watch.debts, task_key(job->id, 0), OWED_ROOM_OF_MOVE);
 }
 
-void room_check_proposal(const struct node *leader, const struct command *command)
+void room_check_proposal(const struct node *leader, const Log__Entry *command)
 {
 	check_gap(leader, command);
 	if (!is_watched(leader))
 		return;
-	if (command->kind == COMMAND_JOB_CONTROL && command->job_control.action == JOB_ACTION_BEGIN_MOVE)
-		note_move(leader, &command->job_control);
-	for (size_t i = 0; command->kind == COMMAND_STOP_ALLOCATIONS && i < command->stop_allocations.count; i++) {
-		const struct allocation *old = machine_allocation(leader->machine, command->stop_allocations.ids[i]);
+	if (command_kind(command) == COMMAND_JOB_CONTROL && command->job_control->action == JOB_ACTION_BEGIN_MOVE)
+		note_move(leader, command->job_control);
+	for (size_t i = 0; command_kind(command) == COMMAND_STOP_ALLOCATIONS && i < command->stop_allocations->n_ids;
+	     i++) {
+		const struct allocation *old = machine_allocation(leader->machine, command->stop_allocations->ids[i]);
 		if (old != NULL)
-			note_stop(leader, old, command->stop_allocations.reason);
+			note_stop(leader, old, to_slice(command->stop_allocations->reason));
 	}
 }
 

@@ -4,7 +4,7 @@
 #include "sim/sim_room.h"
 
 #include "coordinator/state/jobs/jobs.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/message.h"
 
 #define OWNERS 3
@@ -25,8 +25,8 @@ void people_fill(struct sim *sim, uint64_t number, Clusterd__Wire__Request *mess
 	static char label[] = "share", settings[OWNERS][32] = {"count = 1", "count = 100", "count = 1000"}, owner[16];
 	Clusterd__Wire__PersonalInput input = CLUSTERD__WIRE__PERSONAL_INPUT__INIT;
 	size_t whose = number < 1000 ? 0 : number < 1010 ? 1 : 2;
-	input.directory = to_bytes(SLICE("/"));
-	input.script = to_bytes(SLICE("#!/bin/sh\n"));
+	input.directory = BYTES("/");
+	input.script = BYTES("#!/bin/sh\n");
 	message_append(&sim->scratch, &input.base);
 	submit.owner = strcpy(owner, owners[whose]);
 	submit.label = label;

@@ -91,28 +91,28 @@ static struct handed_out *attempt_of(uint64_t instance, uint32_t ref, uint64_t n
 	return NULL;
 }
 
-static void note_assigned(const struct command *command)
+static void note_assigned(const Log__Entry *command)
 {
-	for (size_t i = 0; i < command->assigned.count && command->assigned.node.size != 0; i++) {
-		const struct command_assignment *call = &command->assigned.calls[i];
+	for (size_t i = 0; i < command->assigned->n_calls && command->assigned->node.len != 0; i++) {
+		const Log__Assignment *call = command->assigned->calls[i];
 		struct handed_out *attempt = attempt_of(call->instance, call->ref, call->attempt);
 		if (attempt != NULL)
 			attempt->is_recorded = !attempt->fan->is_cancelled;
 	}
 }
 
-static void note_command(const struct machine *machine, const struct command *command)
+static void note_command(const struct machine *machine, const Log__Entry *command)
 {
-	if (command->kind == COMMAND_START && machine_last_instance(machine) > record.last_instance &&
-	    load_owning(command->start.process) == &load_of_steps)
-		fans[(uint32_t)json_get_number(command->start.args, "x") / FAN_STRIDE].instance = machine_last_instance(
-			machine);
-	else if (command->kind == COMMAND_ASSIGNED)
+	if (command_kind(command) == COMMAND_START && machine_last_instance(machine) > record.last_instance &&
+	    load_owning(to_slice(command->start->process)) == &load_of_steps)
+		fans[(uint32_t)json_get_number(to_slice(command->start->args), "x") / FAN_STRIDE].instance =
+			machine_last_instance(machine);
+	else if (command_kind(command) == COMMAND_ASSIGNED)
 		note_assigned(command);
 	record.last_instance = machine_last_instance(machine);
-	for (size_t kind = 0; kind < FAN_KINDS && command->kind == COMMAND_PAUSE_PROCESS; kind++) {
-		if (slice_is(command->pause_process.name, fan_processes[kind].name))
-			record.is_paused[kind] = command->pause_process.paused;
+	for (size_t kind = 0; kind < FAN_KINDS && command_kind(command) == COMMAND_PAUSE_PROCESS; kind++) {
+		if (slice_is(to_slice(command->pause_process->name), fan_processes[kind].name))
+			record.is_paused[kind] = command->pause_process->paused;
 	}
 }
 
@@ -154,7 +154,7 @@ static bool is_of_live_server(const struct sim *sim, const struct machine *machi
 	return false;
 }
 
-void step_checks_applied(const struct machine *machine, uint64_t index, const struct command *command)
+void step_checks_applied(const struct machine *machine, uint64_t index, const Log__Entry *command)
 {
 	if (index <= record.index || !is_of_live_server(sim_running, machine))
 		return;
@@ -167,19 +167,19 @@ void step_checks_applied(const struct machine *machine, uint64_t index, const st
 __typeof__(apply_control) __real_apply_control, __wrap_apply_control;
 
 /* Only the answer tells whether the command came too late, or was a repetition. */
-int __wrap_apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
+int __wrap_apply_control(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
                          struct error *error)
 {
 	int code = __real_apply_control(machine, command, ret_answer, error);
 	if (!sim_has_load(sim_running, LOAD_STEPS) || code != 0 || ret_answer->code != 0 ||
 	    machine_applied_index(machine) <= record.index || !is_of_live_server(sim_running, machine))
 		return code;
-	struct fan *fan = fan_of(command->kind == COMMAND_CANCEL ? command->cancel.instance
-	                                                         : command->control.instance);
-	if (fan != NULL && command->kind == COMMAND_CANCEL)
+	struct fan *fan = fan_of(command_kind(command) == COMMAND_CANCEL ? command->cancel->instance
+	                                                                 : command->control->instance);
+	if (fan != NULL && command_kind(command) == COMMAND_CANCEL)
 		fan->is_cancelled = true;
 	else if (fan != NULL)
-		fan->is_paused = command->control.action == CONTROL_PAUSE;
+		fan->is_paused = command->control->action == CONTROL_PAUSE;
 	return code;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

@@ -67,7 +67,7 @@ extern uint32_t fan_count;
 void steps_task_begins(struct server *server, struct sim_task *task);
 
 /* sim_step_checks.c */
-void step_checks_applied(const struct machine *machine, uint64_t index, const struct command *command);
+void step_checks_applied(const struct machine *machine, uint64_t index, const Log__Entry *command);
 void step_checks_placed(const void *scheduler, uint64_t job);
 void step_checks_call_starts(struct server *server, struct call_id call);
 int32_t step_checks_priority(uint64_t instance, int32_t of_other_load);

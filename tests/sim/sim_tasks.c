@@ -1,7 +1,7 @@
 #include "sim/sim_bugs.h"
 #include "sim/sim_room.h"
 #include "sim/sim_deployments.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_steps.h"
@@ -91,8 +91,10 @@ static void report(struct server *server, const struct sim_task *task)
 		.outdated = task->alive && task->ran->health.is_outdated,
 		.exit_code = sim_planted == PLANT_CODE_LOST && !task->lost ? 0 : task->code,
 		.exit_signal = task->signal,
-		.text = to_bytes(slice_of(task->text)),
-		.output = !prints ? TASK_OUTCOME_NONE : good ? TASK_OUTCOME_VALUE : TASK_OUTCOME_FAULT,
+		.text = bytes_of(task->text),
+		.output = !prints ? TASK_OUTCOME_NONE
+	                  : good  ? TASK_OUTCOME_VALUE
+	                          : TASK_OUTCOME_FAULT,
 	};
 	node_task_report(server->node, &report,
 	                 slice_of(!prints ? "" : good ? task->output : task->code != 0 ? "it has failed" : "it has printed no JSON"));

@@ -9,17 +9,17 @@
 
 /* Bugs of sessions and topics, planted like those of sim_bugs.c; and where state machines are followed. */
 
-int __real_machine_apply(struct machine *machine, uint64_t index, uint64_t term, const struct command *command,
+int __real_machine_apply(struct machine *machine, uint64_t index, uint64_t term, const Log__Entry *command,
                          struct error *error);
-int __wrap_machine_apply(struct machine *machine, uint64_t index, uint64_t term, const struct command *command,
+int __wrap_machine_apply(struct machine *machine, uint64_t index, uint64_t term, const Log__Entry *command,
                          struct error *error);
 
-int __wrap_machine_apply(struct machine *machine, uint64_t index, uint64_t term, const struct command *command,
+int __wrap_machine_apply(struct machine *machine, uint64_t index, uint64_t term, const Log__Entry *command,
                          struct error *error)
 {
 	int code = __real_machine_apply(machine, index, term, command, error);
-	bool may_change = command->kind == COMMAND_PUBLISH || command->kind == COMMAND_UNPUBLISH ||
-	                  command->kind == COMMAND_CLOSE_SESSION || command->kind == COMMAND_SWEEP;
+	bool may_change = command_kind(command) == COMMAND_PUBLISH || command_kind(command) == COMMAND_UNPUBLISH ||
+	                  command_kind(command) == COMMAND_CLOSE_SESSION || command_kind(command) == COMMAND_SWEEP;
 	if (code == 0 && may_change)
 		topics_applied(machine, index);
 	if (code == 0 && sim_has_load(sim_running, LOAD_STEPS))

@@ -100,11 +100,11 @@ int __wrap_verdict_note_secrets(struct machine *machine, struct job *job)
 	return __real_verdict_note_secrets(machine, job);
 }
 
-static void check_undo(const struct machine *machine, const struct job *job, const struct command *command)
+static void check_undo(const struct machine *machine, const struct job *job, const Log__Entry *command)
 {
 	struct catalog_awaited awaited = {0};
-	bool gives_up = command->rollout.action == ROLLOUT_JUDGE && command->rollout.version == BECAUSE_UNHEALTHY &&
-	                command->rollout.revision == job->verdict.entry;
+	bool gives_up = command->rollout->action == ROLLOUT_JUDGE && command->rollout->version == BECAUSE_UNHEALTHY &&
+	                command->rollout->revision == job->verdict.entry;
 	if (!gives_up || job->rollout.state != ROLLOUT_RUNNING || job->rollout.kind != ROLLOUT_KIND_UPDATE ||
 	    job->rollout.previous == NULL || has_volume(job))
 		return;
@@ -128,29 +128,29 @@ static void check_has_run(const struct job *job)
 		         SLICE_ARGS(job->definition->name));
 }
 
-int __real_apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int __wrap_apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int __real_apply_rollout(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int __wrap_apply_rollout(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* A user's restart has a session, and that of a project's step has no stamp. */
-int __wrap_apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int __wrap_apply_rollout(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	const struct job *job = machine_job(machine, command->rollout.job);
+	const struct job *job = machine_job(machine, command->rollout->job);
 	job = is_own(job) ? job : NULL;
-	if (job != NULL && command->rollout.action == ROLLOUT_RESTART && command->session == 0 && command->stamp != 0 &&
-	    job->rollout.state == ROLLOUT_FAILED && began_with_stored_secret(machine, job))
+	if (job != NULL && command->rollout->action == ROLLOUT_RESTART && command->session == 0 &&
+	    command->stamp != 0 && job->rollout.state == ROLLOUT_FAILED && began_with_stored_secret(machine, job))
 		sim_fail(sim_running, "the leader restarts job %.*s with the secret with which its rollout has failed",
 		         SLICE_ARGS(job->definition->name));
 	if (job != NULL)
 		check_undo(machine, job, command);
 	int code = __real_apply_rollout(machine, command, ret_answer);
-	if (job != NULL && command->rollout.action == ROLLOUT_COMPLETE && job->rollout.state == ROLLOUT_COMPLETED)
+	if (job != NULL && command->rollout->action == ROLLOUT_COMPLETE && job->rollout.state == ROLLOUT_COMPLETED)
 		check_has_run(job);
 	builds_check_verdict(machine);
-	if (job != NULL && command->rollout.action == ROLLOUT_JUDGE)
+	if (job != NULL && command->rollout->action == ROLLOUT_JUDGE)
 		sim_trace(sim_running, "the verdict on %.*s (job %" PRIu64 ", rollout %d %s) is %s: %.*s",
 		          SLICE_ARGS(job->definition->name), job->id, (int)job->rollout.kind,
 		          rollout_state_names[job->rollout.state], verdict_cause_name(job->verdict.cause),
-		          SLICE_ARGS(command->rollout.reason));
+		          SLICE_ARGS(to_slice(command->rollout->reason)));
 	return code;
 }
 

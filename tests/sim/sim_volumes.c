@@ -193,7 +193,7 @@ bool sim_volumes_recorded(struct sim *sim)
 __typeof__(volumes_stamp) __real_volumes_stamp, __wrap_volumes_stamp;
 __typeof__(catalog_volume_set_stamp) __real_catalog_volume_set_stamp, __wrap_catalog_volume_set_stamp;
 
-int __wrap_volumes_stamp(struct machine *machine, const struct job_control *control)
+int __wrap_volumes_stamp(struct machine *machine, const Log__JobControl *control)
 {
 	next_allocation = machine->next_allocation;
 	return sim_planted == PLANT_STAMP_UNRECORDED ? 0 : __real_volumes_stamp(machine, control);

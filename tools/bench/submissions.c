@@ -1,7 +1,7 @@
 /* clusterd-submissions submits many personal jobs on one connection. personal_jobs.sh runs it, because starting clusterctl
  * for each of them would take minutes. Each job has a label of its own, and 4 kB of variables. */
 #include "clusterctl/client.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/message.h"
 
 #include <stdio.h>

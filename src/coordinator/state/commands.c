@@ -23,21 +23,21 @@
 
 #include <assert.h>
 
-static int apply_node(struct machine *machine, const struct command *command)
+static int apply_node(struct machine *machine, const Log__Entry *command)
 {
 	struct catalog_node row = {
-		.id = command->node.id,
-		.name = command->node.name,
-		.role = command->node.role,
-		.address = command->node.address,
-		.datacenter = command->node.datacenter,
-		.state = command->node.state,
-		.generation = command->node.generation,
-		.tags = command->node.tags,
-		.cpu = command->node.cpu,
-		.memory = command->node.memory,
-		.port_low = command->node.port_low,
-		.port_high = command->node.port_high,
+		.id = command->node->id,
+		.name = to_slice(command->node->name),
+		.role = to_slice(command->node->role),
+		.address = to_slice(command->node->address),
+		.datacenter = to_slice(command->node->datacenter),
+		.state = to_slice(command->node->state),
+		.generation = command->node->generation,
+		.tags = to_slice(command->node->tags),
+		.cpu = command->node->cpu,
+		.memory = command->node->memory,
+		.port_low = command->node->port_low,
+		.port_high = command->node->port_high,
 	};
 	bool gone = slice_is(row.state, NODE_GONE);
 	int code = gone ? 0 : volumes_follow_name(machine, row.id, row.name);
@@ -53,22 +53,20 @@ static int apply_node(struct machine *machine, const struct command *command)
 	return catalog_node_put(machine->catalog, &row);
 }
 
-static int apply_close(struct machine *machine, const struct command *command)
+static int apply_close(struct machine *machine, const Log__Entry *command)
 {
 	int code = 0;
-	for (size_t i = 0; i < command->close_session.count && code == 0; i++)
-		code = session_close(machine, command->close_session.sessions[i]);
+	for (size_t i = 0; i < command->close_session->n_sessions && code == 0; i++)
+		code = session_close(machine, command->close_session->sessions[i]);
 	return code == 0 ? owned_sweep(machine) : code;
 }
 
-static int execute_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int execute_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	switch (command->kind) {
-	case COMMAND_RUN_JOBS:
-		return apply_run_jobs(machine, command, ret_answer);
+	switch (command_kind(command)) {
 	case COMMAND_DISPATCH_JOB:
-		return (command->dispatch_job.personal.owner.size != 0 ? apply_personal_job : apply_dispatch_job)(
-			machine, command, ret_answer);
+		return (command->dispatch_job->personal != NULL ? apply_personal_job
+		                                                : apply_dispatch_job)(machine, command, ret_answer);
 	case COMMAND_STOP_JOB:
 		return apply_stop_job(machine, command, ret_answer);
 	case COMMAND_SCALE_JOB:
@@ -96,14 +94,14 @@ static int execute_job(struct machine *machine, const struct command *command, s
 	}
 }
 
-static int execute_upkeep(struct machine *machine, const struct command *command)
+static int execute_upkeep(struct machine *machine, const Log__Entry *command)
 {
-	switch (command->kind) {
+	switch (command_kind(command)) {
 	case COMMAND_NOOP:
 	case COMMAND_OPEN_SESSION:
 		return 0;
 	case COMMAND_CORRECT_CLOCK:
-		return apply_correct_clock(machine, command->correct_clock.time);
+		return apply_correct_clock(machine, command->correct_clock->time_ms);
 	case COMMAND_CLOSE_SESSION:
 		return apply_close(machine, command);
 	case COMMAND_COMPARE:
@@ -118,31 +116,31 @@ static int execute_upkeep(struct machine *machine, const struct command *command
 	case COMMAND_NODE:
 		return apply_node(machine, command);
 	default:
-		assert(command->kind == COMMAND_CONFIGURATION);
+		assert(command_kind(command) == COMMAND_CONFIGURATION);
 		return apply_configuration(machine, command);
 	}
 }
 
-static int execute_configuration(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int execute_configuration(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	switch (command->kind) {
+	switch (command_kind(command)) {
 	case COMMAND_QUEUE_LIMIT:
 		return apply_queue_limit(machine, command, ret_answer);
 	case COMMAND_PROBLEMS:
 		return apply_problems(machine, command, ret_answer);
 	case COMMAND_REGISTER:
-		return apply_register(machine, command, ret_answer);
-	case COMMAND_PROJECT:
-		return apply_project(machine, command, ret_answer);
+		if (command->register_->project != NULL)
+			return apply_project(machine, command, ret_answer);
+		return (command->register_->run_jobs ? apply_run_jobs : apply_register)(machine, command, ret_answer);
 	default:
-		assert(command->kind == COMMAND_SET_SETTING);
+		assert(command_kind(command) == COMMAND_SET_SETTING);
 		return apply_setting(machine, command, ret_answer);
 	}
 }
 
-static int execute_key(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int execute_key(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	switch (command->kind) {
+	switch (command_kind(command)) {
 	case COMMAND_PUT:
 		return apply_put(machine, command, ret_answer);
 	case COMMAND_DELETE_KEY:
@@ -160,10 +158,10 @@ static int execute_key(struct machine *machine, const struct command *command, s
 }
 
 /* What an operator does to workflows. */
-static int execute_operation(struct machine *machine, const struct command *command, struct answer *ret_answer,
+static int execute_operation(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
                              struct error *error)
 {
-	switch (command->kind) {
+	switch (command_kind(command)) {
 	case COMMAND_RETRY:
 		return apply_in_scope(machine, command, apply_retry, ret_answer, error);
 	case COMMAND_FORK:
@@ -180,11 +178,10 @@ static int report_unwritten(const struct machine *machine, int code, struct erro
 	return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 }
 
-int command_execute(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                    struct error *error)
+int command_execute(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
 	int code = 0;
-	switch (command->kind) {
+	switch (command_kind(command)) {
 	case COMMAND_START:
 		return apply_starts(machine, command, ret_answer, error);
 	case COMMAND_RESULTS:
@@ -206,7 +203,6 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_QUEUE_LIMIT:
 	case COMMAND_PROBLEMS:
 	case COMMAND_REGISTER:
-	case COMMAND_PROJECT:
 	case COMMAND_SET_SETTING:
 		code = execute_configuration(machine, command, ret_answer);
 		break;
@@ -234,7 +230,6 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_END_LEASES:
 		code = execute_key(machine, command, ret_answer);
 		break;
-	case COMMAND_RUN_JOBS:
 	case COMMAND_DISPATCH_JOB:
 	case COMMAND_STOP_JOB:
 	case COMMAND_SCALE_JOB:

@@ -21,38 +21,38 @@ static void append_field(struct buffer *out, const char *name, struct slice plai
 	json_quote(out, plain);
 }
 
-static void files_print(const struct command *command, struct buffer *out)
+static void files_print(const Log__Entry *command, struct buffer *out)
 {
 	buffer_append_char(out, '[');
-	for (size_t i = 0; i < command->registering.file_count; i++) {
+	for (size_t i = 0; i < command->register_->n_files; i++) {
 		buffer_append_string(out, i > 0 ? ",{" : "{");
-		append_field(out, "path", command->registering.files[i].path);
+		append_field(out, "path", to_slice(command->register_->files[i]->path));
 		buffer_append_char(out, ',');
-		append_field(out, "text", command->registering.files[i].text);
+		append_field(out, "text", to_slice(command->register_->files[i]->text));
 		buffer_append_char(out, '}');
 	}
 	buffer_append_char(out, ']');
 }
 
-static void attachments_print(const struct command *command, const struct registration *registration, struct buffer *out)
+static void attachments_print(const Log__Entry *command, const struct registration *registration, struct buffer *out)
 {
 	buffer_append_char(out, '[');
-	for (size_t i = 0; i < command->registering.attachment_count; i++) {
+	for (size_t i = 0; i < command->register_->n_attachments; i++) {
 		buffer_append_string(out, i > 0 ? ",{" : "{");
-		append_field(out, "path", command->registering.attachments[i].path);
+		append_field(out, "path", to_slice(command->register_->attachments[i]->path));
 		buffer_append_char(out, ',');
-		append_field(out, "hash", command->registering.attachments[i].hash);
-		if (registration_has_template(registration, command->registering.attachments[i].path,
-		                              command->registering.attachments[i].hash)) {
+		append_field(out, "hash", to_slice(command->register_->attachments[i]->hash));
+		if (registration_has_template(registration, to_slice(command->register_->attachments[i]->path),
+		                              to_slice(command->register_->attachments[i]->hash))) {
 			buffer_append_char(out, ',');
-			append_field(out, "text", command->registering.attachments[i].content);
+			append_field(out, "text", to_slice(command->register_->attachments[i]->content));
 		}
 		buffer_append_char(out, '}');
 	}
 	buffer_append_char(out, ']');
 }
 
-void command_print_sources(const struct command *command, struct buffer *files, struct buffer *attachments)
+void command_print_sources(const Log__Entry *command, struct buffer *files, struct buffer *attachments)
 {
 	files_print(command, files);
 	attachments_print(command, &(struct registration){0}, attachments);
@@ -74,7 +74,7 @@ static void registration_print(const struct registration *registration, struct s
 	buffer_append_char(out, '}');
 }
 
-static int store_unit(struct machine *machine, const struct command *command, const struct registration *registration)
+static int store_unit(struct machine *machine, const Log__Entry *command, const struct registration *registration)
 {
 	struct buffer *text = &machine->scratch;
 	struct buffer attachments = BUFFER_EMPTY;
@@ -109,19 +109,20 @@ static int store_unit(struct machine *machine, const struct command *command, co
 	return code;
 }
 
-int register_command(struct machine *machine, const struct command *command, bool dry_run,
+int register_command(struct machine *machine, const Log__Entry *command, bool dry_run,
                      struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
 {
-	size_t file_count = command->registering.file_count;
-	size_t attachment_count = command->registering.attachment_count;
+	size_t file_count = command->register_->n_files;
+	size_t attachment_count = command->register_->n_attachments;
 	struct source_file *files = mem_array(file_count, sizeof *files);
 	struct attachment *attachments = mem_array(attachment_count, sizeof *attachments);
 	for (size_t i = 0; i < file_count; i++)
-		files[i] = (struct source_file){command->registering.files[i].path, command->registering.files[i].text};
+		files[i] = (struct source_file){to_slice(command->register_->files[i]->path),
+		                                to_slice(command->register_->files[i]->text)};
 	for (size_t i = 0; i < attachment_count; i++)
-		attachments[i] = (struct attachment){command->registering.attachments[i].path,
-		                                     command->registering.attachments[i].hash,
-		                                     command->registering.attachments[i].content};
+		attachments[i] = (struct attachment){to_slice(command->register_->attachments[i]->path),
+		                                     to_slice(command->register_->attachments[i]->hash),
+		                                     to_slice(command->register_->attachments[i]->content)};
 	int code = registry_register_as(machine->registry, machine->version, command_is_apply(command), files, file_count,
 	                                attachments, attachment_count, dry_run, ret_registration, diagnostics, error);
 	mem_free(attachments);
@@ -129,7 +130,7 @@ int register_command(struct machine *machine, const struct command *command, boo
 	return code;
 }
 
-int register_unit(struct machine *machine, const struct command *command, struct registration *ret_registration,
+int register_unit(struct machine *machine, const Log__Entry *command, struct registration *ret_registration,
                   struct buffer *ret_diagnostics, struct answer *ret_answer)
 {
 	struct error refused = {0};
@@ -138,7 +139,8 @@ int register_unit(struct machine *machine, const struct command *command, struct
 		*ret_answer = answer_error(refused.code, "%s", refused.text);
 		code = 0;
 	} else if (ret_registration->new_count > 0) {
-		schedules_warn(machine, ret_registration, command->kind != COMMAND_REGISTER, ret_diagnostics);
+		schedules_warn(machine, ret_registration,
+		               command->register_->run_jobs || command->register_->project != NULL, ret_diagnostics);
 		rates_warn(machine, ret_registration, ret_diagnostics);
 		code = store_unit(machine, command, ret_registration);
 		if (code != 0)
@@ -150,14 +152,14 @@ int register_unit(struct machine *machine, const struct command *command, struct
 	code = versions_restore_files(machine, command, ret_registration);
 	if (code == 0)
 		code = names_restore(machine, ret_registration);
-	if (code == 0 && command->kind != COMMAND_PROJECT)
-		code = registration_warn(machine, ret_registration, command->kind == COMMAND_RUN_JOBS, ret_diagnostics);
+	if (code == 0 && command->register_->project == NULL)
+		code = registration_warn(machine, ret_registration, command->register_->run_jobs, ret_diagnostics);
 	if (code != 0)
 		registration_finish(ret_registration);
 	return code;
 }
 
-int apply_register(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_register(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct registration registration;
 	struct buffer diagnostics = BUFFER_EMPTY;

@@ -32,21 +32,21 @@ int idempotency_find(struct machine *machine, struct slice key, struct slice fin
 	return 1;
 }
 
-int idempotency_record(struct machine *machine, const struct command *command, const struct answer *answer)
+int idempotency_record(struct machine *machine, const Log__Entry *command, const struct answer *answer)
 {
-	if (command->idempotency_key.size == 0 || answer->code != 0)
+	if (command->idempotency_key.len == 0 || answer->code != 0)
 		return 0;
 	struct catalog_idempotency row = {
-		.key = command->idempotency_key,
-		.fingerprint = command->fingerprint,
+		.key = to_slice(command->idempotency_key),
+		.fingerprint = to_slice(command->fingerprint),
 		.created_ms = machine->now,
 		.number = answer->number,
 		/* To a repeated start, the instance is one that already exists. */
-		.existed = answer->existed || command->kind == COMMAND_DISPATCH_JOB ||
-	                   (command->kind == COMMAND_START && command->start.signal.size == 0),
+		.existed = answer->existed || command_kind(command) == COMMAND_DISPATCH_JOB ||
+	                   (command_kind(command) == COMMAND_START && command->start->signal.len == 0),
 	};
 	/* With `existed`, the warning of a start would mean that its arguments differ. */
-	if (answer->text != NULL && (command->kind != COMMAND_START || answer->existed))
+	if (answer->text != NULL && (command_kind(command) != COMMAND_START || answer->existed))
 		row.text = text_slice(answer->text);
 	msec before = machine_time_before(machine, machine->now, IDEMPOTENCY_KEPT_MS);
 	return catalog_idempotency_insert(machine->catalog, &row, before, IDEMPOTENCY_KEPT_COUNT);

@@ -13,6 +13,6 @@
  * ERR_REUSED if the fingerprint differs. The caller releases its text. */
 int idempotency_find(struct machine *machine, struct slice key, struct slice fingerprint, struct answer *ret_answer);
 /* Stores the answer to a command that has a key. A refusal changed nothing and is not stored. */
-int idempotency_record(struct machine *machine, const struct command *command, const struct answer *answer);
+int idempotency_record(struct machine *machine, const Log__Entry *command, const struct answer *answer);
 
 #endif

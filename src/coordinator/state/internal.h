@@ -21,6 +21,13 @@ struct kept_answer {
 	UT_hash_handle hh;
 };
 
+/* Where the client of a session or a lease runs. It is only shown, and grants nothing. 0 stands for none. */
+struct client_origin {
+	uint64_t node; /* that of its task, or else the one that it is connected to */
+	uint64_t allocation;
+	uint64_t job;
+};
+
 struct session {
 	uint64_t id;
 	msec opened_ms;
@@ -159,15 +166,15 @@ struct machine {
 int sessions_load(struct machine *machine, struct error *error);
 void sessions_release(struct machine *machine);
 int sessions_flush(struct machine *machine);
-struct client_origin origin_resolve(const struct machine *machine, struct client_origin given);
-void session_open(struct machine *machine, const struct command *command);
+struct client_origin origin_resolve(const struct machine *machine, uint64_t node, uint64_t allocation);
+void session_open(struct machine *machine, const Log__Entry *command);
 int session_close(struct machine *machine, uint64_t id);
 /* NULL: there is none. */
 struct session *session_find(const struct machine *machine, uint64_t id);
 /* false: the command is not to be executed; its answer, if any, is among the effects. */
-bool session_admit(struct machine *machine, const struct command *command, struct session **ret_session);
+bool session_admit(struct machine *machine, const Log__Entry *command, struct session **ret_session);
 /* Records (session may be NULL) and emits the answer; takes its text. */
-void session_answer(struct machine *machine, struct session *session, const struct command *command,
+void session_answer(struct machine *machine, struct session *session, const Log__Entry *command,
                     struct answer take_answer);
 struct answer answer_error(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* What a key that was looked up with `code` (catalog_instance_by_key, catalog_job_by_key) is answered: with its `id`, or that it `did`
@@ -180,20 +187,19 @@ int definitions_load(struct machine *machine, struct error *error);
 /* This key in `meta` holds the id of the last unit that was registered before FEATURE_UNREADABLE_FIELDS. Up to that
  * unit, `as` gives an unreadable field its default. */
 #define META_LAST_LENIENT_UNIT "last_lenient_unit"
-int apply_register(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_register(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* What definitions.c does for COMMAND_REGISTER: `ret_registration` is released by the caller when 0 comes back and nothing was refused,
  * which the answer says. */
-int register_unit(struct machine *machine, const struct command *command, struct registration *ret_registration,
+int register_unit(struct machine *machine, const Log__Entry *command, struct registration *ret_registration,
                   struct buffer *ret_diagnostics, struct answer *ret_answer);
 /* registry_register_at with the command's files. It stores nothing in the catalog. */
-int register_command(struct machine *machine, const struct command *command, bool dry_run,
+int register_command(struct machine *machine, const Log__Entry *command, bool dry_run,
                      struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
 
 /* parts.c */
 /* As command_execute, with the command's parts. */
-int parts_execute(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                  struct error *error);
+int parts_execute(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
 /* Applies or drops the waiting parts whose job has an outcome. */
 int parts_settle(struct machine *machine, struct error *error);
 
@@ -210,10 +216,9 @@ extern const char *const call_state_names[];
 enum call_state call_state_parse(struct slice name);
 
 /* commands.c */
-int command_execute(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                    struct error *error);
+int command_execute(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
 
 /* machine.c */
-int apply_setting(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_setting(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 #endif

@@ -186,22 +186,27 @@ static void setting_loaded(void *context, struct slice name, struct slice value)
 		              NULL); /* a restore can pause a catalog of any version */
 }
 
-int apply_setting(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_setting(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct error refused = {0};
-	if (machine->version >= FEATURE_NETWORKS && slice_is(command->set_setting.name, NETWORK_RANGE_SETTING))
-		return networks_set_range(machine, command->set_setting.value, ret_answer);
-	if (machine->version >= FEATURE_PROBLEMS && slice_is(command->set_setting.name, NOTICE_WORKFLOW_SETTING))
-		return problems_set_notice_workflow(machine, command->set_setting.value, ret_answer);
-	if (machine->version >= FEATURE_BACKUP_APPROVAL && slice_is(command->set_setting.name, BACKUP_APPROVAL_SETTING))
-		return catalog_setting_set(machine->catalog, command->set_setting.name,
-		                           command->set_setting.value.size != 0 ? command->set_setting.value : SLICE(""));
-	if (setting_apply(machine, machine->version, command->set_setting.name, command->set_setting.value, &refused) !=
-	    0) {
+	if (machine->version >= FEATURE_NETWORKS &&
+	    slice_is(to_slice(command->set_setting->name), NETWORK_RANGE_SETTING))
+		return networks_set_range(machine, to_slice(command->set_setting->value), ret_answer);
+	if (machine->version >= FEATURE_PROBLEMS &&
+	    slice_is(to_slice(command->set_setting->name), NOTICE_WORKFLOW_SETTING))
+		return problems_set_notice_workflow(machine, to_slice(command->set_setting->value), ret_answer);
+	if (machine->version >= FEATURE_BACKUP_APPROVAL &&
+	    slice_is(to_slice(command->set_setting->name), BACKUP_APPROVAL_SETTING))
+		return catalog_setting_set(machine->catalog, to_slice(command->set_setting->name),
+		                           command->set_setting->value.len != 0 ? to_slice(command->set_setting->value)
+		                                                                : SLICE(""));
+	if (setting_apply(machine, machine->version, to_slice(command->set_setting->name),
+	                  to_slice(command->set_setting->value), &refused) != 0) {
 		*ret_answer = answer_error(refused.code, "%s", refused.text);
 		return 0;
 	}
-	return catalog_setting_set(machine->catalog, command->set_setting.name, command->set_setting.value);
+	return catalog_setting_set(machine->catalog, to_slice(command->set_setting->name),
+	                           to_slice(command->set_setting->value));
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
@@ -512,15 +517,15 @@ int machine_commit(struct machine *machine, struct error *error)
 
 /* --- commands ------------------------------------------------------------------------------------------------------ */
 
-static int execute(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                   struct error *error)
+static int execute(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
-	int known = idempotency_find(machine, command->idempotency_key, command->fingerprint, ret_answer);
+	int known = idempotency_find(machine, to_slice(command->idempotency_key), to_slice(command->fingerprint),
+	                             ret_answer);
 	if (known < 0)
 		return error_set(error, known, "the catalog cannot be read: %s", catalog_error(machine->catalog));
 	if (known == 1)
 		return 0;
-	int code = (command->part_count > 0 ? parts_execute : command_execute)(machine, command, ret_answer, error);
+	int code = (command->n_parts > 0 ? parts_execute : command_execute)(machine, command, ret_answer, error);
 	if (code == 0 && ((code = idempotency_record(machine, command, ret_answer)) != 0 ||
 	                  (code = audit_record(machine, command, ret_answer)) != 0))
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
@@ -528,7 +533,7 @@ static int execute(struct machine *machine, const struct command *command, struc
 	return code == 0 && !machine->no_part_waits ? parts_settle(machine, error) : code;
 }
 
-int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const struct command *command,
+int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const Log__Entry *command,
                   struct error *error)
 {
 	struct session *session;
@@ -571,14 +576,15 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_LENIENT_UNIT, machine->next_unit - 1);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));
-	if (command->kind == COMMAND_OPEN_SESSION) {
+	if (command_kind(command) == COMMAND_OPEN_SESSION) {
 		session_open(machine, command);
 		return 0;
 	}
 	if (!session_admit(machine, command, &session))
 		return 0;
 	if (machine->version >= FEATURE_STARTED_BY)
-		machine->requester = command->started_by.size != 0 ? command->started_by : command->audit.token;
+		machine->requester = command->started_by.len != 0 ? to_slice(command->started_by)
+		                                                  : command_audit_token(command);
 	int code = execute(machine, command, &answer, error);
 	machine->requester = SLICE("");
 	if (code == 0 && (code = projects_store_outcomes(machine)) != 0)

@@ -322,7 +322,7 @@ int machine_note_node(struct machine *machine, const struct catalog_node *row, s
 int machine_begin(struct machine *machine, struct error *error);
 /* Applies the command of log entry (index, term). An ERR_ ends the node: the catalog failed, or the entry cannot be. A command
  * that is refused is no error: its answer says so. */
-int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const struct command *command,
+int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const Log__Entry *command,
                   struct error *error);
 /* Between two commands of a transaction: what is over is written and put out of memory, and effects may be acted on. What is still
  * going on is written by machine_commit, once, however often it has changed; every function here that reads it sees to that. */
@@ -333,7 +333,7 @@ int machine_commit(struct machine *machine, struct error *error);
 int machine_commit_start(struct machine *machine, void (*wait)(void *context), void *context, struct error *error);
 #define MACHINE_CANNOT_COMMIT "the catalog cannot commit: %s"
 /* Whether applying the command needs no SQLite, so that it can proceed during a commit. */
-bool machine_applies_in_memory(const struct machine *machine, uint64_t term, const struct command *command);
+bool machine_applies_in_memory(const struct machine *machine, uint64_t term, const Log__Entry *command);
 bool machine_is_open(const struct machine *machine); /* a transaction is */
 
 /* The effects of what was applied since machine_effects_done, in order, after machine_pause or machine_commit. */

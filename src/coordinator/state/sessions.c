@@ -93,7 +93,7 @@ static void session_forget_below(struct machine *machine, struct session *sessio
 	session_dirty(machine, session);
 }
 
-static void emit_answer(struct machine *machine, const struct command *command, const struct answer *answer)
+static void emit_answer(struct machine *machine, const Log__Entry *command, const struct answer *answer)
 {
 	struct effect *effect = effect_add(machine, EFFECT_ANSWER, 0);
 	effect->session = command->session;
@@ -102,7 +102,7 @@ static void emit_answer(struct machine *machine, const struct command *command, 
 	text_hold(answer->text);
 }
 
-bool session_admit(struct machine *machine, const struct command *command, struct session **ret_session)
+bool session_admit(struct machine *machine, const Log__Entry *command, struct session **ret_session)
 {
 	*ret_session = NULL;
 	if (command->session == 0)
@@ -157,7 +157,7 @@ bool answer_known(const struct machine *machine, int code, struct slice key, uin
 	return code == 0 || code == ERR_CONFLICT;
 }
 
-void session_answer(struct machine *machine, struct session *session, const struct command *command,
+void session_answer(struct machine *machine, struct session *session, const Log__Entry *command,
                     struct answer take_answer)
 {
 	take_answer.sequence = command->sequence;
@@ -171,23 +171,23 @@ void session_answer(struct machine *machine, struct session *session, const stru
 }
 
 /* An allocation that has ended is left out, because a process may outlive its task. */
-struct client_origin origin_resolve(const struct machine *machine, struct client_origin given)
+struct client_origin origin_resolve(const struct machine *machine, uint64_t node, uint64_t allocation)
 {
 	if (machine->version < FEATURE_CLIENT_ORIGINS)
 		return (struct client_origin){0};
-	const struct allocation *task = machine_allocation(machine, given.allocation);
+	const struct allocation *task = machine_allocation(machine, allocation);
 	if (task == NULL)
-		return (struct client_origin){.node = given.node};
+		return (struct client_origin){.node = node};
 	return (struct client_origin){.node = task->node, .allocation = task->id, .job = task->job->id};
 }
 
-void session_open(struct machine *machine, const struct command *command)
+void session_open(struct machine *machine, const Log__Entry *command)
 {
 	struct session *session = session_create(machine, machine->next_session++, machine->now);
-	session->ttl = command->open_session.ttl;
-	session->origin = origin_resolve(machine, command->open_session.origin);
-	if (command->open_session.proof.size != 0)
-		memcpy(session->proof, command->open_session.proof.data, command->open_session.proof.size);
+	session->ttl = command->open_session->ttl_ms;
+	session->origin = origin_resolve(machine, command->open_session->node, command->open_session->allocation);
+	if (command->open_session->proof.len != 0)
+		memcpy(session->proof, command->open_session->proof.data, command->open_session->proof.len);
 	session_dirty(machine, session);
 	/* Whoever asked has no session yet: the asking node tells its requests apart by the number it put into `sequence`. */
 	emit_answer(machine, command, &(struct answer){.number = session->id, .sequence = command->sequence});

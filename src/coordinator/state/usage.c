@@ -4,19 +4,19 @@
 #include "catalog/tables/call_usage.h"
 #include "coordinator/state/internal.h"
 
-int usage_record_results(struct machine *machine, const struct command *results)
+int usage_record_results(struct machine *machine, const Log__Entry *results)
 {
 	int code = 0;
-	for (size_t i = 0; i < results->results.count && code == 0; i++) {
-		const struct command_returned *returned = &results->results.returned[i];
-		if (returned->usage.peak_memory == 0 || machine->version < FEATURE_USAGE)
+	for (size_t i = 0; i < results->results->n_returned && code == 0; i++) {
+		const Log__Returned *returned = results->results->returned[i];
+		if (returned->peak_memory == 0 || machine->version < FEATURE_USAGE)
 			continue;
 		const struct catalog_call_usage row = {
-			.instance = results->results.instance,
+			.instance = results->results->instance,
 			.ref = returned->ref,
 			.attempt = returned->attempt,
-			.cpu_ms = returned->usage.cpu_ms,
-			.peak_memory = returned->usage.peak_memory,
+			.cpu_ms = returned->cpu_ms,
+			.peak_memory = returned->peak_memory,
 		};
 		code = catalog_call_usage_put(machine->catalog, &row);
 	}

@@ -5,7 +5,7 @@
 #include "coordinator/state/jobs/jobs.h"
 
 /* The instance of the results must exist. */
-int usage_record_results(struct machine *machine, const struct command *results);
+int usage_record_results(struct machine *machine, const Log__Entry *results);
 int usage_record_task(struct machine *machine, struct allocation *ended, struct program_usage usage);
 
 #endif

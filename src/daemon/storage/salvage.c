@@ -44,12 +44,12 @@ static int commit(struct salvaging *salvaging, struct error *error)
 static int apply(void *context, const struct wal_record *record, struct error *error)
 {
 	struct salvaging *salvaging = context;
-	struct command command;
+	Log__Entry *command;
 	int code = command_decode(record->body, &salvaging->arena, &command, error);
 	if (code == 0 && salvaging->pending++ == 0)
 		code = machine_begin(salvaging->machine, error);
 	if (code == 0)
-		code = machine_apply(salvaging->machine, record->index, record->term, &command, error);
+		code = machine_apply(salvaging->machine, record->index, record->term, command, error);
 	arena_reset(&salvaging->arena);
 	if (code != 0) {
 		salvaging->failed = true;

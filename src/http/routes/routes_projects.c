@@ -1,5 +1,5 @@
 /* The routes of projects. Each change is one native request; the leader does the rest. */
-#include "coordinator/project_change.h"
+#include "coordinator/command.h"
 #include "queries/projects.h"
 #include "http/internal.h"
 

@@ -61,11 +61,11 @@ bool request_link(const struct request *request, struct link_claims *ret_link);
 bool link_check(const struct request *request);
 bool link_admits(const struct request *request, const struct link_claims *link);
 /* Marks the signal if the request was made with a link. Returns false if it has refused it for lack of room. */
-bool link_admits_signal(const struct request *request, struct command *command);
+bool link_admits_signal(const struct request *request, Log__Entry *command);
 
 /* audit.c */
 /* Adds the audit record to the command of an audited write. An object that is already set is kept. */
-void audit_describe(const struct request *request, struct command *command, struct buffer *storage);
+Log__Audit audit_describe(const struct request *request, const Log__Audit *given, struct buffer *storage);
 /* Runs the request's handler. If the request is audited but not a write, this records it unless it was refused. */
 void audit_handle(const struct request *request);
 

@@ -9,7 +9,7 @@
 #include "coordinator/state/keys/audited_keys.h"
 #include "node/api/handlers.h"
 #include "wire/actions.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/request.h"
 #include "workflow/jobs/backup_jobs.h"
 
@@ -125,20 +125,16 @@ static const char *token_of(const Clusterd__Wire__Request *message)
 	return message->caller != NULL ? message->caller->name : CLUSTER_TOKEN_NAME;
 }
 
-void audit_describe(const struct request *request, struct command *command, struct buffer *storage)
+Log__Audit audit_describe(const struct request *request, const Log__Audit *given, struct buffer *storage)
 {
-	struct slice object = command->audit.object;
 	const char *action = action_of(request);
-	command->audit = (struct command_audit){0};
 	if (action == NULL)
-		return;
-	if (object.data == NULL) {
+		return LOG_AUDIT();
+	if (given == NULL)
 		append_object(request, storage);
-		object = buffer_slice(storage);
-	}
-	command->audit.token = audit_text(slice_of(token_of(request->message)));
-	command->audit.action = slice_of(action);
-	command->audit.object = audit_text(object);
+	struct slice object = given != NULL ? to_slice(given->object) : buffer_slice(storage);
+	return LOG_AUDIT(.token = to_bytes(audit_text(slice_of(token_of(request->message)))),
+	                 .action = bytes_of(action), .object = to_bytes(audit_text(object)));
 }
 
 static void send_record(struct node *node, const char *token, const char *action, const char *object)
@@ -174,10 +170,10 @@ void audit_handle(const struct request *request)
 void request_record_audit(const struct request *request)
 {
 	const Clusterd__Wire__RecordAudit *body = request->message->record_audit;
-	struct command command = {.kind = COMMAND_NOOP};
-	command.audit.token = audit_text(slice_of(body->token));
-	command.audit.action = audit_text(slice_of(body->action));
-	command.audit.object = audit_text(slice_of(body->object));
+	Log__Entry command = LOG_ENTRY(BODY_NOOP(), .audit = &LOG_AUDIT());
+	command.audit->token = to_bytes(audit_text(slice_of(body->token)));
+	command.audit->action = to_bytes(audit_text(slice_of(body->action)));
+	command.audit->object = to_bytes(audit_text(slice_of(body->object)));
 	node_propose(request->node, &command, true);
 	respond_text(request, SLICE(""));
 }

@@ -55,7 +55,7 @@ bool request_seal_submission(const struct request *request);
 
 /* requests_sessions.c */
 /* `claimed` is the allocation in which the client says that it runs. */
-struct client_origin request_origin(const struct request *request, uint64_t claimed);
+void request_origin(const struct request *request, uint64_t claimed, uint64_t *ret_node, uint64_t *ret_allocation);
 void request_keep_session_arrived(const struct request *request);
 
 /* requests_topics.c */
@@ -64,7 +64,7 @@ bool request_catalog_topic(const struct request *request);
 /* requests_projects.c */
 bool request_seal_project(const struct request *request);
 /* requests_change.c: checks the files of a Register message, and proposes `command` with them. */
-void request_register_as(const struct request *request, struct command command);
+void request_register_as(const struct request *request, Log__Entry command);
 /* requests_secrets.c. The first encrypts a value from a client. The second, on the leader, checks that envelope and
  * encrypts it with its own key; `ret_equal` is the stored envelope if that has the same value, and otherwise empty.
  * Both return false if they have refused the request. */

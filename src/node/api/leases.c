@@ -50,9 +50,9 @@ void leases_end(struct node *node)
 		count++;
 	if (count == 0)
 		return;
-	struct command command = {.kind = COMMAND_END_LEASES};
-	command.end_leases.leases = ended;
-	command.end_leases.count = count;
+	Log__Entry command = ENTRY_END_LEASES();
+	command.end_leases->leases = ended;
+	command.end_leases->n_leases = count;
 	node_propose(node, &command, true);
 }
 
@@ -61,7 +61,7 @@ void leases_end(struct node *node)
 void request_grant_lease(const struct request *request)
 {
 	const Clusterd__Wire__GrantLease *body = request->message->grant_lease;
-	struct command command = {.kind = COMMAND_GRANT_LEASE};
+	Log__Entry command = ENTRY_GRANT_LEASE();
 	if (body->ttl_ms < LEASE_TTL_MIN || body->ttl_ms > LEASE_TTL_MAX) {
 		request_refuse(request, ERR_LIMIT, "lease TTL must be between %d ms and %d ms, not %" PRIu64,
 		               LEASE_TTL_MIN, LEASE_TTL_MAX, body->ttl_ms);
@@ -79,17 +79,17 @@ void request_grant_lease(const struct request *request)
 		               NODE_LEASES_MAX);
 		return;
 	}
-	command.grant_lease.ttl = (msec)body->ttl_ms;
-	command.grant_lease.owner = slice_of(body->owner);
-	command.grant_lease.origin = request_origin(request, body->allocation);
+	command.grant_lease->ttl_ms = (msec)body->ttl_ms;
+	command.grant_lease->owner = bytes_of(body->owner);
+	request_origin(request, body->allocation, &command.grant_lease->node, &command.grant_lease->allocation);
 	request_propose(request, &command);
 }
 
 void request_revoke_lease(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_END_LEASES};
-	command.end_leases.leases = &request->message->revoke_lease->lease;
-	command.end_leases.count = 1;
+	Log__Entry command = ENTRY_END_LEASES();
+	command.end_leases->leases = &request->message->revoke_lease->lease;
+	command.end_leases->n_leases = 1;
 	lease_clock_note_revocation(request->node->api->leases, request->message->revoke_lease->lease);
 	request_propose(request, &command);
 }

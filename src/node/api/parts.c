@@ -9,7 +9,7 @@
 #include "node/cluster/cluster.h"
 #include "queries/projects.h"
 #include "records/part.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define PARTS_MAX 4096
@@ -112,13 +112,13 @@ static bool convert_value(const struct request *request, struct arena *arena, co
 	return true;
 }
 
-bool parts_add(const struct request *request, struct arena *arena, struct command *command)
+bool parts_add(const struct request *request, struct arena *arena, Log__Entry *command)
 {
 	const Clusterd__Wire__Request *message = request->message;
-	struct part *parts = arena_alloc(arena, message->n_parts * sizeof *parts);
+	Log__Part *parts = arena_alloc(arena, message->n_parts * sizeof *parts);
 	size_t waiting = 0;
 	bool valid = true;
-	command->parts = parts;
+	command->parts = LOG_LIST(arena, parts, message->n_parts);
 	for (size_t i = 0; i < message->n_parts && valid; i++) {
 		const Clusterd__Wire__Part *part = message->parts[i];
 		struct buffer value = BUFFER_EMPTY;
@@ -133,13 +133,13 @@ bool parts_add(const struct request *request, struct arena *arena, struct comman
 			request_refuse(request, error.code, "%s", error.text);
 		valid = error.code == 0 && request_key_fits(request, part->name) &&
 		        convert_value(request, arena, part, &value);
-		parts[command->part_count++] = (struct part){
-			part->kind,
-			part->time,
-			slice_of(part->name),
-			{arena_string(arena, buffer_slice(&value)), value.size},
-			slice_of(part->scope),
-			slice_of(message->caller != NULL ? message->caller->name : CLUSTER_TOKEN_NAME)};
+		parts[command->n_parts++] = LOG_PART(.kind = part->kind, .time = part->time,
+		                                     .name = bytes_of(part->name),
+		                                     .value = to_bytes((struct slice){
+							     arena_string(arena, buffer_slice(&value)), value.size}),
+		                                     .scope = bytes_of(part->scope),
+		                                     .author = bytes_of(message->caller != NULL ? message->caller->name
+		                                                                                : CLUSTER_TOKEN_NAME));
 		buffer_finish(&value);
 	}
 	return valid;

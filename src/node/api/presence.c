@@ -185,9 +185,9 @@ bool sessions_keep(struct node *node, msec now)
 	forget_unknown(node, now);
 	if (count == 0)
 		return leased;
-	struct command command = {.kind = COMMAND_CLOSE_SESSION};
-	command.close_session.sessions = expired;
-	command.close_session.count = count;
+	Log__Entry command = ENTRY_CLOSE_SESSION();
+	command.close_session->sessions = expired;
+	command.close_session->n_sessions = count;
 	node_propose(node, &command, true);
 	return leased;
 }

@@ -50,9 +50,9 @@ bool request_settled(const struct request *request);
 /* The same for a read that only needs no commit to be running. */
 bool request_catalog_free(const struct request *request);
 /* Proposes the command with the request's session and sequence; its answer is the request's. */
-void request_propose(const struct request *request, struct command *command);
+void request_propose(const struct request *request, Log__Entry *command);
 /* The same, and the answer also gets the warnings. Each is a whole line that begins with "warning: ". */
-void request_propose_warning(const struct request *request, struct command *command, struct slice warnings);
+void request_propose_warning(const struct request *request, Log__Entry *command, struct slice warnings);
 
 /* Refuses it: there is no workflow or job (`what`) with this name, or not this version of it. */
 void request_unknown(const struct request *request, const char *what, struct slice name, uint32_t version);
@@ -75,7 +75,7 @@ bool request_attachments_ready(const struct request *request);
 bool request_program_ready(const struct request *request, struct slice hash, uint64_t size); /* The same for a submitted program. */
 /* Serves an OpenFile without a hash. Its payload is `starts` of the HTTP route listFiles, and the response is that route's. */
 void request_list_files(const struct request *request);
-bool request_mentions_ready(const struct request *request, const struct command *command); /* in values of any type */
+bool request_mentions_ready(const struct request *request, const Log__Entry *command); /* in values of any type */
 #define REQUEST_HELD_BYTES_MAX (64U << 20) /* of all requests that wait like this */
 struct text *request_pack(const Clusterd__Wire__Request *message);
 /* request_images.c: the same for the digests of a registration's images. */
@@ -97,7 +97,8 @@ bool request_refused_for_leader(const struct request *request, uint64_t leader);
 void request_signal_instance(const struct request *request, uint64_t id);
 
 /* requests_replies.c */
-struct command_envelope request_envelope(const struct request *request); /* of a start or a signal */
+/* Copies to a start or a signal whether the request wants a reply and redelivery, and its traceparent. */
+void request_add_envelope(const struct request *request, Log__Entry *command);
 /* Responds with the state of the workflow request `id`: now, or with `wait` when it is no longer pending. */
 void request_await_reply_of(const struct request *request, uint64_t id, bool wait);
 

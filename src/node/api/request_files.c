@@ -98,7 +98,7 @@ bool request_attachments_ready(const struct request *request)
 	return are_ready(request, &files);
 }
 
-bool request_mentions_ready(const struct request *request, const struct command *command)
+bool request_mentions_ready(const struct request *request, const Log__Entry *command)
 {
 	struct file_ids files = {0};
 	command_add_mentions(command, &files);

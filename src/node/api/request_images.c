@@ -22,7 +22,8 @@ bool node_image_known(const struct node *node, struct slice name, struct slice d
 
 static void put_row(struct node *node, char *take_name, struct slice manifests, struct slice description)
 {
-	struct command command = {.kind = COMMAND_IMAGE, .image = {slice_of(take_name), manifests, description}};
+	Log__Entry command = ENTRY_IMAGE(.name = bytes_of(take_name), .manifests = to_bytes(manifests),
+	                                 .description = to_bytes(description));
 	if (!node->failed && node_leads(node))
 		node_propose(node, &command, true);
 	mem_free(take_name);

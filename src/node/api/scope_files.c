@@ -9,7 +9,7 @@
 #include "catalog/tables/jobs/uploads.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "node/api/handlers.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/crypto/digest.h"
 #include "wire/request.h"
 
@@ -122,12 +122,12 @@ static bool read_owner(const struct request *request, const char *hash, char ret
 
 void request_claim_file(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_CLAIM_FILE};
+	Log__Entry command = ENTRY_CLAIM_FILE();
 	char owner[SCOPE_WORKFLOWS_MAX + 1];
 	if (!read_owner(request, request->message->claim_file->hash, owner))
 		return;
-	command.claim_file.hash = slice_of(request->message->claim_file->hash);
-	command.claim_file.owner = slice_of(owner);
+	command.claim_file->hash = bytes_of(request->message->claim_file->hash);
+	command.claim_file->owner = bytes_of(owner);
 	request_propose(request, &command);
 }
 

@@ -13,7 +13,7 @@
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
 #include "node/api/parts.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/crypto/envelope.h"
 #include "wire/frame.h"
 
@@ -402,7 +402,7 @@ static bool may_change(const struct request *request, const char *name)
 void request_create_token(const struct request *request)
 {
 	const Clusterd__Wire__CreateToken *body = request->message->create_token;
-	struct command command = {.kind = COMMAND_TOKEN};
+	Log__Entry command = ENTRY_TOKEN();
 	struct buffer envelope = BUFFER_EMPTY;
 	struct node *node = request->node;
 	enum token_role role;
@@ -423,14 +423,14 @@ void request_create_token(const struct request *request)
 	} else {
 		envelope_seal(node->secret, PURPOSE, slice_of(body->name), (uint64_t)node_time(node),
 		              to_slice(body->key), &envelope);
-		command.token.name = slice_of(body->name);
-		command.token.role = slice_of(token_role_name(role));
-		command.token.workflows = slice_of(scope.workflows);
-		command.token.keys = slice_of(scope.keys);
-		command.token.user = slice_of(scope.user);
-		command.token.ttl = (msec)body->ttl_ms;
-		command.token.identity = to_slice(body->identity);
-		command.token.envelope = buffer_slice(&envelope);
+		command.token->name = bytes_of(body->name);
+		command.token->role = bytes_of(token_role_name(role));
+		command.token->workflows = bytes_of(scope.workflows);
+		command.token->keys = bytes_of(scope.keys);
+		command.token->user = bytes_of(scope.user);
+		command.token->ttl_ms = (msec)body->ttl_ms;
+		command.token->identity = body->identity;
+		command.token->envelope = to_bytes(buffer_slice(&envelope));
 		request_propose(request, &command);
 	}
 	buffer_finish(&envelope);
@@ -459,8 +459,8 @@ bool token_seal_part(const struct request *request, const Clusterd__Wire__Part *
 
 void request_revoke_token(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_TOKEN};
-	command.token.name = slice_of(request->message->revoke_token->name);
+	Log__Entry command = ENTRY_TOKEN();
+	command.token->name = bytes_of(request->message->revoke_token->name);
 	if (may_change(request, request->message->revoke_token->name))
 		request_propose(request, &command);
 }

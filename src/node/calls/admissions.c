@@ -22,19 +22,19 @@ void admissions_add(struct node *node, struct call_id call)
 	const struct call *chosen = machine_call(node->machine, call.instance, call.ref);
 	admissions->is_urgent = admissions->is_urgent || chosen == NULL || admissions_job_ahead(node, chosen) == NULL;
 	mem_grow(admissions->chosen, admissions->capacity, admissions->count + 1);
-	admissions->chosen[admissions->count++] = (struct command_assignment){call.instance, call.ref, call.attempt,
-	                                                                      false};
+	admissions->chosen[admissions->count++] = LOG_ASSIGNMENT(.instance = call.instance, .ref = call.ref,
+	                                                         .attempt = call.attempt);
 }
 
 void admissions_propose(struct node *node)
 {
 	struct admissions *admissions = &node->calls->admissions;
 	for (size_t i = 0; i < admissions->count; i += PLACEMENTS_MAX) {
-		size_t left = admissions->count - i;
-		struct command command = {
-			.kind = COMMAND_ASSIGNED,
-			.assigned = {SLICE(""), admissions->chosen + i, left < PLACEMENTS_MAX ? left : PLACEMENTS_MAX},
-		};
+		Log__Assignment *calls[PLACEMENTS_MAX];
+		size_t count = 0;
+		for (; count < PLACEMENTS_MAX && i + count < admissions->count; count++)
+			calls[count] = &admissions->chosen[i + count];
+		Log__Entry command = ENTRY_ASSIGNED(.calls = calls, .n_calls = count);
 		if (admissions->is_urgent)
 			node_propose(node, &command, true);
 		else

@@ -8,9 +8,9 @@
 #include "node/calls/sites.h"
 
 struct admissions {
-	struct place *place;               /* of the scheduler */
-	struct spot spot;                  /* it has no site */
-	struct command_assignment *chosen; /* in this turn */
+	struct place *place;     /* of the scheduler */
+	struct spot spot;        /* it has no site */
+	Log__Assignment *chosen; /* in this turn */
 	size_t count, capacity;
 	bool is_urgent; /* one of them has no job ahead of it that waits for room */
 };

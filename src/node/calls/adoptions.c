@@ -21,8 +21,7 @@ static bool is_adoptable(void *context, struct slice workflow, uint32_t version,
 static void adopt(struct node *node, const struct running *running)
 {
 	const struct build *target = instance_trial_build(node->machine, running);
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = JOB_ACTION_MOVE_INSTANCE, .instance = running->id};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_MOVE_INSTANCE, .instance = running->id);
 	if (running->code == NULL && definition_is_function(running->workflow))
 		node_propose(node, &command, true);
 	else if (target != NULL && !trial_is_open(node, running->id, TRIAL_REF_MOVE))

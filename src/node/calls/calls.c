@@ -228,8 +228,8 @@ void node_calls_failing(struct node *node, uint64_t instance)
 		if (call->state != CALL_RUNNING || job == NULL || job->state == JOB_STOPPING ||
 		    (job_is_step(job) ? job->live > 0 : call->started_ms != 0))
 			continue;
-		struct command command = {.kind = COMMAND_STOP_JOB};
-		command.stop_job.job = job->id;
+		Log__Entry command = ENTRY_STOP_JOB();
+		command.stop_job->job = job->id;
 		node_propose(node, &command, true);
 	}
 }
@@ -243,7 +243,9 @@ void node_calls_note(struct node *node, struct site *site, struct call_id call, 
 	mem_grow(site->assigned, site->assigned_capacity, site->assigned_count + 1);
 	if (calls->assigned_count == 0)
 		calls->assigned_since = node->host->clock.now(node->context);
-	site->assigned[site->assigned_count++] = (struct command_assignment){call.instance, call.ref, call.attempt, after_refusal};
+	site->assigned[site->assigned_count++] = LOG_ASSIGNMENT(.instance = call.instance, .ref = call.ref,
+	                                                        .attempt = call.attempt,
+	                                                        .after_refusal = after_refusal);
 	calls->assigned_count++;
 }
 
@@ -255,10 +257,10 @@ static void activation_closed(struct node *node, struct call_id call)
 		unrecorded_remove(node, latest);
 }
 
-void node_calls_recorded(struct node *node, const struct command *command)
+void node_calls_recorded(struct node *node, const Log__Entry *command)
 {
-	for (size_t i = 0; i < command->assigned.count && node->calls->unrecorded != NULL; i++) {
-		const struct command_assignment *assigned = &command->assigned.calls[i];
+	for (size_t i = 0; i < command->assigned->n_calls && node->calls->unrecorded != NULL; i++) {
+		const Log__Assignment *assigned = command->assigned->calls[i];
 		struct unrecorded *latest = unrecorded_find(node, assigned->instance, assigned->ref);
 		if (latest != NULL && latest->attempt == assigned->attempt)
 			unrecorded_remove(node, latest);
@@ -357,11 +359,12 @@ void node_calls_propose_assigned(struct node *node)
 		return;
 	TAILQ_FOREACH(site, &calls->sites.all, link) {
 		for (size_t i = 0; i < site->assigned_count; i += ASSIGNED_AT_ONCE) {
-			struct command command = {.kind = COMMAND_ASSIGNED};
-			size_t left = site->assigned_count - i;
-			command.assigned.node = slice_of(site->name);
-			command.assigned.calls = site->assigned + i;
-			command.assigned.count = left < ASSIGNED_AT_ONCE ? left : ASSIGNED_AT_ONCE;
+			Log__Assignment *some[ASSIGNED_AT_ONCE];
+			size_t count = 0;
+			for (; count < ASSIGNED_AT_ONCE && i + count < site->assigned_count; count++)
+				some[count] = &site->assigned[i + count];
+			Log__Entry command = ENTRY_ASSIGNED(.node = bytes_of(site->name), .calls = some,
+			                                    .n_calls = count);
 			node_propose(node, &command, false);
 		}
 		site->assigned_count = 0;
@@ -565,26 +568,23 @@ void node_calls_heartbeat(struct node *node, struct call_id call)
 
 static void propose_results(struct node *node, uint64_t instance, const struct returned *returned, uint32_t count)
 {
-	struct command_returned *rows = arena_alloc(&node->arena, count * sizeof *rows);
+	Log__Returned *rows = arena_alloc(&node->arena, count * sizeof *rows);
 	for (uint32_t i = 0; i < count; i++) {
-		rows[i] = (struct command_returned){
-			.ref = returned[i].ref,
-			.attempt = returned[i].attempt,
-			.failed = returned[i].outcome == OUTCOME_FAILED,
-			.final = !returned[i].retryable,
-			.cause = (enum failure_cause)returned[i].cause,
-			.value = text_slice(returned[i].value),
-			.metadata = returned[i].metadata != NULL ? text_slice(returned[i].metadata) : SLICE(""),
-			.usage = returned[i].usage,
-			.reused_instance = returned[i].reused_instance,
-			.reused_ref = returned[i].reused_ref,
-			.secrets_hash = returned[i].secrets_hash,
-		};
+		rows[i] = LOG_RETURNED(.ref = returned[i].ref, .attempt = returned[i].attempt,
+		                       .failed = returned[i].outcome == OUTCOME_FAILED, .final = !returned[i].retryable,
+		                       .cause = (enum failure_cause)returned[i].cause,
+		                       .value = to_bytes(text_slice(returned[i].value)),
+		                       .metadata = to_bytes(returned[i].metadata != NULL
+		                                                    ? text_slice(returned[i].metadata)
+		                                                    : SLICE("")),
+		                       .cpu_ms = returned[i].usage.cpu_ms, .peak_memory = returned[i].usage.peak_memory,
+		                       .reused_instance = returned[i].reused_instance,
+		                       .reused_ref = returned[i].reused_ref, .secrets_hash = returned[i].secrets_hash);
 	}
-	struct command command = {.kind = COMMAND_RESULTS};
-	command.results.instance = instance;
-	command.results.returned = rows;
-	command.results.count = count;
+	Log__Entry command = ENTRY_RESULTS();
+	command.results->instance = instance;
+	command.results->returned = LOG_LIST(&node->arena, rows, count);
+	command.results->n_returned = count;
 	node_propose(node, &command, true);
 	arena_reset(&node->arena);
 }

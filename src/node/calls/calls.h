@@ -56,7 +56,7 @@ const struct call *node_calls_look(struct node *node, uint64_t instance, uint32_
 /* Whether what a call has given is of its type, and not too large: then it is in `scratch`, as it is carried. ERR_LIMIT, ERR_TYPE. */
 int node_calls_accept(struct node *node, const struct call *call, struct slice value, struct error *error);
 /* This COMMAND_ASSIGNED was applied. */
-void node_calls_recorded(struct node *node, const struct command *command);
+void node_calls_recorded(struct node *node, const Log__Entry *command);
 
 /* call_problems.c, on the leader */
 void calls_find_problems(struct node *node, struct problem_list *list);
@@ -93,7 +93,7 @@ void calls_request_received(struct node *node);
 /* Proposes waiting assignments and results, and writes the batch if it is due. */
 void calls_propose(struct node *node);
 /* Proposes a command that nothing waits for. It shares the sync of another one, or gets its own after a few milliseconds. */
-void calls_propose_soon(struct node *node, struct command *command);
+void calls_propose_soon(struct node *node, Log__Entry *command);
 bool calls_all_proposed(const struct node *node);
 bool calls_scanning(const struct node *node); /* a new leader is still loading the active instances */
 msec calls_deadline(const struct node *node, msec now);

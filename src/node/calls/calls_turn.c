@@ -168,7 +168,7 @@ static void fire_timers(struct node *node)
 	if (!may_fire_timers(node) || calls->next_timer > node_time(node))
 		return;
 	calls->timers_proposed = true;
-	node_propose(node, &(struct command){.kind = COMMAND_TIMERS}, true);
+	node_propose(node, &ENTRY_TIMERS(), true);
 }
 
 void calls_timers_turn(struct node *node)
@@ -188,7 +188,7 @@ void calls_request_received(struct node *node)
 	node->calls->request_expected_until = 0;
 }
 
-void calls_propose_soon(struct node *node, struct command *command)
+void calls_propose_soon(struct node *node, Log__Entry *command)
 {
 	node_propose(node, command, false);
 	if (node->calls->sync_by == 0)

@@ -32,8 +32,7 @@ bool node_calls_withdraw_unseen(struct node *node, uint64_t instance)
 
 void node_calls_cancel_unseen(struct node *node, uint64_t instance)
 {
-	node_propose(node, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, CONTROL_CANCEL_UNSEEN}},
-	             true);
+	node_propose(node, &ENTRY_CONTROL(.instance = instance, .action = CONTROL_CANCEL_UNSEEN), true);
 }
 
 bool node_calls_holds_unseen_run(const struct node *node, const struct call *call)

@@ -159,12 +159,9 @@ static void propose_report(struct node *node, struct check *check)
 	}
 	json_end_array(&json);
 	json_end_object(&json);
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = JOB_ACTION_END_CHECK,
-	                                           .job_name = check->build->name,
-	                                           .build = check->build->version,
-	                                           .position = check->checked,
-	                                           .text = buffer_slice(&report)};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_END_CHECK, .job_name = to_bytes(check->build->name),
+	                                       .build = check->build->version, .position = check->checked,
+	                                       .text = to_bytes(buffer_slice(&report)));
 	node_propose(node, &command, true);
 	check->proposed = true;
 	buffer_finish(&report);

@@ -61,12 +61,11 @@ bool file_records_propose(struct node *node, enum stored_file_event event, const
 		}
 		if (count == 0 || (count < STORED_FILES_MAX && i + 1 < files->count))
 			continue;
-		struct command command = {.kind = COMMAND_STORED_FILES,
-		                          .stored_files = {.event = event,
-		                                           .prefixes = {prefixes, count * STORED_FILE_PREFIX_DIGITS},
-		                                           .sizes = sizes,
-		                                           .count = count,
-		                                           .kept = msec_earlier(kept, STORED_FILE_KEPT_MAX_MS)}};
+		Log__Entry command = ENTRY_STORED_FILES(.event = event,
+		                                        .prefixes = to_bytes((struct slice){
+								prefixes, count * STORED_FILE_PREFIX_DIGITS}),
+		                                        .sizes = sizes, .n_sizes = count,
+		                                        .kept_ms = msec_earlier(kept, STORED_FILE_KEPT_MAX_MS));
 		node_propose(node, &command, true);
 		proposed = true;
 		count = 0;
@@ -140,9 +139,8 @@ static void propose_unused(struct node *node, const struct file_ids *unreference
 
 void node_files_reviewed(struct node *node, const struct file_inventory *inventory, msec kept)
 {
-	struct command command = {.kind = COMMAND_STORED_FILES,
-	                          .stored_files = {.instances = inventory->ended_releases,
-	                                           .instance_count = inventory->ended_release_count}};
+	Log__Entry command = ENTRY_STORED_FILES(.instances = (uint64_t *)inventory->ended_releases,
+	                                        .n_instances = inventory->ended_release_count);
 	mentioned_hashes_reset(&node->mentioned, &inventory->mentioned, inventory->index);
 	if (node->room == NODE_ROOM_EXHAUSTED)
 		return;

@@ -31,12 +31,12 @@ static void reencrypt(struct node *node, const char *table, struct slice name, s
 	struct buffer value = BUFFER_EMPTY;
 	struct buffer envelope = BUFFER_EMPTY;
 	if (envelope_open(node->secret, table, name, previous, &value, NULL) == 0) {
-		struct command command = {.kind = COMMAND_REENCRYPT};
+		Log__Entry command = ENTRY_REENCRYPT();
 		envelope_seal(node->secret, table, name, raft_last_index(node->raft), buffer_slice(&value), &envelope);
-		command.secret.table = slice_of(table);
-		command.secret.name = name;
-		command.secret.previous = (struct slice){previous.data, ENVELOPE_OVERHEAD};
-		command.secret.envelope = buffer_slice(&envelope);
+		command.put_secret->table = bytes_of(table);
+		command.put_secret->name = to_bytes(name);
+		command.put_secret->previous = to_bytes((struct slice){previous.data, ENVELOPE_OVERHEAD});
+		command.put_secret->envelope = to_bytes(buffer_slice(&envelope));
 		node_propose(node, &command, true);
 	}
 	buffer_finish(&value);

@@ -102,7 +102,7 @@ struct site {
 	struct orphan_list worker_orphans;
 	struct told_run *runs;    /* in the order in which it told them */
 	/* Assignments made and not yet proposed. */
-	struct command_assignment *assigned;
+	Log__Assignment *assigned;
 	size_t assigned_count;
 	size_t assigned_capacity;
 	TAILQ_ENTRY(site) link;

@@ -158,16 +158,10 @@ static void decide(struct node *node, struct trial *trial, struct slice reason, 
 	}
 	if (reason.size != 0)
 		buffer_format(&refusal, "%.*s: %.*s", SLICE_ARGS(reason), SLICE_ARGS(message));
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){
-		.action = JOB_ACTION_END_TRIAL,
-		.job_name = trial->build->name,
-		.build = trial->build->version,
-		.instance = instance,
-		.position = trial->until,
-		.step = trial->step,
-		.text = slice_of(buffer_string(&refusal)),
-	};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_END_TRIAL, .job_name = to_bytes(trial->build->name),
+	                                       .build = trial->build->version, .instance = instance,
+	                                       .position = trial->until, .task = trial->step,
+	                                       .text = bytes_of(buffer_string(&refusal)));
 	node_calls_propose_assigned(node); /* A run that has begun meanwhile must prevent the move. */
 	node_propose(node, &command, true);
 	await_command(node, trial, TRIAL_DECIDED, command.stamp);

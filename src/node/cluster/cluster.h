@@ -49,7 +49,7 @@ bool cluster_awaits_vote(const struct node *node);
 void cluster_clock_turn(struct node *node);
 /* correction.c, on the leader. The command of correction_prepare must be the next one that is proposed. */
 void correction_turn(struct node *node);
-int correction_prepare(struct node *node, struct command *ret_command, struct error *error);
+int correction_prepare(struct node *node, Log__CorrectClock *ret_command, struct error *error);
 bool correction_pending(const struct node *node);                     /* one has been proposed, and not applied yet */
 void correction_tell(const struct node *node, struct error *problem); /* for node_problem, on any node */
 void cluster_vote_saved(struct node *node);

@@ -14,7 +14,7 @@ void comparing_ask(struct node *node)
 	if (raft_configuration(node->raft)->count < 2 ||
 	    node_time(node) - machine_compared(node->machine) < machine_settings(node->machine)->compare_every)
 		return;
-	node_propose(node, &(struct command){.kind = COMMAND_COMPARE}, true);
+	node_propose(node, &ENTRY_COMPARE(), true);
 }
 
 /* Who began the cluster is not in its log: who came later has it in the tables since the first change of the group. */

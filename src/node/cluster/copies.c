@@ -140,11 +140,8 @@ void copies_take_inventory(const struct node *node, struct copy_inventory *inven
 
 void copies_propose_record(struct node *node, const struct member_facts *member, enum replica_record record)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = JOB_ACTION_SET_REPLICA,
-	                                           .node = member->id,
-	                                           .node_name = slice_of(member->name),
-	                                           .replica_record = record};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_SET_REPLICA, .node = member->id,
+	                                       .node_name = bytes_of(member->name), .task = record);
 	node_propose(node, &command, true);
 	node->cluster->copies.proposed_index = raft_last_index(node->raft);
 }

@@ -17,14 +17,14 @@ bool correction_pending(const struct node *node)
 	       node->cluster->correction_index > machine_applied_index(node->machine);
 }
 
-int correction_prepare(struct node *node, struct command *ret_command, struct error *error)
+int correction_prepare(struct node *node, Log__CorrectClock *ret_command, struct error *error)
 {
 	if (!clocks_agree(node, WRONG_MS))
 		return error_set(error, ERR_CONFLICT,
 		                 "the clock of the leader, %s, disagrees with the majority of servers; synchronize the "
 		                 "clocks first",
 		                 node->name);
-	*ret_command = (struct command){.kind = COMMAND_CORRECT_CLOCK, .correct_clock.time = node_wall(node)};
+	*ret_command = LOG_CORRECT_CLOCK(.time_ms = node_wall(node));
 	node->cluster->correction_term = raft_term(node->raft);
 	node->cluster->correction_index = raft_last_index(node->raft) + 1;
 	return 0;
@@ -39,15 +39,17 @@ static bool undoes_jump(const struct node *node)
 
 void correction_turn(struct node *node)
 {
-	struct command command = {.kind = COMMAND_NOOP};
+	Log__Entry command = ENTRY_CORRECT_CLOCK();
 	struct error error;
 	if (correction_pending(node))
 		return;
 	/* An idle cluster commits an entry now and then, so that its idle time is not taken for a jump. */
 	bool idle = node_time(node) - machine_time(node->machine) > machine_jump_threshold(node->machine) / 2 &&
 	            raft_last_index(node->raft) == machine_applied_index(node->machine);
-	if ((undoes_jump(node) && correction_prepare(node, &command, &error) == 0) || idle)
+	if (undoes_jump(node) && correction_prepare(node, command.correct_clock, &error) == 0)
 		node_propose(node, &command, true);
+	else if (idle)
+		node_propose(node, &ENTRY_NOOP(), true);
 }
 
 void correction_tell(const struct node *node, struct error *problem)

@@ -49,7 +49,7 @@ static struct noted *noted_find(const struct node *node, uint64_t id)
 
 static void propose_row(struct node *node, const struct gossip_member *member, const char *state)
 {
-	struct command command = {.kind = COMMAND_NODE};
+	Log__Entry command = ENTRY_NODE();
 	struct buffer tags = BUFFER_EMPTY;
 	struct slice role = SLICE("");
 	struct slice datacenter = SLICE("");
@@ -61,18 +61,18 @@ static void propose_row(struct node *node, const struct gossip_member *member, c
 	gossip_value(member, GOSSIP_KEY_PORTS, &ports);
 	quantity_ports(ports, &port_low, &port_high);
 	cluster_print_tags(&tags, member);
-	command.node.id = member->id;
-	command.node.name = slice_of(member->name);
-	command.node.role = role;
-	command.node.address = slice_of(member->address);
-	command.node.datacenter = datacenter;
-	command.node.state = slice_of(state);
-	command.node.tags = buffer_slice(&tags);
-	command.node.generation = member->generation;
-	command.node.cpu = (uint32_t)cluster_number(member, GOSSIP_KEY_CPU, UINT32_MAX);
-	command.node.memory = cluster_number(member, GOSSIP_KEY_MEMORY, UINT64_C(1) << 52);
-	command.node.port_low = port_low;
-	command.node.port_high = port_high;
+	command.node->id = member->id;
+	command.node->name = bytes_of(member->name);
+	command.node->role = to_bytes(role);
+	command.node->address = bytes_of(member->address);
+	command.node->datacenter = to_bytes(datacenter);
+	command.node->state = bytes_of(state);
+	command.node->tags = to_bytes(buffer_slice(&tags));
+	command.node->generation = member->generation;
+	command.node->cpu = (uint32_t)cluster_number(member, GOSSIP_KEY_CPU, UINT32_MAX);
+	command.node->memory = cluster_number(member, GOSSIP_KEY_MEMORY, UINT64_C(1) << 52);
+	command.node->port_low = port_low;
+	command.node->port_high = port_high;
 	node_propose(node, &command, true);
 	buffer_finish(&tags);
 }
@@ -81,11 +81,12 @@ static void propose_row(struct node *node, const struct gossip_member *member, c
 static void propose_resources(struct node *node, const struct gossip_member *member, struct noted *noted)
 {
 	const struct node_use *use = machine_node(node->machine, member->id);
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = JOB_ACTION_SET_RESOURCES, .node = member->id};
-	gossip_value(member, KEY_RESOURCES, &command.job_control.text);
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_SET_RESOURCES, .node = member->id);
+	struct slice resources = SLICE("");
+	gossip_value(member, KEY_RESOURCES, &resources);
+	command.job_control->text = to_bytes(resources);
 	bool had_resources = noted->has_resources || (use != NULL && use->resources != NULL);
-	noted->has_resources = command.job_control.text.size != 0;
+	noted->has_resources = resources.size != 0;
 	if (had_resources || noted->has_resources)
 		node_propose(node, &command, true);
 }
@@ -135,27 +136,27 @@ static bool note_members(struct node *node)
 
 static void fail(struct node *node, const struct catalog_node *row)
 {
-	struct command command = {.kind = COMMAND_NODE};
-	command.node.id = row->id;
-	command.node.name = row->name;
-	command.node.role = row->role;
-	command.node.address = row->address;
-	command.node.datacenter = row->datacenter;
-	command.node.state = SLICE("failed");
-	command.node.tags = row->tags;
-	command.node.generation = row->generation;
-	command.node.cpu = row->cpu;
-	command.node.memory = row->memory;
-	command.node.port_low = row->port_low;
-	command.node.port_high = row->port_high;
+	Log__Entry command = ENTRY_NODE();
+	command.node->id = row->id;
+	command.node->name = to_bytes(row->name);
+	command.node->role = to_bytes(row->role);
+	command.node->address = to_bytes(row->address);
+	command.node->datacenter = to_bytes(row->datacenter);
+	command.node->state = BYTES("failed");
+	command.node->tags = to_bytes(row->tags);
+	command.node->generation = row->generation;
+	command.node->cpu = row->cpu;
+	command.node->memory = row->memory;
+	command.node->port_low = row->port_low;
+	command.node->port_high = row->port_high;
 	node_propose(node, &command, true);
 }
 
 static void propose_gone(struct node *node, uint64_t id)
 {
-	struct command command = {.kind = COMMAND_NODE};
-	command.node.id = id;
-	command.node.state = SLICE(NODE_GONE);
+	Log__Entry command = ENTRY_NODE();
+	command.node->id = id;
+	command.node->state = BYTES(NODE_GONE);
 	node_propose(node, &command, true);
 }
 

@@ -36,7 +36,7 @@ void versions_raise(struct node *node)
 	if (version <= versions_current(node))
 		return;
 	replica_raise_version(node, version);
-	node_propose(node, &(struct command){.kind = COMMAND_NOOP}, true);
+	node_propose(node, &ENTRY_NOOP(), true);
 	roster_changed(node); /* the new version may record more about the members */
 }
 

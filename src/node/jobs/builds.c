@@ -39,17 +39,18 @@ static struct known_build *known_build(struct placing *placing, const void *defi
 	return known;
 }
 
-static void propose(struct node *node, struct command *command)
+static void propose(struct node *node, Log__Entry *command)
 {
 	node_propose(node, command, true);
 	node->placing->builds.awaited = command->stamp;
 }
 
-static void control(struct node *node, const struct build *build, struct job_control what)
+static void control(struct node *node, const struct build *build, Log__JobControl what)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL, .job_control = what};
-	command.job_control.job_name = build->definition->name;
-	command.job_control.build = build->definition->version;
+	Log__Entry command = ENTRY_JOB_CONTROL();
+	*command.job_control = what;
+	command.job_control->job_name = to_bytes(build->definition->name);
+	command.job_control->build = build->definition->version;
 	propose(node, &command);
 }
 
@@ -99,8 +100,7 @@ static void scale(const struct review *review, bool on_trial)
 	for (; one != NULL && review->load.retiring > 0; one = allocation_next(one))
 		calls_relieve_task(review->node, one, scaling_has_successors(&policy, &review->load));
 	if (count != before)
-		control(review->node, review->build,
-		        (struct job_control){.action = JOB_ACTION_SCALE_BUILD, .task_count = count});
+		control(review->node, review->build, LOG_JOB_CONTROL(.action = JOB_ACTION_SCALE_BUILD, .task = count));
 }
 
 /* --- rollouts and checks --- */
@@ -170,8 +170,7 @@ static bool advance_current(const struct review *review)
 static void fail_check(struct node *node, const struct build *build, const char *reason)
 {
 	control(node, build,
-	        (struct job_control){
-			.action = JOB_ACTION_FAIL_CHECK, .position = build->checked, .text = slice_of(reason)});
+	        LOG_JOB_CONTROL(.action = JOB_ACTION_FAIL_CHECK, .position = build->checked, .text = bytes_of(reason)));
 }
 
 static void advance_check(const struct review *review)
@@ -287,7 +286,7 @@ static void release_unused(struct node *node, msec now)
 		int used = catalog_build_is_used(node->catalog, build->definition->name, build->definition->version);
 		if (used == 0 && build_is_dispensable(node->machine, build) &&
 		    !build_has_outside_callers(node->machine, build))
-			control(node, build, (struct job_control){.action = JOB_ACTION_RELEASE_BUILD});
+			control(node, build, LOG_JOB_CONTROL(.action = JOB_ACTION_RELEASE_BUILD));
 	}
 }
 

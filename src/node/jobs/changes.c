@@ -6,19 +6,19 @@
 
 #define CHANGES_BYTES (4u << 20) /* of output: a command takes no more changes once it has this much */
 
-static const struct job *batch_job_of(const struct node *node, const struct command_allocation *change)
+static const struct job *batch_job_of(const struct node *node, const Log__AllocationChange *change)
 {
 	const struct allocation *allocation = machine_allocation(node->machine, change->id);
 	return allocation != NULL && job_kind(allocation->job) == JOB_BATCH ? allocation->job : NULL;
 }
 
 /* Returns how many of these changes one command takes. */
-static size_t command_share(const struct command_allocation *changes, size_t count)
+static size_t command_share(const Log__AllocationChange *changes, size_t count)
 {
 	size_t bytes = 0;
 	size_t share = 0;
 	for (; share < count && share < PLACEMENTS_MAX && bytes < CHANGES_BYTES; share++)
-		bytes += changes[share].value.size;
+		bytes += changes[share].value.len;
 	return share;
 }
 
@@ -30,14 +30,15 @@ void changes_propose(struct node *node)
 		is_urgent = placing->changes[i].event != ALLOCATION_EVENT_STARTED ||
 		            batch_job_of(node, &placing->changes[i]) == NULL;
 	for (size_t i = 0; i < placing->change_count;) {
-		struct command command = {.kind = COMMAND_ALLOCATIONS};
-		command.allocations.changes = placing->changes + i;
-		command.allocations.count = command_share(placing->changes + i, placing->change_count - i);
+		size_t count = command_share(placing->changes + i, placing->change_count - i);
+		Log__Entry command = ENTRY_ALLOCATIONS(.changes = LOG_LIST(&placing->texts, placing->changes + i,
+		                                                           count),
+		                                       .n_changes = count);
 		if (is_urgent)
 			node_propose(node, &command, true);
 		else
 			calls_propose_soon(node, &command);
-		i += command.allocations.count;
+		i += count;
 	}
 	placing->change_count = 0;
 	arena_reset(&placing->texts);
@@ -45,7 +46,7 @@ void changes_propose(struct node *node)
 
 /* Whether applying this end can give no task a claim to its room. A failure may be retried, and the end of a whole job may
  * start the jobs that need it. The step that follows a step has to be admitted first. */
-static bool only_frees_room(const struct node *node, const struct command_allocation *change)
+static bool only_frees_room(const struct node *node, const Log__AllocationChange *change)
 {
 	const struct job *job = change->event == ALLOCATION_EVENT_ENDED && change->exit_code == 0
 	                                ? batch_job_of(node, change)

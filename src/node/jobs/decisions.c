@@ -70,21 +70,22 @@ static bool is_resting(struct decisions_state *state, msec now)
 	return now < state->rest_until;
 }
 
-static struct command_placement placement_of(const struct job *job, const struct definition *definition,
-                                             const struct scheduler_placement *found, uint32_t *ports)
+static Log__Placement placement_of(const struct job *job, const struct definition *definition,
+                                   const struct scheduler_placement *found, uint32_t *ports)
 {
 	uint32_t port_count = definition->job->port_count;
 	uint32_t version = definition != job_placed_definition(job) ? definition->version : 0;
 	for (uint32_t i = 0; i < port_count; i++)
 		ports[i] = found->ports[i];
-	return (struct command_placement){found->job, found->task, found->node, ports, port_count, found->replaces, version};
+	return LOG_PLACEMENT(.job = found->job, .task = found->task, .node = found->node, .ports = ports,
+	                     .n_ports = port_count, .replaces = found->replaces, .version = version);
 }
 
 /* The job is examined again once its replacement has been applied or refused. */
-static void await_replacements(struct placing *placing, const struct command *command)
+static void await_replacements(struct placing *placing, const Log__Entry *command)
 {
-	for (size_t i = 0; i < command->place.count; i++) {
-		const struct command_placement *placement = &command->place.placements[i];
+	for (size_t i = 0; i < command->place->n_placements; i++) {
+		const Log__Placement *placement = command->place->placements[i];
 		if (placement->replaces == 0)
 			continue;
 		updates_await(placing, job_known(placing, placement->job), command->stamp);
@@ -95,10 +96,10 @@ static void await_replacements(struct placing *placing, const struct command *co
 void decisions_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	struct command_placement placements[PLACEMENTS_MAX];
+	Log__Placement placements[PLACEMENTS_MAX], *list[PLACEMENTS_MAX];
 	uint32_t ports[PLACEMENTS_MAX][JOB_PORTS_MAX];
 	struct scheduler_placement found;
-	struct command command = {.kind = COMMAND_PLACE};
+	Log__Entry command = ENTRY_PLACE();
 	size_t count = 0, passed = 0;
 	msec now = node->host->clock.now(node->context);
 	scheduler_restrain_jobs(placing->scheduler, machine_settings(node->machine)->hold_jobs);
@@ -125,11 +126,12 @@ void decisions_turn(struct node *node)
 		const struct definition *definition =
 			found.replaces != 0 ? job_known(placing, job->id)->replacement.version : job_next_definition(node, job);
 		placements[count] = placement_of(job, definition, &found, ports[count]);
+		list[count] = &placements[count];
 		count++;
 		state_of(placing)->placed += found.replaces == 0;
 	}
-	command.place.placements = placements;
-	command.place.count = count;
+	command.place->placements = list;
+	command.place->n_placements = count;
 	if (count == 0)
 		return;
 	node_propose(node, &command, true);

@@ -96,9 +96,9 @@ static void drain(struct node *node, const struct node_use *use)
 
 static void propose_drained(struct node *node, const struct node_use *use)
 {
-	struct command command = {.kind = COMMAND_DRAIN};
-	command.drain.node = use->id;
-	command.drain.state = DRAIN_DONE;
+	Log__Entry command = ENTRY_DRAIN();
+	command.drain->node = use->id;
+	command.drain->state = DRAIN_DONE;
 	node_propose(node, &command, true);
 }
 

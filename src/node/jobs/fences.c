@@ -66,7 +66,7 @@ static void grant_confirmed(struct node *node, msec now)
 void fences_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	struct command command = {.kind = COMMAND_NOOP};
+	Log__Entry command = ENTRY_NOOP();
 	msec now = node->host->clock.now(node->context);
 	if (state_of(placing)->entry != 0 && machine_last_stamp(node->machine) >= state_of(placing)->entry)
 		grant_confirmed(node, now);

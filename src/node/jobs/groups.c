@@ -61,13 +61,13 @@ static msec placed_at(const struct job *job, uint32_t *ret_registered)
 
 static void fail(struct node *node, const struct job *job, uint32_t registered)
 {
-	struct command command = {.kind = COMMAND_STOP_JOB};
+	Log__Entry command = ENTRY_STOP_JOB();
 	char text[200];
 	snprintf(text, sizeof text, "%" PRIu32 " of %" PRIu32 " tasks have registered within the register_timeout of %lld ms"
 	         "; each must run `clusterctl allocation ready`",
 	         registered, job->count, (long long)job->definition->job->register_timeout);
-	command.stop_job.job = job->id;
-	command.stop_job.reason = slice_of(text);
+	command.stop_job->job = job->id;
+	command.stop_job->reason = bytes_of(text);
 	node_propose(node, &command, true);
 }
 

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 
 /* After this long without another file the task is started, so that it fails and names the missing one. */
 #define STALL_MS 60000

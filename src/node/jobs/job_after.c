@@ -172,10 +172,8 @@ void job_after_turn(struct node *node)
 		const struct job *job = machine_job(node->machine, doomed->list[i]);
 		buffer_clear(&why);
 		if (job != NULL && job->state != JOB_STOPPING && judge_all(node, job, &why) == IS_NEVER_MET)
-			node_propose(
-				node,
-				&(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {job->id, buffer_slice(&why)}},
-				true);
+			node_propose(node, &ENTRY_STOP_JOB(.job = job->id, .reason = to_bytes(buffer_slice(&why))),
+			             true);
 	}
 	doomed->count = 0;
 	buffer_finish(&why);

@@ -5,7 +5,7 @@
 #include "coordinator/network_maps.h"
 #include "overlay/map.h"
 #include "node/jobs/placing_internal.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -106,7 +106,7 @@ static int send_map(struct node *node, struct tenant *tenant, struct slice text)
 	if (code != 0)
 		return code;
 	tunnel.port = known.port;
-	tunnel.key = to_bytes(slice_of(known.key));
+	tunnel.key = bytes_of(known.key);
 	map.size = text.size;
 	map.tunnel = &tunnel;
 	message.network = &map;
@@ -175,15 +175,13 @@ msec networks_deadline(const struct node *node)
 
 void networks_announced(struct node *node, uint64_t member, const Clusterd__Wire__NetworkTunnel *tunnel)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	Log__Entry command = ENTRY_JOB_CONTROL();
 	if (tunnel->port == 0 || tunnel->port > UINT16_MAX || !tunnel_key_is_valid(to_slice(tunnel->key))) {
 		node->counts.messages_refused++;
 		return;
 	}
-	command.job_control = (struct job_control){.action = JOB_ACTION_SET_TUNNEL,
-	                                           .node = member,
-	                                           .tunnel_port = (uint16_t)tunnel->port,
-	                                           .tunnel_key = to_slice(tunnel->key)};
+	*command.job_control = LOG_JOB_CONTROL(.action = JOB_ACTION_SET_TUNNEL, .node = member,
+	                                       .tunnel_port = (uint16_t)tunnel->port, .tunnel_key = tunnel->key);
 	node_propose(node, &command, true);
 }
 
@@ -207,7 +205,7 @@ void networks_take_map(struct node *node, struct buffer *parts, const Clusterd__
 	    (message->tunnel != NULL && message->tunnel->port == port && slice_is(to_slice(message->tunnel->key), key)))
 		return;
 	own.port = port;
-	own.key = to_bytes(slice_of(key));
+	own.key = bytes_of(key);
 	reports.tunnel = &own;
 	tasks_tell_leader(node, &reports);
 }

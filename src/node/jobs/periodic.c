@@ -93,24 +93,27 @@ static bool waits_for_late_run(const struct job *job)
 static void propose(struct node *node, const struct job *job, msec wall)
 {
 	const struct job_settings *settings = job->definition->job;
-	struct command command = {.kind = COMMAND_JOB_DUE};
+	Log__Entry command = ENTRY_JOB_DUE();
 	struct timetable timetable;
 	struct timetable_fault fault;
 	struct timetable_zone zone;
 	struct error problem = {0};
 	msec last = job->next_ms != 0 ? job->next_ms : machine_time(node->machine);
-	command.job_due.job = job->id;
-	command.job_due.version = job->definition->version;
-	command.job_due.due = job->next_ms;
+	command.job_due->job = job->id;
+	command.job_due->version = job->definition->version;
+	command.job_due->due = job->next_ms;
 	if (waits_for_late_run(job) || !timetable_parse(settings->schedule, &timetable, &fault))
 		return;
 	if (node_zone(node, settings->timezone, &zone, &problem) == 0) {
 		struct job_skip skipped;
-		command.job_due.next = schedule_advance(job, &timetable, &zone, wall > last ? wall : last, &skipped);
-		command.job_due.skipped = skipped;
+		command.job_due->next = schedule_advance(job, &timetable, &zone, wall > last ? wall : last, &skipped);
+		command.job_due->skip_reason = skipped.reason;
+		command.job_due->skip_first = skipped.first;
+		command.job_due->skip_last = skipped.last;
+		command.job_due->skip_count = skipped.count;
 	} else {
 		error_prefix(&problem, "the schedule is suspended until the leader, %s, has its time zone", node->name);
-		command.job_due.problem = slice_of(problem.text);
+		command.job_due->problem = bytes_of(problem.text);
 		bool recorded = job->error != NULL && slice_is(text_slice(job->error), problem.text);
 		if (job->next_ms == 0 && recorded)
 			return;
@@ -121,8 +124,7 @@ static void propose(struct node *node, const struct job *job, msec wall)
 
 static void propose_dequeue(struct node *node, const struct job *job)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = JOB_ACTION_DEQUEUE, .job = job->id};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_DEQUEUE, .job = job->id);
 	node_propose(node, &command, true);
 	state_of(node->placing)->dequeue_entry = command.stamp;
 }
@@ -132,8 +134,9 @@ static void stop_outdated_backups(struct node *node, const struct job *job)
 {
 	const struct job *run;
 	LIST_FOREACH (run, &job->runs, of_periodic) {
-		if (run->live == 0 && run->state != JOB_STOPPING && run->definition->version != job->definition->version)
-			node_propose(node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job.job = run->id}, true);
+		if (run->live == 0 && run->state != JOB_STOPPING &&
+		    run->definition->version != job->definition->version)
+			node_propose(node, &ENTRY_STOP_JOB(.job = run->id), true);
 	}
 }
 

@@ -597,11 +597,11 @@ uint64_t placing_propose_stop(struct node *node, const struct ids *ids, struct s
 		mark_room(node->placing, job_known(node->placing, one->job->id));
 	}
 	for (size_t i = 0; i < ids->count; i += PLACEMENTS_MAX) {
-		struct command command = {.kind = COMMAND_STOP_ALLOCATIONS};
+		Log__Entry command = ENTRY_STOP_ALLOCATIONS();
 		size_t left = ids->count - i;
-		command.stop_allocations.ids = ids->list + i;
-		command.stop_allocations.count = left < PLACEMENTS_MAX ? left : PLACEMENTS_MAX;
-		command.stop_allocations.reason = reason;
+		command.stop_allocations->ids = ids->list + i;
+		command.stop_allocations->n_ids = left < PLACEMENTS_MAX ? left : PLACEMENTS_MAX;
+		command.stop_allocations->reason = to_bytes(reason);
 		node_propose(node, &command, true);
 		stamp = command.stamp;
 	}

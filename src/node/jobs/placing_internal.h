@@ -143,7 +143,7 @@ struct placing {
 	struct tenant *tenants;
 	struct pending *pending;
 	struct known_job *jobs;
-	struct command_allocation *changes;
+	Log__AllocationChange *changes;
 	size_t change_count;
 	size_t change_capacity;
 	struct arena texts;               /* of the changes */
@@ -169,6 +169,13 @@ void tenant_send(struct node *node, const struct tenant *tenant, Clusterd__Wire_
 void periodic_effect(struct node *node, const struct effect *effect);
 
 /* schedule_times.c */
+/* Consecutive scheduled times that get no run. */
+struct job_skip {
+	enum skip_reason reason;
+	msec first; /* 0: there are none */
+	msec last;
+	uint64_t count; /* 0: too many to count */
+};
 /* The time that follows the one which is due, given the time `now`. `ret_skipped`: the times that get no run. */
 msec schedule_advance(const struct job *job, const struct timetable *timetable, const struct timetable_zone *zone,
                       msec now, struct job_skip *ret_skipped);

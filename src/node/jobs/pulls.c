@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/terminal.h"
 #include "coordinator/state/jobs/images.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 
 #include <stdio.h>
 

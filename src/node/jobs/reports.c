@@ -52,16 +52,16 @@ bool placing_is_ending(const struct placing *placing, uint64_t id)
 	return pending != NULL && pending->ended;
 }
 
-static void change(struct placing *placing, const struct command_allocation *what)
+static void change(struct placing *placing, const Log__AllocationChange *what)
 {
 	bool ended = what->event == ALLOCATION_EVENT_ENDED || what->event == ALLOCATION_EVENT_LOST;
 	if (!pending_note(placing, what->id, ended))
 		return;
 	mem_grow(placing->changes, placing->change_capacity, placing->change_count + 1);
-	struct command_allocation *kept = &placing->changes[placing->change_count++];
+	Log__AllocationChange *kept = &placing->changes[placing->change_count++];
 	*kept = *what;
-	kept->text = slice_of(arena_string(&placing->texts, what->text));
-	kept->value = (struct slice){arena_string(&placing->texts, what->value), what->value.size};
+	kept->text = bytes_of(arena_string(&placing->texts, to_slice(what->text)));
+	kept->value = to_bytes((struct slice){arena_string(&placing->texts, to_slice(what->value)), what->value.len});
 }
 
 bool placing_all_proposed(const struct node *node)
@@ -71,14 +71,14 @@ bool placing_all_proposed(const struct node *node)
 
 void placing_lose(struct placing *placing, uint64_t id, struct slice reason)
 {
-	change(placing,
-	       &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_LOST, .exit_code = -1, .text = reason});
+	change(placing, &LOG_ALLOCATION_CHANGE(.id = id, .event = ALLOCATION_EVENT_LOST, .exit_code = -1,
+	                                       .text = to_bytes(reason)));
 }
 
 void placing_set_health(struct placing *placing, uint64_t id, bool healthy)
 {
-	change(placing, &(struct command_allocation){
-				.id = id, .event = ALLOCATION_EVENT_CHECKED, .exit_code = -1, .healthy = healthy});
+	change(placing, &LOG_ALLOCATION_CHANGE(.id = id, .event = ALLOCATION_EVENT_CHECKED, .exit_code = -1,
+	                                       .healthy = healthy));
 }
 
 struct check_cause {
@@ -123,9 +123,8 @@ static void set_serving(struct placing *placing, const struct allocation *alloca
 	if (table_get(&placing->serving, allocation->id, allocation->serving) == serving)
 		return;
 	table_put(&placing->serving, allocation->id, serving);
-	change(placing,
-	       &(struct command_allocation){
-		       .id = allocation->id, .event = ALLOCATION_EVENT_SERVING, .exit_code = -1, .healthy = serving});
+	change(placing, &LOG_ALLOCATION_CHANGE(.id = allocation->id, .event = ALLOCATION_EVENT_SERVING, .exit_code = -1,
+	                                       .healthy = serving));
 }
 
 void placing_cannot_order(struct placing *placing, uint64_t id)
@@ -135,8 +134,8 @@ void placing_cannot_order(struct placing *placing, uint64_t id)
 		"it exceeds the limit of 9,000 words, variables and files together, or of 3 MiB with "
 		"its arguments; a file in the command counts twice, so pass many files as one "
 		"Directory or archive");
-	change(placing,
-	       &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_ENDED, .exit_code = -1, .text = text});
+	change(placing, &LOG_ALLOCATION_CHANGE(.id = id, .event = ALLOCATION_EVENT_ENDED, .exit_code = -1,
+	                                       .text = to_bytes(text)));
 }
 
 /* What a node has said, as text of a bounded size; in the arena. */
@@ -165,7 +164,7 @@ static struct slice report_text(struct placing *placing, const Clusterd__Wire__T
 
 /* What a call's job has printed is looked at as any other output of a call. */
 static void take_output(struct node *node, const struct allocation *allocation, uint32_t outcome, struct slice output,
-                        struct command_allocation *what)
+                        Log__AllocationChange *what)
 {
 	const struct job *job = allocation->job;
 	const struct call *call;
@@ -174,8 +173,8 @@ static void take_output(struct node *node, const struct allocation *allocation, 
 		return;
 	what->output = OUTPUT_FAULT;
 	if (outcome != TASK_OUTCOME_VALUE) {
-		what->value = plain(node->placing, output.data, output.size,
-		                    job_is_step(job) ? STEP_MESSAGE_MAX : ALLOCATION_TEXT_MAX);
+		what->value = to_bytes(plain(node->placing, output.data, output.size,
+		                             job_is_step(job) ? STEP_MESSAGE_MAX : ALLOCATION_TEXT_MAX));
 		what->cause = outcome == TASK_OUTCOME_TIMEOUT ? CAUSE_TIMEOUT : CAUSE_ERROR;
 		return;
 	}
@@ -184,10 +183,10 @@ static void take_output(struct node *node, const struct allocation *allocation, 
 		return; /* nobody waits for it */
 	if (node_calls_accept(node, call, output, &error) == 0) {
 		what->output = OUTPUT_VALUE;
-		what->value = buffer_slice(&node->scratch);
+		what->value = to_bytes(buffer_slice(&node->scratch));
 	} else {
 		what->cause = error.code == ERR_LIMIT ? CAUSE_LIMIT : CAUSE_TYPE;
-		what->value = slice_of(arena_string(&node->placing->texts, slice_of(error.text)));
+		what->value = bytes_of(arena_string(&node->placing->texts, slice_of(error.text)));
 	}
 }
 
@@ -196,7 +195,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 {
 	struct placing *placing = node->placing;
 	const struct allocation *allocation = machine_allocation(node->machine, report->id);
-	struct command_allocation what = {.id = report->id, .exit_code = -1};
+	Log__AllocationChange what = LOG_ALLOCATION_CHANGE(.id = report->id, .exit_code = -1);
 	if (allocation == NULL || allocation->node != member) {
 		if (report->state == TASK_ENDED || report->state == TASK_LOST)
 			ids_add(&tenant_of(placing, member)->taken, report->id);
@@ -234,10 +233,11 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		                         ? -1
 		                         : report->exit_code;
 		what.exit_signal = report->exit_signal > 0 && report->exit_signal <= INT8_MAX ? report->exit_signal : 0;
-		what.text = report_text(placing, report);
+		what.text = to_bytes(report_text(placing, report));
 		what.backup_stop = report->backup_stop != 0;
 		what.end_cause = report->end_cause < END_CAUSES ? (enum end_cause)report->end_cause : END_CAUSE_NONE;
-		what.usage = (struct program_usage){report->cpu_ms, report->peak_memory};
+		what.cpu_ms = report->cpu_ms;
+		what.peak_memory = report->peak_memory;
 		struct work_id id = {.job = allocation->job->id, .number = allocation->task};
 		if (job_is_step(allocation->job)) /* Each of its attempts has another job. */
 			id = (struct work_id){.instance = allocation->job->call.of.instance,
@@ -245,7 +245,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		if (what.exit_code == 0)
 			failing_nodes_note_success(node, member, id);
 		else if (!report->told)
-			failing_nodes_note_failure(node, member, id, allocation->definition->name, what.text);
+			failing_nodes_note_failure(node, member, id, allocation->definition->name, to_slice(what.text));
 		if (!report->told)
 			avoided_nodes_note_end(node, allocation, what.exit_code != 0);
 		struct place_site *site = job_is_step(allocation->job) ? calls_site(node, member) : NULL;
@@ -256,7 +256,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		break;
 	case TASK_LOST:
 		what.event = ALLOCATION_EVENT_LOST;
-		what.text = report_text(placing, report);
+		what.text = to_bytes(report_text(placing, report));
 		what.declined = report->declined;
 		change(placing, &what);
 		break;

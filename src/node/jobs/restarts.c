@@ -18,9 +18,8 @@
 /* No daemon has generation 0, so that withdraws the record. Returns the stamp of the entry. */
 static uint64_t record_stop(struct node *node, uint64_t member, uint64_t generation)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){
-		.action = JOB_ACTION_NODE_RESTARTS, .node = member, .generation = generation};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_NODE_RESTARTS, .node = member,
+	                                       .generation = generation);
 	node_propose(node, &command, true);
 	return command.stamp;
 }

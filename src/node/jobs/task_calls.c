@@ -8,7 +8,7 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "workflow/check/check.h"
 #include "workflow/steps/command_words.h"
 #include "workflow/steps/outputs.h"
@@ -68,20 +68,20 @@ static void describe_step(struct node *node, const struct allocation *allocation
 	buffer_append_char(&input, '\n');
 	links_unseal(node->secret, input.data, input.size, LINKS_OF_ALL);
 	if (process->settings.stdin_form <= STDIN_ARGUMENTS)
-		packed->input = to_bytes(slice_of(arena_string(arena, buffer_slice(&input))));
+		packed->input = bytes_of(arena_string(arena, buffer_slice(&input)));
 	buffer_finish(&input);
-	packed->lineage = to_bytes(slice_of(node_lineage(node)));
+	packed->lineage = bytes_of(node_lineage(node));
 	struct slice outputs = SLICE("");
 	struct error error;
 	const char *stdin_path = "";
 	if (outputs_evaluate(process, args, form, arena, &outputs, &error) != 0 ||
 	    command_stdin_path(process, args, form, arena, &stdin_path, &error) != 0)
-		packed->failure = to_bytes(slice_of(arena_string(arena, slice_of(error.text))));
+		packed->failure = bytes_of(arena_string(arena, slice_of(error.text)));
 	if (check_path_fault(slice_of(stdin_path)) == NULL) /* An invalid File makes the step fail when it is placed. */
-		packed->stdin_path = to_bytes(slice_of(stdin_path));
+		packed->stdin_path = bytes_of(stdin_path);
 	packed->prepare = to_bytes(process->settings.prepare);
 	if (packed->prepare.len != 0)
-		packed->prepare_hash = to_bytes(slice_of(step_prepare_hash(process, args, form, arena)));
+		packed->prepare_hash = bytes_of(step_prepare_hash(process, args, form, arena));
 	packed->keep_failed = call != NULL && running_keeps_failed(node->machine, call->owner);
 	if (call != NULL && packed->keep_failed)
 		outputs = outputs_add_type(outputs, call->process->result, arena);

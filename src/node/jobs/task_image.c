@@ -125,7 +125,7 @@ void node_image_report(struct node *node, struct slice pin, enum image_state sta
 	Clusterd__Wire__PullReport report = CLUSTERD__WIRE__PULL_REPORT__INIT;
 	report.pin = to_bytes(pin);
 	report.state = state;
-	report.text = to_bytes(slice_of(text));
+	report.text = bytes_of(text);
 	message.pull = &report;
 	tasks_tell_leader(node, &message);
 }

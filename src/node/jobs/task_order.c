@@ -6,7 +6,7 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "coordinator/assignment.h"
 #include "coordinator/state/jobs/job_builds.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/crypto/digest.h"
 #include "wire/task_order.h"
 #include "workflow/check/check.h"
@@ -96,7 +96,7 @@ static void pack_command(const struct allocation *allocation, const struct machi
 		word_count++;
 	order->argv = arena_alloc(arena, word_count * sizeof *order->argv);
 	for (; words[order->n_argv] != NULL; order->n_argv++)
-		order->argv[order->n_argv] = to_bytes(slice_of(words[order->n_argv]));
+		order->argv[order->n_argv] = bytes_of(words[order->n_argv]);
 	order->env = arena_alloc(arena, (settings->env_count + json_count(corrections) + WORKER_VARIABLES) * sizeof *order->env);
 	for (size_t i = 0; i < settings->env_count; i++) {
 		if (!json_member(corrections, env[i].name, &corrected))
@@ -109,7 +109,7 @@ static void pack_command(const struct allocation *allocation, const struct machi
 	}
 	clusterd__wire__task_call__init(order->call = arena_alloc(arena, sizeof *order->call));
 	order->call->is_step = true;
-	order->call->failure = to_bytes(slice_of(words == report ? error->text : ""));
+	order->call->failure = bytes_of(words == report ? error->text : "");
 }
 
 static void pack_program(const struct job_program *program, Clusterd__Wire__TaskOrder *order, struct arena *arena)
@@ -243,7 +243,7 @@ static void pack_hosts(const struct allocation *allocation, const struct machine
 		struct buffer text = BUFFER_EMPTY;
 		if (use != NULL)
 			buffer_format(&text, "%s:%u", use->host, other->ports[0]);
-		order->hosts[order->n_hosts++] = to_bytes(slice_of(arena_string(arena, buffer_slice(&text))));
+		order->hosts[order->n_hosts++] = bytes_of(arena_string(arena, buffer_slice(&text)));
 		buffer_finish(&text);
 	}
 }
@@ -322,7 +322,7 @@ void task_order_print_trial(const struct definition *definition, const struct ma
 	struct arena arena = {0};
 	order->isolation = &none;
 	if (resource_request_count(&settings->resources, SLICE(RESOURCE_GPU)) > 0)
-		order->resources = to_bytes(SLICE(RESOURCE_GPU "=0")); /* the node checks only that it has any */
+		order->resources = BYTES(RESOURCE_GPU "=0"); /* the node checks only that it has any */
 	pack_isolation(&settings->isolation, order, &arena);
 	order->approved = settings->isolation.sandbox == SANDBOX_OFF && is_approved(machine, definition);
 	JOB_SETTINGS(SETTING_SKIP, PACK, SETTING_SKIP)

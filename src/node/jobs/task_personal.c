@@ -2,7 +2,7 @@
  * the job waits, and the leader reads it for each order. */
 #include "catalog/tables/jobs/personal_jobs.h"
 #include "node/jobs/placing_internal.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 
 static ProtobufCBinaryData keep(const struct buffer *buffer, struct arena *arena)
 {
@@ -23,7 +23,7 @@ static void hide_gpus(const struct node_use *use, const struct job_settings *set
 	order->env = arena_alloc(arena, sizeof(void *));
 	order->env[0] = arena_alloc(arena, sizeof **order->env);
 	clusterd__wire__task_variable__init(order->env[0]);
-	order->env[0]->name = to_bytes(SLICE("CUDA_VISIBLE_DEVICES"));
+	order->env[0]->name = BYTES("CUDA_VISIBLE_DEVICES");
 }
 
 void task_order_add_personal(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,

@@ -1,7 +1,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "coordinator/assignment.h"
 #include "node/jobs/held_orders.h"
 #include "wire/frame.h"

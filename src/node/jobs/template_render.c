@@ -9,7 +9,7 @@
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "node/jobs/placing_internal.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/crypto/user_secret.h"
 #include "workflow/steps/command_words.h"
 #include "workflow/engine/instance.h"

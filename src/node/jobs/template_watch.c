@@ -267,7 +267,7 @@ static bool awaits_project(const struct node *node, const struct job *job)
 
 static void restart_if_due(struct node *node, struct templated *entry, const struct job *job, msec now)
 {
-	struct command command = {.kind = COMMAND_ROLLOUT};
+	Log__Entry command = ENTRY_ROLLOUT();
 	if (entry->outdated == 0 || machine_last_stamp(node->machine) < entry->awaited || !may_restart(entry, job) ||
 	    awaits_project(node, job))
 		return;
@@ -281,8 +281,8 @@ static void restart_if_due(struct node *node, struct templated *entry, const str
 		send_again(node, entry, job); /* older tasks report again if they are still outdated */
 		return;
 	}
-	command.rollout.job = job->id;
-	command.rollout.action = ROLLOUT_RESTART;
+	command.rollout->job = job->id;
+	command.rollout->action = ROLLOUT_RESTART;
 	node_propose(node, &command, true);
 	entry->awaited = command.stamp;
 	entry->restarted_with = entry->wanted;

@@ -322,8 +322,8 @@ static uint64_t propose(struct node *node, const struct job *job, struct judged_
                         struct slice reason)
 {
 	uint64_t revision = action == ROLLOUT_JUDGE ? job->verdict.entry : job->rollout.revision;
-	struct command command = {.kind = COMMAND_ROLLOUT,
-	                          .rollout = {job->id, action, judged->watch.cause, revision, reason}};
+	Log__Entry command = ENTRY_ROLLOUT(.job = job->id, .action = action, .version = judged->watch.cause,
+	                                   .revision = revision, .reason = to_bytes(reason));
 	node_propose(node, &command, true);
 	return judged->awaited = command.stamp;
 }

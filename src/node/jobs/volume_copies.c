@@ -18,7 +18,7 @@
 #include "base/json.h"
 #include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 
 #include <string.h>
 
@@ -191,15 +191,11 @@ static void claim(struct node *node, uint64_t id, struct slice line)
 	struct gossip_member member;
 	if (!parse_line(line, &volume) || !gossip_find(node->gossip, id, &member))
 		return;
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	Log__Entry command = ENTRY_JOB_CONTROL();
 	struct catalog_volume_row row;
-	command.job_control = (struct job_control){
-		.action = JOB_ACTION_ASSIGN_VOLUME,
-		.job_name = volume.job,
-		.volume = volume.name,
-		.task = volume.task,
-		.node_name = slice_of(member.name),
-	};
+	*command.job_control = LOG_JOB_CONTROL(.action = JOB_ACTION_ASSIGN_VOLUME, .job_name = to_bytes(volume.job),
+	                                       .volume = to_bytes(volume.name), .task = volume.task,
+	                                       .node_name = bytes_of(member.name));
 	if (catalog_volume_read(node->catalog, &volume, &row) != ERR_NOT_FOUND)
 		return;
 	node_propose(node, &command, true);
@@ -228,10 +224,10 @@ static void propose_claims(struct node *node)
 
 bool placing_end_awaiting(struct node *node, const char *name)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	Log__Entry command = ENTRY_JOB_CONTROL();
 	if (!machine_awaits_node(node->machine, slice_of(name)))
 		return false;
-	command.job_control = (struct job_control){.action = JOB_ACTION_END_AWAITING, .node_name = slice_of(name)};
+	*command.job_control = LOG_JOB_CONTROL(.action = JOB_ACTION_END_AWAITING, .node_name = bytes_of(name));
 	node_propose(node, &command, true);
 	return true;
 }

@@ -70,11 +70,11 @@ static void propose_stamps(struct node *node, struct tenant *tenant)
 			buffer_format(&list, "%c%.*s", list.size == 0 ? '[' : ',', SLICE_ARGS(one->entry));
 	}
 	if (list.size != 0) {
-		struct command command = {.kind = COMMAND_JOB_CONTROL};
+		Log__Entry command = ENTRY_JOB_CONTROL();
 		buffer_append_char(&list, ']');
-		command.job_control = (struct job_control){.action = JOB_ACTION_STAMP_VOLUMES,
-		                                           .node_name = slice_of(use->name),
-		                                           .text = buffer_slice(&list)};
+		*command.job_control = LOG_JOB_CONTROL(.action = JOB_ACTION_STAMP_VOLUMES,
+		                                       .node_name = bytes_of(use->name),
+		                                       .text = to_bytes(buffer_slice(&list)));
 		node_propose(node, &command, true);
 	}
 	buffer_finish(&list);

@@ -216,10 +216,13 @@ static bool is_stopping_one_off(const struct node *node, struct slice project)
 
 static void advance(struct node *node, struct project *project)
 {
-	struct project_item *items = arena_alloc(&project->arena, (project->count + 1) * sizeof *items);
-	struct project_change change = {
-		.action = PROJECT_ADVANCE, .name = project->name, .expected = project->entry, .items = items};
-	struct command command = {.kind = COMMAND_PROJECT, .registering = {.project = &change}};
+	Log__ProjectItem *items = arena_alloc(&project->arena, (project->count + 1) * sizeof *items);
+	for (size_t i = 0; i < project->count; i++)
+		items[i] = LOG_PROJECT_ITEM();
+	Log__ProjectChange change = LOG_PROJECT_CHANGE(.action = PROJECT_ADVANCE, .name = to_bytes(project->name),
+	                                               .expected = project->entry,
+	                                               .items = LOG_LIST(&project->arena, items, project->count));
+	Log__Entry command = ENTRY_REGISTER(.project = &change);
 	const struct project_service *first = NULL;
 	bool awaits_one_off = is_stopping_one_off(node, project->name);
 	bool awaits_job = false;
@@ -237,16 +240,16 @@ static void advance(struct node *node, struct project *project)
 		awaits_job = awaits_job || status == AWAITS_JOB;
 		if (status == FAILED) {
 			char *reason = mem_format(PROJECT_NEEDS_FAILED, SLICE_ARGS(failed));
-			items[change.item_count].value = slice_of(arena_string(&project->arena, slice_of(reason)));
+			items[change.n_items].value = bytes_of(arena_string(&project->arena, slice_of(reason)));
 			mem_free(reason);
 		}
 		if (status == READY || status == FAILED)
-			items[change.item_count++].name = service->job_name;
+			items[change.n_items++].name = to_bytes(service->job_name);
 	}
 	/* Versions from different files can need each other. Such a cycle has no order, and must not wait forever. */
-	if (change.item_count == 0 && !awaits_job && first != NULL)
-		items[change.item_count++].name = first->job_name;
-	if (change.item_count == 0)
+	if (change.n_items == 0 && !awaits_job && first != NULL)
+		items[change.n_items++].name = to_bytes(first->job_name);
+	if (change.n_items == 0)
 		return;
 	node_propose(node, &command, true);
 	node->projects_awaited = command.stamp;

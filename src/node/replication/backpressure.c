@@ -11,10 +11,10 @@ static msec span_of(const struct node *node)
 	return COMMIT_MS + SYNCS * replica_sync_ms(node);
 }
 
-void backpressure_proposed(struct node *node, const struct command *command, size_t size)
+void backpressure_proposed(struct node *node, const Log__Entry *command, size_t size)
 {
 	struct backpressure *state = &node->replica->backpressure;
-	if (command->kind != COMMAND_RESULTS)
+	if (command_kind(command) != COMMAND_RESULTS)
 		return;
 	state->result_bytes += size;
 	state->last_result = raft_last_index(node->raft) + 1;

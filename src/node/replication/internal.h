@@ -85,7 +85,7 @@ struct replica {
 };
 
 /* backpressure.c */
-void backpressure_proposed(struct node *node, const struct command *command, size_t size);
+void backpressure_proposed(struct node *node, const Log__Entry *command, size_t size);
 void backpressure_applied(struct node *node);
 
 /* clocks.c */

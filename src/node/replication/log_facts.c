@@ -39,18 +39,19 @@ static int add_run(struct log_facts *facts, const struct wal_record *record, str
 
 static int add_configuration(struct log_facts *facts, const struct wal_record *record, struct error *error)
 {
-	struct command command;
+	Log__Entry *command;
 	int code = command_decode(record->body, &facts->arena, &command, error);
-	if (code == 0 && command.kind != COMMAND_CONFIGURATION)
+	if (code == 0 && command_kind(command) != COMMAND_CONFIGURATION)
 		code = error_set(error, ERR_CORRUPT, "contains more than one command");
 	if (code != 0)
 		return wrong(code, record, error);
 	mem_grow(facts->configurations, facts->configuration_capacity, facts->configuration_count + 1);
 	struct raft_configuration *configuration = &facts->configurations[facts->configuration_count++];
-	*configuration = (struct raft_configuration){.index = record->index, .count = (uint32_t)command.configuration.count};
-	for (size_t i = 0; i < command.configuration.count; i++)
-		configuration->members[i] =
-			(struct raft_member){command.configuration.members[i].id, command.configuration.members[i].voter};
+	*configuration = (struct raft_configuration){.index = record->index,
+	                                             .count = (uint32_t)command->configuration->n_members};
+	for (size_t i = 0; i < command->configuration->n_members; i++)
+		configuration->members[i] = (struct raft_member){command->configuration->members[i]->id,
+		                                                 command->configuration->members[i]->voter};
 	arena_reset(&facts->arena);
 	return 0;
 }

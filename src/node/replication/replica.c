@@ -52,7 +52,7 @@ static void keep_entry(struct node *node, uint64_t term, struct buffer take_body
 	node->counts.entries++;
 }
 
-static struct buffer encode(struct node *node, struct command *command)
+static struct buffer encode(struct node *node, Log__Entry *command)
 {
 	struct buffer body = BUFFER_EMPTY;
 	command->stamp = clock_next(&node->replica->clock, node_time(node) + machine_clock_offset(node->machine));
@@ -73,11 +73,11 @@ static struct buffer encode(struct node *node, struct command *command)
 }
 
 /* The completion of a rollout registers what the build of a worker job has declared. */
-static bool can_register(const struct command *command)
+static bool can_register(const Log__Entry *command)
 {
-	return command->kind == COMMAND_REGISTER || command->kind == COMMAND_RUN_JOBS ||
-	       (command->kind == COMMAND_PROJECT && command->registering.file_count > 0) ||
-	       (command->kind == COMMAND_ROLLOUT && command->rollout.action == ROLLOUT_COMPLETE);
+	if (command_kind(command) == COMMAND_REGISTER)
+		return command->register_->project == NULL || command->register_->n_files > 0;
+	return command_kind(command) == COMMAND_ROLLOUT && command->rollout->action == ROLLOUT_COMPLETE;
 }
 
 uint64_t replica_last_registration(const struct node *node)
@@ -85,7 +85,7 @@ uint64_t replica_last_registration(const struct node *node)
 	return node->replica->last_registration;
 }
 
-void node_propose(struct node *node, struct command *command, bool urgent)
+void node_propose(struct node *node, Log__Entry *command, bool urgent)
 {
 	assert(node->leader);
 	struct buffer body = encode(node, command);
@@ -100,12 +100,12 @@ void node_propose(struct node *node, struct command *command, bool urgent)
 
 static void append_configuration(struct node *node, const struct raft_configuration *configuration)
 {
-	struct command_member members[RAFT_MEMBERS_MAX];
-	struct command command = {.kind = COMMAND_CONFIGURATION};
-	for (uint32_t i = 0; i < configuration->count; i++)
-		members[i] = (struct command_member){configuration->members[i].id, configuration->members[i].voter};
-	command.configuration.members = members;
-	command.configuration.count = configuration->count;
+	Log__Member members[RAFT_MEMBERS_MAX], *list[RAFT_MEMBERS_MAX];
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		members[i] = LOG_MEMBER(.id = configuration->members[i].id, .voter = configuration->members[i].voter);
+		list[i] = &members[i];
+	}
+	Log__Entry command = ENTRY_CONFIGURATION(.members = list, .n_members = configuration->count);
 	struct buffer body = encode(node, &command);
 	keep_entry(node, raft_term(node->raft), body, true);
 	node->replica->urgent = true;

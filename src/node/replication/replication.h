@@ -38,7 +38,7 @@ void replica_destroy(struct node *node);
 /* Starts the Raft configuration with the identity's initial voters. */
 int replica_found(struct node *node, uint64_t seed, struct error *error);
 /* Appends a command to the batch. The stamp, version and index are given here. */
-void node_propose(struct node *node, struct command *command, bool urgent);
+void node_propose(struct node *node, Log__Entry *command, bool urgent);
 bool node_overloaded(const struct node *node);
 void replica_message(struct node *node, uint64_t member, const Clusterd__Wire__RaftMessage *packed,
                      struct slice payload);

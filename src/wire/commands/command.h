@@ -8,10 +8,10 @@
 #include "coordinator/command.h"
 
 /* Appends the encoded command. What it needs meanwhile is in `scratch`, the caller's to reset. */
-void command_encode(const struct command *command, struct arena *scratch, struct buffer *out);
-/* Decodes into `arena`; slices of the command point into the arena. ERR_VERSION: a command or a machine version that this
+void command_encode(const Log__Entry *command, struct arena *scratch, struct buffer *out);
+/* Decodes and validates the entry, which then lies in `arena`. ERR_VERSION: a command or a machine version that this
  * program does not know; ERR_CORRUPT: not an entry. */
-int command_decode(struct slice body, struct arena *arena, struct command *ret_command, struct error *error);
+int command_decode(struct slice body, struct arena *arena, Log__Entry **ret_command, struct error *error);
 
 /* What can be told of an entry without decoding it. */
 struct command_head {

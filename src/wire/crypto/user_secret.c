@@ -2,7 +2,7 @@
 #include "wire/crypto/user_secret.h"
 
 #include "proto/wire.pb-c.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/message.h"
 
 #define PADDING 64 /* Values are padded with NUL bytes to a multiple of this size. */

@@ -26,7 +26,7 @@ struct returned {
 	struct text *value;     /* RETURNED: JSON as type_accept made it. FAILED: the message, plain UTF-8. Owned */
 	struct text *metadata;  /* JSON object or NULL. Owned */
 	struct program_usage usage;
-	uint64_t reused_instance; /* these three as in struct command_returned */
+	uint64_t reused_instance; /* these three as in Returned of log.proto */
 	uint32_t reused_ref;
 	uint64_t secrets_hash;
 };

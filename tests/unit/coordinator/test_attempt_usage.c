@@ -18,12 +18,9 @@ static const char source[] = "job work { exec = [\"true\"] cpu = 0.5 memory = 1M
 
 static void exits_with(struct machine_fixture *fixture, uint64_t allocation, int code, struct program_usage usage)
 {
-	tells_of(fixture, (struct command_allocation){.id = allocation,
-	                                              .event = ALLOCATION_EVENT_ENDED,
-	                                              .exit_code = code,
-	                                              .output = OUTPUT_VALUE,
-	                                              .value = SLICE("1"),
-	                                              .usage = usage});
+	tells_of(fixture, LOG_ALLOCATION_CHANGE(.id = allocation, .event = ALLOCATION_EVENT_ENDED, .exit_code = code,
+	                                        .output = OUTPUT_VALUE, .value = BYTES("1"), .cpu_ms = usage.cpu_ms,
+	                                        .peak_memory = usage.peak_memory));
 }
 
 static void each_measured_attempt_of_a_task_has_a_row(void **state)
@@ -68,8 +65,8 @@ static void deleted_instance_leaves_no_row(void **state)
 	places(fixture, 1, 0, NODE_A);
 	exits_with(fixture, 1, 1, (struct program_usage){7, 900});
 	places(fixture, 1, 0, NODE_A);
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, CONTROL_TERMINATE}});
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, CONTROL_DELETE}});
+	asks(fixture, &ENTRY_CONTROL(.instance = instance, .action = CONTROL_TERMINATE));
+	asks(fixture, &ENTRY_CONTROL(.instance = instance, .action = CONTROL_DELETE));
 	assert_int_equal(fixture->answer.code, 0);
 	exits_with(fixture, 2, -1, (struct program_usage){7, 900});
 	assert_tells(fixture, "SELECT count(*) FROM pi_usage", "0");

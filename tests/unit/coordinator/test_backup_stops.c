@@ -20,7 +20,7 @@ static void add_task(void *context, uint32_t task)
  * for each task that counts as stopped. */
 static unsigned find_backup_stops(struct machine_fixture *fixture)
 {
-	struct command_allocation end = {.event = ALLOCATION_EVENT_ENDED, .exit_code = -1};
+	Log__AllocationChange end = LOG_ALLOCATION_CHANGE(.event = ALLOCATION_EVENT_ENDED, .exit_code = -1);
 	unsigned tasks = 0;
 	has_nodes(fixture);
 	uint64_t job = runs(fixture, "job web { type = service exec = [\"serve\"] count = 2 }");
@@ -29,7 +29,8 @@ static unsigned find_backup_stops(struct machine_fixture *fixture)
 		places(fixture, job, task, NODE_A);
 		end.id = task + 1;
 		end.backup_stop = task == 0;
-		end.text = task == 0 ? SLICE("") : SLICE("backup: it was stopped so that its volume could be copied");
+		end.text = to_bytes(task == 0 ? SLICE("")
+		                              : SLICE("backup: it was stopped so that its volume could be copied"));
 		tells_of(fixture, end);
 	}
 	assert_int_equal(catalog_backup_stops(fixture->catalog, job, SLICE("one"), add_task, &tasks), 0);

@@ -17,9 +17,9 @@
 	"SELECT ref || '.' || attempt || '=' || value FROM stream_chunk, json_each(chunks) ORDER BY position, key"
 
 /* Returns the answer. */
-static const char *appends(struct machine_fixture *fixture, const struct command_chunks *batches, size_t count)
+static const char *appends(struct machine_fixture *fixture, const Log__ChunkBatch *batches, size_t count)
 {
-	struct command command = {.kind = COMMAND_CHUNKS, .chunks = {batches, count}};
+	Log__Entry command = ENTRY_CHUNKS(.batches = LOG_ALL(batches, count), .n_batches = count);
 	fixture->session = opens_session(fixture);
 	machine_fixture_apply(fixture, &command);
 	fixture->session = 0;
@@ -30,7 +30,8 @@ static const char *appends(struct machine_fixture *fixture, const struct command
 static const char *writes_to(struct machine_fixture *fixture, const char *stream, uint64_t attempt, uint64_t offset,
                              const char *values)
 {
-	const struct command_chunks batch = {1, 1, attempt, 0, offset, slice_of(stream), slice_of(values)};
+	const Log__ChunkBatch batch = LOG_CHUNK_BATCH(.instance = 1, .ref = 1, .attempt = attempt, .offset = offset,
+	                                              .stream = bytes_of(stream), .values = bytes_of(values));
 	const char *answer = appends(fixture, &batch, 1);
 	return strstr(answer, "\"stale\"") != NULL ? "stale" : strstr(answer, "\"limit\"") != NULL ? "limit" : "";
 }
@@ -40,8 +41,9 @@ static const char *writes_to(struct machine_fixture *fixture, const char *stream
 
 static void function_writes(struct machine_fixture *fixture, uint64_t seq, uint64_t offset, const char *values)
 {
-	const struct command_chunks batch = {
-		1, activation_of(fixture, 1)->ref, 1, seq, offset, SLICE("s"), slice_of(values)};
+	const Log__ChunkBatch batch = LOG_CHUNK_BATCH(.instance = 1, .ref = activation_of(fixture, 1)->ref,
+	                                              .attempt = 1, .seq = seq, .offset = offset, .stream = BYTES("s"),
+	                                              .values = bytes_of(values));
 	assert_string_equal(appends(fixture, &batch, 1), "{\"refused\":[]}");
 }
 
@@ -136,8 +138,10 @@ static void a_refused_batch_leaves_no_gap(void **state)
 {
 	function_starts(*state);
 	uint32_t ref = activation_of(*state, 1)->ref;
-	const struct command_chunks batches[] = {{1, ref, 1, 1, 0, SLICE(""), SLICE("[1]")},
-	                                         {1, ref, 1, 1, 1, SLICE("s"), SLICE("[2]")}};
+	const Log__ChunkBatch batches[] = {LOG_CHUNK_BATCH(.instance = 1, .ref = ref, .attempt = 1, .seq = 1,
+	                                                   .stream = BYTES(""), .values = BYTES("[1]")),
+	                                   LOG_CHUNK_BATCH(.instance = 1, .ref = ref, .attempt = 1, .seq = 1,
+	                                                   .offset = 1, .stream = BYTES("s"), .values = BYTES("[2]"))};
 	assert_non_null(strstr(appends(*state, batches, 2), "{\"batch\":1,\"reason\":\"limit\""));
 	assert_tells(*state, CHUNKS, "");
 }
@@ -152,15 +156,15 @@ static void writes_after_result(struct machine_fixture *fixture, uint64_t instan
 	char sql[100];
 	snprintf(sql, sizeof sql, "SELECT max(seq) FROM pi_history WHERE kind = 'return' AND instance = %d",
 	         (int)instance);
-	struct command_chunks batch = {instance,        activation_of(fixture, instance)->ref, 1, 0, 0, SLICE("s"),
-	                               slice_of(values)};
+	Log__ChunkBatch batch = LOG_CHUNK_BATCH(.instance = instance, .ref = activation_of(fixture, instance)->ref,
+	                                        .attempt = 1, .stream = BYTES("s"), .values = bytes_of(values));
 	batch.seq = strtoull(tells(fixture, sql), NULL, 10);
 	assert_string_equal(appends(fixture, &batch, 1), "{\"refused\":[]}");
 }
 
 static void forks_from(struct machine_fixture *fixture, uint64_t instance, uint32_t from)
 {
-	struct command command = {.kind = COMMAND_FORK, .fork = {.instance = instance, .from = from}};
+	Log__Entry command = ENTRY_FORK(.instance = instance, .from_ref = from);
 	fixture->session = opens_session(fixture);
 	machine_fixture_apply(fixture, &command);
 	fixture->session = 0;
@@ -179,12 +183,17 @@ static void a_fork_has_the_chunks_before_its_operation(void **state)
 	writes_after_result(*state, 1, "[4]");
 	function_answers(*state, "{'op':'run','ref':2,'name':'model'}");
 	attempt = assigns(*state, 1, 2);
-	appends(*state, &(struct command_chunks){1, 2, attempt, 0, 0, SLICE("s"), SLICE("[5]")}, 1);
+	appends(*state,
+	        &LOG_CHUNK_BATCH(.instance = 1, .ref = 2, .attempt = attempt, .stream = BYTES("s"),
+	                         .values = BYTES("[5]")),
+	        1);
 	returns(*state, 1, 2, attempt, "0");
 	writes_after_result(*state, 1, "[6]");
 	forks_from(*state, 1, 2);
 	assert_tells(*state, "SELECT name, chunks, bytes FROM stream WHERE instance = 2", "s|4|8,t|1|2");
-	appends(*state, &(struct command_chunks){2, activation_of(*state, 2)->ref, 1, 1, 0, SLICE("s"), SLICE("[1]")},
+	appends(*state,
+	        &LOG_CHUNK_BATCH(.instance = 2, .ref = activation_of(*state, 2)->ref, .attempt = 1, .seq = 1,
+	                         .stream = BYTES("s"), .values = BYTES("[1]")),
 	        1);
 	writes_after_result(*state, 2, "[4,7]");
 	assert_tells(*state, CHUNKS_OF(2), "1:0=1,2:1=2,3:1=3,4:0=4,5:0=7,1:1=8");

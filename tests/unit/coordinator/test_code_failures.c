@@ -14,12 +14,9 @@
 
 static void reports(struct machine_fixture *fixture, bool final, const char *metadata)
 {
-	const struct command_returned returned = {.ref = 1,
-	                                          .attempt = assigns(fixture, 1, 1),
-	                                          .failed = true,
-	                                          .final = final,
-	                                          .value = SLICE("declined"),
-	                                          .metadata = slice_of(metadata)};
+	const Log__Returned returned = LOG_RETURNED(.ref = 1, .attempt = assigns(fixture, 1, 1), .failed = true,
+	                                            .final = final, .value = BYTES("declined"),
+	                                            .metadata = bytes_of(metadata));
 	results(fixture, 1, &returned, 1);
 }
 
@@ -83,10 +80,10 @@ static void a_child_key_with_other_arguments_warns(void **state)
 /* Instance 2 has the turn in a queue, and instance 3 waits behind it. */
 static void two_share_a_queue(struct machine_fixture *fixture)
 {
-	struct command start = {.kind = COMMAND_START};
-	start.start.process = SLICE("Main");
-	start.start.args = SLICE("{}");
-	start.start.queue = SLICE("q");
+	Log__Entry start = ENTRY_START();
+	start.start->process = BYTES("Main");
+	start.start->args = BYTES("{}");
+	start.start->queue = BYTES("q");
 	function_starts(fixture);
 	machine_fixture_apply(fixture, &start);
 	machine_fixture_apply(fixture, &start);
@@ -104,7 +101,7 @@ static void a_queue_that_goes_on_beside_a_killed_step_warns(void **state)
 	two_share_a_queue(*state);
 	instance_answers(*state, 2, "{'op':'call','ref':1,'name':'Step'}");
 	assigns(*state, 2, 1);
-	machine_fixture_apply(*state, &(struct command){.kind = COMMAND_CONTROL, .control = {2, CONTROL_TERMINATE}});
+	machine_fixture_apply(*state, &ENTRY_CONTROL(.instance = 2, .action = CONTROL_TERMINATE));
 	assert_tells(*state, QUEUE_WARNINGS, "2");
 }
 

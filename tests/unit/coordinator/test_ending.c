@@ -106,10 +106,9 @@ static void failure_and_result_of_one_command_fail_once(void **state)
 	uint64_t one = assigns(fixture, 1, 1);
 	uint64_t two = assigns(fixture, 1, 2);
 	results(fixture, 1,
-	        (struct command_returned[]){
-	                {.ref = 1, .attempt = one, .failed = true, .value = SLICE("broken")},
-	                {.ref = 2, .attempt = two, .value = SLICE("5")},
-	        }, 2);
+	        (Log__Returned[]){LOG_RETURNED(.ref = 1, .attempt = one, .failed = true, .value = BYTES("broken")),
+	                          LOG_RETURNED(.ref = 2, .attempt = two, .value = BYTES("5"))},
+	        2);
 	assert_tells(fixture, "SELECT state FROM pi_instance", "failed");
 	assert_tells(fixture, "SELECT kind FROM pi_history WHERE seq > 3 ORDER BY seq", "call_failed,return,failed");
 }

@@ -36,8 +36,8 @@ enum { FORCE = 1, ONCE = 2 };
 /* Returns the new instance, or 0 if the fork was refused. */
 static uint64_t forks(struct machine_fixture *fixture, uint64_t instance, uint32_t from, int flags)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_FORK,
-	                                .fork = {instance, from, (flags & FORCE) != 0, (flags & ONCE) != 0}});
+	asks(fixture, &ENTRY_FORK(.instance = instance, .from_ref = from, .force = (flags & FORCE) != 0,
+	                          .once = (flags & ONCE) != 0));
 	return fixture->answer.code == 0 ? fixture->answer.number : 0;
 }
 
@@ -60,14 +60,9 @@ static struct machine_fixture *with_flows(void **state)
 static void a_fork_has_the_options_and_the_key_of_a_failed_instance(void **state)
 {
 	struct machine_fixture *fixture = with_flows(state);
-	asks(fixture, &(struct command){.kind = COMMAND_START,
-	                                .start = {.process = SLICE("Loop"),
-	                                          .args = SLICE("{\"n\":1}"),
-	                                          .key = SLICE("k"),
-	                                          .queue = SLICE("q"),
-	                                          .priority = 5,
-	                                          .labels = SLICE("{\"a\":\"1\"}"),
-	                                          .deadline = 1000}});
+	asks(fixture,
+	     &ENTRY_START(.process = BYTES("Loop"), .args = BYTES("{\"n\":1}"), .key = BYTES("k"), .queue = BYTES("q"),
+	                  .priority = 5, .labels = BYTES("{\"a\":\"1\"}"), .deadline_ms = 1000));
 	assert_int_equal(forks(fixture, 1, 0, 0), 2);
 	assert_tells(fixture, STATES, "k|running|-,-|running|queued");
 	cancels(fixture, 2);
@@ -160,14 +155,12 @@ static void a_fork_passes_the_checkpoints_of_a_long_instance(void **state)
 static void a_fork_with_results_waits_in_its_queue(void **state)
 {
 	struct machine_fixture *fixture = with_flows(state);
-	asks(fixture,
-	     &(struct command){.kind = COMMAND_START,
-	                       .start = {.process = SLICE("Chain"), .args = SLICE("{}"), .queue = SLICE("q")}});
+	asks(fixture, &ENTRY_START(.process = BYTES("Chain"), .args = BYTES("{}"), .queue = BYTES("q")));
 	completes(fixture, 1, 1, "1");
 	assert_int_equal(forks(fixture, 1, 2, 0), 2);
 	assert_effects(fixture, "");
 	cancels(fixture, 1);
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {1, CONTROL_DELETE}});
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_DELETE));
 	passes(fixture, 1);
 	assert_tells(fixture, CALLS_OF(2), "A|done|{}|1,B|ready|{\"n\":1}|-");
 }

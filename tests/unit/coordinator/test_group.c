@@ -9,8 +9,8 @@
 static void a_configuration_is_written_down_with_its_index(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	const struct command_member members[] = {{3, true}, {900719925474099, false}};
-	struct command command = {.kind = COMMAND_CONFIGURATION, .configuration = {members, 2}};
+	const Log__Member members[] = {LOG_MEMBER(.id = 3, .voter = true), LOG_MEMBER(.id = 900719925474099)};
+	Log__Entry command = ENTRY_CONFIGURATION(.members = LOG_ALL(members, 2), .n_members = 2);
 	machine_fixture_apply(fixture, &command);
 	uint64_t index = machine_applied_index(fixture->machine);
 	machine_fixture_reload(fixture);
@@ -25,7 +25,7 @@ static void a_configuration_is_written_down_with_its_index(void **state)
 
 static void apply_noop(struct machine_fixture *fixture)
 {
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_NOOP});
+	machine_fixture_apply(fixture, &ENTRY_NOOP());
 }
 
 static void the_terms_of_applied_entries_are_known_again(void **state)

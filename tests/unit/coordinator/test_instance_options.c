@@ -35,15 +35,10 @@ static struct slice or_empty(const char *text)
 static uint64_t starts_with(struct machine_fixture *fixture, struct options options)
 {
 	asks(fixture,
-	     &(struct command){.kind = COMMAND_START,
-	                       .start = {.process = slice_of(options.workflow != NULL ? options.workflow : "Plain"),
-	                                 .args = SLICE("{}"),
-	                                 .key = or_empty(options.key),
-	                                 .queue = or_empty(options.queue),
-	                                 .labels = or_empty(options.labels),
-	                                 .at = options.at,
-	                                 .delay = options.delay,
-	                                 .deadline = options.deadline}});
+	     &ENTRY_START(.process = bytes_of(options.workflow != NULL ? options.workflow : "Plain"),
+	                  .args = BYTES("{}"), .key = to_bytes(or_empty(options.key)),
+	                  .queue = to_bytes(or_empty(options.queue)), .labels = to_bytes(or_empty(options.labels)),
+	                  .at_ms = options.at, .delay_ms = options.delay, .deadline_ms = options.deadline));
 	assert_int_equal(fixture->answer.code, 0);
 	return fixture->answer.number;
 }
@@ -68,7 +63,7 @@ static void options_go_with_their_instance(void **state)
 		starts_with(fixture, (struct options){.labels = "{\"a\":\"\\u00e9\"}", .deadline = MINUTE});
 	cancels(fixture, 1);
 	cancels(fixture, 2);
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {1, CONTROL_DELETE}});
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_DELETE));
 	assert_tells(fixture, LABELS, "2|a|é,3|a|é");
 	sets(fixture, "retention", "1s");
 	passes(fixture, 2000);
@@ -128,7 +123,7 @@ static void a_deadline_cancels_a_paused_instance_and_lets_it_clean_up(void **sta
 	struct machine_fixture *fixture = with_flows(state);
 	starts_with(fixture, (struct options){.workflow = "Guarded", .delay = 500, .deadline = 1000});
 	passes(fixture, 1400);
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {1, CONTROL_PAUSE}});
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_PAUSE));
 	assert_tells(fixture, OUTCOMES, "paused|-");
 	passes(fixture, 100);
 	assert_tells(fixture, "SELECT state, phase FROM pi_instance", "running|cancelling");
@@ -160,8 +155,7 @@ static void a_clock_correction_moves_only_the_deadlines_that_were_set_too_late(v
 	msec right = fixture->now;
 	passes(fixture, 5 * day);
 	starts_with(fixture, (struct options){.deadline = day});
-	machine_fixture_apply(fixture,
-	                      &(struct command){.kind = COMMAND_CORRECT_CLOCK, .correct_clock.time = right + 9});
+	machine_fixture_apply(fixture, &ENTRY_CORRECT_CLOCK(.time_ms = right + 9));
 	assert_tells(fixture,
 	             "SELECT (t.due_ms - started_ms + 1000) / 86400000, t.due_ms = d.due_ms FROM timer AS t"
 	             " JOIN instance_deadline AS d USING (instance) JOIN pi_instance ON id = instance ORDER BY id",
@@ -170,7 +164,7 @@ static void a_clock_correction_moves_only_the_deadlines_that_were_set_too_late(v
 
 static void corrects(struct machine_fixture *fixture, msec time)
 {
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_CORRECT_CLOCK, .correct_clock.time = time});
+	machine_fixture_apply(fixture, &ENTRY_CORRECT_CLOCK(.time_ms = time));
 }
 
 static void a_clock_correction_keeps_the_date_of_a_start(void **state)
@@ -219,7 +213,7 @@ static void a_clock_correction_keeps_the_date_of_a_sleep(void **state)
 
 static int limits(struct machine_fixture *fixture, const char *pattern, uint32_t concurrency)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_QUEUE_LIMIT, .queue_limit = {slice_of(pattern), concurrency}});
+	asks(fixture, &ENTRY_QUEUE_LIMIT(.pattern = bytes_of(pattern), .concurrency = concurrency));
 	return fixture->answer.code;
 }
 
@@ -301,7 +295,7 @@ static void a_retry_or_a_deletion_does_not_erase_a_failure(void **state)
 	passes(fixture, 2 * MINUTE);
 	retries(fixture, 1);
 	completes(fixture, 1, 1, "null");
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {1, CONTROL_DELETE}});
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_DELETE));
 	assert_tells(fixture, ACTIVITY, "1|0|0|1|0,0|1|1|0|2");
 	passes(fixture, 7 * 24 * 60 * MINUTE - MINUTE);
 	starts_with(fixture, (struct options){0});

@@ -37,7 +37,7 @@ static void finishes(struct machine_fixture *fixture, const char *workflow, int 
 
 static int controls(struct machine_fixture *fixture, uint64_t instance, enum control_action action)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, action}});
+	asks(fixture, &ENTRY_CONTROL(.instance = instance, .action = action));
 	return fixture->answer.code;
 }
 
@@ -125,8 +125,7 @@ static void the_oldest_of_the_newest_is_found_after_any_changes(void **state)
 			passes(fixture, 3600000);
 		if (round == 110) {
 			fixture->now -= 3600000;
-			machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_CORRECT_CLOCK,
-			                                                 .correct_clock.time = fixture->now});
+			machine_fixture_apply(fixture, &ENTRY_CORRECT_CLOCK(.time_ms = fixture->now));
 		}
 		if ((draw >> 56) % 2 == 0)
 			expires_after(fixture, 1);
@@ -228,11 +227,11 @@ static void sizes_follow_every_change(void **state)
 	struct machine_fixture *fixture = *state;
 	prepare(fixture, "3");
 	for (unsigned turn = 0; turn < 120; turn++) {
-		struct command start = {.kind = COMMAND_START};
-		start.start.process = slice_of(turn % 3 != 0 ? "Slow" : "Pay");
-		start.start.args = SLICE("{}");
-		start.start.key = (struct slice){start.start.process.data, turn % 4};
-		start.start.reuse_key = turn % 4 != 0;
+		Log__Entry start = ENTRY_START();
+		start.start->process = bytes_of(turn % 3 != 0 ? "Slow" : "Pay");
+		start.start->args = BYTES("{}");
+		start.start->key = to_bytes((struct slice){to_slice(start.start->process).data, turn % 4});
+		start.start->reuse_key = turn % 4 != 0;
 		asks(fixture, &start);
 		uint64_t id = fixture->answer.number;
 		machine_fixture_begin(fixture);
@@ -243,8 +242,8 @@ static void sizes_follow_every_change(void **state)
 			cancels(fixture, id);
 		}
 		starts(fixture, "Bulk", "{}");
-		struct command control = {COMMAND_CONTROL,
-		                          .control = {id > 7 ? id - turn % 7 : id, actions[turn % 11 % 4]}};
+		Log__Entry control = ENTRY_CONTROL(.instance = id > 7 ? id - turn % 7 : id,
+		                                   .action = actions[turn % 11 % 4]);
 		machine_fixture_apply(fixture, &control);
 		if (turn % 13 == 0)
 			expires(fixture);

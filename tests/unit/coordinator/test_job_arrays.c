@@ -16,8 +16,7 @@
 
 static void asks_to_retry(struct machine_fixture *fixture, uint64_t job, const char *name)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = JOB_ACTION_RETRY, .job = job, .job_name = slice_of(name)};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_RETRY, .job = job, .job_name = bytes_of(name));
 	asks(fixture, &command);
 }
 
@@ -119,7 +118,7 @@ static void run_of_a_schedule_is_retried_as_another_run(void **state)
 {
 	struct machine_fixture *fixture = *state;
 	uint64_t job = runs_placed(fixture, ARRAY("type = periodic schedule = \"@daily\" count = 2"), 0);
-	struct command command = {.kind = COMMAND_DISPATCH_JOB, .dispatch_job = {SLICE("j"), .args = SLICE("{}")}};
+	Log__Entry command = ENTRY_DISPATCH_JOB(.name = BYTES("j"), .args = BYTES("{}"));
 	asks(fixture, &command);
 	stops(fixture, 2);
 	asks_to_retry(fixture, 2, "");
@@ -156,8 +155,7 @@ static void other_jobs_are_refused(void **state)
 
 static int controls(struct machine_fixture *fixture, enum job_action action, uint64_t job, uint32_t priority)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = action, .job = job, .priority = priority};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = action, .job = job, .task = priority);
 	asks(fixture, &command);
 	return fixture->answer.code;
 }

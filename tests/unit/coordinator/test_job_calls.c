@@ -29,10 +29,8 @@ static struct machine_fixture *prepared(void **state)
 
 static void prints(struct machine_fixture *fixture, uint64_t allocation, const char *value)
 {
-	tells_of(fixture, (struct command_allocation){.id = allocation,
-	                                              .event = ALLOCATION_EVENT_ENDED,
-	                                              .output = OUTPUT_VALUE,
-	                                              .value = slice_of(value)});
+	tells_of(fixture, LOG_ALLOCATION_CHANGE(.id = allocation, .event = ALLOCATION_EVENT_ENDED,
+	                                        .output = OUTPUT_VALUE, .value = bytes_of(value)));
 }
 
 static void call_begins_a_job_with_its_arguments(void **state)
@@ -77,11 +75,9 @@ static void output_that_is_no_value_fails_the_attempt(void **state)
 	struct machine_fixture *fixture = prepared(state);
 	starts(fixture, "One", "{\"x\":1}");
 	places(fixture, 1, 0, NODE_A);
-	tells_of(fixture, (struct command_allocation){.id = 1,
-	                                              .event = ALLOCATION_EVENT_ENDED,
-	                                              .output = OUTPUT_FAULT,
-	                                              .cause = CAUSE_TYPE,
-	                                              .value = SLICE("found a string, expected Number")});
+	tells_of(fixture,
+	         LOG_ALLOCATION_CHANGE(.id = 1, .event = ALLOCATION_EVENT_ENDED, .output = OUTPUT_FAULT,
+	                               .cause = CAUSE_TYPE, .value = BYTES("found a string, expected Number")));
 	assert_tells(fixture, "SELECT state, error, due_ms > 0 FROM pi_call", "backoff|found a string, expected Number|1");
 	passes(fixture, 1000);
 	assert_tells(fixture, "SELECT id, state FROM job", "1|completed,2|pending");

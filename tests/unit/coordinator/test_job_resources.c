@@ -15,9 +15,7 @@
 
 static void declares(struct machine_fixture *fixture, uint64_t node, const char *ids)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){
-		.action = JOB_ACTION_SET_RESOURCES, .node = node, .text = slice_of(ids)};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_SET_RESOURCES, .node = node, .text = bytes_of(ids));
 	machine_fixture_apply(fixture, &command);
 }
 

@@ -16,26 +16,26 @@
 
 static void replaces(struct machine_fixture *fixture, uint64_t allocation)
 {
-	const struct command_placement placement = {.job = 1, .node = NODE_B, .replaces = allocation};
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_PLACE, .place = {&placement, 1}});
+	const Log__Placement placement = LOG_PLACEMENT(.job = 1, .node = NODE_B, .replaces = allocation);
+	machine_fixture_apply(fixture, &ENTRY_PLACE(.placements = LOG_ONE(&placement), .n_placements = 1));
 }
 
 static void stops_allocation(struct machine_fixture *fixture, uint64_t allocation)
 {
-	struct command command = {.kind = COMMAND_STOP_ALLOCATIONS, .stop_allocations = {&allocation, 1, SLICE("")}};
+	Log__Entry command = ENTRY_STOP_ALLOCATIONS(.ids = &allocation, .n_ids = 1, .reason = BYTES(""));
 	machine_fixture_apply(fixture, &command);
 }
 
 static void decides(struct machine_fixture *fixture, enum rollout_action action)
 {
-	struct command command = {.kind = COMMAND_ROLLOUT, .rollout = {.job = 1, .action = action}};
-	command.rollout.revision = machine_job(fixture->machine, 1)->rollout.revision;
+	Log__Entry command = ENTRY_ROLLOUT(.job = 1, .action = action);
+	command.rollout->revision = machine_job(fixture->machine, 1)->rollout.revision;
 	machine_fixture_apply(fixture, &command);
 }
 
 static int requests(struct machine_fixture *fixture, enum rollout_action action, uint32_t version)
 {
-	struct command command = {.kind = COMMAND_ROLLOUT, .rollout = {.job = 1, .action = action, .version = version}};
+	Log__Entry command = ENTRY_ROLLOUT(.job = 1, .action = action, .version = version);
 	asks(fixture, &command);
 	return fixture->answer.code;
 }
@@ -184,9 +184,9 @@ static void auto_revert_returns_to_the_previous_version(void **state)
 static void decision_about_an_older_revision_is_ignored(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	struct command command = {.kind = COMMAND_ROLLOUT, .rollout = {.job = 1, .action = ROLLOUT_COMPLETE}};
+	Log__Entry command = ENTRY_ROLLOUT(.job = 1, .action = ROLLOUT_COMPLETE);
 	serves(fixture, WEB("old", ""));
-	command.rollout.revision = machine_job(fixture->machine, 1)->rollout.revision;
+	command.rollout->revision = machine_job(fixture->machine, 1)->rollout.revision;
 	runs(fixture, WEB("new", ""));
 	machine_fixture_apply(fixture, &command);
 	assert_tells(fixture, ROLLOUT, "update|running|2|1");
@@ -250,7 +250,7 @@ static void endpoints_are_the_ports_of_healthy_tasks(void **state)
 	places_with(fixture, 1, 0, NODE_A, ports, 2);
 	begins(fixture, 1);
 	assert_tells(fixture, "SELECT count(*) FROM endpoint", "0");
-	tells_of(fixture, (struct command_allocation){.id = 1, .event = ALLOCATION_EVENT_CHECKED, .healthy = true});
+	tells_of(fixture, LOG_ALLOCATION_CHANGE(.id = 1, .event = ALLOCATION_EVENT_CHECKED, .healthy = true));
 	assert_tells(fixture, ENDPOINTS, "web|a|10.0.0.1|admin|20002,web|a|10.0.0.1|http|20001");
 	node_is(fixture, NODE_A, "a", "failed");
 	assert_tells(fixture, "SELECT count(*) FROM endpoint", "0");
@@ -291,7 +291,7 @@ static void version_2_writes_no_new_rows_and_version_3_adds_the_endpoints(void *
 	runs(fixture, WEB("x", "count = 2"));
 	assert_tells(fixture, LIVE, "1|0|1|0");
 	assert_tells(fixture, "SELECT (SELECT count(*) FROM rollout) + count(*) FROM job_port", "0");
-	struct command command = {.kind = COMMAND_SET_SETTING, .set_setting = {SLICE("lost_after"), SLICE("1s")}};
+	Log__Entry command = ENTRY_SET_SETTING(.name = BYTES("lost_after"), .value = BYTES("1s"));
 	asks(fixture, &command);
 	assert_int_equal(fixture->answer.code, ERR_NOT_FOUND);
 	fixture->version = 3;

@@ -14,20 +14,20 @@
 
 static void is_due(struct machine_fixture *fixture, uint64_t job, msec due, msec next)
 {
-	struct command command = {.kind = COMMAND_JOB_DUE};
-	command.job_due.job = job;
-	command.job_due.version = 1;
-	command.job_due.due = due;
-	command.job_due.next = next;
+	Log__Entry command = ENTRY_JOB_DUE();
+	command.job_due->job = job;
+	command.job_due->version = 1;
+	command.job_due->due = due;
+	command.job_due->next = next;
 	machine_fixture_apply(fixture, &command);
 }
 
 static uint64_t dispatches(struct machine_fixture *fixture, const char *name, const char *args, const char *key)
 {
-	struct command command = {.kind = COMMAND_DISPATCH_JOB};
-	command.dispatch_job.name = slice_of(name);
-	command.dispatch_job.args = slice_of(args);
-	command.dispatch_job.key = slice_of(key);
+	Log__Entry command = ENTRY_DISPATCH_JOB();
+	command.dispatch_job->name = bytes_of(name);
+	command.dispatch_job->args = bytes_of(args);
+	command.dispatch_job->key = bytes_of(key);
 	asks(fixture, &command);
 	return fixture->answer.code == 0 ? fixture->answer.number : 0;
 }
@@ -82,7 +82,7 @@ static void run_is_left_out_while_the_last_one_runs(void **state)
 
 static void dequeues(struct machine_fixture *fixture, uint64_t job)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL, .job_control = {.action = JOB_ACTION_DEQUEUE, .job = job}};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_DEQUEUE, .job = job);
 	machine_fixture_apply(fixture, &command);
 }
 

@@ -176,9 +176,9 @@ static void node_that_is_not_there_gets_nothing(void **state)
 	node_is(fixture, NODE_A, "a", "failed");
 	places(fixture, job, 0, NODE_A);
 	assert_effects(fixture, "refused 1/0");
-	struct command command = {.kind = COMMAND_ELIGIBLE};
-	command.eligible.node = NODE_B;
-	command.eligible.eligible = false;
+	Log__Entry command = ENTRY_ELIGIBLE();
+	command.eligible->node = NODE_B;
+	command.eligible->eligible = false;
 	machine_fixture_apply(fixture, &command);
 	places(fixture, job, 0, NODE_B);
 	assert_effects(fixture, "refused 1/0");
@@ -355,9 +355,9 @@ static void allocation_that_is_moved_is_placed_again_at_once(void **state)
 	places(fixture, job, 0, NODE_A);
 	begins(fixture, 1);
 	uint64_t id = 1;
-	struct command command = {.kind = COMMAND_STOP_ALLOCATIONS};
-	command.stop_allocations.ids = &id;
-	command.stop_allocations.count = 1;
+	Log__Entry command = ENTRY_STOP_ALLOCATIONS();
+	command.stop_allocations->ids = &id;
+	command.stop_allocations->n_ids = 1;
 	machine_fixture_apply(fixture, &command);
 	assert_effects(fixture, "told 1");
 	exits(fixture, 1, 143);
@@ -391,7 +391,7 @@ static void service_that_ran_for_long_does_not_wait_long_when_it_fails(void **st
 
 static void registers_task(struct machine_fixture *fixture, uint64_t allocation)
 {
-	tells_of(fixture, (struct command_allocation){.id = allocation, .event = ALLOCATION_EVENT_REGISTERED});
+	tells_of(fixture, LOG_ALLOCATION_CHANGE(.id = allocation, .event = ALLOCATION_EVENT_REGISTERED));
 }
 
 static void group_runs_when_all_have_registered(void **state)
@@ -426,10 +426,10 @@ static void group_ends_with_one_of_it(void **state)
 
 static void registers_itself(struct machine_fixture *fixture, uint64_t allocation)
 {
-	struct command_allocation change = {.id = allocation, .event = ALLOCATION_EVENT_REGISTERED};
-	struct command command = {.kind = COMMAND_ALLOCATIONS};
-	command.allocations.changes = &change;
-	command.allocations.count = 1;
+	Log__AllocationChange change = LOG_ALLOCATION_CHANGE(.id = allocation, .event = ALLOCATION_EVENT_REGISTERED);
+	Log__Entry command = ENTRY_ALLOCATIONS();
+	command.allocations->changes = LOG_ONE(&change);
+	command.allocations->n_changes = 1;
 	asks(fixture, &command);
 }
 
@@ -530,9 +530,9 @@ static void group_is_begun_again_as_a_whole(void **state)
 
 static void stops_allocation(struct machine_fixture *fixture, uint64_t id)
 {
-	struct command command = {.kind = COMMAND_STOP_ALLOCATIONS};
-	command.stop_allocations.ids = &id;
-	command.stop_allocations.count = 1;
+	Log__Entry command = ENTRY_STOP_ALLOCATIONS();
+	command.stop_allocations->ids = &id;
+	command.stop_allocations->n_ids = 1;
 	machine_fixture_apply(fixture, &command);
 }
 
@@ -561,10 +561,10 @@ static void group_of_which_one_is_stopped_is_begun_again_as_a_whole(void **state
 
 static void dispatches(struct machine_fixture *fixture, const char *name, const char *args, const char *key)
 {
-	struct command command = {.kind = COMMAND_DISPATCH_JOB};
-	command.dispatch_job.name = slice_of(name);
-	command.dispatch_job.args = slice_of(args);
-	command.dispatch_job.key = slice_of(key);
+	Log__Entry command = ENTRY_DISPATCH_JOB();
+	command.dispatch_job->name = bytes_of(name);
+	command.dispatch_job->args = bytes_of(args);
+	command.dispatch_job->key = bytes_of(key);
 	asks(fixture, &command);
 }
 
@@ -602,10 +602,10 @@ static void finished_jobs_go_after_a_while(void **state)
 
 static void drains(struct machine_fixture *fixture, uint64_t node, enum drain_state state)
 {
-	struct command command = {.kind = COMMAND_DRAIN};
-	command.drain.node = node;
-	command.drain.state = state;
-	command.drain.within = 1000;
+	Log__Entry command = ENTRY_DRAIN();
+	command.drain->node = node;
+	command.drain->state = state;
+	command.drain->within_ms = 1000;
 	asks(fixture, &command);
 }
 
@@ -638,13 +638,13 @@ static void what_is_told_to_end_says_why(void **state)
 {
 	struct machine_fixture *fixture = *state;
 	const uint64_t first = 1;
-	struct command command = {.kind = COMMAND_STOP_ALLOCATIONS};
+	Log__Entry command = ENTRY_STOP_ALLOCATIONS();
 	has_nodes(fixture);
 	uint64_t job = runs(fixture, WEB);
 	places(fixture, job, 0, NODE_A);
-	command.stop_allocations.ids = &first;
-	command.stop_allocations.count = 1;
-	command.stop_allocations.reason = SLICE("it makes room for others");
+	command.stop_allocations->ids = (uint64_t[]){first};
+	command.stop_allocations->n_ids = 1;
+	command.stop_allocations->reason = BYTES("it makes room for others");
 	machine_fixture_apply(fixture, &command);
 	exits(fixture, 1, 143);
 	assert_tells(fixture, "SELECT state, error FROM allocation", "stopped|it makes room for others");

@@ -31,9 +31,8 @@ static struct machine_fixture *running(void **state, const char *body)
 	registers(fixture, source);
 	if (fixture->answer.code != 0)
 		fail_msg("%s", buffer_string(&fixture->text));
-	struct command start = {
-		.kind = COMMAND_START,
-		.start = {.process = SLICE("Main"), .args = SLICE("{}"), .reuse = SLICE("{\"keep_going\":true}")}};
+	Log__Entry start = ENTRY_START(.process = BYTES("Main"), .args = BYTES("{}"),
+	                               .reuse = BYTES("{\"keep_going\":true}"));
 	machine_fixture_apply(fixture, &start);
 	return fixture;
 }
@@ -182,7 +181,7 @@ static void a_fork_repeats_the_failed_steps_and_keeps_going(void **state)
 	struct machine_fixture *fixture = running(state, "sum(each n in range(2) limit 1 { A(n) })");
 	breaks(fixture, "A0");
 	breaks(fixture, "A1");
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_FORK, .fork = {.instance = 1, .from = 2}});
+	machine_fixture_apply(fixture, &ENTRY_FORK(.instance = 1, .from_ref = 2));
 	assert_tells(fixture, OPEN, "A1");
 	fails(fixture, 2, 2, assigns(fixture, 2, 2), "again");
 	completes(fixture, 2, 1, "0");

@@ -15,6 +15,11 @@
 
 /* --- commands ------------------------------------------------------------------------------------------------------ */
 
+struct command_condition {
+	bool given;
+	uint64_t version;
+};
+
 static const struct command_condition always = {false, 0};
 static const struct command_condition absent = {true, 0};
 
@@ -25,7 +30,7 @@ static struct machine_fixture *with_session(void **state)
 	return fixture;
 }
 
-static void asks(struct machine_fixture *fixture, struct command *command)
+static void asks(struct machine_fixture *fixture, Log__Entry *command)
 {
 	fixture->sequence++;
 	fixture->answered_below = fixture->sequence;
@@ -36,11 +41,12 @@ static void asks(struct machine_fixture *fixture, struct command *command)
 static uint64_t puts_if(struct machine_fixture *fixture, const char *key, const char *value, uint64_t lease,
                         struct command_condition condition)
 {
-	struct command command = {.kind = COMMAND_PUT};
-	command.put.key = slice_of(key);
-	command.put.value = slice_of(value);
-	command.put.lease = lease;
-	command.put.condition = condition;
+	Log__Entry command = ENTRY_PUT();
+	command.put->key = bytes_of(key);
+	command.put->value = bytes_of(value);
+	command.put->lease = lease;
+	command.put->conditional = condition.given;
+	command.put->version = condition.version;
 	asks(fixture, &command);
 	return fixture->answer.code == 0 ? fixture->answer.number : 0;
 }
@@ -52,25 +58,25 @@ static uint64_t puts_key(struct machine_fixture *fixture, const char *key, const
 
 static uint64_t deletes_if(struct machine_fixture *fixture, const char *key, struct command_condition condition)
 {
-	struct command command = {.kind = COMMAND_DELETE_KEY};
-	command.delete_key.key = slice_of(key);
-	command.delete_key.condition = condition;
+	Log__Entry command = ENTRY_DELETE_KEY();
+	command.delete_key->key = bytes_of(key);
+	command.delete_key->conditional = condition.given;
+	command.delete_key->version = condition.version;
 	asks(fixture, &command);
 	return fixture->answer.code == 0 ? fixture->answer.number : 0;
 }
 
-static void transacts(struct machine_fixture *fixture, const char *key, uint64_t version,
-                      const struct command_write *writes, size_t write_count, const struct command_write *otherwise,
-                      size_t otherwise_count)
+static void transacts(struct machine_fixture *fixture, const char *key, uint64_t version, const Log__Write *writes,
+                      size_t write_count, const Log__Write *otherwise, size_t otherwise_count)
 {
-	struct command_comparison comparison = {slice_of(key), version};
-	struct command command = {.kind = COMMAND_TRANSACT};
-	command.transact.comparisons = &comparison;
-	command.transact.comparison_count = 1;
-	command.transact.writes = writes;
-	command.transact.write_count = write_count;
-	command.transact.otherwise = otherwise;
-	command.transact.otherwise_count = otherwise_count;
+	Log__Comparison comparison = LOG_COMPARISON(.key = bytes_of(key), .version = version);
+	Log__Entry command = ENTRY_TRANSACT();
+	command.transact->comparisons = LOG_ONE(&comparison);
+	command.transact->n_comparisons = 1;
+	command.transact->writes = LOG_ALL(writes, write_count);
+	command.transact->n_writes = write_count;
+	command.transact->otherwise = LOG_ALL(otherwise, otherwise_count);
+	command.transact->n_otherwise = otherwise_count;
 	asks(fixture, &command);
 }
 
@@ -134,10 +140,11 @@ static void answer_to_a_put_is_given_again(void **state)
 {
 	struct machine_fixture *fixture = with_session(state);
 	uint64_t version = puts_if(fixture, "a", "1", 0, absent);
-	struct command command = {.kind = COMMAND_PUT};
-	command.put.key = SLICE("a");
-	command.put.value = SLICE("1");
-	command.put.condition = absent;
+	Log__Entry command = ENTRY_PUT();
+	command.put->key = BYTES("a");
+	command.put->value = BYTES("1");
+	command.put->conditional = absent.given;
+	command.put->version = absent.version;
 	machine_fixture_apply(fixture, &command);
 	assert_true(fixture->answered);
 	assert_int_equal(fixture->answer.code, 0);
@@ -148,14 +155,14 @@ static void answer_to_a_put_is_given_again(void **state)
 static void values_are_text_where_people_can_read_them(void **state)
 {
 	struct machine_fixture *fixture = with_session(state);
-	struct command command = {.kind = COMMAND_PUT};
+	Log__Entry command = ENTRY_PUT();
 	puts_key(fixture, "a", "gr\xc3\xbc\xc3\x9f");
 	puts_key(fixture, "b", "");
-	command.put.key = SLICE("c");
-	command.put.value = SLICE("\xff");
+	command.put->key = BYTES("c");
+	command.put->value = BYTES("\xff");
 	asks(fixture, &command);
-	command.put.key = SLICE("d");
-	command.put.value = SLICE("a\0b");
+	command.put->key = BYTES("d");
+	command.put->value = BYTES("a\0b");
 	asks(fixture, &command);
 	assert_tells(fixture, "SELECT key, typeof(value), length(CAST(value AS BLOB)) FROM kv ORDER BY key",
 	             "a|text|6,b|text|0,c|blob|1,d|blob|3");
@@ -166,9 +173,9 @@ static void values_are_text_where_people_can_read_them(void **state)
 static void transaction_writes_all_at_one_version(void **state)
 {
 	struct machine_fixture *fixture = with_session(state);
-	struct command_write writes[3] = {{SLICE("b"), false, SLICE("2"), 0},
-	                                  {SLICE("a"), true, SLICE(""), 0},
-	                                  {SLICE("nothing"), true, SLICE(""), 0}};
+	Log__Write writes[3] = {LOG_WRITE(.key = BYTES("b"), .value = BYTES("2")),
+	                        LOG_WRITE(.key = BYTES("a"), .remove = true, .value = BYTES("")),
+	                        LOG_WRITE(.key = BYTES("nothing"), .remove = true, .value = BYTES(""))};
 	uint64_t version = puts_key(fixture, "a", "1");
 	transacts(fixture, "a", version, writes, 3, NULL, 0);
 	assert_int_equal(fixture->answer.code, 0);
@@ -182,8 +189,8 @@ static void transaction_writes_all_at_one_version(void **state)
 static void transaction_whose_comparison_fails_takes_the_other_branch(void **state)
 {
 	struct machine_fixture *fixture = with_session(state);
-	struct command_write writes[1] = {{SLICE("b"), false, SLICE("2"), 0}};
-	struct command_write otherwise[1] = {{SLICE("c"), false, SLICE("3"), 0}};
+	Log__Write writes[1] = {LOG_WRITE(.key = BYTES("b"), .value = BYTES("2"))};
+	Log__Write otherwise[1] = {LOG_WRITE(.key = BYTES("c"), .value = BYTES("3"))};
 	transacts(fixture, "a", 7, writes, 1, otherwise, 1);
 	assert_int_equal(fixture->answer.code, 0);
 	assert_false(fixture->answer.existed);
@@ -235,7 +242,7 @@ static void change_is_found_by_its_version_among_many(void **state)
 	for (int i = 0; i < 50; i++) {
 		versions[i] = puts_key(fixture, "a", "1");
 		for (int j = 0; j < i % 3; j++)
-			machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_NOOP});
+			machine_fixture_apply(fixture, &ENTRY_NOOP());
 	}
 	for (uint64_t i = 0; i < 50; i++) {
 		assert_int_equal(machine_changes_from(fixture->machine, versions[i], &seq), 1);

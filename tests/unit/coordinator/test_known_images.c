@@ -19,8 +19,8 @@
 
 static void remembers(struct machine_fixture *fixture, const char *name, const char *manifests, const char *description)
 {
-	struct command command = {.kind = COMMAND_IMAGE,
-	                          .image = {slice_of(name), slice_of(manifests), slice_of(description)}};
+	Log__Entry command = ENTRY_IMAGE(.name = bytes_of(name), .manifests = bytes_of(manifests),
+	                                 .description = bytes_of(description));
 	machine_fixture_apply(fixture, &command);
 }
 
@@ -62,13 +62,13 @@ static void a_record_is_completed_and_belongs_to_its_repository(void **state)
 static void a_full_table_loses_the_oldest_that_is_not_in_use(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	const struct command_file file = {SLICE("a.flow"), SLICE("job web { image = \"app:1\" }")};
-	const struct command_attachment pin = {.path = SLICE(IMAGE_PIN_PREFIX "app:1 " DIGEST("0")),
-	                                       .hash = SLICE("99aa06d3014798d86001c324468d497f"),
-	                                       .content = SLICE("")};
-	struct command command = {
-		.kind = COMMAND_REGISTER,
-		.registering = {.files = &file, .file_count = 1, .attachments = &pin, .attachment_count = 1}};
+	const Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("a.flow"),
+	                                             .text = BYTES("job web { image = \"app:1\" }"));
+	const Log__Attachment pin = LOG_ATTACHMENT(.path = BYTES(IMAGE_PIN_PREFIX "app:1 " DIGEST("0")),
+	                                           .hash = BYTES("99aa06d3014798d86001c324468d497f"),
+	                                           .content = BYTES(""));
+	Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1, .attachments = LOG_ONE(&pin),
+	                                    .n_attachments = 1);
 	char name[32];
 	char *const jobs[] = {(char[]){"web"}};
 	machine_fixture_apply(fixture, &command);

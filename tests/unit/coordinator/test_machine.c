@@ -83,7 +83,7 @@ static void machine_can_be_given_up_in_a_transaction(void **state)
 	opens_session(fixture);
 	starts(fixture, "One", "{\"x\":1}");
 	machine_fixture_begin(fixture);
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_OPEN_SESSION});
+	machine_fixture_apply(fixture, &ENTRY_OPEN_SESSION());
 	closes_session(fixture, session);
 	starts(fixture, "One", "{\"x\":1}");
 	cancels(fixture, 1);
@@ -95,7 +95,7 @@ static void applied_index_and_stamp_are_those_of_the_last_command(void **state)
 	uint64_t index = machine_applied_index(fixture->machine);
 	fixture->term = 9;
 	fixture->now += 1000;
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_NOOP});
+	machine_fixture_apply(fixture, &ENTRY_NOOP());
 	machine_fixture_reload(fixture);
 	assert_int_equal(machine_applied_index(fixture->machine), index + 1);
 	assert_true(machine_last_stamp(fixture->machine) == (uint64_t)fixture->now << 16);
@@ -315,7 +315,7 @@ static void session_opened_and_closed_in_one_transaction_leaves_nothing(void **s
 {
 	struct machine_fixture *fixture = *state;
 	machine_fixture_begin(fixture);
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_OPEN_SESSION});
+	machine_fixture_apply(fixture, &ENTRY_OPEN_SESSION());
 	closes_session(fixture, 1);
 	machine_fixture_commit(fixture);
 	assert_tells(fixture, "SELECT count(*) FROM session", "0");

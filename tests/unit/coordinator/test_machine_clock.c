@@ -22,7 +22,7 @@ static const char source[] = "workflow Nap(time: Duration) -> () { sleep(time) }
 
 static void corrects(struct machine_fixture *fixture, msec time)
 {
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_CORRECT_CLOCK, .correct_clock.time = time});
+	machine_fixture_apply(fixture, &ENTRY_CORRECT_CLOCK(.time_ms = time));
 }
 
 static void finishes_one(struct machine_fixture *fixture)
@@ -120,10 +120,10 @@ static void history_keeps_its_order_and_expires(void **state)
 static void a_blocked_function_follows_a_correction(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	struct command_file file = {SLICE(DECLARATION_PATH), SLICE("{\"workflows\":[{\"name\":\"Code\"}]}")};
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES(DECLARATION_PATH),
+	                                       .text = BYTES("{\"workflows\":[{\"name\":\"Code\"}]}"));
 	struct running *running;
-	machine_fixture_apply(
-		fixture, &(struct command){.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}});
+	machine_fixture_apply(fixture, &ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1));
 	msec right = fixture->now;
 	passes(fixture, YEAR);
 	uint64_t id = starts(fixture, "Code", "{}");

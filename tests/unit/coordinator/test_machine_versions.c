@@ -42,10 +42,10 @@ static void version_3_stores_the_current_wording(void **state)
 
 static void dispatches(struct machine_fixture *fixture, const char *job)
 {
-	struct command command = {.kind = COMMAND_DISPATCH_JOB};
-	command.dispatch_job.name = slice_of(job);
-	command.dispatch_job.args = SLICE("{}");
-	command.dispatch_job.key = SLICE("");
+	Log__Entry command = ENTRY_DISPATCH_JOB();
+	command.dispatch_job->name = bytes_of(job);
+	command.dispatch_job->args = BYTES("{}");
+	command.dispatch_job->key = BYTES("");
 	machine_fixture_apply(fixture, &command);
 }
 

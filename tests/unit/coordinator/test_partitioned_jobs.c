@@ -20,7 +20,7 @@ static void start_task(struct machine_fixture *fixture, uint32_t task, uint64_t 
 	places(fixture, 1, task, NODE_A);
 	assert_non_null(machine_allocation(fixture->machine, allocation));
 	begins(fixture, allocation);
-	tells_of(fixture, (struct command_allocation){.id = allocation, .event = ALLOCATION_EVENT_REGISTERED});
+	tells_of(fixture, LOG_ALLOCATION_CHANGE(.id = allocation, .event = ALLOCATION_EVENT_REGISTERED));
 }
 
 /* Job 1, with the allocations 1 and 2. */
@@ -35,16 +35,11 @@ static struct machine_fixture *start_job(void **state, const char *source)
 
 static int try_publish(struct machine_fixture *fixture, uint64_t allocation, uint32_t part, uint32_t partitions)
 {
-	struct command open = {.kind = COMMAND_OPEN_SESSION,
-	                       .sequence = 1,
-	                       .open_session = {10000, SLICE(PROOF), {.node = NODE_B, .allocation = allocation}}};
-	struct command command = {.kind = COMMAND_PUBLISH,
-	                          .publish = {.topic = SLICE("t"),
-	                                      .kind = TOPIC_STREAM,
-	                                      .schema = SLICE(""),
-	                                      .address = SLICE("a:1"),
-	                                      .part = part,
-	                                      .partitions = partitions}};
+	Log__Entry open = LOG_ENTRY(
+		BODY_OPEN_SESSION(.ttl_ms = 10000, .proof = BYTES(PROOF), .node = NODE_B, .allocation = allocation),
+		.sequence = 1);
+	Log__Entry command = ENTRY_PUBLISH(.topic = BYTES("t"), .kind = TOPIC_STREAM, .schema = BYTES(""),
+	                                   .address = BYTES("a:1"), .part = part, .partitions = partitions);
 	machine_fixture_apply(fixture, &open);
 	fixture->session = fixture->answer.number;
 	fixture->sequence = fixture->answered_below = 1;
@@ -169,8 +164,7 @@ static void version_8_writes_what_it_did(void **state)
 	fixture->version = 8;
 	start_job(state, GROUP);
 	publish(fixture, 1, 0, 2);
-	asks(fixture,
-	     &(struct command){.kind = COMMAND_GRANT_LEASE, .grant_lease = {.ttl = 9000, .origin = {NODE_B, 1, 0}}});
+	asks(fixture, &ENTRY_GRANT_LEASE(.ttl_ms = 9000, .node = NODE_B, .allocation = 1));
 	assert_tells(fixture, "SELECT node, job, allocation FROM session UNION SELECT node, job, allocation FROM lease",
 	             "-|-|-");
 	assert_true(scaling_says(fixture, 3, "job 1 is a group: only a service"));

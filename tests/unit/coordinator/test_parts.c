@@ -9,24 +9,23 @@
 #include <cmocka.h>
 
 #define WEB(word) "job web { type = service exec = [\"" word "\"] update = {auto_revert: true} }"
-#define PART(kind, time, name, value)                                                      \
-	{                                                                                  \
-		PART_##kind, PART_##time, SLICE(name), SLICE(value), .author = SLICE("ci") \
-	}
+#define PART(what, when, key, text)                                                                  \
+	LOG_PART(.kind = PART_##what, .time = PART_##when, .name = BYTES(key), .value = BYTES(text), \
+	         .author = BYTES("ci"))
 #define KEYS "SELECT coalesce(group_concat(key || '=' || CAST(value AS TEXT)), 'none') FROM kv"
 
-static int sends(struct machine_fixture *fixture, const char *source, const struct part *parts, size_t count)
+static int sends(struct machine_fixture *fixture, const char *source, const Log__Part *parts, size_t count)
 {
-	struct command_file file = {SLICE("test.flow"), slice_of(source)};
-	asks(fixture, &(struct command){COMMAND_RUN_JOBS, .parts = parts, .part_count = count,
-	                                .registering = {.files = &file, .file_count = 1}});
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("test.flow"), .text = bytes_of(source));
+	asks(fixture, &LOG_ENTRY(BODY_REGISTER(.files = LOG_ONE(&file), .n_files = 1, .run_jobs = true),
+	                         .parts = LOG_ALL(parts, count), .n_parts = count));
 	return fixture->answer.code;
 }
 
 static void decides(struct machine_fixture *fixture, enum rollout_action action)
 {
 	uint64_t revision = strtoull(tells(fixture, "SELECT revision FROM rollout"), NULL, 10);
-	asks(fixture, &(struct command){COMMAND_ROLLOUT, .rollout = {1, action, .revision = revision}});
+	asks(fixture, &ENTRY_ROLLOUT(.job = 1, .action = action, .revision = revision));
 }
 
 static void a_command_and_its_parts_are_refused_together(void **state)
@@ -34,8 +33,8 @@ static void a_command_and_its_parts_are_refused_together(void **state)
 	static const char all[] =
 		"SELECT (SELECT count(*) FROM process), (SELECT count(*) FROM secret), count(*) FROM kv";
 	struct machine_fixture *fixture = *state;
-	const struct part parts[] = {PART(PUT_KEY, NOW, "k", "v"), PART(SECRET, NOW, "pw", "sealed"),
-	                             PART(BACKUP_TOOL, NOW, "other.flow", "job other { exec = [\"x\"] }")};
+	const Log__Part parts[] = {PART(PUT_KEY, NOW, "k", "v"), PART(SECRET, NOW, "pw", "sealed"),
+	                           PART(BACKUP_TOOL, NOW, "other.flow", "job other { exec = [\"x\"] }")};
 	assert_int_equal(sends(fixture, "job {", parts, 2), ERR_INVALID);
 	assert_int_equal(sends(fixture, WEB("1"), parts, 3), ERR_INVALID);
 	assert_tells(fixture, all, "0|0|0");
@@ -47,7 +46,7 @@ static void a_command_and_its_parts_are_refused_together(void **state)
 static void a_part_waits_for_the_outcome_of_the_rollout(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	const struct part parts[] = {PART(OPTIONS, IF_ROLLED_OUT, "k", "good"), PART(PUT_KEY, OTHERWISE, "k", "bad")};
+	const Log__Part parts[] = {PART(OPTIONS, IF_ROLLED_OUT, "k", "good"), PART(PUT_KEY, OTHERWISE, "k", "bad")};
 	sends(fixture, WEB("1"), parts, 2);
 	assert_tells(fixture, KEYS, "none");
 	decides(fixture, ROLLOUT_COMPLETE);
@@ -62,7 +61,7 @@ static void a_part_waits_for_the_outcome_of_the_rollout(void **state)
 static void a_waiting_part_does_not_overwrite_a_later_one(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	const struct part parts[] = {PART(PUT_KEY, OTHERWISE, "k", "earlier"), PART(PUT_KEY, NOW, "k", "later")};
+	const Log__Part parts[] = {PART(PUT_KEY, OTHERWISE, "k", "earlier"), PART(PUT_KEY, NOW, "k", "later")};
 	sends(fixture, WEB("1"), parts, 1);
 	sends(fixture, WEB("2"), parts + 1, 1);
 	assert_tells(fixture, KEYS, "k=later");

@@ -15,30 +15,31 @@
 #define DB JOB("db", "type = service exec = [\"db\"]")
 #define WEB(word) JOB("web", "type = service exec = [\"" word "\"] secrets = {PW: \"pw\"}")
 #define MIGRATE JOB("migrate", "exec = [\"migrate\"]")
-#define NAMES(name) ((struct project_names){&SLICE(name), 1})
+#define NAMES(field, name) .field = (ProtobufCBinaryData[]){BYTES(name)}, .n_##field = 1
 #define STEPS "SELECT service, step FROM project_service WHERE state = 'waiting' ORDER BY 1"
 #define RUNNING "SELECT name, version, count FROM job WHERE finished_ms IS NULL ORDER BY 1"
 
-static int changes(struct machine_fixture *fixture, const char *source, struct project_change change)
+static int changes(struct machine_fixture *fixture, const char *source, Log__ProjectChange change)
 {
-	struct command_file file = {SLICE("test.flow"), slice_of(source != NULL ? source : "")};
-	struct command command = {.kind = COMMAND_PROJECT};
-	change.name = SLICE("shop");
-	command.registering.files = &file;
-	command.registering.file_count = source != NULL;
-	command.registering.project = &change;
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("test.flow"),
+	                                       .text = bytes_of(source != NULL ? source : ""));
+	Log__Entry command = ENTRY_REGISTER();
+	change.name = BYTES("shop");
+	command.register_->files = LOG_ONE(&file);
+	command.register_->n_files = source != NULL;
+	command.register_->project = &change;
 	asks(fixture, &command);
 	return fixture->answer.code;
 }
 
 static void ups(struct machine_fixture *fixture, const char *source)
 {
-	assert_int_equal(changes(fixture, source, (struct project_change){0}), 0);
+	assert_int_equal(changes(fixture, source, LOG_PROJECT_CHANGE()), 0);
 }
 
 static void controls(struct machine_fixture *fixture, enum project_action action)
 {
-	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = action}), 0);
+	assert_int_equal(changes(fixture, NULL, LOG_PROJECT_CHANGE(.action = action)), 0);
 }
 
 static uint64_t entry_of(struct machine_fixture *fixture)
@@ -48,10 +49,12 @@ static uint64_t entry_of(struct machine_fixture *fixture)
 
 static void advances_as_of(struct machine_fixture *fixture, uint64_t entry)
 {
-	const struct project_item all[] = {
-		{.name = SLICE("shop_db")}, {.name = SLICE("shop_migrate")}, {.name = SLICE("shop_web")}};
+	const Log__ProjectItem all[] = {LOG_PROJECT_ITEM(.name = BYTES("shop_db")),
+	                                LOG_PROJECT_ITEM(.name = BYTES("shop_migrate")),
+	                                LOG_PROJECT_ITEM(.name = BYTES("shop_web"))};
 	changes(fixture, NULL,
-	        (struct project_change){.action = PROJECT_ADVANCE, .expected = entry, .items = all, .item_count = 3});
+	        LOG_PROJECT_CHANGE(.action = PROJECT_ADVANCE, .expected = entry, .items = LOG_ALL(all, 3),
+	                           .n_items = 3));
 }
 
 static void advances(struct machine_fixture *fixture)
@@ -65,8 +68,9 @@ static void a_refused_command_changes_nothing(void **state)
 		"SELECT (SELECT count(*) FROM process), (SELECT count(*) FROM secret),"
 		" (SELECT count(*) FROM project_revision), (SELECT group_concat(step || state) FROM project_service)";
 	struct machine_fixture *fixture = *state;
-	const struct project_item secret = {SLICE("pw"), SLICE("sealed"), SLICE("")};
-	struct project_change change = {.items = &secret, .item_count = 1, .remove = NAMES("db")};
+	const Log__ProjectItem secret = LOG_PROJECT_ITEM(.name = BYTES("pw"), .value = BYTES("sealed"),
+	                                                 .equal = BYTES(""));
+	Log__ProjectChange change = LOG_PROJECT_CHANGE(.items = LOG_ONE(&secret), .n_items = 1, NAMES(remove, "db"));
 	ups(fixture, DB);
 	advances(fixture);
 	runs(fixture, "job shop_other { type = service exec = [\"x\"] }");
@@ -142,17 +146,17 @@ static void a_batch_job_runs_again_only_with_a_change(void **state)
 static void a_secret_is_unchanged_only_if_its_envelope_still_is(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	struct project_item secret = {SLICE("pw"), SLICE("first"), SLICE("")};
-	const struct project_change change = {.items = &secret, .item_count = 1};
+	Log__ProjectItem secret = LOG_PROJECT_ITEM(.name = BYTES("pw"), .value = BYTES("first"), .equal = BYTES(""));
+	const Log__ProjectChange change = LOG_PROJECT_CHANGE(.items = LOG_ONE(&secret), .n_items = 1);
 	changes(fixture, DB WEB("1"), change);
 	advances(fixture);
-	secret = (struct project_item){SLICE("pw"), SLICE("second"), SLICE("first")};
+	secret = LOG_PROJECT_ITEM(.name = BYTES("pw"), .value = BYTES("second"), .equal = BYTES("first"));
 	changes(fixture, DB WEB("1"), change);
 	assert_tells(fixture, STEPS, "db|up,web|up");
-	secret.equal = SLICE("an earlier one");
+	secret.equal = BYTES("an earlier one");
 	changes(fixture, DB WEB("1"), change);
 	assert_tells(fixture, STEPS, "db|up,web|recreate");
-	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 1}), 0);
+	assert_int_equal(changes(fixture, NULL, LOG_PROJECT_CHANGE(.action = PROJECT_REVERT, .revert_to = 1)), 0);
 	assert_true(slice_is(machine_secret(fixture->machine, SLICE("pw")), "second"));
 }
 
@@ -160,12 +164,13 @@ static void a_variable_of_an_earlier_release_is_not_replaced_under_its_version(v
 {
 	static const char source[] = JOB("web", "type = service exec = [\"x\"] secrets = {URL: \"shop.web.env.URL\"}");
 	struct machine_fixture *fixture = *state;
-	struct project_item secret = {SLICE("shop.web.env.URL"), SLICE("first"), SLICE("")};
-	const struct project_change change = {.items = &secret, .item_count = 1};
+	Log__ProjectItem secret = LOG_PROJECT_ITEM(.name = BYTES("shop.web.env.URL"), .value = BYTES("first"),
+	                                           .equal = BYTES(""));
+	const Log__ProjectChange change = LOG_PROJECT_CHANGE(.items = LOG_ONE(&secret), .n_items = 1);
 	assert_int_equal(changes(fixture, source, change), 0);
 	advances(fixture);
 	assert_int_equal(changes(fixture, source, change), ERR_CONFLICT);
-	secret.equal = SLICE("first");
+	secret.equal = BYTES("first");
 	assert_int_equal(changes(fixture, source, change), 0);
 }
 
@@ -176,10 +181,10 @@ static void start_takes_dependencies_along_and_down_does_not(void **state)
 	advances(fixture);
 	controls(fixture, PROJECT_STOP);
 	advances(fixture);
-	changes(fixture, NULL, (struct project_change){.action = PROJECT_START, .services = NAMES("web")});
+	changes(fixture, NULL, LOG_PROJECT_CHANGE(.action = PROJECT_START, NAMES(services, "web")));
 	assert_tells(fixture, STEPS, "db|start,web|start");
 	advances(fixture);
-	changes(fixture, NULL, (struct project_change){.action = PROJECT_DOWN, .services = NAMES("web")});
+	changes(fixture, NULL, LOG_PROJECT_CHANGE(.action = PROJECT_DOWN, NAMES(services, "web")));
 	assert_tells(fixture, STEPS, "web|remove");
 }
 
@@ -198,7 +203,7 @@ static void what_a_run_starts_is_no_revision(void **state)
 {
 	struct machine_fixture *fixture = *state;
 	ups(fixture, WEB("1"));
-	changes(fixture, DB, (struct project_change){.services = NAMES(PROJECT_FOR_RUN)});
+	changes(fixture, DB, LOG_PROJECT_CHANGE(NAMES(services, PROJECT_FOR_RUN)));
 	controls(fixture, PROJECT_RESTART);
 	assert_tells(fixture, "SELECT revision FROM project", "1");
 	ups(fixture, DB WEB("1"));
@@ -208,11 +213,12 @@ static void what_a_run_starts_is_no_revision(void **state)
 static void revert_skips_a_revision_with_the_same_versions(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	const struct project_item secret = {SLICE("other"), SLICE("sealed"), SLICE("")};
+	const Log__ProjectItem secret = LOG_PROJECT_ITEM(.name = BYTES("other"), .value = BYTES("sealed"),
+	                                                 .equal = BYTES(""));
 	runs(fixture, WEB("1"));
 	controls(fixture, PROJECT_DOWN);
 	advances(fixture);
-	changes(fixture, NULL, (struct project_change){.items = &secret, .item_count = 1});
+	changes(fixture, NULL, LOG_PROJECT_CHANGE(.items = LOG_ONE(&secret), .n_items = 1));
 	assert_tells(fixture, "SELECT rolled_out FROM project_revision", "1,1,0");
 	controls(fixture, PROJECT_REVERT);
 	assert_tells(fixture, "SELECT target FROM project_service", "1");
@@ -221,15 +227,16 @@ static void revert_skips_a_revision_with_the_same_versions(void **state)
 static void a_blocked_update_keeps_a_restart_and_blames_only_a_failure(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	const struct project_item web = {.name = SLICE("shop_web"),
-	                                 .value = SLICE("it needs migrate, which has failed or was stopped")};
+	const Log__ProjectItem web = LOG_PROJECT_ITEM(.name = BYTES("shop_web"),
+	                                              .value = BYTES(
+							      "it needs migrate, which has failed or was stopped"));
 	ups(fixture, WEB("1"));
 	advances(fixture);
 	ups(fixture, WEB("2"));
 	controls(fixture, PROJECT_RESTART);
 	changes(fixture, NULL,
-	        (struct project_change){
-			.action = PROJECT_ADVANCE, .expected = entry_of(fixture), .items = &web, .item_count = 1});
+	        LOG_PROJECT_CHANGE(.action = PROJECT_ADVANCE, .expected = entry_of(fixture), .items = LOG_ONE(&web),
+	                           .n_items = 1));
 	assert_tells(fixture, "SELECT kind, version FROM rollout", "restart|1");
 	assert_tells(fixture, "SELECT service FROM project_service WHERE reason LIKE '%has failed%'", "web");
 	ups(fixture, MIGRATE);
@@ -240,12 +247,12 @@ static void a_blocked_update_keeps_a_restart_and_blames_only_a_failure(void **st
 static void revert_skips_a_revision_that_has_kept_crashing(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	struct command complete = {.kind = COMMAND_ROLLOUT, .rollout = {.job = 1, .action = ROLLOUT_COMPLETE}};
+	Log__Entry complete = ENTRY_ROLLOUT(.job = 1, .action = ROLLOUT_COMPLETE);
 	has_nodes(fixture);
 	for (int i = 0; i < 3; i++) {
 		ups(fixture, i == 0 ? WEB("1") : WEB("2"));
 		advances(fixture);
-		complete.rollout.revision = machine_job(fixture->machine, 1)->rollout.revision;
+		complete.rollout->revision = machine_job(fixture->machine, 1)->rollout.revision;
 		machine_fixture_apply(fixture, &complete);
 	}
 	assert_tells(fixture, "SELECT rolled_out FROM project_revision", "1,1");
@@ -261,12 +268,12 @@ static void revert_skips_a_revision_that_has_kept_crashing(void **state)
 static void reverts_beside_a_crashing_service(struct machine_fixture *fixture)
 {
 	static const char *const releases[] = {WEB("1"), WEB("2") DB, WEB("3") DB, WEB("4") DB};
-	struct command complete = {.kind = COMMAND_ROLLOUT, .rollout = {.job = 1, .action = ROLLOUT_COMPLETE}};
+	Log__Entry complete = ENTRY_ROLLOUT(.job = 1, .action = ROLLOUT_COMPLETE);
 	has_nodes(fixture);
 	for (uint64_t i = 0; i < 4; i++) {
 		ups(fixture, releases[i]);
 		advances(fixture);
-		complete.rollout.revision = machine_job(fixture->machine, 1)->rollout.revision;
+		complete.rollout->revision = machine_job(fixture->machine, 1)->rollout.revision;
 		machine_fixture_apply(fixture, &complete);
 		for (uint64_t id = 1; id <= 2 && i == 1; id++) {
 			places(fixture, 2, 0, NODE_A);
@@ -298,15 +305,12 @@ static void ten_revisions_are_kept(void **state)
 	}
 	advances(fixture);
 	assert_tells(fixture, "SELECT min(revision), max(revision) FROM project_revision", "3|12");
-	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 2}),
+	assert_int_equal(changes(fixture, NULL, LOG_PROJECT_CHANGE(.action = PROJECT_REVERT, .revert_to = 2)),
 	                 ERR_NOT_FOUND);
-	asks(fixture,
-	     &(struct command){
-		     .kind = COMMAND_JOB_CONTROL,
-		     .job_control = {.action = JOB_ACTION_PRUNE, .job_name = SLICE("shop_web"), .kept_versions = 9}});
-	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 3}),
+	asks(fixture, &ENTRY_JOB_CONTROL(.action = JOB_ACTION_PRUNE, .job_name = BYTES("shop_web"), .task = 9));
+	assert_int_equal(changes(fixture, NULL, LOG_PROJECT_CHANGE(.action = PROJECT_REVERT, .revert_to = 3)),
 	                 ERR_CONFLICT);
-	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 4}), 0);
+	assert_int_equal(changes(fixture, NULL, LOG_PROJECT_CHANGE(.action = PROJECT_REVERT, .revert_to = 4)), 0);
 	advances(fixture);
 	assert_tells(fixture, RUNNING, "shop_web|4|1");
 }
@@ -342,7 +346,7 @@ static void up_warns_of_the_routes_that_it_will_duplicate(void **state)
 	ups(fixture, JOB("web", ROUTED("/other")));
 	assert_true(
 		warns(fixture, "the route /other of job other is not served, because the older job shop_web has it"));
-	changes(fixture, JOB("db", ROUTED("/web")), (struct project_change){.remove = NAMES("web")});
+	changes(fixture, JOB("db", ROUTED("/web")), LOG_PROJECT_CHANGE(NAMES(remove, "web")));
 	assert_false(warns(fixture, "warning"));
 	ups(fixture, JOB("a", ROUTED("/a")) JOB("b", ROUTED("//A")));
 	assert_true(warns(fixture, "the route /a of job shop_b is also that of shop_a"));
@@ -376,9 +380,9 @@ static void start_gives_a_route_its_earlier_place(void **state)
 static void a_strict_project_reverts_to_no_route_of_another_job(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	const struct project_change revert = {.action = PROJECT_REVERT, .revert_to = 1};
+	const Log__ProjectChange revert = LOG_PROJECT_CHANGE(.action = PROJECT_REVERT, .revert_to = 1);
 	ups(fixture, JOB("web", ROUTED("/web")));
-	assert_int_equal(changes(fixture, JOB("web", ROUTED("/test")), (struct project_change){.strict = true}), 0);
+	assert_int_equal(changes(fixture, JOB("web", ROUTED("/test")), LOG_PROJECT_CHANGE(.strict = true)), 0);
 	advances(fixture);
 	runs(fixture, "job other { " ROUTED("/web") " }");
 	assert_int_equal(changes(fixture, NULL, revert), ERR_CONFLICT);
@@ -395,7 +399,7 @@ static void a_revert_names_the_volume_that_it_leaves(void **state)
 	advances(fixture);
 	places(fixture, 1, 0, NODE_A);
 	begins(fixture, 1);
-	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 1}), 0);
+	assert_int_equal(changes(fixture, NULL, LOG_PROJECT_CHANGE(.action = PROJECT_REVERT, .revert_to = 1)), 0);
 	assert_true(warns(fixture, "shop_db leaves its volume rows behind"));
 }
 

@@ -92,8 +92,10 @@ static void results_of_one_command_are_reduced_in_one_step(void **state)
 	uint64_t left = assigns(fixture, 1, 2);
 	uint64_t right = assigns(fixture, 1, 3);
 	uint64_t seq = last_seq(fixture);
-	results(fixture, 1, (struct command_returned[]){{.ref = 2, .attempt = left, .value = SLICE("\"l\"")},
-	                                                {.ref = 3, .attempt = right, .value = SLICE("\"r\"")}}, 2);
+	results(fixture, 1,
+	        (Log__Returned[]){LOG_RETURNED(.ref = 2, .attempt = left, .value = BYTES("\"l\"")),
+	                          LOG_RETURNED(.ref = 3, .attempt = right, .value = BYTES("\"r\""))},
+	        2);
 	assert_string_equal(history_after(fixture, 1, seq), "return 2,return 3,result");
 	assert_tells(fixture, "SELECT step FROM pi_call ORDER BY ref", "2,3,3");
 }
@@ -103,8 +105,9 @@ static void metadata_lands_on_the_return(void **state)
 	struct machine_fixture *fixture = prepared(state);
 	starts(fixture, "One", "{\"x\":1}");
 	uint64_t attempt = assigns(fixture, 1, 1);
-	results(fixture, 1, &(struct command_returned){.ref = 1, .attempt = attempt, .value = SLICE("\"v\""),
-	                                               .metadata = SLICE("{\"cost\":3}")}, 1);
+	results(fixture, 1,
+	        &LOG_RETURNED(.ref = 1, .attempt = attempt, .value = BYTES("\"v\""), .metadata = BYTES("{\"cost\":3}")),
+	        1);
 	assert_tells(fixture, "SELECT detail FROM pi_history WHERE kind = 'return'", "{\"step\":2,\"metadata\":{\"cost\":3}}");
 }
 
@@ -241,13 +244,13 @@ static void call_that_ran_on_a_lost_node_is_assigned_again_without_counting(void
 static void call_that_came_to_another_node_with_its_worker_is_recorded_there(void **state)
 {
 	struct machine_fixture *fixture = prepared(state);
-	struct command command = {.kind = COMMAND_ASSIGNED};
+	Log__Entry command = ENTRY_ASSIGNED();
 	starts(fixture, "One", "{\"x\":1}");
-	struct command_assignment assignment = {1, 1, assigns(fixture, 1, 1), false};
+	Log__Assignment assignment = LOG_ASSIGNMENT(.instance = 1, .ref = 1, .attempt = assigns(fixture, 1, 1));
 	fixture->now += 7;
-	command.assigned.node = SLICE("other");
-	command.assigned.calls = &assignment;
-	command.assigned.count = 1;
+	command.assigned->node = BYTES("other");
+	command.assigned->calls = LOG_ONE(&assignment);
+	command.assigned->n_calls = 1;
 	machine_fixture_apply(fixture, &command);
 	assert_effects(fixture, "");
 	assert_tells(fixture, "SELECT state, node, attempts, attempt, started_ms - called_ms FROM pi_call",

@@ -20,17 +20,18 @@ static void registers_with_archive(struct machine_fixture *fixture, const char *
 	char hashes[2][80];
 	for (int i = 0; i < 2; i++)
 		snprintf(hashes[i], sizeof hashes[i], "%c%063d:9000000", mark + i, 0);
-	struct command_attachment attachments[] = {
-		{SLICE("oci-archive:i.tar"), slice_of(hashes[0]), false, SLICE("")},
-		{SLICE("oci-archive:i.tar//0"), slice_of(hashes[1]), false, SLICE("")},
-		{SLICE("t.in"), SLICE("0123456789abcdef0123456789abcdef"), false, SLICE("{{ secret(\"in_file\") }}")},
-	};
-	struct command_file file = {SLICE("test.flow"), slice_of(source)};
-	struct command command = {.kind = COMMAND_REGISTER};
-	command.registering.files = &file;
-	command.registering.file_count = 1;
-	command.registering.attachments = attachments;
-	command.registering.attachment_count = 3;
+	Log__Attachment attachments[] = {
+		LOG_ATTACHMENT(.path = BYTES("oci-archive:i.tar"), .hash = bytes_of(hashes[0]), .content = BYTES("")),
+		LOG_ATTACHMENT(.path = BYTES("oci-archive:i.tar//0"), .hash = bytes_of(hashes[1]),
+	                       .content = BYTES("")),
+		LOG_ATTACHMENT(.path = BYTES("t.in"), .hash = BYTES("0123456789abcdef0123456789abcdef"),
+	                       .content = BYTES("{{ secret(\"in_file\") }}"))};
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("test.flow"), .text = bytes_of(source));
+	Log__Entry command = ENTRY_REGISTER();
+	command.register_->files = LOG_ONE(&file);
+	command.register_->n_files = 1;
+	command.register_->attachments = LOG_ALL(attachments, 3);
+	command.register_->n_attachments = 3;
 	machine_fixture_apply(fixture, &command);
 }
 

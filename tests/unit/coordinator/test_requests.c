@@ -25,25 +25,19 @@
 
 static void asks(struct machine_fixture *fixture, uint64_t instance, const char *value)
 {
-	struct command command = {
-		.kind = COMMAND_SIGNAL,
-		.envelope = {.wants_reply = true},
-		.signal = {.instance = instance, .name = SLICE("add"), .key = SLICE("null"), .value = slice_of(value)}};
+	Log__Entry command = LOG_ENTRY(
+		BODY_SIGNAL(.instance = instance, .name = BYTES("add"), .key = BYTES("null"), .value = bytes_of(value)),
+		.wants_reply = true);
 	machine_fixture_apply(fixture, &command);
 }
 
 /* Sends a request or a signal to the Child with the key "k". */
 static void sends_with_start(struct machine_fixture *fixture, bool wants_reply, const char *value)
 {
-	struct command command = {.kind = COMMAND_START,
-	                          .envelope = {.wants_reply = wants_reply, .redeliver = true},
-	                          .start = {.process = SLICE("Child"),
-	                                    .key = SLICE("k"),
-	                                    .args = SLICE("{\"a\":1}"),
-	                                    .priority = -3,
-	                                    .reuse_key = true,
-	                                    .signal = SLICE("add"),
-	                                    .signal_value = slice_of(value)}};
+	Log__Entry command = LOG_ENTRY(BODY_START(.process = BYTES("Child"), .key = BYTES("k"),
+	                                          .args = BYTES("{\"a\":1}"), .priority = -3, .reuse_key = true,
+	                                          .signal = BYTES("add"), .signal_value = bytes_of(value)),
+	                               .wants_reply = wants_reply, .redeliver = true);
 	machine_fixture_apply(fixture, &command);
 }
 
@@ -166,10 +160,9 @@ static void requests_go_with_their_history(void **state)
 static void an_instance_has_room_for_a_limited_number(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	struct command traced = {
-		.kind = COMMAND_SIGNAL,
-		.envelope = {.traceparent = SLICE(TRACE)},
-		.signal = {.instance = 1, .name = SLICE("add"), .key = SLICE("null"), .value = SLICE("0")}};
+	Log__Entry traced = LOG_ENTRY(
+		BODY_SIGNAL(.instance = 1, .name = BYTES("add"), .key = BYTES("null"), .value = BYTES("0")),
+		.traceparent = BYTES(TRACE));
 	function_starts(fixture);
 	machine_fixture_begin(fixture);
 	for (int i = 0; i < OPEN_REQUESTS_MAX; i++)

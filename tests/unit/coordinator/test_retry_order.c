@@ -33,15 +33,15 @@ struct reuse {
 
 static uint64_t reuses_with(struct machine_fixture *fixture, const char *workflow, struct reuse options)
 {
-	struct command command = {.kind = COMMAND_START};
-	command.start.process = slice_of(workflow);
-	command.start.key = SLICE("k");
-	command.start.args = SLICE("{}");
-	command.start.reuse_key = true;
-	command.start.delay = options.delay;
-	command.start.queue = slice_of(options.queue != NULL ? options.queue : "");
-	command.start.signal = slice_of(options.signal != NULL ? options.signal : "");
-	command.start.signal_value = options.signal != NULL ? SLICE("\"lamp\"") : SLICE("");
+	Log__Entry command = ENTRY_START();
+	command.start->process = bytes_of(workflow);
+	command.start->key = BYTES("k");
+	command.start->args = BYTES("{}");
+	command.start->reuse_key = true;
+	command.start->delay_ms = options.delay;
+	command.start->queue = bytes_of(options.queue != NULL ? options.queue : "");
+	command.start->signal = bytes_of(options.signal != NULL ? options.signal : "");
+	command.start->signal_value = to_bytes(options.signal != NULL ? SLICE("\"lamp\"") : SLICE(""));
 	asks(fixture, &command);
 	assert_int_equal(fixture->answer.code, 0);
 	return fixture->answer.number;
@@ -54,7 +54,7 @@ static uint64_t reuses(struct machine_fixture *fixture, const char *workflow)
 
 static void controls(struct machine_fixture *fixture, uint64_t instance, enum control_action action)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, action}});
+	asks(fixture, &ENTRY_CONTROL(.instance = instance, .action = action));
 	assert_int_equal(fixture->answer.code, 0);
 }
 
@@ -174,9 +174,7 @@ static void delay_and_cleanup_must_both_be_over(void **state)
 
 static uint64_t queues(struct machine_fixture *fixture)
 {
-	asks(fixture,
-	     &(struct command){.kind = COMMAND_START,
-	                       .start = {.process = SLICE("Plain"), .args = SLICE("{}"), .queue = SLICE("q")}});
+	asks(fixture, &ENTRY_START(.process = BYTES("Plain"), .args = BYTES("{}"), .queue = BYTES("q")));
 	return fixture->answer.number;
 }
 
@@ -268,8 +266,9 @@ static void version_4_keeps_its_rules(void **state)
 
 static void declares_function(struct machine_fixture *fixture)
 {
-	struct command_file file = {SLICE(DECLARATION_PATH), SLICE("{\"workflows\":[{\"name\":\"Function\"}]}")};
-	asks(fixture, &(struct command){.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}});
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES(DECLARATION_PATH),
+	                                       .text = BYTES("{\"workflows\":[{\"name\":\"Function\"}]}"));
+	asks(fixture, &ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1));
 	assert_int_equal(fixture->answer.code, 0);
 }
 
@@ -294,7 +293,7 @@ static void start_waits_for_a_cancelled_function(void **state)
 	struct machine_fixture *fixture = *state;
 	declares_function(fixture);
 	function_answers(fixture, reuses(fixture, "Function"), "{\"op\":\"signal\",\"ref\":1,\"name\":\"add\"}");
-	asks(fixture, &(struct command){.kind = COMMAND_CANCEL, .cancel = {1, SLICE("no \"worker\"")}});
+	asks(fixture, &ENTRY_CANCEL(.instance = 1, .warning = BYTES("no \"worker\"")));
 	assert_said(fixture, "{\"warning\":\"no \\\"worker\\\"\"}");
 	assert_int_equal(reuses_with(fixture, "Function", (struct reuse){.signal = "add"}), 2);
 	function_answers(fixture, 1, "{\"op\":\"cancel\",\"ref\":1},{\"op\":\"sleep\",\"ref\":2,\"ms\":10}");
@@ -357,16 +356,16 @@ static void function_is_warned_of_its_signal_to_a_cleanup(void **state)
 
 static void is_due(struct machine_fixture *fixture, msec due)
 {
-	struct command command = {.kind = COMMAND_JOB_DUE};
-	command.job_due.job = command.job_due.version = 1;
-	command.job_due.due = due;
-	command.job_due.next = due + 1;
+	Log__Entry command = ENTRY_JOB_DUE();
+	command.job_due->job = command.job_due->version = 1;
+	command.job_due->due = due;
+	command.job_due->next = due + 1;
 	machine_fixture_apply(fixture, &command);
 }
 
 static void schedule_does(struct machine_fixture *fixture, enum job_action action)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_JOB_CONTROL, .job_control = {.action = action, .job = 1}});
+	asks(fixture, &ENTRY_JOB_CONTROL(.action = action, .job = 1));
 }
 
 /* The times and instances 1, 2 and 3. */

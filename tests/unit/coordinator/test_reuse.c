@@ -36,10 +36,8 @@ static uint64_t starts_with(struct machine_fixture *fixture, const char *workflo
 {
 	registers(fixture, source);
 	fixture->now++;
-	asks(fixture, &(struct command){.kind = COMMAND_START,
-	                                .start = {.process = slice_of(workflow),
-	                                          .args = SLICE("{\"f\":" FILE_NAMED("in") "}"),
-	                                          .reuse = slice_of(options)}});
+	asks(fixture, &ENTRY_START(.process = bytes_of(workflow), .args = BYTES("{\"f\":" FILE_NAMED("in") "}"),
+	                           .reuse = bytes_of(options)));
 	assert_int_equal(fixture->answer.code, 0);
 	return fixture->answer.number;
 }
@@ -54,7 +52,7 @@ static const struct call *call_of(struct machine_fixture *fixture, uint64_t inst
 }
 
 /* As the leader does it. After a miss, `reused_instance` is 0. */
-static struct command_returned looks_up(struct machine_fixture *fixture, uint64_t instance, uint32_t ref)
+static Log__Returned looks_up(struct machine_fixture *fixture, uint64_t instance, uint32_t ref)
 {
 	const struct call *call = call_of(fixture, instance, ref);
 	struct reuse_search search = {0};
@@ -65,17 +63,13 @@ static struct command_returned looks_up(struct machine_fixture *fixture, uint64_
 		reuse_search(&search, fixture->machine, call, &key, fixture->now, &row, &value);
 	reuse_search_finish(&search);
 	text_release(value);
-	return (struct command_returned){ref,
-	                                 call->process->version,
-	                                 .value = SLICE(FILE_NAMED("out")),
-	                                 .metadata = SLICE(""),
-	                                 .reused_instance = row.instance,
-	                                 .reused_ref = row.ref};
+	return LOG_RETURNED(.ref = ref, .attempt = call->process->version, .value = BYTES(FILE_NAMED("out")),
+	                    .metadata = BYTES(""), .reused_instance = row.instance, .reused_ref = row.ref);
 }
 
 static bool reuses(struct machine_fixture *fixture, uint64_t instance, uint32_t ref)
 {
-	struct command_returned hit = looks_up(fixture, instance, ref);
+	Log__Returned hit = looks_up(fixture, instance, ref);
 	if (hit.reused_instance != 0)
 		results(fixture, instance, &hit, 1);
 	return hit.reused_instance != 0;
@@ -90,7 +84,7 @@ static uint64_t computes(struct machine_fixture *fixture, const char *workflow)
 
 static void controls(struct machine_fixture *fixture, uint64_t instance, enum control_action action)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, action}});
+	asks(fixture, &ENTRY_CONTROL(.instance = instance, .action = action));
 	assert_int_equal(fixture->answer.code, 0);
 }
 
@@ -147,7 +141,7 @@ static void late_hit_is_a_miss_that_uses_no_retry(void **state)
 	for (int releases = 0; releases < 2; releases++) {
 		uint64_t origin = computes(fixture, "One");
 		uint64_t instance = starts_with(fixture, "One", RESUME);
-		struct command_returned hit = looks_up(fixture, instance, 1);
+		Log__Returned hit = looks_up(fixture, instance, 1);
 		assert_int_equal(hit.reused_instance, origin);
 		controls(fixture, origin, releases ? CONTROL_RELEASE_FILES : CONTROL_DELETE);
 		results(fixture, instance, &hit, 1);
@@ -158,9 +152,8 @@ static void late_hit_is_a_miss_that_uses_no_retry(void **state)
 
 static void puts_secret(struct machine_fixture *fixture)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_PUT_SECRET,
-	                                .secret = {.name = SLICE("a"),
-	                                           .envelope = SLICE("0123456789abcdef0123456789abcdef0123456789")}});
+	asks(fixture,
+	     &ENTRY_PUT_SECRET(.name = BYTES("a"), .envelope = BYTES("0123456789abcdef0123456789abcdef0123456789")));
 }
 
 static void key_is_that_of_the_attempt(void **state)
@@ -169,8 +162,8 @@ static void key_is_that_of_the_attempt(void **state)
 	puts_secret(fixture);
 	for (int leader_knows = 0; leader_knows < 2; leader_knows++) {
 		uint64_t instance = starts_with(fixture, "WithSecret", "");
-		struct command_returned success = {1, assigns(fixture, instance, 1), .value = SLICE(FILE_NAMED("out")),
-		                                   .metadata = SLICE("")};
+		Log__Returned success = LOG_RETURNED(.ref = 1, .attempt = assigns(fixture, instance, 1),
+		                                     .value = BYTES(FILE_NAMED("out")), .metadata = BYTES(""));
 		const struct definition *process = call_of(fixture, instance, 1)->process;
 		success.secrets_hash = leader_knows ? reuse_secrets_hash(fixture->machine, process, MSEC_NEVER) : 0;
 		puts_secret(fixture);
@@ -180,7 +173,7 @@ static void key_is_that_of_the_attempt(void **state)
 	}
 	computes(fixture, "WithSecret");
 	assert_true(reuses(fixture, starts_with(fixture, "WithSecret", RESUME), 1));
-	asks(fixture, &(struct command){.kind = COMMAND_DELETE_SECRET, .secret = {.name = SLICE("a")}});
+	asks(fixture, &ENTRY_DELETE_SECRET(.name = BYTES("a")));
 	for (int version = 1; version <= 3; version++)
 		puts_secret(fixture);
 	assert_false(reuses(fixture, starts_with(fixture, "WithSecret", RESUME), 1));
@@ -200,8 +193,8 @@ static void undos_and_their_calls_have_no_keys(void **state)
 static void job_begins_after_its_look_up(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	const struct command_assignment miss = {starts_with(fixture, "WithJob", RESUME), 1, 0, false};
-	struct command admission = {.kind = COMMAND_ASSIGNED, .assigned = {SLICE(""), &miss, 1}};
+	const Log__Assignment miss = LOG_ASSIGNMENT(.instance = starts_with(fixture, "WithJob", RESUME), .ref = 1);
+	Log__Entry admission = ENTRY_ASSIGNED(.node = BYTES(""), .calls = LOG_ONE(&miss), .n_calls = 1);
 	controls(fixture, miss.instance, CONTROL_PAUSE);
 	machine_fixture_apply(fixture, &admission);
 	controls(fixture, miss.instance, CONTROL_RESUME);
@@ -225,7 +218,8 @@ static void finishes(struct machine_fixture *fixture, uint64_t instance, uint64_
 {
 	fixture->now++;
 	results(fixture, instance,
-	        &(struct command_returned){1, attempt, .value = SLICE(FILE_NAMED("out")), .metadata = SLICE("")}, 1);
+	        &LOG_RETURNED(.ref = 1, .attempt = attempt, .value = BYTES(FILE_NAMED("out")), .metadata = BYTES("")),
+	        1);
 }
 
 static void rerun_outdates_attempts_that_have_begun(void **state)
@@ -276,9 +270,7 @@ static uint64_t starts_on(struct machine_fixture *fixture, const char *record, c
 	registers(fixture, "type R = [{n: Number, j: Json}?]\nprocess P(r: R) -> Json { exec = [\"p\"] cache = 1h }\n"
 	                   "workflow W(r: R) -> Json { P(r) }");
 	fixture->now++;
-	asks(fixture,
-	     &(struct command){.kind = COMMAND_START,
-	                       .start = {.process = SLICE("W"), .args = slice_of(args), .reuse = slice_of(options)}});
+	asks(fixture, &ENTRY_START(.process = BYTES("W"), .args = bytes_of(args), .reuse = bytes_of(options)));
 	return fixture->answer.number;
 }
 

@@ -232,8 +232,8 @@ static void the_first_result_wins_and_the_losers_are_cancelled(void **state)
 	uint64_t first = assigns(fixture, 1, 1);
 	uint64_t second = assigns(fixture, 1, 2);
 	uint64_t undoable = assigns(fixture, 1, 4);
-	const struct command_returned both[] = {{.ref = 2, .attempt = second, .value = SLICE("2")},
-	                                        {.ref = 1, .attempt = first, .value = SLICE("1")}};
+	const Log__Returned both[] = {LOG_RETURNED(.ref = 2, .attempt = second, .value = BYTES("2")),
+	                              LOG_RETURNED(.ref = 1, .attempt = first, .value = BYTES("1"))};
 	results(fixture, 1, both, 2);
 	assert_tells(fixture, CALLS, "A|cancelled,B|done,sleep|cancelled,A|running");
 	returns(fixture, 1, 4, undoable, "4");

@@ -16,11 +16,12 @@
 static int changes(struct machine_fixture *fixture, enum command_kind kind, const char *name, const char *previous,
                    const char *envelope)
 {
-	struct command command = {.kind = kind};
-	command.secret.table = SLICE("secret");
-	command.secret.name = slice_of(name);
-	command.secret.previous = slice_of(previous);
-	command.secret.envelope = slice_of(envelope);
+	Log__Entry command = ENTRY_PUT_SECRET();
+	command.command_case = (Log__Entry__CommandCase)kind; /* All three commands have this message. */
+	command.put_secret->table = BYTES("secret");
+	command.put_secret->name = bytes_of(name);
+	command.put_secret->previous = bytes_of(previous);
+	command.put_secret->envelope = bytes_of(envelope);
 	fixture->answered_below = ++fixture->sequence;
 	machine_fixture_apply(fixture, &command);
 	return fixture->answer.code;

@@ -25,22 +25,20 @@ static struct machine_fixture *started(void **state, const char *workflow)
 
 static void admits(struct machine_fixture *fixture, uint32_t ref, uint64_t attempt)
 {
-	const struct command_assignment call = {1, ref, attempt, false};
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_ASSIGNED, .assigned = {SLICE(""), &call, 1}});
+	const Log__Assignment call = LOG_ASSIGNMENT(.instance = 1, .ref = ref, .attempt = attempt);
+	machine_fixture_apply(fixture, &ENTRY_ASSIGNED(.node = BYTES(""), .calls = LOG_ONE(&call), .n_calls = 1));
 }
 
 static void controls(struct machine_fixture *fixture, enum control_action action)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {1, action}});
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = action));
 }
 
 static void ends(struct machine_fixture *fixture, uint64_t allocation, int code, const char *value)
 {
-	tells_of(fixture, (struct command_allocation){.id = allocation,
-	                                              .event = ALLOCATION_EVENT_ENDED,
-	                                              .exit_code = code,
-	                                              .output = code == 0 ? OUTPUT_VALUE : OUTPUT_FAULT,
-	                                              .value = slice_of(value)});
+	tells_of(fixture,
+	         LOG_ALLOCATION_CHANGE(.id = allocation, .event = ALLOCATION_EVENT_ENDED, .exit_code = code,
+	                               .output = code == 0 ? OUTPUT_VALUE : OUTPUT_FAULT, .value = bytes_of(value)));
 }
 
 static uint64_t mebibytes_of(struct machine_fixture *fixture, uint64_t job)
@@ -73,11 +71,9 @@ static void warnings_are_recorded_once_all_servers_know_them(void **state)
 	for (uint32_t ref = 1; ref <= 2; ref++, fixture->version = FEATURE_STEP_SETUP) {
 		admits(fixture, ref, 1);
 		places(fixture, ref, 0, NODE_B);
-		tells_of(fixture, (struct command_allocation){.id = ref,
-		                                              .event = ALLOCATION_EVENT_ENDED,
-		                                              .text = SLICE("one\ntwo\n"),
-		                                              .output = OUTPUT_VALUE,
-		                                              .value = SLICE("2")});
+		tells_of(fixture,
+		         LOG_ALLOCATION_CHANGE(.id = ref, .event = ALLOCATION_EVENT_ENDED, .text = BYTES("one\ntwo\n"),
+		                               .output = OUTPUT_VALUE, .value = BYTES("2")));
 	}
 	assert_string_equal(history_after(fixture, 1, 0),
 	                    "start,call 1,call 2,return 1,idle,step_warning 2,step_warning 2,return 2,result");
@@ -124,8 +120,7 @@ static void a_lost_or_stopped_task_uses_no_retry(void **state)
 	machine_fixture_reload(fixture);
 	places(fixture, 1, 0, NODE_B);
 	assert_tells(fixture, "SELECT state, attempt, attempts, lost, node FROM pi_call", "running|2|2|1|b");
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_STOP_ALLOCATIONS,
-	                                                 .stop_allocations = {.ids = &second, .count = 1}});
+	machine_fixture_apply(fixture, &ENTRY_STOP_ALLOCATIONS(.ids = (uint64_t[]){second}, .n_ids = 1));
 	ends(fixture, 2, 143, "killed");
 	places(fixture, 1, 0, NODE_A);
 	assert_int_equal(mebibytes_of(fixture, 1), 4);

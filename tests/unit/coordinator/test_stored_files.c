@@ -52,22 +52,19 @@ static void records(struct machine_fixture *fixture, enum stored_file_event even
 {
 	char hash[] = "0" REST;
 	hash[0] = digit;
-	asks(fixture, &(struct command){.kind = COMMAND_STORED_FILES,
-	                                .stored_files = {.event = event,
-	                                                 .prefixes = {hash, STORED_FILE_PREFIX_DIGITS},
-	                                                 .sizes = (uint64_t[]){5},
-	                                                 .count = 1,
-	                                                 .kept = KEPT_MS}});
+	asks(fixture,
+	     &ENTRY_STORED_FILES(.event = event, .prefixes = to_bytes((struct slice){hash, STORED_FILE_PREFIX_DIGITS}),
+	                         .sizes = (uint64_t[]){5}, .n_sizes = 1, .kept_ms = KEPT_MS));
 }
 
 static void puts_value(struct machine_fixture *fixture, const char *value)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_PUT, .put = {.key = SLICE("k"), .value = slice_of(value)}});
+	asks(fixture, &ENTRY_PUT(.key = BYTES("k"), .value = bytes_of(value)));
 }
 
 static void controls(struct machine_fixture *fixture, uint64_t instance, enum control_action action)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, action}});
+	asks(fixture, &ENTRY_CONTROL(.instance = instance, .action = action));
 }
 
 /* The first digits of the files that are kept, a space, and those of the files that a backup must have. */
@@ -143,19 +140,16 @@ static void a_release_drops_only_what_the_steps_of_a_completed_instance_refer_to
 	assert_string_equal(kept_and_required(fixture), "1234567 1234567");
 	controls(fixture, 1, CONTROL_RELEASE_FILES);
 	assert_string_equal(kept_and_required(fixture), "12457 1257");
-	asks(fixture, &(struct command){.kind = COMMAND_FORK, .fork = {.instance = 1, .from = 3, .force = true}});
+	asks(fixture, &ENTRY_FORK(.instance = 1, .from_ref = 3, .force = true));
 	assert_non_null(strstr(buffer_string(&fixture->text), "have been released"));
-	asks(fixture, &(struct command){.kind = COMMAND_FORK, .fork = {.instance = 1}});
+	asks(fixture, &ENTRY_FORK(.instance = 1));
 	assert_int_equal(fixture->answer.code, 0);
 }
 
 static void starts_releasing(struct machine_fixture *fixture, const char *workflow, const char *args)
 {
-	asks(fixture, &(struct command){.kind = COMMAND_START,
-	                                .start = {.process = slice_of(workflow),
-	                                          .key = SLICE("k"),
-	                                          .args = slice_of(args),
-	                                          .release_files = true}});
+	asks(fixture, &ENTRY_START(.process = bytes_of(workflow), .key = BYTES("k"), .args = bytes_of(args),
+	                           .release_files = true));
 }
 
 static void the_option_of_a_start_keeps_the_files_for_a_retry(void **state)
@@ -210,7 +204,7 @@ static void a_fork_inherits_the_option_of_a_start_but_not_a_later_release(void *
 	starts(fixture, "Done", "{}");
 	controls(fixture, 2, CONTROL_RELEASE_FILES);
 	for (uint64_t origin = 1; origin <= 3; origin++)
-		asks(fixture, &(struct command){.kind = COMMAND_FORK, .fork.instance = origin});
+		asks(fixture, &ENTRY_FORK(.instance = origin));
 	assert_tells(fixture, "SELECT count(*) FROM pi_instance", "5");
 	assert_tells(fixture, "SELECT group_concat(instance, ' ') FROM file_release", "1 2 3 5");
 }
@@ -219,14 +213,14 @@ static void a_mention_is_remembered_until_a_search_misses_it(void **state)
 {
 	struct mentioned_hashes hashes = {0};
 	struct file_ids found = {0};
-	const struct command other = {.kind = COMMAND_NOOP};
+	const Log__Entry other = ENTRY_NOOP();
 	(void)state;
-	mentioned_hashes_apply(&hashes, &(struct command){.kind = COMMAND_PUT, .put.value = SLICE(SPACED(1))}, 1);
-	mentioned_hashes_apply(&hashes, &(struct command){.kind = COMMAND_START, .start.queue = SLICE(VALUE(2))}, 2);
+	mentioned_hashes_apply(&hashes, &ENTRY_PUT(.value = BYTES(SPACED(1))), 1);
+	mentioned_hashes_apply(&hashes, &ENTRY_START(.queue = BYTES(VALUE(2))), 2);
 	assert_true(mentioned_hashes_may_have(&hashes, "1" REST) && mentioned_hashes_may_have(&hashes, "2" REST));
 	assert_false(mentioned_hashes_may_have(&hashes, "3" REST));
 	mentioned_hashes_apply(&hashes, &other, 3);
-	mentioned_hashes_apply(&hashes, &(struct command){.kind = COMMAND_SIGNAL, .signal.value = SLICE(VALUE(3))}, 4);
+	mentioned_hashes_apply(&hashes, &ENTRY_SIGNAL(.value = BYTES(VALUE(3))), 4);
 	file_ids_add_hash(&found, SLICE("2" REST), FILE_SIZE_UNKNOWN);
 	mentioned_hashes_reset(&hashes, &found, 3);
 	assert_false(mentioned_hashes_may_have(&hashes, "1" REST));

@@ -15,17 +15,15 @@
 
 static int steers(struct machine_fixture *fixture, enum job_action action, uint64_t job, uint32_t task)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = action, .job = job, .task = task};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = action, .job = job, .task = task);
 	asks(fixture, &command);
 	return fixture->answer.code;
 }
 
 static int reruns(struct machine_fixture *fixture, uint64_t job, const char *settings, bool is_confined)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){
-		.action = JOB_ACTION_RETRY, .job = job, .text = slice_of(settings), .is_confined = is_confined};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_RETRY, .job = job, .text = bytes_of(settings),
+	                                       .task = is_confined);
 	asks(fixture, &command);
 	return fixture->answer.code;
 }
@@ -41,9 +39,10 @@ static uint64_t runs_placed(struct machine_fixture *fixture, const char *source,
 
 static void submits(struct machine_fixture *fixture, const char *settings)
 {
-	struct command command = {.kind = COMMAND_DISPATCH_JOB};
-	command.dispatch_job.personal = (struct personal_job){SLICE("ann"), SLICE("my label"), slice_of(settings),
-	                                                      true,         SLICE("input"),    SLICE("sealed")};
+	Log__Entry command = ENTRY_DISPATCH_JOB();
+	command.dispatch_job->personal = &LOG_PERSONAL_JOB(.owner = BYTES("ann"), .label = BYTES("my label"),
+	                                                   .settings = bytes_of(settings), .confined = true,
+	                                                   .input_name = BYTES("input"), .envelope = BYTES("sealed"));
 	asks(fixture, &command);
 }
 

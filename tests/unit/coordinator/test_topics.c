@@ -21,16 +21,16 @@
 /* A session with a secret, which asks from here on. */
 static uint64_t opens(struct machine_fixture *fixture)
 {
-	struct command command = {.kind = COMMAND_OPEN_SESSION, .sequence = 77};
-	command.open_session.ttl = 10000;
-	command.open_session.proof = SLICE(PROOF);
+	Log__Entry command = LOG_ENTRY(BODY_OPEN_SESSION(), .sequence = 77);
+	command.open_session->ttl_ms = 10000;
+	command.open_session->proof = BYTES(PROOF);
 	machine_fixture_apply(fixture, &command);
 	fixture->session = fixture->answer.number;
 	fixture->sequence = 0;
 	return fixture->session;
 }
 
-static void asks(struct machine_fixture *fixture, struct command *command)
+static void asks(struct machine_fixture *fixture, Log__Entry *command)
 {
 	fixture->sequence++;
 	fixture->answered_below = fixture->sequence;
@@ -40,13 +40,13 @@ static void asks(struct machine_fixture *fixture, struct command *command)
 static uint64_t publishes_part(struct machine_fixture *fixture, const char *topic, enum topic_kind kind, const char *schema,
                                uint32_t partitions, uint32_t part)
 {
-	struct command command = {.kind = COMMAND_PUBLISH};
-	command.publish.topic = slice_of(topic);
-	command.publish.kind = kind;
-	command.publish.schema = slice_of(schema);
-	command.publish.partitions = partitions;
-	command.publish.part = part;
-	command.publish.address = SLICE("10.0.0.1:7000");
+	Log__Entry command = ENTRY_PUBLISH();
+	command.publish->topic = bytes_of(topic);
+	command.publish->kind = kind;
+	command.publish->schema = bytes_of(schema);
+	command.publish->partitions = partitions;
+	command.publish->part = part;
+	command.publish->address = BYTES("10.0.0.1:7000");
 	asks(fixture, &command);
 	return fixture->answer.code == 0 ? fixture->answer.number : 0;
 }
@@ -58,17 +58,21 @@ static uint64_t publishes(struct machine_fixture *fixture, const char *topic)
 
 static void unpublishes(struct machine_fixture *fixture, uint64_t publication)
 {
-	struct command command = {.kind = COMMAND_UNPUBLISH};
-	command.unpublish.publication = publication;
+	Log__Entry command = ENTRY_UNPUBLISH();
+	command.unpublish->publication = publication;
 	asks(fixture, &command);
 }
 
 static uint64_t subscribes_to(struct machine_fixture *fixture, const char *topic, enum topic_kind kind, const char *schema)
 {
-	struct command command = {.kind = COMMAND_SUBSCRIBE};
-	topic_split(slice_of(topic), &command.subscribe.topic, &command.subscribe.all, &command.subscribe.part);
-	command.subscribe.kind = kind;
-	command.subscribe.schema = slice_of(schema);
+	Log__Entry command = ENTRY_SUBSCRIBE();
+	struct slice name;
+	bool all;
+	topic_split(slice_of(topic), &name, &all, &command.subscribe->part);
+	command.subscribe->topic = to_bytes(name);
+	command.subscribe->all = all;
+	command.subscribe->kind = kind;
+	command.subscribe->schema = bytes_of(schema);
 	asks(fixture, &command);
 	return fixture->answer.code == 0 ? fixture->answer.number : 0;
 }
@@ -80,15 +84,15 @@ static uint64_t subscribes(struct machine_fixture *fixture, const char *topic)
 
 static void unsubscribes(struct machine_fixture *fixture, uint64_t subscription)
 {
-	struct command command = {.kind = COMMAND_UNSUBSCRIBE};
-	command.unsubscribe.subscription = subscription;
+	Log__Entry command = ENTRY_UNSUBSCRIBE();
+	command.unsubscribe->subscription = subscription;
 	asks(fixture, &command);
 }
 
 static void sweeps(struct machine_fixture *fixture)
 {
 	fixture->session = 0;
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_SWEEP});
+	machine_fixture_apply(fixture, &ENTRY_SWEEP());
 }
 
 static void ends_session(struct machine_fixture *fixture, uint64_t session)
@@ -203,12 +207,12 @@ static void keeper_has_many_workers_in_turn(void **state)
 static void publication_of_an_allocation_that_there_is_not_is_refused(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	struct command command = {.kind = COMMAND_PUBLISH};
+	Log__Entry command = ENTRY_PUBLISH();
 	opens(fixture);
-	command.publish.topic = SLICE("t");
-	command.publish.kind = TOPIC_STREAM;
-	command.publish.address = SLICE("h:1");
-	command.publish.allocation = 12;
+	command.publish->topic = BYTES("t");
+	command.publish->kind = TOPIC_STREAM;
+	command.publish->address = BYTES("h:1");
+	command.publish->allocation = 12;
 	asks(fixture, &command);
 	assert_int_equal(fixture->answer.code, ERR_NOT_FOUND);
 	assert_tells(fixture, "SELECT count(*) FROM topic", "0");

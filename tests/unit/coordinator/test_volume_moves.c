@@ -13,13 +13,10 @@
 
 static int step(struct machine_fixture *fixture, enum job_action action, uint64_t id, bool force)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){
-		.action = action,
-		.position = id,
-		.is_forced = force,
-		.node_name = SLICE("b"),
-		.text = SLICE("[{\"job\":\"db\",\"name\":\"data\",\"task\":0,\"node\":\"a\",\"stamp\":\"1 7:0\"}]")};
+	Log__Entry command = ENTRY_JOB_CONTROL(
+			.action = action, .position = id, .task = force, .node_name = BYTES("b"),
+			.text = BYTES(
+				"[{\"job\":\"db\",\"name\":\"data\",\"task\":0,\"node\":\"a\",\"stamp\":\"1 7:0\"}]"));
 	asks(fixture, &command);
 	return fixture->answer.code;
 }
@@ -29,13 +26,13 @@ static uint64_t run_on_a(struct machine_fixture *fixture, const char *source)
 	has_nodes(fixture);
 	uint64_t job = runs(fixture, source);
 	places(fixture, job, 0, NODE_A);
-	tells_of(fixture, (struct command_allocation){.id = 1, .event = ALLOCATION_EVENT_STARTED});
+	tells_of(fixture, LOG_ALLOCATION_CHANGE(.id = 1, .event = ALLOCATION_EVENT_STARTED));
 	return job;
 }
 
 static void end_task(struct machine_fixture *fixture)
 {
-	tells_of(fixture, (struct command_allocation){.id = 1, .event = ALLOCATION_EVENT_ENDED});
+	tells_of(fixture, LOG_ALLOCATION_CHANGE(.id = 1, .event = ALLOCATION_EVENT_ENDED));
 }
 
 static void no_task_has_a_moving_volume(void **state)
@@ -76,8 +73,7 @@ static void drained_target_gets_no_volume(void **state)
 	run_on_a(fixture, SERVICE "}");
 	assert_int_equal(step(fixture, JOB_ACTION_BEGIN_MOVE, 1, false), 0);
 	end_task(fixture);
-	asks(fixture, &(struct command){.kind = COMMAND_DRAIN,
-	                                .drain = {.node = NODE_B, .state = DRAIN_UNDER_WAY, .within = 1000}});
+	asks(fixture, &ENTRY_DRAIN(.node = NODE_B, .state = DRAIN_UNDER_WAY, .within_ms = 1000));
 	assert_int_equal(step(fixture, JOB_ACTION_FINISH_MOVE, 1, false), ERR_CONFLICT);
 }
 

@@ -236,7 +236,7 @@ static void write_log(uint64_t from, uint64_t to, uint64_t term)
 	for (uint64_t index = from; index <= to; index++) {
 		struct arena arena = {0};
 		struct buffer body = BUFFER_EMPTY;
-		struct command command = {.kind = COMMAND_NOOP, .machine_version = 1, .stamp = index};
+		Log__Entry command = LOG_ENTRY(BODY_NOOP(), .machine_version = 1, .stamp = index);
 		command_encode(&command, &arena, &body);
 		struct wal_record record = {index, term, buffer_slice(&body)};
 		assert_int_equal(wal_append(wal, &record, 1, &error), 0);

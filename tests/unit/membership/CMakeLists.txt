@@ -7,7 +7,7 @@ clusterd_unit_test(exchange gossip_fixture)
 clusterd_unit_test(members clusterd_membership)
 clusterd_unit_test(gossip_codec clusterd_wire)
 clusterd_unit_test(probe clusterd_membership)
-clusterd_unit_test(clock clusterd_membership)
+clusterd_unit_test(clock clusterd_membership clusterd_proto)
 
 # The core alone, in worlds where everything goes wrong; bugs planted, each to be found; a large cluster; one node that hangs.
 add_executable(gossip-sim

@@ -83,8 +83,7 @@ static inline void elect_again(struct placing_world *world)
 
 static inline void drain(struct placing_world *world, uint64_t member)
 {
-	struct command command = {.kind = COMMAND_DRAIN,
-	                          .drain = {.node = member, .state = DRAIN_UNDER_WAY, .within = 600000}};
+	Log__Entry command = ENTRY_DRAIN(.node = member, .state = DRAIN_UNDER_WAY, .within_ms = 600000);
 	node_propose(world->fixture.node, &command, true);
 }
 
@@ -117,8 +116,9 @@ static inline const char *why(struct placing_world *world)
 static inline void register_tasks(struct placing_world *world)
 {
 	for (const struct allocation *one = web(world)->allocations; one != NULL; one = one->by_task.next) {
-		struct command_allocation change = {.id = one->id, .event = ALLOCATION_EVENT_REGISTERED};
-		struct command command = {.kind = COMMAND_ALLOCATIONS, .allocations = {&change, 1}};
+		Log__AllocationChange change = LOG_ALLOCATION_CHANGE(.id = one->id,
+		                                                     .event = ALLOCATION_EVENT_REGISTERED);
+		Log__Entry command = ENTRY_ALLOCATIONS(.changes = LOG_ONE(&change), .n_changes = 1);
 		node_propose(world->fixture.node, &command, true);
 	}
 }

@@ -32,7 +32,7 @@ enum { CLIENT = 1, WORKER = 2, MANY = 300, CACHED = 100 };
 static struct node_fixture fixture;
 static uint32_t window;
 
-static void apply(struct command command)
+static void apply(Log__Entry command)
 {
 	node_propose(fixture.node, &command, true);
 	node_fixture_settle(&fixture);
@@ -58,7 +58,7 @@ static int setup(void **state)
 	restart();
 	replica_raise_version(fixture.node, MACHINE_VERSION);
 	define(source);
-	apply((struct command){.kind = COMMAND_SET_SETTING, .set_setting = {SLICE("instances_cached"), SLICE("100")}});
+	apply(ENTRY_SET_SETTING(.name = BYTES("instances_cached"), .value = BYTES("100")));
 	return 0;
 }
 
@@ -74,8 +74,7 @@ static void start(const char *workflow, int n, int who, int priority)
 {
 	char args[48];
 	snprintf(args, sizeof args, "{\"n\":%d,\"who\":%d}", n, who);
-	apply((struct command){.kind = COMMAND_START,
-	                       .start = {.process = slice_of(workflow), .args = slice_of(args), .priority = priority}});
+	apply(ENTRY_START(.process = bytes_of(workflow), .args = bytes_of(args), .priority = priority));
 }
 
 static void start_many(const char *workflow, int tenants)
@@ -230,12 +229,12 @@ static void paused_instances_hide_no_other(void **state)
 	(void)state;
 	start_many("DoPlain", 1);
 	for (uint64_t id = 1; id < MANY; id++)
-		apply((struct command){.kind = COMMAND_CONTROL, .control = {id, CONTROL_PAUSE}});
+		apply(ENTRY_CONTROL(.instance = id, .action = CONTROL_PAUSE));
 	expect_loaded_at_most(CACHED);
 	serve("Plain", 1);
 	assert_int_equal(finish_first(), MANY);
 	assert_int_equal(waiting_for("paused"), MANY - 1);
-	apply((struct command){.kind = COMMAND_CONTROL, .control = {50, CONTROL_RESUME}});
+	apply(ENTRY_CONTROL(.instance = 50, .action = CONTROL_RESUME));
 	assert_int_equal(finish_first(), 50);
 	assert_int_equal(fixture.call_count, 0);
 }
@@ -246,8 +245,8 @@ static void start_timeout_applies_outside_the_window(void **state)
 	start_many("DoHasty", 1);
 	node_fixture_pass(&fixture, 5000);
 	for (uint64_t id = 1; id <= 10; id++) {
-		apply((struct command){.kind = COMMAND_CONTROL, .control = {id, CONTROL_PAUSE}});
-		apply((struct command){.kind = COMMAND_CONTROL, .control = {id, CONTROL_RESUME}});
+		apply(ENTRY_CONTROL(.instance = id, .action = CONTROL_PAUSE));
+		apply(ENTRY_CONTROL(.instance = id, .action = CONTROL_RESUME));
 	}
 	assert_int_equal(node_fixture_status(&fixture, "calls_waiting"), MANY);
 	node_fixture_pass(&fixture, 5000);
@@ -259,7 +258,7 @@ static void start_timeout_applies_outside_the_window(void **state)
 
 static void set_paused(const char *process, bool paused)
 {
-	apply((struct command){.kind = COMMAND_PAUSE_PROCESS, .pause_process = {slice_of(process), paused}});
+	apply(ENTRY_PAUSE_PROCESS(.name = bytes_of(process), .paused = paused));
 	node_fixture_pass(&fixture, 100);
 }
 

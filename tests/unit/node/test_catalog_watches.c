@@ -52,15 +52,15 @@ static int teardown(void **state)
 
 static void dispatch(uint32_t count, size_t size)
 {
-	struct command command = {.kind = COMMAND_DISPATCH_JOB};
+	Log__Entry command = ENTRY_DISPATCH_JOB();
 	struct buffer args = BUFFER_EMPTY;
 	buffer_append_string(&args, "{\"data\":\"");
 	for (size_t i = 0; i < size; i++)
 		buffer_append_char(&args, 'x');
 	buffer_append_string(&args, "\"}");
-	command.dispatch_job.name = SLICE("large");
-	command.dispatch_job.key = SLICE("");
-	command.dispatch_job.args = buffer_slice(&args);
+	command.dispatch_job->name = BYTES("large");
+	command.dispatch_job->key = BYTES("");
+	command.dispatch_job->args = to_bytes(buffer_slice(&args));
 	for (uint32_t i = 0; i < count; i++)
 		node_propose(fixture->node, &command, true);
 	node_fixture_settle(fixture);

@@ -18,7 +18,7 @@
 /* How far the stamp of a command that is applied now is ahead of clocks that are right. */
 static msec stamped_ahead(struct node_fixture *fixture)
 {
-	node_propose(fixture->node, &(struct command){.kind = COMMAND_TIMERS}, true);
+	node_propose(fixture->node, &ENTRY_TIMERS(), true);
 	msec now = fixture->now;
 	node_fixture_settle(fixture);
 	return stamp_ms(machine_last_stamp(fixture->node->machine)) - NODE_FIXTURE_WALL - now;
@@ -26,9 +26,9 @@ static msec stamped_ahead(struct node_fixture *fixture)
 
 static void set(struct node_fixture *fixture, const char *name, const char *value)
 {
-	struct command command = {.kind = COMMAND_SET_SETTING};
-	command.set_setting.name = slice_of(name);
-	command.set_setting.value = slice_of(value);
+	Log__Entry command = ENTRY_SET_SETTING();
+	command.set_setting->name = bytes_of(name);
+	command.set_setting->value = bytes_of(value);
 	node_propose(fixture->node, &command, true);
 	node_fixture_settle(fixture);
 }

@@ -29,7 +29,7 @@ static void serve(struct placing_world *world, const char *source)
 
 static void begin_draining(struct placing_world *world, uint64_t member, msec within)
 {
-	struct command command = {.kind = COMMAND_DRAIN, .drain = {.node = member, .state = DRAIN_UNDER_WAY, .within = within}};
+	Log__Entry command = ENTRY_DRAIN(.node = member, .state = DRAIN_UNDER_WAY, .within_ms = within);
 	node_propose(world->fixture.node, &command, true);
 }
 

@@ -96,8 +96,7 @@ static void second_replacement_in_a_drain_avoids_the_node(void **state)
 		report(world, task(world, i), TASK_RUNNING);
 	node_fixture_pass(&world->fixture, 11000);
 	const struct allocation *old = task(world, 0);
-	struct command drain = {.kind = COMMAND_DRAIN,
-	                        .drain = {.node = old->node, .state = DRAIN_UNDER_WAY, .within = 3600000}};
+	Log__Entry drain = ENTRY_DRAIN(.node = old->node, .state = DRAIN_UNDER_WAY, .within_ms = 3600000);
 	node_propose(world->fixture.node, &drain, true);
 	node_fixture_pass(&world->fixture, 2000);
 	assert_non_null(old->replacement);

@@ -12,7 +12,7 @@
 
 static struct error error;
 
-static int add(struct log_facts *facts, uint64_t index, uint64_t term, struct command *command)
+static int add(struct log_facts *facts, uint64_t index, uint64_t term, Log__Entry *command)
 {
 	struct arena arena = {0};
 	struct buffer body = BUFFER_EMPTY;
@@ -28,7 +28,7 @@ static int add(struct log_facts *facts, uint64_t index, uint64_t term, struct co
 
 static int add_noop(struct log_facts *facts, uint64_t index, uint64_t term)
 {
-	return add(facts, index, term, &(struct command){.kind = COMMAND_NOOP});
+	return add(facts, index, term, &ENTRY_NOOP());
 }
 
 static void a_run_begins_where_the_term_changes(void **ignored)
@@ -53,13 +53,14 @@ static void configurations_are_noted_with_their_index(void **ignored)
 {
 	(void)ignored;
 	struct log_facts facts = LOG_FACTS_EMPTY;
-	struct command_member members[] = {{7, true}, {8, false}, {UINT64_C(1) << 52, true}};
-	struct command command = {.kind = COMMAND_CONFIGURATION};
-	command.configuration.members = members;
-	command.configuration.count = 3;
+	Log__Member *members[] = {&LOG_MEMBER(.id = 7, .voter = true), &LOG_MEMBER(.id = 8),
+	                          &LOG_MEMBER(.id = UINT64_C(1) << 52, .voter = true)};
+	Log__Entry command = ENTRY_CONFIGURATION();
+	command.configuration->members = members;
+	command.configuration->n_members = 3;
 	assert_int_equal(add_noop(&facts, 1, 1), 0);
 	assert_int_equal(add(&facts, 2, 1, &command), 0);
-	members[1].voter = true;
+	members[1]->voter = true;
 	assert_int_equal(add_noop(&facts, 3, 1), 0);
 	assert_int_equal(add(&facts, 4, 2, &command), 0);
 	assert_int_equal(facts.configuration_count, 2);
@@ -77,11 +78,11 @@ static void what_only_looks_like_a_configuration_is_none(void **ignored)
 {
 	(void)ignored;
 	struct log_facts facts = LOG_FACTS_EMPTY;
-	struct command command = {.kind = COMMAND_SIGNAL};
-	command.signal.instance = 1;
-	command.signal.name = SLICE("a");
-	command.signal.key = SLICE("null");
-	command.signal.value = SLICE("\xc2\x02\x06\x0a\x04\x08\x07\x10\x01");
+	Log__Entry command = ENTRY_SIGNAL();
+	command.signal->instance = 1;
+	command.signal->name = BYTES("a");
+	command.signal->key = BYTES("null");
+	command.signal->value = BYTES("\xc2\x02\x06\x0a\x04\x08\x07\x10\x01");
 	assert_int_equal(add(&facts, 1, 1, &command), 0);
 	assert_int_equal(facts.configuration_count, 0);
 	log_facts_finish(&facts);

@@ -52,14 +52,14 @@ static void job_overrides_the_cluster_setting(void **state)
 static void return_that_is_not_yet_applied_counts(void **state)
 {
 	struct placing_world *world = *state;
-	struct command alive = {.kind = COMMAND_NODE};
-	alive.node.id = ALICE;
-	alive.node.name = SLICE("alice");
-	alive.node.role = SLICE("server");
-	alive.node.address = SLICE("127.0.0.1:1");
-	alive.node.datacenter = SLICE("");
-	alive.node.state = SLICE("alive");
-	alive.node.tags = SLICE("{}");
+	Log__Entry alive = ENTRY_NODE();
+	alive.node->id = ALICE;
+	alive.node->name = BYTES("alice");
+	alive.node->role = BYTES("server");
+	alive.node->address = BYTES("127.0.0.1:1");
+	alive.node->datacenter = BYTES("");
+	alive.node->state = BYTES("alive");
+	alive.node->tags = BYTES("{}");
 	runs_on_alice(world, "job j { exec = [\"x\"] cpu = 1 lost_after = 3s }");
 	node_dies(world, ALICE, "alice");
 	node_fixture_pass(&world->fixture, 2950);
@@ -75,7 +75,7 @@ static void stopped_job_does_not_wait_for_its_failed_node(void **state)
 	struct placing_world *world = *state;
 	runs_on_alice(world, "job j { exec = [\"x\"] cpu = 1 }");
 	node_dies(world, ALICE, "alice");
-	node_propose(world->fixture.node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {.job = 1}}, true);
+	node_propose(world->fixture.node, &ENTRY_STOP_JOB(.job = 1), true);
 	node_fixture_pass(&world->fixture, 200);
 	assert_false(is_kept(world));
 }
@@ -203,7 +203,7 @@ static void stopped_fenced_task_is_not_lost_before_its_lease_ends(void **state)
 	struct placing_world *world = *state;
 	runs_on_alice(world, FENCED);
 	node_dies(world, ALICE, "alice");
-	node_propose(world->fixture.node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {.job = 1}}, true);
+	node_propose(world->fixture.node, &ENTRY_STOP_JOB(.job = 1), true);
 	assert_lost_after(world, 12000);
 }
 
@@ -213,7 +213,7 @@ static void expect_next_job_after_the_lease(struct placing_world *world, const c
 	runs_on_alice(world, source);
 	node_comes(world, BOB, "bob", "{}");
 	node_dies(world, ALICE, "alice");
-	node_propose(node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {.job = 1}}, true);
+	node_propose(node, &ENTRY_STOP_JOB(.job = 1), true);
 	node_fixture_settle(&world->fixture);
 	run_job(world, source);
 	node_fixture_pass(&world->fixture, 11000);

@@ -20,7 +20,7 @@ static void migrates(struct placing_world *world, uint64_t n, bool stopped)
 	run_job(world, MIGRATE);
 	report(world, machine_allocation(node->machine, n), TASK_RUNNING);
 	if (stopped)
-		node_propose(node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {.job = n}}, true);
+		node_propose(node, &ENTRY_STOP_JOB(.job = n), true);
 	node_fixture_settle(&world->fixture);
 	report(world, machine_allocation(node->machine, n), TASK_ENDED);
 	node_fixture_settle(&world->fixture);
@@ -29,10 +29,10 @@ static void migrates(struct placing_world *world, uint64_t n, bool stopped)
 static void all_expires(struct placing_world *world)
 {
 	struct node *node = world->fixture.node;
-	struct command command = {.kind = COMMAND_SET_SETTING, .set_setting = {SLICE("retention"), SLICE("1s")}};
+	Log__Entry command = ENTRY_SET_SETTING(.name = BYTES("retention"), .value = BYTES("1s"));
 	node_propose(node, &command, true);
 	node_fixture_pass(&world->fixture, 2000);
-	node_propose(node, &(struct command){.kind = COMMAND_EXPIRE}, true);
+	node_propose(node, &ENTRY_EXPIRE(), true);
 	node_fixture_settle(&world->fixture);
 	assert_int_equal(catalog_jobs_finished_before(node->catalog, MSEC_NEVER), 0);
 }

@@ -152,11 +152,9 @@ static void entries_and_rows_of_removed_settings_still_apply(void **state)
 {
 	struct node_fixture fixture;
 	struct buffer value = BUFFER_EMPTY;
-	struct command command = {.kind = COMMAND_SET_SETTING};
+	Log__Entry command = ENTRY_SET_SETTING(.name = BYTES("allow_plaintext_peers"), .value = BYTES("true"));
 	(void)state;
 	node_fixture_init(&fixture);
-	command.set_setting.name = SLICE("allow_plaintext_peers");
-	command.set_setting.value = SLICE("true");
 	node_propose(fixture.node, &command, true);
 	node_fixture_pass(&fixture, 5000);
 	const struct machine_settings before = *machine_settings(fixture.node->machine);

@@ -112,7 +112,7 @@ static void leader_is_told_at_once_of_a_session_whose_client_has_just_come(void 
 
 static void set_ttl(struct world *world, const char *ttl)
 {
-	struct command command = {.kind = COMMAND_SET_SETTING, .set_setting = {SLICE("session_ttl"), slice_of(ttl)}};
+	Log__Entry command = ENTRY_SET_SETTING(.name = BYTES("session_ttl"), .value = bytes_of(ttl));
 	node_propose(world->fixture.node, &command, true);
 	node_fixture_settle(&world->fixture);
 }

@@ -155,7 +155,7 @@ static void go_on_without_disk(struct world *world, msec time)
 static void write_entries(struct world *world, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++)
-		node_propose(world->fixture.node, &(struct command){.kind = COMMAND_TIMERS}, true);
+		node_propose(world->fixture.node, &ENTRY_TIMERS(), true);
 	while (node_applied_index(world->fixture.node) < last_index(world))
 		go_on(world);
 }
@@ -255,7 +255,7 @@ static void member_far_behind_is_sent_each_entry_once(void **state)
 	bob->taken = bob->rejected = 0;
 	while (bob->last < last_index(world)) {
 		if (last_index(world) < 13000)
-			node_propose(world->fixture.node, &(struct command){.kind = COMMAND_TIMERS}, true);
+			node_propose(world->fixture.node, &ENTRY_TIMERS(), true);
 		go_on(world);
 		assert_int_equal(bob->rejected, 0);
 	}
@@ -280,8 +280,8 @@ static void follower_is_ready_when_it_has_what_its_leader_had_committed(void **s
 {
 	struct world *world = *state;
 	struct node *node = world->fixture.node;
-	struct command alice = {.kind = COMMAND_NODE, .node = {.id = ALICE, .name = SLICE("alice"), .role = SLICE("server"),
-	                                                       .state = SLICE("alive"), .tags = SLICE("{}"), .generation = 1}};
+	Log__Entry alice = ENTRY_NODE(.id = ALICE, .name = BYTES("alice"), .role = BYTES("server"),
+	                              .state = BYTES("alive"), .tags = BYTES("{}"), .generation = 1);
 	node_propose(node, &alice, true);
 	write_entries(world, 10);
 	uint64_t term = raft_term(node->raft);
@@ -324,7 +324,7 @@ static void leader_whose_disk_hangs_says_so_and_hands_over(void **state)
 	write_entries(world, 10);
 	go_on_without_disk(world, 10000); /* it has nothing to do */
 	assert_true(node_ready(node));
-	node_propose(node, &(struct command){.kind = COMMAND_TIMERS}, true);
+	node_propose(node, &ENTRY_TIMERS(), true);
 	go_on_without_disk(world, 4900);
 	assert_true(node_ready(node));
 	node_fixture_meet(&world->fixture, BOB, "bob", "10.0.0.9:1", NULL, 0);

@@ -216,7 +216,7 @@ static void restart_replaces_each_task_once(void **state)
 
 static void drain_bob(struct placing_world *world, enum drain_state state)
 {
-	struct command command = {.kind = COMMAND_DRAIN, .drain = {.node = BOB, .state = state, .within = 3600000}};
+	Log__Entry command = ENTRY_DRAIN(.node = BOB, .state = state, .within_ms = 3600000);
 	node_propose(world->fixture.node, &command, true);
 }
 

@@ -401,8 +401,7 @@ static void an_old_task_that_crashes_beside_its_canary_returns(void **state)
 		assert_int_equal(running(world, 1), 1);
 		assert_int_equal(running(world, 2), 1);
 	}
-	struct command promote = {.kind = COMMAND_ROLLOUT,
-	                          .rollout = {.job = web(world)->id, .action = ROLLOUT_PROMOTE}};
+	Log__Entry promote = ENTRY_ROLLOUT(.job = web(world)->id, .action = ROLLOUT_PROMOTE);
 	node_propose(world->fixture.node, &promote, true);
 	pass(world, 3000);
 	assert_int_equal(web(world)->rollout.state, ROLLOUT_COMPLETED);
@@ -471,12 +470,10 @@ static void a_group_does_not_reserve_again_what_its_stopping_tasks_have(void **s
 
 static void move_volume(struct placing_world *world, enum job_action action)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){
-		.action = action,
-		.node_name = SLICE("bob"),
-		.position = 1,
-		.text = SLICE("[{\"job\":\"web\",\"name\":\"data\",\"task\":0,\"node\":\"alice\",\"stamp\":\"\"}]")};
+	Log__Entry command = ENTRY_JOB_CONTROL(
+			.action = action, .node_name = BYTES("bob"), .position = 1,
+			.text = BYTES(
+				"[{\"job\":\"web\",\"name\":\"data\",\"task\":0,\"node\":\"alice\",\"stamp\":\"\"}]"));
 	node_propose(world->fixture.node, &command, true);
 	pass(world, 2000);
 }

@@ -395,9 +395,9 @@ static bool is_written_down(const struct placing_world *world, uint64_t id)
 
 static void say_of(struct placing_world *world, uint64_t id, enum drain_state state)
 {
-	struct command command = {.kind = COMMAND_DRAIN};
-	command.drain.node = id;
-	command.drain.state = state;
+	Log__Entry command = ENTRY_DRAIN();
+	command.drain->node = id;
+	command.drain->state = state;
 	node_propose(world->fixture.node, &command, true);
 	node_fixture_settle(&world->fixture);
 }
@@ -492,7 +492,7 @@ static void changes_that_are_applied_together_are_all_answered(void **state)
 static void hear_of_another_entry(struct placing_world *world, uint64_t term, uint64_t last)
 {
 	struct node_fixture *fixture = &world->fixture;
-	struct command command = {.kind = COMMAND_NOOP, .stamp = 1, .machine_version = 1};
+	Log__Entry command = LOG_ENTRY(BODY_NOOP(), .stamp = 1, .machine_version = 1);
 	struct buffer body = BUFFER_EMPTY;
 	command_encode(&command, &world->arena, &body);
 	struct raft_entry entry = {.term = 20};

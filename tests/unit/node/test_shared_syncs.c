@@ -21,8 +21,9 @@ static int setup(void **state)
 {
 	struct world *world = mem_zero(sizeof *world);
 	struct node_fixture *fixture = &world->fixture;
-	struct command_file file = {SLICE(DECLARATION_PATH), SLICE("{\"tasks\":[{\"name\":\"Add\"}]}")};
-	struct command declare = {.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}};
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES(DECLARATION_PATH),
+	                                       .text = BYTES("{\"tasks\":[{\"name\":\"Add\"}]}"));
+	Log__Entry declare = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1);
 	node_fixture_init(fixture);
 	replica_raise_version(fixture->node, MACHINE_VERSION);
 	world->session = node_fixture_open_session(fixture, CLIENT);

@@ -54,7 +54,7 @@ static void start(struct world *world, const char *workflow)
 
 static void cancel(struct world *world)
 {
-	node_propose(world->fixture.node, &(struct command){.kind = COMMAND_CANCEL, .cancel = {.instance = 1}}, true);
+	node_propose(world->fixture.node, &ENTRY_CANCEL(.instance = 1), true);
 	node_fixture_pass(&world->fixture, 50);
 }
 
@@ -192,8 +192,9 @@ static void an_attempt_on_a_node_that_stays_away_is_lost(void **state)
 
 static void start_function(struct world *world)
 {
-	struct command_file file = {SLICE(DECLARATION_PATH), SLICE("{\"workflows\":[{\"name\":\"Main\"}]}")};
-	struct command declare = {.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}};
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES(DECLARATION_PATH),
+	                                       .text = BYTES("{\"workflows\":[{\"name\":\"Main\"}]}"));
+	Log__Entry declare = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1);
 	Clusterd__Wire__OfferedProcess process = CLUSTERD__WIRE__OFFERED_PROCESS__INIT;
 	Clusterd__Wire__OfferedProcess *processes[] = {&process};
 	Clusterd__Wire__Offer offer = CLUSTERD__WIRE__OFFER__INIT;
@@ -225,7 +226,7 @@ static void answer(struct world *world, const char *commands)
 static void terminating_a_function_abandons_its_activation(void **state)
 {
 	struct world *world = *state;
-	struct command terminate = {.kind = COMMAND_CONTROL, .control = {.instance = 1, .action = CONTROL_TERMINATE}};
+	Log__Entry terminate = ENTRY_CONTROL(.instance = 1, .action = CONTROL_TERMINATE);
 	start_function(world);
 	node_propose(world->fixture.node, &terminate, true);
 	node_fixture_settle(&world->fixture);

@@ -82,15 +82,15 @@ static void task_that_is_well_goes_after_those_that_are_not(void **state)
 static void task_is_not_moved_while_another_one_is_replaced(void **state)
 {
 	struct placing_world *world = *state;
-	struct command drain = {.kind = COMMAND_DRAIN, .drain = {.state = DRAIN_UNDER_WAY, .within = 3600000}};
+	Log__Entry drain = ENTRY_DRAIN(.state = DRAIN_UNDER_WAY, .within_ms = 3600000);
 	three_nodes_run(world, "job s { type = service exec = [\"old\"] count = 2 cpu = 10 }");
 	const struct allocation *first = job_of(world)->allocations;
-	drain.drain.node = ((const struct allocation *)first->by_task.next)->node;
+	drain.drain->node = ((const struct allocation *)first->by_task.next)->node;
 	node_propose(world->fixture.node, &drain, true);
 	run_job(world, "job s { type = service exec = [\"new\"] count = 2 cpu = 10 }");
 	nodes_obey(world);
 	assert_int_equal(count_of_version(world, 2), 2);
-	assert_true(TAILQ_EMPTY(&machine_node(world->fixture.node->machine, drain.drain.node)->allocations));
+	assert_true(TAILQ_EMPTY(&machine_node(world->fixture.node->machine, drain.drain->node)->allocations));
 }
 
 static void system_job_is_replaced_while_a_node_that_had_it_is_gone(void **state)
@@ -290,7 +290,7 @@ static void system_job_has_the_room_of_its_old_version(void **state)
 static void system_job_is_replaced_beside_a_node_that_gets_nothing(void **state)
 {
 	struct placing_world *world = *state;
-	struct command command = {.kind = COMMAND_DRAIN, .drain = {.node = ALICE, .state = DRAIN_UNDER_WAY, .within = 3600000}};
+	Log__Entry command = ENTRY_DRAIN(.node = ALICE, .state = DRAIN_UNDER_WAY, .within_ms = 3600000);
 	three_nodes_run(world, "job s { type = system exec = [\"old\"] cpu = 10 }");
 	uint64_t job = world->job;
 	run_job(world, "job batch { exec = [\"x\"] cpu = 90 count = 3 }"); /* alice is drained once it has ended */

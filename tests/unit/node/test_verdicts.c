@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "catalog/tables/problems.h"
-#include "coordinator/project_change.h"
+#include "coordinator/command.h"
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/verdict.h"
 #include "placing_world.h"
@@ -53,18 +53,17 @@ static void pass(struct placing_world *world, msec time, struct faults faults)
 }
 #define PASS(world, time, ...) pass(world, time, (struct faults){__VA_ARGS__})
 
-static void change(struct placing_world *world, const char *source, struct project_change change)
+static void change(struct placing_world *world, const char *source, Log__ProjectChange change)
 {
-	struct command_file file = {SLICE("test.flow"), slice_of(source)};
-	struct command command = {.kind = COMMAND_PROJECT,
-	                          .registering = {.files = &file, .file_count = source[0] != '\0', .project = &change}};
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("test.flow"), .text = bytes_of(source));
+	Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = source[0] != '\0', .project = &change);
 	node_propose(world->fixture.node, &command, true);
 	node_fixture_settle(&world->fixture);
 }
 
 static void up(struct placing_world *world, const char *source, const char *awaited)
 {
-	change(world, source, (struct project_change){.name = SLICE("shop"), .awaited = slice_of(awaited)});
+	change(world, source, LOG_PROJECT_CHANGE(.name = BYTES("shop"), .awaited = bytes_of(awaited)));
 }
 
 #define assert_verdict(world, name, words)                                                                    \
@@ -134,8 +133,8 @@ static void an_update_gets_twice_the_time_of_its_predecessor(void **state)
 static void a_restart_gets_twice_the_time_of_the_first_start(void **state)
 {
 	struct placing_world *world = serve_after(state, 10000);
-	struct project_change restart = {
-		.name = SLICE("shop"), .action = PROJECT_RESTART, .awaited = SLICE(WAITS("false"))};
+	Log__ProjectChange restart = LOG_PROJECT_CHANGE(.name = BYTES("shop"), .action = PROJECT_RESTART,
+	                                                .awaited = BYTES(WAITS("false")));
 	change(world, "", restart);
 	PASS(world, 19000, .unhealthy = 1);
 	assert_verdict(world, "not_healthy_yet", "not healthy");
@@ -217,7 +216,7 @@ static void a_restart_stops_at_its_first_failure_and_then_begins_with_that_task(
 {
 	struct placing_world *world = serve(state, WEB("x", "count = 3"));
 	for (int i = 0; i < 3; i++) {
-		change(world, "", (struct project_change){.name = SLICE("shop"), .action = PROJECT_RESTART});
+		change(world, "", LOG_PROJECT_CHANGE(.name = BYTES("shop"), .action = PROJECT_RESTART));
 		PASS(world, 8000, .crashing_from = 4);
 		while (web(world)->live < 3)
 			PASS(world, 500, .crashing_from = 4);
@@ -233,7 +232,7 @@ static void a_restart_does_not_wait_for_a_backoff(void **state)
 	struct placing_world *world = serve(state, WEB("x", "backoff = 1h backoff_max = 1h"));
 	PASS(world, 3000, .crashing = 1);
 	assert_verdict(world, "recovering", "task 0");
-	change(world, "", (struct project_change){.name = SLICE("shop"), .action = PROJECT_RESTART});
+	change(world, "", LOG_PROJECT_CHANGE(.name = BYTES("shop"), .action = PROJECT_RESTART));
 	PASS(world, 1000, 0);
 	assert_verdict(world, "complete", "ready");
 }
@@ -241,14 +240,14 @@ static void a_restart_does_not_wait_for_a_backoff(void **state)
 static void a_port_of_another_project_fails_an_update_until_it_is_free(void **state)
 {
 	struct placing_world *world = serve(state, WEB("x", ""));
-	change(world, SERVICE("blog", "x", "ports = {http: 8080}"), (struct project_change){.name = SLICE("blog")});
+	change(world, SERVICE("blog", "x", "ports = {http: 8080}"), LOG_PROJECT_CHANGE(.name = BYTES("blog")));
 	PASS(world, 1000, 0);
 	up(world, WEB("x", "ports = {http: 8080}"), "");
 	PASS(world, 14000, 0);
 	assert_verdict(world, "blocked", "held by job blog_web");
 	PASS(world, 2000, 0);
 	assert_verdict(world, "port_taken", "port 8080 on alice is held by job blog_web of the project blog");
-	change(world, "", (struct project_change){.name = SLICE("blog"), .action = PROJECT_DOWN});
+	change(world, "", LOG_PROJECT_CHANGE(.name = BYTES("blog"), .action = PROJECT_DOWN));
 	node_fixture_pass(&world->fixture, 1000);
 	assert_verdict(world, "blocked", "blog_web");
 	PASS(world, 7000, 0);
@@ -258,9 +257,8 @@ static void a_port_of_another_project_fails_an_update_until_it_is_free(void **st
 static void a_verdict_from_before_a_command_is_ignored(void **state)
 {
 	struct placing_world *world = serve(state, WEB("x", ""));
-	struct command late = {.kind = COMMAND_ROLLOUT,
-	                       .rollout = {web(world)->id, ROLLOUT_JUDGE, BECAUSE_COMPLETE, web(world)->verdict.entry,
-	                                   SLICE("ready")}};
+	Log__Entry late = ENTRY_ROLLOUT(.job = web(world)->id, .action = ROLLOUT_JUDGE, .version = BECAUSE_COMPLETE,
+	                                .revision = web(world)->verdict.entry, .reason = BYTES("ready"));
 	world->job = web(world)->id;
 	scale_job(world, 2);
 	node_propose(world->fixture.node, &late, true);
@@ -377,10 +375,10 @@ static void a_start_does_not_keep_a_service_that_down_is_stopping(void **state)
 	struct placing_world *world = serve(state, WEB("old", CHECKED));
 	struct project project;
 	uint64_t job = web(world)->id;
-	change(world, "", (struct project_change){.name = SLICE("shop"), .action = PROJECT_DOWN});
+	change(world, "", LOG_PROJECT_CHANGE(.name = BYTES("shop"), .action = PROJECT_DOWN));
 	node_fixture_pass(&world->fixture, 500);
 	assert_int_equal(machine_job(world->fixture.node->machine, job)->state, JOB_STOPPING);
-	change(world, "", (struct project_change){.name = SLICE("shop"), .action = PROJECT_START});
+	change(world, "", LOG_PROJECT_CHANGE(.name = BYTES("shop"), .action = PROJECT_START));
 	assert_int_equal(catalog_project_read(world->fixture.node->catalog, SLICE("shop"), &project), 0);
 	assert_int_equal(project.services[0].step, STEP_REMOVE);
 	project_finish(&project);

@@ -33,7 +33,7 @@ enum { CLIENT = 1, WORKER = 2 };
 static struct node_fixture fixture;
 static struct buffer text;
 
-static void apply(struct command command)
+static void apply(Log__Entry command)
 {
 	node_propose(fixture.node, &command, true);
 	node_fixture_pass(&fixture, 100);
@@ -74,13 +74,12 @@ static void restart(void)
 static void start(const char *workflow, int count)
 {
 	for (int i = 0; i < count; i++)
-		apply((struct command){.kind = COMMAND_START,
-		                       .start = {.process = slice_of(workflow), .args = SLICE("{}")}});
+		apply(ENTRY_START(.process = bytes_of(workflow), .args = BYTES("{}")));
 }
 
 static void set_paused(const char *process, bool paused)
 {
-	apply((struct command){.kind = COMMAND_PAUSE_PROCESS, .pause_process = {slice_of(process), paused}});
+	apply(ENTRY_PAUSE_PROCESS(.name = bytes_of(process), .paused = paused));
 }
 
 static void run_first_task(void)
@@ -164,7 +163,7 @@ static void steps_wait_until_their_task_starts(void **state)
 	restart();
 	assert_int_equal(waits_of("Huge")->waiting, 1);
 	assert_true(waits_of("Huge")->longest_wait >= 3000);
-	apply((struct command){.kind = COMMAND_CANCEL, .cancel = {.instance = 4}});
+	apply(ENTRY_CANCEL(.instance = 4));
 	assert_int_equal(waits_of("Huge")->waiting, 0);
 	assert_int_equal(waits_of("Huge")->longest_wait, 0);
 }
@@ -175,8 +174,7 @@ static void a_long_wait_for_room_is_a_problem(void **state)
 	start("DoWhole", 3);
 	start("DoHuge", 1);
 	run_first_task();
-	apply((struct command){.kind = COMMAND_DISPATCH_JOB,
-	                       .dispatch_job = {.name = SLICE("plain"), .args = SLICE("{}")}});
+	apply(ENTRY_DISPATCH_JOB(.name = BYTES("plain"), .args = BYTES("{}")));
 	node_fixture_pass(&fixture, HOUR / 2);
 	assert_in_range(node_longest_job_wait(fixture.node), HOUR / 2, HOUR / 2 + 100);
 	assert_string_equal(cause_of(PROBLEM_STEP_WAITING, "Whole"), "");
@@ -201,7 +199,7 @@ static void a_pause_holds_jobs_and_their_start_timeout(void **state)
 	start("DoHasty", 1);
 	set_paused("Hasty", true);
 	start("DoHasty", 1);
-	apply((struct command){.kind = COMMAND_CANCEL, .cancel = {.instance = 1}});
+	apply(ENTRY_CANCEL(.instance = 1));
 	node_task_report(fixture.node, &TASK_REPORT(.id = fixture.tasks[0].id, .state = TASK_ENDED, .exit_code = 1),
 	                 SLICE(""));
 	node_fixture_pass(&fixture, 20000);
@@ -250,7 +248,7 @@ static void a_pause_holds_an_undo(void **state)
 	start("Undoes", 1);
 	answer(false);
 	set_paused("Revoke", true);
-	apply((struct command){.kind = COMMAND_CANCEL, .cancel = {.instance = 1}});
+	apply(ENTRY_CANCEL(.instance = 1));
 	assert_int_equal(fixture.call_count, 0);
 	expect_in(explain(1), "the process Revoke is paused");
 	set_paused("Revoke", false);
@@ -278,14 +276,13 @@ static void a_process_whose_attempts_all_fail_is_a_problem(void **state)
 	set_paused("Send", false);
 	expect_in(cause_of(PROBLEM_STEP_FAILING, "Send"), "last 3");
 	for (uint64_t id = 1; id <= 10; id++)
-		apply((struct command){.kind = COMMAND_CANCEL, .cancel = {.instance = id}});
+		apply(ENTRY_CANCEL(.instance = id));
 	assert_string_equal(cause_of(PROBLEM_STEP_FAILING, "Send"), "");
 }
 
 static void dispatch(const char *job)
 {
-	apply((struct command){.kind = COMMAND_DISPATCH_JOB,
-	                       .dispatch_job = {.name = slice_of(job), .args = SLICE("{}")}});
+	apply(ENTRY_DISPATCH_JOB(.name = bytes_of(job), .args = BYTES("{}")));
 }
 
 static void a_job_that_smaller_jobs_overtake_is_a_problem(void **state)

@@ -32,9 +32,8 @@ static void reads_map_of(struct machine_fixture *fixture, uint64_t node)
 
 static void announces(struct machine_fixture *fixture, uint64_t node)
 {
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){
-		.action = JOB_ACTION_SET_TUNNEL, .node = node, .tunnel_port = 9191, .tunnel_key = SLICE(KEY)};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_SET_TUNNEL, .node = node, .tunnel_port = 9191,
+	                                       .tunnel_key = BYTES(KEY));
 	machine_fixture_apply(fixture, &command);
 }
 
@@ -173,7 +172,7 @@ static void rank_follows_the_state_of_a_task(void **state)
 	assert_int_equal(rank_now(fixture), RANK_STARTING);
 	begins(fixture, 1);
 	assert_int_equal(rank_now(fixture), RANK_RUNNING);
-	tells_of(fixture, (struct command_allocation){.id = 1, .event = ALLOCATION_EVENT_CHECKED, .healthy = true});
+	tells_of(fixture, LOG_ALLOCATION_CHANGE(.id = 1, .event = ALLOCATION_EVENT_CHECKED, .healthy = true));
 	assert_int_equal(rank_now(fixture), RANK_HEALTHY);
 	stops(fixture, job);
 	assert_int_equal(rank_now(fixture), RANK_DOUBTFUL);

@@ -243,7 +243,7 @@ static inline void set_port(Clusterd__Wire__TaskOrder *order, uint16_t number)
 {
 	order->n_ports = 1;
 	order->ports = list_of_one(&clusterd__wire__task_port__descriptor);
-	order->ports[0]->name = to_bytes(SLICE("http"));
+	order->ports[0]->name = BYTES("http");
 	order->ports[0]->number = number;
 }
 
@@ -251,8 +251,8 @@ static inline void set_file(Clusterd__Wire__TaskOrder *order, const char *path, 
 {
 	order->n_files = 1;
 	order->files = list_of_one(&clusterd__wire__task_file__descriptor);
-	order->files[0]->path = to_bytes(slice_of(path));
-	order->files[0]->hash = to_bytes(slice_of(hash));
+	order->files[0]->path = bytes_of(path);
+	order->files[0]->hash = bytes_of(hash);
 }
 
 static inline Clusterd__Wire__TaskOrder order_of(uint64_t id, const struct slice *argv, uint32_t argc)
@@ -261,7 +261,7 @@ static inline Clusterd__Wire__TaskOrder order_of(uint64_t id, const struct slice
 		.base = PROTOBUF_C_MESSAGE_INIT(&clusterd__wire__task_order__descriptor),
 		.id = id,
 		.job = 7,
-		.job_name = to_bytes(SLICE("Print")),
+		.job_name = BYTES("Print"),
 		.version = 2,
 		.task = 1,
 		.count = 4,

@@ -23,10 +23,10 @@ static const char *replace_all(struct buffer *text, char from, char to)
 
 void function_starts(struct machine_fixture *fixture)
 {
-	struct command_file file = {
-		SLICE(DECLARATION_PATH),
-		SLICE("{\"workflows\":[{\"name\":\"Main\"},{\"name\":\"Child\"}],\"steps\":[{\"name\":\"Step\"}]}")};
-	struct command command = {.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}};
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES(DECLARATION_PATH),
+	                                       .text = BYTES("{\"workflows\":[{\"name\":\"Main\"},{\"name\":\"Child\"}]"
+	                                                     ",\"steps\":[{\"name\":\"Step\"}]}"));
+	Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1);
 	machine_fixture_apply(fixture, &command);
 	assert_int_equal(starts(fixture, "Main", "{}"), 1);
 }

@@ -17,6 +17,8 @@
 
 #define START_MS 1700000000000ll
 
+struct arena machine_fixture_lists;
+
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
 static void must(int code, const struct error *error)
@@ -212,7 +214,7 @@ void machine_fixture_commit(struct machine_fixture *fixture)
 	take_effects(fixture);
 }
 
-void machine_fixture_apply(struct machine_fixture *fixture, struct command *command)
+void machine_fixture_apply(struct machine_fixture *fixture, Log__Entry *command)
 {
 	struct error error = {0};
 	bool alone = !fixture->open;
@@ -220,7 +222,7 @@ void machine_fixture_apply(struct machine_fixture *fixture, struct command *comm
 	uint64_t stamp = (uint64_t)fixture->now << 16;
 	command->machine_version = fixture->version != 0 ? fixture->version : MACHINE_VERSION;
 	command->stamp = stamp > last ? stamp : last + 1;
-	if (command->kind != COMMAND_OPEN_SESSION && fixture->session != 0) {
+	if (command_kind(command) != COMMAND_OPEN_SESSION && fixture->session != 0) {
 		command->session = fixture->session;
 		command->sequence = fixture->sequence;
 		command->answered_below = fixture->answered_below;
@@ -236,7 +238,7 @@ void machine_fixture_apply(struct machine_fixture *fixture, struct command *comm
 }
 
 /* An answer is asked for, by a session of the fixture's own where the test has none. */
-static void apply_asking(struct machine_fixture *fixture, struct command *command)
+static void apply_asking(struct machine_fixture *fixture, Log__Entry *command)
 {
 	if (fixture->session == 0 && !fixture->open) {
 		fixture->session = opens_session(fixture);
@@ -252,17 +254,17 @@ static void apply_asking(struct machine_fixture *fixture, struct command *comman
 
 void registers(struct machine_fixture *fixture, const char *source)
 {
-	struct command_file file = {SLICE("test.flow"), slice_of(source)};
-	struct command command = {.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}};
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("test.flow"), .text = bytes_of(source));
+	Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1);
 	apply_asking(fixture, &command);
 }
 
 uint64_t starts_with_key(struct machine_fixture *fixture, const char *workflow, const char *args, const char *key)
 {
-	struct command command = {.kind = COMMAND_START};
-	command.start.process = slice_of(workflow);
-	command.start.key = slice_of(key);
-	command.start.args = slice_of(args);
+	Log__Entry command = ENTRY_START();
+	command.start->process = bytes_of(workflow);
+	command.start->key = bytes_of(key);
+	command.start->args = bytes_of(args);
 	apply_asking(fixture, &command);
 	return fixture->answer.number;
 }
@@ -274,11 +276,11 @@ uint64_t starts(struct machine_fixture *fixture, const char *workflow, const cha
 
 void assigns_attempt(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt)
 {
-	struct command_assignment assignment = {instance, ref, attempt, false};
-	struct command command = {.kind = COMMAND_ASSIGNED};
-	command.assigned.node = SLICE("node");
-	command.assigned.calls = &assignment;
-	command.assigned.count = 1;
+	Log__Assignment assignment = LOG_ASSIGNMENT(.instance = instance, .ref = ref, .attempt = attempt);
+	Log__Entry command = ENTRY_ASSIGNED();
+	command.assigned->node = BYTES("node");
+	command.assigned->calls = LOG_ONE(&assignment);
+	command.assigned->n_calls = 1;
 	machine_fixture_apply(fixture, &command);
 }
 
@@ -295,18 +297,18 @@ uint64_t assigns(struct machine_fixture *fixture, uint64_t instance, uint32_t re
 	return attempt;
 }
 
-void results(struct machine_fixture *fixture, uint64_t instance, const struct command_returned *returned, size_t count)
+void results(struct machine_fixture *fixture, uint64_t instance, const Log__Returned *returned, size_t count)
 {
-	struct command command = {.kind = COMMAND_RESULTS};
-	command.results.instance = instance;
-	command.results.returned = returned;
-	command.results.count = count;
+	Log__Entry command = ENTRY_RESULTS();
+	command.results->instance = instance;
+	command.results->returned = LOG_ALL(returned, count);
+	command.results->n_returned = count;
 	machine_fixture_apply(fixture, &command);
 }
 
 void returns(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt, const char *value)
 {
-	struct command_returned returned = {.ref = ref, .attempt = attempt, .value = slice_of(value)};
+	Log__Returned returned = LOG_RETURNED(.ref = ref, .attempt = attempt, .value = bytes_of(value));
 	results(fixture, instance, &returned, 1);
 }
 
@@ -316,7 +318,7 @@ void completes(struct machine_fixture *fixture, uint64_t instance, uint32_t ref,
 	returns(fixture, instance, ref, attempt, value);
 }
 
-static void fail_with(struct machine_fixture *fixture, uint64_t instance, struct command_returned returned)
+static void fail_with(struct machine_fixture *fixture, uint64_t instance, Log__Returned returned)
 {
 	returned.failed = true;
 	results(fixture, instance, &returned, 1);
@@ -324,14 +326,14 @@ static void fail_with(struct machine_fixture *fixture, uint64_t instance, struct
 
 void fails(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt, const char *message)
 {
-	fail_with(fixture, instance, (struct command_returned){.ref = ref, .attempt = attempt, .value = slice_of(message)});
+	fail_with(fixture, instance, LOG_RETURNED(.ref = ref, .attempt = attempt, .value = bytes_of(message)));
 }
 
 void fails_for_good(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt,
                     const char *message)
 {
 	fail_with(fixture, instance,
-	          (struct command_returned){.ref = ref, .attempt = attempt, .final = true, .value = slice_of(message)});
+	          LOG_RETURNED(.ref = ref, .attempt = attempt, .final = true, .value = bytes_of(message)));
 }
 
 void fails_to_start(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt)
@@ -342,13 +344,13 @@ void fails_to_start(struct machine_fixture *fixture, uint64_t instance, uint32_t
 void times_out(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt)
 {
 	fail_with(fixture, instance,
-	          (struct command_returned){.ref = ref, .attempt = attempt, .cause = CAUSE_TIMEOUT, .value = SLICE("late")});
+	          LOG_RETURNED(.ref = ref, .attempt = attempt, .cause = CAUSE_TIMEOUT, .value = BYTES("late")));
 }
 
 void passes(struct machine_fixture *fixture, msec time)
 {
 	fixture->now += time;
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_TIMERS});
+	machine_fixture_apply(fixture, &ENTRY_TIMERS());
 }
 
 void idles(struct machine_fixture *fixture, msec time)
@@ -356,76 +358,76 @@ void idles(struct machine_fixture *fixture, msec time)
 	machine_fixture_begin(fixture);
 	for (msec end = fixture->now + time; fixture->now < end;) {
 		fixture->now = msec_earlier(end, fixture->now + machine_jump_threshold(fixture->machine) / 2);
-		machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_NOOP});
+		machine_fixture_apply(fixture, &ENTRY_NOOP());
 	}
 	machine_fixture_commit(fixture);
 }
 
 void cancels(struct machine_fixture *fixture, uint64_t instance)
 {
-	struct command command = {.kind = COMMAND_CANCEL};
-	command.cancel.instance = instance;
+	Log__Entry command = ENTRY_CANCEL();
+	command.cancel->instance = instance;
 	apply_asking(fixture, &command);
 }
 
 void retries(struct machine_fixture *fixture, uint64_t instance)
 {
-	struct command command = {.kind = COMMAND_RETRY};
-	command.retry.instance = instance;
+	Log__Entry command = ENTRY_RETRY();
+	command.retry->instance = instance;
 	apply_asking(fixture, &command);
 }
 
 void renews(struct machine_fixture *fixture, uint64_t instance)
 {
-	struct command command = {.kind = COMMAND_RETRY};
-	command.retry.instance = instance;
-	command.retry.renew = true;
+	Log__Entry command = ENTRY_RETRY();
+	command.retry->instance = instance;
+	command.retry->renew = true;
 	apply_asking(fixture, &command);
 }
 
 void retries_with_more(struct machine_fixture *fixture, uint64_t instance)
 {
-	struct command command = {.kind = COMMAND_RETRY};
-	command.retry.instance = instance;
-	command.retry.more = true;
+	Log__Entry command = ENTRY_RETRY();
+	command.retry->instance = instance;
+	command.retry->more = true;
 	apply_asking(fixture, &command);
 }
 
 void signals(struct machine_fixture *fixture, uint64_t instance, const char *name, const char *key, const char *value)
 {
-	struct command command = {.kind = COMMAND_SIGNAL};
-	command.signal.instance = instance;
-	command.signal.name = slice_of(name);
-	command.signal.key = slice_of(key);
-	command.signal.value = slice_of(value);
+	Log__Entry command = ENTRY_SIGNAL();
+	command.signal->instance = instance;
+	command.signal->name = bytes_of(name);
+	command.signal->key = bytes_of(key);
+	command.signal->value = bytes_of(value);
 	apply_asking(fixture, &command);
 }
 
 void sets(struct machine_fixture *fixture, const char *name, const char *value)
 {
-	struct command command = {.kind = COMMAND_SET_SETTING};
-	command.set_setting.name = slice_of(name);
-	command.set_setting.value = slice_of(value);
+	Log__Entry command = ENTRY_SET_SETTING();
+	command.set_setting->name = bytes_of(name);
+	command.set_setting->value = bytes_of(value);
 	apply_asking(fixture, &command);
 }
 
 void expires(struct machine_fixture *fixture)
 {
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_EXPIRE});
+	machine_fixture_apply(fixture, &ENTRY_EXPIRE());
 }
 
 uint64_t opens_session(struct machine_fixture *fixture)
 {
-	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_OPEN_SESSION, .sequence = 77});
+	machine_fixture_apply(fixture, &LOG_ENTRY(BODY_OPEN_SESSION(), .sequence = 77));
 	assert_true(fixture->answered);
 	return fixture->answer.number;
 }
 
 void closes_session(struct machine_fixture *fixture, uint64_t session)
 {
-	struct command command = {.kind = COMMAND_CLOSE_SESSION};
-	command.close_session.sessions = &session;
-	command.close_session.count = 1;
+	Log__Entry command = ENTRY_CLOSE_SESSION();
+	command.close_session->sessions = &session;
+	command.close_session->n_sessions = 1;
 	machine_fixture_apply(fixture, &command);
 }
 

@@ -5,6 +5,10 @@
 
 #include "coordinator/state/machine.h"
 
+/* This is a repeated field with the messages of an array. It stays until the program ends. */
+#define LOG_ALL(array, count) LOG_LIST(&machine_fixture_lists, array, count)
+extern struct arena machine_fixture_lists;
+
 struct machine_fixture {
 	char *directory;
 	char *path;
@@ -30,7 +34,7 @@ int machine_setup(void **state);
 int machine_setup_cold(void **state);
 int machine_teardown(void **state);
 
-void machine_fixture_apply(struct machine_fixture *fixture, struct command *command);
+void machine_fixture_apply(struct machine_fixture *fixture, Log__Entry *command);
 void machine_fixture_begin(struct machine_fixture *fixture);
 void machine_fixture_commit(struct machine_fixture *fixture);
 void machine_fixture_reload(struct machine_fixture *fixture);
@@ -50,7 +54,7 @@ void fails_for_good(struct machine_fixture *fixture, uint64_t instance, uint32_t
                     const char *message);
 void times_out(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt);
 void fails_to_start(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt);
-void results(struct machine_fixture *fixture, uint64_t instance, const struct command_returned *returned, size_t count);
+void results(struct machine_fixture *fixture, uint64_t instance, const Log__Returned *returned, size_t count);
 void passes(struct machine_fixture *fixture, msec time); /* and timers fire */
 void idles(struct machine_fixture *fixture, msec time);  /* with the entries of an idle leader, so that it is no jump */
 void cancels(struct machine_fixture *fixture, uint64_t instance);

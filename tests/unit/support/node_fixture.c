@@ -533,13 +533,13 @@ static void apply_all(struct node_fixture *fixture, struct machine *machine)
 	struct arena arena = {0};
 	for (uint64_t index = 1; index <= node_applied_index(fixture->node); index++) {
 		const struct log_entry *entry = &fixture->entries[index - 1];
-		struct command command;
+		Log__Entry *command;
 		size_t count;
 		int code = command_decode(text_slice(entry->body), &arena, &command, &error);
 		if (code == 0)
 			code = machine_begin(machine, &error);
 		if (code == 0)
-			code = machine_apply(machine, index, entry->term, &command, &error);
+			code = machine_apply(machine, index, entry->term, command, &error);
 		if (code == 0)
 			code = machine_commit(machine, &error);
 		if (code != 0)

@@ -51,19 +51,19 @@ static inline int placing_world_teardown(void **state)
 /* It is written down, with a hundred processors, as "alive" or "failed". */
 static inline void note_node_as(struct placing_world *world, uint64_t member, const char *name, const char *tags, const char *state)
 {
-	struct command command = {.kind = COMMAND_NODE};
-	command.node.id = member;
-	command.node.name = slice_of(name);
-	command.node.role = SLICE("server");
-	command.node.address = SLICE("127.0.0.1:1");
-	command.node.datacenter = SLICE("");
-	command.node.state = slice_of(state);
-	command.node.tags = slice_of(tags);
-	command.node.generation = 1;
-	command.node.cpu = 100000;
-	command.node.memory = UINT64_C(1) << 30;
-	command.node.port_low = 20000;
-	command.node.port_high = 30000;
+	Log__Entry command = ENTRY_NODE();
+	command.node->id = member;
+	command.node->name = bytes_of(name);
+	command.node->role = BYTES("server");
+	command.node->address = BYTES("127.0.0.1:1");
+	command.node->datacenter = BYTES("");
+	command.node->state = bytes_of(state);
+	command.node->tags = bytes_of(tags);
+	command.node->generation = 1;
+	command.node->cpu = 100000;
+	command.node->memory = UINT64_C(1) << 30;
+	command.node->port_low = 20000;
+	command.node->port_high = 30000;
 	node_propose(world->fixture.node, &command, true);
 	node_fixture_settle(&world->fixture);
 }

@@ -261,11 +261,11 @@ static void too_many_elements_are_refused_before_anything_is_allocated(void **st
 static void numbers_are_counted_before_anything_is_allocated(void **state)
 {
 	(void)state;
-	const ProtobufCMessageDescriptor *close_session = &clusterd__log__close_session__descriptor;
+	const ProtobufCMessageDescriptor *close_session = &log__close_session__descriptor;
 	static const char zeros[MESSAGE_ELEMENTS_MAX + 1];
 	append_field(&bytes, 1, (struct slice){zeros, MESSAGE_ELEMENTS_MAX});
 	assert_int_equal(unpack(close_session), 0);
-	assert_int_equal(((const Clusterd__Log__CloseSession *)message)->n_sessions, MESSAGE_ELEMENTS_MAX);
+	assert_int_equal(((const Log__CloseSession *)message)->n_sessions, MESSAGE_ELEMENTS_MAX);
 	arena_finish(&arena);
 	buffer_clear(&bytes);
 	append_field(&bytes, 1, (struct slice){zeros, sizeof zeros});
@@ -391,7 +391,7 @@ static void small_elements_fit_into_the_memory_that_decoding_may_take(void **sta
 		if (descriptor != NULL)
 			each_repeated(descriptor, 0, check_repeated_field);
 	}
-	each_repeated(&clusterd__log__entry__descriptor, 0, check_repeated_field);
+	each_repeated(&log__entry__descriptor, 0, check_repeated_field);
 	assert_true(visited >= 10);
 }
 
@@ -465,7 +465,7 @@ static void compare_each_alternative(const ProtobufCMessageDescriptor *type)
 static void every_type_has_the_bytes_that_protobuf_c_gives_it(void **state)
 {
 	(void)state;
-	compare_each_alternative(&clusterd__log__entry__descriptor);
+	compare_each_alternative(&log__entry__descriptor);
 	compare_each_alternative(&clusterd__gossip__message__descriptor);
 	for (int type = FRAME_HELLO; type < FRAME_TYPE_END; type++) {
 		const ProtobufCMessageDescriptor *descriptor = message_of_frame((enum frame_type)type);
@@ -488,7 +488,7 @@ static void expect_an_end(const ProtobufCMessageDescriptor *type, int depth)
 static void no_type_contains_itself(void **state)
 {
 	(void)state;
-	expect_an_end(&clusterd__log__entry__descriptor, 0);
+	expect_an_end(&log__entry__descriptor, 0);
 	expect_an_end(&clusterd__gossip__message__descriptor, 0);
 	for (int type = 0; type <= UINT8_MAX; type++) {
 		const ProtobufCMessageDescriptor *descriptor = message_of_frame((enum frame_type)type);

@@ -5,7 +5,7 @@
 #define CLUSTERCTL_COMPOSE_COMPOSE_H
 
 #include "ask.h"
-#include "coordinator/project_change.h"
+#include "coordinator/command.h"
 #include "queries/projects.h"
 #include "jobs/exec.h"
 #include "apps/compose/translate.h"

@@ -8,7 +8,7 @@
 #include "queries/personal_tasks.h"
 #include "records/personal_task.h"
 #include "records/version.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/personal_input.h"
 
 #include <stdlib.h>

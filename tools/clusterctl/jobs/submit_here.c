@@ -8,7 +8,7 @@
 #include "process/launch.h"
 #include "process/unix_user.h"
 #include "records/personal_task.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "wire/message.h"
 #include "wire/personal_input.h"
 

@@ -6,7 +6,7 @@
 #include "os/clock.h"
 #include "process/unix_user.h"
 #include "records/personal_task.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 
 #include <ctype.h>
 #include <inttypes.h>

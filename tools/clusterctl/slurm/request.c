@@ -7,7 +7,7 @@
 #include "runner.h"
 
 #include "apps/job_text.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "workflow/jobs/job_outcomes.h"
 
 #include <inttypes.h>

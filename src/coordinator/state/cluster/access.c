@@ -15,7 +15,7 @@
 #define CLUSTER_ISSUER "cluster" /* the name of DIR/token, which has no row */
 
 struct token_search {
-	const struct command *command;
+	const Log__Entry *command;
 	msec now;
 	size_t count;
 	size_t valid_count;
@@ -27,26 +27,27 @@ static void look_at_token(void *context, const struct catalog_token *row)
 {
 	struct token_search *search = context;
 	bool valid = row->expires_ms == 0 || row->expires_ms > search->now;
-	bool same_name = slice_equal(row->name, search->command->token.name);
+	bool same_name = slice_equal(row->name, to_slice(search->command->token->name));
 	search->count++;
 	search->valid_count += valid;
 	search->has_name |= same_name;
-	search->is_taken |= valid && (same_name || slice_equal(row->identity, search->command->token.identity));
+	search->is_taken |= valid &&
+	                    (same_name || slice_equal(row->identity, to_slice(search->command->token->identity)));
 }
 
 static int create_token(struct machine *machine, const struct token_search *search, struct answer *ret_answer)
 {
-	const struct command *command = search->command;
+	const Log__Entry *command = search->command;
 	const struct catalog_token row = {
-		.name = command->token.name,
-		.role = command->token.role,
+		.name = to_slice(command->token->name),
+		.role = to_slice(command->token->role),
 		.created_ms = machine->now,
-		.expires_ms = command->token.ttl != 0 ? machine->now + command->token.ttl : 0,
-		.identity = command->token.identity,
-		.envelope = command->token.envelope,
-		.workflows = command->token.workflows,
-		.keys = command->token.keys,
-		.unix_user = command->token.user,
+		.expires_ms = command->token->ttl_ms != 0 ? machine->now + command->token->ttl_ms : 0,
+		.identity = to_slice(command->token->identity),
+		.envelope = to_slice(command->token->envelope),
+		.workflows = to_slice(command->token->workflows),
+		.keys = to_slice(command->token->keys),
+		.unix_user = to_slice(command->token->user),
 	};
 	if (search->is_taken) {
 		*ret_answer = answer_error(ERR_EXISTS, "token %.*s already exists; revoke it, or choose another name",
@@ -63,17 +64,17 @@ static int create_token(struct machine *machine, const struct token_search *sear
 	return code != 0 ? code : catalog_token_insert(machine->catalog, &row);
 }
 
-static int apply_token(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int apply_token(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct token_search search = {.command = command, .now = machine->now};
 	int code = catalog_tokens(machine->catalog, look_at_token, &search);
 	if (code != 0)
 		return code;
-	if (command->token.role.size != 0)
+	if (command->token->role.len != 0)
 		return create_token(machine, &search, ret_answer);
 	if (search.has_name)
-		return catalog_token_delete(machine->catalog, command->token.name);
-	*ret_answer = answer_error(ERR_NOT_FOUND, "there is no token %.*s", SLICE_ARGS(command->token.name));
+		return catalog_token_delete(machine->catalog, to_slice(command->token->name));
+	*ret_answer = answer_error(ERR_NOT_FOUND, "there is no token %.*s", SLICE_ARGS(to_slice(command->token->name)));
 	return 0;
 }
 
@@ -88,7 +89,7 @@ static bool take_prefix(struct slice *text, struct slice prefix)
 /* The issuer may be gone while its links are not, so an unknown one is no error. It may also be a misspelling. */
 static int warn_of_unknown_issuer(struct machine *machine, struct slice issuer, struct answer *ret_answer)
 {
-	struct token_search search = {.command = &(struct command){.token = {.name = issuer}}, .now = machine->now};
+	struct token_search search = {.command = &ENTRY_TOKEN(.name = to_bytes(issuer)), .now = machine->now};
 	bool is_job = take_prefix(&issuer, SLICE(JOB_ISSUER_PREFIX));
 	const struct definition *job = is_job ? registry_find(machine->registry, issuer, 0) : NULL;
 	int code = catalog_tokens(machine->catalog, look_at_token, &search);
@@ -101,9 +102,9 @@ static int warn_of_unknown_issuer(struct machine *machine, struct slice issuer, 
 	return code;
 }
 
-static int apply_revoke_links(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int apply_revoke_links(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct slice target = command->revoke_links.target;
+	struct slice target = to_slice(command->revoke_links->target);
 	int64_t others = 0;
 	/* A row is not needed once its links have expired, or once all links are revoked. */
 	msec unneeded = slice_is(target, ALL_LINKS) ? machine->now : machine->now - LINK_REVOCATION_KEPT_MS;
@@ -120,12 +121,12 @@ static int apply_revoke_links(struct machine *machine, const struct command *com
 	return 0;
 }
 
-int apply_access(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_access(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	if (command->kind == COMMAND_TOKEN)
+	if (command_kind(command) == COMMAND_TOKEN)
 		return apply_token(machine, command, ret_answer);
-	return command->kind == COMMAND_REVOKE_LINKS ? apply_revoke_links(machine, command, ret_answer)
-	                                             : apply_claim_file(machine, command);
+	return command_kind(command) == COMMAND_REVOKE_LINKS ? apply_revoke_links(machine, command, ret_answer)
+	                                                     : apply_claim_file(machine, command);
 }
 
 bool scope_has_workflow(const struct machine *machine, struct slice scope, struct slice name)
@@ -172,15 +173,17 @@ int lost_key_is_outside_scope(struct machine *machine, uint64_t id, struct slice
 	return code;
 }
 
-int apply_in_scope(struct machine *machine, const struct command *command,
-                   int (*apply)(struct machine *, const struct command *, struct answer *, struct error *),
+int apply_in_scope(struct machine *machine, const Log__Entry *command,
+                   int (*apply)(struct machine *, const Log__Entry *, struct answer *, struct error *),
                    struct answer *ret_answer, struct error *error)
 {
 	int outside = 0;
-	if (command->scope.size != 0 && machine->version >= FEATURE_SCOPED_TOKENS)
-		outside = command->kind == COMMAND_START
-		                  ? key_is_outside_scope(machine, command->start.key, command->scope)
-		                  : lost_key_is_outside_scope(machine, command->retry.instance, command->scope);
+	if (command->scope.len != 0 && machine->version >= FEATURE_SCOPED_TOKENS)
+		outside = command_kind(command) == COMMAND_START
+		                  ? key_is_outside_scope(machine, to_slice(command->start->key),
+		                                         to_slice(command->scope))
+		                  : lost_key_is_outside_scope(machine, command->retry->instance,
+		                                              to_slice(command->scope));
 	if (outside < 0)
 		return error_set(error, outside, "cannot read the catalog: %s", catalog_error(machine->catalog));
 	if (outside == 0)
@@ -189,28 +192,29 @@ int apply_in_scope(struct machine *machine, const struct command *command,
 	return 0;
 }
 
-static int audit_branch(struct machine *machine, const struct command *command, bool held)
+static int audit_branch(struct machine *machine, const Log__Entry *command, bool held)
 {
-	const struct command_write *writes = held ? command->transact.writes : command->transact.otherwise;
-	size_t count = held ? command->transact.write_count : command->transact.otherwise_count;
+	Log__Write *const *writes = held ? command->transact->writes : command->transact->otherwise;
+	size_t count = held ? command->transact->n_writes : command->transact->n_otherwise;
 	int code = 0;
 	for (size_t i = 0; i < count && code == 0; i++) {
-		const struct catalog_audit row = {machine->now, command->audit.token, command->audit.action,
-		                                  utf8_cut(writes[i].key, AUDIT_TEXT_MAX)};
-		if (!writes[i].remove && put_is_take_over(writes[i].key, writes[i].value))
+		const struct catalog_audit row = {machine->now, to_slice(command->audit->token),
+		                                  to_slice(command->audit->action),
+		                                  utf8_cut(to_slice(writes[i]->key), AUDIT_TEXT_MAX)};
+		if (!writes[i]->remove && put_is_take_over(to_slice(writes[i]->key), to_slice(writes[i]->value)))
 			code = catalog_audit_insert(machine->catalog, &row);
 	}
 	return code;
 }
 
-int audit_record(struct machine *machine, const struct command *command, const struct answer *answer)
+int audit_record(struct machine *machine, const Log__Entry *command, const struct answer *answer)
 {
-	if (command->audit.action.size == 0 || answer->code != 0)
+	if (command->audit == NULL || command->audit->action.len == 0 || answer->code != 0)
 		return 0;
-	if (command->kind == COMMAND_TRANSACT && machine->version >= FEATURE_AUDITED_TRANSACTIONS)
+	if (command_kind(command) == COMMAND_TRANSACT && machine->version >= FEATURE_AUDITED_TRANSACTIONS)
 		return audit_branch(machine, command, answer->existed);
-	const struct catalog_audit row = {machine->now, command->audit.token, command->audit.action,
-	                                  command->audit.object};
+	const struct catalog_audit row = {machine->now, to_slice(command->audit->token),
+	                                  to_slice(command->audit->action), to_slice(command->audit->object)};
 	return catalog_audit_insert(machine->catalog, &row);
 }
 

@@ -11,9 +11,9 @@
 #define LINK_REVOCATION_KEPT_MS (3651LL * 24 * 3600 * 1000) /* longer than any link is valid */
 
 /* Applies a command about a token, links or an uploaded file. */
-int apply_access(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_access(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 /* Writes the command's audit record, if it has one and was not refused. */
-int audit_record(struct machine *machine, const struct command *command, const struct answer *answer);
+int audit_record(struct machine *machine, const Log__Entry *command, const struct answer *answer);
 int audit_has_expired(struct machine *machine, msec now); /* 1: audit_expire would delete something */
 int audit_expire(struct machine *machine);
 
@@ -25,8 +25,8 @@ int instance_in_scope(struct machine *machine, uint64_t id, struct slice workflo
 /* Returns 1 if an instance outside the scope has the key that a retry of `id` would take back. */
 int lost_key_is_outside_scope(struct machine *machine, uint64_t id, struct slice workflows);
 /* Applies a start or a retry, unless it needs the key of an instance outside the command's scope. */
-int apply_in_scope(struct machine *machine, const struct command *command,
-                   int (*apply)(struct machine *, const struct command *, struct answer *, struct error *),
+int apply_in_scope(struct machine *machine, const Log__Entry *command,
+                   int (*apply)(struct machine *, const Log__Entry *, struct answer *, struct error *),
                    struct answer *ret_answer, struct error *error);
 
 #define KEY_OUTSIDE_SCOPE "permission denied: the key of the instance is not available to this token"

@@ -111,10 +111,11 @@ int files_give(struct machine *machine, uint64_t instance, struct slice name, st
 	return each_file(json, give, &(struct gift){machine, instance, name});
 }
 
-int apply_claim_file(struct machine *machine, const struct command *command)
+int apply_claim_file(struct machine *machine, const Log__Entry *command)
 {
-	return catalog_file_upload_put(machine->catalog, command->claim_file.hash, command->claim_file.owner,
-	                               machine->now, machine->now - UPLOAD_KEPT_MS);
+	return catalog_file_upload_put(machine->catalog, to_slice(command->claim_file->hash),
+	                               to_slice(command->claim_file->owner), machine->now,
+	                               machine->now - UPLOAD_KEPT_MS);
 }
 
 /* --- checking --- */
@@ -153,41 +154,41 @@ int files_check_scope(struct machine *machine, struct slice json, struct slice s
 }
 
 /* An answer may publish or return Files that no call has, so those are given to the workflow here. */
-static int admit_result(struct machine *machine, const struct running *running, struct command_returned *returned,
+static int admit_result(struct machine *machine, const struct running *running, Log__Returned *returned,
                         struct arena *arena)
 {
 	struct error why = {0};
-	if (returned->failed || !files_may_occur(returned->value))
+	if (returned->failed || !files_may_occur(to_slice(returned->value)))
 		return 0;
-	struct slice scope = scope_of_answer(machine, returned->metadata);
-	int code = scope.data != NULL ? files_check_scope(machine, returned->value, scope, &why) : 0;
+	struct slice scope = scope_of_answer(machine, to_slice(returned->metadata));
+	int code = scope.data != NULL ? files_check_scope(machine, to_slice(returned->value), scope, &why) : 0;
 	if (code == 0 && why.code == 0 && ref_is_activation(returned->ref))
-		return each_file(returned->value, give, &(struct gift){machine, running->id, running->workflow->name});
+		return each_file(to_slice(returned->value), give,
+		                 &(struct gift){machine, running->id, running->workflow->name});
 	if (why.code != 0) {
 		returned->failed = returned->final = true;
 		returned->cause = CAUSE_TYPE;
-		returned->value = slice_of(arena_string(arena, slice_of(why.text)));
+		returned->value = bytes_of(arena_string(arena, slice_of(why.text)));
 	}
 	return code;
 }
 
-int files_take_results(struct machine *machine, struct running *running, const struct command *command,
-                       struct error *error)
+int files_take_results(struct machine *machine, struct running *running, const Log__Entry *command, struct error *error)
 {
-	size_t count = command->results.count;
+	size_t count = command->results->n_returned;
 	bool any = false;
 	for (size_t i = 0; i < count && machine->version >= FEATURE_SCOPED_TOKENS; i++)
-		any = any || files_may_occur(command->results.returned[i].value);
+		any = any || files_may_occur(to_slice(command->results->returned[i]->value));
 	if (!any)
-		return running_take(machine, running, command->results.returned, count, error);
+		return running_take(machine, running, command->results->returned, count, error);
 	struct arena arena = {0};
-	struct command_returned *results = arena_alloc(&arena, count * sizeof *results);
+	Log__Returned *results = arena_alloc(&arena, count * sizeof *results);
 	int code = 0;
 	for (size_t i = 0; i < count && code == 0; i++) {
-		results[i] = command->results.returned[i];
+		results[i] = *command->results->returned[i];
 		code = admit_result(machine, running, &results[i], &arena);
 	}
-	code = code == 0 ? running_take(machine, running, results, count, error)
+	code = code == 0 ? running_take(machine, running, LOG_LIST(&arena, results, count), count, error)
 	                 : code_catalog_error(machine, code, error);
 	arena_finish(&arena);
 	return code;

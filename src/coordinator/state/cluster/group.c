@@ -48,9 +48,13 @@ static void set_members(struct machine *machine, uint64_t index, const struct co
 		machine->configuration.members[i] = members[i];
 }
 
-int apply_configuration(struct machine *machine, const struct command *command)
+int apply_configuration(struct machine *machine, const Log__Entry *command)
 {
-	set_members(machine, machine->applied_index, command->configuration.members, command->configuration.count);
+	const Log__Configuration *group = command->configuration;
+	struct command_member members[COMMAND_MEMBERS_MAX];
+	for (size_t i = 0; i < group->n_members; i++)
+		members[i] = (struct command_member){group->members[i]->id, group->members[i]->voter};
+	set_members(machine, machine->applied_index, members, group->n_members);
 	return save_configuration(machine);
 }
 

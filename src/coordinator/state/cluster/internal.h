@@ -8,6 +8,6 @@
 /* group.c */
 int group_load(struct machine *machine, struct error *error);
 int group_note_term(struct machine *machine, uint64_t index, uint64_t term);
-int apply_configuration(struct machine *machine, const struct command *command);
+int apply_configuration(struct machine *machine, const Log__Entry *command);
 
 #endif

@@ -51,38 +51,47 @@ int problems_set_notice_workflow(struct machine *machine, struct slice name, str
 	return code != 0 ? code : catalog_problems_unannounce(machine->catalog);
 }
 
-static int acknowledge(struct machine *machine, const struct problem_row *row, msec until, struct answer *ret_answer)
+static struct problem_row row_of(const Log__ProblemRow *row)
 {
-	int found = catalog_problem_acknowledge(machine->catalog, row->kind, row->subject, until);
-	if (found == 0 && machine->version >= FEATURE_PROBLEM_ALIAS && slice_is(row->kind, "job_failed"))
-		found = catalog_problem_acknowledge(machine->catalog, SLICE("service_failed"), row->subject, until);
+	return (struct problem_row){
+		to_slice(row->kind),   to_slice(row->subject), to_slice(row->severity), to_slice(row->cause),
+		to_slice(row->remedy), row->since_ms,          row->instance,           row->job,
+		row->ended_ms,         row->announced,         .deleted = row->deleted};
+}
+
+static int acknowledge(struct machine *machine, struct problem_row row, msec until, struct answer *ret_answer)
+{
+	int found = catalog_problem_acknowledge(machine->catalog, row.kind, row.subject, until);
+	if (found == 0 && machine->version >= FEATURE_PROBLEM_ALIAS && slice_is(row.kind, "job_failed"))
+		found = catalog_problem_acknowledge(machine->catalog, SLICE("service_failed"), row.subject, until);
 	if (found == 0)
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no problem %.*s %.*s; see `clusterctl problems`",
-		                           SLICE_ARGS(row->kind), SLICE_ARGS(row->subject));
+		                           SLICE_ARGS(row.kind), SLICE_ARGS(row.subject));
 	return found < 0 ? found : 0;
 }
 
 /* If the workflow has just changed and cannot take the notice, no problem is marked as announced. */
-int apply_problems(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_problems(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	if (command->problems.acknowledged_until_ms != 0)
-		return acknowledge(machine, command->problems.rows, command->problems.acknowledged_until_ms,
-		                   ret_answer);
+	if (command->problems->acknowledged_until_ms != 0)
+		return acknowledge(machine, row_of(command->problems->rows[0]),
+		                   command->problems->acknowledged_until_ms, ret_answer);
 	bool lasting = machine->version >= FEATURE_LASTING_PROBLEMS;
 	struct buffer args = BUFFER_EMPTY;
 	struct error unused;
 	struct instance_origin origin = {.queue = SLICE(NOTICE_QUEUE), .priority = NOTICE_PRIORITY};
-	bool has_notice = command->problems.workflow.size != 0;
+	bool has_notice = command->problems->workflow.len != 0;
 	uint64_t id;
 	int code = 0;
 	if (has_notice)
-		origin.workflow = machine_accept_notice(machine, command->problems.workflow, command->problems.args,
-		                                        &args, &unused);
+		origin.workflow = machine_accept_notice(machine, to_slice(command->problems->workflow),
+		                                        to_slice(command->problems->args), &args, &unused);
 	origin.args = buffer_slice(&args);
 	if (origin.workflow != NULL)
 		code = machine_start_instance(machine, &origin, &id);
-	for (size_t i = 0; i < command->problems.count && code == 0 && (!has_notice || origin.workflow != NULL); i++) {
-		struct problem_row row = command->problems.rows[i];
+	for (size_t i = 0; i < command->problems->n_rows && code == 0 && (!has_notice || origin.workflow != NULL);
+	     i++) {
+		struct problem_row row = row_of(command->problems->rows[i]);
 		row.announced_ms = has_notice && lasting ? machine->now : 0;
 		/* The failure of a one-off job is no state, so it may expire with the job. */
 		bool keeps_job = lasting && row.ended_ms == 0 && !slice_is(row.kind, "job_failed");

@@ -13,7 +13,7 @@ const struct definition *machine_accept_notice(const struct machine *machine, st
 
 /* For the other files of the state machine. */
 void call_note_trouble(struct machine *machine, struct call *call);
-int apply_problems(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_problems(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 int problems_set_notice_workflow(struct machine *machine, struct slice name, struct answer *ret_answer);
 
 #endif

@@ -111,17 +111,18 @@ static int delete_secret(struct machine *machine, struct slice name, struct answ
 	return catalog_secret_delete(machine->catalog, name);
 }
 
-int apply_secrets(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_secrets(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct slice name = command->secret.name;
+	struct slice name = to_slice(command->put_secret->name);
 	effect_add(machine, EFFECT_SECRETS_CHANGED, 0);
-	if (command->kind == COMMAND_PUT_SECRET)
-		return put(machine, name, command->secret.envelope, ret_answer);
-	if (command->kind == COMMAND_DELETE_SECRET)
+	if (command_kind(command) == COMMAND_PUT_SECRET)
+		return put(machine, name, to_slice(command->put_secret->envelope), ret_answer);
+	if (command_kind(command) == COMMAND_DELETE_SECRET)
 		return delete_secret(machine, name, ret_answer);
-	int replaced = catalog_envelope_replace(machine->catalog, command->secret.table, name, command->secret.previous,
-	                                        command->secret.envelope);
-	if (replaced == 1 && slice_is(command->secret.table, "secret"))
-		remember(machine, name, command->secret.envelope, machine_secret_version(machine, name));
+	int replaced = catalog_envelope_replace(machine->catalog, to_slice(command->put_secret->table), name,
+	                                        to_slice(command->put_secret->previous),
+	                                        to_slice(command->put_secret->envelope));
+	if (replaced == 1 && slice_is(to_slice(command->put_secret->table), "secret"))
+		remember(machine, name, to_slice(command->put_secret->envelope), machine_secret_version(machine, name));
 	return replaced < 0 ? replaced : 0;
 }

@@ -23,6 +23,6 @@ struct text *secret_users_warning(const struct machine *machine, struct slice na
 int secrets_load(struct machine *machine, struct error *error);
 void secrets_release(struct machine *machine);
 /* Applies COMMAND_PUT_SECRET, COMMAND_DELETE_SECRET or COMMAND_REENCRYPT. Returns 0, or the catalog's error. */
-int apply_secrets(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_secrets(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 #endif

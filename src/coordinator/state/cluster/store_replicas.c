@@ -44,11 +44,12 @@ static int rewrite(struct machine *machine, uint64_t id, struct slice name, enum
 	return catalog_meta_set_text(machine->catalog, KEY, buffer_slice(&text));
 }
 
-int store_replicas_set(struct machine *machine, const struct job_control *control)
+int store_replicas_set(struct machine *machine, const Log__JobControl *control)
 {
-	if (control->replica_record > RECORD_FILLED)
+	uint32_t record = control->task;
+	if (record > RECORD_FILLED)
 		return 0;
-	return rewrite(machine, control->node, control->node_name, (enum replica_record)control->replica_record, NULL);
+	return rewrite(machine, control->node, to_slice(control->node_name), (enum replica_record)record, NULL);
 }
 
 /* A member that leaves also gives up the replicas of its predecessors. A new leader repeats its row, when the name may have a

@@ -10,7 +10,7 @@ struct catalog_node;
 
 /* These three return 0, or the catalog's error. */
 int store_replicas_load(struct machine *machine);
-int store_replicas_set(struct machine *machine, const struct job_control *control);
+int store_replicas_set(struct machine *machine, const Log__JobControl *control);
 /* Call it before the node's row is applied to the catalog. */
 int store_replicas_note_node(struct machine *machine, const struct catalog_node *row);
 /* Sets the record of each member of the inventory, and adds the others as gone. It does not read the catalog. */

@@ -38,25 +38,25 @@ bool stored_file_change(struct stored_file *row, enum stored_file_event event, m
 	}
 }
 
-int apply_stored_files(struct machine *machine, const struct command *command)
+int apply_stored_files(struct machine *machine, const Log__Entry *command)
 {
-	enum stored_file_event event = command->stored_files.event;
+	enum stored_file_event event = command->stored_files->event;
 	int code = 0;
-	for (size_t i = 0; i < command->stored_files.count && code == 0; i++) {
-		const char *prefix = command->stored_files.prefixes.data + i * STORED_FILE_PREFIX_DIGITS;
+	for (size_t i = 0; i < command->stored_files->n_sizes && code == 0; i++) {
+		const char *prefix = to_slice(command->stored_files->prefixes).data + i * STORED_FILE_PREFIX_DIGITS;
 		struct stored_file row;
 		code = catalog_stored_file_read(machine->catalog, (struct slice){prefix, STORED_FILE_PREFIX_DIGITS},
 		                                &row);
-		bool changes = stored_file_change(&row, event, machine->now, command->stored_files.kept);
+		bool changes = stored_file_change(&row, event, machine->now, command->stored_files->kept_ms);
 		if (event == FILE_STORED || event == FILE_REFERENCED) {
-			changes = changes || row.size != command->stored_files.sizes[i];
-			row.size = command->stored_files.sizes[i];
+			changes = changes || row.size != command->stored_files->sizes[i];
+			row.size = command->stored_files->sizes[i];
 		}
 		if (code == 0 && changes)
 			code = catalog_stored_file_write(machine->catalog, &row);
 	}
-	for (size_t i = 0; i < command->stored_files.instance_count && code == 0; i++)
-		code = catalog_file_release_delete(machine->catalog, command->stored_files.instances[i]);
+	for (size_t i = 0; i < command->stored_files->n_instances && code == 0; i++)
+		code = catalog_file_release_delete(machine->catalog, command->stored_files->instances[i]);
 	return code;
 }
 

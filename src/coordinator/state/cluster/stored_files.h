@@ -11,7 +11,7 @@ bool stored_file_has_expired(const struct stored_file *row, msec now);
 bool stored_file_change(struct stored_file *row, enum stored_file_event event, msec now, msec kept);
 
 /* These return the catalog's code. */
-int apply_stored_files(struct machine *machine, const struct command *command);
+int apply_stored_files(struct machine *machine, const Log__Entry *command);
 /* Only the next three functions release an instance's files, so only they need to know whether the instance is kept. */
 int release_files(struct machine *machine, uint64_t instance, struct answer *ret_answer);
 /* Releases the files of a completed instance if its start asked for that. */

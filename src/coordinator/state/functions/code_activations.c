@@ -643,7 +643,7 @@ static int apply_answer(struct machine *machine, struct code_state *state, const
 	return code_catalog_error(machine, code != 0 ? code : activation_close(machine, state), error);
 }
 
-int code_take_answer(struct machine *machine, struct call *activation, const struct command_returned *returned,
+int code_take_answer(struct machine *machine, struct call *activation, const Log__Returned *returned,
                      struct error *error)
 {
 	struct code_state *state = activation->owner->code;
@@ -654,9 +654,9 @@ int code_take_answer(struct machine *machine, struct call *activation, const str
 	if (returned->failed) {
 		bool lost = returned->cause == CAUSE_ERROR || returned->cause == CAUSE_TIMEOUT;
 		code = block(machine, activation, returned->attempt, lost ? SLICE("lost") : SLICE("invalid"),
-		             returned->value);
-	} else if (answer_read(&arena, machine->version, returned->value, (uint32_t)state->is.next_ref, &answer,
-	                       &why) != 0) {
+		             to_slice(returned->value));
+	} else if (answer_read(&arena, machine->version, to_slice(returned->value), (uint32_t)state->is.next_ref,
+	                       &answer, &why) != 0) {
 		error_prefix(&why, "a worker's answer is invalid");
 		code = block(machine, activation, returned->attempt, SLICE("invalid"), slice_of(why.text));
 	} else if (answer.blocked.size != 0) {
@@ -664,7 +664,7 @@ int code_take_answer(struct machine *machine, struct call *activation, const str
 	} else {
 		if (attempt_number(returned->attempt) > 1)
 			state->maybe_begun_below = state->is.next_ref + answer.count;
-		code = apply_answer(machine, state, &answer, returned->metadata, error);
+		code = apply_answer(machine, state, &answer, to_slice(returned->metadata), error);
 		arena_finish(&arena);
 		return code;
 	}

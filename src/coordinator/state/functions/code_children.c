@@ -318,9 +318,9 @@ int child_resume(struct machine *machine, struct call *call, const struct code_c
 	if (link.started && ((code = await_fork(machine, link, ret_done)) != 0 || *ret_done))
 		return code_catalog_error(machine, code, error);
 	if (slice_is(row.state, "failed") && link.started) {
-		struct command retry = {.kind = COMMAND_RETRY, .retry = {.instance = link.child, .renew = true}};
-		retry.retry.stays = !call->owner->renewed || (owned && instance_stays_behind(machine, call->owner));
-		code = apply_retry(machine, &retry, &answer, error);
+		Log__Entry retry = ENTRY_RETRY(.instance = link.child, .renew = true);
+		bool stays = !call->owner->renewed || (owned && instance_stays_behind(machine, call->owner));
+		code = instance_retry(machine, &retry, stays, &answer, error);
 		text_release(answer.text);
 		*ret_done = answer.code == 0;
 		return code;
@@ -425,9 +425,8 @@ static int settle_ended(struct machine *machine, const struct code_news *news, s
 
 static int settle_stop(struct machine *machine, const struct code_news *news, struct error *error)
 {
-	const struct command cancel = {.kind = COMMAND_CANCEL, .cancel = {.instance = news->link.child}};
-	const struct command terminate = {.kind = COMMAND_CONTROL,
-	                                  .control = {.instance = news->link.child, .action = CONTROL_TERMINATE}};
+	const Log__Entry cancel = ENTRY_CANCEL(.instance = news->link.child);
+	const Log__Entry terminate = ENTRY_CONTROL(.instance = news->link.child, .action = CONTROL_TERMINATE);
 	struct answer ignored = {0};
 	int code = apply_control(machine, news->kind == NEWS_CANCEL ? &cancel : &terminate, &ignored, error);
 	text_release(ignored.text);

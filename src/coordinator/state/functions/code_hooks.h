@@ -27,7 +27,7 @@ void code_release(struct running *running);
 int code_begin(struct machine *machine, struct running *running);
 /* Sends an activation if one is due. Call it after outcomes have been recorded. */
 int code_continue(struct machine *machine, struct running *running);
-int code_take_answer(struct machine *machine, struct call *activation, const struct command_returned *returned,
+int code_take_answer(struct machine *machine, struct call *activation, const Log__Returned *returned,
                      struct error *error);
 int code_fire(struct machine *machine, struct call *call, msec due); /* one of its timers, which has been deleted */
 int code_cancel(struct machine *machine, struct running *running, struct error *error);

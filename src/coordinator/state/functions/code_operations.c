@@ -112,15 +112,12 @@ static int fail_first_attempt(struct machine *machine, struct call *call, const 
 	struct json_writer json = {.out = &metadata};
 	code_error_print(command->error, &message);
 	code_error_write(command->error, &json);
-	const struct command_returned returned = {
-		.ref = call->ref,
-		.attempt = attempt_after(0, machine->applied_term),
-		.failed = true,
-		.final = !command->retry,
-		.cause = command->timed_out ? CAUSE_TIMEOUT : CAUSE_ERROR,
-		.value = slice_of(buffer_string(&message)),
-		.metadata = buffer_slice(&metadata),
-	};
+	const Log__Returned returned = LOG_RETURNED(.ref = call->ref,
+	                                            .attempt = attempt_after(0, machine->applied_term), .failed = true,
+	                                            .final = !command->retry,
+	                                            .cause = command->timed_out ? CAUSE_TIMEOUT : CAUSE_ERROR,
+	                                            .value = bytes_of(buffer_string(&message)),
+	                                            .metadata = to_bytes(buffer_slice(&metadata)));
 	int code = call_failed(machine, call, &returned);
 	buffer_finish(&message);
 	buffer_finish(&metadata);

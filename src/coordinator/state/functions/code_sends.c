@@ -11,17 +11,15 @@
 
 #include <inttypes.h>
 
-static struct command_envelope envelope_of(struct machine *machine, const struct call *call,
-                                           const struct code_command *command)
+/* Adds to a start or a signal what the operation asks for. */
+static struct signal_source address(struct machine *machine, const struct call *call,
+                                    const struct code_command *command, Log__Entry *entry)
 {
 	bool asks = command->op == CODE_ASK;
-	return (struct command_envelope){
-		.wants_reply = asks,
-		.redeliver = command->workflow.size != 0 && (asks || command->redeliver),
-		.traceparent = operation_traceparent(machine, call, command),
-		.asker = asks ? call->owner->id : 0,
-		.asker_ref = asks ? call->ref : 0,
-	};
+	entry->wants_reply = asks;
+	entry->redeliver = command->workflow.size != 0 && (asks || command->redeliver);
+	entry->traceparent = to_bytes(operation_traceparent(machine, call, command));
+	return (struct signal_source){.asker = asks ? call->owner->id : 0, .asker_ref = asks ? call->ref : 0};
 }
 
 /* --- sending --- */
@@ -46,15 +44,10 @@ static int send_to_instance(struct machine *machine, const struct call *call, co
 	else if (command->op == CODE_SEND && running_is_ending(machine, target, command->name))
 		code = code_catalog_error(machine, warn_of_signal_to_cleanup(machine, call->owner->id, id), error);
 	if (why.code == 0 && code == 0) {
-		const struct command signal = {
-			.kind = COMMAND_SIGNAL,
-			.envelope = envelope_of(machine, call, command),
-			.signal = {.instance = id,
-		                   .name = command->name,
-		                   .key = buffer_slice(&key),
-		                   .value = buffer_slice(&value)},
-		};
-		code = apply_signal(machine, &signal, ret_answer, error);
+		Log__Entry signal = ENTRY_SIGNAL(.instance = id, .name = to_bytes(command->name),
+		                                 .key = to_bytes(buffer_slice(&key)),
+		                                 .value = to_bytes(buffer_slice(&value)));
+		code = apply_signal(machine, &signal, address(machine, call, command, &signal), ret_answer, error);
 	}
 	buffer_finish(&key);
 	buffer_finish(&value);
@@ -74,21 +67,14 @@ static int send_with_start(struct machine *machine, const struct call *call, con
 	if (workflow == NULL) {
 		*ret_answer = answer_error(why.code, "%s", why.text);
 	} else {
-		const struct command start = {
-			.kind = COMMAND_START,
-			.started_by = started_by_slice(call->owner->started_by),
-			.envelope = envelope_of(machine, call, command),
-			.start = {.process = workflow->name,
-		                  .version = workflow->version,
-		                  .key = command->instance_key,
-		                  .args = buffer_slice(&args),
-		                  .priority = call->owner->priority,
-		                  .reuse_key = true,
-		                  .signal = command->name,
-		                  .signal_key = command->key,
-		                  .signal_value = command->value},
-		};
-		code = apply_start(machine, &start, ret_answer, error);
+		Log__Entry start = LOG_ENTRY(
+			BODY_START(.process = to_bytes(workflow->name), .version = workflow->version,
+		                   .key = to_bytes(command->instance_key), .args = to_bytes(buffer_slice(&args)),
+		                   .priority = call->owner->priority, .reuse_key = true,
+		                   .signal = to_bytes(command->name), .signal_key = to_bytes(command->key),
+		                   .signal_value = to_bytes(command->value)),
+			.started_by = to_bytes(started_by_slice(call->owner->started_by)));
+		code = apply_start(machine, &start, address(machine, call, command, &start), ret_answer, error);
 	}
 	buffer_finish(&args);
 	return code;

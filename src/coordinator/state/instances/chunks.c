@@ -167,7 +167,7 @@ int chunks_expect_repeats(struct machine *machine, uint64_t instance, uint64_t a
 /* --- appending --- */
 
 /* Sets `why` if the values do not fit. Gives a new stream its number. */
-static int check_limits(struct machine *machine, const struct command_chunks *batch, struct json_iterator values,
+static int check_limits(struct machine *machine, const Log__ChunkBatch *batch, struct json_iterator values,
                         struct catalog_stream *stream, struct error *why)
 {
 	uint64_t bytes = stream->bytes;
@@ -182,10 +182,10 @@ static int check_limits(struct machine *machine, const struct command_chunks *ba
 	}
 	while (value.size <= CHUNK_SIZE_MAX && json_next(&values, &key, &value))
 		bytes += value.size + 1;
-	if (batch->stream.size == 0 || batch->stream.size > STREAM_NAME_MAX)
+	if (batch->stream.len == 0 || batch->stream.len > STREAM_NAME_MAX)
 		error_set(why, ERR_LIMIT, "the name of a stream must have 1 to %d bytes", STREAM_NAME_MAX);
 	else if (stream->closed_seq != 0 && bytes > stream->bytes)
-		error_set(why, ERR_LIMIT, "the stream \"%.*s\" is closed", SLICE_ARGS(batch->stream));
+		error_set(why, ERR_LIMIT, "the stream \"%.*s\" is closed", SLICE_ARGS(to_slice(batch->stream)));
 	else if (open >= INSTANCE_STREAMS_MAX)
 		error_set(why, ERR_LIMIT, "an instance can have at most %d streams%s", INSTANCE_STREAMS_MAX,
 		          machine->version < FEATURE_CLOSED_STREAMS ? ""
@@ -194,26 +194,26 @@ static int check_limits(struct machine *machine, const struct command_chunks *ba
 		error_set(why, ERR_LIMIT, "a chunk has %zu bytes, but at most 256 KiB are allowed", value.size);
 	else if (bytes > STREAM_SIZE_MAX)
 		error_set(why, ERR_LIMIT, "the stream \"%.*s\" is full: a stream holds at most 64 MiB",
-		          SLICE_ARGS(batch->stream));
+		          SLICE_ARGS(to_slice(batch->stream)));
 	return 0;
 }
 
 /* Appends the chunks of the batch that the writer has not written yet. */
-static int append_new(struct machine *machine, const struct command_chunks *batch, uint32_t ref,
+static int append_new(struct machine *machine, const Log__ChunkBatch *batch, uint32_t ref,
                       struct catalog_writer *writer, struct error *why)
 {
 	struct tail tail = {.row = {.ref = ref, .attempt = writer->attempt, .turn = ref == 0 ? writer->turn : 0}};
-	uint64_t end = batch->offset + json_count(batch->values);
+	uint64_t end = batch->offset + json_count(to_slice(batch->values));
 	struct catalog_stream stream;
 	struct json_iterator values;
 	struct slice key;
 	struct slice value;
 	if (end <= writer->chunks || end == batch->offset)
 		return 0;
-	json_iterate(&values, batch->values);
+	json_iterate(&values, to_slice(batch->values));
 	for (uint64_t known = batch->offset; known < writer->chunks; known++)
 		json_next(&values, &key, &value);
-	int code = catalog_stream_read(machine->catalog, batch->instance, batch->stream, &stream);
+	int code = catalog_stream_read(machine->catalog, batch->instance, to_slice(batch->stream), &stream);
 	if (code == 0 && ref == 0 && stream.repeat_from != 0)
 		code = skip_repeats(machine, batch->instance, writer->turn, &stream, &values);
 	if (code != 0 || (code = check_limits(machine, batch, values, &stream, why)) != 0 || why->code != 0)
@@ -223,12 +223,12 @@ static int append_new(struct machine *machine, const struct command_chunks *batc
 	writer->chunks = end;
 	effect_add(machine, EFFECT_CHUNKS, batch->instance);
 	if (code == 0)
-		code = catalog_stream_put(machine->catalog, batch->instance, batch->stream, &stream);
+		code = catalog_stream_put(machine->catalog, batch->instance, to_slice(batch->stream), &stream);
 	return code != 0 ? code : catalog_writer_put(machine->catalog, batch->instance, ref, writer);
 }
 
 /* New code may write more or fewer chunks for an old outcome, so the offsets of a function can have gaps. */
-static int append_of_function(struct machine *machine, const struct command_chunks *batch, struct error *why)
+static int append_of_function(struct machine *machine, const Log__ChunkBatch *batch, struct error *why)
 {
 	struct catalog_writer writer;
 	int code = catalog_writer_read(machine->catalog, batch->instance, 0, &writer);
@@ -239,7 +239,7 @@ static int append_of_function(struct machine *machine, const struct command_chun
 	return append_new(machine, batch, 0, &writer, why);
 }
 
-static int append_of_step(struct machine *machine, const struct command_chunks *batch, struct error *why)
+static int append_of_step(struct machine *machine, const Log__ChunkBatch *batch, struct error *why)
 {
 	struct catalog_writer writer;
 	int code = catalog_writer_read(machine->catalog, batch->instance, batch->ref, &writer);
@@ -259,8 +259,7 @@ static int append_of_step(struct machine *machine, const struct command_chunks *
 }
 
 /* Sets `why` if it refuses the batch. */
-static int append_batch(struct machine *machine, const struct command_chunks *batch, struct error *why,
-                        struct error *error)
+static int append_batch(struct machine *machine, const Log__ChunkBatch *batch, struct error *why, struct error *error)
 {
 	struct running *running = NULL;
 	int code = batch->instance != 0 ? machine_load(machine, batch->instance, &running, error) : 0;
@@ -276,28 +275,28 @@ static int append_batch(struct machine *machine, const struct command_chunks *ba
 	return code == 0 ? 0 : error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 }
 
-static bool is_same_call(const struct command_chunks *left, const struct command_chunks *right)
+static bool is_same_call(const Log__ChunkBatch *left, const Log__ChunkBatch *right)
 {
 	return left->instance == right->instance && left->ref == right->ref && left->attempt == right->attempt;
 }
 
-int apply_chunks(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+int apply_chunks(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
-	const struct command_chunks *batches = command->chunks.batches;
+	Log__ChunkBatch *const *batches = command->chunks->batches;
 	bool refused[CHUNK_BATCHES_MAX] = {0};
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
 	int code = 0;
-	assert(command->chunks.count <= CHUNK_BATCHES_MAX);
+	assert(command->chunks->n_batches <= CHUNK_BATCHES_MAX);
 	json_begin_object(&json, NULL);
 	json_begin_array(&json, "refused");
-	for (size_t i = 0; i < command->chunks.count && code == 0; i++) {
+	for (size_t i = 0; i < command->chunks->n_batches && code == 0; i++) {
 		struct error why = {0};
 		if (!refused[i])
-			code = append_batch(machine, &batches[i], &why, error);
+			code = append_batch(machine, batches[i], &why, error);
 		/* The later batches of the attempt are refused with it, so that it leaves no gap. */
-		for (size_t later = i; why.code != 0 && later < command->chunks.count; later++) {
-			if (!is_same_call(&batches[i], &batches[later]))
+		for (size_t later = i; why.code != 0 && later < command->chunks->n_batches; later++) {
+			if (!is_same_call(batches[i], batches[later]))
 				continue;
 			refused[later] = true;
 			json_begin_object(&json, NULL);

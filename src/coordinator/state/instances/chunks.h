@@ -12,8 +12,7 @@
 #define CHUNK_PAGE_SIZE (128u << 10) /* a page ends with the chunk that reaches this size */
 
 /* The answer's text lists the batches that were refused. */
-int apply_chunks(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                 struct error *error);
+int apply_chunks(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
 /* For an attempt that has succeeded. Returns 1 if a later one has written chunks, 0 if none has, or the catalog's code. */
 int chunks_supersede(struct machine *machine, const struct call *call, uint64_t attempt);
 /* Closes a stream for the open activation of a function. Returns the catalog's code. */

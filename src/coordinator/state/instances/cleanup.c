@@ -39,23 +39,23 @@ bool running_is_ending(const struct machine *machine, const struct running *runn
 	return ending && (signal.size == 0 || !cleanup_waits_for(running, signal));
 }
 
-int apply_signal_or_warn(struct machine *machine, const struct command *command, struct answer *ret_answer,
+int apply_signal_or_warn(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
                          struct error *error)
 {
 	struct running *running;
-	int code = machine_load(machine, command->signal.instance, &running, error);
+	int code = machine_load(machine, command->signal->instance, &running, error);
 	if (code != 0)
 		return code;
 	if (running != NULL && (code = signal_check_room(machine, command, ret_answer)) != 0)
 		return code_catalog_error(machine, code, error);
 	if (ret_answer->code != 0)
 		return 0;
-	bool ending = running != NULL && running_is_ending(machine, running, command->signal.name);
-	code = apply_signal(machine, command, ret_answer, error);
+	bool ending = running != NULL && running_is_ending(machine, running, to_slice(command->signal->name));
+	code = apply_signal(machine, command, FROM_CLIENT, ret_answer, error);
 	if (code != 0 || !ending || ret_answer->code != 0)
 		return code;
 	buffer_clear(&machine->scratch);
-	buffer_format(&machine->scratch, "{\"warning\":\"" SIGNAL_WARNING "\"}", command->signal.instance);
+	buffer_format(&machine->scratch, "{\"warning\":\"" SIGNAL_WARNING "\"}", command->signal->instance);
 	ret_answer->text = text_create(buffer_slice(&machine->scratch));
 	return 0;
 }

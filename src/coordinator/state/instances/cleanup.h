@@ -10,7 +10,7 @@
 bool running_is_ending(const struct machine *machine, const struct running *running, struct slice signal);
 
 /* Applies COMMAND_SIGNAL, and warns if the instance is ending. Private to the state machine. */
-int apply_signal_or_warn(struct machine *machine, const struct command *command, struct answer *ret_answer,
+int apply_signal_or_warn(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
                          struct error *error);
 /* Adds the same warning to the history of a function that has sent the signal. Returns the catalog's code. */
 int warn_of_signal_to_cleanup(struct machine *machine, uint64_t sender, uint64_t target);

@@ -56,18 +56,17 @@ static int set_paused(struct machine *machine, struct running *running, bool pau
 }
 
 /* A cancelled instance may have steps left to undo, which must not wait for a resume. */
-static int cancel(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                  struct error *error)
+static int cancel(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
 	int code = apply_cancel(machine, command, ret_answer, error);
-	struct running *running = machine_find(machine, command->cancel.instance);
+	struct running *running = machine_find(machine, command->cancel->instance);
 	if (code != 0 || (running == NULL && (ret_answer->code != 0 || machine->version < FEATURE_CANCEL_WARNINGS)))
 		return code;
-	if (command->cancel.warning.size != 0) {
+	if (command->cancel->warning.len != 0) {
 		struct json_writer json = {.out = &machine->scratch};
 		buffer_clear(json.out);
 		json_begin_object(&json, NULL);
-		json_write_slice(&json, "warning", command->cancel.warning);
+		json_write_slice(&json, "warning", to_slice(command->cancel->warning));
 		json_end_object(&json);
 		ret_answer->text = text_create(buffer_slice(json.out));
 	}
@@ -96,33 +95,32 @@ static int delete_finished(struct machine *machine, uint64_t id, struct answer *
 	return code < 0 ? code : 0;
 }
 
-static int control_unfinished(struct machine *machine, const struct command *command, struct answer *ret_answer,
+static int control_unfinished(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
                               struct error *error)
 {
 	struct running *running;
-	int code = machine_load(machine, command->control.instance, &running, error);
+	int code = machine_load(machine, command->control->instance, &running, error);
 	if (code != 0)
 		return code;
 	if (running == NULL)
-		code = refuse_finished(machine, command->control.instance, ret_answer);
-	else if (command->control.action == CONTROL_CANCEL_UNSEEN)
+		code = refuse_finished(machine, command->control->instance, ret_answer);
+	else if (command->control->action == CONTROL_CANCEL_UNSEEN)
 		code = code_cancel_unseen(machine, running);
-	else if (command->control.action == CONTROL_TERMINATE)
+	else if (command->control->action == CONTROL_TERMINATE)
 		code = running_finish(machine, running, "cancelled", "terminated", NULL,
 		                      text_create(SLICE("terminated")));
 	else
-		code = set_paused(machine, running, command->control.action == CONTROL_PAUSE);
+		code = set_paused(machine, running, command->control->action == CONTROL_PAUSE);
 	return catalog_failed(machine, code, error);
 }
 
 /* The switch has no default, so the compiler refuses a new action that has no case. */
-int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                  struct error *error)
+int apply_control(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
-	if (command->kind == COMMAND_CANCEL)
+	if (command_kind(command) == COMMAND_CANCEL)
 		return cancel(machine, command, ret_answer, error);
-	uint64_t id = command->control.instance;
-	enum control_action action = command->control.action;
+	uint64_t id = command->control->instance;
+	enum control_action action = command->control->action;
 	switch (action) {
 	case CONTROL_PAUSE:
 	case CONTROL_RESUME:
@@ -165,23 +163,24 @@ static void warn_of_other_arguments(struct machine *machine, struct slice key, c
 	answer->text = text_create(buffer_slice(&machine->scratch));
 }
 
-static void warn_of_other_queue(struct machine *machine, const struct command *command, struct answer *answer)
+static void warn_of_other_queue(struct machine *machine, const Log__Entry *command, struct answer *answer)
 {
 	buffer_clear(&machine->scratch);
 	buffer_format(&machine->scratch,
 	              "the key \"%.*s\" already started workflow %" PRIu64 ", which is not in the queue \"%.*s\"",
-	              SLICE_ARGS(command->start.key), answer->number, SLICE_ARGS(command->start.queue));
+	              SLICE_ARGS(to_slice(command->start->key)), answer->number,
+	              SLICE_ARGS(to_slice(command->start->queue)));
 	answer->text = text_create(buffer_slice(&machine->scratch));
 }
 
 /* An option that the repeated start leaves out asks for nothing. */
-static const char *other_option(const struct command *command, const struct catalog_instance *row)
+static const char *other_option(const Log__Entry *command, const struct catalog_instance *row)
 {
-	if (command->start.priority != 0 && command->start.priority != row->priority)
+	if (command->start->priority != 0 && command->start->priority != row->priority)
 		return "priority";
-	if (command->start.delay != 0)
-		return row->due_ms != row->started_ms + command->start.delay ? "delay" : NULL;
-	return command->start.at != 0 && command->start.at != row->due_ms ? "start time" : NULL;
+	if (command->start->delay_ms != 0)
+		return row->due_ms != row->started_ms + command->start->delay_ms ? "delay" : NULL;
+	return command->start->at_ms != 0 && command->start->at_ms != row->due_ms ? "start time" : NULL;
 }
 
 static void warn_of_other_option(struct machine *machine, struct slice key, const char *option, struct answer *answer)
@@ -193,68 +192,72 @@ static void warn_of_other_option(struct machine *machine, struct slice key, cons
 	answer->text = text_create(buffer_slice(&machine->scratch));
 }
 
-static int compare_stored_options(struct machine *machine, const struct command *command, struct answer *answer)
+static int compare_stored_options(struct machine *machine, const Log__Entry *command, struct answer *answer)
 {
 	struct catalog_deadline deadline = {0};
 	bool has_labels = true;
-	int code = labels_compare(machine, answer->number, command->start.labels, &has_labels);
-	if (code == 0 && command->start.deadline != 0)
+	int code = labels_compare(machine, answer->number, to_slice(command->start->labels), &has_labels);
+	if (code == 0 && command->start->deadline_ms != 0)
 		code = catalog_deadline_read(machine->catalog, answer->number, &deadline);
-	if (code == 0 && (!has_labels || deadline.duration != command->start.deadline))
-		warn_of_other_option(machine, command->start.key, has_labels ? "deadline" : "label", answer);
-	if (code == 0 && answer->text == NULL && command->start.reuse.size != 0) {
+	if (code == 0 && (!has_labels || deadline.duration != command->start->deadline_ms))
+		warn_of_other_option(machine, to_slice(command->start->key), has_labels ? "deadline" : "label", answer);
+	if (code == 0 && answer->text == NULL && command->start->reuse.len != 0) {
 		buffer_clear(&machine->scratch);
 		code = catalog_reuse_options(machine->catalog, answer->number, &machine->scratch);
 		if (json_get_bool(buffer_slice(&machine->scratch), "keep_failed") !=
-		    json_get_bool(command->start.reuse, "keep_failed"))
-			warn_of_other_option(machine, command->start.key, "choice about keeping failed steps", answer);
+		    json_get_bool(to_slice(command->start->reuse), "keep_failed"))
+			warn_of_other_option(machine, to_slice(command->start->key),
+			                     "choice about keeping failed steps", answer);
 		else if (json_get_bool(buffer_slice(&machine->scratch), "keep_going") !=
-		         json_get_bool(command->start.reuse, "keep_going"))
-			warn_of_other_option(machine, command->start.key, "choice about continuing after a failure",
+		         json_get_bool(to_slice(command->start->reuse), "keep_going"))
+			warn_of_other_option(machine, to_slice(command->start->key),
+			                     "choice about continuing after a failure", answer);
+		else if (!slice_equal(buffer_slice(&machine->scratch), to_slice(command->start->reuse)))
+			warn_of_other_option(machine, to_slice(command->start->key), "choice about reusing results",
 			                     answer);
-		else if (!slice_equal(buffer_slice(&machine->scratch), command->start.reuse))
-			warn_of_other_option(machine, command->start.key, "choice about reusing results", answer);
 	}
-	if (code != 0 || answer->text != NULL || !command->start.release_files)
+	if (code != 0 || answer->text != NULL || !command->start->release_files)
 		return code;
 	int releases = catalog_has_file_release(machine->catalog, answer->number);
 	if (releases == 0 && machine->version >= FEATURE_KEPT_FILES) /* A kept instance has no row in file_release. */
 		releases = catalog_started_with_release(machine->catalog, answer->number);
 	if (releases == 0)
-		warn_of_other_option(machine, command->start.key, "choice about releasing its files", answer);
+		warn_of_other_option(machine, to_slice(command->start->key), "choice about releasing its files",
+		                     answer);
 	return releases < 0 ? releases : 0;
 }
 
-int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
+int start_compare_arguments(struct machine *machine, const Log__Entry *command, struct answer *answer)
 {
 	struct catalog_instance row;
 	if (machine->version < FEATURE_ARGUMENT_WARNINGS || answer->code != 0)
 		return 0;
 	int code = catalog_instance_read(machine->catalog, answer->number, &row);
-	if (code == 0 && !same_value(row.args, command->start.args))
-		warn_of_other_arguments(machine, command->start.key, "workflow", answer);
-	else if (code == 0 && command->start.queue.size != 0 && !slice_equal(row.queue, command->start.queue))
+	if (code == 0 && !same_value(row.args, to_slice(command->start->args)))
+		warn_of_other_arguments(machine, to_slice(command->start->key), "workflow", answer);
+	else if (code == 0 && command->start->queue.len != 0 &&
+	         !slice_equal(row.queue, to_slice(command->start->queue)))
 		warn_of_other_queue(machine, command, answer);
 	else if (code == 0 && machine->version >= FEATURE_QUEUES && other_option(command, &row) != NULL)
-		warn_of_other_option(machine, command->start.key, other_option(command, &row), answer);
+		warn_of_other_option(machine, to_slice(command->start->key), other_option(command, &row), answer);
 	else if (code == 0)
 		code = compare_stored_options(machine, command, answer);
 	return code;
 }
 
-int dispatch_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
+int dispatch_compare_arguments(struct machine *machine, const Log__Entry *command, struct answer *answer)
 {
 	struct buffer args = BUFFER_EMPTY;
 	if (machine->version < FEATURE_ARGUMENT_WARNINGS || answer->code != 0)
 		return 0;
 	int code = catalog_job_args(machine->catalog, answer->number, &args);
-	if (args.size != 0 && !same_value(buffer_slice(&args), command->dispatch_job.args))
-		warn_of_other_arguments(machine, command->dispatch_job.key, "job", answer);
+	if (args.size != 0 && !same_value(buffer_slice(&args), to_slice(command->dispatch_job->args)))
+		warn_of_other_arguments(machine, to_slice(command->dispatch_job->key), "job", answer);
 	buffer_finish(&args);
 	return code;
 }
 
-int attempt_record(struct machine *machine, struct call *call, const struct command_assignment *assignment)
+int attempt_record(struct machine *machine, struct call *call, const Log__Assignment *assignment)
 {
 	if (machine->version < FEATURE_CALL_LIMITS || call == NULL || call->kind != INSTANCE_CALL_PROCESS ||
 	    assignment->attempt <= call->attempt)

@@ -38,7 +38,7 @@ static int mark_exceeded(struct machine *machine, uint64_t id)
 
 int deadline_fire(struct machine *machine, struct running *running, struct error *error)
 {
-	const struct command cancel = {.kind = COMMAND_CANCEL, .cancel = {.instance = running->id}};
+	const Log__Entry cancel = ENTRY_CANCEL(.instance = running->id);
 	struct answer ignored = {0};
 	if (running->phase == PHASE_CANCELLING)
 		return 0;

@@ -29,7 +29,7 @@ void ended_attempts_add(struct machine *machine, const struct call *call, uint64
 	                                                          outcome};
 }
 
-enum attempt_outcome attempt_outcome_of(const struct command_returned *returned)
+enum attempt_outcome attempt_outcome_of(const Log__Returned *returned)
 {
 	if (!returned->failed)
 		return ATTEMPT_SUCCEEDED;
@@ -39,15 +39,15 @@ enum attempt_outcome attempt_outcome_of(const struct command_returned *returned)
 	                                                                       : ATTEMPT_FAILED;
 }
 
-void ended_attempts_begin(struct machine *machine, const struct command *results)
+void ended_attempts_begin(struct machine *machine, const Log__Entry *results)
 {
 	ended_attempts_clear(&machine->ended_attempts);
-	for (size_t i = 0; i < results->results.count; i++) {
-		const struct command_returned *returned = &results->results.returned[i];
+	for (size_t i = 0; i < results->results->n_returned; i++) {
+		const Log__Returned *returned = results->results->returned[i];
 		if (ref_is_activation(returned->ref) || returned->reused_instance != 0)
 			continue;
-		const struct call closed = {.ref = returned->ref, .key = {results->results.instance, returned->ref}};
-		const struct call *call = machine_call(machine, results->results.instance, returned->ref);
+		const struct call closed = {.ref = returned->ref, .key = {results->results->instance, returned->ref}};
+		const struct call *call = machine_call(machine, results->results->instance, returned->ref);
 		ended_attempts_add(machine, call != NULL ? call : &closed, returned->attempt,
 		                   attempt_outcome_of(returned));
 	}

@@ -2,12 +2,11 @@
 #ifndef CLUSTERD_COORDINATOR_STATE_ENDED_ATTEMPTS_H
 #define CLUSTERD_COORDINATOR_STATE_ENDED_ATTEMPTS_H
 
+#include "coordinator/command.h"
 #include "base/text.h"
 #include "workflow/definitions/definition.h"
 
 struct call;
-struct command;
-struct command_returned;
 struct machine;
 
 enum attempt_outcome { ATTEMPT_SUCCEEDED, ATTEMPT_FAILED, ATTEMPT_TIMED_OUT, ATTEMPT_INVALID_RESULT };
@@ -30,10 +29,10 @@ struct ended_attempts {
 const struct ended_attempts *machine_ended_attempts(const struct machine *machine);
 
 /* For the state machine. The first replaces the list with the attempts that the command reports. */
-void ended_attempts_begin(struct machine *machine, const struct command *results);
+void ended_attempts_begin(struct machine *machine, const Log__Entry *results);
 void ended_attempts_add(struct machine *machine, const struct call *call, uint64_t attempt,
                         enum attempt_outcome outcome);
-enum attempt_outcome attempt_outcome_of(const struct command_returned *returned);
+enum attempt_outcome attempt_outcome_of(const Log__Returned *returned);
 void ended_attempts_clear(struct ended_attempts *attempts);
 void ended_attempts_finish(struct ended_attempts *attempts);
 

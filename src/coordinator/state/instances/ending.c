@@ -50,9 +50,10 @@ bool call_runs_alone(const struct call *call)
 
 /* A crash uses a retry only if the call ran alone, since another call may have caused it. But no call is in more crashes
  * in a row than it has attempts. Returns whether it may be tried again. */
-static bool count_crash(const struct machine *machine, struct call *call, const struct command_returned *returned)
+static bool count_crash(const struct machine *machine, struct call *call, const Log__Returned *returned)
 {
-	bool crashed = machine->version >= FEATURE_DISPOSABLE_WORKERS && slice_is(returned->metadata, CRASH_METADATA);
+	bool crashed = machine->version >= FEATURE_DISPOSABLE_WORKERS &&
+	               slice_is(to_slice(returned->metadata), CRASH_METADATA);
 	uint32_t retries = call_retry_policy(call).retries;
 	call->lost += crashed && retries > 0 && !call_runs_alone(call);
 	call->crashes = crashed ? call->crashes + 1 : 0;
@@ -77,13 +78,13 @@ static msec backoff_of(const struct call *call, msec after)
 	return after >= 0 ? after : wait - (msec)((mixed >> 32) % (uint64_t)(wait / 10 + 1));
 }
 
-static void failure_detail(struct machine *machine, const struct call *call, const struct command_returned *returned)
+static void failure_detail(struct machine *machine, const struct call *call, const Log__Returned *returned)
 {
 	struct buffer *out = &machine->scratch;
 	buffer_clear(out);
 	buffer_format(out, "{\"attempt\":%u,\"cause\":\"%s\",\"message\":", call_attempt_number(machine, call),
 	              cause_names[returned->cause]);
-	json_quote(out, returned->value);
+	json_quote(out, to_slice(returned->value));
 }
 
 /* After a change of leader a call may be recorded as running and wait to be handed out again at the same time: whatever its
@@ -93,15 +94,15 @@ void call_withdraw(struct machine *machine, const struct call *call)
 	effect_add(machine, EFFECT_CALL_WITHDRAWN, call->owner->id)->ref = call->ref;
 }
 
-static int back_off(struct machine *machine, struct call *call, const struct command_returned *returned)
+static int back_off(struct machine *machine, struct call *call, const Log__Returned *returned)
 {
 	call->state = CALL_BACKOFF;
 	call_note_trouble(machine, call);
-	msec after = machine->version >= FEATURE_RETRY_TIMES ? code_error_retry_after(returned->metadata) : -1;
+	msec after = machine->version >= FEATURE_RETRY_TIMES ? code_error_retry_after(to_slice(returned->metadata))
+	                                                     : -1;
 	call->due_ms = machine->now + backoff_of(call, after);
-	if (call->lost != 0 && failure_is_unreadable(machine->version, returned->metadata))
-		call->due_ms = machine->now +
-		               delay_after(call->lost - 1); /* it uses no retry, so nothing else slows it */
+	if (call->lost != 0 && failure_is_unreadable(machine->version, to_slice(returned->metadata)))
+		call->due_ms = machine->now + delay_after(call->lost - 1); /* it uses no retry, so nothing else slows it */
 	failure_detail(machine, call, returned);
 	buffer_format(&machine->scratch, ",\"next_ms\":%lld}", (long long)call->due_ms);
 	effect_add(machine, EFFECT_TIMERS_CHANGED, call->owner->id);
@@ -159,7 +160,7 @@ int running_begin_failing(struct machine *machine, struct running *running, enum
 	return cancel_calls(machine, running, false);
 }
 
-int call_failed(struct machine *machine, struct call *call, const struct command_returned *returned)
+int call_failed(struct machine *machine, struct call *call, const Log__Returned *returned)
 {
 	struct running *running = call->owner;
 	if (call->stop != INSTANCE_STOP_NONE && call->state == CALL_READY && !running->failing)
@@ -170,7 +171,7 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	if (call->state == CALL_RUNNING)
 		running->running_count--;
 	text_release(call->error);
-	call->error = text_create(returned->value);
+	call->error = text_create(to_slice(returned->value));
 	call_dirty(machine, call);
 	call_withdraw(machine, call);
 	/* An attempt that timed out before it was started has not begun: it counts as one all the same, and its number is used up. */
@@ -178,12 +179,11 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	if (returned->attempt > call->attempt)
 		call->attempt = returned->attempt;
 	bool wanted = !running->failing && call->stop == INSTANCE_STOP_NONE;
-	if (count_crash(machine, call, returned) && wanted && !returned->final &&
-	    attempts_used(call) <= call_retry_policy(call).retries)
+	if (count_crash(machine, call, returned) && wanted && !returned->final && attempts_used(call) <= call_retry_policy(call).retries)
 		return back_off(machine, call, returned);
 	if (runs_code(running))
-		return code_call_failed(machine, call, cause_names[returned->cause], returned->value,
-		                        returned->metadata);
+		return code_call_failed(machine, call, cause_names[returned->cause], to_slice(returned->value),
+		                        to_slice(returned->metadata));
 	call->state = CALL_FAILED;
 	call->returned_ms = machine->now;
 	failure_detail(machine, call, returned);
@@ -199,7 +199,7 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	struct buffer *text = &machine->scratch;
 	buffer_clear(text);
 	buffer_format(text, "%.*s (call %u) failed: ", SLICE_ARGS(call->name), call->ref);
-	buffer_append_slice(text, returned->value);
+	buffer_append_slice(text, to_slice(returned->value));
 	return running_begin_failing(machine, running, FAILING_CALL, text_create(buffer_slice(text)));
 }
 
@@ -328,24 +328,21 @@ int running_mark_cancelling(struct machine *machine, struct running *running, st
 	return code != 0 ? error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog)) : 0;
 }
 
-int apply_cancel(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+int apply_cancel(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
 	struct running *running;
-	int code = machine_load(machine, command->cancel.instance, &running, error);
+	int code = machine_load(machine, command->cancel->instance, &running, error);
 	if (code != 0)
 		return code;
 	if (running != NULL && running->code != NULL)
 		return code_cancel(machine, running, error);
 	if (running != NULL && running->workflow->scoped && !running->failing && !running_waits(running) &&
 	    instance_must_unwind(running->engine))
-		return (code = running_mark_cancelling(machine, running, error)) != 0
-		               ? code
-		               : scopes_cancel(machine, running, error);
+		return (code = running_mark_cancelling(machine, running, error)) != 0 ? code : scopes_cancel(machine, running, error);
 	if (running == NULL)
-		code = refuse_finished(machine, command->cancel.instance, ret_answer);
+		code = refuse_finished(machine, command->cancel->instance, ret_answer);
 	else
-		code = running_finish(machine, running, "cancelled", "cancelled", NULL,
-		                      text_create(SLICE("cancelled")));
+		code = running_finish(machine, running, "cancelled", "cancelled", NULL, text_create(SLICE("cancelled")));
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	return 0;
@@ -367,8 +364,7 @@ static int reopen_row(void *context, const struct catalog_call *row)
 	const struct call_options *options = NULL;
 	enum instance_stop_kind stop = INSTANCE_STOP_NONE;
 	/* Not one whose failure was caught, or that has lost a race. */
-	if (reopening->running->workflow->scoped &&
-	    !instance_describe_call(reopening->running->engine, row->ref, &options, &stop))
+	if (reopening->running->workflow->scoped && !instance_describe_call(reopening->running->engine, row->ref, &options, &stop))
 		return 0;
 	enum instance_call_kind kind = slice_is(row->kind, "process") ? INSTANCE_CALL_PROCESS
 	                               : slice_is(row->kind, "sleep") ? INSTANCE_CALL_SLEEP
@@ -420,8 +416,7 @@ static int reopen_call(void *context, const struct catalog_call *row)
 	if (running->workflow->scoped && instance_retry_undos(running->engine))
 		running->must_checkpoint = true;
 	/* The engine decides when a call whose failure it has held opens again. */
-	return !running->workflow->scoped && running->limits.keep_going && row->step != 0 ? 0
-	                                                                                  : reopen_row(context, row);
+	return !running->workflow->scoped && running->limits.keep_going && row->step != 0 ? 0 : reopen_row(context, row);
 }
 
 static void reopen_held(void *reopening, const struct catalog_call *row)
@@ -445,7 +440,7 @@ struct retried {
 	struct text *queue, *started_by;
 	msec started_ms, due_ms;
 	uint32_t step;
-	bool stays;            /* on its build */
+	bool stays; /* on its build */
 	struct buffer changes; /* see retry_versions_write */
 };
 
@@ -465,15 +460,15 @@ bool machine_has_more_for(struct machine *machine, uint64_t id)
 	struct instance_limits limits;
 	bool renewed;
 	return catalog_ended_by_limits(machine->catalog, id) == 1 &&
-	       catalog_instance_read(machine->catalog, id, &row) == 0 && limits_parse(row.limits, &limits, &renewed) &&
-	       limits_grow(machine, &limits);
+	       catalog_instance_read(machine->catalog, id, &row) == 0 &&
+	       limits_parse(row.limits, &limits, &renewed) && limits_grow(machine, &limits);
 }
 
 /* Reads what is to be retried; ret->workflow NULL: refused, the answer is set. */
-static int read_retried(struct machine *machine, const struct command *command, struct retried *ret,
+static int read_retried(struct machine *machine, const Log__Entry *command, struct retried *ret,
                         struct answer *ret_answer)
 {
-	uint64_t id = command->retry.instance;
+	uint64_t id = command->retry->instance;
 	struct catalog_instance row;
 	ret->workflow = NULL;
 	int code = catalog_instance_read(machine->catalog, id, &row);
@@ -484,20 +479,14 @@ static int read_retried(struct machine *machine, const struct command *command, 
 	if (code != 0)
 		return code;
 	if (!slice_is(row.state, "failed")) {
-		*ret_answer = answer_error(ERR_CONFLICT,
-		                           "workflow %" PRIu64 " is %.*s; only a failed one can be retried", id,
+		*ret_answer = answer_error(ERR_CONFLICT, "workflow %" PRIu64 " is %.*s; only a failed one can be retried", id,
 		                           SLICE_ARGS(row.state));
 		return 0;
 	}
 	if (row.step == 0) {
-		*ret_answer = answer_error(
-			ERR_CONFLICT,
-			WORDING(machine->version,
-		                "workflow %" PRIu64
-		                " went beyond its limits in its first step, and would again: start it anew",
-		                "workflow %" PRIu64
-		                " failed in its first step, before any call, and cannot be retried; start a new one"),
-			id);
+		*ret_answer = answer_error(ERR_CONFLICT, WORDING(machine->version, "workflow %" PRIu64
+		                           " went beyond its limits in its first step, and would again: start it anew",
+		        "workflow %" PRIu64 " failed in its first step, before any call, and cannot be retried; start a new one"), id);
 		return 0;
 	}
 	ret->workflow = registry_find(machine->registry, row.process, row.version);
@@ -506,9 +495,9 @@ static int read_retried(struct machine *machine, const struct command *command, 
 	ret->limits = machine_limits(machine);
 	ret->renewed = false;
 	limits_parse(row.limits, &ret->limits, &ret->renewed);
-	if (command->retry.more)
+	if (command->retry->more)
 		limits_grow(machine, &ret->limits);
-	ret->renewed = ret->renewed || command->retry.renew;
+	ret->renewed = ret->renewed || command->retry->renew;
 	ret->started_ms = row.started_ms;
 	ret->priority = row.priority;
 	ret->queue = row.queue.data != NULL ? text_create(row.queue) : NULL;
@@ -610,51 +599,50 @@ static int reopen(struct machine *machine, uint64_t id, struct retried *retried,
 }
 
 /* Sets the answer if the instance cannot be retried. The caller releases the texts of `retried`. */
-static int prepare_retry(struct machine *machine, const struct command *command, struct retried *retried,
+static int prepare_retry(struct machine *machine, const Log__Entry *command, struct retried *retried,
                          struct answer *ret_answer, struct error *error)
 {
 	int code = machine_flush(machine); /* it may have failed a moment ago */
 	if (code == 0)
-		code = schedule_check_retry(machine, command->retry.instance, ret_answer);
+		code = schedule_check_retry(machine, command->retry->instance, ret_answer);
 	if (code == 0 && ret_answer->code == 0)
-		code = fork_check_retry(machine, command->retry.instance, ret_answer);
+		code = fork_check_retry(machine, command->retry->instance, ret_answer);
 	if (code == 0 && ret_answer->code == 0)
-		code = instance_key_check_retry(machine, command->retry.instance, ret_answer);
+		code = instance_key_check_retry(machine, command->retry->instance, ret_answer);
 	if (code == 0 && ret_answer->code == 0)
 		code = read_retried(machine, command, retried, ret_answer);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	if (retried->workflow != NULL && retried->workflow->duties != NULL)
-		return code_prepare_retry(machine, command->retry.instance, ret_answer, error);
+		return code_prepare_retry(machine, command->retry->instance, ret_answer, error);
 	if (retried->workflow != NULL && retried->workflow->scoped)
 		return scopes_prepare_retry(machine, command, retried->step, ret_answer, error);
 	return 0;
 }
 
-int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+int instance_retry(struct machine *machine, const Log__Entry *command, bool stays, struct answer *ret_answer,
+                   struct error *error)
 {
-	struct retried retried = {.stays = command->retry.stays || !command->retry.renew};
+	struct retried retried = {.stays = stays};
 	struct running *running = NULL;
 	bool was_blocked;
-	int code = code_retry_blocked(machine, command->retry.instance, &was_blocked, error);
+	int code = code_retry_blocked(machine, command->retry->instance, &was_blocked, error);
 	if (code == 0 && !was_blocked)
 		code = prepare_retry(machine, command, &retried, ret_answer, error);
 	if (code == 0 && !was_blocked && ret_answer->code == 0)
-		code = reopen(machine, command->retry.instance, &retried, error);
+		code = reopen(machine, command->retry->instance, &retried, error);
 	if (code == 0 && ret_answer->code == 0 && machine->version >= FEATURE_FIRST_BUILD &&
 	    (was_blocked || retried.workflow->duties != NULL))
-		code = machine_load(machine, command->retry.instance, &running, error);
+		code = machine_load(machine, command->retry->instance, &running, error);
 	if (running != NULL && was_blocked)
 		choose_build(machine, running, retried.stays);
-	if (running != NULL && !command->retry.renew && instance_moves_automatically(machine, running))
-		ret_answer->text = text_create(
-			SLICE("{\"warning\":\"the workflow may not stay on its build, because the"
-		              " current build moves instances automatically\"}"));
-	else if (ret_answer->code == 0 && retried.renewed && !command->retry.renew &&
+	if (running != NULL && !command->retry->renew && instance_moves_automatically(machine, running))
+		ret_answer->text = text_create(SLICE("{\"warning\":\"the workflow may not stay on its build, because the"
+		                                     " current build moves instances automatically\"}"));
+	else if (ret_answer->code == 0 && retried.renewed && !command->retry->renew &&
 	         machine->version >= FEATURE_QUEUES)
-		ret_answer->text = text_create(
-			SLICE("{\"warning\":\"the same versions cannot be kept: since an earlier retry,"
-		              " this workflow calls the newest versions of its processes\"}"));
+		ret_answer->text = text_create(SLICE("{\"warning\":\"the same versions cannot be kept: since an earlier retry,"
+		                                     " this workflow calls the newest versions of its processes\"}"));
 	else if (retried.changes.size != 0)
 		ret_answer->text = retry_versions_warning(buffer_slice(&retried.changes));
 	buffer_finish(&retried.changes);
@@ -664,9 +652,14 @@ int apply_retry(struct machine *machine, const struct command *command, struct a
 	return code;
 }
 
+int apply_retry(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
+{
+	return instance_retry(machine, command, !command->retry->renew, ret_answer, error);
+}
+
 int machine_retry_obstacle(struct machine *machine, uint64_t id, struct buffer *out, struct error *error)
 {
-	const struct command command = {.kind = COMMAND_RETRY, .retry = {.instance = id}};
+	const Log__Entry command = ENTRY_RETRY(.instance = id);
 	struct retried retried = {0};
 	struct answer answer = {0};
 	int code = prepare_retry(machine, &command, &retried, &answer, error);

@@ -384,13 +384,13 @@ static int plan(struct fork *fork, bool force, struct buffer *warning, struct er
 	return code_catalog_error(fork->machine, code, error);
 }
 
-int apply_fork(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+int apply_fork(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
-	struct fork fork = {.machine = machine, .from = command->fork.from, .answer = ret_answer};
+	struct fork fork = {.machine = machine, .from = command->fork->from_ref, .answer = ret_answer};
 	struct buffer args = BUFFER_EMPTY;
 	struct buffer warning = BUFFER_EMPTY;
-	int code = read_origin(&fork, command->fork.instance);
-	if (code == 0 && !is_refused(&fork) && command->fork.once)
+	int code = read_origin(&fork, command->fork->instance);
+	if (code == 0 && !is_refused(&fork) && command->fork->once)
 		code = check_not_forked(&fork);
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
 		code = check_files_kept(&fork);
@@ -398,7 +398,7 @@ int apply_fork(struct machine *machine, const struct command *command, struct an
 	if (code == 0 && !is_refused(&fork))
 		choose_workflow(&fork, &args);
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
-		code = plan(&fork, command->fork.force, &warning, error);
+		code = plan(&fork, command->fork->force, &warning, error);
 	if (code == 0 && !is_refused(&fork))
 		code = create(&fork, buffer_slice(&args), &warning, error);
 	buffer_finish(&warning);

@@ -17,7 +17,7 @@
 #include "base/arena.h"
 #include "coordinator/state/internal.h"
 
-int apply_fork(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error);
+int apply_fork(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
 /* Refuses the retry of an instance whose work another has taken over after a fork. */
 int fork_check_retry(struct machine *machine, uint64_t id, struct answer *ret_answer);
 

@@ -172,7 +172,7 @@ static int by_step(const void *left, const void *right)
 /* Whether it has handled its failure, so that a retry is refused. */
 static int find_compensation(struct fork *fork, struct error *error)
 {
-	const struct command retry = {.kind = COMMAND_RETRY, .retry = {.instance = fork->origin.id}};
+	const Log__Entry retry = ENTRY_RETRY(.instance = fork->origin.id);
 	struct answer refusal = {0};
 	if (!fork->workflow->scoped || !slice_is(fork->origin.state, "failed") || fork->origin.step == 0)
 		return 0;

@@ -11,6 +11,7 @@
 #ifndef CLUSTERD_COORDINATOR_STATE_INSTANCES_INTERNAL_H
 #define CLUSTERD_COORDINATOR_STATE_INSTANCES_INTERNAL_H
 
+#include "coordinator/state/instances/requests.h"
 #include "coordinator/state/internal.h"
 
 /* loading.c */
@@ -56,14 +57,14 @@ int scopes_drop_call(struct machine *machine, struct call *call);
 void scopes_fail_call(struct call *call, const char *cause);
 int scopes_cancel(struct machine *machine, struct running *running, struct error *error);
 /* Sets the answer if the failed instance cannot be retried. */
-int scopes_prepare_retry(struct machine *machine, const struct command *command, uint32_t step,
-                         struct answer *ret_answer, struct error *error);
+int scopes_prepare_retry(struct machine *machine, const Log__Entry *command, uint32_t step, struct answer *ret_answer,
+                         struct error *error);
 
 /* starts.c; see also starts.h */
 /* Applies the one or many starts of a command, within the scope of its token. */
-int apply_starts(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                 struct error *error);
-int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error);
+int apply_starts(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
+int apply_start(struct machine *machine, const Log__Entry *command, struct signal_source source,
+                struct answer *ret_answer, struct error *error);
 
 /* reducer.c */
 /* Makes the first step of an instance. Returns the catalog's code. */
@@ -73,16 +74,16 @@ struct slice process_detail(struct machine *machine, struct slice name, uint32_t
 /* Adds the `call` event. `process` is the definition that runs a call of a process. */
 int history_call(struct machine *machine, uint64_t id, const struct instance_call *call,
                  const struct definition *process);
-int apply_results(struct machine *machine, const struct command *command, struct error *error);
-int apply_assigned(struct machine *machine, const struct command *command, struct error *error);
+int apply_results(struct machine *machine, const Log__Entry *command, struct error *error);
+int apply_assigned(struct machine *machine, const Log__Entry *command, struct error *error);
 int apply_timers(struct machine *machine, struct error *error);
-int apply_signal(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                 struct error *error);
+int apply_signal(struct machine *machine, const Log__Entry *command, struct signal_source source,
+                 struct answer *ret_answer, struct error *error);
 /* A call of a process is to be run: by who takes it, or by its job. */
 int call_ready(struct machine *machine, struct call *call);
 /* What has become of calls of an instance that runs; reduces, and ends it when that is due. */
-int running_take(struct machine *machine, struct running *running, const struct command_returned *returned,
-                 size_t count, struct error *error);
+int running_take(struct machine *machine, struct running *running, Log__Returned *const *returned, size_t count,
+                 struct error *error);
 /* A ready call begins to run, or a running one goes on as a later attempt. */
 void call_start(struct machine *machine, struct call *call, uint64_t attempt, struct text *node);
 void call_over(struct machine *machine, uint64_t instance, uint32_t ref, uint64_t attempt); /* EFFECT_CALL_CLOSED */
@@ -115,7 +116,7 @@ int running_reduce(struct machine *machine, struct running *running, struct erro
 /* The dispatcher is not to hand it out any more, should it wait for that. */
 void call_withdraw(struct machine *machine, const struct call *call);
 int call_cancel(struct machine *machine, struct call *call);
-int call_failed(struct machine *machine, struct call *call, const struct command_returned *returned);
+int call_failed(struct machine *machine, struct call *call, const Log__Returned *returned);
 /* What has not started of it is cancelled, what runs is awaited. */
 int running_begin_failing(struct machine *machine, struct running *running, enum failing why, struct text *take_error);
 /* A failing instance ends when nothing of it runs any more. */
@@ -126,9 +127,11 @@ int running_finish(struct machine *machine, struct running *running, const char 
 int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_answer);
 /* Shows that a cancelled instance has work left before it ends. */
 int running_mark_cancelling(struct machine *machine, struct running *running, struct error *error);
-int apply_cancel(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                 struct error *error);
-int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error);
+int apply_cancel(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
+int apply_retry(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
+/* The same, for a parent that decides whether its child `stays` on its build. */
+int instance_retry(struct machine *machine, const Log__Entry *command, bool stays, struct answer *ret_answer,
+                   struct error *error);
 /* Opens the failed calls of a retried instance again, and continues it. */
 int running_resume_failed(struct machine *machine, struct running *running, struct error *error);
 /* Opens a call again whose failure the engine had held. */

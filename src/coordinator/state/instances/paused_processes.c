@@ -136,12 +136,12 @@ static bool check_process(const struct machine *machine, struct slice name, stru
 }
 
 /* A paused name can be resumed whatever it stands for by now. */
-int apply_pause_process(struct machine *machine, const struct command *command, struct answer *ret_answer,
+int apply_pause_process(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
                         struct error *error)
 {
-	struct slice name = command->pause_process.name;
+	struct slice name = to_slice(command->pause_process->name);
 	bool was_paused = name_is_paused(machine, name);
-	if ((!was_paused && !check_process(machine, name, ret_answer)) || was_paused == command->pause_process.paused)
+	if ((!was_paused && !check_process(machine, name, ret_answer)) || was_paused == command->pause_process->paused)
 		return 0;
 	effect_add(machine, EFFECT_PROCESS_PAUSE_CHANGED, 0);
 	if (!was_paused)

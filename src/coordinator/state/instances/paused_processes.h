@@ -17,7 +17,7 @@ int job_process_is_paused(const struct machine *machine, const struct job *job);
 msec process_unpaused_since(const struct machine *machine, const struct definition *process, msec time);
 
 /* For the other files of the state machine. */
-int apply_pause_process(struct machine *machine, const struct command *command, struct answer *ret_answer,
+int apply_pause_process(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
                         struct error *error);
 int paused_processes_load(struct machine *machine, struct error *error);
 void paused_processes_release(struct machine *machine);

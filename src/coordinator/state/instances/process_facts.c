@@ -120,8 +120,7 @@ void process_facts_call_changed(struct machine *machine, struct call *call)
 /* --- failures --- */
 
 /* The leader reports a call that its workflow no longer wants as failed, which says nothing about the process. */
-void process_facts_attempt_ended(struct machine *machine, const struct call *call,
-                                 const struct command_returned *returned)
+void process_facts_attempt_ended(struct machine *machine, const struct call *call, const Log__Returned *returned)
 {
 	if (call->process->duty != DUTY_CALL || (returned->failed && call_is_unwanted(call)))
 		return;
@@ -130,7 +129,7 @@ void process_facts_attempt_ended(struct machine *machine, const struct call *cal
 	if (facts == NULL)
 		return;
 	text_release(facts->error);
-	facts->error = returned->failed ? text_create(returned->value) : NULL;
+	facts->error = returned->failed ? text_create(to_slice(returned->value)) : NULL;
 	facts->failures = returned->failed ? facts->failures + 1 : 0;
 	facts->failed_ms = machine->now;
 	facts->failed_instance = call->owner->id;

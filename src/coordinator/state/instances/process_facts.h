@@ -30,8 +30,7 @@ msec call_waits_since(const struct machine *machine, const struct call *call);
 /* For the other files of the state machine. */
 void process_facts_call_changed(struct machine *machine, struct call *call);
 void process_facts_call_gone(struct call *call); /* it is closed, or leaves memory */
-void process_facts_attempt_ended(struct machine *machine, const struct call *call,
-                                 const struct command_returned *returned);
+void process_facts_attempt_ended(struct machine *machine, const struct call *call, const Log__Returned *returned);
 void process_facts_release(struct machine *machine);
 
 #endif

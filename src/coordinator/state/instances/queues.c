@@ -94,12 +94,12 @@ static int call_up_prefix(struct machine *machine, struct slice prefix)
 	return code < 0 ? code : 0;
 }
 
-int apply_queue_limit(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_queue_limit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct slice pattern = command->queue_limit.pattern;
+	struct slice pattern = to_slice(command->queue_limit->pattern);
 	bool is_prefix = pattern.data[pattern.size - 1] == '*';
 	struct slice name = {pattern.data, pattern.size - is_prefix};
-	int changed = catalog_queue_limit_set(machine->catalog, name, is_prefix, command->queue_limit.concurrency);
+	int changed = catalog_queue_limit_set(machine->catalog, name, is_prefix, command->queue_limit->concurrency);
 	int count = changed > 0 ? catalog_queue_limit_count(machine->catalog) : changed;
 	if (count < 0)
 		return count;

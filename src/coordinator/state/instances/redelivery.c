@@ -7,32 +7,32 @@
 
 #include <inttypes.h>
 
-void redelivery_describe(const struct command *start, struct buffer *out)
+void redelivery_describe(const Log__Entry *start, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
 	json_begin_object(&json, NULL);
-	json_write_slice(&json, "workflow", start->start.process);
-	json_write_uint(&json, "version", start->start.version);
-	json_write_slice(&json, "key", start->start.key);
-	if (start->start.queue.size != 0)
-		json_write_slice(&json, "queue", start->start.queue);
-	if (start->start.priority != 0)
-		json_write_int(&json, "priority", start->start.priority);
-	if (start->start.at != 0)
-		json_write_int(&json, "at_ms", start->start.at);
-	if (start->start.delay != 0)
-		json_write_int(&json, "delay_ms", start->start.delay);
-	if (start->start.labels.size != 0)
-		json_write_raw(&json, "labels", start->start.labels);
-	if (start->start.deadline != 0)
-		json_write_int(&json, "deadline_ms", start->start.deadline);
-	if (start->start.release_files)
+	json_write_slice(&json, "workflow", to_slice(start->start->process));
+	json_write_uint(&json, "version", start->start->version);
+	json_write_slice(&json, "key", to_slice(start->start->key));
+	if (start->start->queue.len != 0)
+		json_write_slice(&json, "queue", to_slice(start->start->queue));
+	if (start->start->priority != 0)
+		json_write_int(&json, "priority", start->start->priority);
+	if (start->start->at_ms != 0)
+		json_write_int(&json, "at_ms", start->start->at_ms);
+	if (start->start->delay_ms != 0)
+		json_write_int(&json, "delay_ms", start->start->delay_ms);
+	if (start->start->labels.len != 0)
+		json_write_raw(&json, "labels", to_slice(start->start->labels));
+	if (start->start->deadline_ms != 0)
+		json_write_int(&json, "deadline_ms", start->start->deadline_ms);
+	if (start->start->release_files)
 		json_write_int(&json, "release_files", 1);
-	if (start->start.reuse.size != 0)
-		json_write_raw(&json, "reuse", start->start.reuse);
-	if (start->started_by.size != 0)
-		json_write_slice(&json, "started_by", start->started_by);
-	json_write_raw(&json, "args", start->start.args);
+	if (start->start->reuse.len != 0)
+		json_write_raw(&json, "reuse", to_slice(start->start->reuse));
+	if (start->started_by.len != 0)
+		json_write_slice(&json, "started_by", to_slice(start->started_by));
+	json_write_raw(&json, "args", to_slice(start->start->args));
 	json_end_object(&json);
 }
 
@@ -56,34 +56,26 @@ static int64_t number_of(struct slice object, const char *name)
 	return number;
 }
 
-static struct command start_of(struct arena *arena, const struct catalog_request *row, struct slice value)
+static struct slice member_of(struct slice object, const char *name)
 {
-	struct command command = {
-		.kind = COMMAND_START,
-		.started_by = text_of(arena, row->start, "started_by"),
-		.envelope = {.wants_reply = row->wants_reply,
-	                     .traceparent = row->traceparent,
-	                     .asker = row->asker,
-	                     .asker_ref = row->asker_ref,
-	                     .moved = row},
-		.start = {.process = text_of(arena, row->start, "workflow"),
-	                  .version = (uint32_t)number_of(row->start, "version"),
-	                  .key = text_of(arena, row->start, "key"),
-	                  .queue = text_of(arena, row->start, "queue"),
-	                  .priority = (int32_t)number_of(row->start, "priority"),
-	                  .at = number_of(row->start, "at_ms"),
-	                  .delay = number_of(row->start, "delay_ms"),
-	                  .deadline = number_of(row->start, "deadline_ms"),
-	                  .release_files = number_of(row->start, "release_files") != 0,
-	                  .reuse_key = true,
-	                  .signal = row->name,
-	                  .signal_key = row->key,
-	                  .signal_value = value},
-	};
-	json_member(row->start, SLICE("labels"), &command.start.labels);
-	json_member(row->start, SLICE("reuse"), &command.start.reuse);
-	json_member(row->start, SLICE("args"), &command.start.args);
-	return command;
+	struct slice value;
+	return json_member(object, slice_of(name), &value) ? value : SLICE("");
+}
+
+static Log__Start start_of(struct arena *arena, const struct catalog_request *row, struct slice value)
+{
+	return LOG_START(.process = to_bytes(text_of(arena, row->start, "workflow")),
+	                 .version = (uint32_t)number_of(row->start, "version"),
+	                 .key = to_bytes(text_of(arena, row->start, "key")),
+	                 .queue = to_bytes(text_of(arena, row->start, "queue")),
+	                 .priority = (int32_t)number_of(row->start, "priority"),
+	                 .at_ms = number_of(row->start, "at_ms"), .delay_ms = number_of(row->start, "delay_ms"),
+	                 .deadline_ms = number_of(row->start, "deadline_ms"),
+	                 .release_files = number_of(row->start, "release_files") != 0, .reuse_key = true,
+	                 .signal = to_bytes(row->name), .signal_key = to_bytes(row->key),
+	                 .signal_value = to_bytes(value), .labels = to_bytes(member_of(row->start, "labels")),
+	                 .reuse = to_bytes(member_of(row->start, "reuse")),
+	                 .args = to_bytes(member_of(row->start, "args")));
 }
 
 static int give_up(struct machine *machine, struct catalog_request *row, struct slice value, struct slice reason)
@@ -106,16 +98,20 @@ static int give_up(struct machine *machine, struct catalog_request *row, struct 
 static int redeliver(struct machine *machine, struct arena *arena, struct catalog_request *row, struct slice value,
                      struct error *error)
 {
-	const struct command start = start_of(arena, row, value);
+	Log__Start body = start_of(arena, row, value);
+	const Log__Entry start = LOG_ENTRY(.command_case = LOG__ENTRY__COMMAND_START, .start = &body,
+	                                   .started_by = to_bytes(text_of(arena, row->start, "started_by")),
+	                                   .wants_reply = row->wants_reply, .traceparent = to_bytes(row->traceparent));
+	struct signal_source source = {.moved = row, .asker = row->asker, .asker_ref = row->asker_ref};
 	struct answer answer = {0};
 	uint64_t holder;
-	int code = catalog_instance_by_key(machine->catalog, start.start.key, start.start.process, &holder);
+	int code = catalog_instance_by_key(machine->catalog, to_slice(body.key), to_slice(body.process), &holder);
 	if (code == ERR_CONFLICT)
 		return code_catalog_error(machine, give_up(machine, row, value, SLICE("another workflow has its key")),
 		                          error);
 	if (code != 0 && code != ERR_NOT_FOUND)
 		return code_catalog_error(machine, code, error);
-	code = apply_start(machine, &start, &answer, error);
+	code = apply_start(machine, &start, source, &answer, error);
 	if (code == 0 && answer.code != 0)
 		code = code_catalog_error(machine, give_up(machine, row, value, text_slice(answer.text)), error);
 	text_release(answer.text);

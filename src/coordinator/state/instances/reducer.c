@@ -370,7 +370,7 @@ bool call_has_filled_disk(const struct call *call)
 
 /* Only of the current attempt, and once: told again while the call waits for its next attempt, it is known. That it could not be started in
  * time is said with the number of the attempt that it would have been, also of one that is written down as running where it was lost. */
-static bool failure_counts(const struct machine *machine, const struct call *call, const struct command_returned *returned)
+static bool failure_counts(const struct machine *machine, const struct call *call, const Log__Returned *returned)
 {
 	if (call->state == CALL_RUNNING && returned->attempt == call->attempt)
 		return true;
@@ -378,7 +378,7 @@ static bool failure_counts(const struct machine *machine, const struct call *cal
 	       (returned->cause == CAUSE_TIMEOUT || (machine->version >= FEATURE_FILLED_DISKS && call_has_filled_disk(call)));
 }
 
-static int take_returned(struct machine *machine, struct running *running, const struct command_returned *returned)
+static int take_returned(struct machine *machine, struct running *running, const Log__Returned *returned)
 {
 	if (returned->reused_instance != 0)
 		return reuse_take_hit(machine, running, returned);
@@ -402,26 +402,25 @@ static int take_returned(struct machine *machine, struct running *running, const
 	}
 	running->pending = true;
 	int code = step_has_keys(call->process) ? reuse_record(machine, call, returned) : 0;
-	struct slice metadata = returned->metadata;
+	struct slice metadata = to_slice(returned->metadata);
 	if (code == 0)
 		code = step_warnings_take(machine, call, &metadata);
-	return code != 0 ? code : call_return(machine, call, text_create(returned->value), metadata);
+	return code != 0 ? code : call_return(machine, call, text_create(to_slice(returned->value)), metadata);
 }
 
 /* A run whose worker could not reach it in a replay has not been attempted. Nor has a step that it could not decode. */
-static bool was_missed(const struct machine *machine, const struct call *call, const struct command_returned *returned)
+static bool was_missed(const struct machine *machine, const struct call *call, const Log__Returned *returned)
 {
 	struct slice type;
 	if (!returned->failed || !failure_counts(machine, call, returned))
 		return false;
-	return failure_is_unreadable(machine->version, returned->metadata) ||
-	       (call->process->duty != DUTY_CALL && json_check(returned->metadata, NULL) == 0 &&
-	        json_kind(returned->metadata) == JSON_OBJECT && json_member(returned->metadata, SLICE("type"), &type) &&
-	        slice_is(type, "\"Mismatch\""));
+	return failure_is_unreadable(machine->version, to_slice(returned->metadata)) ||
+	       (call->process->duty != DUTY_CALL && json_check(to_slice(returned->metadata), NULL) == 0 &&
+	        json_kind(to_slice(returned->metadata)) == JSON_OBJECT &&
+	        json_member(to_slice(returned->metadata), SLICE("type"), &type) && slice_is(type, "\"Mismatch\""));
 }
 
-static int take_for_code(struct machine *machine, struct running *running, struct command_returned returned,
-                         struct error *error)
+static int take_for_code(struct machine *machine, struct running *running, Log__Returned returned, struct error *error)
 {
 	struct call *call = machine_call(machine, running->id, returned.ref);
 	bool open = call != NULL && call->state < CALL_DONE && call->kind == INSTANCE_CALL_PROCESS;
@@ -430,7 +429,8 @@ static int take_for_code(struct machine *machine, struct running *running, struc
 		return code_take_answer(machine, call, &returned, error);
 	}
 	if (open && returned.failed && failure_counts(machine, call, &returned))
-		code_note_unreadable(machine, call, failure_is_unreadable(machine->version, returned.metadata));
+		code_note_unreadable(machine, call,
+		                     failure_is_unreadable(machine->version, to_slice(returned.metadata)));
 	if (open && was_missed(machine, call, &returned)) {
 		call->lost++;
 		returned.final = false;
@@ -439,23 +439,23 @@ static int take_for_code(struct machine *machine, struct running *running, struc
 	int code = take_returned(machine, running, &returned);
 	if (open && call->state == CALL_BACKOFF && call->process->duty == DUTY_STARTED)
 		call->process = &running->workflow->duties[DUTY_RUN]; /* Nobody has begun the next attempt. */
-	if (code == 0 && attempted && call->state == CALL_BACKOFF && (returned.metadata.size == 0 || call->crashes > 0))
+	if (code == 0 && attempted && call->state == CALL_BACKOFF && (returned.metadata.len == 0 || call->crashes > 0))
 		code = code_attempt_lost(machine, call); /* What a worker reports has metadata. */
 	return catalog_failed(machine, code, error);
 }
 
-int running_take(struct machine *machine, struct running *running, const struct command_returned *returned, size_t count,
+int running_take(struct machine *machine, struct running *running, Log__Returned *const *returned, size_t count,
                  struct error *error)
 {
 	int code = 0;
 	if (runs_code(running)) {
 		for (size_t i = 0; i < count && code == 0; i++)
-			code = take_for_code(machine, running, returned[i], error);
+			code = take_for_code(machine, running, *returned[i], error);
 		return code != 0 ? code : catalog_failed(machine, code_continue(machine, running), error);
 	}
 	code = running->failing || running_waits(running) ? 0 : running_need_engine(machine, running, error);
 	for (size_t i = 0; i < count && code == 0; i++) {
-		code = catalog_failed(machine, take_returned(machine, running, &returned[i]), error);
+		code = catalog_failed(machine, take_returned(machine, running, returned[i]), error);
 		bool ends_step = running->workflow->scoped || i + 1 == count;
 		if (code == 0 && ends_step && running->pending && !running->failing)
 			code = running_reduce(machine, running, error);
@@ -465,18 +465,18 @@ int running_take(struct machine *machine, struct running *running, const struct 
 	return code;
 }
 
-int apply_results(struct machine *machine, const struct command *command, struct error *error)
+int apply_results(struct machine *machine, const Log__Entry *command, struct error *error)
 {
 	struct running *running;
-	uint64_t id = command->results.instance;
+	uint64_t id = command->results->instance;
 	int code = machine_load(machine, id, &running, error);
 	if (code != 0)
 		return code;
 	effect_add(machine, EFFECT_RESULTS_APPLIED, id);
 	ended_attempts_begin(machine, command);
 	if (running == NULL) {
-		for (size_t i = 0; i < command->results.count; i++) {
-			const struct command_returned *returned = &command->results.returned[i];
+		for (size_t i = 0; i < command->results->n_returned; i++) {
+			const Log__Returned *returned = command->results->returned[i];
 			if (returned->reused_instance != 0)
 				effect_add(machine, EFFECT_HIT_APPLIED, id)->ref = returned->ref;
 			else
@@ -490,7 +490,7 @@ int apply_results(struct machine *machine, const struct command *command, struct
 
 /* The number of an attempt that is of no use: another one of this call must not have it, also when its workflow has failed meanwhile and is
  * retried. */
-static int attempt_used(struct machine *machine, struct call *call, const struct command_assignment *assignment)
+static int attempt_used(struct machine *machine, struct call *call, const Log__Assignment *assignment)
 {
 	if (call == NULL)
 		return catalog_call_used(machine->catalog, assignment->instance, assignment->ref, assignment->attempt);
@@ -515,14 +515,14 @@ void call_start(struct machine *machine, struct call *call, uint64_t attempt, st
 	call_dirty(machine, call);
 }
 
-int apply_assigned(struct machine *machine, const struct command *command, struct error *error)
+int apply_assigned(struct machine *machine, const Log__Entry *command, struct error *error)
 {
-	if (command->assigned.node.size == 0 && machine->version >= FEATURE_STEP_RESOURCES)
+	if (command->assigned->node.len == 0 && machine->version >= FEATURE_STEP_RESOURCES)
 		return apply_admissions(machine, command, error);
-	struct text *node = text_create(command->assigned.node);
+	struct text *node = text_create(to_slice(command->assigned->node));
 	int code = 0;
-	for (size_t i = 0; i < command->assigned.count && code == 0; i++) {
-		const struct command_assignment *assignment = &command->assigned.calls[i];
+	for (size_t i = 0; i < command->assigned->n_calls && code == 0; i++) {
+		const Log__Assignment *assignment = command->assigned->calls[i];
 		struct running *running;
 		code = machine_load(machine, assignment->instance, &running, error);
 		if (code != 0)
@@ -641,10 +641,11 @@ static struct call *waiting_signal(const struct machine *machine, const struct r
 	return found;
 }
 
-int apply_signal(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+int apply_signal(struct machine *machine, const Log__Entry *command, struct signal_source source,
+                 struct answer *ret_answer, struct error *error)
 {
 	struct running *running;
-	uint64_t id = command->signal.instance;
+	uint64_t id = command->signal->instance;
 	struct buffer own = BUFFER_EMPTY;
 	int code = machine_load(machine, id, &running, error);
 	if (code != 0)
@@ -653,18 +654,20 @@ int apply_signal(struct machine *machine, const struct command *command, struct 
 		*ret_answer = answer_error(ERR_CONFLICT, "instance %" PRIu64 " is not running", id);
 		return 0;
 	}
-	struct slice key = signal_key(machine, command->signal.key, &own);
-	code = signal_record(machine, running, command, key, ret_answer);
+	struct slice key = signal_key(machine, to_slice(command->signal->key), &own);
+	code = signal_record(machine, running, command, source, key, ret_answer);
 	if (code != 0 || ret_answer->code != 0) {
 		buffer_finish(&own);
 		return catalog_failed(machine, code, error);
 	}
-	struct call *call = running->failing ? NULL : waiting_signal(machine, running, command->signal.name, key);
+	struct call *call = running->failing ? NULL
+	                                     : waiting_signal(machine, running, to_slice(command->signal->name), key);
 	if (call == NULL)
-		code = catalog_signal_push(machine->catalog, id, command->signal.name, key, machine->history_seq,
-		                           command->signal.value);
+		code = catalog_signal_push(machine->catalog, id, to_slice(command->signal->name), key,
+		                           machine->history_seq, to_slice(command->signal->value));
 	else if (runs_code(running))
-		code = code_signal_arrived(machine, call, command->signal.name, key, command->signal.value);
+		code = code_signal_arrived(machine, call, to_slice(command->signal->name), key,
+		                           to_slice(command->signal->value));
 	if (code == 0 && call == NULL && runs_code(running) && !running->failing && slice_is(key, "null"))
 		code = code_signal_unmatched(machine, running);
 	buffer_finish(&own);
@@ -675,7 +678,7 @@ int apply_signal(struct machine *machine, const struct command *command, struct 
 		return code;
 	code = signal_received(machine, running, machine->history_seq, NULL);
 	if (code == 0)
-		code = call_return(machine, call, text_create(command->signal.value), SLICE(""));
+		code = call_return(machine, call, text_create(to_slice(command->signal->value)), SLICE(""));
 	if (code != 0)
 		return catalog_failed(machine, code, error);
 	return running_reduce(machine, running, error);

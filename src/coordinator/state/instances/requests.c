@@ -63,11 +63,10 @@ struct slice requests_begin(struct machine *machine, struct running *running, st
 
 /* --- arriving --- */
 
-int requests_check_room(struct machine *machine, struct running *running, const struct command_envelope *envelope,
-                        struct error *why)
+static int check_room(struct machine *machine, struct running *running, const Log__Entry *command, struct error *why)
 {
 	int code = load_open_count(machine, running);
-	if (code == 0 && running->open_requests >= OPEN_REQUESTS_MAX && (envelope->wants_reply || envelope->redeliver))
+	if (code == 0 && running->open_requests >= OPEN_REQUESTS_MAX && (command->wants_reply || command->redeliver))
 		error_set(why, ERR_LIMIT,
 		          "workflow %" PRIu64 " has %d open requests, which is the limit; "
 		          "wait until it has replied to some, or divide the work among more instances",
@@ -75,24 +74,23 @@ int requests_check_room(struct machine *machine, struct running *running, const 
 	return code;
 }
 
-static int insert_row(struct machine *machine, struct running *running, const struct command *command, struct slice key,
-                      uint64_t *ret_id)
+static int insert_row(struct machine *machine, struct running *running, const Log__Entry *command,
+                      struct signal_source source, struct slice key, uint64_t *ret_id)
 {
-	const struct command_envelope *envelope = &command->envelope;
 	struct buffer start = BUFFER_EMPTY;
-	struct slice traceparent = traceparent_accept(envelope->traceparent);
-	if (envelope->redeliver && envelope->start != NULL)
-		redelivery_describe(envelope->start, &start);
+	struct slice traceparent = traceparent_accept(to_slice(command->traceparent));
+	if (command->redeliver && source.start != NULL)
+		redelivery_describe(source.start, &start);
 	const struct catalog_request row = {
-		.id = envelope->moved != NULL ? envelope->moved->id : machine->history_seq,
+		.id = source.moved != NULL ? source.moved->id : machine->history_seq,
 		.instance = running->id,
 		.seq = machine->history_seq,
-		.name = command->signal.name,
+		.name = to_slice(command->signal->name),
 		.key = key,
-		.wants_reply = envelope->wants_reply,
-		.created_ms = envelope->moved != NULL ? envelope->moved->created_ms : machine->now,
-		.asker = envelope->asker,
-		.asker_ref = envelope->asker_ref,
+		.wants_reply = command->wants_reply,
+		.created_ms = source.moved != NULL ? source.moved->created_ms : machine->now,
+		.asker = source.asker,
+		.asker_ref = source.asker_ref,
 		.traceparent = {traceparent.size != 0 ? traceparent.data : NULL, traceparent.size},
 		.start = {start.size != 0 ? start.data : NULL, start.size},
 	};
@@ -103,14 +101,14 @@ static int insert_row(struct machine *machine, struct running *running, const st
 	return code;
 }
 
-static int add_signal_event(struct machine *machine, const struct running *running, const struct command *command)
+static int add_signal_event(struct machine *machine, const struct running *running, const Log__Entry *command,
+                            const struct catalog_request *moved)
 {
-	const struct catalog_request *moved = command->envelope.moved;
 	struct json_writer json = {.out = &machine->scratch};
 	buffer_clear(json.out);
 	json_begin_object(&json, NULL);
-	json_write_slice(&json, "name", command->signal.name);
-	if (command->envelope.wants_reply)
+	json_write_slice(&json, "name", to_slice(command->signal->name));
+	if (command->wants_reply)
 		json_write_uint(&json, "request", moved != NULL ? moved->id : machine->history_seq + 1);
 	if (moved != NULL)
 		json_write_uint(&json, "redelivered_from", moved->instance);
@@ -118,24 +116,23 @@ static int add_signal_event(struct machine *machine, const struct running *runni
 	return history(machine, running->id, "signal", 0, buffer_slice(json.out));
 }
 
-int signal_record(struct machine *machine, struct running *running, const struct command *command, struct slice key,
-                  struct answer *ret_answer)
+int signal_record(struct machine *machine, struct running *running, const Log__Entry *command,
+                  struct signal_source source, struct slice key, struct answer *ret_answer)
 {
-	const struct command_envelope *envelope = &command->envelope;
-	bool needs_row = envelope->wants_reply || envelope->redeliver || envelope->moved != NULL;
+	bool needs_row = command->wants_reply || command->redeliver || source.moved != NULL;
 	struct error why = {0};
 	uint64_t id = 0;
-	if (machine->version < FEATURE_REQUESTS || (!needs_row && envelope->traceparent.size == 0))
-		return add_signal_event(machine, running, command);
-	int code = requests_check_room(machine, running, envelope, &why);
+	if (machine->version < FEATURE_REQUESTS || (!needs_row && command->traceparent.len == 0))
+		return add_signal_event(machine, running, command, source.moved);
+	int code = check_room(machine, running, command, &why);
 	if (why.code != 0)
 		*ret_answer = answer_error(why.code, "%s", why.text);
-	if (code != 0 || why.code != 0 || (code = add_signal_event(machine, running, command)) != 0)
+	if (code != 0 || why.code != 0 || (code = add_signal_event(machine, running, command, source.moved)) != 0)
 		return code;
 	/* Tracing must not make a signal fail, so one above the limit only loses its traceparent. */
 	if (needs_row || running->open_requests < OPEN_REQUESTS_MAX)
-		code = insert_row(machine, running, command, key, &id);
-	if (envelope->wants_reply)
+		code = insert_row(machine, running, command, source, key, &id);
+	if (command->wants_reply)
 		ret_answer->number = id;
 	return code;
 }

@@ -14,19 +14,24 @@
 #define NOT_RECEIVED "NotReceived"
 #define NO_REPLY "NoReply"
 
+/* Where a signal comes from, if the state machine sends it itself. */
+struct signal_source {
+	const Log__Entry *start;             /* This start carries the signal. */
+	const struct catalog_request *moved; /* This is the row of a signal that is being redelivered. */
+	uint64_t asker;                      /* This instance waits for the reply in its call `asker_ref`. */
+	uint32_t asker_ref;
+};
+#define FROM_CLIENT ((struct signal_source){0})
+
 /* The traceparent of the instance's start, or an empty slice. It is valid while the instance is in memory. */
 struct slice running_traceparent(struct machine *machine, struct running *running);
-/* Sets `why` if the instance has too many open requests to take a signal with this envelope. */
-int requests_check_room(struct machine *machine, struct running *running, const struct command_envelope *envelope,
-                        struct error *why);
-
 /* Gives a new instance its traceparent, and adds that to the detail of its `start` event. */
 struct slice requests_begin(struct machine *machine, struct running *running, struct slice traceparent,
                             struct buffer *detail);
 /* Adds the event of a COMMAND_SIGNAL, and its row if it needs one. Sets the answer to the id of a request, or to a refusal.
  * `key` is in the form of signal_key. */
-int signal_record(struct machine *machine, struct running *running, const struct command *command, struct slice key,
-                  struct answer *ret_answer);
+int signal_record(struct machine *machine, struct running *running, const Log__Entry *command,
+                  struct signal_source source, struct slice key, struct answer *ret_answer);
 /* A wait has taken the signal at `seq`. For a function, writes the members that its outcome gains to `outcome`. */
 int signal_received(struct machine *machine, struct running *running, uint64_t seq, struct json_writer *outcome);
 /* The same for the signal that the wait of a .flow workflow is about to take from the queue, if there is one. */
@@ -48,7 +53,7 @@ int signal_not_redelivered(struct machine *machine, const struct catalog_request
 int signal_unhandled(struct machine *machine, uint64_t instance, struct slice name, const char *why);
 
 /* redelivery.c */
-void redelivery_describe(const struct command *start, struct buffer *out); /* appends the `start` of a row */
+void redelivery_describe(const Log__Entry *start, struct buffer *out); /* appends the `start` of a row */
 /* Sends the signal of a row, whose instance has finished without receiving it, to the next instance with its key. */
 int redelivery_settle(struct machine *machine, uint64_t id, struct error *error);
 

@@ -133,7 +133,7 @@ const char *reuse_why_not(struct machine *machine, const struct call *call)
 /* --- successes and hits --- */
 
 /* The result of an attempt that was running at the last `--rerun` counts as computed when it began, which outdates it. */
-static int date_before_rerun(struct machine *machine, const struct call *call, const struct command_returned *success,
+static int date_before_rerun(struct machine *machine, const struct call *call, const Log__Returned *success,
                              struct step_result *row)
 {
 	msec began = call->attempt == success->attempt && call->started_ms != 0 ? call->started_ms : call->called_ms;
@@ -162,7 +162,7 @@ static int apply_replacements(struct machine *machine, struct running *running, 
 
 /* A key that is not certainly that of the attempt is not stored. An earlier attempt may have run another version of the
  * process, and a new leader does not know which version of a secret its predecessor has sent. */
-int reuse_record(struct machine *machine, const struct call *call, const struct command_returned *success)
+int reuse_record(struct machine *machine, const struct call *call, const Log__Returned *success)
 {
 	if (machine->version < FEATURE_REUSE || call->state != CALL_RUNNING ||
 	    (call->attempt != success->attempt && call->owner->renewed) || concerns_undo(machine, call))
@@ -204,7 +204,7 @@ static int record_hit(struct machine *machine, const struct call *call, const st
 
 /* The call may have changed since the leader looked it up: an attempt of the previous leader may have turned up, or a
  * retry may have given it another version of its process. The entry has the version in the place of an attempt. */
-int reuse_take_hit(struct machine *machine, struct running *running, const struct command_returned *hit)
+int reuse_take_hit(struct machine *machine, struct running *running, const Log__Returned *hit)
 {
 	struct call *call = machine_call(machine, running->id, hit->ref);
 	struct step_result source = {.instance = hit->reused_instance, .ref = hit->reused_ref};
@@ -221,5 +221,5 @@ int reuse_take_hit(struct machine *machine, struct running *running, const struc
 		code = record_hit(machine, call, &source);
 	running->has_no_keys = false;
 	running->pending = true;
-	return code != 0 ? code : call_return(machine, call, text_create(hit->value), SLICE(""));
+	return code != 0 ? code : call_return(machine, call, text_create(to_slice(hit->value)), SLICE(""));
 }

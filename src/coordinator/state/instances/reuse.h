@@ -49,8 +49,8 @@ void reuse_note_dispatch(struct machine *machine, const struct call *call, uint6
 
 /* For the other files of the state machine. */
 int reuse_note_cleanup(struct machine *machine, const struct call *call); /* a function has made this call */
-int reuse_record(struct machine *machine, const struct call *call, const struct command_returned *success);
-int reuse_take_hit(struct machine *machine, struct running *running, const struct command_returned *hit);
+int reuse_record(struct machine *machine, const struct call *call, const Log__Returned *success);
+int reuse_take_hit(struct machine *machine, struct running *running, const Log__Returned *hit);
 
 /* reuse_search.c */
 /* The results that were chosen for one instance, and that the catalog may not show yet. Zeroed when empty. */

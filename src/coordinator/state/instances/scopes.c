@@ -147,17 +147,17 @@ int scopes_cancel(struct machine *machine, struct running *running, struct error
 	return running_reduce(machine, running, error);
 }
 
-int scopes_prepare_retry(struct machine *machine, const struct command *command, uint32_t step,
-                         struct answer *ret_answer, struct error *error)
+int scopes_prepare_retry(struct machine *machine, const Log__Entry *command, uint32_t step, struct answer *ret_answer,
+                         struct error *error)
 {
-	uint64_t id = command->retry.instance;
+	uint64_t id = command->retry->instance;
 	struct instance *engine = NULL;
 	struct buffer saved = BUFFER_EMPTY;
 	int code = replay_instance(machine, id, step, &engine, error);
 	if (code != 0)
 		return code;
 	/* A `try` may have caught a limit, so the steps so far must not be replayed under higher ones. */
-	if (command->retry.more && (code = checkpoint_write(machine, id, step, engine, &saved)) != 0)
+	if (command->retry->more && (code = checkpoint_write(machine, id, step, engine, &saved)) != 0)
 		error_set(error, code, "cannot write the catalog: %s", catalog_error(machine->catalog));
 	if (instance_state(engine) == INSTANCE_FAILED && !instance_retry_undos(engine))
 		*ret_answer = answer_error(ERR_CONFLICT,

@@ -99,14 +99,15 @@ int signal_accept(const struct machine *machine, const struct definition *workfl
 	return code != 0 ? error_prefix(error, "signal \"%.*s\"", SLICE_ARGS(name)) : 0;
 }
 
-int signal_check_room(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int signal_check_room(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct buffer own = BUFFER_EMPTY;
-	size_t size = command->signal.value.size;
-	if (!command->signal.by_link)
+	size_t size = command->signal->value.len;
+	if (!command->signal->by_link)
 		return 0;
-	int full = catalog_signals_exceed(machine->catalog, command->signal.instance, command->signal.name,
-	                                  signal_key(machine, command->signal.key, &own), LINK_SIGNALS_MAX - 1,
+	int full = catalog_signals_exceed(machine->catalog, command->signal->instance, to_slice(command->signal->name),
+	                                  signal_key(machine, to_slice(command->signal->key), &own),
+	                                  LINK_SIGNALS_MAX - 1,
 	                                  size < LINK_SIGNAL_BYTES_MAX ? LINK_SIGNAL_BYTES_MAX - size : 0);
 	buffer_finish(&own);
 	if (full == 1)

@@ -17,7 +17,7 @@ int signal_accept(const struct machine *machine, const struct definition *workfl
                   struct slice value, struct buffer *out_key, struct buffer *out_value, struct error *error);
 
 /* Refuses the command in `ret_answer` if it comes from a link, and would exceed those limits. Returns the catalog's code. */
-int signal_check_room(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int signal_check_room(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* The form of a key that is the same for equal values. The result may point into `own`. */
 struct slice signal_key(const struct machine *machine, struct slice json, struct buffer *own);

@@ -274,50 +274,56 @@ int machine_start_instance(struct machine *machine, const struct instance_origin
 
 /* The signal of a start. The leader has checked it too, but could not be sure which version would get it. */
 struct first_signal {
-	struct command command;
+	struct signal_source source;
 	struct buffer key, value;
 };
 
-static bool accept_signal(struct machine *machine, const struct command *start, const struct definition *workflow,
+static bool accept_signal(struct machine *machine, const Log__Entry *start, const struct definition *workflow,
                           struct first_signal *signal, struct answer *ret_answer)
 {
 	struct error refusal = {0};
-	struct slice name = start->start.signal;
-	if (signal_accept(machine, workflow, name, start->start.signal_key, start->start.signal_value, &signal->key,
-	                  &signal->value, &refusal) != 0) {
+	struct slice name = to_slice(start->start->signal);
+	if (signal_accept(machine, workflow, name, to_slice(start->start->signal_key),
+	                  to_slice(start->start->signal_value), &signal->key, &signal->value, &refusal) != 0) {
 		*ret_answer = answer_error(refusal.code, "%s", refusal.text);
 		return false;
 	}
-	signal->command.kind = COMMAND_SIGNAL;
-	signal->command.envelope = start->envelope;
-	signal->command.envelope.start = start;
-	signal->command.signal.name = name;
-	signal->command.signal.key = buffer_slice(&signal->key);
-	signal->command.signal.value = buffer_slice(&signal->value);
 	return true;
 }
 
-/* `previous` is the finished or ending instance whose key the new one takes, or 0. */
-static int start_new(struct machine *machine, const struct command *command, uint64_t previous,
-                     struct first_signal *signal, struct answer *ret_answer, struct error *error)
+static int send_signal(struct machine *machine, const Log__Entry *start, const struct first_signal *signal,
+                       uint64_t instance, struct answer *ret_answer, struct error *error)
 {
-	struct slice name = command->start.process;
+	const Log__Entry command = LOG_ENTRY(BODY_SIGNAL(.instance = instance, .name = start->start->signal,
+	                                                 .key = to_bytes(buffer_slice(&signal->key)),
+	                                                 .value = to_bytes(buffer_slice(&signal->value))),
+	                                     .wants_reply = start->wants_reply, .redeliver = start->redeliver,
+	                                     .traceparent = start->traceparent);
+	return apply_signal(machine, &command, signal->source, ret_answer, error);
+}
+
+/* `previous` is the finished or ending instance whose key the new one takes, or 0. */
+static int start_new(struct machine *machine, const Log__Entry *command, uint64_t previous, struct first_signal *signal,
+                     struct answer *ret_answer, struct error *error)
+{
+	struct slice name = to_slice(command->start->process);
 	struct instance_origin origin = {
-		.workflow = registry_find(machine->registry, name, command->start.version),
-		.key = command->start.key,
-		.args = command->start.args,
-		.traceparent = command->envelope.traceparent,
-		.priority = command->start.priority,
-		.started_by = command->started_by,
-		.queue = command->start.queue,
-		.labels = command->start.labels,
-		.deadline = command->start.deadline,
-		.releases_files = command->start.release_files,
-		.reuse = command->start.reuse,
-		.due_ms = command->start.delay != 0 ? machine->now + command->start.delay : command->start.at,
+		.workflow = registry_find(machine->registry, name, command->start->version),
+		.key = to_slice(command->start->key),
+		.args = to_slice(command->start->args),
+		.traceparent = to_slice(command->traceparent),
+		.priority = command->start->priority,
+		.started_by = to_slice(command->started_by),
+		.queue = to_slice(command->start->queue),
+		.labels = to_slice(command->start->labels),
+		.deadline = command->start->deadline_ms,
+		.releases_files = command->start->release_files,
+		.reuse = to_slice(command->start->reuse),
+		.due_ms = command->start->delay_ms != 0 ? machine->now + command->start->delay_ms
+	                                                : command->start->at_ms,
 	};
-	if (command->start.debounce != 0)
-		origin.due_ms = machine->now + command->start.debounce;
+	if (command->start->debounce_ms != 0)
+		origin.due_ms = machine->now + command->start->debounce_ms;
 	if (origin.workflow == NULL) {
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no workflow %.*s", SLICE_ARGS(name));
 		return 0;
@@ -332,37 +338,39 @@ static int start_new(struct machine *machine, const struct command *command, uin
 		                           SLICE_ARGS(name), definition_kind_name(origin.workflow->kind));
 		return 0;
 	}
-	if (command->start.signal.size != 0 && !accept_signal(machine, command, origin.workflow, signal, ret_answer))
+	if (command->start->signal.len != 0 && !accept_signal(machine, command, origin.workflow, signal, ret_answer))
 		return 0;
 	struct running *running = NULL;
 	int code = previous != 0 ? instance_key_pass_on(machine, previous) : 0;
 	if (code == 0)
 		code = instance_insert(machine, &origin, &running);
-	if (code == 0 && machine->version >= FEATURE_KEPT_INSTANCES && scoped_key_mark_size(command->fingerprint) != 0)
+	if (code == 0 && machine->version >= FEATURE_KEPT_INSTANCES &&
+	    scoped_key_mark_size(to_slice(command->fingerprint)) != 0)
 		code = catalog_set_scoped_key(machine->catalog, running->id);
-	if (code == 0 && command->start.delay == 0)
-		code = clock_note_date(machine, running->id, OWN_TIMER, command->start.at);
+	if (code == 0 && command->start->delay_ms == 0)
+		code = clock_note_date(machine, running->id, OWN_TIMER, command->start->at_ms);
 	if (code != 0)
 		return catalog_failed(machine, code, error);
 	*ret_answer = (struct answer){.number = running->id};
-	if (command->start.warning.size != 0)
-		ret_answer->text = text_create(command->start.warning);
+	if (command->start->warning.len != 0)
+		ret_answer->text = text_create(to_slice(command->start->warning));
 	/* Before the first step, so that the signal is there for the first wait. */
-	signal->command.signal.instance = running->id;
-	if (command->start.signal.size != 0 && (code = apply_signal(machine, &signal->command, ret_answer, error)) != 0)
+	if (command->start->signal.len != 0 &&
+	    (code = send_signal(machine, command, signal, running->id, ret_answer, error)) != 0)
 		return code;
 	return catalog_failed(machine, running_begin_or_wait(machine, running), error);
 }
 
 /* The deadline counts from the end of the delay, so it moves too. */
-static int delay_again(struct machine *machine, struct running *running, const struct command *command)
+static int delay_again(struct machine *machine, struct running *running, const Log__Entry *command)
 {
 	bool exceeded;
 	struct catalog_instance row;
 	int code = catalog_instance_read(machine->catalog, running->id, &row);
 	if (code != 0)
 		return code;
-	msec due = msec_earlier(machine->now + command->start.debounce, row.started_ms + command->start.debounce_max);
+	msec due = msec_earlier(machine->now + command->start->debounce_ms,
+	                        row.started_ms + command->start->debounce_max_ms);
 	code = catalog_timer_delete(machine->catalog, running->due_ms, running->id, OWN_TIMER);
 	running->due_ms = due > machine->now ? due : machine->now;
 	if (code == 0)
@@ -374,10 +382,10 @@ static int delay_again(struct machine *machine, struct running *running, const s
 
 /* Gives its arguments to the instance with the key, which has not begun. If that is queued already it keeps its place, so
  * that at most one instance waits for the one that runs. */
-static int debounce(struct machine *machine, const struct command *command, struct running *running)
+static int debounce(struct machine *machine, const Log__Entry *command, struct running *running)
 {
-	const struct definition *workflow = registry_find(machine->registry, command->start.process,
-	                                                  command->start.version);
+	const struct definition *workflow = registry_find(machine->registry, to_slice(command->start->process),
+	                                                  command->start->version);
 	int code = running->phase == PHASE_DELAYED ? delay_again(machine, running, command) : 0;
 	if (workflow != running->workflow) {
 		running->workflow = workflow;
@@ -386,25 +394,25 @@ static int debounce(struct machine *machine, const struct command *command, stru
 		instance_bind(machine, running, NULL);
 	}
 	text_release(running->args);
-	running->args = text_create(command->start.args);
+	running->args = text_create(to_slice(command->start->args));
 	const struct catalog_instance row = {.id = running->id,
 	                                     .version = workflow->version,
-	                                     .args = command->start.args,
+	                                     .args = to_slice(command->start->args),
 	                                     .due_ms = running->due_ms};
 	if (code == 0)
 		code = catalog_instance_replace(machine->catalog, &row);
 	if (code == 0)
-		code = files_give(machine, running->id, workflow->name, command->start.args);
+		code = files_give(machine, running->id, workflow->name, to_slice(command->start->args));
 	return code != 0 ? code
 	                 : history_format(machine, running->id, "debounced", 0, "{\"due_ms\":%" PRId64 "}",
 	                                  running->due_ms);
 }
 
-static int start_or_find(struct machine *machine, const struct command *command, struct first_signal *signal,
+static int start_or_find(struct machine *machine, const Log__Entry *command, struct first_signal *signal,
                          struct answer *ret_answer, struct error *error)
 {
-	struct slice name = command->start.process;
-	struct slice key = command->start.key;
+	struct slice name = to_slice(command->start->process);
+	struct slice key = to_slice(command->start->key);
 	struct running *holder = NULL;
 	uint64_t id = 0;
 	int found = key.size != 0 ? catalog_instance_by_key(machine->catalog, key, name, &id) : ERR_NOT_FOUND;
@@ -412,33 +420,34 @@ static int start_or_find(struct machine *machine, const struct command *command,
 		return start_new(machine, command, 0, signal, ret_answer, error);
 	if (found != 0 && found != ERR_CONFLICT)
 		return catalog_failed(machine, found, error);
-	if (command->start.reuse_key || command->start.debounce != 0) {
+	if (command->start->reuse_key || command->start->debounce_ms != 0) {
 		int code = machine_load(machine, id, &holder, error);
-		if (code != 0 || holder == NULL || running_is_ending(machine, holder, command->start.signal))
+		if (code != 0 || holder == NULL || running_is_ending(machine, holder, to_slice(command->start->signal)))
 			return code != 0 ? code : start_new(machine, command, id, signal, ret_answer, error);
 	}
-	if (command->start.debounce != 0 && found == 0) {
+	if (command->start->debounce_ms != 0 && found == 0) {
 		if (!running_waits(holder) || holder->step != 0)
 			return start_new(machine, command, id, signal, ret_answer, error);
 		/* Another queue makes it a different request, which is reported below. */
-		int code = command->start.queue.size == 0 || is_in_queue(holder, command->start.queue)
+		int code = command->start->queue.len == 0 || is_in_queue(holder, to_slice(command->start->queue))
 		                   ? debounce(machine, command, holder)
 		                   : 0;
 		if (code != 0)
 			return catalog_failed(machine, code, error);
 	}
 	answer_known(machine, found, key, id, "started another workflow", name, ret_answer);
-	if (found != 0 || holder == NULL || command->start.signal.size == 0)
+	if (found != 0 || holder == NULL || command->start->signal.len == 0)
 		return catalog_failed(machine, start_compare_arguments(machine, command, ret_answer), error);
 	if (!accept_signal(machine, command, holder->workflow, signal, ret_answer))
 		return 0;
-	signal->command.signal.instance = id;
-	return apply_signal(machine, &signal->command, ret_answer, error);
+	return send_signal(machine, command, signal, id, ret_answer, error);
 }
 
-int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+int apply_start(struct machine *machine, const Log__Entry *command, struct signal_source source,
+                struct answer *ret_answer, struct error *error)
 {
-	struct first_signal signal = {.key = BUFFER_EMPTY, .value = BUFFER_EMPTY};
+	struct first_signal signal = {source, BUFFER_EMPTY, BUFFER_EMPTY};
+	signal.source.start = command;
 	int code = start_or_find(machine, command, &signal, ret_answer, error);
 	buffer_finish(&signal.key);
 	buffer_finish(&signal.value);
@@ -459,27 +468,35 @@ static void write_answer(struct json_writer *json, const struct answer *answer)
 	json_end_object(json);
 }
 
-int apply_starts(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+static int start_for_client(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
+                            struct error *error)
 {
-	if (!command->start.many)
-		return apply_in_scope(machine, command, apply_start, ret_answer, error);
-	struct command one = *command;
+	return apply_start(machine, command, FROM_CLIENT, ret_answer, error);
+}
+
+int apply_starts(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
+{
+	if (!command->start->many)
+		return apply_in_scope(machine, command, start_for_client, ret_answer, error);
+	Log__Start start = *command->start;
+	Log__Entry one = *command;
+	one.start = &start;
 	struct buffer key = BUFFER_EMPTY;
 	struct buffer answers = BUFFER_EMPTY;
 	struct json_writer json = {.out = &answers};
 	int code = 0;
 	json_begin_object(&json, NULL);
 	json_begin_array(&json, "items");
-	JSON_EACH (item, command->start.args) {
+	JSON_EACH (item, to_slice(command->start->args)) {
 		struct answer answer = {0};
 		json_get_text(item, "key", &key);
-		one.start.key = buffer_slice(&key);
-		one.start.args = json_get(item, "args");
+		start.key = to_bytes(buffer_slice(&key));
+		start.args = to_bytes(json_get(item, "args"));
 		if (code == 0)
-			code = apply_in_scope(machine, &one, apply_start, &answer, error);
+			code = apply_in_scope(machine, &one, start_for_client, &answer, error);
 		write_answer(&json, &answer);
 		text_release(answer.text);
-		one.start.warning = SLICE(""); /* Once is enough. */
+		start.warning = BYTES(""); /* Once is enough. */
 	}
 	json_end_array(&json);
 	json_end_object(&json);

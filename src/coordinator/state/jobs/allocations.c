@@ -111,13 +111,11 @@ static bool runs_on(const struct job *job, const struct node_use *use)
 static bool ends_first(const struct job *job)
 {
 	const struct allocation *oldest = job->allocations;
-	return job->definition->job->group && oldest != NULL &&
-	       (oldest->stopping || oldest->definition != job->definition);
+	return job->definition->job->group && oldest != NULL && (oldest->stopping || oldest->definition != job->definition);
 }
 
 /* Whether the task is one to be placed, and what the job says of nodes that only the state machine can tell for sure. */
-static bool may_place(const struct job *job, const struct job_settings *settings, uint32_t task,
-                      const struct node_use *use)
+static bool may_place(const struct job *job, const struct job_settings *settings, uint32_t task, const struct node_use *use)
 {
 	if (job->state == JOB_STOPPING || job_kind(job) == JOB_PERIODIC || task_allocation(job, task) != NULL)
 		return false;
@@ -138,8 +136,7 @@ static bool may_replace(const struct allocation *old, const struct job *job, con
 	       (settings->placement != JOB_RANDOM || !runs_on(job, use));
 }
 
-static struct text *free_ids(struct machine *machine, const struct node_use *use,
-                             const struct resource_request *request)
+static struct text *free_ids(struct machine *machine, const struct node_use *use, const struct resource_request *request)
 {
 	struct resource_ids ids;
 	if (request->count == 0 || !node_use_choose_ids(use, request, &ids))
@@ -149,9 +146,8 @@ static struct text *free_ids(struct machine *machine, const struct node_use *use
 	return text_create(buffer_slice(&machine->scratch));
 }
 
-static struct allocation *allocation_place(struct machine *machine, struct job *job,
-                                           const struct definition *definition, uint32_t task, struct node_use *use,
-                                           const uint16_t *ports)
+static struct allocation *allocation_place(struct machine *machine, struct job *job, const struct definition *definition,
+                                           uint32_t task, struct node_use *use, const uint16_t *ports)
 {
 	struct allocation *allocation = allocation_add(machine, job, definition, use, machine->next_allocation++);
 	allocation->task = task;
@@ -210,17 +206,14 @@ static const struct definition *version_to_place(const struct machine *machine, 
 {
 	const struct definition *definition = job_placed_definition(job);
 	if (version != 0 && version != definition->version)
-		definition = job_mixes_versions(job) ? registry_find(machine->registry, job->definition->name, version)
-		                                     : NULL;
+		definition = job_mixes_versions(job) ? registry_find(machine->registry, job->definition->name, version) : NULL;
 	bool adds_new = definition == job->definition && (old == NULL || allocation_is_outdated(old));
-	if (definition == NULL || definition->kind != DEFINITION_JOB ||
-	    (adds_new && job_has_all_canaries(machine, job)))
+	if (definition == NULL || definition->kind != DEFINITION_JOB || (adds_new && job_has_all_canaries(machine, job)))
 		return NULL;
 	return definition;
 }
 
-static uint32_t smaller_cpu(const struct job_settings *settings, const struct allocation *old,
-                            const struct node_use *use)
+static uint32_t smaller_cpu(const struct job_settings *settings, const struct allocation *old, const struct node_use *use)
 {
 	if (old == NULL || old->use != use)
 		return 0;
@@ -241,26 +234,24 @@ static bool has_room(const struct machine *machine, const struct node_use *use, 
 	return machine->version >= FEATURE_SHARED_CPU && node_use_has_room(&sharing, settings, ports);
 }
 
-static int try_to_place(struct machine *machine, const struct command_placement *placement)
+static int try_to_place(struct machine *machine, const Log__Placement *placement)
 {
 	uint16_t ports[JOB_PORTS_MAX] = {0};
 	struct job *job = job_find(machine, placement->job);
 	struct node_use *use = node_use_find(machine, placement->node);
 	struct allocation *old = placement->replaces != 0 ? allocation_find(machine, placement->replaces) : NULL;
-	const struct definition *definition = job != NULL ? version_to_place(machine, job, old, placement->version)
-	                                                  : NULL;
+	const struct definition *definition = job != NULL ? version_to_place(machine, job, old, placement->version) : NULL;
 	const struct job_settings *settings = definition != NULL ? definition->job : NULL;
 	bool fits = settings != NULL && use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE &&
-	            placement->port_count == settings->port_count;
-	for (size_t i = 0; fits && i < placement->port_count; i++) {
+	            placement->n_ports == settings->port_count;
+	for (size_t i = 0; fits && i < placement->n_ports; i++) {
 		fits = placement->ports[i] <= UINT16_MAX;
 		ports[i] = (uint16_t)placement->ports[i];
 	}
 	fits = fits && has_room(machine, use, settings, old, ports);
 	if (placement->replaces != 0) { /* no refusal is reported: the leader examines the job again in any case */
 		if (fits && may_replace(old, job, settings, use) &&
-		    (machine->version < FEATURE_STOP_FIRST ||
-		     !(allocation_stops_first(old) || job_stops_first(settings))))
+		    (machine->version < FEATURE_STOP_FIRST || !(allocation_stops_first(old) || job_stops_first(settings))))
 			return place_replacement(machine, old, definition, use, ports);
 		return 0;
 	}
@@ -277,11 +268,11 @@ static int try_to_place(struct machine *machine, const struct command_placement 
 	return 0;
 }
 
-int apply_place(struct machine *machine, const struct command *command)
+int apply_place(struct machine *machine, const Log__Entry *command)
 {
 	int code = 0;
-	for (size_t i = 0; i < command->place.count && code == 0; i++)
-		code = try_to_place(machine, &command->place.placements[i]);
+	for (size_t i = 0; i < command->place->n_placements && code == 0; i++)
+		code = try_to_place(machine, command->place->placements[i]);
 	return code;
 }
 
@@ -318,10 +309,9 @@ void allocation_print_exit(const struct allocation *ended, struct buffer *out)
 static struct text *failure_text(uint64_t version, const struct allocation *ended, const char *node)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text,
-	              WORDING(version, "task %u has failed %u time%s, at last on %s: ",
-	                      "task %u has failed %u time%s, most recently on %s: "),
-	              job_task_index(ended->job, ended->task), ended->failures, ended->failures == 1 ? "" : "s", node);
+	buffer_format(&text, WORDING(version, "task %u has failed %u time%s, at last on %s: ",
+	        "task %u has failed %u time%s, most recently on %s: "), job_task_index(ended->job, ended->task), ended->failures,
+	              ended->failures == 1 ? "" : "s", node);
 	allocation_print_exit(ended, &text);
 	struct text *reason = text_create(buffer_slice(&text));
 	buffer_finish(&text);
@@ -422,7 +412,7 @@ static int fail_as_lost(struct machine *machine, const struct allocation *ended,
 }
 
 static int task_ended(struct machine *machine, struct allocation *ended, const char *node,
-                      const struct command_allocation *change)
+                      const Log__AllocationChange *change)
 {
 	struct job *job = ended->job;
 	step_job_task_ended(ended, change);
@@ -431,16 +421,14 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 	if (allocation_is_steered(machine, ended, STOPPED_ALONE) && ended->phase != ALLOCATION_COMPLETED)
 		return job_note_stopped_task(machine, job, ended->task);
 	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined
-	                                                       : declined_in_release_0_3(change->text);
+	                                                       : declined_in_release_0_3(to_slice(change->text));
 	if (ended->phase == ALLOCATION_LOST && ended->definition->job->fail_lost && !declined &&
 	    (job_kind(job) == JOB_BATCH || !allocation_is_unwanted(ended)))
 		return fail_as_lost(machine, ended, node);
-	bool succeeded = machine->version >= FEATURE_GOOD_VERSIONS && ended->phase == ALLOCATION_FAILED &&
-	                 has_succeeded(ended);
+	bool succeeded = machine->version >= FEATURE_GOOD_VERSIONS && ended->phase == ALLOCATION_FAILED && has_succeeded(ended);
 	if (succeeded && ended->replaces != NULL) /* it would otherwise be started again and again */
 		allocation_stop(machine, ended->replaces);
-	int code = ended->phase == ALLOCATION_FAILED && !succeeded ? rollout_allocation_failed(machine, ended, node)
-	                                                           : 0;
+	int code = ended->phase == ALLOCATION_FAILED && !succeeded ? rollout_allocation_failed(machine, ended, node) : 0;
 	if (code != 0 || job->state == JOB_STOPPING || job_is_over(job->state)) /* a refused build stops its job */
 		return code;
 	if (ended->replaces != NULL || ended->replacement != NULL)
@@ -466,7 +454,7 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 /* --- what nodes say ------------------------------------------------------------------------------------------------ */
 
 /* A batch job runs to an exit code of 0; what else ends was not asked to. Of a group that begins anew nothing is done, however it ends. */
-static enum allocation_phase phase_of_end(const struct allocation *allocation, const struct command_allocation *change)
+static enum allocation_phase phase_of_end(const struct allocation *allocation, const Log__AllocationChange *change)
 {
 	if (change->event == ALLOCATION_EVENT_LOST)
 		return ALLOCATION_LOST;
@@ -478,7 +466,7 @@ static enum allocation_phase phase_of_end(const struct allocation *allocation, c
 
 /* A worker asks for a new process with its exit code. A candidate has run no call, so it has no reason to. */
 static bool asks_for_replacement(const struct machine *machine, const struct allocation *allocation,
-                                 const struct command_allocation *change)
+                                 const Log__AllocationChange *change)
 {
 	if (machine->version < FEATURE_DISPOSABLE_WORKERS || !job_is_build(allocation->job) ||
 	    change->event != ALLOCATION_EVENT_ENDED || change->exit_code != WORKER_EXIT_REPLACE)
@@ -510,8 +498,7 @@ static void leave_task(struct job *job, struct allocation *ended)
 	HASH_ADD_INORDER(by_task, job->allocations, task, sizeof replacement->task, replacement, by_id);
 }
 
-static int allocation_ends(struct machine *machine, struct allocation *allocation,
-                           const struct command_allocation *change)
+static int allocation_ends(struct machine *machine, struct allocation *allocation, const Log__AllocationChange *change)
 {
 	struct job *job = allocation->job;
 	const char *node = allocation->use->name;
@@ -520,12 +507,10 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	    allocation->phase == ALLOCATION_COMPLETED)
 		allocation->phase = ALLOCATION_FAILED; /* it was interrupted, whatever its exit code */
 	bool is_requeued = allocation_is_steered(machine, allocation, STOPPED_TO_REQUEUE);
-	if (is_requeued &&
-	    allocation->phase == ALLOCATION_COMPLETED) /* A program may exit with 0 once it has asked for that. */
+	if (is_requeued && allocation->phase == ALLOCATION_COMPLETED) /* A program may exit with 0 once it has asked for that. */
 		allocation->phase = ALLOCATION_STOPPED;
-	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH &&
-	    !allocation->definition->job->requeue && job->state != JOB_STOPPING &&
-	    !allocation_is_steered(machine, allocation, STOPPED_ALONE))
+	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH && !allocation->definition->job->requeue &&
+	    job->state != JOB_STOPPING && !allocation_is_steered(machine, allocation, STOPPED_ALONE))
 		allocation->phase = ALLOCATION_FAILED; /* It was preempted or drained. */
 	if (asks_for_replacement(machine, allocation, change)) {
 		allocation->phase = ALLOCATION_STOPPED;
@@ -542,10 +527,10 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	/* The text of a step that has returned a value holds its warnings, and is not an error. */
 	bool warns = machine->version >= FEATURE_STEP_SETUP && job_is_step(job) && change->exit_code == 0 &&
 	             change->output != OUTPUT_NONE;
-	if (change->text.size != 0 && !has_warning && !warns &&
+	if (change->text.len != 0 && !has_warning && !warns &&
 	    !allocation_is_steered(machine, allocation, STOPPED_ALONE)) { /* else why it was told to */
 		text_release(allocation->exit.error);
-		allocation->exit.error = text_create(change->text);
+		allocation->exit.error = text_create(to_slice(change->text));
 	}
 	allocation->exit.at = machine->now;
 	node_use_give(allocation);
@@ -563,11 +548,13 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	emit(machine, EFFECT_ALLOCATION_ENDED, allocation);
 	int code = networks_remove_task(machine, allocation);
 	if (code == 0 && warns && job->state != JOB_STOPPING)
-		code = step_warnings_record(machine, job->call.of.instance, (uint32_t)job->call.of.ref, change->text);
+		code = step_warnings_record(machine, job->call.of.instance, (uint32_t)job->call.of.ref,
+		                            to_slice(change->text));
 	if (code == 0)
 		code = job_note_completed(machine, allocation);
 	if (code == 0)
-		code = usage_record_task(machine, allocation, change->usage);
+		code = usage_record_task(machine, allocation,
+		                         (struct program_usage){change->cpu_ms, change->peak_memory});
 	if (code == 0)
 		code = task_ended(machine, allocation, node, change);
 	if (code != 0 || job_is_over(job->state))
@@ -601,7 +588,7 @@ static void note_registered(struct machine *machine, struct allocation *allocati
 		job_begins(machine, job);
 }
 
-static int apply_change(struct machine *machine, const struct command_allocation *change)
+static int apply_change(struct machine *machine, const Log__AllocationChange *change)
 {
 	struct allocation *allocation = allocation_find(machine, change->id);
 	if (allocation == NULL)
@@ -611,7 +598,7 @@ static int apply_change(struct machine *machine, const struct command_allocation
 	int code = ran && allocation->phase == ALLOCATION_PLACED ? volumes_used(machine, allocation) : 0;
 	if (code != 0)
 		return code;
-	switch (change->event) {
+	switch ((enum command_allocation_event)change->event) {
 	case ALLOCATION_EVENT_STARTED:
 		if (allocation->phase == ALLOCATION_PLACED) {
 			allocation->phase = ALLOCATION_RUNS;
@@ -641,31 +628,31 @@ static int apply_change(struct machine *machine, const struct command_allocation
 	return 0;
 }
 
-int apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_allocations(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	int code = 0;
 	ended_attempts_clear(&machine->ended_attempts);
-	if (command->session != 0 && command->allocations.count > 0) { /* a task itself has said it */
-		uint64_t id = command->allocations.changes[0].id;
+	if (command->session != 0 && command->allocations->n_changes > 0) { /* a task itself has said it */
+		uint64_t id = command->allocations->changes[0]->id;
 		const struct allocation *allocation = allocation_find(machine, id);
 		if (allocation == NULL)
 			*ret_answer = answer_error(ERR_NOT_FOUND, "there is no allocation %" PRIu64 " that runs", id);
 		else
 			ret_answer->number = allocation->job->id;
 	}
-	for (size_t i = 0; i < command->allocations.count && code == 0; i++)
-		code = apply_change(machine, &command->allocations.changes[i]);
+	for (size_t i = 0; i < command->allocations->n_changes && code == 0; i++)
+		code = apply_change(machine, command->allocations->changes[i]);
 	return code;
 }
 
-void apply_stop_allocations(struct machine *machine, const struct command *command)
+void apply_stop_allocations(struct machine *machine, const Log__Entry *command)
 {
-	for (size_t i = 0; i < command->stop_allocations.count; i++) {
-		struct allocation *allocation = allocation_find(machine, command->stop_allocations.ids[i]);
+	for (size_t i = 0; i < command->stop_allocations->n_ids; i++) {
+		struct allocation *allocation = allocation_find(machine, command->stop_allocations->ids[i]);
 		if (allocation == NULL || allocation->stopping)
 			continue;
-		if (command->stop_allocations.reason.size != 0 && allocation->exit.error == NULL)
-			allocation->exit.error = text_create(command->stop_allocations.reason);
+		if (command->stop_allocations->reason.len != 0 && allocation->exit.error == NULL)
+			allocation->exit.error = text_create(to_slice(command->stop_allocations->reason));
 		allocation_stop(machine, allocation);
 	}
 }

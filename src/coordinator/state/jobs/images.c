@@ -228,10 +228,10 @@ static int make_room(struct machine *machine)
 	return code;
 }
 
-int apply_image(struct machine *machine, const struct command *command)
+int apply_image(struct machine *machine, const Log__Entry *command)
 {
-	struct catalog_image row = {command->image.name, command->image.manifests, command->image.description,
-	                            machine->now};
+	struct catalog_image row = {to_slice(command->image->name), to_slice(command->image->manifests),
+	                            to_slice(command->image->description), machine->now};
 	const struct known_image *old = find(machine, row.name);
 	int code = old == NULL && HASH_COUNT(machine->images) >= KNOWN_IMAGES_MAX ? make_room(machine) : 0;
 	if (old != NULL && row.manifests.size == 0)
@@ -254,7 +254,8 @@ int images_job_stops(struct machine *machine, const struct job *job)
 	    machine_image_choice(machine, served->name, image->name).size != 0)
 		return 0;
 	char *row = machine_image_choice_name(machine, served->name, image->name, version);
-	int code = apply_image(machine, &(struct command){.image = {slice_of(row), slice_of(version), image->pin}});
+	int code = apply_image(machine, &ENTRY_IMAGE(.name = bytes_of(row), .manifests = bytes_of(version),
+	                                             .description = to_bytes(image->pin)));
 	mem_free(row);
 	return code;
 }

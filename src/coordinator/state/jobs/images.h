@@ -27,6 +27,6 @@ struct job;
 int images_job_stops(struct machine *machine, const struct job *job);
 int images_load(struct machine *machine, struct error *error);
 void images_release(struct machine *machine);
-int apply_image(struct machine *machine, const struct command *command);
+int apply_image(struct machine *machine, const Log__Entry *command);
 
 #endif

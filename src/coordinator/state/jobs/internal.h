@@ -13,9 +13,9 @@
 #include "coordinator/state/jobs/job_internal.h"
 
 /* jobs.c */
-int apply_run_jobs(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int apply_dispatch_job(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int apply_stop_job(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_run_jobs(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int apply_dispatch_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int apply_stop_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 struct job *job_find(const struct machine *machine, uint64_t id);
 /* What a job begins with. */
 struct job_origin {
@@ -41,7 +41,7 @@ int job_end_if_done(struct machine *machine, struct job *job);
 void job_changed(struct machine *machine, struct job *job);
 
 /* job_scale.c */
-int apply_scale_job(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_scale_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* job_calls.c */
 /* A call of a process that a job runs is ready: its job begins, and it runs. */
@@ -53,7 +53,7 @@ int job_call_end(struct machine *machine, struct call *call);
 int job_call_expired(struct machine *machine, struct call *call, struct error *error); /* its timer is due */
 void job_link(struct machine *machine, struct job *job); /* it is the job of its call's current attempt */
 void job_unlink(struct machine *machine, struct job *job);
-void job_call_output(struct job *job, const struct command_allocation *change); /* its task has completed */
+void job_call_output(struct job *job, const Log__AllocationChange *change); /* its task has completed */
 void job_call_placed(struct machine *machine, const struct allocation *allocation);
 void job_call_begun(struct machine *machine, const struct job *job);
 void job_call_finished(struct machine *machine, const struct job *job);
@@ -62,7 +62,7 @@ int job_calls_settle(struct machine *machine, struct error *error);
 void job_news_release(struct machine *machine);
 
 /* job_runs.c */
-int apply_job_due(struct machine *machine, const struct command *command);
+int apply_job_due(struct machine *machine, const Log__Entry *command);
 int job_run_begin(struct machine *machine, struct job *periodic, const struct definition *definition, struct slice args,
                   struct slice key, struct job **ret_run);
 void job_run_link(struct job *periodic, struct job *run);
@@ -73,9 +73,9 @@ int job_runs_stop(struct machine *machine, struct job *periodic);
 /* allocations.c */
 int job_reach_task(struct machine *machine, struct job *job,
                    uint32_t task); /* All earlier tasks that were never placed wait. */
-int apply_place(struct machine *machine, const struct command *command);
-int apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer);
-void apply_stop_allocations(struct machine *machine, const struct command *command);
+int apply_place(struct machine *machine, const Log__Entry *command);
+int apply_allocations(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+void apply_stop_allocations(struct machine *machine, const Log__Entry *command);
 void allocation_stop(struct machine *machine,
                      struct allocation *allocation); /* it is told to end; nothing, when it has been */
 struct allocation *allocation_find(const struct machine *machine, uint64_t id);
@@ -93,9 +93,9 @@ bool node_use_has_room(const struct node_use *use, const struct job_settings *se
 /* The first free ids for a request. Returns false if the node has too few. */
 bool node_use_choose_ids(const struct node_use *use, const struct resource_request *request,
                          struct resource_ids *ret_ids);
-int node_use_set_resources(struct machine *machine, const struct job_control *control);
-int apply_eligible(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int apply_drain(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int node_use_set_resources(struct machine *machine, const Log__JobControl *control);
+int apply_eligible(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int apply_drain(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 void nodes_release(struct machine *machine);
 
 /* job_rows.c */

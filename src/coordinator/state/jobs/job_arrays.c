@@ -117,15 +117,16 @@ int job_note_completed(struct machine *machine, const struct allocation *ended)
 
 /* --- job pause, resume and priority --- */
 
-bool job_pauses_as_batch(struct machine *machine, const struct job_control *control)
+bool job_pauses_as_batch(struct machine *machine, const Log__JobControl *control)
 {
 	const struct job *job = job_find(machine, control->job);
 	return machine->version >= FEATURE_STEERING && job != NULL && job_kind(job) == JOB_BATCH;
 }
 
-int job_steer(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int job_steer(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	bool sets_priority = control->action == JOB_ACTION_SET_PRIORITY;
+	uint32_t priority = control->task;
 	struct job *job = job_asked(machine, control->job, false, ret_answer);
 	if (job == NULL)
 		return 0;
@@ -140,13 +141,13 @@ int job_steer(struct machine *machine, const struct job_control *control, struct
 		                                         : "so use `clusterctl workflow pause` or `resume`");
 	else if (job->state == JOB_STOPPING)
 		*ret_answer = answer_error(ERR_CONFLICT, "job %" PRIu64 " is stopping", job->id);
-	else if (sets_priority && (control->priority < 1 || control->priority > JOB_PRIORITY_MAX))
+	else if (sets_priority && (priority < 1 || priority > JOB_PRIORITY_MAX))
 		*ret_answer = answer_error(ERR_INVALID, "the priority must be from 1 to %u", JOB_PRIORITY_MAX);
 	if (ret_answer->code != 0)
 		return 0;
 	job_changed(machine, job);
 	if (sets_priority) {
-		job->priority = control->priority;
+		job->priority = priority;
 		return 0;
 	}
 	return job_pause_batch(machine, job, control->action == JOB_ACTION_PAUSE);

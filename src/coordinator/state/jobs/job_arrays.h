@@ -18,7 +18,7 @@ int job_note_completed(struct machine *machine, const struct allocation *ended);
 int job_note_stopped_task(struct machine *machine, const struct job *job, uint32_t task);
 int job_pause_batch(struct machine *machine, struct job *job, bool paused);
 /* Whether the job to pause or resume is a batch job. job_steer applies those actions, and priorities. */
-bool job_pauses_as_batch(struct machine *machine, const struct job_control *control);
-int job_steer(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+bool job_pauses_as_batch(struct machine *machine, const Log__JobControl *control);
+int job_steer(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 
 #endif

@@ -239,7 +239,7 @@ int build_open(struct machine *machine, const struct definition *definition)
 
 /* The first deployment that a promotion follows is the origin of a build. Running the current build again has no
  * promotion, so its `move` takes effect here. */
-int build_deployed(struct machine *machine, const struct definition *definition, const struct command *command,
+int build_deployed(struct machine *machine, const struct definition *definition, const Log__Entry *command,
                    struct buffer *warnings)
 {
 	struct build *build = build_find(machine, definition);
@@ -250,10 +250,10 @@ int build_deployed(struct machine *machine, const struct definition *definition,
 	if (build->promoted == 0) {
 		text_release(build->commit);
 		text_release(build->author);
-		build->commit = text_of(command->registering.commit);
-		build->author = text_of(command->audit.token);
+		build->commit = text_of(to_slice(command->register_->commit));
+		build->author = text_of(command_audit_token(command));
 	}
-	if (build == current && move != JOB_MOVE_UNSTATED && !command->registering.check_build)
+	if (build == current && move != JOB_MOVE_UNSTATED && !command->register_->check_build)
 		build->move = move;
 	if (current != NULL && current->move == JOB_MOVE_UNSTATED && move == JOB_MOVE_UNSTATED)
 		buffer_format(
@@ -417,24 +417,25 @@ static int release(struct machine *machine, struct build *build)
 	return code != 0 ? code : version_release_files(machine, definition);
 }
 
-int build_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int build_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
-	struct build *build = build_find(machine, registry_find(machine->registry, control->job_name, control->build));
+	struct build *build = build_find(machine,
+	                                 registry_find(machine->registry, to_slice(control->job_name), control->build));
 	if (build == NULL) {
 		*ret_answer = answer_error(ERR_NOT_FOUND, "build %u of job %.*s has been released", control->build,
-		                           SLICE_ARGS(control->job_name));
+		                           SLICE_ARGS(to_slice(control->job_name)));
 		return 0;
 	}
 	bool is_of_check = build->check == BUILD_CHECK_RUNNING && build->checked == control->position;
-	switch (control->action) {
+	switch ((enum job_action)control->action) {
 	case JOB_ACTION_DECLARE_BUILD:
-		return build_declare(machine, build, control->text, ret_answer);
+		return build_declare(machine, build, to_slice(control->text), ret_answer);
 	case JOB_ACTION_SCALE_BUILD:
-		return scale(machine, build, control->task_count);
+		return scale(machine, build, control->task);
 	case JOB_ACTION_END_CHECK:
-		return is_of_check ? end_check(machine, build, BUILD_CHECK_DONE, control->text) : 0;
+		return is_of_check ? end_check(machine, build, BUILD_CHECK_DONE, to_slice(control->text)) : 0;
 	case JOB_ACTION_FAIL_CHECK:
-		return is_of_check ? fail_check(machine, build, control->text) : 0;
+		return is_of_check ? fail_check(machine, build, to_slice(control->text)) : 0;
 	default:
 		assert(control->action == JOB_ACTION_RELEASE_BUILD);
 		return release(machine, build);

@@ -18,12 +18,12 @@ int build_promote(struct machine *machine, struct job *job, struct error *refusa
 int build_task_failed(struct machine *machine, const struct allocation *ended, struct slice reason);
 int build_begin_check(struct machine *machine, const struct definition *definition);
 /* For each job that a command has run or begun to check: records its origin, and appends warnings for the user. */
-int build_deployed(struct machine *machine, const struct definition *definition, const struct command *command,
+int build_deployed(struct machine *machine, const struct definition *definition, const Log__Entry *command,
                    struct buffer *warnings);
-int build_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int build_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 
 /* job_corrections.c */
-int build_correct(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int build_correct(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 
 /* job_declarations.c */
 int build_declaration_read(const struct build *build, uint64_t version, struct slice text,
@@ -69,12 +69,11 @@ const struct definition *instance_own_child(const struct machine *machine, const
 void instance_ask_move(struct machine *machine, struct running *running); /* to the current build, for a retry */
 /* Whether it belongs to an old build, and is not about to leave that. */
 bool instance_stays_behind(const struct machine *machine, const struct running *running);
-int instance_build_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int instance_build_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 
 /* job_files.c */
 int version_release_files(struct machine *machine, const struct definition *definition);
 /* Stores the files of a registration again if one of its definitions has been released. */
-int versions_restore_files(struct machine *machine, const struct command *command,
-                           const struct registration *registration);
+int versions_restore_files(struct machine *machine, const Log__Entry *command, const struct registration *registration);
 
 #endif

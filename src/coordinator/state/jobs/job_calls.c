@@ -161,14 +161,15 @@ int job_call_end(struct machine *machine, struct call *call)
 
 /* --- what a job does to its call ----------------------------------------------------------------------------------- */
 
-void job_call_output(struct job *job, const struct command_allocation *change)
+void job_call_output(struct job *job, const Log__AllocationChange *change)
 {
 	if (job->call.of.instance == 0)
 		return;
 	text_release(job->call.output);
 	job->call.good = change->output == OUTPUT_VALUE;
 	job->call.cause = change->cause;
-	job->call.output = text_create(change->output != OUTPUT_NONE ? change->value : SLICE("its output did not come"));
+	job->call.output = text_create(change->output != OUTPUT_NONE ? to_slice(change->value)
+	                                                             : SLICE("its output did not come"));
 }
 
 void job_call_placed(struct machine *machine, const struct allocation *allocation)
@@ -214,7 +215,7 @@ void job_call_finished(struct machine *machine, const struct job *job)
 
 static int cancel_instance(struct machine *machine, uint64_t instance, struct error *error)
 {
-	const struct command command = {.kind = COMMAND_CANCEL, .cancel = {.instance = instance}};
+	const Log__Entry command = ENTRY_CANCEL(.instance = instance);
 	struct answer ignored = {0};
 	/* apply_control also resumes a paused instance, whose undos would wait otherwise. */
 	int code = machine->version >= FEATURE_PAUSED_JOB_STEPS ? apply_control(machine, &command, &ignored, error)
@@ -226,15 +227,11 @@ static int cancel_instance(struct machine *machine, uint64_t instance, struct er
 static int settle(struct machine *machine, const struct job_news *news, struct error *error)
 {
 	struct running *running;
-	struct command_returned returned = {
-		.ref = (uint32_t)news->of.ref,
-		.attempt = news->attempt,
-		.failed = news->kind == NEWS_FAILED,
-		.final = news->final,
-		.cause = news->cause,
-		.value = news->value != NULL ? text_slice(news->value) : SLICE(""),
-		.metadata = SLICE(""),
-	};
+	Log__Returned returned = LOG_RETURNED(.ref = (uint32_t)news->of.ref, .attempt = news->attempt,
+	                                      .failed = news->kind == NEWS_FAILED, .final = news->final,
+	                                      .cause = news->cause,
+	                                      .value = to_bytes(news->value != NULL ? text_slice(news->value)
+	                                                                            : SLICE("")));
 	int code = machine_load(machine, news->of.instance, &running, error);
 	if (code != 0 || running == NULL)
 		return code;
@@ -250,7 +247,7 @@ static int settle(struct machine *machine, const struct job_news *news, struct e
 	if (news->first != 0)
 		return step_job_return(machine, call, news->first, returned, error);
 	if (news->kind != NEWS_BEGUN)
-		return running_take(machine, running, &returned, 1, error);
+		return running_take(machine, running, LOG_ONE(&returned), 1, error);
 	if (call == NULL || call->state != CALL_RUNNING || call->attempt != news->attempt || call->started_ms != 0)
 		return 0;
 	call->started_ms = machine->now;
@@ -279,13 +276,7 @@ int job_call_expired(struct machine *machine, struct call *call, struct error *e
 	char text[96];
 	snprintf(text, sizeof text, "it %s within its %s of %lld ms", started ? "did not finish" : "was not started",
 	         started ? "timeout" : "start_timeout", (long long)(started ? settings->timeout : settings->start_timeout));
-	const struct command_returned returned = {
-		.ref = call->ref,
-		.attempt = call->attempt,
-		.failed = true,
-		.cause = CAUSE_TIMEOUT,
-		.value = slice_of(text),
-		.metadata = SLICE(""),
-	};
-	return running_take(machine, call->owner, &returned, 1, error);
+	const Log__Returned returned = LOG_RETURNED(.ref = call->ref, .attempt = call->attempt, .failed = true,
+	                                            .cause = CAUSE_TIMEOUT, .value = bytes_of(text));
+	return running_take(machine, call->owner, LOG_ONE(&returned), 1, error);
 }

@@ -12,10 +12,10 @@
 
 #include <stdlib.h>
 
-int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_job_control(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	const struct job_control *control = &command->job_control;
-	switch (control->action) {
+	const Log__JobControl *control = command->job_control;
+	switch ((enum job_action)control->action) {
 	case JOB_ACTION_NODE_RESTARTS:
 		machine->services_version++;
 		return catalog_node_restarts(machine->catalog, control->node, control->generation);
@@ -64,7 +64,7 @@ int apply_job_control(struct machine *machine, const struct command *command, st
 	case JOB_ACTION_STAMP_VOLUMES:
 		return volumes_stamp(machine, control);
 	case JOB_ACTION_END_AWAITING:
-		return awaited_nodes_remove(machine, control->node_name);
+		return awaited_nodes_remove(machine, to_slice(control->node_name));
 	case JOB_ACTION_SET_TUNNEL:
 		return networks_set_tunnel(machine, control);
 	case JOB_ACTION_SET_RESOURCES:

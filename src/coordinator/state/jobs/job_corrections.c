@@ -116,7 +116,7 @@ static int replace_tasks(struct machine *machine, const struct build *build)
 	return job_stop(machine, child, NULL);
 }
 
-int build_correct(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int build_correct(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	const struct job *job = job_asked(machine, control->job, false, ret_answer);
 	if (job == NULL)
@@ -132,7 +132,7 @@ int build_correct(struct machine *machine, const struct job_control *control, st
 	else if (build == NULL)
 		error_set(&why, ERR_NOT_FOUND, "job %.*s has no build %u, or has released it", SLICE_ARGS(name),
 		          control->build);
-	else if (merge_env(build, control->text, &env, &why) == 0) {
+	else if (merge_env(build, to_slice(control->text), &env, &why) == 0) {
 		text_release(build->env);
 		build->env = slice_is(buffer_slice(&env), "{}") ? NULL : text_create(buffer_slice(&env));
 	}

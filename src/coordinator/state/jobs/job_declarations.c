@@ -447,8 +447,9 @@ int build_declare(struct machine *machine, struct build *build, struct slice tex
 
 int build_register(struct machine *machine, const struct build *build, struct error *refusal)
 {
-	const struct command_file file = {SLICE(DECLARATION_PATH), build->declaration->registered};
-	const struct command command = {.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}};
+	const Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES(DECLARATION_PATH),
+	                                             .text = to_bytes(build->declaration->registered));
+	const Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1);
 	struct answer answer = {0};
 	if (check_owners(machine, build, build->declaration, refusal) != 0)
 		return 0;

@@ -15,16 +15,18 @@
 #define STORED_FILE_PRIVATE_MS (24 * 3600 * 1000LL) /* after its release; the stores delete it much sooner */
 #define UNITS_AT_ONCE 50 /* A cluster that has run release 0.4 catches up over several releases of builds. */
 
-int attachments_store(struct machine *machine, const struct command *command)
+int attachments_store(struct machine *machine, const Log__Entry *command)
 {
-	bool are_private = command->registering.private_files && machine->version >= FEATURE_PRIVATE_FILES;
+	bool are_private = command->register_->private_files && machine->version >= FEATURE_PRIVATE_FILES;
 	int code = 0;
-	for (size_t i = 0; i < command->registering.attachment_count && code == 0; i++) {
-		const struct command_attachment *file = &command->registering.attachments[i];
-		if (machine->version >= FEATURE_FILE_LINKS && file_hash_is_link(file->hash))
+	for (size_t i = 0; i < command->register_->n_attachments && code == 0; i++) {
+		const Log__Attachment *file = command->register_->attachments[i];
+		if (machine->version >= FEATURE_FILE_LINKS && file_hash_is_link(to_slice(file->hash)))
 			continue;
-		code = are_private ? catalog_private_file_insert(machine->catalog, file->hash, file->content)
-		                   : catalog_file_insert(machine->catalog, file->hash, file->executable, file->content);
+		code = are_private ? catalog_private_file_insert(machine->catalog, to_slice(file->hash),
+		                                                 to_slice(file->content))
+		                   : catalog_file_insert(machine->catalog, to_slice(file->hash), file->executable,
+		                                         to_slice(file->content));
 	}
 	return code;
 }
@@ -127,8 +129,7 @@ int version_release_files(struct machine *machine, const struct definition *defi
 	return code;
 }
 
-int versions_restore_files(struct machine *machine, const struct command *command,
-                           const struct registration *registration)
+int versions_restore_files(struct machine *machine, const Log__Entry *command, const struct registration *registration)
 {
 	bool any = false;
 	int code = 0;

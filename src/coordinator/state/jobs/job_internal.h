@@ -22,10 +22,10 @@ struct job *job_asked(struct machine *machine, uint64_t id, bool may_be_over, st
 void allocation_print_exit(const struct allocation *ended, struct buffer *out);
 
 /* job_control.c */
-int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_job_control(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* job_prune.c */
-int job_prune(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int job_prune(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 
 /* job_rows.c */
 /* The position of `name` among the first `count` names, or -1. */
@@ -50,14 +50,14 @@ int rollout_forget_refusal(struct machine *machine, struct job *job);
 int rollout_allocation_failed(struct machine *machine, const struct allocation *ended, const char *node);
 /* Whether the allocation belongs to a version that was given up, so that its failure does not count against the job. */
 bool rollout_abandoned(const struct allocation *allocation);
-int apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_rollout(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* job_start.c */
 int job_save_for_start(struct machine *machine, const struct job *job); /* when it begins to stop */
-int job_start(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int job_start(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 struct catalog_job_run;
 /* The job that the command names. Leaves `last` empty if it has never run, or has expired. */
-int job_read_last(struct machine *machine, const struct job_control *control, struct catalog_job_run *last,
+int job_read_last(struct machine *machine, const Log__JobControl *control, struct catalog_job_run *last,
                   struct error *refusal);
 /* Sets `refusal` if this version can no longer run. */
 int job_check_start(struct machine *machine, const struct definition *definition, const struct catalog_job_run *last,
@@ -71,8 +71,8 @@ int volumes_bind(struct machine *machine, const struct definition *definition, u
 int volumes_used(struct machine *machine, const struct allocation *allocation); /* its command has run */
 /* Call it before the node's row changes. If the node has a new name, its volumes are bound to that. */
 int volumes_follow_name(struct machine *machine, uint64_t node, struct slice name);
-int volumes_stamp(struct machine *machine, const struct job_control *control);
-int volume_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int volumes_stamp(struct machine *machine, const Log__JobControl *control);
+int volume_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 struct catalog_volume;
 void volume_wake_jobs(struct machine *machine, const struct catalog_volume *volume);
 /* Binds a volume that no task has to the node `to`. Without a stamp, it has not been created. */
@@ -80,14 +80,14 @@ int volume_switch(struct machine *machine, const struct catalog_volume *volume, 
                   struct slice stamp);
 
 /* volume_moves.c */
-int volume_move_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int volume_move_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 
 /* job_schedules.c */
 int schedules_load(struct machine *machine);
-int schedule_due(struct machine *machine, struct job *job, const struct command *command);
+int schedule_due(struct machine *machine, struct job *job, const Log__Entry *command);
 /* Call it before `definition` becomes the job's version. The next time stays, unless the schedule itself changes. */
 int schedule_update(struct machine *machine, struct job *job, const struct definition *definition);
-int schedule_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int schedule_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 /* The retry of an instance that a schedule has started is a new run. If it would overlap another, the run is pending
  * and sets `ret_waits`; before FEATURE_ORDERED_RETRIES it is refused. */
 int schedule_check_retry(struct machine *machine, uint64_t instance, struct answer *ret_answer);

@@ -314,18 +314,18 @@ static int record_move(struct machine *machine, struct running *running, const s
 }
 
 /* A verdict counts only if the journal is still the one that the trial has replayed. */
-static int end_trial(struct machine *machine, struct running *running, const struct job_control *control)
+static int end_trial(struct machine *machine, struct running *running, const Log__JobControl *control)
 {
 	const struct build *to = running != NULL ? instance_trial_build(machine, running) : NULL;
 	if (to == NULL || to->definition->version != control->build ||
-	    !slice_equal(to->definition->name, control->job_name))
+	    !slice_equal(to->definition->name, to_slice(control->job_name)))
 		return 0;
-	if (control->text.size != 0) {
+	if (control->text.len != 0) {
 		running->move_to = 0;
-		instance_set_build(machine, running, running->build, control->build, control->text);
+		instance_set_build(machine, running, running->build, control->build, to_slice(control->text));
 		return 0;
 	}
-	if (running->code->is.latest != control->position || running->step != control->step)
+	if (running->code->is.latest != control->position || running->step != control->task)
 		return 0;
 	return record_move(machine, running, to);
 }
@@ -381,7 +381,7 @@ static int request_move(struct machine *machine, struct running *running, bool f
 	return code;
 }
 
-int instance_build_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int instance_build_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	struct running *running;
 	struct error error;
@@ -392,6 +392,7 @@ int instance_build_control(struct machine *machine, const struct job_control *co
 		return end_trial(machine, running, control);
 	if (running != NULL && is_movable_task(machine, running))
 		return move_plain_task(machine, running, ret_answer);
-	return running != NULL ? request_move(machine, running, control->is_forced != 0, ret_answer)
+	bool is_forced = control->task != 0;
+	return running != NULL ? request_move(machine, running, is_forced, ret_answer)
 	                       : refuse_finished(machine, control->instance, ret_answer);
 }

@@ -69,12 +69,14 @@ static int release_unused(struct machine *machine, const struct usage *usage, ui
 	return code;
 }
 
-int job_prune(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int job_prune(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
-	struct usage usage = {machine->registry, registry_find(machine->registry, control->job_name, 0), NULL};
-	uint32_t keep = control->kept_versions > 0 ? control->kept_versions : 1;
+	struct usage usage = {machine->registry, registry_find(machine->registry, to_slice(control->job_name), 0),
+	                      NULL};
+	uint32_t keep = control->task > 0 ? control->task : 1;
 	if (usage.newest == NULL || usage.newest->kind != DEFINITION_JOB) {
-		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no job %.*s", SLICE_ARGS(control->job_name));
+		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no job %.*s",
+		                           SLICE_ARGS(to_slice(control->job_name)));
 		return 0;
 	}
 	struct buffer text = BUFFER_EMPTY;

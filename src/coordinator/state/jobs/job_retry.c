@@ -151,8 +151,8 @@ static int register_changed(struct machine *machine, struct slice changes, const
 		          SLICE_ARGS(name));
 	else if (job_settings_change((*definition)->source, changes, &text, refusal) == 0)
 		buffer_append_string(&text, "}\n");
-	struct command_file file = {SLICE("submit"), buffer_slice(&text)};
-	const struct command command = {.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}};
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("submit"), .text = to_bytes(buffer_slice(&text)));
+	const Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1);
 	if (refusal->code == 0)
 		code = register_unit(machine, &command, &registration, &diagnostics, &answer);
 	if (code == 0 && refusal->code == 0 && answer.code == 0) {
@@ -168,12 +168,13 @@ static int register_changed(struct machine *machine, struct slice changes, const
 	return code;
 }
 
-static int begin_registered(struct machine *machine, const struct job_control *control,
+static int begin_registered(struct machine *machine, const Log__JobControl *control,
                             const struct definition *definition, const struct catalog_job_run *last,
                             struct job **ret_job, struct error *refusal)
 {
 	struct slice args = buffer_slice(&last->args);
-	int code = control->text.size != 0 ? register_changed(machine, control->text, &definition, refusal) : 0;
+	int code = control->text.len != 0 ? register_changed(machine, to_slice(control->text), &definition, refusal)
+	                                  : 0;
 	if (code != 0 || refusal->code != 0)
 		return code;
 	if (last->parent != 0)
@@ -182,7 +183,7 @@ static int begin_registered(struct machine *machine, const struct job_control *c
 }
 
 /* The retry takes over the job's label and its stored input. It is confined if the job was, or if a personal token asks. */
-static int begin_personal(struct machine *machine, const struct job_control *control,
+static int begin_personal(struct machine *machine, const Log__JobControl *control,
                           const struct catalog_personal_job *last, struct job **ret_job, struct error *refusal)
 {
 	struct buffer old = BUFFER_EMPTY, new = BUFFER_EMPTY;
@@ -193,9 +194,9 @@ static int begin_personal(struct machine *machine, const struct job_control *con
 	int code = catalog_personal_settings_read(machine->catalog, buffer_slice(&last->name), last->version, &old,
 	                                          &personal.is_confined);
 	buffer_append_string(&old, "\n}");
-	if (code == 0 && job_settings_change(buffer_slice(&old), control->text, &new, refusal) == 0) {
+	if (code == 0 && job_settings_change(buffer_slice(&old), to_slice(control->text), &new, refusal) == 0) {
 		personal.settings = slice_of(buffer_string(&new));
-		personal.is_confined |= control->is_confined != 0;
+		personal.is_confined |= control->task != 0;
 		code = personal_job_create(machine, &personal, ret_job, refusal);
 	}
 	buffer_finish(&old);
@@ -232,12 +233,12 @@ static int follow_retries(struct machine *machine, const struct job_settings *se
 	return code;
 }
 
-static int retry(struct machine *machine, const struct job_control *control, const struct definition *definition,
+static int retry(struct machine *machine, const Log__JobControl *control, const struct definition *definition,
                  struct catalog_job_run *last, const struct catalog_personal_job *personal, struct error *refusal,
                  struct answer *ret_answer)
 {
 	struct remainder remainder = {&definition->job->indexes, .rest = last->count, .end = last->count};
-	struct job_control changed = *control;
+	Log__JobControl changed = *control;
 	struct buffer changes = BUFFER_EMPTY;
 	struct job *job = NULL;
 	if (last->instance != 0)
@@ -254,8 +255,8 @@ static int retry(struct machine *machine, const struct job_control *control, con
 	if (code == 0 && refusal->code == 0)
 		code = check_retry(machine, definition, last, &remainder, refusal);
 	if (code == 0 && refusal->code == 0 && (personal != NULL || definition->job->program.path.size != 0))
-		code = follow_retries(machine, definition->job, control->text, &changes, refusal);
-	changed.text = changes.size != 0 ? buffer_slice(&changes) : control->text;
+		code = follow_retries(machine, definition->job, to_slice(control->text), &changes, refusal);
+	changed.text = to_bytes(changes.size != 0 ? buffer_slice(&changes) : to_slice(control->text));
 	if (code == 0 && refusal->code == 0)
 		code = personal != NULL ? begin_personal(machine, &changed, personal, &job, refusal)
 		                        : begin_registered(machine, &changed, definition, last, &job, refusal);
@@ -266,7 +267,7 @@ static int retry(struct machine *machine, const struct job_control *control, con
 	return code;
 }
 
-int job_retry(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int job_retry(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	struct catalog_job_run last = {0};
 	struct catalog_personal_job personal = {0};
@@ -280,7 +281,7 @@ int job_retry(struct machine *machine, const struct job_control *control, struct
 		                                &definition);
 	if (code == 0 && refusal.code == 0 && definition == NULL)
 		error_set(&refusal, ERR_NOT_FOUND, "job %.*s has not run, or its last run has expired",
-		          SLICE_ARGS(control->job_name));
+		          SLICE_ARGS(to_slice(control->job_name)));
 	else if (code == 0 && refusal.code == 0)
 		code = retry(machine, control, definition, &last, is_personal ? &personal : NULL, &refusal, ret_answer);
 	if (refusal.code != 0)

@@ -6,6 +6,6 @@
 #include "coordinator/state/jobs/jobs.h"
 
 /* Fails only if the catalog does. */
-int job_retry(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int job_retry(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 
 #endif

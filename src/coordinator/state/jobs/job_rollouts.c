@@ -404,22 +404,22 @@ static int restart(struct machine *machine, struct job *job, struct answer *ret_
 	return start(machine, job, updating ? ROLLOUT_KIND_UPDATE : ROLLOUT_KIND_RESTART, rollout->previous, true);
 }
 
-static int apply_decision(struct machine *machine, const struct command *command)
+static int apply_decision(struct machine *machine, const Log__Entry *command)
 {
-	struct job *job = job_find(machine, command->rollout.job);
+	struct job *job = job_find(machine, command->rollout->job);
 	if (job == NULL || job->state == JOB_STOPPING || job->rollout.state == ROLLOUT_NONE ||
-	    job->rollout.revision != command->rollout.revision)
+	    job->rollout.revision != command->rollout->revision)
 		return 0; /* the rollout changed after the leader decided */
-	if (command->rollout.action == ROLLOUT_PAUSE)
+	if (command->rollout->action == ROLLOUT_PAUSE)
 		return set_state(machine, job, ROLLOUT_PAUSED);
-	if (command->rollout.action == ROLLOUT_RESUME)
+	if (command->rollout->action == ROLLOUT_RESUME)
 		return set_state(machine, job, ROLLOUT_RUNNING);
-	if (command->rollout.action == ROLLOUT_UNDO)
-		return undo(machine, job, command->rollout.version, command->rollout.reason);
-	if (command->rollout.action == ROLLOUT_FAIL && job_kind(job) == JOB_WORKER)
-		return fail_worker(machine, job, command->rollout.reason);
-	if (command->rollout.action == ROLLOUT_FAIL)
-		return fail(machine, job, command->rollout.reason);
+	if (command->rollout->action == ROLLOUT_UNDO)
+		return undo(machine, job, command->rollout->version, to_slice(command->rollout->reason));
+	if (command->rollout->action == ROLLOUT_FAIL && job_kind(job) == JOB_WORKER)
+		return fail_worker(machine, job, to_slice(command->rollout->reason));
+	if (command->rollout->action == ROLLOUT_FAIL)
+		return fail(machine, job, to_slice(command->rollout->reason));
 	struct error refusal = {0};
 	int code = job_kind(job) == JOB_WORKER ? build_promote(machine, job, &refusal) : 0;
 	if (code == 0 && refusal.code == ERR_DENIED)
@@ -432,13 +432,13 @@ static int apply_decision(struct machine *machine, const struct command *command
 	return set_state(machine, job, ROLLOUT_COMPLETED);
 }
 
-int apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_rollout(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	if (command->rollout.action == ROLLOUT_JUDGE)
+	if (command->rollout->action == ROLLOUT_JUDGE)
 		return verdict_record(machine, command);
-	if (command->rollout.action > ROLLOUT_RESTART)
+	if (command->rollout->action > ROLLOUT_RESTART)
 		return apply_decision(machine, command);
-	struct job *job = job_asked(machine, command->rollout.job, false, ret_answer);
+	struct job *job = job_asked(machine, command->rollout->job, false, ret_answer);
 	if (job == NULL || (command->session != 0 && job_refuse_if_build(job, ret_answer)))
 		return 0;
 	ret_answer->number = job->id;
@@ -448,10 +448,10 @@ int apply_rollout(struct machine *machine, const struct command *command, struct
 		*ret_answer = answer_error(ERR_INVALID,
 		                           "job %" PRIu64 " is a %s job; only services and system jobs have rollouts",
 		                           job->id, job_type_name(job_kind(job)));
-	else if (command->rollout.action == ROLLOUT_PROMOTE)
+	else if (command->rollout->action == ROLLOUT_PROMOTE)
 		return promote(machine, job, ret_answer);
-	else if (command->rollout.action == ROLLOUT_REVERT)
-		return revert(machine, job, command->rollout.version, ret_answer);
+	else if (command->rollout->action == ROLLOUT_REVERT)
+		return revert(machine, job, command->rollout->version, ret_answer);
 	else
 		return restart(machine, job, ret_answer);
 	return 0;

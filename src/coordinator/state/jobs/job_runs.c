@@ -88,10 +88,10 @@ static int start_workflow_run(struct machine *machine, struct job *periodic, con
 	code = job_create(machine, definition, &origin, ret_run);
 	job_run_link(periodic, *ret_run);
 	if (code == 0 && fits) {
-		const struct command start = {.kind = COMMAND_START,
-		                              .started_by = started_by_slice((*ret_run)->started_by),
-		                              .start = {.process = name, .version = version, .args = origin.args}};
-		code = apply_start(machine, &start, &answer, &error);
+		const Log__Entry start = LOG_ENTRY(
+			BODY_START(.process = to_bytes(name), .version = version, .args = to_bytes(origin.args)),
+			.started_by = to_bytes(started_by_slice((*ret_run)->started_by)));
+		code = apply_start(machine, &start, FROM_CLIENT, &answer, &error);
 		assert(code != 0 || answer.number == origin.call.instance);
 	} else if (code == 0) {
 		error_prefix(&error, "cannot start workflow %.*s", SLICE_ARGS(name));
@@ -138,21 +138,22 @@ static int begin_due(struct machine *machine, struct job *periodic)
 	return code == 0 ? job_run_for(machine, periodic, periodic->next_ms, &run) : code;
 }
 
-int apply_job_due(struct machine *machine, const struct command *command)
+int apply_job_due(struct machine *machine, const Log__Entry *command)
 {
-	struct job *periodic = job_find(machine, command->job_due.job);
+	struct job *periodic = job_find(machine, command->job_due->job);
 	if (periodic == NULL || job_kind(periodic) != JOB_PERIODIC || periodic->state != JOB_RUNNING ||
-	    periodic->definition->version != command->job_due.version || periodic->next_ms != command->job_due.due)
+	    periodic->definition->version != command->job_due->version || periodic->next_ms != command->job_due->due)
 		return 0; /* it was done, or is another one now */
 	int code = 0;
 	if (machine->version >= FEATURE_SCHEDULE_CONTROL)
 		code = schedule_due(machine, periodic, command);
-	else if (command->job_due.due != 0)
+	else if (command->job_due->due != 0)
 		code = begin_due(machine, periodic);
-	periodic->next_ms = command->job_due.next;
+	periodic->next_ms = command->job_due->next;
 	if (machine->version >= FEATURE_SCHEDULE_STATUS) {
 		text_release(periodic->error);
-		periodic->error = command->job_due.problem.size != 0 ? text_create(command->job_due.problem) : NULL;
+		periodic->error = command->job_due->problem.len != 0 ? text_create(to_slice(command->job_due->problem))
+		                                                     : NULL;
 	}
 	job_changed(machine, periodic);
 	return code;

@@ -110,15 +110,15 @@ static bool may_await_room(const struct machine *machine, const struct job *job,
 	       one == NULL && count >= job->next_task;
 }
 
-int apply_scale_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_scale_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	uint32_t count = command->scale_job.count;
-	struct job *job = job_asked(machine, command->scale_job.job, false, ret_answer);
+	uint32_t count = command->scale_job->count;
+	struct job *job = job_asked(machine, command->scale_job->job, false, ret_answer);
 	if (job == NULL || job_refuse_if_build(job, ret_answer) || !may_scale(machine, job, count, ret_answer))
 		return 0;
 	ret_answer->number = job->id;
 	bool resizes_group = job->definition->job->group && count != job->count;
-	if (resizes_group && (command->scale_job.fits || !may_await_room(machine, job, count)))
+	if (resizes_group && (command->scale_job->fits || !may_await_room(machine, job, count)))
 		restart_group(machine, job, count);
 	else if (!resizes_group && count != 0)
 		warn(machine, job, count, ret_answer);

@@ -157,17 +157,18 @@ static int note_suspension(struct machine *machine, struct job *job, bool suspen
 	return code == 0 ? save(machine, job) : code;
 }
 
-int schedule_due(struct machine *machine, struct job *job, const struct command *command)
+int schedule_due(struct machine *machine, struct job *job, const Log__Entry *command)
 {
-	const struct job_skip *skipped = &command->job_due.skipped;
-	msec due = command->job_due.due;
-	msec next = command->job_due.next;
-	int code = note_suspension(machine, job, command->job_due.problem.size != 0);
-	if (code == 0 && due != 0 && skipped->first != due)
-		code = take_time(machine, job, due, skipped->first != 0 ? skipped->first : next);
-	if (code == 0 && skipped->first != 0)
-		code = skip(machine, job, (struct catalog_times){skipped->first, skipped->last, skipped->count},
-		            skipped->reason, next);
+	const Log__JobDue *times = command->job_due;
+	msec due = command->job_due->due;
+	msec next = command->job_due->next;
+	int code = note_suspension(machine, job, command->job_due->problem.len != 0);
+	if (code == 0 && due != 0 && times->skip_first != due)
+		code = take_time(machine, job, due, times->skip_first != 0 ? times->skip_first : next);
+	if (code == 0 && times->skip_first != 0)
+		code = skip(machine, job,
+		            (struct catalog_times){times->skip_first, times->skip_last, times->skip_count},
+		            times->skip_reason, next);
 	return code;
 }
 
@@ -213,8 +214,7 @@ static void answer_number(struct machine *machine, const char *key, uint64_t num
 	ret_answer->text = text_create(buffer_slice(&machine->scratch));
 }
 
-static int backfill(struct machine *machine, struct job *job, const struct job_control *control,
-                    struct answer *ret_answer)
+static int backfill(struct machine *machine, struct job *job, const Log__JobControl *control, struct answer *ret_answer)
 {
 	int code = 0;
 	if (job->schedule.next_backfill != 0) {
@@ -223,9 +223,9 @@ static int backfill(struct machine *machine, struct job *job, const struct job_c
 		                           SLICE_ARGS(job->definition->name));
 		return 0;
 	}
-	for (size_t i = 0; i < control->time_count && code == 0; i++)
+	for (size_t i = 0; i < control->n_times && code == 0; i++)
 		code = catalog_schedule_enqueue(machine->catalog, job->id, true, (msec)control->times[i]);
-	answer_number(machine, "queued", control->time_count, ret_answer);
+	answer_number(machine, "queued", control->n_times, ret_answer);
 	return code == 0 ? save(machine, job) : code;
 }
 
@@ -252,7 +252,7 @@ static int run_now(struct machine *machine, struct job *job, struct answer *ret_
 	return code;
 }
 
-int schedule_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int schedule_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	struct job *job = job_asked(machine, control->job, false, ret_answer);
 	if (job == NULL)
@@ -271,7 +271,7 @@ int schedule_control(struct machine *machine, const struct job_control *control,
 		                           job->id);
 	if (ret_answer->code != 0)
 		return 0;
-	switch (control->action) {
+	switch ((enum job_action)control->action) {
 	case JOB_ACTION_BACKFILL:
 		return backfill(machine, job, control, ret_answer);
 	case JOB_ACTION_CANCEL_BACKFILL:

@@ -35,16 +35,16 @@ static void warn_if_paused(const struct job *job, struct buffer *warnings)
 		              job_kind(job) == JOB_BATCH ? "job" : "schedule", SLICE_ARGS(job->definition->name));
 }
 
-int job_read_last(struct machine *machine, const struct job_control *control, struct catalog_job_run *last,
+int job_read_last(struct machine *machine, const Log__JobControl *control, struct catalog_job_run *last,
                   struct error *refusal)
 {
 	struct catalog_job_outcome newest = {.id = control->job};
-	const struct job *active = job_named(machine, control->job_name);
+	const struct job *active = job_named(machine, to_slice(control->job_name));
 	int code = jobs_flush(machine);
 	if (active != NULL)
 		newest.id = active->id;
 	else if (code == 0 && control->job == 0)
-		code = catalog_job_newest(machine->catalog, control->job_name, &newest);
+		code = catalog_job_newest(machine->catalog, to_slice(control->job_name), &newest);
 	if (code == 0)
 		code = catalog_job_run_read(machine->catalog, newest.id, last);
 	if (code == 0 && control->job != 0 && last->version == 0)
@@ -88,11 +88,10 @@ static int start(struct machine *machine, const struct definition *definition, c
 	if (code == 0 && same && job_kind(*ret_job) == JOB_SERVICE && last->count > 0 && !is_of_update)
 		code = job_resize(machine, *ret_job, last->count);
 	if (code == 0 && last->paused && job_kind(*ret_job) == JOB_PERIODIC)
-		code = schedule_control(machine,
-		                        &(struct job_control){.action = JOB_ACTION_PAUSE, .job = (*ret_job)->id},
+		code = schedule_control(machine, &LOG_JOB_CONTROL(.action = JOB_ACTION_PAUSE, .job = (*ret_job)->id),
 		                        &(struct answer){0});
 	if (code == 0)
-		code = build_deployed(machine, definition, &(struct command){0}, warnings);
+		code = build_deployed(machine, definition, &ENTRY_REGISTER(), warnings);
 	jobs_warn_of_conflicts(machine, &(struct job_intent){.definition = definition}, 1, warnings);
 	return code;
 }
@@ -112,10 +111,10 @@ void job_answer_start(const struct job *job, const char *change, struct slice wa
 	buffer_finish(&text);
 }
 
-static int start_version(struct machine *machine, const struct job_control *control, const struct catalog_job_run *last,
+static int start_version(struct machine *machine, const Log__JobControl *control, const struct catalog_job_run *last,
                          struct error *refusal, struct answer *ret_answer)
 {
-	struct slice name = last->version != 0 ? buffer_slice(&last->name) : control->job_name;
+	struct slice name = last->version != 0 ? buffer_slice(&last->name) : to_slice(control->job_name);
 	uint32_t version = control->build != 0 ? control->build : last->version;
 	const struct definition *definition = registry_find(machine->registry, name, version);
 	struct job *job = job_named(machine, name) != NULL ? job_named(machine, name) : job_find(machine, last->id);
@@ -146,7 +145,7 @@ static int start_version(struct machine *machine, const struct job_control *cont
 	return code;
 }
 
-int job_start(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int job_start(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	struct catalog_job_run last = {0};
 	struct error refusal = {0};

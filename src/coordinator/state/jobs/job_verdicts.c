@@ -130,18 +130,18 @@ int verdict_reset(struct machine *machine, struct job *job)
 	return save(machine, job, BECAUSE_PENDING, SLICE(""));
 }
 
-int verdict_record(struct machine *machine, const struct command *command)
+int verdict_record(struct machine *machine, const Log__Entry *command)
 {
-	struct job *job = job_find(machine, command->rollout.job);
-	if (!job_has_verdict(machine, job) || job->verdict.entry != command->rollout.revision ||
-	    command->rollout.version >= BECAUSE_END)
+	struct job *job = job_find(machine, command->rollout->job);
+	if (!job_has_verdict(machine, job) || job->verdict.entry != command->rollout->revision ||
+	    command->rollout->version >= BECAUSE_END)
 		return 0; /* A command came after the leader's decision. */
-	enum verdict_cause cause = (enum verdict_cause)command->rollout.version;
+	enum verdict_cause cause = (enum verdict_cause)command->rollout->version;
 	/* A rollout that ended under an earlier release has no stored outcome yet. */
 	if (verdict_of(job->verdict.cause) == VERDICT_READY)
 		project_note_job_progress(machine, job);
 	int code = projects_store_outcomes(machine);
-	code = code != 0 ? code : save(machine, job, cause, command->rollout.reason);
+	code = code != 0 ? code : save(machine, job, cause, to_slice(command->rollout->reason));
 	project_note_job_progress(machine, job);
 	return code != 0 || verdict_of(cause) < VERDICT_READY
 	               ? code

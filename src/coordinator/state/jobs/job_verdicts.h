@@ -22,7 +22,7 @@ int verdict_note_secrets(struct machine *machine, struct job *job);
 int verdict_note_healthy(struct machine *machine, const struct allocation *allocation);
 int verdict_keep_startup(struct machine *machine, const struct job *job, const struct definition *heir);
 int verdict_reset(struct machine *machine, struct job *job);
-int verdict_record(struct machine *machine, const struct command *command);
+int verdict_record(struct machine *machine, const Log__Entry *command);
 int verdict_forget(struct machine *machine, const struct job *job);
 
 #endif

@@ -91,17 +91,17 @@ static int put_created(struct machine *machine, const struct catalog_volume *vol
 }
 
 /* The leader has judged these copies, but earlier entries may have changed their volumes since. */
-int volumes_stamp(struct machine *machine, const struct job_control *control)
+int volumes_stamp(struct machine *machine, const Log__JobControl *control)
 {
 	struct arena arena = {0};
 	struct catalog_volume_row row;
 	int code = 0;
-	JSON_EACH (entry, json_check(control->text, NULL) == 0 ? control->text : SLICE("")) {
+	JSON_EACH (entry, json_check(to_slice(control->text), NULL) == 0 ? to_slice(control->text) : SLICE("")) {
 		const struct catalog_volume volume = catalog_volume_of_entry(&arena, entry);
 		const struct volume_copy copy = volume_copy_parse(entry);
 		code = catalog_volume_read(machine->catalog, &volume, &row);
-		if (row.created &&
-		    volume_stamp_advances(row.stamp.versions[0], &copy, slice_is(control->node_name, row.node))) {
+		if (row.created && volume_stamp_advances(row.stamp.versions[0], &copy,
+		                                         slice_is(to_slice(control->node_name), row.node))) {
 			if (row.stamp.versions[0].id != 0 && row.stamp.versions[0].id != copy.stamp.versions[0].id)
 				effect_add(machine, EFFECT_VOLUME_CHOSEN, 0);
 			code = catalog_volume_set_stamp(machine->catalog, &volume, &copy.stamp);
@@ -183,7 +183,7 @@ static const struct job *user_of(const struct machine *machine, const struct cat
 }
 
 /* The next allocation after `previous`, which may be NULL, that has the volume and is affected by the command. */
-static struct allocation *next_writer(const struct machine *machine, const struct job_control *control,
+static struct allocation *next_writer(const struct machine *machine, const Log__JobControl *control,
                                       const struct catalog_volume *volume, const char *node,
                                       const struct allocation *previous)
 {
@@ -194,7 +194,8 @@ static struct allocation *next_writer(const struct machine *machine, const struc
 		one = machine_volume_writer(machine, volume->job, volume->task, node);
 	for (; one != NULL; one = is_shared(volume) ? one->hh.next : NULL) {
 		if (declares(one->definition, volume) && (node[0] == '\0' || strcmp(one->use->name, node) == 0) &&
-		    (control->action != JOB_ACTION_ASSIGN_VOLUME || !slice_is(control->node_name, one->use->name)))
+		    (control->action != JOB_ACTION_ASSIGN_VOLUME ||
+		     !slice_is(to_slice(control->node_name), one->use->name)))
 			return one;
 	}
 	return NULL;
@@ -231,7 +232,7 @@ int volume_switch(struct machine *machine, const struct catalog_volume *volume, 
 }
 
 /* A task that waits for the volume, or whose node is away, is stopped so that it is placed again. */
-static int change(struct machine *machine, const struct job_control *control, const struct catalog_volume *volume,
+static int change(struct machine *machine, const Log__JobControl *control, const struct catalog_volume *volume,
                   const char *node, struct answer *ret_answer)
 {
 	struct allocation *writer = NULL;
@@ -250,28 +251,28 @@ static int change(struct machine *machine, const struct job_control *control, co
 	}
 	while ((writer = next_writer(machine, control, volume, node, writer)) != NULL)
 		allocation_stop(machine, writer);
-	if (!assigns || !slice_is(control->node_name, node))
+	if (!assigns || !slice_is(to_slice(control->node_name), node))
 		leave_copy(machine, volume, node);
 	volume_wake_jobs(machine, volume);
-	return assigns ? put_created(machine, volume, control->node_name, control->text, 0)
+	return assigns ? put_created(machine, volume, to_slice(control->node_name), to_slice(control->text), 0)
 	               : catalog_volume_delete(machine->catalog, volume);
 }
 
 /* The directory is made by the first task. Until then, another command may choose another node. */
-static int create(struct machine *machine, const struct job_control *control, const struct catalog_volume *volume,
+static int create(struct machine *machine, const Log__JobControl *control, const struct catalog_volume *volume,
                   const char *node, bool created, struct answer *ret_answer)
 {
 	if (node[0] == '\0' || (!created && user_of(machine, volume) == NULL))
-		return catalog_volume_put(machine->catalog, volume, control->node_name, false);
-	if (!slice_is(control->node_name, node))
+		return catalog_volume_put(machine->catalog, volume, to_slice(control->node_name), false);
+	if (!slice_is(to_slice(control->node_name), node))
 		*ret_answer = answer_error(ERR_CONFLICT, "the volume %.*s already exists on %s",
 		                           SLICE_ARGS(volume->name), node);
 	return 0;
 }
 
-int volume_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int volume_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
-	const struct catalog_volume volume = {control->job_name, control->volume, control->task};
+	const struct catalog_volume volume = {to_slice(control->job_name), to_slice(control->volume), control->task};
 	struct catalog_volume_row row;
 	int code = catalog_volume_read(machine->catalog, &volume, &row);
 	if ((code == 0 || code == ERR_NOT_FOUND) && control->action == JOB_ACTION_CREATE_VOLUME) {

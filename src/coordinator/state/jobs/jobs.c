@@ -294,10 +294,10 @@ static void warn_if_scaled(const struct machine *machine, const struct definitio
 	              SLICE_ARGS(definition->name), job->count, count, SLICE_ARGS(definition->name), count);
 }
 
-static int run_registered(struct machine *machine, const struct registration *registration, const struct command *command,
+static int run_registered(struct machine *machine, const struct registration *registration, const Log__Entry *command,
                           struct buffer *diagnostics, struct answer *ret_answer)
 {
-	bool check_build = command->registering.check_build;
+	bool check_build = command->register_->check_build;
 	struct job_intent *intents = mem_zero((registration->count + 1) * sizeof *intents);
 	size_t intent_count = 0;
 	struct buffer text = BUFFER_EMPTY;
@@ -395,13 +395,13 @@ static bool can_run(const struct machine *machine, const struct registration *re
 	return good;
 }
 
-int apply_run_jobs(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_run_jobs(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct registration registration;
 	struct buffer diagnostics = BUFFER_EMPTY;
 	int code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
-		if (can_run(machine, &registration, command->registering.check_build, ret_answer))
+		if (can_run(machine, &registration, command->register_->check_build, ret_answer))
 			code = run_registered(machine, &registration, command, &diagnostics, ret_answer);
 		registration_finish(&registration);
 	}
@@ -409,10 +409,10 @@ int apply_run_jobs(struct machine *machine, const struct command *command, struc
 	return code;
 }
 
-int apply_dispatch_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_dispatch_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct slice name = command->dispatch_job.name;
-	struct slice key = command->dispatch_job.key;
+	struct slice name = to_slice(command->dispatch_job->name);
+	struct slice key = to_slice(command->dispatch_job->key);
 	struct buffer args = BUFFER_EMPTY;
 	struct error refused = {0};
 	struct job *job;
@@ -423,7 +423,7 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 	if (code != ERR_NOT_FOUND)
 		return code;
 	code = 0;
-	const struct definition *definition = registry_find(machine->registry, name, command->dispatch_job.version);
+	const struct definition *definition = registry_find(machine->registry, name, command->dispatch_job->version);
 	bool is_periodic = definition != NULL && definition->kind == DEFINITION_JOB && definition->job->type == JOB_PERIODIC;
 	struct job *periodic = is_periodic ? job_named(machine, name) : NULL;
 	int released = definition != NULL && definition->newer != NULL
@@ -448,7 +448,7 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 			WORDING(machine->version, "the periodic job %.*s has not been begun: `clusterctl job run` does",
 		                "the periodic job %.*s is not active; start it with `clusterctl job run`"),
 			SLICE_ARGS(name));
-	else if (definition_accept_args(definition, command->dispatch_job.args, &args, &refused) != 0)
+	else if (definition_accept_args(definition, to_slice(command->dispatch_job->args), &args, &refused) != 0)
 		*ret_answer = answer_error(ERR_TYPE, "job %.*s: %s", SLICE_ARGS(name), refused.text);
 	else {
 		if (machine->version < FEATURE_DIRECTORIES)
@@ -585,15 +585,15 @@ static int delete_options_key(struct machine *machine, uint64_t id)
 	return code;
 }
 
-static int stop_as_asked(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int stop_as_asked(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct slice reason = command->stop_job.reason;
-	int code = project_keep_result(machine, command->stop_job.job);
+	struct slice reason = to_slice(command->stop_job->reason);
+	int code = project_keep_result(machine, command->stop_job->job);
 	if (code != 0)
 		return code;
-	struct job *job = job_asked(machine, command->stop_job.job, true, ret_answer);
+	struct job *job = job_asked(machine, command->stop_job->job, true, ret_answer);
 	if (job == NULL && ret_answer->code == 0 && reason.size == 0 && machine->version >= FEATURE_LASTING_PROBLEMS)
-		return job_stop_failed(machine, command->stop_job.job);
+		return job_stop_failed(machine, command->stop_job->job);
 	if (job == NULL || job->state == JOB_STOPPING || job_refuse_if_build(job, ret_answer))
 		return 0;
 	ret_answer->number = job->id;
@@ -603,12 +603,13 @@ static int stop_as_asked(struct machine *machine, const struct command *command,
 }
 
 /* A stop with a reason is a failure. The job keeps its options then, because it will probably be deployed again. */
-int apply_stop_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_stop_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	int code = stop_as_asked(machine, command, ret_answer);
-	if (code != 0 || ret_answer->code != 0 || command->stop_job.reason.size != 0 || machine->version < FEATURE_OPTION_KEYS)
+	if (code != 0 || ret_answer->code != 0 || command->stop_job->reason.len != 0 ||
+	    machine->version < FEATURE_OPTION_KEYS)
 		return code;
-	return delete_options_key(machine, command->stop_job.job);
+	return delete_options_key(machine, command->stop_job->job);
 }
 
 /* --- reading ------------------------------------------------------------------------------------------------------- */

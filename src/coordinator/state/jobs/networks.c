@@ -153,13 +153,14 @@ int networks_remove_task(struct machine *machine, const struct allocation *alloc
 	return allocation->definition->job->networks.count > 0 ? catalog_address_delete(machine->catalog, &task) : 0;
 }
 
-int networks_set_tunnel(struct machine *machine, const struct job_control *control)
+int networks_set_tunnel(struct machine *machine, const Log__JobControl *control)
 {
 	if (machine->version < FEATURE_NETWORKS || machine_node(machine, control->node) == NULL ||
-	    !tunnel_key_is_valid(control->tunnel_key))
+	    !tunnel_key_is_valid(to_slice(control->tunnel_key)))
 		return 0;
 	effect_add(machine, EFFECT_NODE_CHANGED, 0)->node = control->node;
-	return catalog_tunnel_put(machine->catalog, control->node, control->tunnel_port, control->tunnel_key);
+	return catalog_tunnel_put(machine->catalog, control->node, (uint16_t)control->tunnel_port,
+	                          to_slice(control->tunnel_key));
 }
 
 static bool is_usable(struct ipv4_range range)

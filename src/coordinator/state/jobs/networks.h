@@ -22,7 +22,7 @@ const struct job *networks_ingress(const struct machine *machine);
 int networks_add_task(struct machine *machine, const struct allocation *allocation);
 int networks_remove_task(struct machine *machine, const struct allocation *allocation);
 
-int networks_set_tunnel(struct machine *machine, const struct job_control *control);
+int networks_set_tunnel(struct machine *machine, const Log__JobControl *control);
 
 /* Applies a change of the setting. It is refused while a job is in a network. */
 int networks_set_range(struct machine *machine, struct slice value, struct answer *ret_answer);

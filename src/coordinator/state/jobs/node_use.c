@@ -111,18 +111,18 @@ static bool port_fits(const struct node_use *use, const struct job_port *wanted,
 	return use->port_low != 0 && port >= use->port_low && port <= use->port_high;
 }
 
-int node_use_set_resources(struct machine *machine, const struct job_control *control)
+int node_use_set_resources(struct machine *machine, const Log__JobControl *control)
 {
 	struct node_use *use = node_use_find(machine, control->node);
 	struct resource_ids ids;
 	if (use == NULL || machine->version < FEATURE_RESOURCES)
 		return 0;
-	resource_ids_parse(control->text, &ids, NULL);
+	resource_ids_parse(to_slice(control->text), &ids, NULL);
 	text_release(use->resources);
-	use->resources = ids.count > 0 ? text_create(control->text) : NULL;
+	use->resources = ids.count > 0 ? text_create(to_slice(control->text)) : NULL;
 	effect_add(machine, EFFECT_NODE_CHANGED, 0)->node = use->id;
 	buffer_clear(&machine->scratch);
-	resource_text_to_json(control->text, &machine->scratch);
+	resource_text_to_json(to_slice(control->text), &machine->scratch);
 	return catalog_node_resources(machine->catalog, use->id, buffer_slice(&machine->scratch));
 }
 
@@ -198,12 +198,13 @@ static struct node_use *node_asked(const struct machine *machine, uint64_t id, s
 	return use;
 }
 
-int apply_eligible(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_eligible(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct node_use *use = node_asked(machine, command->eligible.node, command->eligible.member, ret_answer);
+	struct node_use *use = node_asked(machine, command->eligible->node, to_slice(command->eligible->member),
+	                                  ret_answer);
 	if (use == NULL)
 		return 0;
-	use->eligible = command->eligible.eligible;
+	use->eligible = command->eligible->eligible;
 	effect_add(machine, EFFECT_NODE_CHANGED, 0)->node = use->id;
 	return catalog_node_eligible(machine->catalog, use->id, use->eligible);
 }
@@ -265,15 +266,15 @@ static bool refuses_drain(const struct machine *machine, const struct node_use *
 	return false;
 }
 
-int apply_drain(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_drain(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct node_use *use = node_asked(machine, command->drain.node, command->drain.member, ret_answer);
-	enum drain_state state = command->drain.state;
+	struct node_use *use = node_asked(machine, command->drain->node, to_slice(command->drain->member), ret_answer);
+	enum drain_state state = command->drain->state;
 	if (use == NULL)
 		return 0;
 	if (state == DRAIN_DONE && (use->drain != DRAIN_UNDER_WAY || !TAILQ_EMPTY(&use->allocations)))
 		return 0; /* it is not, or not any more */
-	if (state == DRAIN_UNDER_WAY && !command->drain.force) {
+	if (state == DRAIN_UNDER_WAY && !command->drain->force) {
 		if (refuses_drain(machine, use, allocation_is_up, ret_answer))
 			return 0;
 		/* A standby may be unhealthy only until a failover has ended, so the limit must also hold once all have recovered. */
@@ -282,7 +283,7 @@ int apply_drain(struct machine *machine, const struct command *command, struct a
 	}
 	use->drain = state;
 	if (state != DRAIN_DONE)
-		use->drain_until = state == DRAIN_UNDER_WAY ? machine->now + command->drain.within : 0;
+		use->drain_until = state == DRAIN_UNDER_WAY ? machine->now + command->drain->within_ms : 0;
 	effect_add(machine, EFFECT_NODE_CHANGED, 0)->node = use->id;
 	struct slice name = state != DRAIN_NONE ? slice_of(drain_state_names[state]) : (struct slice){0};
 	return catalog_node_drain(machine->catalog, use->id, name, use->drain_until);

@@ -110,11 +110,14 @@ int personal_job_create(struct machine *machine, const struct personal_job *pers
 	return code;
 }
 
-int apply_personal_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_personal_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct error refusal = {0};
 	struct job *job;
-	int code = personal_job_create(machine, &command->dispatch_job.personal, &job, &refusal);
+	const Log__PersonalJob *given = command->dispatch_job->personal;
+	struct personal_job personal = {to_slice(given->owner), to_slice(given->label),      to_slice(given->settings),
+	                                given->confined,        to_slice(given->input_name), to_slice(given->envelope)};
+	int code = personal_job_create(machine, &personal, &job, &refusal);
 	if (job != NULL)
 		ret_answer->number = job->id;
 	else if (code == 0)

@@ -9,7 +9,7 @@
 /* Begins the job, or fills in `refusal` and leaves `*ret_job` NULL. Fails only if the catalog does. */
 int personal_job_create(struct machine *machine, const struct personal_job *personal, struct job **ret_job,
                         struct error *refusal);
-int apply_personal_job(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_personal_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* Finds the definition of a stored job, and counts the job as its user. Returns ERR_CORRUPT if there is none. */
 int personal_definition_load(struct machine *machine, struct slice owner, struct slice name, uint32_t version,

@@ -38,7 +38,7 @@ static int begin_own_job(struct machine *machine, struct call *call)
 }
 
 /* The call may have changed since the leader chose it. */
-static int admit(struct machine *machine, const struct command_assignment *admitted)
+static int admit(struct machine *machine, const Log__Assignment *admitted)
 {
 	struct call *call = machine_call(machine, admitted->instance, admitted->ref);
 	if (call != NULL && call_has_job(call))
@@ -54,14 +54,14 @@ static int admit(struct machine *machine, const struct command_assignment *admit
 	return 0;
 }
 
-int apply_admissions(struct machine *machine, const struct command *command, struct error *error)
+int apply_admissions(struct machine *machine, const Log__Entry *command, struct error *error)
 {
 	int code = 0;
-	for (size_t i = 0; i < command->assigned.count && code == 0; i++) {
+	for (size_t i = 0; i < command->assigned->n_calls && code == 0; i++) {
 		struct running *running;
-		code = machine_load(machine, command->assigned.calls[i].instance, &running, error);
+		code = machine_load(machine, command->assigned->calls[i]->instance, &running, error);
 		if (code == 0)
-			code = code_catalog_error(machine, admit(machine, &command->assigned.calls[i]), error);
+			code = code_catalog_error(machine, admit(machine, command->assigned->calls[i]), error);
 	}
 	return code;
 }
@@ -85,7 +85,7 @@ int step_job_requeue(struct machine *machine, struct call *call)
 	return code;
 }
 
-void step_job_task_ended(const struct allocation *ended, const struct command_allocation *change)
+void step_job_task_ended(const struct allocation *ended, const Log__AllocationChange *change)
 {
 	struct job *job = ended->job;
 	if (!job_is_step(job))
@@ -93,9 +93,9 @@ void step_job_task_ended(const struct allocation *ended, const struct command_al
 	job->call.ended_attempt = allocation_call_attempt(ended);
 	if (ended->phase != ALLOCATION_FAILED)
 		return;
-	struct command_allocation failure = *change;
+	Log__AllocationChange failure = *change;
 	if (failure.output != OUTPUT_FAULT) /* Its node was never told to start it. */
-		failure = (struct command_allocation){.output = OUTPUT_FAULT, .value = change->text};
+		failure = LOG_ALLOCATION_CHANGE(.output = OUTPUT_FAULT, .value = change->text);
 	job_call_output(job, &failure);
 	job->call.fatal = process_exit_is_fatal(&job->definition->job->step_of->settings, change->exit_code) &&
 	                  failure.cause == CAUSE_ERROR;
@@ -105,13 +105,14 @@ int step_job_assign(struct machine *machine, struct call *call, uint64_t attempt
 {
 	if (call->state > CALL_RUNNING || attempt <= call->attempt)
 		return 0;
-	const struct command_assignment assignment = {call->owner->id, call->ref, attempt, false};
+	const Log__Assignment assignment = LOG_ASSIGNMENT(.instance = call->owner->id, .ref = call->ref,
+	                                                  .attempt = attempt);
 	int code = attempt_record(machine, call, &assignment);
 	call_start(machine, call, attempt, node);
 	return code;
 }
 
-int step_job_return(struct machine *machine, struct call *call, uint64_t first, struct command_returned returned,
+int step_job_return(struct machine *machine, struct call *call, uint64_t first, Log__Returned returned,
                     struct error *error)
 {
 	if (returned.attempt == 0) { /* A client has stopped the job while it had no task. */
@@ -123,5 +124,5 @@ int step_job_return(struct machine *machine, struct call *call, uint64_t first, 
 	if (call->state != CALL_RUNNING || call->attempt != returned.attempt)
 		return 0;
 	ended_attempts_add(machine, call, first, attempt_outcome_of(&returned));
-	return running_take(machine, call->owner, &returned, 1, error);
+	return running_take(machine, call->owner, LOG_ONE(&returned), 1, error);
 }

@@ -12,19 +12,19 @@
 #include "coordinator/state/jobs/jobs.h"
 
 /* Applies a COMMAND_ASSIGNED that names no node. */
-int apply_admissions(struct machine *machine, const struct command *command, struct error *error);
+int apply_admissions(struct machine *machine, const Log__Entry *command, struct error *error);
 /* Ends the job of a ready call, if it has one. */
 int step_job_withdraw(struct machine *machine, struct call *call);
 /* The same, and has the leader offer the call again. */
 int step_job_requeue(struct machine *machine, struct call *call);
 
 /* For allocations.c, whatever the job is. */
-void step_job_task_ended(const struct allocation *ended, const struct command_allocation *change);
+void step_job_task_ended(const struct allocation *ended, const Log__AllocationChange *change);
 
 /* For job_calls.c, at the end of a command. `node` may be NULL. */
 int step_job_assign(struct machine *machine, struct call *call, uint64_t attempt, struct text *node);
 /* `first` is the attempt with which the job began. */
-int step_job_return(struct machine *machine, struct call *call, uint64_t first, struct command_returned returned,
+int step_job_return(struct machine *machine, struct call *call, uint64_t first, Log__Returned returned,
                     struct error *error);
 
 #endif

@@ -43,7 +43,7 @@ static int stop_waiting_task(struct machine *machine, struct job *job, uint32_t 
 	return code != 0 ? code : job_end_if_done(machine, job);
 }
 
-static int steer_task(struct machine *machine, struct job *job, const struct job_control *control,
+static int steer_task(struct machine *machine, struct job *job, const Log__JobControl *control,
                       struct answer *ret_answer)
 {
 	uint32_t task = job_task_at(&job->definition->job->indexes, control->task);
@@ -71,7 +71,7 @@ static int steer_task(struct machine *machine, struct job *job, const struct job
 	return 0;
 }
 
-int tasks_steer(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int tasks_steer(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	struct job *job = job_asked(machine, control->job, false, ret_answer);
 	if (job == NULL)

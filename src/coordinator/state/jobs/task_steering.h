@@ -9,7 +9,7 @@
 #define STOPPED_ALONE "this task was stopped"
 
 /* Applies JOB_ACTION_REQUEUE, JOB_ACTION_REQUEUE_TASK or JOB_ACTION_STOP_TASK. Fails only if the catalog does. */
-int tasks_steer(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+int tasks_steer(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
 /* Whether the allocation was stopped with this reason, which is one of the two above. */
 bool allocation_is_steered(const struct machine *machine, const struct allocation *allocation, const char *reason);
 

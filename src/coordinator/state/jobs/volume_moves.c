@@ -19,7 +19,7 @@ struct moved {
 };
 
 struct move {
-	const struct job_control *control;
+	const Log__JobControl *control;
 	struct moved *all;
 	size_t count, capacity;
 };
@@ -70,14 +70,14 @@ static bool keeps_replicas(const struct machine *machine, const struct move *mov
 /* NULL if the move may begin or finish. */
 static const char *find_conflict(const struct machine *machine, const struct move *move)
 {
-	const struct job_control *control = move->control;
+	const Log__JobControl *control = move->control;
 	bool finishes = control->action == JOB_ACTION_FINISH_MOVE;
 	for (const struct moved *one = move->all; one < move->all + move->count; one++) {
 		if (one->from.size == 0 || !slice_is(one->from, one->row.node) ||
-		    slice_equal(one->from, control->node_name))
+		    slice_equal(one->from, to_slice(control->node_name)))
 			return "a volume has been moved or deleted meanwhile";
-		if (finishes &&
-		    (one->row.move_id != control->position || !slice_is(control->node_name, one->row.moving_to)))
+		if (finishes && (one->row.move_id != control->position ||
+		                 !slice_is(to_slice(control->node_name), one->row.moving_to)))
 			return "another command has cancelled the move, or has taken it over";
 		if (finishes && one->row.created && volume_stamp_parse(one->stamp).versions[0].id == 0)
 			return "a volume has not been copied";
@@ -87,7 +87,7 @@ static const char *find_conflict(const struct machine *machine, const struct mov
 			return "a task still has the volume";
 	}
 	for (const struct node_use *use = machine->nodes; use != NULL; use = use->hh.next) {
-		if (use->alive && slice_is(control->node_name, use->name))
+		if (use->alive && slice_is(to_slice(control->node_name), use->name))
 			return use->drain == DRAIN_NONE && use->eligible ? NULL
 			                                                 : "the target is drained or not eligible";
 	}
@@ -96,13 +96,14 @@ static const char *find_conflict(const struct machine *machine, const struct mov
 
 static int apply_step(struct machine *machine, const struct move *move, struct answer *ret_answer)
 {
-	const struct job_control *control = move->control;
+	const Log__JobControl *control = move->control;
 	bool begins = control->action == JOB_ACTION_BEGIN_MOVE;
 	const char *conflict = control->action != JOB_ACTION_CANCEL_MOVE ? find_conflict(machine, move) : NULL;
 	int code = 0;
 	if (conflict != NULL)
 		*ret_answer = answer_error(ERR_CONFLICT, "%s", conflict);
-	if (conflict != NULL || (begins && !control->is_forced && !keeps_replicas(machine, move, ret_answer)))
+	bool is_forced = control->task != 0;
+	if (conflict != NULL || (begins && !is_forced && !keeps_replicas(machine, move, ret_answer)))
 		return 0;
 	for (struct allocation *one = machine->allocations; begins && one != NULL; one = one->hh.next) {
 		if (is_writer(move, one))
@@ -110,21 +111,22 @@ static int apply_step(struct machine *machine, const struct move *move, struct a
 	}
 	for (const struct moved *one = move->all; one < move->all + move->count && code == 0; one++) {
 		if (control->action == JOB_ACTION_FINISH_MOVE)
-			code = volume_switch(machine, &one->volume, one->row.node, control->node_name, one->stamp);
+			code = volume_switch(machine, &one->volume, one->row.node, to_slice(control->node_name),
+			                     one->stamp);
 		else if (begins || control->position == 0 || control->position == one->row.move_id)
-			code = catalog_volume_set_move(machine->catalog, &one->volume, control->node_name,
+			code = catalog_volume_set_move(machine->catalog, &one->volume, to_slice(control->node_name),
 			                               begins ? control->position : 0);
 		volume_wake_jobs(machine, &one->volume);
 	}
 	return code;
 }
 
-int volume_move_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
+int volume_move_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	struct arena arena = {0};
 	struct move move = {.control = control};
 	int code = 0;
-	JSON_EACH (entry, json_check(control->text, NULL) == 0 ? control->text : SLICE("")) {
+	JSON_EACH (entry, json_check(to_slice(control->text), NULL) == 0 ? to_slice(control->text) : SLICE("")) {
 		mem_grow(move.all, move.capacity, move.count + 1);
 		struct moved *one = &move.all[move.count++];
 		one->volume = catalog_volume_of_entry(&arena, entry);

@@ -8,9 +8,9 @@
 
 /* keys.c */
 int keys_load(struct machine *machine, struct error *error);
-int apply_put(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int apply_delete_key(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int apply_transact(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_put(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int apply_delete_key(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int apply_transact(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 /* Those that are not there have version 0. */
 int key_stat(struct machine *machine, struct slice key, struct catalog_key *ret_key);
 /* Deletes one that is there. `key` may be in the machine's scratch. */
@@ -21,8 +21,8 @@ int changes_drop(struct machine *machine);
 /* leases.c */
 int leases_load(struct machine *machine, struct error *error);
 void leases_release(struct machine *machine);
-int apply_grant_lease(struct machine *machine, const struct command *command, struct answer *ret_answer);
-int apply_end_leases(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_grant_lease(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+int apply_end_leases(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 bool lease_holds(const struct machine *machine, uint64_t id);
 /* The key goes from one lease to another; 0: none. */
 int lease_rebind(struct machine *machine, struct slice key, uint64_t before, uint64_t after);

@@ -98,18 +98,18 @@ static int note_change(struct machine *machine, const struct catalog_key *key)
 
 /* --- writing ------------------------------------------------------------------------------------------------------- */
 
-static int key_write(struct machine *machine, const struct command_write *write, const struct catalog_key *before)
+static int key_write(struct machine *machine, const Log__Write *write, const struct catalog_key *before)
 {
 	struct catalog_key after = {
-		.key = write->key,
-		.value = write->value,
+		.key = to_slice(write->key),
+		.value = to_slice(write->value),
 		.version = machine->applied_index,
 		.lease = write->lease,
 		.created = before->version != 0 ? before->created : machine->applied_index,
 	};
 	int code = catalog_key_put(machine->catalog, &after);
 	if (code == 0 && before->lease != write->lease)
-		code = lease_rebind(machine, write->key, before->lease, write->lease);
+		code = lease_rebind(machine, to_slice(write->key), before->lease, write->lease);
 	return code == 0 ? note_change(machine, &after) : code;
 }
 
@@ -156,42 +156,38 @@ static struct answer answer_condition(struct slice key, uint64_t wanted, uint64_
 	return answer;
 }
 
-static bool holds(const struct command_condition *condition, const struct catalog_key *before)
-{
-	return !condition->given || condition->version == before->version;
-}
-
 static struct answer answer_no_lease(uint64_t lease)
 {
 	return answer_error(ERR_NOT_FOUND, "there is no lease %" PRIu64 ": it was never granted, or has ended", lease);
 }
 
-static bool is_plain(const struct command *put)
+static bool is_plain(const Log__Entry *put)
 {
-	return !put->put.condition.given && put->put.lease == 0;
+	return !put->put->conditional && put->put->lease == 0;
 }
 
-bool machine_applies_in_memory(const struct machine *machine, uint64_t term, const struct command *command)
+bool machine_applies_in_memory(const struct machine *machine, uint64_t term, const Log__Entry *command)
 {
-	return command->kind == COMMAND_PUT && is_plain(command) && command->idempotency_key.size == 0 &&
+	return command_kind(command) == COMMAND_PUT && is_plain(command) && command->idempotency_key.len == 0 &&
 	       term == machine->applied_term && command->machine_version <= machine->version &&
 	       catalog_change_in_memory(machine->catalog, machine->changes.first);
 }
 
-int apply_put(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_put(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct catalog_key before;
-	struct command_write write = {command->put.key, false, command->put.value, command->put.lease};
+	Log__Write write = LOG_WRITE(.key = command->put->key, .value = command->put->value,
+	                             .lease = command->put->lease);
 	if (is_plain(command)) {
 		ret_answer->number = machine->applied_index;
-		int set = key_set(machine, write.key, write.value);
+		int set = key_set(machine, to_slice(write.key), to_slice(write.value));
 		return set == 0 ? changes_drop(machine) : set;
 	}
-	int code = key_stat(machine, write.key, &before);
+	int code = key_stat(machine, to_slice(write.key), &before);
 	if (code != 0)
 		return code;
-	if (!holds(&command->put.condition, &before)) {
-		*ret_answer = answer_condition(write.key, command->put.condition.version, before.version);
+	if (command->put->conditional && command->put->version != before.version) {
+		*ret_answer = answer_condition(to_slice(write.key), command->put->version, before.version);
 		return 0;
 	}
 	if (write.lease != 0 && !lease_holds(machine, write.lease)) {
@@ -203,15 +199,15 @@ int apply_put(struct machine *machine, const struct command *command, struct ans
 	return code == 0 ? changes_drop(machine) : code;
 }
 
-int apply_delete_key(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_delete_key(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct slice key = command->delete_key.key;
+	struct slice key = to_slice(command->delete_key->key);
 	struct catalog_key before;
 	int code = key_stat(machine, key, &before);
 	if (code != 0)
 		return code;
-	if (!holds(&command->delete_key.condition, &before)) {
-		*ret_answer = answer_condition(key, command->delete_key.condition.version, before.version);
+	if (command->delete_key->conditional && command->delete_key->version != before.version) {
+		*ret_answer = answer_condition(key, command->delete_key->version, before.version);
 		return 0;
 	}
 	if (before.version == 0) {
@@ -225,51 +221,51 @@ int apply_delete_key(struct machine *machine, const struct command *command, str
 
 /* --- transactions -------------------------------------------------------------------------------------------------- */
 
-static int compare(struct machine *machine, const struct command *command, bool *ret_equal)
+static int compare(struct machine *machine, const Log__Entry *command, bool *ret_equal)
 {
 	*ret_equal = true;
-	for (size_t i = 0; i < command->transact.comparison_count; i++) {
+	for (size_t i = 0; i < command->transact->n_comparisons; i++) {
 		struct catalog_key found;
-		int code = key_stat(machine, command->transact.comparisons[i].key, &found);
+		int code = key_stat(machine, to_slice(command->transact->comparisons[i]->key), &found);
 		if (code != 0)
 			return code;
-		if (found.version != command->transact.comparisons[i].version)
+		if (found.version != command->transact->comparisons[i]->version)
 			*ret_equal = false;
 	}
 	return 0;
 }
 
-static int write_all(struct machine *machine, const struct command_write *writes, size_t count)
+static int write_all(struct machine *machine, Log__Write *const *writes, size_t count)
 {
 	int code = 0;
 	for (size_t i = 0; i < count && code == 0; i++) {
 		struct catalog_key before;
-		if (!writes[i].remove && writes[i].lease == 0) {
-			code = key_set(machine, writes[i].key, writes[i].value);
+		if (!writes[i]->remove && writes[i]->lease == 0) {
+			code = key_set(machine, to_slice(writes[i]->key), to_slice(writes[i]->value));
 			continue;
 		}
-		code = key_stat(machine, writes[i].key, &before);
-		if (code == 0 && !writes[i].remove)
-			code = key_write(machine, &writes[i], &before);
+		code = key_stat(machine, to_slice(writes[i]->key), &before);
+		if (code == 0 && !writes[i]->remove)
+			code = key_write(machine, writes[i], &before);
 		else if (code == 0 && before.version != 0)
-			code = key_remove(machine, writes[i].key, &before);
+			code = key_remove(machine, to_slice(writes[i]->key), &before);
 	}
 	return code;
 }
 
 /* All comparisons are made before anything is written; keys that a branch deletes need not be there. A lease that has ended
  * refuses the whole branch. */
-int apply_transact(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_transact(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	bool equal;
 	int code = compare(machine, command, &equal);
 	if (code != 0)
 		return code;
-	const struct command_write *writes = equal ? command->transact.writes : command->transact.otherwise;
-	size_t count = equal ? command->transact.write_count : command->transact.otherwise_count;
+	Log__Write *const *writes = equal ? command->transact->writes : command->transact->otherwise;
+	size_t count = equal ? command->transact->n_writes : command->transact->n_otherwise;
 	for (size_t i = 0; i < count; i++) {
-		if (!writes[i].remove && writes[i].lease != 0 && !lease_holds(machine, writes[i].lease)) {
-			*ret_answer = answer_no_lease(writes[i].lease);
+		if (!writes[i]->remove && writes[i]->lease != 0 && !lease_holds(machine, writes[i]->lease)) {
+			*ret_answer = answer_no_lease(writes[i]->lease);
 			return 0;
 		}
 	}

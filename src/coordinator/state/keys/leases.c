@@ -66,13 +66,14 @@ int lease_rebind(struct machine *machine, struct slice key, uint64_t before, uin
 	return code == 0 && after != 0 ? catalog_lease_key_insert(machine->catalog, after, key) : code;
 }
 
-int apply_grant_lease(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_grant_lease(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct client_origin origin = origin_resolve(machine, command->grant_lease.origin);
+	struct client_origin origin = origin_resolve(machine, command->grant_lease->node,
+	                                             command->grant_lease->allocation);
 	struct catalog_lease row = {
 		.id = machine->applied_index,
-		.ttl_ms = command->grant_lease.ttl,
-		.owner = command->grant_lease.owner,
+		.ttl_ms = command->grant_lease->ttl_ms,
+		.owner = to_slice(command->grant_lease->owner),
 		.granted_ms = machine->now,
 		.state = SLICE("held"),
 		.node = origin.node,
@@ -128,21 +129,22 @@ static int lease_end(struct machine *machine, struct lease *lease, int *budget)
 	return code;
 }
 
-int apply_end_leases(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_end_leases(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	int budget = KEYS_ENDED_AT_ONCE;
 	int code = 0;
 	size_t found = 0;
-	for (size_t i = 0; i < command->end_leases.count && code == 0; i++) {
-		struct lease *lease = lease_find(machine, command->end_leases.leases[i]);
+	for (size_t i = 0; i < command->end_leases->n_leases && code == 0; i++) {
+		struct lease *lease = lease_find(machine, command->end_leases->leases[i]);
 		if (lease == NULL)
 			continue;
 		found++;
 		code = lease_end(machine, lease, &budget);
 	}
 	if (code == 0 && found == 0 && command->session != 0)
-		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no lease %" PRIu64 ": it was never granted, or has ended",
-		                           command->end_leases.count != 0 ? command->end_leases.leases[0] : 0);
+		*ret_answer = answer_error(ERR_NOT_FOUND,
+		                           "there is no lease %" PRIu64 ": it was never granted, or has ended",
+		                           command->end_leases->n_leases != 0 ? command->end_leases->leases[0] : 0);
 	ret_answer->number = code == 0 && found != 0 ? machine->applied_index : ret_answer->number;
 	return code == 0 ? changes_drop(machine) : code;
 }

@@ -189,7 +189,7 @@ static void check_options(const struct applying *applying)
 	struct plan *plan = applying->plan;
 	plan_check_skips(plan);
 	if (plan->machine->version >= FEATURE_APPLY_SKIPS && !applying->makes_revision &&
-	    plan->command->registering.commit.size != 0)
+	    plan->command->register_->commit.len != 0)
 		buffer_append_string(applying->warnings,
 		                     "warning: the message is not kept, because there is no new revision\n");
 }
@@ -314,7 +314,7 @@ static int save_revision(struct plan *plan)
 	bool has_notes = machine->version >= FEATURE_APPLY_SKIPS;
 	const struct project_source source = {buffer_slice(&files), buffer_slice(&attachments),
 	                                      buffer_slice(&plan->summary),
-	                                      has_notes ? plan->command->registering.commit : SLICE("")};
+	                                      has_notes ? to_slice(plan->command->register_->commit) : SLICE("")};
 	int code = has_notes ? catalog_project_keep_outcome(machine->catalog, plan->project) : 0;
 	plan->project->revision++;
 	if (code == 0)
@@ -341,15 +341,16 @@ static bool has_unfinished_batch(const struct machine *machine, const struct pro
 /* A schedule that has nothing to wait for switches in the same command as its workflow. */
 static int switch_schedules(struct machine *machine, struct project *project)
 {
-	struct project_item *items = arena_alloc(&project->arena, (project->count + 1) * sizeof *items);
-	struct project_change advance = {.expected = project->entry, .items = items};
+	Log__ProjectItem *items = arena_alloc(&project->arena, (project->count + 1) * sizeof *items);
+	Log__ProjectChange advance = LOG_PROJECT_CHANGE(.expected = project->entry,
+	                                                .items = LOG_LIST(&project->arena, items, project->count));
 	bool migrates = has_unfinished_batch(machine, project);
 	EACH_SERVICE (service, project) {
 		const struct definition *job = project_step_definition(machine, service);
 		if (job != NULL && job->job->type == JOB_PERIODIC &&
 		    ((job->job->need_count == 0 && !(migrates && service->workflow_version != 0)) ||
 		     project_step_stops(service)))
-			items[advance.item_count++].name = service->job_name;
+			items[advance.n_items++] = LOG_PROJECT_ITEM(.name = to_bytes(service->job_name));
 	}
 	return project_advance(machine, project, &advance);
 }
@@ -372,7 +373,7 @@ int plan_apply(struct plan *plan, struct buffer *diagnostics)
 	plan->project->is_applied = true;
 	plan->reverted_to = plan->change->revert_to;
 	int code = 0;
-	if (plan->trial != NULL && project_names_have(plan->change->services, SLICE(PROJECT_LAST_GOOD)))
+	if (plan->trial != NULL && CHANGE_NAMES(plan->change, services, SLICE(PROJECT_LAST_GOOD)))
 		code = project_way_back(plan->machine, plan->project, &(uint64_t){0}, diagnostics);
 	if (plan->trial == NULL)
 		code = register_unit(plan->machine, plan->command, &real, diagnostics, &answer);

@@ -8,12 +8,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-bool command_is_apply(const struct command *command)
+bool command_is_apply(const Log__Entry *command)
 {
-	return command->kind == COMMAND_PROJECT && command->registering.project->action == PROJECT_APPLY;
+	return command_kind(command) == COMMAND_REGISTER && command->register_->project != NULL &&
+	       command->register_->project->action == PROJECT_APPLY;
 }
 
-int project_check_size(const struct command *command, const struct registration *trial, struct error *error)
+int project_check_size(const Log__Entry *command, const struct registration *trial, struct error *error)
 {
 	bool applies = command_is_apply(command);
 	unsigned limit = applies ? PROJECT_DEFINITIONS_MAX : PROJECT_SERVICES_MAX;
@@ -73,7 +74,7 @@ static bool has_other_kind(struct plan *plan)
 
 static int change_project(struct plan *plan, struct buffer *diagnostics)
 {
-	const struct project_change *change = plan->change;
+	const Log__ProjectChange *change = plan->change;
 	struct project *project = plan->project;
 	if (has_other_kind(plan))
 		return 0;
@@ -132,11 +133,11 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 static int run(struct plan *plan, struct buffer *diagnostics)
 {
 	struct project project;
-	const struct project_change *change = plan->change = plan->command->registering.project;
+	const Log__ProjectChange *change = plan->change = plan->command->register_->project;
 	plan->project = &project;
 	plan->entry = plan->trial != NULL ? UINT64_MAX : plan->machine->applied_index;
 	plan->changes.resets_scales = change->action != PROJECT_APPLY;
-	int code = catalog_project_read(plan->machine->catalog, change->name, &project);
+	int code = catalog_project_read(plan->machine->catalog, to_slice(change->name), &project);
 	plan->is_strict = change->action == PROJECT_REVERT ? project.is_strict : change->strict;
 	plan->ends_strictness = change->action == PROJECT_UP && project.is_strict && !change->strict;
 	plan->changes.refuses_routes = change->action == PROJECT_APPLY || plan->is_strict;
@@ -169,7 +170,7 @@ static void end_response(struct plan *plan, struct buffer *diagnostics)
 static void judge_left_volume(void *context, const struct planned *job, struct slice volume)
 {
 	struct plan *plan = context;
-	const struct project_change *change = plan->change;
+	const Log__ProjectChange *change = plan->change;
 	char *fact = mem_format("job %.*s leaves its volume %.*s behind, with its data", SLICE_ARGS(job->before->name),
 	                        SLICE_ARGS(volume));
 	if (change->action == PROJECT_REVERT && plan->is_strict && change->revert_to == 0)
@@ -177,7 +178,7 @@ static void judge_left_volume(void *context, const struct planned *job, struct s
 		               plan->reverted_to);
 	else if (change->action == PROJECT_REVERT)
 		buffer_format(plan->volume_warnings, "warning: %s\n", fact);
-	else if (change->action == PROJECT_APPLY && project_names_have(change->remove, volume))
+	else if (change->action == PROJECT_APPLY && CHANGE_NAMES(change, remove, volume))
 		plan->abandoned++;
 	else if (change->action == PROJECT_APPLY && job->after != NULL)
 		changes_refuse(&plan->changes, "%s; keep that name, or add --abandon-volume %.*s", fact,
@@ -191,11 +192,11 @@ static void write_plan(struct plan *plan, struct buffer *diagnostics, struct jso
 	plan->changes.leaves_volume = judge_left_volume;
 	plan->changes.context = plan;
 	changes_write(plan->machine, &plan->changes, json);
-	if (command_is_apply(plan->command) && plan->abandoned < plan->command->registering.project->remove.count)
+	if (command_is_apply(plan->command) && plan->abandoned < plan->command->register_->project->n_remove)
 		buffer_append_string(diagnostics, "warning: --abandon-volume names a volume that is not left behind\n");
 }
 
-int project_plan(struct machine *machine, const struct command *command, const struct registration *trial,
+int project_plan(struct machine *machine, const Log__Entry *command, const struct registration *trial,
                  struct buffer *diagnostics, struct buffer *out, struct error *error)
 {
 	struct plan plan = {machine, command, .trial = trial, .changes.has_details = true, .json.out = out};
@@ -207,7 +208,7 @@ int project_plan(struct machine *machine, const struct command *command, const s
 }
 
 /* A dry run before the real one. It either refuses the command, or writes its plan as further members of the response. */
-static int plan_first(struct machine *machine, const struct command *command, struct buffer *diagnostics,
+static int plan_first(struct machine *machine, const Log__Entry *command, struct buffer *diagnostics,
                       struct buffer *members, struct answer *ret_answer)
 {
 	struct registration trial = {0};
@@ -231,9 +232,9 @@ static int plan_first(struct machine *machine, const struct command *command, st
 	return code;
 }
 
-int apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_project(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	const struct project_change *change = command->registering.project;
+	const Log__ProjectChange *change = command->register_->project;
 	struct buffer response = BUFFER_EMPTY;
 	struct buffer diagnostics = BUFFER_EMPTY;
 	struct buffer planned = BUFFER_EMPTY;

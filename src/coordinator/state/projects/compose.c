@@ -12,10 +12,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-bool project_names_have(struct project_names names, struct slice name)
+bool project_names_have(const ProtobufCBinaryData *names, size_t count, struct slice name)
 {
-	for (size_t i = 0; i < names.count; i++) {
-		if (slice_equal(names.all[i], name))
+	for (size_t i = 0; i < count; i++) {
+		if (slice_equal(to_slice(names[i]), name))
 			return true;
 	}
 	return false;
@@ -23,7 +23,7 @@ bool project_names_have(struct project_names names, struct slice name)
 
 bool plan_is_for_run(const struct plan *plan)
 {
-	return plan->change->action == PROJECT_UP && project_names_have(plan->change->services, SLICE(PROJECT_FOR_RUN));
+	return plan->change->action == PROJECT_UP && CHANGE_NAMES(plan->change, services, SLICE(PROJECT_FOR_RUN));
 }
 
 bool plan_has_step(const struct plan *plan, const struct project_service *service)
@@ -117,16 +117,17 @@ void plan_stop(struct plan *plan, struct project_service *service, enum project_
 
 /* --- up and revert --- */
 
-static bool is_new_secret(const struct plan *plan, const struct project_item *secret)
+static bool is_new_secret(const struct plan *plan, const Log__ProjectItem *secret)
 {
-	return secret->equal.size == 0 || !slice_equal(secret->equal, machine_secret(plan->machine, secret->name));
+	return secret->equal.len == 0 ||
+	       !slice_equal(to_slice(secret->equal), machine_secret(plan->machine, to_slice(secret->name)));
 }
 
 static bool changes_secret(const struct plan *plan, struct slice name)
 {
-	for (size_t i = 0; i < plan->change->item_count; i++) {
-		if (slice_equal(name, plan->change->items[i].name))
-			return is_new_secret(plan, &plan->change->items[i]);
+	for (size_t i = 0; i < plan->change->n_items; i++) {
+		if (slice_equal(name, to_slice(plan->change->items[i]->name)))
+			return is_new_secret(plan, plan->change->items[i]);
 	}
 	return false;
 }
@@ -148,7 +149,7 @@ bool plan_service(struct plan *plan, struct project_service *service, const stru
 	const struct job *job = job_named(plan->machine, service->job_name);
 	bool is_under_way = service->state == STEP_WAITING && project_step_updates(service) &&
 	                    service->target == definition->version;
-	bool is_forced = project_names_have(plan->change->recreate, service->name);
+	bool is_forced = CHANGE_NAMES(plan->change, recreate, service->name);
 	bool for_secret = restarts_for_secret(plan, definition->job) &&
 	                  (job == NULL || restarts_for_secret(plan, job->definition->job));
 	bool recreates = is_forced || for_secret || (service->step == STEP_RECREATE && service->state != STEP_DONE);
@@ -191,8 +192,7 @@ static int is_batch_current(const struct plan *plan, const struct project_servic
 static int plan_versions(struct plan *plan, const struct registered *versions, size_t count, struct buffer *warnings)
 {
 	bool changes = plan->secrets_change;
-	bool has_service = plan->change->services.count - plan_jobs_to_skip(plan).count >
-	                   (plan_is_for_run(plan) ? 1U : 0U);
+	bool has_service = plan->change->n_services - plan_skip_count(plan) > (plan_is_for_run(plan) ? 1U : 0U);
 	for (size_t i = 0; i < count; i++) {
 		const struct definition *definition = versions[i].definition;
 		struct project_service *service = project_service_add(plan->project, definition);
@@ -201,7 +201,7 @@ static int plan_versions(struct plan *plan, const struct registered *versions, s
 		                       : !plan_service(plan, service, definition);
 		if (current < 0)
 			return current;
-		changes = changes || !current || project_names_have(plan->change->recreate, service->name);
+		changes = changes || !current || CHANGE_NAMES(plan->change, recreate, service->name);
 		has_service = has_service || !is_batch;
 	}
 	int code = 0;
@@ -317,17 +317,17 @@ static int check_up(struct plan *plan, struct error *refusal)
 {
 	struct registration trial = {0};
 	size_t secrets = machine_secret_count(plan->machine);
-	for (const struct project_item *item = plan->change->items;
-	     item < plan->change->items + plan->change->item_count; item++) {
-		secrets += machine_secret(plan->machine, item->name).size == 0;
+	for (size_t i = 0; i < plan->change->n_items; i++) {
+		const Log__ProjectItem *item = plan->change->items[i];
+		secrets += machine_secret(plan->machine, to_slice(item->name)).size == 0;
 		plan->secrets_change = plan->secrets_change || is_new_secret(plan, item);
 		if (is_new_secret(plan, item))
-			buffer_format(&plan->changes.secrets, "%.*s\n", SLICE_ARGS(item->name));
+			buffer_format(&plan->changes.secrets, "%.*s\n", SLICE_ARGS(to_slice(item->name)));
 	}
 	if (secrets > USER_SECRETS_MAX)
 		return error_set(refusal, ERR_LIMIT, "the cluster would exceed its limit of %d secrets; delete some",
 		                 USER_SECRETS_MAX);
-	if (plan->command->registering.file_count == 0)
+	if (plan->command->register_->n_files == 0)
 		return 0;
 	int code = register_command(plan->machine, plan->command, true, &trial, NULL, refusal);
 	if (code != 0)
@@ -335,8 +335,8 @@ static int check_up(struct plan *plan, struct error *refusal)
 	code = project_check_size(plan->command, &trial, refusal);
 	for (uint32_t i = 0; i < trial.count && code == 0; i++)
 		code = check_definition(plan, trial.entries[i].definition, refusal);
-	for (size_t i = 0; i < plan->change->item_count && code == 0; i++)
-		code = check_secret(plan, &trial, plan->change->items[i].name, refusal);
+	for (size_t i = 0; i < plan->change->n_items && code == 0; i++)
+		code = check_secret(plan, &trial, to_slice(plan->change->items[i]->name), refusal);
 	registration_finish(&trial);
 	return code;
 }
@@ -344,10 +344,9 @@ static int check_up(struct plan *plan, struct error *refusal)
 static int put_secrets(struct plan *plan)
 {
 	int code = 0;
-	for (size_t i = 0; i < plan->change->item_count && code == 0; i++) {
-		const struct project_item *item = &plan->change->items[i];
-		struct command put = {.kind = COMMAND_PUT_SECRET,
-		                      .secret = {.name = item->name, .envelope = item->value}};
+	for (size_t i = 0; i < plan->change->n_items && code == 0; i++) {
+		const Log__ProjectItem *item = plan->change->items[i];
+		Log__Entry put = ENTRY_PUT_SECRET(.name = item->name, .envelope = item->value);
 		struct answer answer = {0};
 		code = is_new_secret(plan, item) ? apply_secrets(plan->machine, &put, &answer) : 0;
 		assert(answer.code == 0);
@@ -377,7 +376,7 @@ int plan_up(struct plan *plan, struct buffer *diagnostics)
 	int code = 0;
 	if (check_up(plan, &plan->refusal) != 0)
 		return 0;
-	if (plan->command->registering.file_count > 0) {
+	if (plan->command->register_->n_files > 0) {
 		const struct registration *versions = plan->trial != NULL ? plan->trial : &registration;
 		if (plan->trial == NULL &&
 		    (code = register_unit(plan->machine, plan->command, &registration, diagnostics, &answer)) != 0)
@@ -391,15 +390,15 @@ int plan_up(struct plan *plan, struct buffer *diagnostics)
 	EACH_SERVICE (service, plan->project) {
 		if (plan_has_step(plan, service))
 			continue;
-		if (project_names_have(plan->change->services, service->name)) {
+		if (CHANGE_NAMES(plan->change, services, service->name)) {
 			plan_keep(plan, service);
 			respond(plan, service, "kept");
-		} else if (plan->change->remove_orphans || project_names_have(plan->change->remove, service->name)) {
+		} else if (plan->change->remove_orphans || CHANGE_NAMES(plan->change, remove, service->name)) {
 			plan_stop(plan, service, STEP_REMOVE);
 		}
 	}
 	plan->project->is_strict = plan->change->strict;
-	plan->project->volumes = plan->change->volumes;
+	plan->project->volumes = to_slice(plan->change->volumes);
 	return code != 0 || plan->trial != NULL ? code : put_secrets(plan);
 }
 
@@ -407,8 +406,7 @@ int plan_up(struct plan *plan, struct buffer *diagnostics)
 static int find_default_revision(const struct plan *plan, uint64_t *ret_revision, struct buffer *diagnostics)
 {
 	struct project *project = plan->project;
-	int is_revert = plan_jobs_to_skip(plan).count > 0 ? catalog_project_is_revert(plan->machine->catalog, project)
-	                                                  : 0;
+	int is_revert = plan_skip_count(plan) > 0 ? catalog_project_is_revert(plan->machine->catalog, project) : 0;
 	int is_done = is_revert == 1 ? project_is_rolled_out(plan->machine, project, &(struct slice){0}) : 1;
 	if (is_revert < 0 || is_done < 0)
 		return is_revert < 0 ? is_revert : is_done;
@@ -532,22 +530,22 @@ static void select_service(const struct plan *plan, const struct project_service
 
 int plan_control(struct plan *plan)
 {
-	const struct project_change *change = plan->change;
+	const Log__ProjectChange *change = plan->change;
 	bool *selected = arena_alloc(&plan->project->arena, (plan->project->count + 1) * sizeof *selected);
-	bool is_for_all = change->services.count == 0;
+	bool is_for_all = change->n_services == 0;
 	bool any = false;
-	for (size_t i = 0; i < change->services.count; i++) {
+	for (size_t i = 0; i < change->n_services; i++) {
 		bool found = false;
 		EACH_SERVICE (service, plan->project) {
-			if (!is_present(plan, service) || !slice_equal(service->name, change->services.all[i]))
+			if (!is_present(plan, service) || !slice_equal(service->name, to_slice(change->services[i])))
 				continue;
 			select_service(plan, service, selected);
 			found = true;
 		}
 		if (!found) {
 			error_set(&plan->refusal, ERR_NOT_FOUND,
-			          "the project %.*s has no service \"%.*s\"; `up` adds one", SLICE_ARGS(change->name),
-			          SLICE_ARGS(change->services.all[i]));
+			          "the project %.*s has no service \"%.*s\"; `up` adds one",
+			          SLICE_ARGS(to_slice(change->name)), SLICE_ARGS(to_slice(change->services[i])));
 			return 0;
 		}
 	}
@@ -561,12 +559,12 @@ int plan_control(struct plan *plan)
 		else if (change->action == PROJECT_STOP)
 			plan_stop(plan, service, STEP_STOP);
 		else
-			plan_start(plan, service, project_names_have(change->services, service->name));
+			plan_start(plan, service, CHANGE_NAMES(change, services, service->name));
 		any = true;
 	}
 	if (!any && change->action != PROJECT_DOWN)
 		error_set(&plan->refusal, ERR_CONFLICT, "the project %.*s is down; use `up` or `revert`",
-		          SLICE_ARGS(change->name));
+		          SLICE_ARGS(to_slice(change->name)));
 	bool stops_one_offs = change->action == PROJECT_DOWN && is_for_all;
 	return stops_one_offs ? project_stop_jobs(plan->machine, plan->project, SLICE("")) : 0;
 }

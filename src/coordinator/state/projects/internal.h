@@ -16,8 +16,8 @@
 /* A command while it is being decided. */
 struct plan {
 	struct machine *machine;
-	const struct command *command;
-	const struct project_change *change;
+	const Log__Entry *command;
+	const Log__ProjectChange *change;
 	struct project *project;
 	const struct registration *trial; /* not NULL: this is a dry run, with these definitions */
 	uint64_t entry;                   /* marks the services to which it has given a step */
@@ -37,7 +37,9 @@ struct plan {
 int plan_up(struct plan *plan, struct buffer *diagnostics);
 int plan_revert(struct plan *plan, struct slice adopted, struct buffer *diagnostics);
 int plan_control(struct plan *plan);
-bool project_names_have(struct project_names names, struct slice name);
+/* Whether a repeated field of a Log__ProjectChange has the name. */
+#define CHANGE_NAMES(change, field, name) project_names_have((change)->field, (change)->n_##field, name)
+bool project_names_have(const ProtobufCBinaryData *names, size_t count, struct slice name);
 bool plan_is_for_run(const struct plan *plan);
 bool plan_has_step(const struct plan *plan, const struct project_service *service);
 bool plan_service(struct plan *plan, struct project_service *service, const struct definition *definition);
@@ -49,7 +51,7 @@ int plan_apply(struct plan *plan, struct buffer *diagnostics);
 int plan_save_apply(struct plan *plan);
 
 /* skips.c */
-struct project_names plan_jobs_to_skip(const struct plan *plan);
+size_t plan_skip_count(const struct plan *plan); /* Their names are the `services` of the change. */
 /* Gives the service its step and returns true, if the command skips it. If the command leaves the project unchanged, a job
  * that was skipped stays so. */
 bool plan_skip(struct plan *plan, struct project_service *service, const struct definition *definition,
@@ -74,10 +76,10 @@ void project_set_targets(struct project *project, struct slice services);
 
 /* steps.c */
 /* Stores `awaited` of the change for the services to which it has given a step. */
-int project_note_awaited(struct machine *machine, struct project *project, const struct project_change *change);
+int project_note_awaited(struct machine *machine, struct project *project, const Log__ProjectChange *change);
 /* The job whose routes the service takes over if its step starts a new one, or 0. */
 uint64_t project_continued_job(const struct machine *machine, const struct project_service *service);
-int project_advance(struct machine *machine, struct project *project, const struct project_change *change);
+int project_advance(struct machine *machine, struct project *project, const Log__ProjectChange *change);
 /* Sets `refusal` if this version cannot be run now. */
 int project_check_version(const struct machine *machine, const struct definition *definition, struct error *refusal);
 /* Stops the project's jobs of this name. With an empty name, it stops its one-off tasks. */

@@ -21,16 +21,16 @@
  * `revert_to`, so the response names the skipped revisions. */
 #define PROJECT_LAST_GOOD "(last good)"
 
-bool command_is_apply(const struct command *command);
+bool command_is_apply(const Log__Entry *command);
 /* definitions.c: its sources as the table `unit` has them, without the texts of templates. */
-void command_print_sources(const struct command *command, struct buffer *files, struct buffer *attachments);
+void command_print_sources(const Log__Entry *command, struct buffer *files, struct buffer *attachments);
 /* Refuses more definitions than the project of this command may have. */
-int project_check_size(const struct command *command, const struct registration *trial, struct error *error);
+int project_check_size(const Log__Entry *command, const struct registration *trial, struct error *error);
 /* The response to a dry run of `up` or `apply`, whose files were compiled into `trial`. It changes nothing. */
-int project_plan(struct machine *machine, const struct command *command, const struct registration *trial,
+int project_plan(struct machine *machine, const Log__Entry *command, const struct registration *trial,
                  struct buffer *diagnostics, struct buffer *out, struct error *error);
 
-int apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_project(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 /* The job has been run or stopped by another command, which a step that still waits must not undo. */
 int project_cancel_step(struct machine *machine, const struct definition *definition);
 /* resume.c: these ignore the jobs outside applied projects. */

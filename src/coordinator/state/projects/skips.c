@@ -2,12 +2,12 @@
  * `compose revert` share these rules. The names travel as the `services` of the change. */
 #include "coordinator/state/projects/internal.h"
 
-struct project_names plan_jobs_to_skip(const struct plan *plan)
+size_t plan_skip_count(const struct plan *plan)
 {
 	bool reverts_applied = plan->project->is_applied && plan->reverted_to != 0;
 	bool may_skip = plan->change->action != PROJECT_UP &&
 	                plan->machine->version >= (reverts_applied ? FEATURE_APPLY_SKIPS : FEATURE_SKIP_ANYWHERE);
-	return may_skip ? plan->change->services : (struct project_names){0};
+	return may_skip ? plan->change->n_services : 0;
 }
 
 /* Nothing is updated under a migration, so it must not be running. */
@@ -17,7 +17,7 @@ bool plan_skip(struct plan *plan, struct project_service *service, const struct 
 	bool is_applied = plan->project->is_applied;
 	bool stays_skipped = is_unchanged && project_skips(plan->project, service);
 	if (definition->job->type != JOB_BATCH ||
-	    !(stays_skipped || project_names_have(plan_jobs_to_skip(plan), service->name)))
+	    !(stays_skipped || project_names_have(plan->change->services, plan_skip_count(plan), service->name)))
 		return false;
 	if (machine_job(plan->machine, service->job) != NULL)
 		changes_refuse(&plan->changes,
@@ -36,15 +36,15 @@ bool plan_skip(struct plan *plan, struct project_service *service, const struct 
 
 void plan_check_skips(struct plan *plan)
 {
-	struct project_names names = plan_jobs_to_skip(plan);
-	for (size_t i = 0; i < names.count; i++) {
-		bool is_known = slice_is(names.all[i], PROJECT_LAST_GOOD);
+	for (size_t i = 0; i < plan_skip_count(plan); i++) {
+		struct slice name = to_slice(plan->change->services[i]);
+		bool is_known = slice_is(name, PROJECT_LAST_GOOD);
 		EACH_SERVICE (service, plan->project)
 			is_known = is_known ||
-			           (slice_equal(service->name, names.all[i]) && project_skips(plan->project, service));
+			           (slice_equal(service->name, name) && project_skips(plan->project, service));
 		if (!is_known)
 			changes_refuse(&plan->changes,
 			               "%.*s cannot be skipped, because it is not a batch job that this revision needs",
-			               SLICE_ARGS(names.all[i]));
+			               SLICE_ARGS(name));
 	}
 }

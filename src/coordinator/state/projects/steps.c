@@ -26,7 +26,7 @@ static msec bounded(struct slice object, const char *name)
 }
 
 /* A command that only awaits a service must not change what another has asked for its update. */
-int project_note_awaited(struct machine *machine, struct project *project, const struct project_change *change)
+int project_note_awaited(struct machine *machine, struct project *project, const Log__ProjectChange *change)
 {
 	int code = 0;
 	EACH_SERVICE (service, project) {
@@ -38,7 +38,8 @@ int project_note_awaited(struct machine *machine, struct project *project, const
 		    ((code = catalog_awaited_read(machine->catalog, service->job_name, service->job, &row)) != 0 ||
 		     row.undo))
 			continue;
-		struct slice asked = json_get(change->awaited, arena_string(&project->arena, service->job_name));
+		struct slice asked = json_get(to_slice(change->awaited),
+		                              arena_string(&project->arena, service->job_name));
 		row = (struct catalog_awaited){bounded(asked, "grace_ms"), bounded(asked, "interval_ms"),
 		                               bounded(asked, "timeout_ms"), (uint32_t)bounded(asked, "retries"),
 		                               json_get_bool(asked, "undo") && project_step_updates(service)};
@@ -131,19 +132,18 @@ int project_stop_jobs(struct machine *machine, const struct project *project, st
 }
 
 /* These are refused only for jobs that they do not apply to, such as the restart of a periodic job. */
-static int change_job(struct machine *machine, const struct command *command)
+static int change_job(struct machine *machine, const Log__Entry *command)
 {
 	struct answer answer = {0};
-	int code = command->kind == COMMAND_ROLLOUT ? apply_rollout(machine, command, &answer)
-	                                            : apply_scale_job(machine, command, &answer);
+	int code = command_kind(command) == COMMAND_ROLLOUT ? apply_rollout(machine, command, &answer)
+	                                                    : apply_scale_job(machine, command, &answer);
 	text_release(answer.text);
 	return code;
 }
 
 static int restart(struct machine *machine, const struct job *job)
 {
-	return change_job(machine, &(struct command){.kind = COMMAND_ROLLOUT,
-	                                             .rollout = {.job = job->id, .action = ROLLOUT_RESTART}});
+	return change_job(machine, &ENTRY_ROLLOUT(.job = job->id, .action = ROLLOUT_RESTART));
 }
 
 static int run(struct machine *machine, struct project *project, struct project_service *service,
@@ -161,7 +161,7 @@ static int run(struct machine *machine, struct project *project, struct project_
 		            job_same_tasks(machine, job_placed_definition(job)->job, definition->job));
 	int code = job_run(machine, definition, &job);
 	if (code == 0)
-		code = build_deployed(machine, definition, &(struct command){0}, &warnings);
+		code = build_deployed(machine, definition, &ENTRY_REGISTER(), &warnings);
 	if (project_step_updates(service))
 		service->reason = (struct slice){arena_string(&project->arena, buffer_slice(&warnings)), warnings.size};
 	else if (definition->job->type == JOB_BATCH && definition->version == service->target)
@@ -178,8 +178,7 @@ static int run(struct machine *machine, struct project *project, struct project_
 	service->version = definition->version;
 	service->count = project_step_updates(service) ? definition->job->count : service->count;
 	if (code == 0 && job_kind(job) == JOB_SERVICE && job->count != service->count && !project->is_applied)
-		code = change_job(machine, &(struct command){.kind = COMMAND_SCALE_JOB,
-		                                             .scale_job = {.job = job->id, .count = service->count}});
+		code = change_job(machine, &ENTRY_SCALE_JOB(.job = job->id, .count = service->count));
 	return code;
 }
 
@@ -259,24 +258,24 @@ static int fail_early_runs(struct machine *machine, const struct project_service
 	return code;
 }
 
-int project_advance(struct machine *machine, struct project *project, const struct project_change *change)
+int project_advance(struct machine *machine, struct project *project, const Log__ProjectChange *change)
 {
 	int code = 0;
 	if (project->entry != change->expected)
 		return 0; /* Another command came after the leader's decision. */
 	if (project->is_applied)
 		project_note_progress(machine, project->name);
-	for (const struct project_item *item = change->items; item < change->items + change->item_count && code == 0;
-	     item++) {
-		struct project_service *service = project_service_of(project, item->name);
+	for (size_t i = 0; i < change->n_items && code == 0; i++) {
+		const Log__ProjectItem *item = change->items[i];
+		struct project_service *service = project_service_of(project, to_slice(item->name));
 		if (service == NULL || service->state != STEP_WAITING)
 			continue;
 		uint64_t earlier = service->job;
-		bool restarts = item->value.size != 0 && slice_is(service->reason, RESTART_IF_BLOCKED);
-		if (item->value.size != 0)
-			block(project, service, item->value);
+		bool restarts = item->value.len != 0 && slice_is(service->reason, RESTART_IF_BLOCKED);
+		if (item->value.len != 0)
+			block(project, service, to_slice(item->value));
 		service->step = restarts ? STEP_RESTART : service->step;
-		if (item->value.size == 0 || restarts)
+		if (item->value.len == 0 || restarts)
 			code = take_step(machine, project, service);
 		if (code == 0 && service->state == STEP_DONE)
 			code = verdict_reset(machine, job_find(machine, service->job));

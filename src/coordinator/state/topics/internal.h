@@ -9,7 +9,7 @@
 #include "coordinator/state/topics/topics.h"
 
 /* topics.c */
-int apply_topics(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_topics(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 /* It goes, and with the last one its topic does. */
 int publication_remove(struct machine *machine, struct publication *publication);
 int subscription_remove(struct machine *machine, struct subscription *subscription);

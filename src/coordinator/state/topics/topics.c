@@ -198,19 +198,20 @@ static int close_sessions_of_ended_tasks(struct machine *machine, const struct t
 }
 
 /* May this be published of a topic that there is? */
-static bool fits(const struct machine *machine, const struct topic *topic, const struct command *command, struct answer *ret_answer)
+static bool fits(const struct machine *machine, const struct topic *topic, const Log__Entry *command,
+                 struct answer *ret_answer)
 {
 	if (topic->partitions == 0 && topic->kind != TOPIC_KEEPER)
 		*ret_answer = answer_taken(machine, TAILQ_FIRST(&topic->publications));
-	else if (topic->kind != command->publish.kind)
-		*ret_answer = answer_kind(topic, command->publish.kind);
-	else if (topic->partitions != command->publish.partitions)
+	else if (topic->kind != command->publish->kind)
+		*ret_answer = answer_kind(topic, command->publish->kind);
+	else if (topic->partitions != command->publish->partitions)
 		*ret_answer = answer_error(ERR_CONFLICT, "topic \"%s\" has %u partitions, not %u", topic->name->data,
-		                           topic->partitions, command->publish.partitions);
-	else if (!slice_equal(text_slice(topic->schema), command->publish.schema))
-		*ret_answer = answer_schema(topic, command->publish.schema);
-	else if (topic->parts != NULL && topic->parts[command->publish.part] != NULL)
-		*ret_answer = answer_taken(machine, topic->parts[command->publish.part]);
+		                           topic->partitions, command->publish->partitions);
+	else if (!slice_equal(text_slice(topic->schema), to_slice(command->publish->schema)))
+		*ret_answer = answer_schema(topic, to_slice(command->publish->schema));
+	else if (topic->parts != NULL && topic->parts[command->publish->part] != NULL)
+		*ret_answer = answer_taken(machine, topic->parts[command->publish->part]);
 	else if (topic->publication_count >= TOPIC_PARTS_MAX)
 		*ret_answer = answer_error(ERR_LIMIT, "topic \"%s\" has %d publications, and may not have more", topic->name->data,
 		                           TOPIC_PARTS_MAX);
@@ -219,10 +220,11 @@ static bool fits(const struct machine *machine, const struct topic *topic, const
 	return false;
 }
 
-static int topic_open(struct machine *machine, const struct command *command, struct topic **ret_topic)
+static int topic_open(struct machine *machine, const Log__Entry *command, struct topic **ret_topic)
 {
-	struct topic *topic = topic_create(machine->applied_index, command->publish.topic, command->publish.kind,
-	                                   command->publish.schema, command->publish.partitions);
+	struct topic *topic = topic_create(machine->applied_index, to_slice(command->publish->topic),
+	                                   command->publish->kind, to_slice(command->publish->schema),
+	                                   command->publish->partitions);
 	struct catalog_topic row = {
 		.id = topic->id,
 		.name = text_slice(topic->name),
@@ -237,14 +239,14 @@ static int topic_open(struct machine *machine, const struct command *command, st
 	return catalog_topic_put(machine->catalog, &row);
 }
 
-static int publication_add(struct machine *machine, struct topic *topic, const struct command *command, uint64_t job)
+static int publication_add(struct machine *machine, struct topic *topic, const Log__Entry *command, uint64_t job)
 {
 	struct publication *publication = mem_zero(sizeof *publication);
 	publication->id = machine->applied_index;
-	publication->part = command->publish.part;
-	publication->address = text_create(command->publish.address);
+	publication->part = command->publish->part;
+	publication->address = text_create(to_slice(command->publish->address));
 	publication->job = job;
-	publication->allocation = command->publish.allocation;
+	publication->allocation = command->publish->allocation;
 	publication->owner = owner_get(machine, command->session);
 	publication->owner->count++;
 	TAILQ_INSERT_TAIL(&publication->owner->publications, publication, in_owner);
@@ -255,7 +257,7 @@ static int publication_add(struct machine *machine, struct topic *topic, const s
 		.topic = topic->id,
 		.part = publication->part,
 		.session = command->session,
-		.address = command->publish.address,
+		.address = to_slice(command->publish->address),
 		.job = job,
 		.allocation = publication->allocation,
 		.published_ms = machine->now,
@@ -263,27 +265,28 @@ static int publication_add(struct machine *machine, struct topic *topic, const s
 	return catalog_publication_put(machine->catalog, &row);
 }
 
-static int apply_publish(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int apply_publish(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct topic *topic = topic_find(machine, command->publish.topic);
+	struct topic *topic = topic_find(machine, to_slice(command->publish->topic));
 	const struct allocation *allocation = NULL;
 	int code = 0;
-	assert(command->publish.partitions == 0 || command->publish.part < command->publish.partitions);
+	assert(command->publish->partitions == 0 || command->publish->part < command->publish->partitions);
 	if (!may_own(machine, command->session, ret_answer))
 		return 0;
 	struct answer refusal;
 	if (topic != NULL && !fits(machine, topic, command, &refusal)) {
 		text_release(refusal.text);
 		code = close_sessions_of_ended_tasks(machine, topic, command->session);
-		topic = topic_find(machine, command->publish.topic);
+		topic = topic_find(machine, to_slice(command->publish->topic));
 		if (code != 0 || (topic != NULL && !fits(machine, topic, command, ret_answer)))
 			return code;
 	}
-	if (command->publish.allocation != 0) {
-		allocation = allocation_find(machine, command->publish.allocation);
+	if (command->publish->allocation != 0) {
+		allocation = allocation_find(machine, command->publish->allocation);
 		if (allocation == NULL) {
-			*ret_answer = answer_error(ERR_NOT_FOUND, "there is no allocation %" PRIu64 " that has not ended",
-			                           command->publish.allocation);
+			*ret_answer = answer_error(ERR_NOT_FOUND,
+			                           "there is no allocation %" PRIu64 " that has not ended",
+			                           command->publish->allocation);
 			return 0;
 		}
 	}
@@ -319,9 +322,9 @@ int publication_remove(struct machine *machine, struct publication *publication)
 	return code;
 }
 
-static int apply_unpublish(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int apply_unpublish(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	uint64_t id = command->unpublish.publication;
+	uint64_t id = command->unpublish->publication;
 	struct publication *publication;
 	HASH_FIND(hh, machine->publications, &id, sizeof id, publication);
 	if (publication == NULL || publication->owner->ended) {
@@ -340,39 +343,40 @@ static int apply_unpublish(struct machine *machine, const struct command *comman
 
 /* --- subscribing --------------------------------------------------------------------------------------------------- */
 
-static struct answer answer_absent(const struct topic *topic, const struct command *command)
+static struct answer answer_absent(const struct topic *topic, const Log__Entry *command)
 {
-	struct slice name = command->subscribe.topic;
+	struct slice name = to_slice(command->subscribe->topic);
 	if (topic == NULL)
 		return answer_error(ERR_NOT_FOUND, "there is no topic \"%.*s\"", SLICE_ARGS(name));
 	if (topic->partitions == 0)
-		return answer_error(ERR_NOT_FOUND, "topic \"%.*s\" is not divided, and has no part %u", SLICE_ARGS(name),
-		                    command->subscribe.part);
+		return answer_error(ERR_NOT_FOUND, "topic \"%.*s\" is not divided, and has no part %u",
+		                    SLICE_ARGS(name), command->subscribe->part);
 	return answer_error(ERR_NOT_FOUND, "nobody publishes part %u of topic \"%.*s\", which has %u partitions",
-	                    command->subscribe.part, SLICE_ARGS(name), topic->partitions);
+	                    command->subscribe->part, SLICE_ARGS(name), topic->partitions);
 }
 
-static int apply_subscribe(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int apply_subscribe(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct topic *topic = topic_find(machine, command->subscribe.topic);
+	struct topic *topic = topic_find(machine, to_slice(command->subscribe->topic));
 	if (!may_own(machine, command->session, ret_answer))
 		return 0;
-	if (topic == NULL || !topic_has(topic, command->subscribe.all, command->subscribe.part)) {
+	if (topic == NULL || !topic_has(topic, command->subscribe->all, command->subscribe->part)) {
 		*ret_answer = answer_absent(topic, command);
 		return 0;
 	}
-	if (command->subscribe.kind != TOPIC_ANY && command->subscribe.kind != topic->kind) {
-		*ret_answer = answer_kind(topic, command->subscribe.kind);
+	if (command->subscribe->kind != TOPIC_ANY && command->subscribe->kind != topic->kind) {
+		*ret_answer = answer_kind(topic, command->subscribe->kind);
 		return 0;
 	}
-	if (command->subscribe.schema.size != 0 && !slice_equal(command->subscribe.schema, text_slice(topic->schema))) {
-		*ret_answer = answer_schema(topic, command->subscribe.schema);
+	if (command->subscribe->schema.len != 0 &&
+	    !slice_equal(to_slice(command->subscribe->schema), text_slice(topic->schema))) {
+		*ret_answer = answer_schema(topic, to_slice(command->subscribe->schema));
 		return 0;
 	}
 	struct subscription *subscription = mem_zero(sizeof *subscription);
 	subscription->id = machine->applied_index;
-	subscription->all = command->subscribe.all;
-	subscription->part = command->subscribe.part;
+	subscription->all = command->subscribe->all;
+	subscription->part = command->subscribe->part;
 	subscription->owner = owner_get(machine, command->session);
 	subscription->owner->count++;
 	TAILQ_INSERT_TAIL(&subscription->owner->subscriptions, subscription, in_owner);
@@ -406,9 +410,9 @@ int subscription_remove(struct machine *machine, struct subscription *subscripti
 	return code;
 }
 
-static int apply_unsubscribe(struct machine *machine, const struct command *command, struct answer *ret_answer)
+static int apply_unsubscribe(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	uint64_t id = command->unsubscribe.subscription;
+	uint64_t id = command->unsubscribe->subscription;
 	struct subscription *subscription;
 	HASH_FIND(hh, machine->subscriptions, &id, sizeof id, subscription);
 	if (subscription == NULL || subscription->topic->ended || subscription->owner->ended) {
@@ -424,9 +428,9 @@ static int apply_unsubscribe(struct machine *machine, const struct command *comm
 	return subscription_remove(machine, subscription);
 }
 
-int apply_topics(struct machine *machine, const struct command *command, struct answer *ret_answer)
+int apply_topics(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	switch (command->kind) {
+	switch (command_kind(command)) {
 	case COMMAND_PUBLISH:
 		return apply_publish(machine, command, ret_answer);
 	case COMMAND_UNPUBLISH:
@@ -436,7 +440,7 @@ int apply_topics(struct machine *machine, const struct command *command, struct 
 	case COMMAND_UNSUBSCRIBE:
 		return apply_unsubscribe(machine, command, ret_answer);
 	default:
-		assert(command->kind == COMMAND_SWEEP);
+		assert(command_kind(command) == COMMAND_SWEEP);
 		return owned_sweep(machine);
 	}
 }

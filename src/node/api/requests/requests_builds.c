@@ -24,11 +24,11 @@ void request_declare_build(const struct request *request)
 	} else if (error.code == 0 && (body->check_only || !(is_new || build_is_refused(machine, build)))) {
 		respond_text(request, buffer_slice(&response));
 	} else {
-		struct command command = {.kind = COMMAND_JOB_CONTROL, .audit.object = build->definition->name};
-		command.job_control = (struct job_control){.action = JOB_ACTION_DECLARE_BUILD,
-		                                           .job_name = build->definition->name,
-		                                           .build = build->definition->version,
-		                                           .text = text};
+		Log__Entry command = LOG_ENTRY(BODY_JOB_CONTROL(),
+		                               .audit = &LOG_AUDIT(.object = to_bytes(build->definition->name)));
+		*command.job_control = LOG_JOB_CONTROL(.action = JOB_ACTION_DECLARE_BUILD,
+		                                       .job_name = to_bytes(build->definition->name),
+		                                       .build = build->definition->version, .text = to_bytes(text));
 		request_propose(request, &command);
 	}
 	buffer_finish(&response);
@@ -61,10 +61,8 @@ int task_check_offer(struct node *node, uint64_t id, const Clusterd__Wire__Offer
 void request_move_instance(const struct request *request)
 {
 	uint64_t instance = request->message->move_instance->instance;
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = JOB_ACTION_MOVE_INSTANCE,
-	                                           .instance = instance,
-	                                           .is_forced = request->message->move_instance->force != 0};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_MOVE_INSTANCE, .instance = instance,
+	                                       .task = request->message->move_instance->force != 0);
 	request_propose(request, &command);
 	calls_request_move(request->node, instance, command.stamp);
 }

@@ -39,40 +39,43 @@ static enum answer_form form_of(const Clusterd__Wire__Request *message)
 	return wait ? ANSWER_AWAITED : handler->form;
 }
 
-static void propose(const struct request *request, struct command *command, struct slice warnings)
+static void propose(const struct request *request, Log__Entry *command, struct slice warnings)
 {
 	struct buffer object = BUFFER_EMPTY;
-	if (request_is_scoped(request) && (command->kind == COMMAND_START || command->kind == COMMAND_RETRY)) {
+	if (request_is_scoped(request) &&
+	    (command_kind(command) == COMMAND_START || command_kind(command) == COMMAND_RETRY)) {
 		const struct credential *credential = scope_credential(request);
 		if (credential == NULL)
 			return;
-		command->scope = credential_client_scope(credential);
+		command->scope = to_bytes(credential_client_scope(credential));
 	}
-	if (command->kind == COMMAND_START || command->kind == COMMAND_SIGNAL)
-		command->envelope = request_envelope(request);
+	if (command_kind(command) == COMMAND_START || command_kind(command) == COMMAND_SIGNAL)
+		request_add_envelope(request, command);
 	const struct request_handler *handler = request_handler_of(request->message);
-	if (handler->audit.action != NULL)
-		audit_describe(request, command, &object);
+	Log__Audit *given = command->audit;
+	Log__Audit audit = handler->audit.action != NULL ? audit_describe(request, given, &object) : LOG_AUDIT();
+	command->audit = audit.action.len != 0 ? &audit : NULL;
 	if (handler->starts_work && request->message->caller != NULL)
-		command->started_by = slice_of(request->message->caller->name);
+		command->started_by = bytes_of(request->message->caller->name);
 	command->session = request->message->session;
 	command->sequence = request->message->sequence;
 	command->answered_below = request->message->answered_below;
-	command->idempotency_key = slice_of(request->message->idempotency_key);
-	command->fingerprint = slice_of(request->message->fingerprint);
+	command->idempotency_key = bytes_of(request->message->idempotency_key);
+	command->fingerprint = bytes_of(request->message->fingerprint);
 	enum answer_form form = form_of(request->message);
 	waiters_add(request->node->waiters,
 	            &(struct waiter){WAIT_ANSWER, command->session, command->sequence, request->connection,
 	                             request->stream, form, warnings.size != 0 ? text_create(warnings) : NULL, 0});
 	node_propose(request->node, command, true);
+	command->audit = given;
 	/* The leader would not notice a client that goes on to wait on another server. */
 	bool is_forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
-	if (command->kind == COMMAND_START && !command->start.many && form == ANSWER_PLAIN && !is_forwarded)
+	if (command_kind(command) == COMMAND_START && !command->start->many && form == ANSWER_PLAIN && !is_forwarded)
 		calls_start_proposed(request->node);
 	buffer_finish(&object);
 }
 
-void request_propose_warning(const struct request *request, struct command *command, struct slice warnings)
+void request_propose_warning(const struct request *request, Log__Entry *command, struct slice warnings)
 {
 	struct arena arena = {0};
 	if ((request->message->n_parts == 0 || parts_add(request, &arena, command)) &&
@@ -81,7 +84,7 @@ void request_propose_warning(const struct request *request, struct command *comm
 	arena_finish(&arena);
 }
 
-void request_propose(const struct request *request, struct command *command)
+void request_propose(const struct request *request, Log__Entry *command)
 {
 	request_propose_warning(request, command, SLICE(""));
 }
@@ -133,27 +136,30 @@ static int check_notice_names(const struct request *request, const struct regist
 
 /* The registration is tried before it is proposed, so that what the log gets is accepted as a rule. When it is only to be
  * checked, this is the answer. False: it was refused, which was answered, or it waits for a registry. */
-static bool check_registration(const struct request *request, const struct command *command, struct buffer *names,
+static bool check_registration(const struct request *request, const Log__Entry *command, struct buffer *names,
                                struct buffer *warnings)
 {
 	struct node *node = request->node;
 	struct buffer diagnostics = BUFFER_EMPTY;
 	struct error error = {0};
 	struct registration registration;
-	size_t file_count = command->registering.file_count;
-	size_t attachment_count = command->registering.attachment_count;
+	size_t file_count = command->register_->n_files;
+	size_t attachment_count = command->register_->n_attachments;
 	struct source_file *files = mem_array(file_count, sizeof *files);
 	struct attachment *attachments = mem_array(attachment_count, sizeof *attachments);
 	for (size_t i = 0; i < file_count; i++)
-		files[i] = (struct source_file){command->registering.files[i].path, command->registering.files[i].text};
+		files[i] = (struct source_file){to_slice(command->register_->files[i]->path),
+		                                to_slice(command->register_->files[i]->text)};
 	for (size_t i = 0; i < attachment_count; i++)
-		attachments[i] = (struct attachment){command->registering.attachments[i].path,
-		                                     command->registering.attachments[i].hash,
-		                                     command->registering.attachments[i].content};
-	int code = registry_register_as(machine_registry(node->machine), versions_current(node), command_is_apply(command), files,
-	                                file_count, attachments, attachment_count, true, &registration, &diagnostics, &error);
+		attachments[i] = (struct attachment){to_slice(command->register_->attachments[i]->path),
+		                                     to_slice(command->register_->attachments[i]->hash),
+		                                     to_slice(command->register_->attachments[i]->content)};
+	int code = registry_register_as(machine_registry(node->machine), versions_current(node),
+	                                command_is_apply(command), files, file_count, attachments, attachment_count,
+	                                true, &registration, &diagnostics, &error);
 	/* Apply refuses this too, but the checks below compare each service with all others. */
-	if (code == 0 && command->kind == COMMAND_PROJECT && (code = project_check_size(command, &registration, &error)) != 0) {
+	if (code == 0 && command->register_->project != NULL &&
+	    (code = project_check_size(command, &registration, &error)) != 0) {
 		registration_finish(&registration);
 		buffer_clear(&diagnostics);
 	}
@@ -170,8 +176,8 @@ static bool check_registration(const struct request *request, const struct comma
 			code = node_check_zones(node, &registration, &error);
 		if (code == 0)
 			code = builds_check_registration(node->machine, &registration, &error);
-		bool plans_project = command->kind == COMMAND_PROJECT && body->project->dry_run;
-		if (code == 0 && command->kind != COMMAND_PROJECT && (body->plan || body->check_only))
+		bool plans_project = command->register_->project != NULL && body->project->dry_run;
+		if (code == 0 && command->register_->project == NULL && (body->plan || body->check_only))
 			registration_warn(node->machine, &registration, true, &diagnostics);
 		if (code == 0 && body->plan && body->n_secrets == 0)
 			plan_warn_of_secrets(node, &registration, &diagnostics);
@@ -180,7 +186,7 @@ static bool check_registration(const struct request *request, const struct comma
 			                     body->plan || body->check_only ? &diagnostics : warnings);
 		if (code == 0 && body->plan && !plans_project)
 			plan_answer(request, &registration, buffer_slice(&diagnostics));
-		else if (code == 0 && (body->run_jobs || command->kind == COMMAND_PROJECT))
+		else if (code == 0 && (body->run_jobs || command->register_->project != NULL))
 			code = check_jobs(node, &registration, body->check_build, command_is_apply(command), &error);
 		if (code == 0 && plans_project)
 			respond_project_plan(request, command, &registration, &diagnostics);
@@ -224,11 +230,11 @@ static bool check_contents(const struct request *request)
 	return true;
 }
 
-static bool check_line_ends(const struct request *request, const struct command_file *files, size_t count)
+static bool check_line_ends(const struct request *request, const Log__SourceFile *files, size_t count)
 {
 	struct error error;
 	for (size_t i = 0; i < count; i++) {
-		if (hidden_lines_check(files[i].path, files[i].text, &error) != 0) {
+		if (hidden_lines_check(to_slice(files[i].path), to_slice(files[i].text), &error) != 0) {
 			request_refuse(request, ERR_INVALID, "%s", error.text);
 			return false;
 		}
@@ -255,48 +261,43 @@ void request_register(const struct request *request)
 	if (request->message->caller != NULL && request->message->caller->kind == CREDENTIAL_TASK)
 		request_declare_build(request);
 	else
-		request_register_as(request, (struct command){.kind = body->run_jobs ? COMMAND_RUN_JOBS : COMMAND_REGISTER});
+		request_register_as(request, ENTRY_REGISTER(.run_jobs = body->run_jobs));
 }
 
-void request_register_as(const struct request *request, struct command command)
+void request_register_as(const struct request *request, Log__Entry command)
 {
 	const Clusterd__Wire__Register *body = request->message->register_;
-	struct command_file *files = mem_array(body->n_files, sizeof *files);
-	struct command_attachment *attachments = mem_array(body->n_attachments, sizeof *attachments);
+	struct arena arena = {0};
+	Log__SourceFile *files = arena_alloc(&arena, body->n_files * sizeof *files);
+	Log__Attachment *attachments = arena_alloc(&arena, body->n_attachments * sizeof *attachments);
 	for (size_t i = 0; i < body->n_files; i++)
-		files[i] = (struct command_file){
-			slice_of(body->files[i]->path),
-			{(const char *)body->files[i]->text.data, body->files[i]->text.len},
-		};
+		files[i] = LOG_SOURCE_FILE(.path = bytes_of(body->files[i]->path), .text = body->files[i]->text);
 	for (size_t i = 0; i < body->n_attachments; i++) {
 		const Clusterd__Wire__Attachment *from = body->attachments[i];
-		attachments[i] = (struct command_attachment){slice_of(from->path),
-		                                             slice_of(from->hash),
-		                                             from->executable != 0,
-		                                             {(const char *)from->content.data, from->content.len}};
+		attachments[i] = LOG_ATTACHMENT(.path = bytes_of(from->path), .hash = bytes_of(from->hash),
+		                                .executable = from->executable != 0, .content = from->content);
 	}
-	command.registering.files = files;
-	command.registering.file_count = body->n_files;
-	command.registering.attachments = attachments;
-	command.registering.attachment_count = body->n_attachments;
-	command.registering.check_build = body->run_jobs && body->check_build;
+	command.register_->files = LOG_LIST(&arena, files, body->n_files);
+	command.register_->n_files = body->n_files;
+	command.register_->attachments = LOG_LIST(&arena, attachments, body->n_attachments);
+	command.register_->n_attachments = body->n_attachments;
+	command.register_->check_build = body->run_jobs && body->check_build;
 	if (command_is_apply(&command) || body->run_jobs)
-		command.registering.commit = slice_of(body->commit);
-	command.registering.private_files = body->private_files;
+		command.register_->commit = bytes_of(body->commit);
+	command.register_->private_files = body->private_files;
 	struct buffer names = BUFFER_EMPTY;
 	struct buffer warnings = BUFFER_EMPTY;
 	if ((command_is_apply(&command) || check_commit(request)) && check_contents(request) &&
 	    check_line_ends(request, files, body->n_files) &&
 	    check_registration(request, &command, &names, &warnings) && !body->check_only && !body->plan &&
 	    request_attachments_ready(request)) {
-		if (command.audit.object.data == NULL)
-			command.audit.object = slice_of(buffer_string(&names));
+		Log__Audit audit = LOG_AUDIT(.object = to_bytes(buffer_slice(&names)));
+		command.audit = command.audit != NULL ? command.audit : &audit;
 		request_propose_warning(request, &command, buffer_slice(&warnings));
 	}
 	buffer_finish(&warnings);
 	buffer_finish(&names);
-	mem_free(attachments);
-	mem_free(files);
+	arena_finish(&arena);
 }
 
 void request_unknown(const struct request *request, const char *what, struct slice name, uint32_t version)
@@ -368,10 +369,9 @@ bool request_args_fit(const struct request *request, const struct definition *de
 
 void request_set_setting(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_SET_SETTING};
-	command.set_setting.name = slice_of(request->message->set_setting->name);
-	command.set_setting.value = slice_of(request->message->set_setting->value);
-	const struct slice name = command.set_setting.name, value = command.set_setting.value;
+	struct slice name = slice_of(request->message->set_setting->name);
+	struct slice value = slice_of(request->message->set_setting->value);
+	Log__Entry command = ENTRY_SET_SETTING(.name = to_bytes(name), .value = to_bytes(value));
 	if ((slice_is(name, "require_tls") && !slice_is(value, "true")) ||
 	    (slice_is(name, "allow_plaintext_peers") && !slice_is(value, "false")))
 		request_refuse(request, ERR_INVALID, "the setting %.*s has been removed, because nodes accept only TLS",

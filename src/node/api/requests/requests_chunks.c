@@ -9,7 +9,7 @@
 #include "coordinator/state/instances/chunks.h"
 #include "coordinator/state/functions/code.h"
 #include "node/api/handlers.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "records/unknown_id.h"
 
 #include <inttypes.h>
@@ -42,29 +42,29 @@ static int check_batches(const Clusterd__Wire__AppendChunks *body, struct error 
 void request_append_chunks(const struct request *request)
 {
 	const Clusterd__Wire__AppendChunks *body = request->message->append_chunks;
-	struct command command = {.kind = COMMAND_CHUNKS};
+	Log__Entry command = ENTRY_CHUNKS();
 	struct error error;
 	if (check_batches(body, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 		return;
 	}
-	struct command_chunks *batches = mem_array(body->n_batches + 1, sizeof *batches);
+	struct arena arena = {0};
+	Log__ChunkBatch *batches = arena_alloc(&arena, body->n_batches * sizeof *batches);
 	for (size_t i = 0; i < body->n_batches; i++) {
 		const Clusterd__Wire__ChunkBatch *from = body->batches[i];
 		struct call_id call = {from->instance, from->ref, from->attempt};
 		/* A batch of somebody else's call is refused by itself, like one whose call has ended. */
-		batches[i] = (struct command_chunks){.stream = SLICE(""), .values = SLICE("[]")};
+		batches[i] = LOG_CHUNK_BATCH(.stream = BYTES(""), .values = BYTES("[]"));
 		if (worker_receipt_fits(request->node, body->worker, request_is_scoped(request), call, from->receipt))
-			batches[i] = (struct command_chunks){from->instance,        from->ref,
-			                                     from->attempt,         from->seq,
-			                                     from->offset,          slice_of(from->stream),
-			                                     to_slice(from->values)};
+			batches[i] = LOG_CHUNK_BATCH(.instance = from->instance, .ref = from->ref,
+			                             .attempt = from->attempt, .seq = from->seq, .offset = from->offset,
+			                             .stream = bytes_of(from->stream), .values = from->values);
 	}
-	command.chunks.batches = batches;
-	command.chunks.count = body->n_batches;
+	command.chunks->batches = LOG_LIST(&arena, batches, body->n_batches);
+	command.chunks->n_batches = body->n_batches;
 	node_calls_propose_assigned(request->node); /* chunks_supersede relies on the attempt being recorded. */
 	request_propose(request, &command);
-	mem_free(batches);
+	arena_finish(&arena);
 }
 
 void request_read_chunks(const struct request *request)

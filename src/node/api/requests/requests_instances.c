@@ -82,39 +82,39 @@ static struct holder find_holder(const struct request *request, const struct def
 }
 
 /* The signal goes into the log as it was sent, because apply reads it for the version that gets it. */
-static bool add_signal(const struct request *request, const struct definition *receiver, struct command *command)
+static bool add_signal(const struct request *request, const struct definition *receiver, Log__Entry *command)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
 	struct buffer key = BUFFER_EMPTY;
 	struct buffer value = BUFFER_EMPTY;
-	command->start.signal = slice_of(body->signal);
-	command->start.signal_key = slice_of(body->signal_key);
-	command->start.signal_value = (struct slice){(const char *)body->signal_value.data, body->signal_value.len};
-	bool accepted = accept_signal(request, receiver, body->signal, body->signal_key, command->start.signal_value,
-	                              &key, &value);
+	command->start->signal = bytes_of(body->signal);
+	command->start->signal_key = bytes_of(body->signal_key);
+	command->start->signal_value = body->signal_value;
+	bool accepted = accept_signal(request, receiver, body->signal, body->signal_key,
+	                              to_slice(command->start->signal_value), &key, &value);
 	buffer_finish(&key);
 	buffer_finish(&value);
 	return accepted;
 }
 
 /* Proposes the command with the options of the request. */
-static void propose_with_options(const struct request *request, const struct definition *workflow,
-                                 struct command *command, struct buffer *warning)
+static void propose_with_options(const struct request *request, const struct definition *workflow, Log__Entry *command,
+                                 struct buffer *warning)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
-	command->start.process = workflow->name;
-	command->start.version = workflow->version;
-	command->start.key = slice_of(body->key);
-	command->start.priority = body->priority;
-	command->start.queue = slice_of(body->queue);
-	command->start.labels = slice_of(body->labels);
-	command->start.deadline = (msec)body->deadline_ms;
-	command->start.release_files = body->release_files;
-	command->start.at = (msec)body->at_ms;
-	command->start.delay = (msec)body->delay_ms;
-	command->start.debounce = (msec)body->debounce_ms;
-	command->start.debounce_max = (msec)(body->debounce_max_ms != 0 ? body->debounce_max_ms
-	                                                                : DEBOUNCES_BY_DEFAULT * body->debounce_ms);
+	command->start->process = to_bytes(workflow->name);
+	command->start->version = workflow->version;
+	command->start->key = bytes_of(body->key);
+	command->start->priority = body->priority;
+	command->start->queue = bytes_of(body->queue);
+	command->start->labels = bytes_of(body->labels);
+	command->start->deadline_ms = (msec)body->deadline_ms;
+	command->start->release_files = body->release_files;
+	command->start->at_ms = (msec)body->at_ms;
+	command->start->delay_ms = (msec)body->delay_ms;
+	command->start->debounce_ms = (msec)body->debounce_ms;
+	command->start->debounce_max_ms = (msec)(body->debounce_max_ms != 0 ? body->debounce_max_ms
+	                                                                    : DEBOUNCES_BY_DEFAULT * body->debounce_ms);
 	node_calls_start_warning(request->node, workflow, warning);
 	struct buffer reuse = BUFFER_EMPTY;
 	struct error error;
@@ -122,8 +122,8 @@ static void propose_with_options(const struct request *request, const struct def
 		machine_registry(request->node->machine), workflow,
 		(struct reuse_request){body->resume, body->no_cache, body->rerun, body->keep_failed, body->keep_going},
 		&reuse, warning, &error);
-	command->start.reuse = buffer_slice(&reuse);
-	command->start.warning = buffer_slice(warning);
+	command->start->reuse = to_bytes(buffer_slice(&reuse));
+	command->start->warning = to_bytes(buffer_slice(warning));
 	if (code == 0)
 		request_propose(request, command);
 	else
@@ -136,21 +136,21 @@ static void propose_start(const struct request *request, const struct definition
 	const Clusterd__Wire__Start *body = request->message->start;
 	struct buffer args = BUFFER_EMPTY;
 	struct buffer warning = BUFFER_EMPTY;
-	struct command command = {.kind = COMMAND_START};
+	Log__Entry command = ENTRY_START();
 	bool signals = body->signal[0] != '\0';
 	struct holder holder = find_holder(request, workflow);
-	command.start.reuse_key = body->reuse_key || signals;
+	command.start->reuse_key = body->reuse_key || signals;
 	bool repeats = holder.workflow != NULL && body->debounce_ms == 0 &&
-	               !(holder.finished && command.start.reuse_key);
+	               !(holder.finished && command.start->reuse_key);
 	/* A repeat is compared with the first start, so it must get the defaults that the first start got. */
 	if (repeats && !signals && holder.workflow != workflow &&
 	    request_args_fit(request, holder.workflow, body->words, body->n_words)) {
 		workflow = holder.workflow;
-		command.start.reuse_key = false;
+		command.start->reuse_key = false;
 	}
 	if (request_args(request, workflow, body->key, body->words, body->n_words, &args, &warning) &&
 	    (!signals || add_signal(request, repeats ? holder.workflow : workflow, &command))) {
-		command.start.args = buffer_slice(&args);
+		command.start->args = to_bytes(buffer_slice(&args));
 		propose_with_options(request, workflow, &command, &warning);
 	}
 	buffer_finish(&warning);
@@ -216,7 +216,7 @@ static void propose_starts(const struct request *request, const struct definitio
 	struct buffer items = BUFFER_EMPTY;
 	struct buffer shape = BUFFER_EMPTY;
 	struct buffer warning = BUFFER_EMPTY;
-	struct command command = {.kind = COMMAND_START};
+	Log__Entry command = ENTRY_START();
 	struct error error;
 	if (request_is_scoped(request) && scope == NULL)
 		return;
@@ -226,9 +226,9 @@ static void propose_starts(const struct request *request, const struct definitio
 	if (accept_items(request, workflow, scope, &items, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (request_files_ready(request, buffer_slice(&shape), buffer_slice(&items))) {
-		command.start.many = true;
-		command.start.args = buffer_slice(&items);
-		command.start.reuse_key = request->message->start->reuse_key;
+		command.start->many = true;
+		command.start->args = to_bytes(buffer_slice(&items));
+		command.start->reuse_key = request->message->start->reuse_key;
 		propose_with_options(request, workflow, &command, &warning);
 	}
 	buffer_finish(&items);
@@ -331,11 +331,11 @@ void request_signal_instance(const struct request *request, uint64_t id)
 	if (running == NULL) {
 		request_refuse(request, ERR_CONFLICT, "workflow %" PRIu64 " does not exist or is not running", id);
 	} else if (accept_signal(request, running->workflow, body->name, body->key, request->payload, &key, &value)) {
-		struct command command = {.kind = COMMAND_SIGNAL};
-		command.signal.instance = id;
-		command.signal.name = slice_of(body->name);
-		command.signal.key = buffer_slice(&key);
-		command.signal.value = buffer_slice(&value);
+		Log__Entry command = ENTRY_SIGNAL();
+		command.signal->instance = id;
+		command.signal->name = bytes_of(body->name);
+		command.signal->key = to_bytes(buffer_slice(&key));
+		command.signal->value = to_bytes(buffer_slice(&value));
 		if (link_admits_signal(request, &command))
 			request_propose(request, &command);
 	}
@@ -351,31 +351,31 @@ void request_signal(const struct request *request)
 
 void request_cancel(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_CANCEL};
+	Log__Entry command = ENTRY_CANCEL();
 	struct buffer warning = BUFFER_EMPTY;
 	struct running *running;
-	command.cancel.instance = request->message->cancel->instance;
-	if (!load_instance(request->node, command.cancel.instance, &running))
+	command.cancel->instance = request->message->cancel->instance;
+	if (!load_instance(request->node, command.cancel->instance, &running))
 		return;
-	bool unseen = node_calls_withdraw_unseen(request->node, command.cancel.instance);
+	bool unseen = node_calls_withdraw_unseen(request->node, command.cancel->instance);
 	if (running != NULL)
 		node_calls_cancel_warning(request->node, running, unseen, &warning);
 	machine_trim(request->node->machine);
-	command.cancel.warning = buffer_slice(&warning);
+	command.cancel->warning = to_bytes(buffer_slice(&warning));
 	node_calls_propose_assigned(request->node); /* The cancellation must know which attempts have begun. */
 	request_propose(request, &command);
 	if (unseen)
-		node_calls_cancel_unseen(request->node, command.cancel.instance);
+		node_calls_cancel_unseen(request->node, command.cancel->instance);
 	buffer_finish(&warning);
 }
 
 void request_control(const struct request *request)
 {
 	const struct request_action *action = request_action_of(request->message);
-	struct command command = {.kind = COMMAND_CONTROL, .control.instance = request->message->control->instance};
+	Log__Entry command = ENTRY_CONTROL(.instance = request->message->control->instance);
 	struct buffer names = BUFFER_EMPTY;
 	if (action != NULL) {
-		command.control.action = (enum control_action)action->logged;
+		command.control->action = (enum control_action)action->logged;
 		request_propose(request, &command);
 		return;
 	}
@@ -387,29 +387,28 @@ void request_control(const struct request *request)
 void request_retry(const struct request *request)
 {
 	const Clusterd__Wire__Retry *body = request->message->retry;
-	struct command command = {.kind = COMMAND_RETRY};
+	Log__Entry command = ENTRY_RETRY();
 	/* The numbers of new attempts must be higher than those of all dispatched ones. */
 	node_calls_propose_assigned(request->node);
-	command.retry.instance = body->instance;
-	command.retry.more = machine_has_more_for(request->node->machine, body->instance);
-	command.retry.renew = !body->same_versions;
+	command.retry->instance = body->instance;
+	command.retry->more = machine_has_more_for(request->node->machine, body->instance);
+	command.retry->renew = !body->same_versions;
 	request_propose(request, &command);
 }
 
 void request_fork(const struct request *request)
 {
 	const Clusterd__Wire__Fork *body = request->message->fork;
-	struct command command = {.kind = COMMAND_FORK,
-	                          .fork = {body->instance, body->from_ref, body->force != 0, body->once != 0}};
+	Log__Entry command = ENTRY_FORK(.instance = body->instance, .from_ref = body->from_ref,
+	                                .force = body->force != 0, .once = body->once != 0);
 	request_propose(request, &command);
 }
 
 void request_set_queue_limit(const struct request *request)
 {
 	const Clusterd__Wire__SetQueueLimit *body = request->message->set_queue_limit;
-	struct command command = {.kind = COMMAND_QUEUE_LIMIT,
-	                          .queue_limit = {slice_of(body->pattern), body->concurrency}};
-	size_t size = command.queue_limit.pattern.size;
+	Log__Entry command = ENTRY_QUEUE_LIMIT(.pattern = bytes_of(body->pattern), .concurrency = body->concurrency);
+	size_t size = command.queue_limit->pattern.len;
 	const char *star = strchr(body->pattern, '*');
 	if (size == 0 || size > QUEUE_NAME_MAX)
 		request_refuse(request, ERR_INVALID, "the name or prefix of a queue must have 1 to %d bytes, not %zu",
@@ -428,7 +427,7 @@ void request_pause_process(const struct request *request)
 {
 	const Clusterd__Wire__PauseProcess *body = request->message->pause_process;
 	struct slice name = slice_of(body->name);
-	struct command command = {.kind = COMMAND_PAUSE_PROCESS, .pause_process = {name, body->paused != 0}};
+	Log__Entry command = ENTRY_PAUSE_PROCESS(.name = to_bytes(name), .paused = body->paused != 0);
 	if (registry_find(machine_registry(request->node->machine), name, 0) == NULL)
 		request_refuse(request, ERR_NOT_FOUND, "there is no process \"%.*s\"; see `clusterctl process list`",
 		               SLICE_ARGS(utf8_cut(name, 100)));

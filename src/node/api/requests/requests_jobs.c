@@ -45,14 +45,14 @@ static const struct definition *version_to_dispatch(const struct request *reques
 }
 
 /* `definition` may be NULL, for a command that the state machine will refuse. */
-static void propose_tasks(const struct request *request, struct command *command, const struct definition *definition,
+static void propose_tasks(const struct request *request, Log__Entry *command, const struct definition *definition,
                           uint32_t count)
 {
 	struct buffer warnings = BUFFER_EMPTY;
 	if (definition != NULL)
 		plan_warn_of_misfit(request->node, definition, count, &warnings);
-	if (definition != NULL && command->kind == COMMAND_SCALE_JOB)
-		command->scale_job.fits = plan_growth(request->node, command->scale_job.job, count, &warnings);
+	if (definition != NULL && command_kind(command) == COMMAND_SCALE_JOB)
+		command->scale_job->fits = plan_growth(request->node, command->scale_job->job, count, &warnings);
 	request_propose_warning(request, command, buffer_slice(&warnings));
 	buffer_finish(&warnings);
 }
@@ -71,11 +71,11 @@ void request_dispatch_job(const struct request *request)
 	} else if (placing_check(request->node, job->job, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (request_args(request, job, body->key, body->words, body->n_words, &args, NULL)) {
-		struct command command = {.kind = COMMAND_DISPATCH_JOB};
-		command.dispatch_job.name = job->name;
-		command.dispatch_job.version = job->version;
-		command.dispatch_job.key = slice_of(body->key);
-		command.dispatch_job.args = buffer_slice(&args);
+		Log__Entry command = ENTRY_DISPATCH_JOB();
+		command.dispatch_job->name = to_bytes(job->name);
+		command.dispatch_job->version = job->version;
+		command.dispatch_job->key = bytes_of(body->key);
+		command.dispatch_job->args = to_bytes(buffer_slice(&args));
 		propose_tasks(request, &command, job, job->job->count);
 	}
 	buffer_finish(&args);
@@ -100,19 +100,19 @@ static bool may_be_name(const struct request *request, const char *name)
 void request_set_eligible(const struct request *request)
 {
 	const Clusterd__Wire__SetEligible *body = request->message->set_eligible;
-	struct command command = {.kind = COMMAND_ELIGIBLE};
+	Log__Entry command = ENTRY_ELIGIBLE();
 	if (!may_be_name(request, body->member))
 		return;
-	command.eligible.node = member_named(request, body->member);
-	command.eligible.member = slice_of(command.eligible.node == 0 ? body->member : "");
-	command.eligible.eligible = body->eligible != 0;
+	command.eligible->node = member_named(request, body->member);
+	command.eligible->member = bytes_of(command.eligible->node == 0 ? body->member : "");
+	command.eligible->eligible = body->eligible != 0;
 	request_propose(request, &command);
 }
 
 void request_drain_node(const struct request *request)
 {
 	const Clusterd__Wire__DrainNode *body = request->message->drain_node;
-	struct command command = {.kind = COMMAND_DRAIN};
+	Log__Entry command = ENTRY_DRAIN();
 	if (!may_be_name(request, body->member))
 		return;
 	if (body->within_ms > DRAIN_WITHIN_MAX) {
@@ -120,11 +120,11 @@ void request_drain_node(const struct request *request)
 		               DRAIN_WITHIN_MAX, body->within_ms);
 		return;
 	}
-	command.drain.node = member_named(request, body->member);
-	command.drain.member = slice_of(command.drain.node == 0 ? body->member : "");
-	command.drain.state = body->cancel ? DRAIN_NONE : DRAIN_UNDER_WAY;
-	command.drain.within = (msec)body->within_ms;
-	command.drain.force = body->force != 0;
+	command.drain->node = member_named(request, body->member);
+	command.drain->member = bytes_of(command.drain->node == 0 ? body->member : "");
+	command.drain->state = body->cancel ? DRAIN_NONE : DRAIN_UNDER_WAY;
+	command.drain->within_ms = (msec)body->within_ms;
+	command.drain->force = body->force != 0;
 	request_propose(request, &command);
 }
 
@@ -132,7 +132,7 @@ void request_scale_job(const struct request *request)
 {
 	const Clusterd__Wire__ScaleJob *body = request->message->scale_job;
 	const struct job *job = machine_job(request->node->machine, body->job);
-	struct command command = {.kind = COMMAND_SCALE_JOB, .scale_job = {.job = body->job, .count = body->count}};
+	Log__Entry command = ENTRY_SCALE_JOB(.job = body->job, .count = body->count);
 	struct error error = {0};
 	if (body->count > JOB_COUNT_MAX)
 		request_refuse(request, ERR_LIMIT, "a job can have at most %u tasks, not %u", JOB_COUNT_MAX,
@@ -146,10 +146,9 @@ void request_scale_job(const struct request *request)
 static void correct_build(const struct request *request, enum job_action action)
 {
 	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){
-		.action = action, .job = body->job, .build = body->version, .text = slice_of(body->env)};
-	if (command.job_control.text.size > BUILD_ENV_MAX)
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = action, .job = body->job, .build = body->version,
+	                                       .text = bytes_of(body->env));
+	if (command.job_control->text.len > BUILD_ENV_MAX)
 		request_refuse(request, ERR_LIMIT, "the corrections of a build can have at most %d bytes", BUILD_ENV_MAX);
 	else
 		request_propose(request, &command);
@@ -158,7 +157,7 @@ static void correct_build(const struct request *request, enum job_action action)
 void request_rollout_job(const struct request *request)
 {
 	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
-	struct command command = {.kind = COMMAND_ROLLOUT, .rollout = {.job = body->job, .version = body->version}};
+	Log__Entry command = ENTRY_ROLLOUT(.job = body->job, .version = body->version);
 	const struct request_action *action = request_action_of(request->message);
 	struct error error;
 	if (action == NULL) {
@@ -168,7 +167,7 @@ void request_rollout_job(const struct request *request)
 	} else if (body->action == ROLLOUT_ON_WIRE(REBALANCE) && placing_check_rebalance(request->node, body->job, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else {
-		command.rollout.action = (enum rollout_action)action->logged;
+		command.rollout->action = (enum rollout_action)action->logged;
 		request_propose(request, &command);
 	}
 }
@@ -176,38 +175,39 @@ void request_rollout_job(const struct request *request)
 void request_task_ready(const struct request *request)
 {
 	uint64_t id = request->message->task_ready->allocation;
-	const struct command_allocation change = {.id = id, .event = ALLOCATION_EVENT_REGISTERED};
-	struct command command = {.kind = COMMAND_ALLOCATIONS};
+	const Log__AllocationChange change = LOG_ALLOCATION_CHANGE(.id = id, .event = ALLOCATION_EVENT_REGISTERED);
+	Log__Entry command = ENTRY_ALLOCATIONS();
 	if (machine_allocation(request->node->machine, id) == NULL) {
 		request_refuse(request, ERR_NOT_FOUND, "there is no running allocation %" PRIu64, id);
 		return;
 	}
-	command.allocations.changes = &change;
-	command.allocations.count = 1;
+	command.allocations->changes = LOG_ONE(&change);
+	command.allocations->n_changes = 1;
 	request_propose(request, &command);
 }
 
 void request_stop_job(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_STOP_JOB};
-	command.stop_job.job = request->message->stop_job->job;
+	Log__Entry command = ENTRY_STOP_JOB();
+	command.stop_job->job = request->message->stop_job->job;
 	request_propose(request, &command);
 }
 
 /* Starts or retries a job, and warns if the version that it had, or the one that is asked for, fits nowhere. */
-static void propose_start(const struct request *request, struct command *command)
+static void propose_start(const struct request *request, Log__Entry *command)
 {
 	const Clusterd__Wire__StartJob *body = request->message->start_job;
-	const struct job_control *control = &command->job_control;
+	const Log__JobControl *control = command->job_control;
 	struct node *node = request->node;
 	struct catalog_job_outcome newest = {.id = control->job};
 	struct catalog_job_run last = {0};
 	const struct definition *definition = NULL;
-	if ((newest.id != 0 || catalog_job_newest(node->catalog, control->job_name, &newest) == 0) &&
+	if ((newest.id != 0 || catalog_job_newest(node->catalog, to_slice(control->job_name), &newest) == 0) &&
 	    catalog_job_run_read(node->catalog, newest.id, &last) == 0) {
 		uint32_t version = body->latest ? 0 : body->retry || body->version == 0 ? last.version : body->version;
 		definition = registry_find(machine_registry(node->machine),
-		                           last.version != 0 ? buffer_slice(&last.name) : control->job_name, version);
+		                           last.version != 0 ? buffer_slice(&last.name) : to_slice(control->job_name),
+		                           version);
 	}
 	bool is_job = definition != NULL && definition->kind == DEFINITION_JOB;
 	bool needs_program = is_job && control->action == JOB_ACTION_RETRY && definition->job->program.path.size != 0;
@@ -220,16 +220,16 @@ static void propose_start(const struct request *request, struct command *command
 void request_start_job(const struct request *request)
 {
 	const Clusterd__Wire__StartJob *body = request->message->start_job;
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	Log__Entry command = ENTRY_JOB_CONTROL();
 	struct slice name = slice_of(body->job);
 	long long id = 0;
 	if (json_integer(name, 1, INT64_MAX, &id) == 0)
 		name = SLICE("");
-	command.job_control = (struct job_control){
-		.action = request_action_of(request->message)->logged,
-		.job = (uint64_t)id, .job_name = name, .build = body->version, .text = slice_of(body->settings)};
-	bool is_retry = command.job_control.action == JOB_ACTION_RETRY;
-	command.job_control.is_confined = is_retry && request_person(request) != NULL;
+	*command.job_control = LOG_JOB_CONTROL(.action = request_action_of(request->message)->logged,
+	                                       .job = (uint64_t)id, .job_name = to_bytes(name), .build = body->version,
+	                                       .text = bytes_of(body->settings));
+	bool is_retry = command.job_control->action == JOB_ACTION_RETRY;
+	command.job_control->task = is_retry && request_person(request) != NULL;
 	if (body->settings[0] != '\0' && (!is_retry || strlen(body->settings) > PERSONAL_SETTINGS_MAX))
 		request_refuse(request, ERR_INVALID, "only a retry of the same version takes new settings, of at most %u bytes",
 		               PERSONAL_SETTINGS_MAX);
@@ -242,9 +242,8 @@ void request_start_job(const struct request *request)
 void request_prune_job(const struct request *request)
 {
 	const Clusterd__Wire__PruneJob *body = request->message->prune_job;
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	command.job_control = (struct job_control){.action = JOB_ACTION_PRUNE,
-	                                           .job_name = slice_of(body->name), .kept_versions = body->keep};
+	Log__Entry command = ENTRY_JOB_CONTROL(.action = JOB_ACTION_PRUNE, .job_name = bytes_of(body->name),
+	                                       .task = body->keep);
 	if (body->keep == 0)
 		request_refuse(request, ERR_INVALID, "at least one version must be kept");
 	else if (registry_find(machine_registry(request->node->machine), slice_of(body->name), 0) == NULL)

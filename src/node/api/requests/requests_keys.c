@@ -35,24 +35,26 @@ static bool value_fits(const struct request *request, size_t size)
 void request_put(const struct request *request)
 {
 	const Clusterd__Wire__Put *body = request->message->put;
-	struct command command = {.kind = COMMAND_PUT};
+	Log__Entry command = ENTRY_PUT();
 	if (!request_key_fits(request, body->key) || !value_fits(request, request->payload.size))
 		return;
-	command.put.key = slice_of(body->key);
-	command.put.value = request->payload.data != NULL ? request->payload : SLICE("");
-	command.put.lease = body->lease;
-	command.put.condition = (struct command_condition){body->conditional != 0, body->version};
+	command.put->key = bytes_of(body->key);
+	command.put->value = to_bytes(request->payload);
+	command.put->lease = body->lease;
+	command.put->conditional = body->conditional;
+	command.put->version = body->version;
 	request_propose(request, &command);
 }
 
 void request_delete_key(const struct request *request)
 {
 	const Clusterd__Wire__DeleteKey *body = request->message->delete_key;
-	struct command command = {.kind = COMMAND_DELETE_KEY};
+	Log__Entry command = ENTRY_DELETE_KEY();
 	if (!request_key_fits(request, body->key))
 		return;
-	command.delete_key.key = slice_of(body->key);
-	command.delete_key.condition = (struct command_condition){body->conditional != 0, body->version};
+	command.delete_key->key = bytes_of(body->key);
+	command.delete_key->conditional = body->conditional;
+	command.delete_key->version = body->version;
 	request_propose(request, &command);
 }
 
@@ -80,17 +82,13 @@ static bool writes_fit(const struct request *request, Clusterd__Wire__Write *con
 	return true;
 }
 
-static struct command_write *writes_of(Clusterd__Wire__Write *const *messages, size_t count)
+static Log__Write **writes_of(struct arena *arena, Clusterd__Wire__Write *const *messages, size_t count)
 {
-	struct command_write *writes = mem_array(count, sizeof *writes);
+	Log__Write *writes = arena_alloc(arena, count * sizeof *writes);
 	for (size_t i = 0; i < count; i++)
-		writes[i] = (struct command_write){
-			.key = slice_of(messages[i]->key),
-			.remove = messages[i]->remove != 0,
-			.value = {(const char *)messages[i]->value.data, messages[i]->value.len},
-			.lease = messages[i]->lease,
-		};
-	return writes;
+		writes[i] = LOG_WRITE(.key = bytes_of(messages[i]->key), .remove = messages[i]->remove != 0,
+		                      .value = messages[i]->value, .lease = messages[i]->lease);
+	return LOG_LIST(arena, writes, count);
 }
 
 static bool comparisons_fit(const struct request *request)
@@ -111,26 +109,23 @@ static bool comparisons_fit(const struct request *request)
 void request_transact(const struct request *request)
 {
 	const Clusterd__Wire__Transact *body = request->message->transact;
-	struct command command = {.kind = COMMAND_TRANSACT};
+	Log__Entry command = ENTRY_TRANSACT();
 	if (!comparisons_fit(request) || !writes_fit(request, body->writes, body->n_writes) ||
 	    !writes_fit(request, body->otherwise, body->n_otherwise))
 		return;
-	struct command_comparison *comparisons = mem_array(body->n_comparisons, sizeof *comparisons);
+	struct arena arena = {0};
+	Log__Comparison *comparisons = arena_alloc(&arena, body->n_comparisons * sizeof *comparisons);
 	for (size_t i = 0; i < body->n_comparisons; i++)
-		comparisons[i] =
-			(struct command_comparison){slice_of(body->comparisons[i]->key), body->comparisons[i]->version};
-	struct command_write *writes = writes_of(body->writes, body->n_writes);
-	struct command_write *otherwise = writes_of(body->otherwise, body->n_otherwise);
-	command.transact.comparisons = comparisons;
-	command.transact.comparison_count = body->n_comparisons;
-	command.transact.writes = writes;
-	command.transact.write_count = body->n_writes;
-	command.transact.otherwise = otherwise;
-	command.transact.otherwise_count = body->n_otherwise;
+		comparisons[i] = LOG_COMPARISON(.key = bytes_of(body->comparisons[i]->key),
+		                                .version = body->comparisons[i]->version);
+	command.transact->comparisons = LOG_LIST(&arena, comparisons, body->n_comparisons);
+	command.transact->n_comparisons = body->n_comparisons;
+	command.transact->writes = writes_of(&arena, body->writes, body->n_writes);
+	command.transact->n_writes = body->n_writes;
+	command.transact->otherwise = writes_of(&arena, body->otherwise, body->n_otherwise);
+	command.transact->n_otherwise = body->n_otherwise;
 	request_propose(request, &command);
-	mem_free(comparisons);
-	mem_free(writes);
-	mem_free(otherwise);
+	arena_finish(&arena);
 }
 
 /* --- reading ------------------------------------------------------------------------------------------------------- */

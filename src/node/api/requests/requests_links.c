@@ -13,7 +13,7 @@
 #include "coordinator/state/instances/signals.h"
 #include "node/api/handlers.h"
 #include "node/api/link_rules.h"
-#include "wire/bytes.h"
+#include "records/bytes.h"
 #include "records/unknown_id.h"
 
 #include <assert.h>
@@ -138,14 +138,15 @@ static int read_target(struct node *node, const Clusterd__Wire__RevokeLinks *bod
 
 void request_revoke_links(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_REVOKE_LINKS};
+	Log__Entry command = ENTRY_REVOKE_LINKS();
 	char target[TARGET_SIZE];
 	struct error error;
 	if (read_target(request->node, request->message->revoke_links, target, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 		return;
 	}
-	command.audit.object = command.revoke_links.target = slice_of(target);
+	command.revoke_links->target = bytes_of(target);
+	command.audit = &LOG_AUDIT(.object = bytes_of(target));
 	request_propose(request, &command);
 }
 
@@ -202,11 +203,11 @@ bool link_admits(const struct request *request, const struct link_claims *link)
 }
 
 /* The state machine checks the room again. This check keeps what is refused anyway out of the log. */
-bool link_admits_signal(const struct request *request, struct command *command)
+bool link_admits_signal(const struct request *request, Log__Entry *command)
 {
 	struct link_claims link;
 	struct answer answer = {0};
-	command->signal.by_link = request_link(request, &link);
+	command->signal->by_link = request_link(request, &link);
 	int code = signal_check_room(request->node->machine, command, &answer);
 	if (code != 0)
 		request_catalog_fails(request);

@@ -76,8 +76,6 @@ static int seal_again(const struct request *request, struct slice name, struct b
 void request_submit_job(const struct request *request)
 {
 	const Clusterd__Wire__SubmitJob *body = request->message->submit_job;
-	struct command command = {.kind = COMMAND_DISPATCH_JOB};
-	struct personal_job *job = &command.dispatch_job.personal;
 	struct buffer envelope = BUFFER_EMPTY, warnings = BUFFER_EMPTY;
 	struct error error;
 	char input_name[64];
@@ -85,16 +83,22 @@ void request_submit_job(const struct request *request)
 	/* A leader makes each name once, and no two leaders share a term. */
 	snprintf(input_name, sizeof input_name, "%" PRIx64 "-%" PRIx64 "-%" PRIx64, raft_term(request->node->raft),
 	         (uint64_t)request->node->host->clock.wall(request->node->context), ++request->node->api->submissions);
-	*job = (struct personal_job){.owner = slice_of(person != NULL ? person : body->owner),
-	                             .is_confined = person != NULL,
-	                             .label = slice_of(body->label),
-	                             .settings = slice_of(body->settings),
-	                             .input_name = slice_of(input_name)};
-	if (check_job(request->node, job, &warnings, &error) != 0 ||
-	    seal_again(request, job->input_name, &envelope, &error) != 0) {
+	struct personal_job job = {.owner = slice_of(person != NULL ? person : body->owner),
+	                           .is_confined = person != NULL,
+	                           .label = slice_of(body->label),
+	                           .settings = slice_of(body->settings),
+	                           .input_name = slice_of(input_name)};
+	if (check_job(request->node, &job, &warnings, &error) != 0 ||
+	    seal_again(request, job.input_name, &envelope, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else {
-		job->envelope = buffer_slice(&envelope);
+		Log__Entry command = ENTRY_DISPATCH_JOB(
+				.personal = &LOG_PERSONAL_JOB(.owner = to_bytes(job.owner),
+		                                              .label = to_bytes(job.label),
+		                                              .settings = to_bytes(job.settings),
+		                                              .confined = job.is_confined,
+		                                              .input_name = to_bytes(job.input_name),
+		                                              .envelope = to_bytes(buffer_slice(&envelope))));
 		request_propose_warning(request, &command, buffer_slice(&warnings));
 	}
 	buffer_finish(&warnings);

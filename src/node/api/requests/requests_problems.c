@@ -8,16 +8,16 @@
 void request_acknowledge_problem(const struct request *request)
 {
 	const Clusterd__Wire__AcknowledgeProblem *body = request->message->acknowledge_problem;
-	const struct problem_row row = {.kind = slice_of(body->kind), .subject = slice_of(body->subject)};
-	struct command command = {.kind = COMMAND_PROBLEMS, .problems = {.rows = &row, .count = 1}};
+	Log__ProblemRow row = LOG_PROBLEM_ROW(.kind = bytes_of(body->kind), .subject = bytes_of(body->subject));
+	Log__Entry command = ENTRY_PROBLEMS(.rows = LOG_ONE(&row), .n_rows = 1);
 	if (body->duration_ms > DURATION_MAX_MS) {
 		request_refuse(request, ERR_INVALID, "a problem can be acknowledged for at most 365 days");
-	} else if (row.kind.size == 0 || row.kind.size + row.subject.size > PROBLEM_TEXT_MAX ||
-	           !utf8_is_text(row.kind) || !utf8_is_text(row.subject)) {
+	} else if (row.kind.len == 0 || row.kind.len + row.subject.len > PROBLEM_TEXT_MAX ||
+	           !utf8_is_text(to_slice(row.kind)) || !utf8_is_text(to_slice(row.subject))) {
 		request_refuse(request, ERR_INVALID,
 		               "give the kind and the subject as `clusterctl problems` shows them");
 	} else {
-		command.problems.acknowledged_until_ms = node_time(request->node) + (msec)body->duration_ms;
+		command.problems->acknowledged_until_ms = node_time(request->node) + (msec)body->duration_ms;
 		request_propose(request, &command);
 	}
 }

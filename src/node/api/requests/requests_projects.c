@@ -50,33 +50,33 @@ bool request_seal_project(const struct request *request)
 	return true;
 }
 
-static struct project_names names_of(struct arena *arena, char *const *names, size_t count)
+static ProtobufCBinaryData *names_of(struct arena *arena, char *const *names, size_t count)
 {
-	struct slice *all = arena_alloc(arena, (count + 1) * sizeof *all);
+	ProtobufCBinaryData *all = arena_alloc(arena, (count + 1) * sizeof *all);
 	for (size_t i = 0; i < count; i++)
-		all[i] = slice_of(names[i]);
-	return (struct project_names){all, count};
+		all[i] = bytes_of(names[i]);
+	return all;
 }
 
-static bool add_secrets(const struct request *request, struct arena *arena, struct project_change *change)
+static bool add_secrets(const struct request *request, struct arena *arena, Log__ProjectChange *change)
 {
 	const Clusterd__Wire__Register *body = request->message->apply_project;
-	struct project_item *items = arena_alloc(arena, (body->n_secrets + 1) * sizeof *items);
+	Log__ProjectItem *items = arena_alloc(arena, (body->n_secrets + 1) * sizeof *items);
 	bool valid = true;
 	for (size_t i = 0; i < body->n_secrets && valid; i++) {
 		struct buffer envelope = BUFFER_EMPTY;
-		items[i].name = slice_of(body->secrets[i]->name);
-		valid = secret_seal_again(request, items[i].name, value_of(body->secrets[i]), &envelope,
-		                          &items[i].equal);
-		items[i].value = keep(arena, &envelope);
+		struct slice name = slice_of(body->secrets[i]->name), equal = SLICE("");
+		valid = secret_seal_again(request, name, value_of(body->secrets[i]), &envelope, &equal);
+		items[i] = LOG_PROJECT_ITEM(.name = to_bytes(name), .value = to_bytes(keep(arena, &envelope)),
+		                            .equal = to_bytes(equal));
 	}
-	change->items = items;
-	change->item_count = body->n_secrets;
+	change->items = LOG_LIST(arena, items, body->n_secrets);
+	change->n_items = body->n_secrets;
 	return valid;
 }
 
 /* A check of secrets alone says for each, in order, whether storing it would change it. */
-static void compare_secrets(const struct request *request, struct arena *arena, struct project_change *change)
+static void compare_secrets(const struct request *request, struct arena *arena, Log__ProjectChange *change)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
@@ -84,15 +84,15 @@ static void compare_secrets(const struct request *request, struct arena *arena, 
 		return;
 	json_begin_object(&json, NULL);
 	json_begin_array(&json, "secrets");
-	for (size_t i = 0; i < change->item_count; i++)
-		json_write_string(&json, NULL, change->items[i].equal.size != 0 ? "unchanged" : "changed");
+	for (size_t i = 0; i < change->n_items; i++)
+		json_write_string(&json, NULL, change->items[i]->equal.len != 0 ? "unchanged" : "changed");
 	json_end_array(&json);
 	json_end_object(&json);
 	respond_text(request, keep(arena, &text));
 }
 
-void respond_project_plan(const struct request *request, const struct command *command,
-                          const struct registration *trial, struct buffer *diagnostics)
+void respond_project_plan(const struct request *request, const Log__Entry *command, const struct registration *trial,
+                          struct buffer *diagnostics)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct error error;
@@ -168,24 +168,16 @@ void request_project(const struct request *request)
 	for (size_t i = 0; i < body->n_volumes; i++)
 		json_write_string(&json, NULL, body->volumes[i]);
 	json_end_array(&json);
-	struct project_change change = {
-		.action = (enum project_action)body->action,
-		.name = slice_of(body->name),
-		.conditional = body->conditional,
-		.expected = body->expected,
-		.revert_to = body->revert_to,
-		.services = names_of(&arena, body->services, body->n_services),
-		.remove = names_of(&arena, body->remove, body->n_remove),
-		.recreate = names_of(&arena, body->recreate, body->n_recreate),
-		.remove_orphans = body->remove_orphans,
-		.strict = body->strict,
-		.adopt = has_sources && body->adopt,
-		.release = has_sources && body->release,
-		.volumes = keep(&arena, &volumes),
-		.awaited = awaited,
-	};
-	struct command command = {
-		.kind = COMMAND_PROJECT, .registering = {.project = &change}, .audit.object = change.name};
+	Log__ProjectChange change = LOG_PROJECT_CHANGE(
+			.action = (enum project_action)body->action, .name = bytes_of(body->name),
+			.conditional = body->conditional, .expected = body->expected, .revert_to = body->revert_to,
+			.services = names_of(&arena, body->services, body->n_services), .n_services = body->n_services,
+			.remove = names_of(&arena, body->remove, body->n_remove), .n_remove = body->n_remove,
+			.recreate = names_of(&arena, body->recreate, body->n_recreate), .n_recreate = body->n_recreate,
+			.remove_orphans = body->remove_orphans, .strict = body->strict,
+			.adopt = has_sources && body->adopt, .release = has_sources && body->release,
+			.volumes = to_bytes(keep(&arena, &volumes)), .awaited = to_bytes(awaited));
+	Log__Entry command = LOG_ENTRY(BODY_REGISTER(.project = &change), .audit = &LOG_AUDIT(.object = change.name));
 	struct buffer warnings = BUFFER_EMPTY;
 	if (!applies && body->dry_run)
 		respond_project_plan(request, &command, &(struct registration){0}, &warnings);

@@ -13,16 +13,14 @@
 
 /* --- sending --- */
 
-struct command_envelope request_envelope(const struct request *request)
+void request_add_envelope(const struct request *request, Log__Entry *command)
 {
 	const Clusterd__Wire__Request *message = request->message;
 	bool redelivers = message->body_case == BODY(START_EXTENDED) &&
 	                  (message->start->redeliver || message->start->ask);
-	return (struct command_envelope){
-		.wants_reply = message->body_case == BODY(ASK) || (redelivers && message->start->ask),
-		.redeliver = redelivers,
-		.traceparent = traceparent_accept(slice_of(message->traceparent)),
-	};
+	command->wants_reply = message->body_case == BODY(ASK) || (redelivers && message->start->ask);
+	command->redeliver = redelivers;
+	command->traceparent = to_bytes(traceparent_accept(slice_of(message->traceparent)));
 }
 
 /* Returns 1, 0 if the instance is outside the scope of the request's token, or an ERR_ after it has responded. */

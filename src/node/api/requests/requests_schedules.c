@@ -14,8 +14,8 @@ void request_control_schedule(const struct request *request)
 	const Clusterd__Wire__ControlSchedule *body = request->message->control_schedule;
 	const struct request_action *action = request_action_of(request->message);
 	const struct job *job = machine_job(request->node->machine, body->job);
-	struct command command = {.kind = COMMAND_JOB_CONTROL, .job_control.job = body->job};
-	struct job_control *control = &command.job_control;
+	Log__Entry command = ENTRY_JOB_CONTROL(.job = body->job);
+	Log__JobControl *control = command.job_control;
 	uint64_t times[BACKFILL_TIMES_MAX];
 	struct error error = {0};
 	if (action == NULL) {
@@ -23,14 +23,14 @@ void request_control_schedule(const struct request *request)
 		return;
 	}
 	control->action = (enum job_action)action->logged;
-	control->priority = control->action == JOB_ACTION_SET_PRIORITY ? body->priority : 0;
+	control->task = control->action == JOB_ACTION_SET_PRIORITY ? body->priority : 0;
 	if (control->action == JOB_ACTION_REQUEUE_TASK || control->action == JOB_ACTION_STOP_TASK)
 		control->task = body->task;
 	control->times = times;
 	/* The state machine refuses any other job. */
 	if (control->action == JOB_ACTION_BACKFILL && job != NULL && job_kind(job) == JOB_PERIODIC &&
 	    schedule_backfill_times(request->node, job, bounded_time(body->from_ms), bounded_time(body->to_ms), times,
-	                            &control->time_count, &error) != 0)
+	                            &control->n_times, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else
 		request_propose(request, &command);

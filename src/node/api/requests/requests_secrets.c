@@ -97,13 +97,13 @@ bool secret_seal_again(const struct request *request, struct slice name, struct 
 
 void request_put_secret(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_PUT_SECRET};
+	Log__Entry command = ENTRY_PUT_SECRET();
 	struct buffer envelope = BUFFER_EMPTY;
 	struct slice equal;
-	command.secret.name = slice_of(request->message->put_secret->name);
-	if (!secret_seal_again(request, command.secret.name, request->payload, &envelope, &equal))
+	command.put_secret->name = bytes_of(request->message->put_secret->name);
+	if (!secret_seal_again(request, to_slice(command.put_secret->name), request->payload, &envelope, &equal))
 		return;
-	command.secret.envelope = buffer_slice(&envelope);
+	command.put_secret->envelope = to_bytes(buffer_slice(&envelope));
 	if (request->message->put_secret->if_changed && equal.size != 0)
 		respond_text(request, SLICE("{\"unchanged\":true}"));
 	else
@@ -113,10 +113,10 @@ void request_put_secret(const struct request *request)
 
 void request_delete_secret(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_DELETE_SECRET};
+	Log__Entry command = ENTRY_DELETE_SECRET();
 	struct error error;
-	command.secret.name = slice_of(request->message->delete_secret->name);
-	if (check_name(request, command.secret.name, &error) != 0)
+	command.put_secret->name = bytes_of(request->message->delete_secret->name);
+	if (check_name(request, to_slice(command.put_secret->name), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else if (is_supported(request))
 		request_propose(request, &command);

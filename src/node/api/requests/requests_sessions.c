@@ -49,14 +49,12 @@ bool request_shows_secret(const struct request *request)
 	return false;
 }
 
-struct client_origin request_origin(const struct request *request, uint64_t claimed)
+void request_origin(const struct request *request, uint64_t claimed, uint64_t *ret_node, uint64_t *ret_allocation)
 {
 	const Clusterd__Wire__Caller *caller = request->message->caller;
 	bool forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
-	return (struct client_origin){
-		.node = forwarded ? request->connection & ~NODE_PEER_CONNECTION : request->node->id,
-		.allocation = caller != NULL && caller->allocation != 0 ? caller->allocation : claimed,
-	};
+	*ret_node = forwarded ? request->connection & ~NODE_PEER_CONNECTION : request->node->id;
+	*ret_allocation = caller != NULL && caller->allocation != 0 ? caller->allocation : claimed;
 }
 
 void request_open_session(const struct request *request)
@@ -64,7 +62,7 @@ void request_open_session(const struct request *request)
 	struct node *node = request->node;
 	uint64_t ttl = request->message->open_session->ttl_ms;
 	struct slice secret = shown_secret(request);
-	struct command command = {.kind = COMMAND_OPEN_SESSION, .sequence = node->api->next_nonce};
+	Log__Entry command = LOG_ENTRY(BODY_OPEN_SESSION(), .sequence = node->api->next_nonce);
 	char proof[SECRET_TOKEN_SIZE];
 	if (ttl != 0 && (ttl < SESSION_TTL_MIN || ttl > SESSION_TTL_MAX)) {
 		request_refuse(request, ERR_LIMIT, "session TTL must be between %d ms and %d ms, not %" PRIu64,
@@ -78,10 +76,11 @@ void request_open_session(const struct request *request)
 	}
 	if (secret.size != 0 || owns_sessions(request)) {
 		make_proof(request, proof);
-		command.open_session.proof = (struct slice){proof, SESSION_PROOF_SIZE};
+		command.open_session->proof = to_bytes((struct slice){proof, SESSION_PROOF_SIZE});
 	}
-	command.open_session.ttl = (msec)ttl;
-	command.open_session.origin = request_origin(request, request->message->open_session->allocation);
+	command.open_session->ttl_ms = (msec)ttl;
+	request_origin(request, request->message->open_session->allocation, &command.open_session->node,
+	               &command.open_session->allocation);
 	node->api->next_nonce++;
 	request_wait(request, WAIT_ANSWER, 0, command.sequence, 0);
 	node_propose(node, &command, true);
@@ -89,9 +88,9 @@ void request_open_session(const struct request *request)
 
 void request_close_session(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_CLOSE_SESSION};
-	command.close_session.sessions = &request->message->session;
-	command.close_session.count = 1;
+	Log__Entry command = ENTRY_CLOSE_SESSION();
+	command.close_session->sessions = (uint64_t[]){request->message->session};
+	command.close_session->n_sessions = 1;
 	request_propose(request, &command);
 }
 

@@ -186,12 +186,11 @@ void request_list_files(const struct request *request)
 void request_forget_file(const struct request *request)
 {
 	struct slice hash = slice_of(request->message->forget_file->hash);
-	const uint64_t size = 0;
-	struct command command = {.kind = COMMAND_STORED_FILES,
-	                          .stored_files = {.event = FILE_FORGOTTEN,
-	                                           .prefixes = {hash.data, STORED_FILE_PREFIX_DIGITS},
-	                                           .sizes = &size,
-	                                           .count = 1}};
+	uint64_t size = 0;
+	Log__Entry command = ENTRY_STORED_FILES(.event = FILE_FORGOTTEN,
+	                                        .prefixes = to_bytes(
+							(struct slice){hash.data, STORED_FILE_PREFIX_DIGITS}),
+	                                        .sizes = &size, .n_sizes = 1);
 	if (!digest_is_hex(hash))
 		request_refuse(request, ERR_INVALID, "a file is identified by its SHA-256 (64 hex digits)");
 	else

@@ -4,9 +4,9 @@
 
 void request_correct_time(const struct request *request)
 {
-	struct command command;
+	Log__Entry command = ENTRY_CORRECT_CLOCK();
 	struct error error;
-	if (correction_prepare(request->node, &command, &error) == 0)
+	if (correction_prepare(request->node, command.correct_clock, &error) == 0)
 		request_propose(request, &command);
 	else
 		request_refuse(request, error.code, "%s", error.text);

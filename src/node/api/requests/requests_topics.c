@@ -91,17 +91,17 @@ static bool parts_fit(const struct request *request)
 void request_publish(const struct request *request)
 {
 	const Clusterd__Wire__Publish *body = request->message->publish;
-	struct command command = {.kind = COMMAND_PUBLISH};
+	Log__Entry command = ENTRY_PUBLISH();
 	struct buffer schema = BUFFER_EMPTY;
 	if (name_fits(request, body->topic) && kind_fits(request, body->kind, false) && parts_fit(request) &&
 	    address_fits(request, body->address) && schema_fits(request, body->schema, &schema)) {
-		command.publish.topic = slice_of(body->topic);
-		command.publish.kind = (enum topic_kind)body->kind;
-		command.publish.schema = buffer_slice(&schema);
-		command.publish.partitions = body->partitions;
-		command.publish.part = body->part;
-		command.publish.address = slice_of(body->address);
-		command.publish.allocation = body->allocation;
+		command.publish->topic = bytes_of(body->topic);
+		command.publish->kind = (enum topic_kind)body->kind;
+		command.publish->schema = to_bytes(buffer_slice(&schema));
+		command.publish->partitions = body->partitions;
+		command.publish->part = body->part;
+		command.publish->address = bytes_of(body->address);
+		command.publish->allocation = body->allocation;
 		request_propose(request, &command);
 	}
 	buffer_finish(&schema);
@@ -110,13 +110,17 @@ void request_publish(const struct request *request)
 void request_subscribe(const struct request *request)
 {
 	const Clusterd__Wire__Subscribe *body = request->message->subscribe;
-	struct command command = {.kind = COMMAND_SUBSCRIBE};
+	Log__Entry command = ENTRY_SUBSCRIBE();
 	struct buffer schema = BUFFER_EMPTY;
 	if (text_fits(request, "topic name", body->topic, TOPIC_NAME_MAX) && kind_fits(request, body->kind, true) &&
 	    schema_fits(request, body->schema, &schema)) {
-		topic_split(slice_of(body->topic), &command.subscribe.topic, &command.subscribe.all, &command.subscribe.part);
-		command.subscribe.kind = (enum topic_kind)body->kind;
-		command.subscribe.schema = buffer_slice(&schema);
+		struct slice name;
+		bool all;
+		topic_split(slice_of(body->topic), &name, &all, &command.subscribe->part);
+		command.subscribe->topic = to_bytes(name);
+		command.subscribe->all = all;
+		command.subscribe->kind = (enum topic_kind)body->kind;
+		command.subscribe->schema = to_bytes(buffer_slice(&schema));
 		request_propose(request, &command);
 	}
 	buffer_finish(&schema);
@@ -124,15 +128,15 @@ void request_subscribe(const struct request *request)
 
 void request_unpublish(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_UNPUBLISH};
-	command.unpublish.publication = request->message->unpublish->publication;
+	Log__Entry command = ENTRY_UNPUBLISH();
+	command.unpublish->publication = request->message->unpublish->publication;
 	request_propose(request, &command);
 }
 
 void request_unsubscribe(const struct request *request)
 {
-	struct command command = {.kind = COMMAND_UNSUBSCRIBE};
-	command.unsubscribe.subscription = request->message->unsubscribe->subscription;
+	Log__Entry command = ENTRY_UNSUBSCRIBE();
+	command.unsubscribe->subscription = request->message->unsubscribe->subscription;
 	request_propose(request, &command);
 }
 
@@ -382,7 +386,7 @@ void topics_changed(struct node *node, const struct effect *effect)
 void topics_sweep(struct node *node)
 {
 	if (node->leader && node->ready && machine_owned_left(node->machine))
-		node_propose(node, &(struct command){.kind = COMMAND_SWEEP}, true);
+		node_propose(node, &ENTRY_SWEEP(), true);
 }
 
 /* The topic as it is by now: it may be gone already. */

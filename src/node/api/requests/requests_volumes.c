@@ -12,16 +12,12 @@
 void request_change_volume(const struct request *request)
 {
 	const Clusterd__Wire__ChangeVolume *body = request->message->change_volume;
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	Log__Entry command = ENTRY_JOB_CONTROL();
 	struct gossip_member member;
-	command.job_control = (struct job_control){
-		.action = request_action_of(request->message)->logged,
-		.job_name = slice_of(body->job),
-		.volume = slice_of(body->name),
-		.task = body->task,
-		.node_name = slice_of(body->move_to),
-		.text = slice_of(body->stamp),
-	};
+	*command.job_control = LOG_JOB_CONTROL(.action = request_action_of(request->message)->logged,
+	                                       .job_name = bytes_of(body->job), .volume = bytes_of(body->name),
+	                                       .task = body->task, .node_name = bytes_of(body->move_to),
+	                                       .text = bytes_of(body->stamp));
 	if (!volume_name_is_valid(slice_of(body->job)) || !volume_name_is_valid(slice_of(body->name)))
 		request_refuse(request, ERR_INVALID, "invalid job or volume name; see `clusterctl volume list`");
 	else if (body->move_to[0] != '\0' &&
@@ -34,7 +30,7 @@ void request_change_volume(const struct request *request)
 void request_create_volume(const struct request *request)
 {
 	const Clusterd__Wire__ChangeVolume *body = request->message->create_volume;
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	Log__Entry command = ENTRY_JOB_CONTROL();
 	struct gossip_member member;
 	if (!volume_name_is_valid(slice_of(body->name))) {
 		request_refuse(request, ERR_INVALID, "the name of a volume has up to %u letters, digits, _ and -",
@@ -42,10 +38,10 @@ void request_create_volume(const struct request *request)
 	} else if (!cluster_find(request->node, body->move_to, &member)) {
 		request_refuse(request, ERR_NOT_FOUND, "there is no node named %.*s", GOSSIP_NAME_MAX, body->move_to);
 	} else {
-		command.job_control = (struct job_control){.action = JOB_ACTION_CREATE_VOLUME,
-		                                           .job_name = SLICE(SHARED_VOLUME_JOB),
-		                                           .volume = slice_of(body->name),
-		                                           .node_name = slice_of(member.name)};
+		*command.job_control = LOG_JOB_CONTROL(.action = JOB_ACTION_CREATE_VOLUME,
+		                                       .job_name = BYTES(SHARED_VOLUME_JOB),
+		                                       .volume = bytes_of(body->name),
+		                                       .node_name = bytes_of(member.name));
 		request_propose(request, &command);
 	}
 }
@@ -69,7 +65,7 @@ void request_move_volumes(const struct request *request)
 	const Clusterd__Wire__MoveVolumes *body = request->message->move_volumes;
 	const struct request_action *step = request_action_of(request->message);
 	const uint32_t cancel = CLUSTERD__WIRE__MOVE_VOLUMES__STEP__CANCEL;
-	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	Log__Entry command = ENTRY_JOB_CONTROL();
 	if (step == NULL || (body->id == 0 && body->step != cancel) || body->id > INT64_MAX ||
 	    strlen(body->to) > GOSSIP_NAME_MAX || request->payload.size > MOVE_SIZE_MAX) {
 		request_refuse(request, ERR_INVALID, "the move has an invalid step, id or node, or too many volumes");
@@ -83,11 +79,9 @@ void request_move_volumes(const struct request *request)
 		request_refuse(request, error.code, "%s", error.text);
 		return;
 	}
-	command.job_control = (struct job_control){.action = step->logged,
-	                                           .node_name = slice_of(body->to),
-	                                           .position = body->id,
-	                                           .is_forced = body->force != 0,
-	                                           .text = request->payload};
+	*command.job_control = LOG_JOB_CONTROL(.action = step->logged, .node_name = bytes_of(body->to),
+	                                       .position = body->id, .task = body->force != 0,
+	                                       .text = to_bytes(request->payload));
 	request_propose(request, &command);
 	if (begins)
 		move_note_proposal(request->node, command.stamp);

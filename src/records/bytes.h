@@ -1,6 +1,6 @@
 /* Converts between slices and the byte strings of protobuf-c, without copying. */
-#ifndef CLUSTERD_WIRE_BYTES_H
-#define CLUSTERD_WIRE_BYTES_H
+#ifndef CLUSTERD_RECORDS_BYTES_H
+#define CLUSTERD_RECORDS_BYTES_H
 
 #include "base/slice.h"
 
@@ -11,6 +11,13 @@
 static inline ProtobufCBinaryData to_bytes(struct slice slice)
 {
 	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
+}
+
+#define BYTES(literal) to_bytes(SLICE(literal))
+
+static inline ProtobufCBinaryData bytes_of(const char *string)
+{
+	return to_bytes(slice_of(string));
 }
 
 /* The result's data is never NULL. */
