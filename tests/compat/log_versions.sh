@@ -47,4 +47,5 @@ for directory in "$root"/tests/compat/released/0.*; do
 	same "release ${directory##*/} reads exactly what is declared for it" \
 		"$(declared_for $((${directory##*.} + 1)) | diff - "$directory/log.txt" 2>&1)" ""
 done
+same "the next release would record what is declared" "$(declared_for 999 | diff - <(bash "$root/tests/compat/list_log.sh" "$root"))" ""
 finish
