@@ -30,7 +30,7 @@ has_keys() { [ "$(wc -l <keys)" -ge "$1" ]; }
 services() { pgrep -fc "$work/bin/compat-gate --serve"; }
 services_are() { [ "$(services)" = "$1" ]; }
 uses_version() { [ "$(status_field a machine_version)" = "$1" ]; }
-is_named() { of a problems -o jsonl | grep -F 'before 0.10' | grep -qw "$1"; }
+is_named() { of a problems -o jsonl | grep -F "runs release $release," | grep -F 'Upgrade clusterd' | grep -qF "\"subject\":\"$1\""; }
 start_agent() { "$1" agent --role agent --join "$(address_of a)"; } # start|restart
 
 three_nodes
@@ -66,7 +66,7 @@ start_agent restart
 use "$new"
 for name in c agent; do
 	until_true "problems names $name" is_named $name
-	has "so does a log, with the remedy" "$(grep -hF 'before 0.10' a.log b.log | grep -w $name)" upgrade
+	has "so does a log, with the remedy" "$(grep -hF "the node $name is refused" a.log b.log)" "Upgrade clusterd"
 done
 all_see 2 alive a b || fail "an old node counts as a member"
 same "the old server has got no entry" "$(sqlite3 -readonly c/catalog.db "SELECT count(*) FROM kv WHERE key = 'upgraded'")" 0

@@ -138,7 +138,7 @@ class _Run:
         for name in _nested_approvals(getattr(agent, ORIGINAL, agent), False, self._checked):
             text = (f"{name} needs an approval inside an agent that is a tool, which a restart would lose; use a "
                     "handoff, or as_tool(needs_approval=True) instead")
-            if self.ctx.changed("clusterd:nested-approval"):  # Release 0.5 did not refuse it.
+            if self.ctx.changed("clusterd:nested-approval"):  # A journal of 0.5 has no refusal.
                 raise TypeError(text)
             warn(text)
 
@@ -178,7 +178,7 @@ class _Run:
         if not isinstance(tool, agents.FunctionTool):
             raise TypeError(f"a {type(tool).__name__} cannot be a step; use a function tool instead")
 
-        # A timer in the function, as release 0.6 had it, would report a timeout while the step goes on and succeeds.
+        # A timer in the function, as in the journals of 0.6, would report a timeout while the step goes on.
         reports_timeout = tool.timeout_seconds is not None and tool.timeout_behavior != "raise_exception"
         is_timed = reports_timeout and self.ctx.changed("clusterd:tool-timeout")
 
