@@ -1,7 +1,7 @@
 #!/bin/bash
 # Builds with a real engine: what is built, exported and restarted.
 #   tests/docker/with_engine --node BUILD compose_builds.sh
-# With CLUSTERD_BUILD_0_5, the client of that release deploys the project first.
+# With CLUSTERD_BUILD_0_10, the client of that release deploys the project first.
 # shellcheck disable=SC2016 # commands for the tasks
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
@@ -25,7 +25,7 @@ printf '%s\n' 'FROM idle' 'ARG MODE=a&b' 'ENV MODE=$MODE' 'VOLUME /state' 'EXPOS
 	'HEALTHCHECK --interval=1s CMD true && true' 'COPY page /page' >web/Dockerfile
 echo one >web/page
 { echo services: && printf "  %s: {build: web, $quick}\n" a b; } >compose.yaml
-client=${CLUSTERD_BUILD_0_5:+$CLUSTERD_BUILD_0_5/tools/clusterctl/clusterctl} up
+client=${CLUSTERD_BUILD_0_10:+$CLUSTERD_BUILD_0_10/tools/clusterctl/clusterctl} up
 before=$(tasks)
 up
 same "an unchanged up exports and restarts nothing" "$(exports) $(tasks)" "0 $before"
