@@ -56,6 +56,7 @@ before=$(allocations)
 must_up 1
 same "an unchanged up starts nothing" "$(allocations) $(grep -c unchanged "$work/up")" "$before 3"
 same "the project is adopted" "$(value_of a "SELECT action || json_array_length(services) AS s FROM project_revision WHERE project = 'shop'")" adopt3
+: >"$gate/log" # It has the starts after the upgrade.
 must_up 2
 started "it is updated" "migrate 2 web 2"
 shop revert >"$work/up" || fail "$(cat "$work/up")"

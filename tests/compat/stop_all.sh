@@ -64,7 +64,9 @@ use "$old"
 restart c
 start_agent restart
 use "$new"
+since 0.2 || until_true "the log tells of nodes without TLS" grep -q "accepts only TLS; upgrade" a.log b.log
 for name in c agent; do
+	since 0.2 || break # Without TLS, a node cannot tell its name.
 	until_true "problems names $name" is_named $name
 	has "so does a log, with the remedy" "$(grep -hF "the node $name is refused" a.log b.log)" "Upgrade clusterd"
 done
