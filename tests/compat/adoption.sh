@@ -2,7 +2,7 @@
 # A project adopts what release 0.6 has started: that restarts no task, and the schedule, the volume and the instance go on.
 #   adoption.sh BUILD BUILD_OF_0.6
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
-CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$1/tools/clusterctl/clusterctl old=$2/tools/clusterctl/clusterctl
+CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$2/tools/clusterctl/clusterctl
 released=$2/src/daemon/clusterd
 for library in node nodes; do
 	# shellcheck source=/dev/null
@@ -30,7 +30,7 @@ CLUSTERD=$released start a
 of a status --wait >/dev/null
 for name in b c; do CLUSTERD=$released start $name --join "$(address_of a)"; done
 until_true "all servers vote" voters_are 3 a
-for file in "$work"/app/*/*.flow; do CLUSTERCTL=$old of a job run "$file" >/dev/null; done
+for file in "$work"/app/*/*.flow; do of a job run "$file" >/dev/null; done
 of a job pause paused
 of a job scale store 2
 of a workflow start Approved --key waiting >/dev/null
@@ -42,6 +42,7 @@ state() {
 	value "SELECT job, paused FROM schedule"
 	find "$work" -name starts -exec cat {} + | sort
 }
+CLUSTERCTL=$1/tools/clusterctl/clusterctl
 for name in a b c; do stop_with_tasks $name; done
 for name in a b c; do restart $name; done
 of a --timeout 60s status --wait >/dev/null
@@ -49,7 +50,7 @@ until_true "the cluster is upgraded" holds "SELECT value >= 8 AS upgraded FROM m
 has_restarted() { [ "$(find "$work" -name starts -exec cat {} + | wc -l)" = 4 ]; }
 until_true "the store runs again" has_restarted
 until_true "and is known to" holds "SELECT count(*) = 2 AS both FROM allocation AS a JOIN job AS j ON j.id = job
-	WHERE name = 'store' AND a.state = 'running' AND attempt > 1"
+	WHERE name = 'store' AND a.state = 'running' AND a.attempt > 1"
 before=$(state)
 
 same "all definitions are adopted" "$(of a apply --project app "$work/app" | grep -c '@1: adopted$')" 7
