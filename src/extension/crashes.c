@@ -1,5 +1,5 @@
-/* Finds out which extension has crashed the node. Each thread notes whose callback it is running, and the handler of the
- * fatal signals writes that extension's crash record. The loader reads the record at the next start.
+/* Finds out which extension has crashed the node. Each thread notes whose callback it is running, and the handlers of
+ * exit() and the fatal signals write that extension's crash record. The loader reads the record at the next start.
  *
  * A record is one digit: the number of consecutive crashes that came soon after a start. The loader deletes the record
  * when it starts the extension, so any run that ends in another way also ends the series. */
@@ -9,6 +9,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define STACK_SIZE (128u << 10)
@@ -21,7 +22,8 @@ static struct sigaction earlier_actions[NSIG];
 static pid_t node_pid; /* This is 0 until the signal handler is installed. */
 static _Thread_local const struct clusterd_extension *running;
 
-static void report(const struct clusterd_extension *extension, int number)
+/* `how` and `number` name the signal or the exit status. */
+static void report(const struct clusterd_extension *extension, const char *how, int number)
 {
 	bool is_early = monotonic_ms() - extension->started_at < CRASHES_EARLY_MS;
 	char count = (char)('0' + (is_early ? extension->early_crashes + 1 : 0));
@@ -32,8 +34,8 @@ static void report(const struct clusterd_extension *extension, int number)
 	/* Logging allocates memory, so it hangs after a crash inside malloc. The alarm then ends the node. */
 	signal(SIGALRM, SIG_DFL);
 	alarm(LOG_SECONDS);
-	log_write(LOG_ERROR, "extension", "extension %s has crashed the node with signal %d%s", extension->name, number,
-	          is_recorded ? "" : ", and the crash could not be recorded");
+	log_write(LOG_ERROR, "extension", "extension %s has crashed the node with %s %d%s", extension->name, how,
+	          number, is_recorded ? "" : ", and the crash could not be recorded");
 	alarm(0);
 }
 
@@ -44,9 +46,17 @@ static void handle(int number, siginfo_t *info, void *context)
 	bool is_fault = info->si_code > 0;
 	sigaction(number, &earlier_actions[number], NULL);
 	if (running != NULL && getpid() == node_pid && (is_fault || info->si_pid == node_pid))
-		report(running, number);
+		report(running, "signal", number);
 	if (!is_fault || number == SIGTRAP) /* Any other fault happens again when the handler returns. */
 		raise(number);
+}
+
+/* The node itself never exits within a callback. */
+static void handle_exit(int status, void *context)
+{
+	(void)context;
+	if (running != NULL && getpid() == node_pid)
+		report(running, "a call of exit() with the status", status);
 }
 
 /* The handler needs a stack of its own after a stack overflow, and runs only if the signal is not blocked. */
@@ -72,6 +82,7 @@ void crashes_watch(struct clusterd_extension *extension)
 		return;
 	node_pid = getpid();
 	prepare_thread(loop_stack);
+	on_exit(handle_exit, NULL);
 	for (size_t i = 0; i < FATAL_COUNT; i++)
 		sigaction(fatal_signals[i], &action, &earlier_actions[fatal_signals[i]]);
 }

@@ -31,7 +31,8 @@ same "a signal from outside is blamed on no extension, and ends the series" "$(b
 
 crash_in worker
 crash_in descriptor
-crash_in timer
+crash_in exit
+has "exit() is named as the cause" "$(cat "$work/a.log")" "with a call of exit() with the status 3"
 for round in first second; do
 	start_with timer
 	same "only that extension stays unloaded at the $round start" "$(state_of faulty) $(state_of probe)" "failed running"

@@ -45,6 +45,8 @@ static void tick(void *context)
 		clusterd_timer_set(timer, 20);
 	else if (strcmp(place, "timer") == 0)
 		fault(context);
+	else if (strcmp(place, "exit") == 0)
+		exit(3);
 	else if (strcmp(place, "worker") == 0)
 		clusterd_extension_work(self, overflow, NULL, NULL);
 	else if (strcmp(place, "descriptor") == 0)
