@@ -493,5 +493,8 @@ struct catalog_view;
 int catalog_view_open(const char *path, struct catalog_view **ret_view, struct error *error);
 int catalog_view_hash(struct catalog_view *view, uint64_t *ret_hash, struct error *error);
 void catalog_view_close(struct catalog_view *view);
+/* A hash over the rows of a closed catalog, each server's own too. ANALYZE, VACUUM and added indexes do not change it. With
+ * `check`, this also verifies every page and index. Returns 0 if that fails, or if the file cannot be read. */
+uint64_t catalog_rows_hash(const char *path, bool check);
 
 #endif

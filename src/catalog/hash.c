@@ -128,3 +128,52 @@ void catalog_view_close(struct catalog_view *view)
 {
 	sqlite3_close((sqlite3 *)view);
 }
+
+/* The hashes of the rows are added, because an added index can change their order. */
+static int add_rows(sqlite3 *database, const char *sql, struct hashing *hashing, uint64_t *sum)
+{
+	sqlite3_stmt *statement;
+	int code = sqlite3_prepare_v2(database, sql, -1, &statement, NULL);
+	if (code != SQLITE_OK)
+		return code;
+	while ((code = sqlite3_step(statement)) == SQLITE_ROW) {
+		XXH3_64bits_reset(hashing->state);
+		hash_bytes(hashing, sql, strlen(sql));
+		for (int i = 0; i < sqlite3_column_count(statement); i++)
+			hash_value(hashing, sqlite3_column_value(statement, i));
+		flush(hashing);
+		*sum += XXH3_64bits_digest(hashing->state);
+	}
+	sqlite3_finalize(statement);
+	return code == SQLITE_DONE ? SQLITE_OK : code;
+}
+
+static bool is_intact(sqlite3 *database)
+{
+	sqlite3_stmt *statement = NULL;
+	bool intact = sqlite3_prepare_v2(database, "PRAGMA integrity_check(1)", -1, &statement, NULL) == SQLITE_OK &&
+	              sqlite3_step(statement) == SQLITE_ROW && slice_is(column_text(statement, 0), "ok");
+	sqlite3_finalize(statement);
+	return intact;
+}
+
+uint64_t catalog_rows_hash(const char *path, bool check)
+{
+	static const char list[] = "SELECT printf('SELECT * FROM \"%w\"', name) FROM sqlite_schema"
+	                           " WHERE type = 'table' AND rootpage > 0 AND name IN (SELECT tbl_name FROM guard_schema)";
+	struct error ignored;
+	sqlite3 *database;
+	sqlite3_stmt *queries = NULL;
+	uint64_t sum = 0;
+	/* It writes nothing, but only a connection that may write removes the empty WAL again. */
+	if (sqlite_open_file(path, SQLITE_OPEN_READWRITE, NULL, &database, &ignored) != 0)
+		return 0;
+	struct hashing hashing = {.state = XXH3_createState()};
+	int code = !check || is_intact(database) ? sqlite3_prepare_v2(database, list, -1, &queries, NULL) : SQLITE_CORRUPT;
+	while (code == SQLITE_OK && (code = sqlite3_step(queries)) == SQLITE_ROW)
+		code = add_rows(database, (const char *)sqlite3_column_text(queries, 0), &hashing, &sum);
+	sqlite3_finalize(queries);
+	XXH3_freeState(hashing.state);
+	sqlite3_close(database);
+	return code == SQLITE_DONE ? sum : 0;
+}

@@ -16,6 +16,8 @@
 struct witness_bytes {
 	char vote[VOTE_SIZE];
 	uint64_t log_end, catalog_hash, flags, checksum;
+	uint64_t
+		rows_hash; /* The files of releases before 0.11 end before this. If it is damaged, it matches nothing. */
 };
 
 static uint64_t checksum_of(const struct witness_bytes *bytes)
@@ -25,19 +27,20 @@ static uint64_t checksum_of(const struct witness_bytes *bytes)
 
 void witness_load(struct witness *witness, struct fs *fs)
 {
-	struct witness_bytes bytes;
+	struct witness_bytes bytes = {0};
 	struct fs_file *file;
 	*witness = (struct witness){.fs = fs};
 	if (fs->operations->open(fs, WITNESS_FILE, false, &file) != 0)
 		return;
 	int64_t size = fs->operations->read(file, 0, &bytes, sizeof bytes);
 	fs->operations->close(file);
-	if (size != sizeof bytes || bytes.checksum != checksum_of(&bytes) ||
+	if (size < (int64_t)offsetof(struct witness_bytes, rows_hash) || bytes.checksum != checksum_of(&bytes) ||
 	    vote_decode(bytes.vote, sizeof bytes.vote, &witness->vote, NULL) != 0)
 		return;
 	witness->valid = true;
 	witness->log_end = le64toh(bytes.log_end);
 	witness->catalog_hash = le64toh(bytes.catalog_hash);
+	witness->rows_hash = le64toh(bytes.rows_hash);
 	witness->suspect = (le64toh(bytes.flags) & FLAG_SUSPECT) != 0;
 }
 
@@ -47,6 +50,7 @@ int witness_save(struct witness *witness, bool sync, struct error *error)
 	struct witness_bytes bytes = {
 		.log_end = htole64(witness->log_end),
 		.catalog_hash = htole64(witness->catalog_hash),
+		.rows_hash = htole64(witness->rows_hash),
 		.flags = htole64(witness->suspect ? FLAG_SUSPECT : 0),
 	};
 	vote_encode(&witness->vote, bytes.vote);

@@ -20,6 +20,7 @@ struct witness {
 	struct vote_state vote;
 	uint64_t log_end;      /* the log is durable up to this entry */
 	uint64_t catalog_hash; /* of catalog.db when the node stopped; 0: unknown */
+	uint64_t rows_hash;    /* of its rows at that time, whatever their pages look like; 0: unknown */
 	bool suspect;          /* the node found damage, so the next start checks everything */
 };
 

@@ -195,12 +195,14 @@ static bool is_deliberate(const char *path)
 int damage_check_catalog(const struct witness *witness, const char *path, struct error *error)
 {
 	off_t size = size_of(path, "");
-	if (witness->catalog_hash != 0 && hash_catalog(path) != witness->catalog_hash && !is_deliberate(path))
-		return error_set(
-			error, ERR_CORRUPT,
-			"%s differs from what the node left when it stopped: it is damaged, or another program such "
-			"as sqlite3 has run ANALYZE, VACUUM or CREATE INDEX on it",
-			strrchr(path, '/') + 1);
+	if (witness->catalog_hash != 0 && hash_catalog(path) != witness->catalog_hash && !is_deliberate(path)) {
+		/* ANALYZE, VACUUM and CREATE INDEX change the pages, but no row. */
+		if (witness->rows_hash != 0 && catalog_rows_hash(path, true) == witness->rows_hash)
+			return 0;
+		return error_set(error, ERR_CORRUPT,
+		                 "%s differs from what the node left when it stopped, so it is damaged",
+		                 strrchr(path, '/') + 1);
+	}
 	if (page_sums_check(path, witness->suspect || size <= HASHED_BYTES_MAX, error) != 0)
 		return ERR_CORRUPT;
 	bool unverified = witness->catalog_hash == 0 && size + size_of(path, "-wal") <= CHECKED_BYTES_MAX;
@@ -248,6 +250,7 @@ void damage_note_stop(const char *directory, int code)
 	/* The directory is synced so that the WAL, which SQLite has just removed, cannot return. */
 	if (code == 0 && sync_file(path) && sync_file(directory))
 		witness.catalog_hash = hash_catalog(path);
+	witness.rows_hash = witness.catalog_hash != 0 ? catalog_rows_hash(path, false) : 0;
 	if (witness.valid && witness_save(&witness, false, &ignored) == 0 && witness.suspect)
 		log_write(LOG_WARNING, "store",
 		          "the next start checks the catalog and the Raft log in full, and repairs them or says what "

@@ -90,11 +90,14 @@ restart lone
 until_true "rebuilding from the log undoes it" serves lone kv get db
 stop_member lone
 edit lone "CREATE INDEX report ON kv (value); ANALYZE; VACUUM"
-"$CLUSTERD" --data-dir "$work/lone" --salvage "$work/tuned.db" >/dev/null || fail "a tuned catalog cannot be salvaged"
 restart lone
-until_true "maintenance of a stopped server is named as a cause" logged lone "another program such as sqlite3 has run ANALYZE"
-of tuned snapshot restore "$work/tuned.db" >/dev/null 2>&1 || fail "that file cannot be restored"
-start tuned
-same "salvaging is the way back" "$(of tuned kv get db)" prod
+until_true "the only server starts after maintenance" serves lone kv get db
+same "it has kept its catalog, with the index" "$(of lone sql -o jsonl "SELECT name FROM sqlite_schema WHERE name = 'report'")" '{"name":"report"}'
+stop_member lone
+edit lone "ANALYZE"
+perl -0777 -pi -e 's/prod/prof/g' "$work/lone/catalog.db"
+restart lone
+until_true "damage beside maintenance is still found" logged lone "so it is damaged"
+until_true "and repaired" serves lone kv get db
 has "sql --help names the file" "$("$CLUSTERCTL" sql --help | xargs -0)" catalog.db
 finish
